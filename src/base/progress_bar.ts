@@ -17,29 +17,29 @@ const REDRAW_MS = 100;
 /** Disposing erases the bar, so that later output starts on a clean line. */
 export class ProgressBar implements Disposable {
   readonly #screen: Screen;
-  readonly #isShown: boolean;
+  readonly isShown: boolean;
   readonly #encoder = new TextEncoder();
   #drawnAt = -REDRAW_MS;
 
   constructor(screen: Screen) {
     this.#screen = screen;
-    this.#isShown = screen.isTerminal();
+    this.isShown = screen.isTerminal();
   }
 
   show(progress: Progress, note: string): void {
-    if (this.#isShown) this.showText(barText(progress, note));
+    if (this.isShown) this.showText(barText(progress, note));
   }
 
   /** Shows a line in place of the bar, for work whose total is unknown. */
   showText(text: string): void {
-    if (!this.#isShown || performance.now() - this.#drawnAt < REDRAW_MS) return;
+    if (!this.isShown || performance.now() - this.#drawnAt < REDRAW_MS) return;
     this.#drawnAt = performance.now();
     this.#write(`\r${text}\x1b[K`);
   }
 
   /** Erases the bar until the next `show`, so that a line can be printed in its place. */
   erase(): void {
-    if (this.#isShown) this.#write("\r\x1b[K");
+    if (this.isShown) this.#write("\r\x1b[K");
     this.#drawnAt = -REDRAW_MS;
   }
 

@@ -6,6 +6,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { allSettled } from "../../base/async/concurrency.ts";
+import { Semaphore } from "../../base/async/semaphore.ts";
 import { S3Error } from "../../base/errors.ts";
 import { oneLine } from "../../base/one_line.ts";
 import type { ProgressBar } from "../../base/progress_bar.ts";
@@ -13,6 +14,7 @@ import { count } from "../../base/quantities.ts";
 import { allVersions, infoOf } from "../../store/all_versions.ts";
 import type { KeyCheck } from "../../store/encryption/key_file.ts";
 import { UNPROVEN } from "../../store/etag_hash.ts";
+import { INLINE_BODY_BYTES_MAX } from "../../store/hashed_body.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
 import type {
   Body,
@@ -46,7 +48,7 @@ import {
 /** The settings and the outputs that all steps of one import share. */
 export interface ImportRun {
   readonly account: Account;
-  readonly bar: Pick<ProgressBar, "show" | "erase">;
+  readonly bar: Pick<ProgressBar, "show" | "erase"> & { readonly isShown?: boolean };
   /** Prints a remark that concerns no item of the source. */
   readonly print: (line: string) => void;
   /** Whether to delete the versions that the source does not have. */
@@ -84,6 +86,12 @@ const NO_TOTALS: Readonly<ImportTotals> = {
   deleted: 0,
   preserved: 0,
 };
+
+/**
+ * The keys in progress. Only IMPORT_CONCURRENCY of them read from the source, and the others are
+ * small objects that wait for a commit, which they share.
+ */
+const COMMITTING_MAX = 128;
 
 type State = Awaited<ReturnType<ImportSink["compare"]>>;
 
@@ -148,7 +156,10 @@ class Import {
 
   async importAll(): Promise<ImportTotals> {
     const buckets = await this.#source.listBuckets();
-    for (const { name } of buckets) this.#bytesTotal += (await measure(this.#source, name)).bytes;
+    // The total costs a listing of the whole source, and only the bar needs it.
+    for (const { name } of this.#run.bar.isShown === false ? [] : buckets) {
+      this.#bytesTotal += (await measure(this.#source, name)).bytes;
+    }
     for (const bucket of buckets) {
       await this.#importSettings(bucket);
       await this.#handleLeftovers(bucket.name, await this.#importKeys(bucket.name));
@@ -181,10 +192,19 @@ class Import {
    */
   async #importKeys(bucket: string): Promise<number> {
     let listed = 0;
-    await visitAll(this.#source.listKeys(bucket), (versions) => {
+    const failure = new AbortController();
+    const slots = new Semaphore(IMPORT_CONCURRENCY);
+    await visitAll(this.#source.listKeys(bucket), async (versions) => {
       listed += versions.length;
-      return this.#importKey(versions.toReversed());
-    });
+      using slot = await slots.acquire(1, failure.signal);
+      const isSmall = versions.length === 1 &&
+        versions.every((it) => sizeOf(it) <= INLINE_BODY_BYTES_MAX);
+      await this.#importKey(versions.toReversed(), isSmall ? slot : undefined).catch((error) => {
+        // The keys that wait for a slot would otherwise each run into the same outage.
+        failure.abort(error);
+        throw error;
+      });
+    }, COMMITTING_MAX);
     return listed;
   }
 
@@ -233,8 +253,14 @@ class Import {
     return versions;
   }
 
-  /** Imports the versions of one key, oldest first, so that the last one ends up current. */
-  async #importKey(listed: readonly ListedVersionEntry[]): Promise<void> {
+  /**
+   * Imports the versions of one key, oldest first, so that the last one ends up current. Releases
+   * `slot` as soon as the content has been read.
+   */
+  async #importKey(
+    listed: readonly ListedVersionEntry[],
+    slot: Disposable | undefined,
+  ): Promise<void> {
     const versions = await this.#describe(listed);
     await this.#sink.prepareKey?.(versions, listed, this.#source);
     const states: State[] = [];
@@ -243,7 +269,7 @@ class Import {
     for (const [index, version] of versions.entries()) {
       await this.#attempt(version, async () => {
         const state = states[index] ?? "missing";
-        const doubt = await this.#importVersion(version, state, index < newestPresent);
+        const doubt = await this.#importVersion(version, state, index < newestPresent, slot);
         if (doubt === undefined) this.#run.account.addVerified();
         else this.#run.account.add("notVerified", nameOf(version), doubt);
       });
@@ -258,6 +284,7 @@ class Import {
     version: ListedVersionEntry,
     state: State,
     isSuperseded: boolean,
+    slot: Disposable | undefined,
   ): Promise<string | undefined> {
     if (state === "outdated") return "kept the destination's object, because it is newer";
     if (state === "removed") {
@@ -282,25 +309,25 @@ class Import {
     }
     if (state === "changed") await this.#sink.updateObject(version.object);
     const kept = state === "missing" ? undefined : await this.#recheck(object);
-    const { hash } = kept ?? await this.#copy(object);
+    const { hash } = kept ?? await this.#copy(object, slot);
     this.#count(info, kept === undefined ? "imported" : state === "same" ? "present" : "updated");
     if (evidence.kind !== "none") return await this.#run.checkKey?.(info.meta);
     return hash !== undefined && hash === evidence.candidate?.hash ? undefined : evidence.reason;
   }
 
   /** Stores the object unless it contradicts its evidence. */
-  async #copy(object: SourceObject): Promise<ContentCheck> {
+  async #copy(object: SourceObject, slot: Disposable | undefined): Promise<ContentCheck> {
     const check = new ContentCheck(object);
     await this.#sink.importObject(
       object.info,
       object.parts,
-      this.#transfer(object, check),
+      this.#transfer(object, check, slot),
       fileOf(object),
     );
     return check;
   }
 
-  async *#transfer(object: SourceObject, check: ContentCheck): Body {
+  async *#transfer(object: SourceObject, check: ContentCheck, slot: Disposable | undefined): Body {
     const { info, info: { bucket, key }, evidence } = object;
     let passed = 0;
     for await (const chunk of check.pass(() => object.body())) {
@@ -320,6 +347,7 @@ class Import {
       check.hash ===
         await this.#hashCopy(object, { ...info, versionId: old.versionId }).catch(() => "");
     await this.#preserve(info, { info, hasContentOf });
+    slot?.[Symbol.dispose]();
   }
 
   async #preserve(target: VersionTarget, successor?: Successor): Promise<void> {
@@ -414,11 +442,12 @@ export function nameOf(version: ListedVersionEntry): string {
 export async function visitAll<Item>(
   items: AsyncIterable<Item> | Iterable<Item>,
   visit: (item: Item) => Promise<void>,
+  concurrency = IMPORT_CONCURRENCY,
 ): Promise<void> {
   const shared = (async function* () {
     yield* items;
   })();
-  await allSettled(Array.from({ length: IMPORT_CONCURRENCY }, async () => {
+  await allSettled(Array.from({ length: concurrency }, async () => {
     for await (const item of shared) await visit(item);
   }));
 }

@@ -2,7 +2,6 @@
 
 import { infoOf } from "../../store/all_versions.ts";
 import { NOT_HASHED, UNPROVEN } from "../../store/etag_hash.ts";
-import { findObject } from "../../store/find_object.ts";
 import type { ObjectMeta } from "../../store/object_store.ts";
 import type { ImportDestination, ImportSink } from "../import/import_contract.ts";
 
@@ -50,8 +49,10 @@ export function restoreSink({ store, sink, files }: ImportDestination): ImportSi
       }
       if (state !== "missing") return state;
       const { bucket, key, modifiedMs } = infoOf(version);
-      const current = await findObject(store, { bucket, key });
-      return current === undefined || current.modifiedMs <= modifiedMs ? state : "outdated";
+      const current = await store.index.find({ bucket, key });
+      return current?.kind === "object" && current.info.modifiedMs > modifiedMs
+        ? "outdated"
+        : state;
     },
   };
 }
