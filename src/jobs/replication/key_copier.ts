@@ -98,6 +98,7 @@ export class KeyCopier {
         changesMs,
         wasDisplaced,
         unseenMs: earliest([failed?.unseenMs, dirty.unseenMs]),
+        writtenMs: (dirty.changesMs?.length ? dirty : failed)?.writtenMs,
       };
       try {
         await this.loadCoverage();

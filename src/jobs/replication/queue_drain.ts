@@ -52,7 +52,11 @@ export function mergeEntries(
   const changes = entries.filter((entry) => entry.kind !== "update" || kind === "update");
   const wasDisplaced = entries.some((it) => it.kind === "missing" || it.replacedMs !== undefined);
   const unseenMs = earliest(entries.map((entry) => entry.unseenMs));
-  return { key, kind, changesMs: changes.map(({ timeMs }) => timeMs), wasDisplaced, unseenMs };
+  const last = entries.at(-1);
+  const isWrite = last?.kind === "write" || last?.kind === "found";
+  const writtenMs = isWrite ? last.writtenMs ?? last.timeMs : undefined;
+  const changesMs = changes.map(({ timeMs }) => timeMs);
+  return { key, kind, changesMs, wasDisplaced, unseenMs, writtenMs };
 }
 
 export class QueueDrain {

@@ -359,7 +359,7 @@ export class FileReconciler implements Disposable {
     stat: FileStat,
     facts?: FileFacts & Partial<FileColumns>,
   ): void {
-    const version = this.#applyRule(change, { bucket, key }, stat);
+    const version = this.#applyRule(change, { bucket, key }, stat, facts?.modified);
     if (change.isReturned(bucket, key, stat)) change.restoreObject(bucket, key, version);
     else {
       const row = { ...foundRow(bucket, key, stat), ...facts, version };
@@ -399,7 +399,12 @@ export class FileReconciler implements Disposable {
   }
 
   /** Queues the events that `externalChange` decides on, and returns the id of its new version. */
-  #applyRule(change: CatalogChange, { bucket, key }: Target, stat?: FileStat): string | null {
+  #applyRule(
+    change: CatalogChange,
+    { bucket, key }: Target,
+    stat?: FileStat,
+    writtenMs = stat?.mtimeMs,
+  ): string | null {
     const row = change.findBucket(bucket);
     if (row === undefined) return null;
     const old = change.findObject(bucket, key);
@@ -411,7 +416,7 @@ export class FileReconciler implements Disposable {
     // A row without an ETag is from the discovery of this same file.
     const replacedMs = old?.etag ? old.modified : undefined;
     const unseenMs = this.#context.watches.times.findUnseenMs(bucket, stat?.ctimeMs);
-    const times = { replacedMs, unseenMs };
+    const times = { replacedMs, unseenMs, writtenMs };
     const { versionId, events } = externalChange(bucketInfo(row), key, stamp, stat?.size, times);
     for (const event of events) change.events.add({ bucket, key, ...event }, stamp.timeMs);
     return versionId ?? null;

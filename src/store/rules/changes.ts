@@ -206,7 +206,7 @@ export function externalChange(
   key: string,
   stamp: Stamp,
   size: number | undefined,
-  times: Pick<QueueEntry, "replacedMs" | "unseenMs">,
+  times: Pick<QueueEntry, "replacedMs" | "unseenMs" | "writtenMs">,
 ): { readonly versionId: string | undefined; readonly events: readonly NewEvent[] } {
   const versionId = bucket.versioning && stamp.versionId;
   const kind = size === undefined ? "missing" : "found";

@@ -35,6 +35,8 @@ export interface QueueEntry {
   readonly replacedMs?: number | undefined;
   /** The earliest possible time of another program's change, if it was noticed much later. */
   readonly unseenMs?: number | undefined;
+  /** The time of a new object, if it differs from `timeMs`. */
+  readonly writtenMs?: number | undefined;
 }
 
 const QUEUE_PREFIX = "replication:";
@@ -72,7 +74,8 @@ export function withReplication<Blob, Answer>(
     const replacedMs = replaced?.kind === "object" && !hasSameContent(replaced.info, change)
       ? replaced.info.modifiedMs
       : undefined;
-    const entry = { kind: kind ?? "update", timeMs: stamp.timeMs, size, replacedMs };
+    const writtenMs = change.add?.kind === "object" ? change.add.info.modifiedMs : undefined;
+    const entry = { kind: kind ?? "update", timeMs: stamp.timeMs, size, replacedMs, writtenMs };
     const entries = newEntries(
       settings,
       key,
@@ -93,7 +96,7 @@ export function withReplication<Blob, Answer>(
 export function newEntries(
   settings: BucketSettings | undefined,
   key: string,
-  { kind, timeMs, size, replacedMs, unseenMs }: QueueEntry,
+  { kind, timeMs, size, replacedMs, unseenMs, writtenMs }: QueueEntry,
   mayPromote = false,
   isNoncurrent = false,
   removesVersion = false,
@@ -108,8 +111,10 @@ export function newEntries(
     const own = removesVersion && needsEveryDeletion(target) ? "delete" : kind;
     const queued = own === "delete" && mayPromote && !takesDeletions ? "update" : own;
     if (queued === "delete" ? !takesDeletions : target.isOverflowed) continue;
-    const times = hasHistory ? ` ${replacedMs ?? ""} ${unseenMs ?? ""}`.trimEnd() : "";
-    events.push({ target: QUEUE_PREFIX + target.id, text: `${queued} ${timeMs} ${size}${times}` });
+    const times = hasHistory ? [replacedMs, unseenMs, writtenMs === timeMs ? "" : writtenMs] : [];
+    // An undefined element becomes an empty field.
+    const text = [queued, timeMs, size, ...times].join(" ").trimEnd();
+    events.push({ target: QUEUE_PREFIX + target.id, text });
   }
   return events;
 }
@@ -130,13 +135,14 @@ export function mergeKinds(
 }
 
 export function parseEntry({ text }: NewEvent): QueueEntry {
-  const [kind, time, size, replaced, unseen] = text.split(" ");
+  const [kind, time, size, replaced, unseen, written] = text.split(" ");
   return {
     kind: kind as ChangeKind,
     timeMs: Number(time),
     size: Number(size),
     ...(replaced && { replacedMs: Number(replaced) }),
     ...(unseen && { unseenMs: Number(unseen) }),
+    ...(written && { writtenMs: Number(written) }),
   };
 }
 

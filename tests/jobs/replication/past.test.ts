@@ -134,3 +134,18 @@ Deno.test("a deleted key that returns with an old object was absent until then",
     "present",
   ]);
 });
+
+Deno.test("an old file is not dated by the change of its predecessor", async () => {
+  for (const [writtenMs, kind] of [[HOUR, "present"], [DAY, "notKept"]]) {
+    const copy = memoryCopy(() => {});
+    copy.info = { key, size: 1, etag: "first", modifiedMs: 5, meta: NO_META };
+    const next = { ...copy.info, etag: "moved", modifiedMs: HOUR };
+    const usage = { objects: 0, bytes: 0 };
+    const keeping = { keepMs, nowMs: 2 * DAY, changesMs: [DAY], writtenMs, usage };
+    await keepPast(copy, { key, next, isDestructive: true }, keeping);
+    copy.info = next;
+    const [past, { current }] = [await findPast(copy, pastNameOf(key)), await copy.findKey()];
+    const kinds = [DAY - 1, DAY + HOUR, 2 * DAY].map((ms) => stateAt(past, current, ms, 0).kind);
+    assertEquals(kinds, ["present", kind, "present"]);
+  }
+});

@@ -23,7 +23,7 @@ const COMMON_FILES_MIN = 16;
 const RECORD_DELAY_MS_MAX = 600_000;
 
 export interface BucketPast {
-  /** The `originOf` the bucket. */
+  /** The bucket's identity, from `originOf`. */
   readonly origin: string;
   /** The time since which replaced states have been kept. */
   readonly sinceMs: number;

@@ -14,7 +14,7 @@ import type { RecordedObject } from "../server/key_history.ts";
 import { HOURLY_MS, type Period, thin } from "./retention.ts";
 
 export interface KeyPast {
-  /** The `originOf` the bucket. */
+  /** The bucket's identity, from `originOf`. */
   readonly origin: string;
   readonly key: string;
   /** The id of the copy's current object at the time of writing. Any other is a later write. */
@@ -26,7 +26,7 @@ export interface KeyPast {
 }
 
 export interface KeyState extends Period {
-  /** The `stateIdOf` the object, or undefined if the key was absent. */
+  /** The object's identity, from `stateIdOf`, or undefined if the key was absent. */
   readonly id?: string | undefined;
   /** The time from which a change of unknown time may have ended the state. */
   readonly uncertainMs?: number | undefined;
@@ -42,6 +42,8 @@ export interface Timing {
   readonly unqueuedMs?: number | undefined;
   /** The earliest possible time of a queued change that was noticed late. */
   readonly unseenMs?: number | undefined;
+  /** The time of the object that the last queued change wrote. */
+  readonly writtenMs?: number | undefined;
   /** Whether a change replaced or removed an object, even if the same object is back now. */
   readonly wasDisplaced?: boolean | undefined;
 }

@@ -52,6 +52,9 @@ export interface KeyChange {
   readonly isUnlisted?: boolean;
 }
 
+/** A file that returns is queued with its own time, which can precede that of its upload. */
+const FILE_TIME_STEP_MS = 2_000;
+
 /** Records a change before it is applied. The caller serializes the work on each key. */
 export async function keepPast(
   storage: PastStorage,
@@ -145,13 +148,16 @@ export async function isCopied(storage: PastStorage, key: string): Promise<boole
 /** A program can give a file any time, so an object's time counts only if it is the later one. */
 function timesOf(
   next: KeyChange["next"],
-  { changesMs: queuedMs = [], nowMs, isWrite, unqueuedMs }: Keeping,
+  keeping: Keeping,
 ): readonly number[] {
+  const { changesMs: queuedMs = [], nowMs, isWrite, unqueuedMs } = keeping;
   const writtenMs = typeof next === "object" ? next.modifiedMs : 0;
   if (writtenMs === queuedMs.at(-1) && writtenMs < (unqueuedMs ?? Infinity)) return queuedMs;
-  // After a write, the time of a deletion is in a queue entry that has not been read yet.
+  const isOtherOldObject = typeof next === "object" && writtenMs < Math.max(...queuedMs) &&
+    Math.abs(writtenMs - (keeping.writtenMs ?? writtenMs)) > FILE_TIME_STEP_MS;
+  // If the key no longer has the written object, its last change is in an unread queue entry.
   const hasLastChange = queuedMs.length > 0 && unqueuedMs === undefined &&
-    !(next === undefined && isWrite);
+    !(next === undefined && isWrite) && !isOtherOldObject;
   const changesMs = hasLastChange ? queuedMs : [...queuedMs, nowMs];
   const isLater = writtenMs > Math.max(...changesMs) && writtenMs <= Date.now();
   return isLater ? [...changesMs, writtenMs] : changesMs;

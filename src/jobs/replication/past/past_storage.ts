@@ -17,7 +17,7 @@ export type BucketId = Pick<BucketInfo, "name" | "createdMs">;
 
 /** Names are relative to the bucket's folder. A write is atomic, and durable when it resolves. */
 export interface PastStorage {
-  /** The `originOf` the bucket. A record with another origin counts as damaged. */
+  /** The bucket's identity, from `originOf`. A record with another origin counts as damaged. */
   readonly origin: string;
   /** Whether `readSaved` reads the version itself for as long as the copy holds that version. */
   readonly readsVersions?: boolean;
