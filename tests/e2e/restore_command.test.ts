@@ -323,6 +323,78 @@ Deno.test("zs3 restore reports success only for the requested state", async (t) 
   });
 });
 
+Deno.test("zs3 restore weighs what each source knows about a time", async (t) => {
+  await using stack = new AsyncDisposableStack();
+  const world = await openWorld(stack, () => ["--buckets=bkt,versioned,partial"]);
+  const { dir, url, zs3, settle, put, get } = world;
+  await put("/versioned?versioning", VERSIONING);
+
+  await t.step("local versions alone return metadata, and are not verified", async () => {
+    await put("/versioned/meta", "same", { "x-amz-meta-by": "me" });
+    const at = await settle();
+    await put("/versioned/meta", "same", { "x-amz-meta-by": "another" });
+    const line = `restore versioned/meta ${at} --yes`;
+    assertMatch(await zs3(line), /no copy confirms[^]*1 replaced/);
+    const { headers } = await world.server.must("HEAD", "/versioned/meta");
+    assertEquals(headers.get("x-amz-meta-by"), "me");
+    assertMatch(await zs3(line), /1 unchanged/);
+  });
+
+  await t.step("the mirror of a prefix does not vouch for the other keys", async () => {
+    for (const year of [2023, 2024]) await put(`/partial/${year}/a`, "a");
+    await zs3(`replication add partial --prefix=2023/ --to=${dir}/part`);
+    const at = await settle();
+    const output = await zs3(`restore partial ${at} --yes`);
+    assertMatch(output, /has only some prefixes/);
+    assertNotMatch(output, /complete as of/);
+    assertMatch(await zs3(`restore partial/2023 ${at} --yes`), /complete as of/);
+  });
+
+  await zs3(`replication add --all --exclude=partial --to=${dir}/mirror`);
+
+  await t.step(
+    "a copy without a past does not bring back a file that was deleted then",
+    async () => {
+      for (const key of ["kept", "deleted"]) await put(`/bkt/${key}`, key);
+      await zs3(`replication add bkt --to=${url}/single`);
+      await settle();
+      await world.server.must("DELETE", "/bkt/deleted");
+      assertMatch(await zs3(`restore bkt ${await settle()} --yes`), /0 added.*1 unchanged/);
+    },
+  );
+
+  await t.step(
+    "a local version fills a gap in the past, but not with its predecessor",
+    async () => {
+      const times = [];
+      for (const text of ["first", "second", "third"]) {
+        await put("/versioned/a", text);
+        times.push(await settle());
+      }
+      await zs3(`restore versioned/a ${times[1]} --to=${dir}/second`);
+      assertEquals(read(`${dir}/second/a`), "second");
+
+      // The mirror cannot record the next changes, and the edit destroys the fourth version.
+      const past = `${dir}/mirror/.past/versioned`;
+      const [{ name }] = Deno.readDirSync(past);
+      Deno.mkdirSync(`${past}/${name}/${pastNameOf("a")}.new/obstacle`, { recursive: true });
+      await put("/versioned/a", "fourth");
+      const now = new Date();
+      await until(
+        () => Date.now() > +now && read(`${dir}/data/versioned/a`) === "fourth",
+        "the file",
+      );
+      Deno.writeTextFileSync(`${dir}/data/versioned/a`, "edited by hand");
+      await get("/versioned/a");
+      assertMatch(
+        await zs3(`restore versioned/a --at=${now.toISOString()} --yes`, 1),
+        /not reached/,
+      );
+      assertEquals(await get("/versioned/a"), "edited by hand");
+    },
+  );
+});
+
 Deno.test("zs3 restore claims no state for a time that the server did not see", async (t) => {
   await using stack = new AsyncDisposableStack();
   const flagsOf = (dir: string) => [`--buckets=disk:dir=${dir}/disk`];

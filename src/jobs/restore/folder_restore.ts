@@ -8,7 +8,7 @@ import { MiB } from "../../base/limits.ts";
 import { systemReason } from "../../base/start_error.ts";
 import type { PastEntry, PastSource } from "../replication/past/past_source.ts";
 import { allVersions, infoOf } from "../../store/all_versions.ts";
-import type { Body, ObjectInfo, VersionTarget } from "../../store/object_store.ts";
+import type { Body, DeleteMarker, ObjectInfo, VersionTarget } from "../../store/object_store.ts";
 import type { Store } from "../../store/store.ts";
 import { isMadeAfter, NULL_VERSION, versionIdOf } from "../../store/version_id.ts";
 import { Account } from "../account.ts";
@@ -41,11 +41,24 @@ export interface FolderRestoreOptions {
   readonly listWanted?: () => Iterable<VersionTarget>;
 }
 
-type Origin = Pick<Copy, "url" | "unsent">;
+interface Origin extends Pick<Copy, "url" | "unsent"> {
+  /** The reason why an object from this source may not be the one of the selected time. */
+  readonly doubt?: string | undefined;
+}
+
+/** The facts that a copy contributes to the choice of a local version. */
+interface CopiedState extends Pick<Origin, "doubt"> {
+  readonly info?: ObjectInfo;
+  readonly file?: SourceObject["file"];
+  /** The time of a change that no earlier version has outlived. */
+  readonly changedMs?: number;
+}
 
 export const UNCERTAIN =
   "the copy was not notified of every change at that time, so files may be missing or extra";
-const LOCAL_VERSIONS = { url: "local versions" };
+const LOCAL_VERSIONS = "local versions";
+const UNCONFIRMED = "no copy confirms the local versions of that time, which omit versions " +
+  "that were deleted or changed by hand";
 const PROGRESS_BYTES = 4 * MiB;
 
 /** Returns whether the key is the selected file or is in the selected folder. */
@@ -68,6 +81,8 @@ export class FolderRestore implements Disposable {
   #transferredBytes = 0;
   #reportedBytes = 0;
   #isFound = false;
+  /** Whether a complete copy has listed the keys of the selected time. */
+  #isListed = false;
   #completeAsOf: string | undefined;
 
   constructor(options: FolderRestoreOptions) {
@@ -106,7 +121,7 @@ export class FolderRestore implements Disposable {
       const reach = reachMs === Infinity ? "keep no past" : `reach back to ${timeOf(reachMs)}`;
       const reason = `its copies ${reach}, so files may be missing or have later content`;
       this.#account.add(versions === undefined ? "leftOut" : "notVerified", bucket, reason);
-    }
+    } else if (copies.length === 0) this.#account.add("notVerified", bucket, UNCONFIRMED);
     return outages.size === 0;
   }
 
@@ -119,7 +134,7 @@ export class FolderRestore implements Disposable {
       const { key } = infoOf(current);
       const isUnseen = (): boolean => this.ledger.stateOf(`${bucket}/${key}`) === "unseen";
       if (!isSelected(path, key) || !isUnseen()) return;
-      await this.#restoreLocal(key, undefined);
+      await this.#restoreLocal(key, {});
       if (isUnseen() && current.kind === "object") this.#totals.newer++;
     });
   }
@@ -165,9 +180,9 @@ export class FolderRestore implements Disposable {
     }
     // Without a time, nothing is replaced, and the latest copied state is the wanted one.
     const unsent = atMs === Infinity ? undefined : copy.unsent;
-    for (const [key, { firstMs, isDeleted }] of unsent?.keys ?? []) {
+    for (const [key, { firstMs, lastMs, isDeleted }] of unsent?.keys ?? []) {
       if (isDeleted) continue;
-      await this.#restoreLocal(key, undefined);
+      await this.#restoreLocal(key, { changedMs: lastMs });
       const reason = `its state at that time has not reached ${copy.url}: try --at=${
         timeOf(firstMs - 1)
       }`;
@@ -176,12 +191,17 @@ export class FolderRestore implements Disposable {
     await visitAll(source.list(path, atMs), async (entry) => {
       if (unsent?.keys.has(entry.key)) return;
       const subject = `${bucket}/${entry.key}`;
-      // Beyond its reach a copy goes by file times, which cannot refute a state that is not kept.
-      const isRefuted = (source.reachMs ?? Infinity) > atMs &&
-        this.ledger.stateOf(subject) === "leftOut";
-      if (isSelected(path, entry.key) && !isRefuted) await this.#visit(copy, entry, subject);
+      // Beyond its reach a copy goes by file times, which must not override the records of another.
+      const isOverruled = (source.reachMs ?? Infinity) > atMs && this.#isDecided(subject);
+      if (isSelected(path, entry.key) && !isOverruled) await this.#visit(copy, entry, subject);
     });
     await this.#checkCopy(copy, source, check);
+  }
+
+  /** Returns whether a copy has found that the key was absent, or that its state is not kept. */
+  #isDecided(subject: string): boolean {
+    const state = this.ledger.stateOf(subject);
+    return state === "leftOut" || (state === "unseen" && this.#isListed);
   }
 
   /** Defers what the copy lacks. One complete copy settles the doubts about the whole bucket. */
@@ -208,6 +228,8 @@ export class FolderRestore implements Disposable {
       );
     } else if (unsent?.hasOthers) {
       account.add("notVerified", bucket, `${url} is behind, so files may be missing or outdated`);
+    } else if (unsent?.isPartial) {
+      account.add("notVerified", bucket, `${url} has only some prefixes, so files may be missing`);
     } else if (atMs !== undefined && source.isUncertain(atMs)) {
       account.add("notVerified", bucket, UNCERTAIN);
     }
@@ -215,17 +237,21 @@ export class FolderRestore implements Disposable {
     if (account.counts.notVerified > 0) return;
     const isReached = (source.reachMs ?? Infinity) <= (atMs ?? Infinity);
     if (isReached) this.#completeAsOf ??= completeAsOf;
+    this.#isListed ||= isReached;
     this.ledger.settle(bucket);
   }
 
   async #visit(copy: Copy, entry: PastEntry, subject: string): Promise<void> {
     if (entry.kind === "present") {
       const file = { mtimeMs: entry.mtimeMs, mode: entry.mode };
-      await this.#restoreLocal(entry.key, entry.info, file);
+      await this.#restoreLocal(entry.key, { info: entry.info, file });
       await this.#attempt(copy, subject, async () => ({ ...await entry.open(), file }));
     } else if (entry.kind === "failed") {
       this.ledger.defer({ outcome: "failed", subject, reason: entry.reason });
     } else if (entry.kind === "notKept") {
+      if (entry.nearestMs !== undefined && !entry.isUncertain) {
+        await this.#restoreLocal(entry.key, { changedMs: entry.nearestMs + 1, doubt: UNCONFIRMED });
+      }
       this.ledger.defer({ outcome: "leftOut", subject, reason: explainNotKept(entry) });
     }
   }
@@ -236,21 +262,19 @@ export class FolderRestore implements Disposable {
    */
   async #restoreLocal(
     key: string,
-    copied: ObjectInfo | undefined,
-    file?: SourceObject["file"],
+    { info: copied, file, changedMs, doubt }: CopiedState,
   ): Promise<void> {
     const { versions: store, request: { bucket, atMs } } = this.#options;
     if (store === undefined || atMs === undefined) return;
-    const version = (await readVersions(store, { bucket, key }, true)).entries()
-      .find(([id, { info }]) =>
-        id === NULL_VERSION ? info.modifiedMs <= atMs : !isMadeAfter(id, atMs)
-      )?.[1];
+    const version = (await readVersions(store, { bucket, key }, true)).values()
+      .find(({ info }) => existedAt(info, atMs));
     if (version?.kind !== "object") return;
     const { info } = version;
+    if (changedMs !== undefined && existedAt(info, changedMs - 1)) return;
     const isLater = versionIdOf(info) !== NULL_VERSION &&
       info.modifiedMs > (copied?.modifiedMs ?? 0);
     if (copied !== undefined && copied.etag !== info.etag && !isLater) return;
-    await this.#attempt(LOCAL_VERSIONS, `${bucket}/${key}`, async () => ({
+    await this.#attempt({ url: LOCAL_VERSIONS, doubt }, `${bucket}/${key}`, async () => ({
       ...await storeSource(store).open(info),
       file: copied?.etag === info.etag ? file : undefined,
     }));
@@ -274,20 +298,24 @@ export class FolderRestore implements Disposable {
     }
   }
 
-  async #restore({ url, unsent }: Origin, subject: string, object: SourceObject): Promise<void> {
+  async #restore(origin: Origin, subject: string, object: SourceObject): Promise<void> {
+    const { url, unsent } = origin;
+    const enter = (doubt = origin.doubt): void =>
+      doubt === undefined
+        ? this.#account.addVerified()
+        : this.#account.add("notVerified", subject, doubt);
     const { request: { isDryRun }, output, emit } = this.#options;
     const { info: { key, size }, evidence } = object;
     const step = await output.plan(object, unsent?.hasOthers);
     if (step === undefined) return;
-    if (step.action === "unchanged") this.#account.addVerified();
+    if (step.action === "unchanged") enter();
     else if (step.action === "kept") this.#totals.newer++;
     else {
       if (!isDryRun) {
         const check = new ContentCheck(object);
         await step.write(this.#withProgress(check.pass(() => object.body())));
-        if (evidence.kind === "none" && check.hash !== evidence.candidate?.hash) {
-          this.#account.add("notVerified", subject, evidence.reason);
-        } else this.#account.addVerified();
+        const isUnproved = evidence.kind === "none" && check.hash !== evidence.candidate?.hash;
+        enter(isUnproved ? evidence.reason : undefined);
       }
       this.#totals.bytes += size;
       this.#sources[url] = (this.#sources[url] ?? 0) + 1;
@@ -312,6 +340,11 @@ export class FolderRestore implements Disposable {
     this.#reportedBytes = this.#transferredBytes;
     return this.#options.emit({ kind: "progress", bytes: this.#reportedBytes });
   }
+}
+
+function existedAt(info: ObjectInfo | DeleteMarker, atMs: number): boolean {
+  const id = versionIdOf(info);
+  return id === NULL_VERSION ? info.modifiedMs <= atMs : !isMadeAfter(id, atMs);
 }
 
 function timeOf(ms: number): string {

@@ -1,5 +1,6 @@
 /** Writes earlier states into the bucket of a running server, as ordinary new writes. */
 
+import { isDeepStrictEqual } from "node:util";
 import { diskFiles } from "../../base/disk/files.ts";
 import { S3Error } from "../../base/errors.ts";
 import { findContentHash } from "../../store/etag_hash.ts";
@@ -48,7 +49,8 @@ export class InPlace implements RestoreOutput {
           "wait until the copy is current, or use --to",
       );
     }
-    return isEqual && this.#hasAttributes(old, object)
+    const hasNewMeta = old.modifiedMs > this.#selection.atMs && !hasSameMeta(old, info);
+    return isEqual && !hasNewMeta && this.#hasAttributes(old, object)
       ? { action: "unchanged" }
       : { action: "replaced", write };
   }
@@ -102,6 +104,11 @@ export class InPlace implements RestoreOutput {
     const successor = { info, hasContentOf: () => Promise.resolve(false) };
     this.savedPath = await sink.preserve?.({ bucket, key }, successor) ?? this.savedPath;
   }
+}
+
+function hasSameMeta({ meta: a }: ObjectInfo, { meta: b }: ObjectInfo): boolean {
+  return (["headers", "user", "tags"] as const)
+    .every((field) => isDeepStrictEqual({ ...a[field] }, { ...b[field] }));
 }
 
 function hasSameContent(old: ObjectInfo, info: ObjectInfo): boolean {

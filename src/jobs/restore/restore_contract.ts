@@ -4,7 +4,6 @@ import type { Body } from "../../store/object_store.ts";
 import type { Account, AccountReport } from "../account.ts";
 import type { ExpectedHash, Folder, SourceObject } from "../import/import_contract.ts";
 import type { PastSource } from "../replication/past/past_source.ts";
-import type { UnsentChanges } from "../replication/unsent_changes.ts";
 
 export interface Selection {
   readonly bucket: string;
@@ -85,6 +84,21 @@ export interface Copy {
   readonly unsent?: UnsentChanges;
   /** Opens the source for the duration of `use`. */
   read(use: UseCopy): Promise<void>;
+}
+
+export interface UnsentChanges {
+  /** The keys with unsent changes. The limits of the queue bound their number. */
+  readonly keys: ReadonlyMap<string, UnsentKey>;
+  /** Whether the copy may also lack changes whose keys or times are unknown. */
+  readonly hasOthers: boolean;
+  /** Whether the target's rules exclude some of the selected keys. */
+  readonly isPartial: boolean;
+}
+
+export interface UnsentKey {
+  readonly firstMs: number;
+  readonly lastMs: number;
+  readonly isDeleted: boolean;
 }
 
 export type UseCopy = (source: PastSource, check?: CheckCopy) => Promise<void>;

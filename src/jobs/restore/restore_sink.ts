@@ -1,4 +1,4 @@
-/** The destination that every kind of restore writes to. */
+/** The sink of the restores that use the import pipeline. */
 
 import { infoOf } from "../../store/all_versions.ts";
 import { NOT_HASHED, UNPROVEN } from "../../store/etag_hash.ts";

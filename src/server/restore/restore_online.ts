@@ -3,8 +3,7 @@
 import { dirname } from "node:path";
 import { diskFiles } from "../../base/disk/files.ts";
 import { StartError } from "../../base/start_error.ts";
-import { findUnsentChanges } from "../../jobs/replication/unsent_changes.ts";
-import { FolderRestore, isSelected } from "../../jobs/restore/folder_restore.ts";
+import { FolderRestore } from "../../jobs/restore/folder_restore.ts";
 import { InPlace } from "../../jobs/restore/in_place.ts";
 import { plainOutput, sendFiles } from "../../jobs/restore/plain_output.ts";
 import type {
@@ -13,6 +12,7 @@ import type {
   FolderRequest,
   RestoreReport,
 } from "../../jobs/restore/restore_contract.ts";
+import { findUnsentChanges } from "../../jobs/restore/unsent_changes.ts";
 import { keyToAliasPath, keyToPath } from "../../standalone/files/key_path.ts";
 import { allVersions } from "../../store/all_versions.ts";
 import { openMasterKeys } from "../../store/encryption/key_file.ts";
@@ -100,11 +100,10 @@ async function listCopies(
   const { bucket, path, targetId, atMs = Infinity } = request;
   const askedMs = Math.min(Date.now(), atMs);
   const reports = await server.replication.report(bucket);
-  const covers = (key: string): boolean => isSelected(path, key);
   const [current, behind]: [Copy[], Copy[]] = [[], []];
   for (const target of chooseTargets(info, targetId)) {
     const report = reports.find(({ id }) => id === target.id);
-    const unsent = await findUnsentChanges(server.store, { bucket, target, report }, covers, atMs);
+    const unsent = await findUnsentChanges(server.store, { bucket, target, report }, path, atMs);
     const isBehind = unsent.hasOthers || unsent.keys.values().some((it) => !it.isDeleted);
     const sentMs = unsent.keys.values().reduce((ms, it) => Math.min(ms, it.firstMs - 1), askedMs);
     const read: Copy["read"] = (use) =>

@@ -2,27 +2,24 @@
 
 import type { QueuedEvent } from "../../store/model.ts";
 import { type ChangeKind, parseEntry, queueOf } from "../../store/rules/replication_queue.ts";
+import { findRule } from "../../store/rules/replication_targets.ts";
 import type { Store } from "../../store/store.ts";
-import type { BucketTarget } from "./destination.ts";
-import { countFailures, loadProgress } from "./progress.ts";
-import { REPLICATION_BATCH_MAX } from "./queue_drain.ts";
-import type { TargetReport } from "./target_report.ts";
+import { isSelected } from "./folder_restore.ts";
+import type { BucketTarget } from "../replication/destination.ts";
+import { countFailures, loadProgress } from "../replication/progress.ts";
+import { REPLICATION_BATCH_MAX } from "../replication/queue_drain.ts";
+import type { TargetReport } from "../replication/target_report.ts";
+import type { UnsentChanges, UnsentKey } from "./restore_contract.ts";
 
-export interface UnsentChanges {
-  /** The keys with unsent changes. The limits of the queue bound their number. */
-  readonly keys: ReadonlyMap<string, { readonly firstMs: number; readonly isDeleted: boolean }>;
-  /** Whether the copy may also lack changes whose keys or times are unknown. */
-  readonly hasOthers: boolean;
-}
-
-/** Returns the unsent changes of content that were made up to `atMs`. */
+/** Returns the unsent changes of content that were made to a key or folder up to `atMs`. */
 export async function findUnsentChanges(
   store: Store<unknown>,
   { bucket, target, report }: BucketTarget & { readonly report: TargetReport | undefined },
-  covers: (key: string) => boolean,
+  path: string,
   atMs: number,
 ): Promise<UnsentChanges> {
-  const keys = new Map<string, { firstMs: number; lastMs: number; isDeleted: boolean }>();
+  const covers = (key: string): boolean => isSelected(path, key);
+  const keys = new Map<string, UnsentKey>();
   const add = (key: string, kind: ChangeKind, timeMs: number): void => {
     if (kind === "update" || timeMs > atMs || !covers(key)) return;
     const old = keys.get(key);
@@ -55,5 +52,6 @@ export async function findUnsentChanges(
     failures.some(({ key, changesMs, isDamaged }) =>
       covers(key) && !changesMs?.length && !isDamaged
     );
-  return { keys, hasOthers };
+  const isPartial = !findRule(target, path) && !(path !== "" && findRule(target, `${path}/`));
+  return { keys, hasOthers, isPartial };
 }
