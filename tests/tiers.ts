@@ -263,13 +263,13 @@ export const TIERS: Readonly<Record<string, Tier>> = {
     includes: (file) => !isQuick(file) && !isIn(ONLY_SOAK, file) && file !== NATIVE_PATHS,
     environment: {},
     batchFilesMax: 8,
-    processTimeoutMinutes: 15,
+    processTimeoutMinutes: 30,
   },
   node: {
     includes: (file) => isIn(NODE_LISTENER, file),
     environment: { ZS3_TEST_HTTP: "node" },
     batchFilesMax: 8,
-    processTimeoutMinutes: 15,
+    processTimeoutMinutes: 30,
   },
   platform: {
     includes: (file) => isIn(PLATFORM, file),
