@@ -156,9 +156,7 @@ export class Announcer {
         around = { key, ...await this.#options.findAround(key) };
       }
       for (const to of nearest(key, [self, ...around.contacts], k)) {
-        const delivery = byNode.get(to.id);
-        if (delivery === undefined) byNode.set(to.id, { to, keys: [key] });
-        else delivery.keys.push(key);
+        byNode.getOrInsert(to.id, { to, keys: [] }).keys.push(key);
       }
     }
     return [...byNode.values()].flatMap(inMessages);

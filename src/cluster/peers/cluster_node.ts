@@ -30,7 +30,6 @@ import {
   findJoinObstacle,
   type MemberReport,
   type NodeStatus,
-  reportSelf,
   statusOf,
 } from "./node_reports.ts";
 import { startTasks } from "./node_tasks.ts";
@@ -57,12 +56,7 @@ export class ClusterNode implements AsyncDisposable {
     this.reads = parts.reads;
     this.usage = parts.usage;
     this.dht = parts.dht;
-    this.#requests = peerRequests({
-      ...parts,
-      records: options.content.records,
-      exchange: parts.core.exchange,
-      report: (isProbe) => reportSelf(parts, isProbe),
-    });
+    this.#requests = peerRequests(parts);
   }
 
   /**

@@ -102,8 +102,6 @@ export class Liveness {
   }
 
   #stateOf(id: NodeId): NodeState {
-    let state = this.#nodes.get(id);
-    if (state === undefined) this.#nodes.set(id, state = { unanswered: 0, missed: 0, lost: [] });
-    return state;
+    return this.#nodes.getOrInsertComputed(id, () => ({ unanswered: 0, missed: 0, lost: [] }));
   }
 }

@@ -282,7 +282,8 @@ export class Membership implements Members {
   /** Rejoins under a new incarnation number, while the old member is being evicted. */
   async rejoin(): Promise<void> {
     this.#setStage(this.#self, STAGE.unvoted);
-    this.#self = memberKey(this.#options.self.id, this.#nextIncarnation());
+    const { id } = this.#options.self;
+    this.#self = memberKey(id, this.#lastIncarnation(id) + 1);
     this.#setStage(this.#self, STAGE.known);
     this.#isEvicted = false;
     await this.compared();
@@ -427,10 +428,6 @@ export class Membership implements Members {
       if (nodeOf(member) === id) last = Math.max(last, incarnationOf(member));
     }
     return last;
-  }
-
-  #nextIncarnation(): number {
-    return this.#lastIncarnation(this.#options.self.id) + 1;
   }
 
   /**

@@ -3,41 +3,19 @@
  * that are not being evicted. Change feeds are included because listings depend on them.
  */
 
-import type { Joining } from "./joining.ts";
-import type { EventSubscriptions } from "../members/event_subscriptions.ts";
-import type { Membership } from "./membership.ts";
-import type { PeerReads } from "../members/peer_reads.ts";
-import type { PeerUsage } from "../members/peer_usage.ts";
-import type { RangeSync } from "./consensus/range_sync.ts";
-import type { Replica } from "./consensus/replica.ts";
-import type { Sync } from "./consensus/sync.ts";
 import { STAGE } from "./stages.ts";
 import type { MemberKey } from "../members/member.ts";
 import { type Message, PeerFault } from "../transport/transport.ts";
-import type { BlockExchange } from "../blocks/exchange/block_exchange.ts";
 import type { ContentStore } from "./records/content_store.ts";
 import type { JsonObject } from "../../base/json.ts";
 import type { PeerAnswer } from "../members/answer_peer.ts";
+import type { NodeParts } from "./node_parts.ts";
+import { reportSelf } from "./node_reports.ts";
 
-export interface PeerRequestsOptions {
-  readonly membership: Membership;
-  readonly joining: Joining;
-  readonly records: ContentStore["records"];
-  readonly replica: Replica;
-  readonly sync: Sync;
-  readonly rangeSync: RangeSync;
-  readonly exchange: BlockExchange;
-  readonly reads: PeerReads;
-  readonly usage: PeerUsage;
-  readonly listening: EventSubscriptions;
-  /** Returns this node's status report. A probe does not wait for the count of missing copies. */
-  readonly report: (isProbe: boolean) => Promise<JsonObject>;
-}
+type Handler = (message: Message, as: MemberKey) => Promise<PeerAnswer> | JsonObject;
 
 /** The request handlers, by message kind. */
-export interface PeerRequests {
-  readonly [kind: string]: (message: Message, as: MemberKey) => Promise<PeerAnswer> | JsonObject;
-}
+export type PeerRequests = Readonly<Record<string, Handler>>;
 
 const RETIRED = "cluster.retired";
 
@@ -46,73 +24,40 @@ export function isRetired({ records }: Pick<ContentStore, "records">): boolean {
   return records.getValue(RETIRED) === true;
 }
 
-export function peerRequests(options: PeerRequestsOptions): PeerRequests {
-  const { membership, joining, records, replica, sync, rangeSync, exchange } = options;
-  const { reads, usage, listening, report } = options;
-  const requireMember = (as: MemberKey) => {
+export function peerRequests(parts: NodeParts): PeerRequests {
+  const { membership, joining, replica, sync, rangeSync, reads, usage, listening } = parts;
+  const { options: { content: { records } }, core: { exchange } } = parts;
+  const forMembers = (handler: Handler): Handler => (message, as) => {
     const stage = membership.stageOf(as);
     if (stage === undefined) throw new PeerFault("unknownMember", "the member isn't known here");
     if (stage >= STAGE.leaving) throw new PeerFault("expelled", "the member was evicted");
+    return handler(message, as);
   };
-  const requireCompared = () => {
-    if (!joining.mustCompare) return;
-    throw new PeerFault("returning", "the node is reconciling its records");
+  const onceCompared = (handler: Handler): Handler => (message, as) => {
+    if (joining.mustCompare) {
+      throw new PeerFault("returning", "the node is reconciling its records");
+    }
+    return handler(message, as);
   };
   return {
-    "node.report": ({ data }, as) => {
-      requireMember(as);
-      return report(data["isProbe"] === true);
-    },
-    "node.usage": ({ data }, as) => {
-      requireMember(as);
-      return usage.answer(data);
-    },
-    "node.retire": async (_, as) => {
-      requireMember(as);
+    "node.report": forMembers(({ data }) => reportSelf(parts, data["isProbe"] === true)),
+    "node.usage": forMembers(({ data }) => usage.answer(data)),
+    "node.retire": forMembers(async () => {
       joining.retire();
       await records.setValue(RETIRED, true);
-    },
-    "record.read": ({ data }, as) => {
-      requireMember(as);
-      return replica.answerRead(data);
-    },
-    "record.write": async ({ data }, as) => {
-      requireMember(as);
-      await replica.answerWrite(data);
-    },
-    "record.changes": ({ data }, as) => {
-      requireMember(as);
-      requireCompared();
-      return sync.answerChanges(as, data);
-    },
-    "record.fetch": ({ data }) => {
-      requireCompared();
-      return sync.answerFetch(data);
-    },
-    "record.digest": ({ data }) => {
-      requireCompared();
-      return rangeSync.answerDigest(data);
-    },
-    "record.names": ({ data }) => {
-      requireCompared();
-      return rangeSync.answerNames(data);
-    },
-    "bucket.reads": ({ data }, as) => {
-      requireMember(as);
-      return Promise.resolve(reads.answer(data));
-    },
-    "cache.changed": ({ data }, as) => {
-      requireMember(as);
-      return Promise.resolve(reads.answerChanges(data));
-    },
-    "events.listen": (_, as) => {
-      requireMember(as);
-      return listening.answer(as);
-    },
+    }),
+    "record.read": forMembers(({ data }) => replica.answerRead(data)),
+    "record.write": forMembers(({ data }) => replica.answerWrite(data)),
+    "record.changes": forMembers(onceCompared(({ data }, as) => sync.answerChanges(as, data))),
+    "record.fetch": onceCompared(({ data }) => sync.answerFetch(data)),
+    "record.digest": onceCompared(({ data }) => rangeSync.answerDigest(data)),
+    "record.names": onceCompared(({ data }) => rangeSync.answerNames(data)),
+    "bucket.reads": forMembers(({ data }) => Promise.resolve(reads.answer(data))),
+    "cache.changed": forMembers(({ data }) => Promise.resolve(reads.answerChanges(data))),
+    "events.listen": forMembers((_, as) => listening.answer(as)),
     ...exchange.local.handlers,
-    "block.put": async (message, as) => {
-      requireMember(as);
+    "block.put": forMembers(async (message) => {
       await exchange.local.answerPut(message);
-    },
+    }),
   };
 }

@@ -5,7 +5,7 @@
  */
 
 import { ignoreUnavailable } from "../members/unavailable.ts";
-import { RECORD_SCAN_BATCH, type RecordStore } from "./records/content_store.ts";
+import { RECORD_SCAN_BATCH } from "./records/content_store.ts";
 import {
   bucketName,
   type ClusterRecord,
@@ -14,25 +14,17 @@ import {
   type Timestamp,
   uploadName,
 } from "./records/record.ts";
-import { versionRange } from "./records/record_ranges.ts";
-import type { Timers } from "../../base/async/timers.ts";
-import { versionAt, type VersionClock, versionMs } from "./consensus/hybrid_clock.ts";
+import { namePages, versionRange } from "./records/record_ranges.ts";
+import { versionAt, versionMs } from "./consensus/hybrid_clock.ts";
 import { currentVersion, isClosing, tombstone, versionOf } from "./index/object_record.ts";
 import { hasEvents } from "./index/record_events.ts";
-import type { PeerBuckets } from "./index/peer_buckets.ts";
-import type { Quorum } from "./consensus/quorum.ts";
+import type { PeerBuckets, PeerBucketsOptions } from "./index/peer_buckets.ts";
 import type { ClusterRules } from "./rules.ts";
-import type { Sync } from "./consensus/sync.ts";
 
 const PURGES_PER_AGE = 24; // Each purge reads all tombstones, including the recent ones.
 
-export interface ReaperOptions {
-  readonly records: RecordStore;
-  readonly quorum: Quorum;
-  readonly sync: Sync;
+export interface ReaperOptions extends Omit<PeerBucketsOptions, "registers" | "random"> {
   readonly buckets: Pick<PeerBuckets, "reopen">;
-  readonly clock: VersionClock;
-  readonly timers: Timers;
   readonly rules: ClusterRules;
   readonly tombstoneAgeMs: number;
 }
@@ -70,8 +62,10 @@ export class Reaper {
 
   /** Scans all uploads and parts for orphans left by a restart or a late record. */
   async sweep(): Promise<void> {
-    for (const name of this.#names("part")) await this.#sweepPart(name);
-    for (const name of this.#names("upload")) await this.#sweepUpload(name);
+    const namesOf = (kind: RecordKind) =>
+      namePages(this.#options.records, kind).flatMap((names) => names);
+    for (const name of namesOf("part")) await this.#sweepPart(name);
+    for (const name of namesOf("upload")) await this.#sweepUpload(name);
   }
 
   /**
@@ -162,17 +156,5 @@ export class Reaper {
   #isOld(version: Timestamp): boolean {
     const { timers, tombstoneAgeMs } = this.#options;
     return versionMs(version) < timers.now() - tombstoneAgeMs;
-  }
-
-  *#names(kind: RecordKind): Generator<RecordName> {
-    const until = { kind, bucket: "\u{10ffff}", key: "", sub: "" };
-    let after: RecordName = { kind, bucket: "", key: "", sub: "" };
-    for (;;) {
-      const page = this.#options.records.names(after, until, RECORD_SCAN_BATCH);
-      for (const { name } of page) yield name;
-      const last = page.at(-1);
-      if (last === undefined || page.length < RECORD_SCAN_BATCH) return;
-      after = last.name;
-    }
   }
 }

@@ -11,7 +11,7 @@ import { BlockFiles, FOLDERS } from "./block_files.ts";
 import { BlockIndex } from "./block_index.ts";
 import { type BlockStore, type BlockStoreStats, checkBlock } from "../block.ts";
 import type { Database } from "../../../base/disk/database.ts";
-import { type Files, isUnreadable } from "../../../base/disk/files.ts";
+import { type Files, isUnreadable, unlessUnreadable } from "../../../base/disk/files.ts";
 import type { Durability } from "../../../base/disk/group_commit.ts";
 import type { DiskReserve } from "../../../base/disk/disk_reserve.ts";
 import { TimeSlice } from "../../../base/async/concurrency.ts";
@@ -140,12 +140,7 @@ export class DiskBlocks implements BlockStore {
 
   hasFile(hash: string): boolean {
     const known = this.#index.find(hash);
-    try {
-      return known !== undefined && this.#files.sizeOf(hash) === known.size;
-    } catch (error) {
-      if (!isUnreadable(error)) throw error;
-      return false;
-    }
+    return known !== undefined && unlessUnreadable(() => this.#files.sizeOf(hash)) === known.size;
   }
 
   async verify(hash: string): Promise<boolean> {

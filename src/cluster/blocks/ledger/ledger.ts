@@ -228,9 +228,7 @@ export class Ledger {
 
   #change(hash: string): { leasedMs?: number; resetsAge?: true } {
     for (const watch of this.#watches) watch.add(hash);
-    const change = this.#buffer.get(hash) ?? {};
-    this.#buffer.set(hash, change);
-    return change;
+    return this.#buffer.getOrInsert(hash, {});
   }
 
   /** Durably sets the marker, which the next flush removes. */

@@ -48,10 +48,11 @@ interface Range {
   readonly until: NameBound;
 }
 
+/** The numbers of records that a comparison has handled. */
 export interface Difference {
-  readonly fetched: number;
-  readonly pushed: number;
-  readonly dropped: number;
+  fetched: number;
+  pushed: number;
+  dropped: number;
 }
 
 export class RangeSync {
@@ -101,10 +102,7 @@ export class RangeSync {
         ranges.push(...pieces);
         continue;
       }
-      const difference = await this.#reconcile(member, range, dropBefore);
-      total.fetched += difference.fetched;
-      total.pushed += difference.pushed;
-      total.dropped += difference.dropped;
+      await this.#reconcile(member, range, dropBefore, total);
     }
     return total;
   }
@@ -135,14 +133,14 @@ export class RangeSync {
     return bounds.slice(1).map((until, index) => ({ after: bounds[index], until }));
   }
 
-  async #askDigest(member: MemberKey, { after, until }: Range): Promise<RangeDigest> {
+  /** Sends a request about a range to the member, and returns the data of its reply. */
+  async #ask(member: MemberKey, kind: string, { after, until }: Range): Promise<JsonObject> {
     const data = { after: encodeBound(after), until: encodeBound(until) };
-    const reply = await this.#options.peers.call(
-      member,
-      { kind: "record.digest", data },
-      SYNC_CALL_MS,
-    );
-    const { count, sum } = reply.data;
+    return (await this.#options.peers.call(member, { kind, data }, SYNC_CALL_MS)).data;
+  }
+
+  async #askDigest(member: MemberKey, range: Range): Promise<RangeDigest> {
+    const { count, sum } = await this.#ask(member, "record.digest", range);
     if (!isCount(count) || !isCount(sum)) throw malformed("a digest");
     return { count, sum };
   }
@@ -151,25 +149,18 @@ export class RangeSync {
     member: MemberKey,
     range: Range,
     dropBefore: Timestamp | undefined,
-  ): Promise<Difference> {
-    const total = { fetched: 0, pushed: 0, dropped: 0 };
+    total: Difference,
+  ): Promise<void> {
     // Works in batches, because the range can cover all of one node's records if the other is
     // nearly empty.
     for (let from = range.after;;) {
-      const theirs = await this.#askNames(member, { after: from, until: range.until });
+      const { names } = await this.#ask(member, "record.names", { ...range, after: from });
+      const theirs = decodeChanges(names, RECORD_NAMES_MAX);
       const last = theirs.at(-1)?.name;
       const isLast = last === undefined || theirs.length < RECORD_NAMES_MAX;
       const page = { after: from, until: isLast ? range.until : last };
-      const { fetched, pushed, dropped } = await this.#reconcileBatch(
-        member,
-        page,
-        theirs,
-        dropBefore,
-      );
-      total.fetched += fetched;
-      total.pushed += pushed;
-      total.dropped += dropped;
-      if (isLast) return total;
+      await this.#reconcileBatch(member, page, theirs, dropBefore, total);
+      if (isLast) return;
       if (from !== undefined && nameKey(last) === nameKey(from)) throw malformed("later names");
       from = last;
     }
@@ -180,7 +171,8 @@ export class RangeSync {
     range: Range,
     theirs: readonly Omit<Change, "seq">[],
     dropBefore: Timestamp | undefined,
-  ): Promise<Difference> {
+    total: Difference,
+  ): Promise<void> {
     const lacking: RecordName[] = [];
     const known = new Map<string, string>();
     for (const { name, stamp } of theirs) {
@@ -195,8 +187,9 @@ export class RangeSync {
     await this.#options.records.purge(
       dropped.map((record) => ({ name: record, stamp: stampOf(record) })),
     );
-    const pushed = dropBefore === undefined ? toPush.length : 0;
-    return { fetched: lacking.length, pushed, dropped: dropped.length };
+    total.fetched += lacking.length;
+    if (dropBefore === undefined) total.pushed += toPush.length;
+    total.dropped += dropped.length;
   }
 
   /**
@@ -234,16 +227,6 @@ export class RangeSync {
       if (names.length < RECORD_NAMES_MAX) return;
       from = names.at(-1)?.name;
     }
-  }
-
-  async #askNames(
-    member: MemberKey,
-    { after, until }: Range,
-  ): Promise<readonly Omit<Change, "seq">[]> {
-    const data = { after: encodeBound(after), until: encodeBound(until) };
-    const message = { kind: "record.names", data };
-    const reply = await this.#options.peers.call(member, message, SYNC_CALL_MS);
-    return decodeChanges(reply.data["names"], RECORD_NAMES_MAX);
   }
 
   async #push(member: MemberKey, records: readonly ClusterRecord[]): Promise<void> {

@@ -154,15 +154,11 @@ export class Sync {
   pull(member: MemberKey): Promise<void> {
     const current = this.#pulling.get(member);
     if (current === undefined) return this.#startPull(member);
-    let next = this.#nextPull.get(member);
-    if (next === undefined) {
-      next = current.catch(() => {}).then(() => {
+    return this.#nextPull.getOrInsertComputed(member, () =>
+      current.catch(() => {}).then(() => {
         this.#nextPull.delete(member);
         return this.#startPull(member);
-      });
-      this.#nextPull.set(member, next);
-    }
-    return next;
+      }));
   }
 
   /**

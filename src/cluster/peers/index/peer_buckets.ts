@@ -2,9 +2,9 @@
 
 import type { Random } from "../../../base/async/clock.ts";
 import { S3Error } from "../../../base/errors.ts";
-import { RECORD_SCAN_BATCH, type RecordStore } from "../records/content_store.ts";
+import type { RecordStore } from "../records/content_store.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
-import { bucketName, type ClusterRecord, nameOf, type RecordName } from "../records/record.ts";
+import { bucketName, type ClusterRecord } from "../records/record.ts";
 import type { Timers } from "../../../base/async/timers.ts";
 import type { VersionClock } from "../consensus/hybrid_clock.ts";
 import { bucketInfo, bucketRecord, closingBucket, isClosing, tombstone } from "./object_record.ts";
@@ -12,6 +12,7 @@ import type { Quorum } from "../consensus/quorum.ts";
 import type { Registers } from "../consensus/registers.ts";
 import type { Sync } from "../consensus/sync.ts";
 import { BucketClosing, ignoreUnavailable } from "../../members/unavailable.ts";
+import { namePages } from "../records/record_ranges.ts";
 
 const CLOSING_MS_MAX = 2_000; // a bucket deletion that takes longer counts as interrupted
 
@@ -47,7 +48,7 @@ export class PeerBuckets {
     const { quorum, sync } = this.#options;
     await sync.catchUp();
     // Reads each bucket from a quorum, because a local record may not have reached a quorum yet.
-    const records = await quorum.read(this.#names());
+    const records = await quorum.read([...namePages(this.#options.records, "bucket")].flat());
     return records.flatMap((record) => findBucket(record) ?? []).map(bucketInfo);
   }
 
@@ -146,19 +147,6 @@ export class PeerBuckets {
           ? { record: bucketRecord(bucketInfo(current), ballot), answer: undefined }
           : { answer: undefined };
       }).then(() => this.#closing.delete(name), ignoreUnavailable);
-    }
-  }
-
-  /** Returns the names of all local bucket records, including tombstones. */
-  #names(): RecordName[] {
-    const until = bucketName("\u{10ffff}");
-    const names: RecordName[] = [];
-    for (let after = bucketName("");;) {
-      const page = this.#options.records.names(after, until, RECORD_SCAN_BATCH);
-      names.push(...page.map(({ name }) => nameOf(name)));
-      const last = page.at(-1);
-      if (last === undefined || page.length < RECORD_SCAN_BATCH) return names;
-      after = last.name;
     }
   }
 

@@ -3,11 +3,8 @@
  * one scan after startup and updated as records are applied.
  */
 
-import { sleep, type Timers } from "../../../base/async/timers.ts";
-import type { Quorum } from "../consensus/quorum.ts";
-import type { Registers } from "../consensus/registers.ts";
+import { sleep } from "../../../base/async/timers.ts";
 import type { EventQueue, QueuedEvent } from "../../../store/model.ts";
-import { RECORD_SCAN_BATCH, type RecordStore } from "../records/content_store.ts";
 import {
   type ClusterRecord,
   nameKey,
@@ -16,13 +13,13 @@ import {
   type RecordName,
 } from "../records/record.ts";
 import { eventsOf, hasEvents, withEvents } from "./record_events.ts";
+import { namePages } from "../records/record_ranges.ts";
+import type { PeerBucketsOptions } from "./peer_buckets.ts";
 
-export interface PeerEventsOptions {
-  readonly records: RecordStore;
-  readonly quorum: Quorum;
-  readonly registers: Registers;
-  readonly timers: Timers;
-}
+export type PeerEventsOptions = Pick<
+  PeerBucketsOptions,
+  "records" | "quorum" | "registers" | "timers"
+>;
 
 interface Queue extends Pick<EventQueue, "bucket" | "target"> {
   /** The names of the records with events in this queue, by name key, in order of discovery. */
@@ -109,10 +106,7 @@ export class PeerEvents {
   }
 
   #queueOf({ bucket, target }: Pick<EventQueue, "bucket" | "target">): Queue {
-    const id = `${bucket}/${target}`;
-    const queue = this.#queues.get(id) ?? { bucket, target, names: new Map() };
-    this.#queues.set(id, queue);
-    return queue;
+    return this.#queues.getOrInsert(`${bucket}/${target}`, { bucket, target, names: new Map() });
   }
 
   /** Removes a record from the queue, unless it has received new events in the meantime. */
@@ -126,21 +120,9 @@ export class PeerEvents {
 
   async #scan(): Promise<void> {
     const { records, timers } = this.#options;
-    for (const names of this.#nameBatches()) {
+    for (const names of namePages(records, "object")) {
       this.note(names.flatMap((name) => records.find(name) ?? []));
       await sleep(timers, 0); // Yields to requests.
-    }
-  }
-
-  /** Yields the names of all object records in batches, including tombstones. */
-  *#nameBatches(): Generator<readonly RecordName[]> {
-    const until = objectName("\u{10ffff}", "");
-    for (let after = objectName("", "");;) {
-      const page = this.#options.records.names(after, until, RECORD_SCAN_BATCH);
-      yield page.map(({ name }) => nameOf(name));
-      const last = page.at(-1);
-      if (last === undefined) return;
-      after = last.name;
     }
   }
 }

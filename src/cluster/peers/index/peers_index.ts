@@ -4,9 +4,8 @@
  * markers, uploads and parts have separate records.
  */
 
-import type { Random } from "../../../base/async/clock.ts";
 import { S3Error } from "../../../base/errors.ts";
-import type { RecordRange, RecordStore } from "../records/content_store.ts";
+import type { RecordRange } from "../records/content_store.ts";
 import type { KeyIndex } from "../../../store/key_index.ts";
 import { listUploads, type ScanRange, type UploadPlace } from "../../../store/listing.ts";
 import type {
@@ -31,11 +30,9 @@ import {
 } from "../records/record.ts";
 import { versionRange } from "../records/record_ranges.ts";
 import { NULL_VERSION, versionIdOf } from "../../../store/version_id.ts";
-import type { Timers } from "../../../base/async/timers.ts";
 import type { BlockStore } from "../../blocks/block.ts";
 import { type BlockBlob, renewLeases } from "../../blocks/blobs/block_blobs.ts";
 import type { BodyIntakeOptions } from "../../blocks/blobs/body_intake.ts";
-import type { VersionClock } from "../consensus/hybrid_clock.ts";
 import { KeyPlan } from "./key_plan.ts";
 import type { KeyRecords } from "./record_chain.ts";
 import { listLocally, listVersionsLocally } from "./local_listing.ts";
@@ -51,25 +48,15 @@ import {
   uploadRecord,
   versionOf,
 } from "./object_record.ts";
-import { type PeerBuckets, requireBucket } from "./peer_buckets.ts";
+import { type PeerBuckets, type PeerBucketsOptions, requireBucket } from "./peer_buckets.ts";
 import type { PeerEvents } from "./peer_events.ts";
-import type { Quorum } from "../consensus/quorum.ts";
-import type { Registers } from "../consensus/registers.ts";
-import type { Sync } from "../consensus/sync.ts";
 
 const LIST_ATTEMPTS_MAX = 5;
 
-export interface PeersIndexOptions {
-  readonly quorum: Quorum;
-  readonly registers: Registers;
+export interface PeersIndexOptions extends PeerBucketsOptions {
   readonly buckets: PeerBuckets;
   readonly events: PeerEvents;
-  readonly sync: Sync;
-  readonly records: RecordStore;
   readonly blocks: Pick<BlockStore, "findOutage" | "isFull">;
-  readonly clock: VersionClock;
-  readonly timers: Timers;
-  readonly random: Random;
   readonly intake: BodyIntakeOptions;
   /** Returns whether this node has joined and caught up. */
   isReady(): boolean;

@@ -6,9 +6,8 @@
 
 import {
   BACKUP_CONCURRENCY,
-  type BackupFiles,
+  type BackupJob,
   type BackupSummary,
-  type BackupWatch,
   markUnreadable,
   readSource,
   reportUnreadable,
@@ -16,19 +15,16 @@ import {
 import { FOLDERS } from "../../blocks/disks/block_files.ts";
 import type { DiskView } from "../../blocks/disks/disk_view.ts";
 import type { ContentView } from "../records/content_view.ts";
-import { type Files, FSYNC_CONCURRENCY } from "../../../base/disk/files.ts";
+import { FSYNC_CONCURRENCY } from "../../../base/disk/files.ts";
 import { eachLimited } from "../../../base/async/concurrency.ts";
 import { parentOf } from "../../../base/disk/paths.ts";
 
-export interface ContentBackupOptions {
+export interface ContentBackupOptions extends Pick<BackupJob, "files" | "placing" | "watch"> {
   readonly view: ContentView;
   /** The absolute path of the backup, which has `.index` and one `.cas` for all disks. */
   readonly target: string;
   /** An earlier backup on the same file system as the target. */
   readonly previous?: string | undefined;
-  readonly files: Files;
-  readonly placing: BackupFiles;
-  readonly watch: BackupWatch;
 }
 
 /** A disk of the node, and the totals that the backup has taken from it. */

@@ -108,7 +108,7 @@ export class RecordPieces {
     const first = this.#pieceOf(name);
     const count = (sql: string, ...values: string[]) =>
       this.#statements.get<{ n: number | null }>(sql, ...values)?.n ?? 0;
-    return count("SELECT sum(records) AS n FROM pieces WHERE first < ?", first) +
+    return this.#sumOfRecordsBefore(first) +
       count(`SELECT count(*) AS n ${LIVE} AND name <= ?2`, first, name) +
       count(`SELECT count(*) AS n ${DEAD} AND name <= ?2`, first, name);
   }

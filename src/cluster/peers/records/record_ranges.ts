@@ -1,8 +1,13 @@
 /** Shared helpers for scanning ranges of records. */
 
 import type { Target } from "../../../store/object_store.ts";
-import type { RecordRange } from "./content_store.ts";
-import type { RecordHead, RecordKind } from "./record.ts";
+import {
+  type NameBound,
+  RECORD_SCAN_BATCH,
+  type RecordRange,
+  type RecordStore,
+} from "./content_store.ts";
+import type { RecordHead, RecordKind, RecordName } from "./record.ts";
 
 /** Returns the range of a key's noncurrent versions and delete markers, newest first. */
 export function versionRange({ bucket, key }: Target): RecordRange {
@@ -27,5 +32,17 @@ export function* recordPages<Found extends RecordHead>(
     const last = page.at(-1);
     if (last === undefined || page.length < limit) return;
     from = { kind: "after", key: last.key, sub: last.sub };
+  }
+}
+
+/** Lazily yields the names of all records of one kind in batches, including tombstones. */
+export function* namePages(records: RecordStore, kind: RecordKind): Generator<RecordName[]> {
+  const until = { kind, bucket: "\u{10ffff}", key: "", sub: "" };
+  for (let after: NameBound = { ...until, bucket: "" }; after !== undefined;) {
+    const names: RecordName[] = records.names(after, until, RECORD_SCAN_BATCH).map(({ name }) =>
+      name
+    );
+    yield names;
+    after = names.at(-1);
   }
 }

@@ -3,7 +3,6 @@
 import { textToName } from "./name_text.ts";
 import type { ClusterRecord, RecordHead, RecordMark } from "./record.ts";
 import { unpackBlocks } from "../../blocks/block.ts";
-import type { JsonObject } from "../../../base/json.ts";
 
 /** The columns that determine which copy of a record is newer. */
 export interface MarkRow {
@@ -37,7 +36,7 @@ export function rowToHead(row: HeadRow): RecordHead {
   const { kind, bucket, key, sub } = textToName(row.name);
   const { version, patches } = rowToMark(row);
   const isDeleted = row.deleted !== 0;
-  return { kind, bucket, key, sub, version, isDeleted, data: toJson(row.data), patches };
+  return { kind, bucket, key, sub, version, isDeleted, data: JSON.parse(row.data), patches };
 }
 
 export function rowToRecord(row: HeadRow & BodyRow): ClusterRecord {
@@ -53,8 +52,4 @@ export function rowToRecord(row: HeadRow & BodyRow): ClusterRecord {
 export function patchesToJson(patches: ClusterRecord["patches"]): string | null {
   for (const _ in patches) return JSON.stringify(patches);
   return null;
-}
-
-function toJson(text: string): JsonObject {
-  return JSON.parse(text) as JsonObject;
 }

@@ -1,11 +1,8 @@
 /** Multipart uploads and their parts. */
 
-import type { Random } from "../../../base/async/clock.ts";
-import type { Timers } from "../../../base/async/timers.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { type BlockBlob, renewLeases } from "../../blocks/blobs/block_blobs.ts";
-import type { BodyIntakeOptions } from "../../blocks/blobs/body_intake.ts";
 import { foldRowsAsync, uploadFold, uploadPage, type UploadPlace } from "../../../store/listing.ts";
 import type { StoredPart, UploadState } from "../../../store/model.ts";
 import { newUploadId } from "../../../store/rules/multipart.ts";
@@ -17,14 +14,14 @@ import type {
   UploadQuery,
   UploadTarget,
 } from "../../../store/object_store.ts";
-import { type Database, retryConflicts, single } from "./database.ts";
+import { retryConflicts, single } from "./database.ts";
 import { bindQuery, statement } from "./statement.ts";
 import { references, removalOfUpload } from "./key_writes.ts";
-import type { PostgresBuckets } from "./postgres_buckets.ts";
 import { upperKey } from "./postgres_listing.ts";
 import { blobOf, encodeKey, newNumber } from "./rows.ts";
 import { decodeUpload, encodeUpload, findUpload, holdUpload, uploadState } from "./upload_rows.ts";
 import { packBlocks } from "../../blocks/block.ts";
+import type { KeyChangesOptions } from "./key_changes.ts";
 
 /** The shared lock on the gate prevents a concurrent deletion of the bucket. */
 const ADD = single(
@@ -48,18 +45,10 @@ const LIST_PARTS = statement(
   `SELECT info, blocks FROM parts WHERE upload = $1 AND number > $2 ORDER BY number LIMIT $3`,
 );
 
-export interface PostgresUploadsOptions {
-  readonly database: Database;
-  readonly buckets: PostgresBuckets;
-  readonly intake: BodyIntakeOptions;
-  readonly timers: Timers;
-  readonly random: Random;
-}
-
 export class PostgresUploads {
-  readonly #options: PostgresUploadsOptions;
+  readonly #options: KeyChangesOptions;
 
-  constructor(options: PostgresUploadsOptions) {
+  constructor(options: KeyChangesOptions) {
     this.#options = options;
   }
 
