@@ -22,6 +22,7 @@ import type {
 } from "./object_store.ts";
 import { compareUtf8, prefixEnd } from "./names.ts";
 import { isMadeAfter, NULL_VERSION } from "./version_id.ts";
+import type { Version } from "./model.ts";
 
 /** The sort position of a row. Subtypes add a tiebreaker for keys that have several rows. */
 export interface KeyPlace {
@@ -60,7 +61,7 @@ export interface RowSource<Place extends KeyPlace, Row extends Place> {
    * A skip scan, which is like `scan` but returns only the first row of each common prefix. It is
    * undefined if the source cannot do that with one seek per prefix.
    */
-  readonly skipScan: Scan<Place, Row> | undefined;
+  readonly skipScan?: Scan<Place, Row> | undefined;
 }
 
 export interface FoldQuery<Place extends KeyPlace> {
@@ -85,15 +86,7 @@ export interface FoldedPage<Row> {
 
 /** Returns one page of objects. */
 export function listObjects(scan: Scan<KeyPlace, ObjectInfo>, query: ListQuery): ListPage {
-  return listPage(foldObjects({ scan, skipScan: undefined }, query));
-}
-
-/** Returns one page of objects as the source's own rows. */
-export function foldObjects<Row extends KeyPlace>(
-  source: RowSource<KeyPlace, Row>,
-  query: ListQuery,
-): FoldedPage<Row> {
-  return foldRows(source, objectFold(query));
+  return listPage(foldRows({ scan }, objectFold(query)));
 }
 
 export function objectFold(query: ListQuery): FoldQuery<KeyPlace> {
@@ -118,6 +111,12 @@ export interface VersionPlace extends KeyPlace {
 
 export interface ListedVersion extends VersionPlace {
   readonly entry: ListedVersionEntry;
+}
+
+export function listedEntry(version: Version, isLatest: boolean): ListedVersionEntry {
+  return version.kind === "object"
+    ? { kind: "object", object: version.info, isLatest }
+    : { kind: "marker", marker: version.info, isLatest };
 }
 
 /** The `order` of a current version whose id is "null". It sorts after every version id. */
@@ -154,7 +153,7 @@ export function listVersions(
   query: VersionQuery,
   order: string | undefined,
 ): VersionPage {
-  return versionPage(foldListing(scan, versionFold(query, order)));
+  return versionPage(foldRows({ scan }, versionFold(query, order)));
 }
 
 /** Converts a page of objects to a page of versions, for a bucket that was never versioned. */
@@ -221,7 +220,7 @@ function versionPosition(last: VersionEntry | undefined): VersionPosition | unde
 
 /** Returns one page of multipart uploads. */
 export function listUploads(scan: Scan<UploadPlace, UploadInfo>, query: UploadQuery): UploadPage {
-  return uploadPage(foldListing(scan, uploadFold(query)));
+  return uploadPage(foldRows({ scan }, uploadFold(query)));
 }
 
 export function uploadFold(query: UploadQuery): FoldQuery<UploadPlace> {
@@ -249,14 +248,6 @@ export function markerPosition(
 ): ListPosition {
   const prefix = findCommonPrefix(marker, query);
   return prefix === undefined ? { kind: "key", key: marker } : { kind: "prefix", prefix };
-}
-
-/** Runs `foldRows` on a source that has no skip scan. */
-export function foldListing<Place extends KeyPlace, Row extends Place>(
-  scan: Scan<Place, Row>,
-  query: FoldQuery<Place>,
-): FoldedPage<Row> {
-  return foldRows({ scan, skipScan: undefined }, query);
 }
 
 /**

@@ -357,15 +357,12 @@ export interface ListPage {
   readonly next: ListPosition | undefined;
 }
 
-export interface VersionQuery extends Pick<ListQuery, "skipsHashing"> {
-  readonly prefix: string;
-  readonly delimiter: string;
+export interface VersionQuery extends Omit<ListQuery, "after"> {
   /**
    * The exclusive lower bound. The page starts after `key`, or, if `versionId` is given, at the
    * next older version of `key`.
    */
   readonly after: VersionPosition | undefined;
-  readonly limit: number;
 }
 
 export interface VersionPosition {
@@ -463,15 +460,12 @@ export interface CompleteRequest extends UploadTarget {
   readonly cause?: Cause;
 }
 
-export interface UploadQuery {
-  readonly prefix: string;
-  readonly delimiter: string;
+export interface UploadQuery extends Pick<ListQuery, "prefix" | "delimiter" | "limit"> {
   /**
    * The exclusive lower bound. The page starts after `key`, or, if `uploadId` is given, at the next
    * upload of `key`.
    */
   readonly after: { readonly key: string; readonly uploadId?: string } | undefined;
-  readonly limit: number;
 }
 
 export type UploadEntry =

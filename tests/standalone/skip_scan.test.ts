@@ -6,7 +6,7 @@ import { CatalogSession } from "../../src/standalone/catalog/catalog_session.ts"
 import { type Database, migrate, openDatabase } from "../../src/base/disk/database.ts";
 import { textRange } from "../../src/standalone/catalog/directory_scan.ts";
 import { findFold } from "../../src/standalone/catalog/skip_scan.ts";
-import { foldObjects, foldRows, type KeyPlace, type Scan } from "../../src/store/listing.ts";
+import { foldRows, type KeyPlace, objectFold, type Scan } from "../../src/store/listing.ts";
 import type { ListPosition } from "../../src/store/object_store.ts";
 import { Statements } from "../../src/base/disk/statements.ts";
 
@@ -36,11 +36,11 @@ Deno.test("the skip scan produces the same page as grouping row by row", () => {
         world.hold(keys);
         const query = { prefix, delimiter, after, limit };
         const skipScan = world.leads(query);
-        const expected = foldObjects({ scan: world.scan, skipScan: undefined }, query);
-        assertEquals(foldObjects({ scan: world.scan, skipScan }, query), expected);
+        const expected = foldRows({ scan: world.scan, skipScan: undefined }, objectFold(query));
+        assertEquals(foldRows({ scan: world.scan, skipScan }, objectFold(query)), expected);
         // Repeats the comparison with the skip scan alone.
         if (skipScan === undefined) return;
-        assertEquals(foldObjects({ scan: skipScan, skipScan }, query), expected);
+        assertEquals(foldRows({ scan: skipScan, skipScan }, objectFold(query)), expected);
       },
     ),
     RUNS,

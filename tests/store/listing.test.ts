@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import * as fc from "fast-check";
 import {
-  foldListing,
+  foldRows,
   type KeyPlace,
   listObjects,
   listUploads,
@@ -192,7 +192,7 @@ Deno.test("a scan is never asked for less than one row", () => {
       (a, b) => compareUtf8(a.key, b.key),
     ).slice(0, limit);
   };
-  foldListing(scan, { prefix: "", delimiter: "/", from: { kind: "from", key: "" }, limit: 1 });
+  foldRows({ scan }, { prefix: "", delimiter: "/", from: { kind: "from", key: "" }, limit: 1 });
   assert(least >= 1 && least < Infinity);
 });
 

@@ -427,13 +427,17 @@ export function isUnreadable(error: unknown): boolean {
   return error instanceof Deno.errors.PermissionDenied || UNREADABLE_CODES.has(errorCodeOf(error));
 }
 
+/** Rethrows the error, unless it means that a file or directory cannot be read. */
+export function ignoreUnreadable(error: unknown): undefined {
+  if (!isUnreadable(error)) throw error;
+}
+
 /** Returns the result of `read`, or undefined if its file or directory cannot be read. */
 export function unlessUnreadable<T>(read: () => T): T | undefined {
   try {
     return read();
   } catch (error) {
-    if (isUnreadable(error)) return undefined;
-    throw error;
+    return ignoreUnreadable(error);
   }
 }
 

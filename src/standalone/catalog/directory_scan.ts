@@ -19,7 +19,7 @@ import { readFolder, type TreeEntry } from "../files/tree_walk.ts";
 import {
   boundAfter,
   type FoldedPage,
-  foldListing,
+  foldRows,
   type KeyPlace,
   type LowerBound,
   type ScanRange,
@@ -82,15 +82,14 @@ export class DirectoryScan {
       size: SCAN_WINDOWS.listing,
     };
     const id = `${idOf(directory)}\n${query.from}`;
-    let scanning = this.#scanning.get(id);
-    if (scanning === undefined) {
-      scanning = this.#tryScan(directory, query).finally(() => {
-        this.#scanning.delete(id);
-        this.hasLeftWork = true;
-      });
-      this.#scanning.set(id, scanning);
-    }
-    return await scanning;
+    return await this.#scanning.getOrInsertComputed(
+      id,
+      () =>
+        this.#tryScan(directory, query).finally(() => {
+          this.#scanning.delete(id);
+          this.hasLeftWork = true;
+        }),
+    );
   }
 
   /** Scans a whole directory. Returns false if it is unreadable or changes in the meantime. */
@@ -261,10 +260,12 @@ export class DirectoryScan {
       read.scanObjects(bucket, textRange({ from, to: earlier(to, window.range.to) }), limit);
     let from: LowerBound<KeyPlace> | undefined = { kind: "from", key };
     while (from !== undefined) {
-      const page: FoldedPage<ObjectRow> = foldListing<KeyPlace, ObjectRow>(
-        scan,
-        { prefix, delimiter, from, limit: RESCAN_BATCH },
-      );
+      const page: FoldedPage<ObjectRow> = foldRows<KeyPlace, ObjectRow>({ scan }, {
+        prefix,
+        delimiter,
+        from,
+        limit: RESCAN_BATCH,
+      });
       const rows = page.entries.flatMap((entry) => entry.kind === "row" ? entry.row : []);
       const missing = rows.filter((row) => !window.keys.delete(row.key));
       if (missing.length > 0) {

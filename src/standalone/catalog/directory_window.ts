@@ -26,10 +26,7 @@ export interface DirectoryWindow {
   readonly folders: readonly Folder[];
 }
 
-interface Folder {
-  readonly prefix: string;
-  readonly path: string;
-}
+type Folder = Pick<DirectoryRow, "prefix" | "path">;
 
 /** A file, or a subdirectory if it has a path. `place` is its key or prefix. */
 interface Entry {

@@ -26,7 +26,7 @@ export class FileBuckets {
     const { catalog, tree } = this.#context;
     catalog.requireInPlace();
     const names = new Set([
-      ...await tree.listBuckets(),
+      ...tree.places.list(),
       ...catalog.read.listBucketNames(),
     ]);
     const buckets: BucketInfo[] = [];

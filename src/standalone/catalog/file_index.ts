@@ -339,7 +339,12 @@ export class FileIndex implements KeyIndex<FileBlob> {
 
   async removeUpload(target: api.UploadTarget): Promise<boolean> {
     const state = await this.findUpload(target);
-    return state?.kind === "open" && await this.#removeUploads([target.uploadId]) > 0;
+    if (state?.kind !== "open") return false;
+    const temps = await this.#context.catalog.transact((change) =>
+      change.uploads.find(target.uploadId) && deleteUpload(change, target.uploadId)
+    );
+    await this.#context.partFiles.discardAll(temps ?? []);
+    return temps !== undefined;
   }
 
   async listUploads(bucket: string, query: api.UploadQuery): Promise<api.UploadPage> {
@@ -468,21 +473,6 @@ export class FileIndex implements KeyIndex<FileBlob> {
       change.uploads.forgetCompletedBefore(clock.now() - LIMITS.completedUploadsRememberedMs)
     );
     await this.#reconciler.forgetMissing(clock.now() - MISSING_MS_MAX);
-  }
-
-  /** Removes the uploads and returns how many of them existed. */
-  async #removeUploads(ids: readonly string[]): Promise<number> {
-    if (ids.length === 0) return 0;
-    const { catalog, partFiles } = this.#context;
-    let count = 0;
-    const temps = await catalog.transact((change) =>
-      ids.filter((id) => change.uploads.find(id) !== undefined).flatMap((id) => {
-        count++;
-        return deleteUpload(change, id);
-      })
-    );
-    await partFiles.discardAll(temps);
-    return count;
   }
 }
 

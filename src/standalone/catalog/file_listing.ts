@@ -4,6 +4,7 @@
  * one stat per directory in its range, and periodically one stat per file.
  */
 
+import { LRUCache } from "lru-cache";
 import { LIMITS, MiB } from "../../base/limits.ts";
 import { type BucketRow, exactly, type ListedRow } from "../../store/rows/catalog_rows.ts";
 import type { CatalogSession } from "./catalog_session.ts";
@@ -16,15 +17,16 @@ import { placeholderEtag } from "../../store/etag_hash.ts";
 import { keyToPath } from "../files/key_path.ts";
 import { findFold, type Fold } from "./skip_scan.ts";
 import {
-  foldObjects,
   foldRows,
   type KeyPlace,
+  listedEntry,
   type ListedVersion,
   listPage,
   markerPosition,
   mergeVersionPages,
   mergeVersions,
   NEWEST,
+  objectFold,
   orderToFollow,
   type RowSource,
   type ScanRange,
@@ -35,7 +37,6 @@ import {
 } from "../../store/listing.ts";
 import { compareUtf8, prefixEnd } from "../../store/names.ts";
 import type {
-  ListedVersionEntry,
   ListPage,
   ListPosition,
   ListQuery,
@@ -43,7 +44,6 @@ import type {
   VersionQuery,
 } from "../../store/object_store.ts";
 import { ListedObject, versionOf } from "../../store/rows/object_row.ts";
-import type { ScannedVersion } from "./scanned_version.ts";
 import type { FileReconciler } from "./file_reconciler.ts";
 import { NULL_VERSION } from "../../store/version_id.ts";
 import { eachLimited } from "../../base/async/concurrency.ts";
@@ -78,11 +78,11 @@ export class FileListing {
   readonly #context: FileStoreContext;
   readonly #reconciler: FileReconciler;
   readonly #scan: DirectoryScan;
-  /**
-   * When each page's files were last compared with their rows, keyed by the page's bounds, oldest
-   * first.
-   */
-  readonly #checkedAt = new Map<string, number>();
+  /** When each page's files were last compared with their rows, keyed by the page's bounds. */
+  readonly #checkedAt = new LRUCache<string, number>({
+    maxSize: RECHECKED_PAGES_MAX,
+    sizeCalculation: () => 1,
+  });
 
   constructor(context: FileStoreContext, reconciler: FileReconciler, scan: DirectoryScan) {
     this.#context = context;
@@ -192,7 +192,7 @@ export class FileListing {
     const older = rows.map((row) => ({
       key: row.key,
       order: row.id,
-      entry: noncurrentEntry(row),
+      entry: listedEntry(versionOf(row), row.isLatest),
     })).filter(isBehind);
     return mergeVersions(newest, older, limit);
   }
@@ -255,7 +255,7 @@ export class FileListing {
     const listed = (row: ListedRow) =>
       new ListedObject(bucket, withEtag(bucket, row, unreadable), hasVersionIds);
     const source = listedSource(this.#context.catalog.read, bucket, query, listed);
-    const folded = foldObjects(source, query);
+    const folded = foldRows(source, objectFold(query));
     const objects: ListedObject[] = [];
     const prefixes = new Set<string>();
     const witnesses: ListedObject[] = [];
@@ -280,13 +280,13 @@ export class FileListing {
   #changedFiles(bucket: string, { objects }: CatalogPage, query: ListQuery): ListedObject[] {
     const id = [bucket, objects.at(0)?.key, objects.at(-1)?.key, objects.length].join("\n");
     const now = this.#context.clock.now();
-    const age = now - (this.#checkedAt.get(id) ?? -Infinity);
+    const age = now - (this.#checkedAt.peek(id) ?? -Infinity);
     const isFresh = age >= 0 && age < FILE_RECHECK_MS;
     const changed = objects.filter((object) =>
       (object.etag === "" && !query.skipsHashing) ||
       (!isFresh && !isProven(() => this.#isUnchanged(object)))
     );
-    if (changed.length === 0 && !isFresh) this.#rememberCheck(id, now);
+    if (changed.length === 0 && !isFresh) this.#checkedAt.set(id, now);
     return changed;
   }
 
@@ -301,24 +301,6 @@ export class FileListing {
     const found = tree.findFile(bucket, key);
     return found !== undefined && this.#reconciler.isUnchanged(bucket, object.file, found.stat);
   }
-
-  #rememberCheck(id: string, now: number): void {
-    this.#checkedAt.delete(id);
-    this.#checkedAt.set(id, now);
-    if (this.#checkedAt.size <= RECHECKED_PAGES_MAX) return;
-    for (const oldest of this.#checkedAt.keys()) {
-      this.#checkedAt.delete(oldest);
-      return;
-    }
-  }
-}
-
-function noncurrentEntry(row: ScannedVersion): ListedVersionEntry {
-  const version = versionOf(row);
-  const { isLatest } = row;
-  return version.kind === "object"
-    ? { kind: "object", object: version.info, isLatest }
-    : { kind: "marker", marker: version.info, isLatest };
 }
 
 /** Gives an unreadable file a provisional ETag. It is not stored, so the file is hashed later. */

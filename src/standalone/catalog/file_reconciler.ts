@@ -188,12 +188,9 @@ export class FileReconciler implements Disposable {
       return true;
     }
     const id = objectId(bucket, key);
-    let refreshing = this.#refreshing.get(id);
-    if (refreshing === undefined) {
-      refreshing = this.#refresh(bucket, key, mayRead).finally(() => this.#refreshing.delete(id));
-      this.#refreshing.set(id, refreshing);
-    }
-    return await refreshing;
+    const start = () =>
+      this.#refresh(bucket, key, mayRead).finally(() => this.#refreshing.delete(id));
+    return await this.#refreshing.getOrInsertComputed(id, start);
   }
 
   async #refresh(bucket: string, key: string, mayRead: boolean): Promise<boolean> {
@@ -303,7 +300,7 @@ export class FileReconciler implements Disposable {
     const expected = findContentHash(objectInfo(row, null));
     if (expected === undefined) return false;
     const parts = catalog.read.findObjectParts(row.bucket, row.key);
-    const partSizes = parts === undefined ? undefined : filePartSizes(parts, row.meta);
+    const partSizes = filePartSizes(parts, row.meta);
     const { signal } = this.#closing;
     return await hashFile(files, path, row.size, { partSizes, pace, signal }) === expected;
   }

@@ -5,15 +5,11 @@
 
 import { SYSTEM_FOLDERS } from "../../base/disk/disk_names.ts";
 import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
-import { type Files, type FileStat, isMissing, isOtherFileSystem } from "../../base/disk/files.ts";
-import type { BucketPlaces } from "./bucket_places.ts";
+import { type FileStat, isMissing, isOtherFileSystem } from "../../base/disk/files.ts";
 import { keyToPath } from "./key_path.ts";
-import { BUCKET_TEMP, type TempFiles } from "./temp_files.ts";
+import { BUCKET_TEMP, type TempFiles, type TempFilesOptions } from "./temp_files.ts";
 
-export interface BucketDisksOptions {
-  readonly dataDir: string;
-  readonly files: Files;
-  readonly places: BucketPlaces;
+export interface BucketDisksOptions extends Omit<TempFilesOptions, "random"> {
   readonly temps: TempFiles;
   /** Returns some of the bucket's keys from the catalog. */
   readonly sampleKeys?: (bucket: string) => readonly string[];

@@ -13,7 +13,7 @@ import { findVerifier, type ObjectFile, recordDamage } from "../maintenance/read
 import type { PartRow } from "../../store/rows/catalog_rows.ts";
 import type { HotObject } from "../catalog/hot_objects.ts";
 import type { FileBuckets } from "../catalog/file_buckets.ts";
-import { openBytes, openFileObject, readWhole } from "./file_object.ts";
+import { BytesObject, FileObject, readSlice } from "./file_object.ts";
 import type { FileStoreContext } from "./file_store_context.ts";
 import { ifOwner, type OpenFile, WRITE_BUFFER_BYTES } from "../../base/disk/files.ts";
 import type {
@@ -189,19 +189,19 @@ export class FileBlobs implements Blobs<FileBlob> {
 
   // deno-lint-ignore require-await -- the interface requires a promise
   async open(info: ObjectInfo, blob: FileBlob, mustVerify = false): Promise<OpenObject> {
-    if (blob.kind === "bytes") return openBytes(info, blob.bytes);
+    if (blob.kind === "bytes") return new BytesObject(info, blob.bytes);
     this.#context.watches.noteOpen(info.bucket);
     if (info.size > READ_WHOLE_BYTES_MAX) {
       const maySleep = this.#context.waker.maySleep(info.bucket);
       const isVerified = (mustVerify || this.#context.verifiesReads) && blob.kind === "file";
       const verify = isVerified ? findVerifier(this.#context, blob) : undefined;
-      return openFileObject(info, this.#open(blob, info), { verify, maySleep });
+      return new FileObject(info, this.#open(blob, info), { verify, maySleep });
     }
     const bytes = this.#readSmall(info, blob, this.#open(blob, info));
     if (blob.kind === "file" && blob.hot) {
       this.#context.catalog.read.hot.cacheBytes(blob.hot, bytes);
     }
-    return openBytes(info, bytes);
+    return new BytesObject(info, bytes);
   }
 
   hashesParts(size: number): boolean {
@@ -365,7 +365,7 @@ export class FileBlobs implements Blobs<FileBlob> {
     blob: FileBlob,
     file: OpenFile,
   ): Uint8Array<ArrayBuffer> {
-    const bytes = readWhole(object, file);
+    const bytes = readSlice(object, file, 0, object.size);
     if (blob.kind === "file") findVerifier(this.#context, blob)?.(bytes, true);
     return bytes;
   }

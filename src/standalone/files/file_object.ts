@@ -10,11 +10,6 @@ import { READ_WHOLE_BYTES_MAX } from "../../store/hashed_body.ts";
 /** One instance per thread, because it limits the time for which the thread blocks. */
 const cachedReads = new CachedReads(systemTimers.elapsed);
 
-/** Opens an object whose data is in memory. */
-export function openBytes(info: ObjectInfo, bytes: Uint8Array<ArrayBuffer>): OpenObject {
-  return new BytesObject(info, bytes);
-}
-
 /** Inspects the chunks of a whole object before they are sent. An error fails the stream. */
 export type Verifier = (chunk: Uint8Array, isLast: boolean) => void;
 
@@ -24,16 +19,11 @@ export interface FileReading {
   readonly maySleep?: boolean;
 }
 
-/** Opens an object that is backed by `file`, and takes ownership of the file. */
-export function openFileObject(info: ObjectInfo, file: OpenFile, reading: FileReading): OpenObject {
-  return new FileObject(info, file, reading);
-}
-
 /**
- * This is a class because V8 is slow to create object literals with `[Symbol.dispose]`, which costs
- * 2 to 4% of a small GET.
+ * An object whose data is in memory. This is a class because V8 is slow to create object literals
+ * with `[Symbol.dispose]`, which costs 2 to 4% of a small GET.
  */
-class BytesObject implements OpenObject {
+export class BytesObject implements OpenObject {
   readonly #bytes: Uint8Array<ArrayBuffer>;
 
   constructor(readonly info: ObjectInfo, bytes: Uint8Array<ArrayBuffer>) {
@@ -47,7 +37,8 @@ class BytesObject implements OpenObject {
   [Symbol.dispose](): void {}
 }
 
-class FileObject implements OpenObject {
+/** An object that is backed by a file, of which it takes ownership. */
+export class FileObject implements OpenObject {
   readonly info: ObjectInfo;
   readonly #file: OpenFile;
   readonly #reading: FileReading;
@@ -78,18 +69,13 @@ class FileObject implements OpenObject {
   }
 }
 
-/** Reads a small object completely and closes the file. */
-export function readWhole(info: ObjectSize, file: OpenFile): Uint8Array<ArrayBuffer> {
-  return readSlice(info, file, 0, info.size);
-}
-
 type ObjectSize = Pick<ObjectInfo, "bucket" | "key" | "size">;
 
 /**
  * Reads a range and closes the file. The read is synchronous, because an asynchronous one costs ten
  * times as much for small bodies.
  */
-function readSlice(
+export function readSlice(
   info: ObjectSize,
   file: OpenFile,
   start: number,

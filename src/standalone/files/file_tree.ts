@@ -4,7 +4,7 @@
  */
 
 import { Buffer } from "node:buffer";
-import type { Clock, Random } from "../../base/async/clock.ts";
+import type { Clock } from "../../base/async/clock.ts";
 import { S3Error } from "../../base/errors.ts";
 import { type DiskNames, isPortableName, probeDiskNames } from "../../base/disk/disk_names.ts";
 import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
@@ -24,7 +24,7 @@ import { FolderNames } from "./folder_names.ts";
 import { keyToAliasPath, keyToPath, keyToPortablePath } from "./key_path.ts";
 import { SkippedFiles } from "./skipped_files.ts";
 import { hasInvalidName, isInSystemFolder } from "./tree_walk.ts";
-import { BUCKET_VERSIONS, NEW_FILE, TempFiles } from "./temp_files.ts";
+import { BUCKET_VERSIONS, NEW_FILE, TempFiles, type TempFilesOptions } from "./temp_files.ts";
 import { VerifiedFolders } from "./verified_folders.ts";
 
 const RECHECKED_DEPTH_MAX = 32;
@@ -41,9 +41,7 @@ export interface FoundFile {
   readonly plainPath: string | undefined;
 }
 
-export interface FileTreeOptions {
-  readonly dataDir: string;
-  readonly files: Files;
+export interface FileTreeOptions extends Omit<TempFilesOptions, "places"> {
   /** How the data directory's file system treats names (see `probeDiskNames`). */
   readonly diskNames: DiskNames;
   /** Whether a server may be writing to the tree concurrently. */
@@ -51,7 +49,6 @@ export interface FileTreeOptions {
   /** Returns some of the bucket's keys from the catalog, to tell its disk from another one. */
   readonly sampleKeys?: (bucket: string) => readonly string[];
   readonly clock: Clock;
-  readonly random: Random;
 }
 
 /**
@@ -215,11 +212,6 @@ export class FileTree {
     return PLACES[this.#isExact(bucket) ? "exact" : "other"];
   }
 
-  /** Returns the sorted names of the directories that are buckets. */
-  listBuckets(): Promise<string[]> {
-    return Promise.try(() => this.places.list());
-  }
-
   /**
    * Returns the status of the bucket's directory, or undefined if it is missing, is on a
    * disconnected file system, or is the mount point of an unmounted disk.
@@ -266,7 +258,7 @@ export class FileTree {
       const path = toPath(key);
       const found = this.#findRegular(bucket, path);
       if (found === undefined) continue;
-      const isPlain = toPath === keyToPath && found.path === this.#absolute(bucket, path);
+      const isPlain = toPath === keyToPath && found.path === this.absolute(bucket, path);
       return { ...found, plainPath: isPlain ? found.path : undefined };
     }
     return undefined;
@@ -278,7 +270,7 @@ export class FileTree {
    */
   findRecorded(bucket: string, key: string, knownPath: string | undefined): FoundFile | undefined {
     if (!this.#isExact(bucket)) return this.findFile(bucket, key);
-    const path = knownPath ?? this.#absolute(bucket, keyToPath(key));
+    const path = knownPath ?? this.absolute(bucket, keyToPath(key));
     const stat = this.#files.statExpected(path);
     return stat?.kind === "file" && this.#isSymlinkFree(bucket, parentOf(path))
       ? { path, stat, plainPath: path }
@@ -310,7 +302,7 @@ export class FileTree {
    */
   isBehindLink(bucket: string, key: string): boolean {
     const path = parentOf(keyToPath(key));
-    const folder = this.#absolute(bucket, path);
+    const folder = this.absolute(bucket, path);
     if (this.#writable.has(folder)) return false;
     if (this.#follow(bucket, path)?.kind === "symlink") return true;
     this.#writable.add(folder);
@@ -336,10 +328,10 @@ export class FileTree {
    */
   findAnyFile(bucket: string, path = ""): string | undefined {
     try {
-      for (const entry of this.#files.readDirectorySync(this.#absolute(bucket, path))) {
+      for (const entry of this.#files.readDirectorySync(this.absolute(bucket, path))) {
         if (entry.name === NEW_FILE) continue;
         const name = join(path, entry.name);
-        const isOpaque = hasInvalidName(this.#files, this.#absolute(bucket, name));
+        const isOpaque = hasInvalidName(this.#files, this.absolute(bucket, name));
         if (entry.kind !== "directory" || isOpaque) return name;
         const below = this.findAnyFile(bucket, name);
         if (below !== undefined) return below;
@@ -351,7 +343,8 @@ export class FileTree {
     }
   }
 
-  #absolute(bucket: string, path: string): string {
+  /** Returns the absolute form of a path that is relative to the bucket's directory. */
+  absolute(bucket: string, path: string): string {
     return join(this.bucketPath(bucket), path);
   }
 
@@ -379,7 +372,7 @@ export class FileTree {
    */
   findEntry(bucket: string, path: string): FileStat | undefined {
     if (this.isIgnored(bucket, path)) return undefined;
-    const absolute = this.#absolute(bucket, path);
+    const absolute = this.absolute(bucket, path);
     if (this.#isExact(bucket)) {
       const stat = this.#files.stat(absolute);
       return stat && this.findFolder(bucket, parentOf(path)) && stat;
@@ -392,7 +385,7 @@ export class FileTree {
 
   #findRegular(bucket: string, path: string): Pick<FoundFile, "path" | "stat"> | undefined {
     const stat = this.findEntry(bucket, path);
-    const absolute = this.#absolute(bucket, path);
+    const absolute = this.absolute(bucket, path);
     if (stat?.kind === "file") return { path: absolute, stat };
     if (stat?.kind !== "symlink") return undefined;
     const root = this.#files.realPath(this.bucketPath(bucket));
@@ -423,7 +416,7 @@ export class FileTree {
   choosePath(bucket: string, key: string): string {
     const plain = keyToPath(key);
     const isFree = this.#isExact(bucket)
-      ? this.#files.stat(this.#absolute(bucket, plain))?.kind !== "directory"
+      ? this.#files.stat(this.absolute(bucket, plain))?.kind !== "directory"
       : this.#isFree(bucket, plain);
     return isFree ? plain : this.fallbackPath(bucket, key);
   }

@@ -7,6 +7,7 @@
 import { LIMITS } from "../../base/limits.ts";
 import { S3Error } from "../../base/errors.ts";
 import type { Body, BodyDigest } from "../../store/object_store.ts";
+import type { PartRow } from "../../store/rows/catalog_rows.ts";
 
 /** The location of a part: a temp file and an offset in it. */
 export interface PartPlace {
@@ -22,11 +23,7 @@ export interface PartPlace {
 export const WHOLE_FILE = { offset: 0, sizeMax: Infinity, isShared: false } as const;
 
 /** The columns of a part's row that determine its location. */
-interface StoredPart {
-  readonly number: number;
-  readonly size: number;
-  readonly temp: string;
-}
+type StoredPart = Pick<PartRow, "number" | "size" | "temp">;
 
 /**
  * The shared file of one upload. The size of the first part to arrive sets the stride between

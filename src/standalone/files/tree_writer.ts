@@ -5,19 +5,12 @@
 
 import { applyAccess, findWithheld } from "../../base/disk/file_access.ts";
 import { type FileAccess, type Files, ifOwner, isOtherFileSystem } from "../../base/disk/files.ts";
-import { join, parentOf, parentsOf } from "../../base/disk/paths.ts";
+import { parentOf, parentsOf } from "../../base/disk/paths.ts";
 import type { FileTree, FoundFile } from "./file_tree.ts";
 import { createNewFile, hasOwnAccess, newFilePath } from "./folder_access.ts";
 import { directoryToPrefix, keyToPath, pathToKey } from "./key_path.ts";
 import { NEW_FILE, RESTORED } from "./temp_files.ts";
-
-/** A new directory, with the mtime that was set on it, if any. */
-export interface MadeDirectory {
-  readonly bucket: string;
-  readonly prefix: string;
-  readonly path: string;
-  readonly mtime: number | null;
-}
+import type { DirectoryRow } from "../../store/rows/catalog_rows.ts";
 
 /** The effects of one operation on the tree. */
 export interface TreeChange {
@@ -27,14 +20,15 @@ export interface TreeChange {
   readonly hasMtime?: boolean;
   /** The absolute paths of the modified directories, which the caller must sync. */
   readonly touched: readonly string[];
-  readonly made: readonly MadeDirectory[];
+  /** The new directories, with the mtime that was set on each, if any. */
+  readonly made: readonly DirectoryRow[];
   /** The temp names of replaced or removed files, which the caller must discard. */
   readonly trash: readonly string[];
 }
 
 interface Changes extends TreeChange {
   readonly touched: string[];
-  readonly made: MadeDirectory[];
+  readonly made: DirectoryRow[];
   readonly trash: string[];
 }
 
@@ -73,7 +67,7 @@ export class TreeWriter {
     const { names } = this.#tree;
     const files = this.#files;
     const path = this.#tree.choosePath(bucket, key);
-    const to = this.#absolute(bucket, path);
+    const to = this.#tree.absolute(bucket, path);
     const replaced = found && files.findAccess(found.path);
     const sibling = `${parentOf(to)}/${NEW_FILE}`;
     const from = found?.plainPath === to ? sibling : newFilePath(this.#tree, files, bucket, path);
@@ -134,7 +128,7 @@ export class TreeWriter {
       this.#makeParents(bucket, path, change);
       this.#rename(bucket, source, path, change);
     });
-    return { ...change, file: this.#absolute(bucket, path) };
+    return { ...change, file: this.#tree.absolute(bucket, path) };
   }
 
   /**
@@ -148,7 +142,7 @@ export class TreeWriter {
       this.#removeOthers(bucket, path, this.#listOthers(bucket, key, path), change);
     }
     const folders = this.#tree.foldersOf(bucket, key);
-    change.touched.push(...folders.map((folder) => this.#absolute(bucket, folder)));
+    change.touched.push(...folders.map((folder) => this.#tree.absolute(bucket, folder)));
     return change;
   }
 
@@ -167,7 +161,7 @@ export class TreeWriter {
       const neighbor = prefix === undefined ? undefined : findNeighbor?.(prefix);
       const path = neighbor === undefined ? "" : keyToPath(neighbor);
       return path.startsWith(`${folder}/`) &&
-        this.#files.stat(this.#absolute(bucket, path)) !== undefined;
+        this.#files.stat(this.#tree.absolute(bucket, path)) !== undefined;
     };
     return this.#change((change) => {
       for (const toPath of this.#tree.placesOf(bucket)) {
@@ -178,7 +172,7 @@ export class TreeWriter {
 
   makeBucket(bucket: string): TreeChange {
     const path = this.#tree.bucketPath(bucket);
-    const made: MadeDirectory[] = [];
+    const made: DirectoryRow[] = [];
     this.#tree.names.preservingMtime(path, () => {
       if (this.#files.makeDirectory(path)) made.push(this.#markNew(bucket, ""));
     });
@@ -212,10 +206,6 @@ export class TreeWriter {
     }
   }
 
-  #absolute(bucket: string, path: string): string {
-    return join(this.#tree.bucketPath(bucket), path);
-  }
-
   /** Returns the key's relative paths, other than `path`, at which an entry exists. */
   #listOthers(bucket: string, key: string, path: string): string[] {
     return this.#tree.placesOf(bucket).map((toPath) => toPath(key))
@@ -236,13 +226,13 @@ export class TreeWriter {
     isInUse: (folder: string) => boolean,
   ): void {
     const { names } = this.#tree;
-    const absolute = this.#absolute(bucket, path);
+    const absolute = this.#tree.absolute(bucket, path);
     const kind = this.#tree.findEntry(bucket, path)?.kind;
     if (kind !== "file" && kind !== "symlink") return;
     names.preservingMtime(absolute, () => this.#moveToTrash(bucket, absolute, change));
     change.touched.push(parentOf(absolute));
     for (const parent of parentsOf(path).reverse()) {
-      const folder = this.#absolute(bucket, parent);
+      const folder = this.#tree.absolute(bucket, parent);
       if (isInUse(parent) || hasOwnAccess(this.#tree, this.#files, folder)) return;
       if (!names.preservingMtime(folder, () => this.#files.removeDirectory(folder))) return;
       change.touched.push(parentOf(folder));
@@ -252,7 +242,7 @@ export class TreeWriter {
   /** Creates the parent directories of a relative path. Throws if one of them is a symlink. */
   #makeParents(bucket: string, path: string, change: Changes): void {
     for (const folder of ["", ...parentsOf(path)]) {
-      const absolute = this.#absolute(bucket, folder);
+      const absolute = this.#tree.absolute(bucket, folder);
       const kind = this.#files.statExpected(absolute)?.kind;
       if (kind === "directory") continue;
       if (kind === "symlink") {
@@ -265,9 +255,9 @@ export class TreeWriter {
     }
   }
 
-  #markNew(bucket: string, path: string): MadeDirectory {
+  #markNew(bucket: string, path: string): DirectoryRow {
     let mtime: number | null = null;
-    ifOwner(() => mtime = this.#tree.names.mark(this.#absolute(bucket, path)));
+    ifOwner(() => mtime = this.#tree.names.mark(this.#tree.absolute(bucket, path)));
     const prefix = directoryToPrefix(path);
     if (prefix === undefined) throw new Error(`no object key maps to the directory ${path}`);
     return { bucket, prefix, path, mtime };
@@ -275,7 +265,7 @@ export class TreeWriter {
 
   /** Moves a file to its fallback path, because a directory needs its name. */
   #moveAside(bucket: string, path: string, change: Changes): void {
-    const absolute = this.#absolute(bucket, path);
+    const absolute = this.#tree.absolute(bucket, path);
     const placed = pathToKey(path);
     if (placed === undefined) {
       throw new Error(`expected a directory but found a file: ${absolute}`);
@@ -290,7 +280,7 @@ export class TreeWriter {
   #rename(bucket: string, source: Source, path: string, change: Changes): void {
     const { names, temps } = this.#tree;
     const { from } = source;
-    const to = this.#absolute(bucket, path);
+    const to = this.#tree.absolute(bucket, path);
     const rename = () => names.preservingMtime(to, () => this.#replace(bucket, source, to, change));
     const folder = parentOf(from);
     const isTemp = folder === temps.folder() || folder === temps.folder(bucket);

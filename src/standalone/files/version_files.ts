@@ -45,12 +45,9 @@ export class VersionFiles {
    */
   async keep(bucket: string, key: string, id: string, isStill: () => boolean): Promise<void> {
     const place = `${bucket}/${versionPlace(key, id)}`;
-    let keeping = this.#keeping.get(place);
-    if (keeping === undefined) {
-      keeping = this.#keep(bucket, key, id, isStill).finally(() => this.#keeping.delete(place));
-      this.#keeping.set(place, keeping);
-    }
-    await keeping;
+    const start = () =>
+      this.#keep(bucket, key, id, isStill).finally(() => this.#keeping.delete(place));
+    await this.#keeping.getOrInsertComputed(place, start);
   }
 
   async #keep(bucket: string, key: string, id: string, isStill: () => boolean): Promise<void> {

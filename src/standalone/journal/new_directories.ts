@@ -2,7 +2,7 @@
 
 import type { Catalog } from "../catalog/catalog.ts";
 import type { ChangedKeys } from "../catalog/changed_keys.ts";
-import type { MadeDirectory } from "../files/tree_writer.ts";
+import type { DirectoryRow } from "../../store/rows/catalog_rows.ts";
 
 /** The id in ChangedKeys that is changing while there are such directories. */
 export const MADE_FOLDERS = "/";
@@ -10,14 +10,14 @@ export const MADE_FOLDERS = "/";
 export class NewDirectories {
   readonly #catalog: Catalog;
   readonly #movingFiles: ChangedKeys | undefined;
-  readonly #made: MadeDirectory[] = [];
+  readonly #made: DirectoryRow[] = [];
 
   constructor(catalog: Catalog, movingFiles: ChangedKeys | undefined) {
     this.#catalog = catalog;
     this.#movingFiles = movingFiles;
   }
 
-  add(made: readonly MadeDirectory[]): void {
+  add(made: readonly DirectoryRow[]): void {
     if (made.length === 0) return;
     if (this.#made.length === 0) this.#movingFiles?.begin(MADE_FOLDERS);
     this.#made.push(...made);

@@ -11,14 +11,13 @@ import { FSYNC_CONCURRENCY } from "../../base/disk/files.ts";
 export const SETTLE_BATCH_MAX = 512; // materialized files flushed per batch
 export const SETTLE_INTERVAL_MS = 1_000;
 
-export interface SettlerOptions extends Pick<JournaledFiles, "catalog" | "tree" | "files"> {
+export interface SettlerOptions
+  extends Pick<JournaledFiles, "catalog" | "tree" | "files" | "onFault"> {
   readonly entries: JournalEntries;
   readonly newDirectories: NewDirectories;
   readonly isStrict: boolean;
   /** Materializes an entry again, because the fsync of its file failed. */
   readonly rewrite: (entry: JournalEntry) => void;
-  /** Reports background failures that will be retried. */
-  readonly onFault: (what: string, error: unknown) => void;
 }
 
 /**

@@ -182,13 +182,7 @@ export class DiskRecovery implements BucketFiles<FileBlob> {
       yield* rows;
       from = rows.at(-1)?.key;
     }
-    let last: VersionRow | undefined;
-    do {
-      const range = { from: last?.key ?? "", isFromIncluded: true, before: undefined };
-      const rows: VersionRow[] = read.scanVersions(bucket, range, last?.id, RESCAN_BATCH);
-      yield* rows;
-      last = rows.at(-1);
-    } while (last !== undefined);
+    for (const rows of read.allVersions(bucket, RESCAN_BATCH)) yield* rows;
   }
 
   #hasFile(row: ObjectRow | VersionRow): boolean {

@@ -5,7 +5,7 @@
  */
 
 import type { FileStoreContext } from "../files/file_store_context.ts";
-import { isUnreadable } from "../../base/disk/files.ts";
+import { ignoreUnreadable, unlessUnreadable } from "../../base/disk/files.ts";
 import { hashFile } from "../files/file_hash.ts";
 import { findContentHash } from "../../store/etag_hash.ts";
 import type { ObjectRow } from "../../store/rows/catalog_rows.ts";
@@ -36,7 +36,8 @@ export async function hasLostTimes(
     for (const row of read.scanObjects(name, all, FILES_MAX - others.length)) {
       // The file may still belong to the previous version.
       if (read.findJournal(name, row.key) !== undefined) continue;
-      const found = await unlessUnreadable(() => tree.findFile(name, row.key));
+      // An unreadable file must not prevent the server from starting.
+      const found = unlessUnreadable(() => tree.findFile(name, row.key));
       if (found === undefined) continue;
       if (isSameOrShifted(row.mtime, found.stat.mtimeMs)) return false;
       if (found.stat.size === row.size) others.push({ row, path: found.path });
@@ -48,20 +49,9 @@ export async function hasLostTimes(
     const parts = read.findObjectParts(row.bucket, row.key);
     const expected = findContentHash(objectInfo(row, null));
     if (expected === undefined || row.size > ADOPTED_HASH_BYTES_MAX) continue;
-    const partSizes = parts === undefined ? undefined : filePartSizes(parts, row.meta);
-    if (await unlessUnreadable(() => hashFile(files, path, row.size, { partSizes })) === expected) {
-      return true;
-    }
+    const partSizes = filePartSizes(parts, row.meta);
+    const hash = await hashFile(files, path, row.size, { partSizes }).catch(ignoreUnreadable);
+    if (hash === expected) return true;
   }
   return false;
-}
-
-/** Returns undefined for an unreadable file, which must not prevent the server from starting. */
-async function unlessUnreadable<T>(read: () => T | Promise<T>): Promise<T | undefined> {
-  try {
-    return await read();
-  } catch (error) {
-    if (!isUnreadable(error)) throw error;
-    return undefined;
-  }
 }

@@ -51,7 +51,7 @@ export function verifyVersion(context: VerdictContext, row: VersionRow): Promise
   const { bucket, key, id, size, meta } = row;
   const info = noncurrentInfo(row);
   const expected = info && findContentHash(info);
-  const partSizes = sizesOf(read.findVersionParts(bucket, key, id), meta ?? "");
+  const partSizes = filePartSizes(read.findVersionParts(bucket, key, id), meta ?? "");
   return orUnreadable(async () => {
     const found = versions.findExpected(bucket, key, id);
     if (found === undefined) return GONE;
@@ -81,7 +81,7 @@ function verifyJournalBody({ read }: VerdictContext, { row, entry, parts }: RowS
   if (body === undefined) return { kind: "missing", what: "its body is missing from the journal" };
   const expected = findContentHash(objectInfo(row, null));
   if (expected === undefined) return { kind: "unhashed", what: "" };
-  const hash = new EtagHash(sizesOf(parts, row.meta));
+  const hash = new EtagHash(filePartSizes(parts, row.meta));
   hash.update(body);
   return compare(expected, hash.digest(), "bytes in the journal");
 }
@@ -109,14 +109,13 @@ async function verifyFile(
   // Recording the file as new would give its doubtful bytes a hash.
   if (hashStateOf(info) === UNPROVEN) return { kind: "touched", what: touched, path };
   if (expected === undefined) return CHANGED;
-  const hash = await hashFile(files, path, row.size, { partSizes: sizesOf(parts, row.meta), pace });
+  const hash = await hashFile(files, path, row.size, {
+    partSizes: filePartSizes(parts, row.meta),
+    pace,
+  });
   if (isDescribed) return { ...compare(expected, hash, "bytes"), path };
   if (hash !== expected) return { ...CHANGED, hash };
   return { kind: "touched", what: `${touched}, but the content is intact`, path, hash };
-}
-
-function sizesOf(parts: string | undefined, meta: string): number[] | undefined {
-  return parts === undefined ? undefined : filePartSizes(parts, meta);
 }
 
 /** `data` names the hashed bytes in the description of a mismatch. */

@@ -15,9 +15,8 @@ import { findContentHash, hashStateOf, UNPROVEN } from "../../store/etag_hash.ts
 import { listUnrecordedVersions } from "./unrecorded_versions.ts";
 import {
   BACKUP_CONCURRENCY,
-  type BackupFiles,
+  type BackupJob,
   type BackupSummary,
-  type BackupWatch,
   markUnreadable,
   readSource,
   reportUnreadable,
@@ -28,7 +27,7 @@ import type { ObjectRow, VersionRow } from "../../store/rows/catalog_rows.ts";
 import { CatalogSession, RESCAN_BATCH } from "../catalog/catalog_session.ts";
 import type { CatalogView } from "../catalog/catalog_view.ts";
 import type { Database } from "../../base/disk/database.ts";
-import { type Files, FSYNC_CONCURRENCY } from "../../base/disk/files.ts";
+import { FSYNC_CONCURRENCY } from "../../base/disk/files.ts";
 import type { FileTree, FoundFile } from "../files/file_tree.ts";
 import { type TreeChange, TreeWriter } from "../files/tree_writer.ts";
 import { directoryToPrefix } from "../files/key_path.ts";
@@ -49,7 +48,7 @@ import { hashFile } from "../files/file_hash.ts";
 
 const BACKUP_ROUNDS_MAX = 50;
 
-export interface StoreBackupOptions {
+export interface StoreBackupOptions extends Pick<BackupJob, "files" | "placing" | "watch"> {
   readonly source: { readonly view: CatalogView; readonly tree: FileTree };
   readonly target: {
     /** A private copy of the source's catalog. */
@@ -59,9 +58,6 @@ export interface StoreBackupOptions {
   };
   /** An earlier backup on the target's file system, whose unchanged files can be hard-linked. */
   readonly previous?: { readonly view: CatalogView; readonly tree: FileTree } | undefined;
-  readonly files: Files;
-  readonly placing: BackupFiles;
-  readonly watch: BackupWatch;
 }
 
 interface Snapshot extends ObjectSnapshot {
@@ -173,7 +169,7 @@ export class StoreBackup {
    */
   async #takeBuckets(): Promise<string[]> {
     const { source, watch } = this.#options;
-    const folders = await source.tree.listBuckets();
+    const folders = source.tree.places.list();
     const buckets: string[] = [];
     const rows = this.#write.listBuckets().map((row) => row.name);
     for (const name of [...new Set([...rows, ...folders])].sort()) {
@@ -442,7 +438,7 @@ export class StoreBackup {
     if (!isSuspect || entry !== undefined || expected === undefined) {
       return isDescribed ? "same" : "different";
     }
-    const partSizes = parts === undefined ? undefined : filePartSizes(parts, row.meta);
+    const partSizes = filePartSizes(parts, row.meta);
     const hash = await hashFile(files, path, row.size, { partSizes, pace: (n) => watch.pace(n) })
       .catch((error) => Promise.reject(markUnreadable(error)));
     if (hash === expected) return "same";

@@ -6,7 +6,7 @@
  */
 
 import { yieldToEventLoop } from "../../base/async/concurrency.ts";
-import { type Files, isUnreadable } from "../../base/disk/files.ts";
+import { isUnreadable } from "../../base/disk/files.ts";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type {
@@ -21,9 +21,8 @@ import { SYSTEM_BUCKET } from "../../store/names.ts";
 import type { ObjectInfo } from "../../store/object_store.ts";
 import type { ObjectRow, UploadRow, VersionRow } from "../../store/rows/catalog_rows.ts";
 import { objectInfo, wasWritten } from "../../store/rows/object_row.ts";
-import { type CatalogSession, RESCAN_BATCH } from "../catalog/catalog_session.ts";
+import { RESCAN_BATCH } from "../catalog/catalog_session.ts";
 import { isSameSnapshot, takeSnapshot } from "../catalog/object_snapshot.ts";
-import type { FileTree } from "../files/file_tree.ts";
 import {
   findUnreadable,
   listNonBuckets,
@@ -44,12 +43,9 @@ import {
 import { noncurrentInfo } from "./read_verifier.ts";
 import { listUnrecordedVersions } from "./unrecorded_versions.ts";
 
-export interface CheckedStore {
-  readonly read: CatalogSession;
+export interface CheckedStore extends Pick<VerdictContext, "read" | "tree" | "files"> {
   /** Runs `read` on one snapshot of the catalog. */
   inSnapshot<T>(read: () => T): T;
-  readonly tree: FileTree;
-  readonly files: Files;
   readonly repair: StoreRepair | undefined;
   /** Records the hashes that are missing. A check that only reads has none. */
   readonly hasher?: FileHasher;
@@ -117,7 +113,7 @@ export class StoreCheck {
     if (from === undefined) {
       for (const entry of listNonBuckets(files, tree.dataDir)) this.#reportSkipped(entry);
     }
-    const buckets = await this.#listBuckets();
+    const buckets = [...new Set([...tree.places.list(), ...read.listBucketNames()])].sort();
     for (const bucket of buckets) await this.#addToTotal(bucket);
     for (const bucket of buckets) {
       if (bucket < fromBucket || (bucket === fromBucket && stage === "done")) continue;
@@ -134,12 +130,6 @@ export class StoreCheck {
       this.#passed(bucket, "done");
     }
     return { kind: "files", ...this.#counts };
-  }
-
-  async #listBuckets(): Promise<string[]> {
-    const folders = await this.#store.tree.listBuckets();
-    const rows = this.#store.read.listBuckets().map((row) => row.name);
-    return [...new Set([...folders, ...rows])].sort();
   }
 
   /** Sums in batches, because one query would block a running server. */

@@ -270,14 +270,9 @@ export class ListedObject implements ObjectInfo {
 const parsedSettings = new WeakMap<BucketRow, BucketSettings>();
 
 export function settingsOf(row: BucketRow): BucketSettings | undefined {
-  if (row.settings === null) return undefined;
-  let settings = parsedSettings.get(row);
-  if (settings === undefined) parsedSettings.set(row, settings = parseSettings(row.settings));
-  return settings;
-}
-
-function parseSettings(text: string): BucketSettings {
-  return JSON.parse(text);
+  const text = row.settings;
+  if (text === null) return undefined;
+  return parsedSettings.getOrInsertComputed(row, () => JSON.parse(text));
 }
 
 export function bucketInfo(row: BucketRow): BucketInfo {
@@ -323,9 +318,10 @@ export function encodeParts(parts: readonly ObjectPart[]): string {
 }
 
 /** Returns the sizes of the parts in the object's file, including any encryption overhead. */
-export function filePartSizes(parts: string, encodedMeta: string): number[] {
+export function filePartSizes(parts: string | undefined, meta: string): number[] | undefined {
+  if (parts === undefined) return undefined;
   const sizes = decodeParts(parts).map(({ size }) => size);
-  return encodedMeta.startsWith(ENCRYPTION_START) ? sizes.map(encryptedSize) : sizes;
+  return meta.startsWith(ENCRYPTION_START) ? sizes.map(encryptedSize) : sizes;
 }
 
 export function decodeParts(text: string): ObjectPart[] {

@@ -14,14 +14,10 @@ import { decodeHashes } from "../../transport/message_fields.ts";
 import type { BlockRef } from "../block.ts";
 import { BlockPushes, type BlockPushesOptions } from "./block_pushes.ts";
 import { searchBlock, type SearchOptions } from "./block_search.ts";
-import {
-  HASHES_PER_MESSAGE_MAX,
-  ignoreUnreadable,
-  LocalBlocks,
-  type LocalBlocksOptions,
-} from "./local_blocks.ts";
+import { HASHES_PER_MESSAGE_MAX, LocalBlocks, type LocalBlocksOptions } from "./local_blocks.ts";
 import { LostBlocks } from "../ledger/lost_blocks.ts";
 import { placeOfBlock } from "../placement/placement.ts";
+import { ignoreUnreadable } from "../../../base/disk/files.ts";
 
 export type BlockExchangeOptions = SearchOptions & BlockPushesOptions & LocalBlocksOptions;
 
@@ -48,6 +44,7 @@ export class BlockExchange {
    * node has it.
    */
   async fetch({ hash }: Pick<BlockRef, "hash">): Promise<Uint8Array<ArrayBuffer>> {
+    // An unreadable replica counts as absent, so that an intact one replaces it.
     const held = await this.#options.blocks.read(hash).catch(ignoreUnreadable);
     if (held !== undefined) return held;
     const fetching = this.#fetching.get(hash) ??

@@ -1,6 +1,6 @@
 /** Stores and leases blocks on this node, and answers the block messages of other nodes. */
 
-import { isUnreadable } from "../../../base/disk/files.ts";
+import { ignoreUnreadable } from "../../../base/disk/files.ts";
 import type { JsonObject } from "../../../base/json.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { Dht } from "../../dht/dht.ts";
@@ -103,9 +103,4 @@ export class LocalBlocks {
     this.#options.counters.add("blocks_sent");
     return { data: {}, body: bytes };
   }
-}
-
-/** Treats a replica that cannot be read as absent, so that an intact one replaces it. */
-export function ignoreUnreadable(error: unknown): undefined {
-  if (!isUnreadable(error)) throw error;
 }

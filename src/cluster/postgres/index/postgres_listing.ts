@@ -7,6 +7,7 @@ import { Buffer } from "node:buffer";
 import {
   foldRowsAsync,
   type KeyPlace,
+  listedEntry,
   type ListedVersion,
   listPage,
   type LowerBound,
@@ -173,11 +174,7 @@ async function scanVersions(
 
 function noncurrentVersion(bucket: string, row: Row): ListedVersion {
   const placed = placedRow(bucket, row);
-  const version = versionOf(placed);
-  const isLatest = row["is_latest"] === true;
-  const entry = version.kind === "object"
-    ? { kind: "object", object: version.info, isLatest } as const
-    : { kind: "marker", marker: version.info, isLatest } as const;
+  const entry = listedEntry(versionOf(placed), row["is_latest"] === true);
   return { key: placed.key, order: placed.id, entry };
 }
 
