@@ -30,6 +30,7 @@ import { exportStore } from "./import/transfer.ts";
 import { openStopSignal } from "./stop_signal.ts";
 import type { Print } from "./print.ts";
 import { BucketPlaces, protectFolders } from "../standalone/files/bucket_places.ts";
+import { systemTimers } from "../base/async/timers.ts";
 
 /** Each command returns its exit code, and throws StartError if it cannot begin. */
 export const MAINTENANCE = { check, backup, index };
@@ -48,7 +49,7 @@ async function check(config: Config, log: Log, print: Print): Promise<number> {
     dataDir,
     stop: stop.signal,
     clock: systemClock,
-    pace: new ReadRateLimiter(bytesPerSecondMax, systemClock),
+    pace: new ReadRateLimiter(bytesPerSecondMax, systemTimers),
     state: new CheckStateFile(stateFile ?? checkStatePath(dataDir)),
     damaged: new DamagedObjects(dataDir),
     checkKey: createKeyCheck(dataDir, config.encryptionKeys, diskFiles),

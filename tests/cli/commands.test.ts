@@ -16,6 +16,7 @@ import { parseConfig } from "../../src/server/config/config.ts";
 import { openMemoryStore } from "../support/memory_store.ts";
 import { publicPolicy } from "../../src/store/rules/public_policy.ts";
 import type { BucketInfo, ObjectInfo, ObjectMeta } from "../../src/store/object_store.ts";
+import { systemTimers } from "../../src/base/async/timers.ts";
 
 const META: ObjectMeta = { headers: {}, user: {}, tags: {}, acl: "private" };
 const SUMMARY: CheckSummary = {
@@ -69,7 +70,7 @@ async function check(
   const code = await checkStore(store, {
     bar: new ProgressBar(screen),
     print: (line) => lines.push(line),
-    pace: new ReadRateLimiter(Infinity, systemClock),
+    pace: new ReadRateLimiter(Infinity, systemTimers),
     clock: systemClock,
     state: new CheckStateFile(`${temp.path}/${STATE_PATH}`),
     stop: new AbortController().signal,
@@ -225,9 +226,14 @@ Deno.test("check ignores an invalid state file", async () => {
 
 Deno.test("check limits its read rate, and idle time earns no credit", async () => {
   let nowMs = 1000;
-  const pace = new ReadRateLimiter(1_000_000, { now: () => nowMs }, (ms) => {
-    nowMs += ms;
-    return Promise.resolve();
+  const pace = new ReadRateLimiter(1_000_000, {
+    ...systemTimers,
+    now: () => nowMs,
+    after(ms, callback) {
+      nowMs += ms;
+      queueMicrotask(callback);
+      return () => {};
+    },
   });
   const { signal } = new AbortController();
   for (let n = 0; n < 100; n++) await pace.spend(50_000, signal);

@@ -1,21 +1,15 @@
 /** Limits the read rate, to leave disk bandwidth for other processes. */
 
-import type { Clock } from "./clock.ts";
-import { sleep, systemTimers } from "./timers.ts";
-
-/** Resolves after `ms` milliseconds, or as soon as `stop` is aborted. */
-export type Sleep = (ms: number, stop: AbortSignal) => Promise<void>;
+import { sleep, type Timers } from "./timers.ts";
 
 export class ReadRateLimiter {
   readonly #bytesPerSecondMax: number;
-  readonly #clock: Clock;
-  readonly #sleep: Sleep;
+  readonly #timers: Timers;
   #freeAtMs = 0;
 
-  constructor(bytesPerSecondMax: number, clock: Clock, sleep: Sleep = systemSleep) {
+  constructor(bytesPerSecondMax: number, timers: Timers) {
     this.#bytesPerSecondMax = bytesPerSecondMax;
-    this.#clock = clock;
-    this.#sleep = sleep;
+    this.#timers = timers;
   }
 
   /**
@@ -23,14 +17,12 @@ export class ReadRateLimiter {
    * does not accumulate.
    */
   async spend(bytes: number, stop: AbortSignal): Promise<void> {
-    const now = this.#clock.now();
+    const now = this.#timers.now();
     this.#freeAtMs = Math.max(now, this.#freeAtMs) + (1000 * bytes) / this.#bytesPerSecondMax;
     const ms = this.#freeAtMs - now;
     // Timers fire about 1 ms late, so short waits are combined into a longer one.
-    if (ms >= SLEEP_MS_MIN) await this.#sleep(ms, stop);
+    if (ms >= SLEEP_MS_MIN) await sleep(this.#timers, ms, stop);
   }
 }
 
 const SLEEP_MS_MIN = 10;
-
-const systemSleep: Sleep = (ms, stop) => sleep(systemTimers, ms, stop);

@@ -30,8 +30,7 @@ export function createPace(
   { timers, bytesPerSecondMax, wasBusy, busyShare = SCRUB_BUSY_SHARE }: PaceOptions,
   signal: AbortSignal,
 ): CheckWatch["pace"] {
-  const rest = (ms: number) => sleep(timers, ms, signal);
-  const limiter = new ReadRateLimiter(bytesPerSecondMax, timers, rest);
+  const limiter = new ReadRateLimiter(bytesPerSecondMax, timers);
   let resumedMs = timers.elapsed();
   let workedMs = 0;
   return async (bytes) => {
@@ -39,7 +38,7 @@ export function createPace(
     if (workedMs >= SCRUB_SLICE_MS) {
       const restMs = wasBusy() ? workedMs * (1 / busyShare - 1) : 0;
       workedMs = 0;
-      await rest(Math.min(restMs, SCRUB_REST_MS_MAX));
+      await sleep(timers, Math.min(restMs, SCRUB_REST_MS_MAX), signal);
     }
     await limiter.spend(bytes, signal);
     signal.throwIfAborted();

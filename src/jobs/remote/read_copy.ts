@@ -23,10 +23,5 @@ export async function openCopy(
   const request = remote.client.open({ method: "GET", ...target, headers });
   const response = await unlessStatus([404], request);
   if (response === undefined) return undefined;
-  const object = parseRemoteObject(target, response.headers);
-  return {
-    size: object.size,
-    body: response.body,
-    [Symbol.dispose]: () => response[Symbol.dispose](),
-  };
+  return { ...response, size: parseRemoteObject(target, response.headers).size };
 }

@@ -2,7 +2,7 @@
 
 import { ReadRateLimiter } from "../../base/async/read_rate_limiter.ts";
 import { Semaphore } from "../../base/async/semaphore.ts";
-import { sleep, systemTimers, type Timers } from "../../base/async/timers.ts";
+import { systemTimers, type Timers } from "../../base/async/timers.ts";
 import { KiB } from "../../base/limits.ts";
 import type { Body, Tags, Target } from "../../store/object_store.ts";
 import type { Capabilities } from "./capabilities.ts";
@@ -211,10 +211,9 @@ export class RemoteBucket implements Disposable {
   }
 
   /** Returns an object's tags, or undefined if the server does not support tags. */
-  async findTags(key: string, versionId?: string): Promise<Tags | undefined> {
+  async findTags(key: string): Promise<Tags | undefined> {
     if (!(await this.features()).hasTags) return undefined;
-    const query = { tagging: "", versionId };
-    const request = { method: "GET", ...this.locate(key), query } as const;
+    const request = { method: "GET", ...this.locate(key), query: { tagging: "" } } as const;
     return parseTags(await unlessStatus([404], this.client.callXml(request, "Tagging")));
   }
 
@@ -230,10 +229,7 @@ export class RemoteBucket implements Disposable {
    * Returns one page of objects, and the continuation token unless it is the last one. The first
    * page also has all escaped keys.
    */
-  async listPage(
-    prefix: string,
-    { "continuation-token": token }: { readonly "continuation-token"?: string | undefined },
-  ): Promise<ObjectPage> {
+  async listPage(prefix: string, token: string | undefined): Promise<ObjectPage> {
     const escaped = token === undefined ? await this.#findEscaped(prefix) : [];
     if (token !== undefined) await this.features();
     const page = await this.#listing.readPlain({ prefix, token });
@@ -259,7 +255,7 @@ export class RemoteBucket implements Disposable {
 
 function throttleOf(bytesPerSecond: number | undefined, timers: Timers): Throttle | undefined {
   return bytesPerSecond === undefined ? undefined : {
-    rate: new ReadRateLimiter(bytesPerSecond, timers, (ms, stop) => sleep(timers, ms, stop)),
+    rate: new ReadRateLimiter(bytesPerSecond, timers),
     // Each running upload sends a slice per second, so that the server does not time it out.
     slots: new Semaphore(Math.ceil(bytesPerSecond / REMOTE_SLICE_BYTES)),
   };

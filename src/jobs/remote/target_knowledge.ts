@@ -102,16 +102,17 @@ export class TargetKnowledge {
   }
 
   #probe(prober: Prober, name: ProbedCapability): Promise<boolean> {
-    const running = this.#probes.get(name) ??
-      probeCapability(prober.client, rootOf(prober), name).then((found) => {
-        // If a probe is denied, the object's own request names the missing permission. Conditions
-        // are not assumed, because an upload that relies on them skips its HEAD request.
-        const isCapable = found ?? name !== "hasConditions";
-        this.learn(name, isCapable);
-        return isCapable;
-      }).finally(() => this.#probes.delete(name));
-    this.#probes.set(name, running);
-    return running;
+    return this.#probes.getOrInsertComputed(
+      name,
+      () =>
+        probeCapability(prober.client, rootOf(prober), name).then((found) => {
+          // If a probe is denied, the object's own request names the missing permission. Conditions
+          // are not assumed, because an upload that relies on them skips its HEAD request.
+          const isCapable = found ?? name !== "hasConditions";
+          this.learn(name, isCapable);
+          return isCapable;
+        }).finally(() => this.#probes.delete(name)),
+    );
   }
 }
 

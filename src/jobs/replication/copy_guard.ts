@@ -5,7 +5,6 @@
  * decide, so that a full bucket can still evict what was sent earlier. Both work on any node.
  */
 
-import type { Timers } from "../../base/async/timers.ts";
 import { S3Error } from "../../base/errors.ts";
 import { findObject } from "../../store/find_object.ts";
 import type { ObjectInfo } from "../../store/object_store.ts";
@@ -16,16 +15,15 @@ import {
   type ReplicationTarget,
   targetsOf,
 } from "../../store/rules/replication_targets.ts";
-import type { Store } from "../../store/store.ts";
 import { isServerDown, RemoteError } from "../remote/remote_error.ts";
 import type { BucketTarget, Destination } from "./destination.ts";
 import { readVersions, toLocalKey } from "./local_keys.ts";
-import { failureOf, listQueuedKeys } from "./lost_copies.ts";
+import { failureOf, readQueue } from "./lost_copies.ts";
 import { addFailures, type Failure, loadProgress, type Progress } from "./progress.ts";
 import { ALL_BUCKETS, covers, listServerTargets, listUnapplied } from "./server/server_target.ts";
-import type { Sites } from "./sites.ts";
+import type { Sites, SitesOptions } from "./sites.ts";
 import { isProgressComplete } from "./target_report.ts";
-import { type DeclaredTarget, normalizeUrl, type TargetStore } from "./target_store.ts";
+import { type DeclaredTarget, normalizeUrl } from "./target_store.ts";
 
 /** The longest wait for a target's answer. A write to a full bucket waits for it too. */
 const COPY_CHECK_TIMEOUT_MS = 5_000;
@@ -34,13 +32,9 @@ const COPY_CHECK_PAUSE_MS = 30_000;
 /** The objects per `CopyCheck`. Opening one reads the bucket's whole queue. */
 export const COPY_CHECK_BATCH = 1000;
 
-export interface CopyGuardOptions {
-  readonly store: Store<unknown>;
-  readonly targets: TargetStore;
+export interface CopyGuardOptions
+  extends Pick<SitesOptions, "store" | "targets" | "declared" | "isAlone" | "timers"> {
   readonly sites: Pick<Sites, "open">;
-  readonly declared: readonly DeclaredTarget[];
-  readonly isAlone: boolean;
-  readonly timers: Timers;
 }
 
 export interface CopyCheck extends AsyncDisposable {
@@ -83,7 +77,7 @@ export class CopyGuard {
     const checks: TargetCheck[] = [];
     for (const target of stored.filter(isActive)) {
       // A failure is stored before its entry leaves the queue, so the queue is read first.
-      const queued = await listQueuedKeys(store, bucket, target);
+      const queued = await readQueue(store, bucket, target);
       const progress = await loadProgress(store, bucket, target);
       const isVersioned = holdsVersions(target) && found.versioning !== undefined;
       const state = { queued, progress, isVersioned, pauses: this.#pauses };
@@ -113,7 +107,7 @@ export class CopyGuard {
 interface TargetCheckOptions extends CopyGuardOptions, BucketTarget {
   /** Whether a key can have noncurrent versions on the target. */
   readonly isVersioned: boolean;
-  readonly queued: ReadonlySet<string>;
+  readonly queued: ReadonlyMap<string, unknown>;
   readonly progress: Progress;
   readonly pauses: Map<string, number>;
 }

@@ -1,11 +1,8 @@
 /** Schedules the restore drills, and adds their results to the reports of the targets. */
 
 import { type Background, storeBackground } from "../../base/async/background.ts";
-import type { Timers } from "../../base/async/timers.ts";
-import type { Log } from "../../base/log.ts";
 import { reportProblems } from "../../base/problem.ts";
 import { count, formatDuration } from "../../base/quantities.ts";
-import type { Store } from "../../store/store.ts";
 import { admits, type DailyWindow, nextOpeningMs, windowFor } from "../daily_window.ts";
 import type { BucketTarget } from "./destination.ts";
 import { type DrillResult, runDrill } from "./drill.ts";
@@ -18,7 +15,7 @@ import {
   proofNameOf,
   type UnrestorableCopy,
 } from "./proof.ts";
-import type { Sites } from "./sites.ts";
+import type { Sites, SitesOptions } from "./sites.ts";
 import type { TargetReport } from "./target_report.ts";
 
 /** The delay of a target's first drill, and of the retry of one that reached no result. */
@@ -30,11 +27,8 @@ export interface DrillSettings {
   readonly bytesMax: number;
 }
 
-export interface DrillsOptions {
-  readonly store: Store<unknown>;
+export interface DrillsOptions extends Pick<SitesOptions, "store" | "timers" | "log"> {
   readonly sites: Pick<Sites, "open" | "proveState">;
-  readonly timers: Timers;
-  readonly log: Log;
   /** Selects the buckets and the server-wide targets that this node is responsible for. */
   readonly isOwn: (name: string) => boolean;
   readonly drill?: DrillSettings | undefined;

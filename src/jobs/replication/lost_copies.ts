@@ -33,7 +33,7 @@ export async function resendLost(
 ): Promise<readonly InspectedKey[]> {
   const { store, bucket, target } = open;
   if (!findings.some(isLost)) return findings;
-  const queued = await listQueuedKeys(store, bucket, target);
+  const queued = await readQueue(store, bucket, target);
   const { isBehind, comparison } = await loadProgress(store, bucket, target);
   const changing = new Set<string>();
   const failures: Failure[] = [];
@@ -75,14 +75,6 @@ export async function recordLostBucket(
     bucket,
     (all, nowMs) => all.map((each) => each.id === target.id ? markChanged(each, nowMs) : each),
   );
-}
-
-export async function listQueuedKeys(
-  store: Store<unknown>,
-  bucket: string,
-  target: ReplicationTarget,
-): Promise<Set<string>> {
-  return new Set((await readQueue(store, bucket, target)).keys());
 }
 
 /** Returns the queued entries by key. */

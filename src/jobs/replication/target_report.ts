@@ -5,25 +5,18 @@ import { count, formatBytes, formatDuration } from "../../base/quantities.ts";
 import { type Problem, type ProblemReport, reportProblems } from "../../base/problem.ts";
 import { countFailures, type Progress } from "./progress.ts";
 import type { LostTarget } from "./target_store.ts";
-import { isActive, type ReplicationTarget } from "../../store/rules/replication_targets.ts";
+import {
+  isActive,
+  type ReplicationTarget,
+  type TargetSummary,
+} from "../../store/rules/replication_targets.ts";
 import { ATTRIBUTES_MAX } from "./past/bucket_past.ts";
 import { type PastReport, reportPast } from "./past/past_report.ts";
 import { isRecordDue } from "./past/past_upkeep.ts";
 
 /** Scripts depend on this type, so fields are added but never changed. */
-export interface TargetReport extends
-  ProblemReport,
-  Pick<
-    ReplicationTarget,
-    | "id"
-    | "url"
-    | "region"
-    | "bytesPerSecond"
-    | "isDeclared"
-    | "rules"
-    | "serverTargetId"
-    | "keepMs"
-  > {
+export interface TargetReport
+  extends ProblemReport, TargetSummary, Pick<ReplicationTarget, "rules" | "serverTargetId"> {
   readonly bucket: string;
   /**
    * - `current`: nothing is waiting, and the target's server has recently answered. Objects may

@@ -42,6 +42,12 @@ export interface ReplicationTarget {
   readonly serverAddedMs?: number;
 }
 
+/** The fields that the targets of buckets, the server-wide targets and their reports all have. */
+export type TargetSummary = Pick<
+  ReplicationTarget,
+  "id" | "url" | "region" | "bytesPerSecond" | "keepMs" | "isDeclared"
+>;
+
 export interface ReplicationRule {
   readonly id: string;
   /** The rank among the rules that match a key. The highest one applies. */

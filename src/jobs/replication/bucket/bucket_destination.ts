@@ -146,7 +146,7 @@ export class BucketDestination implements Destination<RangeListing> {
   /** Looks up each listed key on both sides, so the listing's order does not matter. */
   async findExtras({ prefix, covers, token }: ExtrasQuery): Promise<ExtrasPage> {
     const bucket = this.#bucket;
-    const page = await this.remote.listPage(prefix, { "continuation-token": token });
+    const page = await this.remote.listPage(prefix, token);
     const keys = page.objects.map(({ key }) => key).filter(covers);
     const found = new Set<string>();
     await eachLimited(keys, INSPECT_CONCURRENCY, async (key) => {

@@ -2,7 +2,6 @@
 
 import { TimeSlice } from "../../../base/async/concurrency.ts";
 import { ReadRateLimiter } from "../../../base/async/read_rate_limiter.ts";
-import { sleep } from "../../../base/async/timers.ts";
 import { diskFiles } from "../../../base/disk/files.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { SYSTEM_BUCKET } from "../../../store/names.ts";
@@ -102,8 +101,7 @@ export class MirrorSite implements ServerSite {
     signal?: AbortSignal,
   ): Promise<Destination> {
     const { store, timers } = this.#context;
-    const create = (limit: number) =>
-      new ReadRateLimiter(limit, timers, (ms, stop) => sleep(timers, ms, stop));
+    const create = (limit: number) => new ReadRateLimiter(limit, timers);
     const rate = bytesPerSecond
       ? this.#rates.getOrInsertComputed(bytesPerSecond, create)
       : undefined;

@@ -84,7 +84,7 @@ export class HistoryFolder {
 
   /** Returns one page of the names of the histories. */
   async listNames(token?: string): Promise<{ names: string[]; token: string | undefined }> {
-    const page = await this.#root.listPage(this.#path + HISTORIES, { "continuation-token": token });
+    const page = await this.#root.listPage(this.#path + HISTORIES, token);
     return {
       names: page.objects.map(({ key }) => key.slice(this.#path.length)),
       token: page.token,

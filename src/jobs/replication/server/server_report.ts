@@ -4,27 +4,16 @@ import { type Problem, type ProblemReport, reportProblems } from "../../../base/
 import { count } from "../../../base/quantities.ts";
 import type { ServerHealth } from "../site.ts";
 import { RETRY_REMEDY, type TargetReport, UNKNOWN_REMEDY } from "../target_report.ts";
-import type { ServerTarget } from "./server_target.ts";
+import type { BucketChoice, ServerTarget } from "./server_target.ts";
 import { type PastReport, sumPasts } from "../past/past_report.ts";
+import type { TargetSummary } from "../../../store/rules/replication_targets.ts";
 
 /**
  * Scripts depend on this type, so fields are added but never changed. The problems replace those of
  * the buckets.
  */
-export interface ServerTargetReport extends
-  ProblemReport,
-  Pick<
-    ServerTarget,
-    | "id"
-    | "url"
-    | "region"
-    | "bytesPerSecond"
-    | "keepMs"
-    | "isDeclared"
-    | "copiesDeletions"
-    | "excluded"
-    | "included"
-  > {
+export interface ServerTargetReport extends ProblemReport, TargetSummary, BucketChoice {
+  readonly copiesDeletions: boolean;
   /** The worst state among the buckets, the settings and the users. */
   readonly state: TargetReport["state"];
   /** The number of buckets whose objects are copied. */

@@ -11,6 +11,7 @@ import {
   findLocalPath,
   type ReplicationTarget,
   targetsOf,
+  type TargetSummary,
 } from "../../../store/rules/replication_targets.ts";
 import { findSystemRecord } from "./system_record.ts";
 
@@ -26,20 +27,11 @@ export interface BucketChoice {
   readonly included: readonly string[];
 }
 
-export interface ServerTarget extends
-  BucketChoice,
-  Pick<
-    ReplicationTarget,
-    | "id"
-    | "url"
-    | "region"
-    | "bytesPerSecond"
-    | "keepMs"
-    | "sealed"
-    | "capabilities"
-    | "isDeclared"
-    | "addedMs"
-  > {
+export interface ServerTarget
+  extends
+    BucketChoice,
+    TargetSummary,
+    Pick<ReplicationTarget, "sealed" | "capabilities" | "addedMs"> {
   readonly copiesDeletions: boolean;
 }
 
