@@ -2,6 +2,7 @@ import type { Print } from "./print.ts";
 import { bannerLines, readyLine, warningLines } from "../server/log/banner.ts";
 import type { Config } from "../server/config/config.ts";
 import type { ListeningServer } from "../server/start_server.ts";
+import { noticeJson } from "../server/log/log.ts";
 
 const SLOW_START_NOTICE_MS = 3_000; // the delay before a slow start is reported
 
@@ -27,7 +28,8 @@ export async function announce(
     .finally(() => clearInterval(timer));
   if (!isReady) return;
   const { minio } = config;
-  const format = minio !== undefined && config.log === "json" ? toJsonLine : String;
+  const isJson = minio !== undefined && config.log === "json";
+  const format = (line: string) => isJson ? noticeJson(line.trim()) : line;
   const lines = minio?.isQuiet
     ? warningLines(config)
     : bannerLines(config, server.url, server.consoleUrl, isNewDataDir);
@@ -40,8 +42,4 @@ export async function announce(
     if (!Deno.stderr.isTerminal()) printError(line);
   }
   print(readyLine(server.url));
-}
-
-function toJsonLine(line: string): string {
-  return JSON.stringify({ time: new Date().toISOString(), notice: line.trim() });
 }

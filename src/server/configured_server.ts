@@ -66,7 +66,7 @@ export function createConfiguredServer(
       ...identity,
       clock,
       random: systemRandom,
-      staging: new Staging(`${config.dataDir}/.tmp`, systemRandom),
+      staging: new Staging(`${config.dataDir}/.tmp`),
       expirations: new Expirations(store, config.lifecycleDayMs),
       replicationStatuses: new ObjectStatuses(store),
       usesDefaultKeys: config.usesDefaultKeys,

@@ -1,7 +1,7 @@
 /** Spools bodies that a handler must receive in full, or read twice, before it changes anything. */
 
 import { createCipheriv, createHash } from "node:crypto";
-import type { Random } from "../base/async/clock.ts";
+import { systemRandom } from "../base/async/clock.ts";
 import { diskFiles, type OpenFile, READ_BUFFER_BYTES } from "../base/disk/files.ts";
 import type { Body, BodyDigest } from "./object_store.ts";
 import { DiskReserve } from "../base/disk/disk_reserve.ts";
@@ -20,19 +20,17 @@ export interface StagedBody extends AsyncDisposable {
 
 export class Staging {
   readonly #directory: string;
-  readonly #random: Random;
 
   /**
    * `directory` is created on demand. The store removes files left by a crash when it next starts.
    */
-  constructor(directory: string, random: Random) {
+  constructor(directory: string) {
     this.#directory = directory;
-    this.#random = random;
   }
 
   /** Writes a body to a temporary file. Throws StorageFull and the body's errors. */
   async keep(body: Body): Promise<StagedBody> {
-    const path = `${this.#directory}/${this.#random.bytes(16).toHex()}`;
+    const path = `${this.#directory}/${systemRandom.bytes(16).toHex()}`;
     const file = await diskFiles.openWritable(path);
     const discard = async () => {
       file.close();

@@ -33,7 +33,7 @@ async function openStore(): Promise<StoreFixture> {
     accessLogs: { isUsed: false, note: () => {}, add: () => {} },
     expirations: new Expirations(store, 86_400_000),
     store,
-    staging: new Staging(tmpdir(), systemRandom),
+    staging: new Staging(tmpdir()),
     clock: systemClock,
     random: systemRandom,
     keyring,

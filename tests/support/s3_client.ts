@@ -134,7 +134,7 @@ export async function openTestServer(options: TestServerOptions = {}): Promise<T
     clock,
     log,
   });
-  const staging = new Staging(TEMP_DIR, systemRandom);
+  const staging = new Staging(TEMP_DIR);
   const lifecycle = new Lifecycle({
     store,
     clock,

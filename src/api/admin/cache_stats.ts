@@ -63,11 +63,8 @@ export interface AccessKeyStats {
   readonly unmeasuredRequests: number;
 }
 
-export interface CachePoint {
+export interface CachePoint
+  extends Pick<CacheStats, "hits" | "misses" | "servedBytes" | "evictions"> {
   /** The start of the step, in milliseconds since the Unix epoch. */
   readonly timeMs: number;
-  readonly hits: number;
-  readonly misses: number;
-  readonly servedBytes: number;
-  readonly evictions: number;
 }

@@ -205,11 +205,8 @@ export class IdentityKeyring implements Keyring {
   }
 
   #policiesOf(identities: Snapshot["identities"], holder: Holder): readonly string[] {
-    let cache = this.#policies.get(identities);
-    if (cache === undefined) this.#policies.set(identities, cache = new Map());
-    let texts = cache.get(holder);
-    if (texts === undefined) cache.set(holder, texts = policiesOf(identities, holder));
-    return texts;
+    return this.#policies.getOrInsertComputed(identities, () => new Map())
+      .getOrInsertComputed(holder, () => policiesOf(identities, holder));
   }
 }
 

@@ -2,9 +2,10 @@
 
 import { findSpaceProblem } from "./disk_usage.ts";
 import type { Problem } from "../problem.ts";
+import type { DiskSpace } from "./files.ts";
 
 // An interface would not be assignable to JSON.
-export type DiskStatus = {
+export type DiskStatus = Partial<DiskSpace> & {
   readonly path: string;
   /** A draining disk is no longer listed, and its blocks are moving to the other disks. */
   readonly state: "online" | "failed" | "draining" | "drained";
@@ -13,11 +14,6 @@ export type DiskStatus = {
   /** The contents and the space of the disk, which are absent while it has failed. */
   readonly blocks?: number;
   readonly bytes?: number;
-  readonly freeBytes?: number;
-  readonly totalBytes?: number;
-  readonly reservedBytes?: number;
-  readonly freeFiles?: number;
-  readonly totalFiles?: number;
   /** The number of corrupt blocks found since the disk was opened. */
   readonly damagedBlocks?: number;
 };

@@ -4,6 +4,7 @@
  */
 
 import { MiB } from "../../base/limits.ts";
+import { sleep, systemTimers } from "../../base/async/timers.ts";
 
 export const LOG_BACKLOG_BYTES_MAX = 1 * MiB;
 const LOG_PAUSE_MS = 20; // the delay for batching log writes
@@ -18,12 +19,11 @@ export interface Sink {
 export class LineWriter implements AsyncDisposable {
   readonly #sink: Sink;
   readonly #encoder = new TextEncoder();
+  readonly #closing = new AbortController();
   #waiting: string[] = [];
   #waitingChars = 0;
   #dropped = 0;
-  #isClosing = false;
   #writing: Promise<void> | undefined;
-  #endPause: (() => void) | undefined;
 
   constructor(sink: Sink) {
     this.#sink = sink;
@@ -42,8 +42,7 @@ export class LineWriter implements AsyncDisposable {
 
   /** Resolves when all queued lines have been written or the sink has failed. */
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#isClosing = true;
-    this.#endPause?.();
+    this.#closing.abort();
     await this.#writing;
   }
 
@@ -53,7 +52,7 @@ export class LineWriter implements AsyncDisposable {
       while (this.#waiting.length > 0) {
         // Waits to collect a batch. Under load, lines arrive during every write, and writing them
         // immediately would add several percent to the time of a small request.
-        if (!this.#isClosing) await this.#pause();
+        await sleep(systemTimers, LOG_PAUSE_MS, this.#closing.signal);
         await this.#write(this.#takeWaiting());
       }
     } catch {
@@ -62,15 +61,6 @@ export class LineWriter implements AsyncDisposable {
     } finally {
       this.#writing = undefined;
     }
-  }
-
-  async #pause(): Promise<void> {
-    const { promise, resolve } = Promise.withResolvers<void>();
-    const timer = setTimeout(resolve, LOG_PAUSE_MS);
-    this.#endPause = resolve;
-    await promise;
-    clearTimeout(timer);
-    this.#endPause = undefined;
   }
 
   #takeWaiting(): Uint8Array {

@@ -103,7 +103,7 @@ function noticeText(text: string): string {
   return `${new Date().toISOString()} - notice: ${text}`;
 }
 
-function noticeJson(text: string): string {
+export function noticeJson(text: string): string {
   return JSON.stringify({ time: new Date().toISOString(), notice: text });
 }
 

@@ -119,11 +119,8 @@ type Answer<Method extends (...args: never[]) => unknown> = Awaited<ReturnType<M
   Transfer<infer Value> ? Value : Awaited<ReturnType<Method>>;
 
 /** The serialized form of an error. A structured clone would lose the error's class and fields. */
-interface SerializedError {
+interface SerializedError extends Partial<Pick<S3Error, "details" | "headers" | "deleteMarker">> {
   readonly code?: S3ErrorCode;
-  readonly details?: S3Error["details"];
-  readonly headers?: S3Error["headers"];
-  readonly deleteMarker?: S3Error["deleteMarker"];
   readonly message: string;
   readonly stack: string | undefined;
   readonly cause?: SerializedError;

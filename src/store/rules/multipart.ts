@@ -30,6 +30,9 @@ export interface CompletionPlan {
   readonly objectParts: readonly ObjectPart[];
 }
 
+/** The format of the ids from `newUploadId`. Any other string cannot name an upload. */
+export const UPLOAD_ID = /^[0-9A-Za-z_-]{1,64}$/;
+
 /**
  * Returns a URL-safe, unguessable id. Ids sort by creation time, which is the order in which S3
  * lists the uploads of one key.

@@ -21,7 +21,11 @@ export function isKeyTaken({ users, serviceAccounts = [] }: Identities, id: stri
 }
 
 /** Returns the fields that every new user, group or policy has. */
-export function newEntity({ random, nowMs }: Draft, prefix: IdPrefix, name: string) {
+export function newEntity(
+  { random, nowMs }: Pick<Draft, "random" | "nowMs">,
+  prefix: IdPrefix,
+  name: string,
+) {
   return { id: newId(prefix, random), name, path: "/", createdMs: nowMs, tags: {} };
 }
 

@@ -18,13 +18,10 @@ export type Result = { readonly [member: string]: Value };
 export type Value = string | number | boolean | Date | undefined | readonly Value[] | Result;
 
 /** A request to IAM or STS, with the services that it needs. */
-export interface ServiceCall {
-  readonly input: Input;
+export interface ServiceCall extends Pick<ActionCall, "input" | "nowMs" | "random"> {
   readonly request: IncomingRequest;
   readonly region: string;
   readonly log: Log;
-  readonly nowMs: number;
-  readonly random: Random;
   readonly store: IdentityStore;
   /** The credentials from the server's configuration. */
   readonly configured: Keyring;

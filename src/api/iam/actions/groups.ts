@@ -1,7 +1,7 @@
 /** Operations on groups. Members inherit the policies of their groups. */
 
 import type { Group } from "../../access/identities/identities.ts";
-import { newId } from "../../access/identities/access_keys.ts";
+import { newEntity } from "../../access/identities/access_keys.ts";
 import { type ActionCall, type Actions, change, read, type Result } from "./action.ts";
 import {
   conflict,
@@ -37,11 +37,8 @@ function createGroup({ input, identities, nowMs, random }: ActionCall): Result {
   const name = requireName(input, "GroupName");
   requireNew(identities.groups, name);
   const group: Group = {
-    id: newId("AGPA", random),
-    name,
+    ...newEntity({ random, nowMs }, "AGPA", name),
     path: pathOf(input),
-    createdMs: nowMs,
-    tags: {},
     inline: [],
     attached: [],
     members: [],

@@ -15,7 +15,7 @@ import {
   policyArn,
   type PolicyVersion,
 } from "../../access/identities/identities.ts";
-import { newId } from "../../access/identities/access_keys.ts";
+import { newEntity } from "../../access/identities/access_keys.ts";
 import {
   type ActionCall,
   type Actions,
@@ -107,10 +107,8 @@ function createPolicy({ input, identities, nowMs, random }: ActionCall): Result 
   requireNew(identities.policies, name);
   const document = requireDocument(input, "PolicyDocument", "identity");
   const policy: ManagedPolicy = {
-    id: newId("ANPA", random),
-    name,
+    ...newEntity({ random, nowMs }, "ANPA", name),
     path: pathOf(input),
-    createdMs: nowMs,
     tags: tagsOf(input),
     description: input.get("Description") ?? "",
     versions: [{ id: "v1", document, createdMs: nowMs }],

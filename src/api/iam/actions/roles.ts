@@ -8,7 +8,7 @@ import {
   refuseAmbiguousPrincipals,
 } from "../../access/policy/policy.ts";
 import { idsOf, type Role } from "../../access/identities/identities.ts";
-import { newId } from "../../access/identities/access_keys.ts";
+import { newEntity } from "../../access/identities/access_keys.ts";
 import { type ActionCall, type Actions, change, read, type Result } from "./action.ts";
 import { boundaryActions, describeBoundary, findBoundary } from "./boundaries.ts";
 import {
@@ -54,10 +54,8 @@ function createRole(call: ActionCall): Result {
   const name = requireRoleName(input, "RoleName");
   requireNew(identities.roles, name);
   const role: Role = {
-    id: newId("AROA", random),
-    name,
+    ...newEntity({ random, nowMs }, "AROA", name),
     path: pathOf(input),
-    createdMs: nowMs,
     tags: tagsOf(input),
     description: input.get("Description") ?? "",
     ...requireTrust(call, "AssumeRolePolicyDocument"),

@@ -4,6 +4,7 @@ import { S3Error } from "../../../base/errors.ts";
 import {
   isKeyTaken,
   keyTaken,
+  newEntity,
   newId,
   newSecret,
   requireRoomForKey,
@@ -75,10 +76,8 @@ function createUser(call: ActionCall): Result {
     });
   }
   const user: User = {
-    id: newId("AIDA", random),
-    name,
+    ...newEntity({ random, nowMs }, "AIDA", name),
     path: pathOf(input),
-    createdMs: nowMs,
     tags: tagsOf(input),
     inline: [],
     attached: [],

@@ -23,7 +23,7 @@ import {
   type Details,
   findCopiedRead,
 } from "./implied_accesses.ts";
-import { findLogKey, type Logging, parseStoredLogging } from "./logging_document.ts";
+import { findLogKey, type LogObject, parseStoredLogging } from "./logging_document.ts";
 
 const ACCESS_LOG_STOP_MS = 5_000; // the time allowed for flushing access logs at shutdown
 const ACCESS_LOG_OBJECT_CHARS = 1 * MiB; // the size at which a log object is written early
@@ -39,12 +39,8 @@ export interface AccessLogsOptions {
 }
 
 /** A bucket with access logging enabled. */
-interface Source {
-  readonly name: string;
+interface Source extends Pick<LogObject, "name" | "owner" | "region" | "logging"> {
   readonly createdMs: number;
-  readonly owner: string | undefined;
-  readonly region: string;
-  readonly logging: Logging;
 }
 
 /**

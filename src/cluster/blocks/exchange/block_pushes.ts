@@ -235,19 +235,11 @@ export class BlockPushes {
   }
 
   #windowOf(member: MemberKey): PushWindow {
-    let window = this.#windows.get(member);
-    if (window === undefined) {
+    return this.#windows.getOrInsertComputed(member, () => {
       const { outgoingBytes } = splitBodyMemory(this.#options.bodyMemoryBytesMax);
-      this.#windows.set(
-        member,
-        window = new PushWindow(
-          Math.ceil(outgoingBytes * WINDOW_SHARE),
-          this.#options.timers,
-          BLOCK_LAG_MS,
-        ),
-      );
-    }
-    return window;
+      const bytesMax = Math.ceil(outgoingBytes * WINDOW_SHARE);
+      return new PushWindow(bytesMax, this.#options.timers, BLOCK_LAG_MS);
+    });
   }
 
   /**

@@ -16,7 +16,7 @@ import type {
   StoredVersion,
   UploadState,
 } from "../../../store/model.ts";
-import { newUploadId } from "../../../store/rules/multipart.ts";
+import { newUploadId, UPLOAD_ID } from "../../../store/rules/multipart.ts";
 import type * as api from "../../../store/object_store.ts";
 import {
   bucketName,
@@ -63,11 +63,6 @@ export interface PeersIndexOptions extends PeerBucketsOptions {
   /** Throws ServiceUnavailable unless this node is ready. */
   requireReady(): void;
 }
-
-/**
- * The format of the ids from `newUploadId`. Any other id names no upload and is not sent to peers.
- */
-const UPLOAD_ID = /^[0-9A-Za-z_-]{1,64}$/;
 
 export class PeersIndex implements KeyIndex<BlockBlob> {
   readonly #options: PeersIndexOptions;
@@ -339,6 +334,7 @@ export class PeersIndex implements KeyIndex<BlockBlob> {
   async #findUpload({ bucket, key, uploadId }: api.UploadTarget) {
     this.#options.requireReady();
     const names = [bucketName(bucket)];
+    // A malformed id is not sent to the peers.
     if (UPLOAD_ID.test(uploadId)) names.push(uploadName(bucket, key, uploadId));
     const [bucketRecord, upload] = await this.#options.quorum.read(names);
     const home = requireBucket(bucketRecord);

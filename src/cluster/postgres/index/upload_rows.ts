@@ -9,9 +9,7 @@ import type { ObjectRow, UploadRow } from "../../../store/rows/catalog_rows.ts";
 import { objectInfo, uploadInfo, uploadRow } from "../../../store/rows/object_row.ts";
 import { bindQuery, type Query, type Row, statement } from "./statement.ts";
 import { encodeKey } from "./rows.ts";
-
-/** The format of the ids from `newUploadId`. Any other string cannot name an upload. */
-const UPLOAD_ID = /^[0-9A-Za-z_-]{1,64}$/;
+import { UPLOAD_ID } from "../../../store/rules/multipart.ts";
 
 const IS_THIS = "id = $3 AND bucket = $1 AND key = $2";
 /** Searches both tables in one query, because completion moves an upload from one to the other. */
