@@ -8,21 +8,21 @@ import { retryOn } from "../base/async/backoff.ts";
 import type {
   Body,
   BodyDigest,
+  KeyAddress,
   ObjectInfo,
   OpenObject,
-  Target,
-  UploadTarget,
+  UploadAddress,
 } from "./object_store.ts";
 
 const BLOB_ATTEMPTS_MAX = 20; // attempts to use a blob that keeps being replaced
 
-export interface BlobTarget extends Target {
+export interface BlobTarget extends KeyAddress {
   /** The expected length of the body, if known. It is only a hint. */
   readonly sizeHint?: number | undefined;
   /** The sizes of the parts, which make the digest a multipart ETag. See `Blobs.hashesParts`. */
   readonly partSizes?: readonly number[] | undefined;
   /** The upload and part number, if the blob is a part of a multipart upload. */
-  readonly part?: Pick<UploadTarget, "uploadId"> & { readonly number: number };
+  readonly part?: Pick<UploadAddress, "uploadId"> & { readonly number: number };
 }
 
 export interface Blobs<Blob> {
@@ -40,16 +40,16 @@ export interface Blobs<Blob> {
   /**
    * Copies a blob for another version, by hard link or in the kernel if possible. Throws BlobGone.
    */
-  copy(source: Blob, to: Target): Promise<Blob>;
+  copy(source: Blob, to: KeyAddress): Promise<Blob>;
   /**
    * Returns the blob to commit in place of `blob`, which is a new copy of `source`. An engine that
    * stores objects as files makes the copy as private as the source.
    */
-  restrictCopy?(blob: Blob, source: Blob, to: Target): Promise<Blob>;
+  restrictCopy?(blob: Blob, source: Blob, to: KeyAddress): Promise<Blob>;
   /**
    * Concatenates the parts of an upload, without copying if they are contiguous. Throws BlobGone.
    */
-  join(parts: readonly Blob[], to: UploadTarget): Promise<Blob>;
+  join(parts: readonly Blob[], to: UploadAddress): Promise<Blob>;
   /**
    * Opens a blob for reading. Throws BlobGone or ObjectDamaged. With `mustVerify`, a stream of the
    * whole blob fails before its last bytes if it is damaged.

@@ -3,7 +3,7 @@
 import { S3Error } from "../base/errors.ts";
 import { isCache } from "./quota.ts";
 import { ObjectDamaged } from "./damaged_objects.ts";
-import type { ObjectInfo, ObjectStore, Target } from "./object_store.ts";
+import type { KeyAddress, ObjectInfo, ObjectStore } from "./object_store.ts";
 
 /**
  * Verifies an entry before any of it is sent, because most tools fail the build if a download
@@ -11,7 +11,10 @@ import type { ObjectInfo, ObjectStore, Target } from "./object_store.ts";
  * in a served folder is never dropped, and neither is an entry whose node may only be unreachable.
  * Returns the version that was verified.
  */
-export async function requireSoundEntry(store: ObjectStore, target: Target): Promise<ObjectInfo> {
+export async function requireSoundEntry(
+  store: ObjectStore,
+  target: KeyAddress,
+): Promise<ObjectInfo> {
   // The lookup does not count as a use, which would keep a damaged entry from being evicted.
   const info = await store.head({ ...target, isBackground: true });
   try {

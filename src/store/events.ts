@@ -5,7 +5,7 @@
 
 import { minioMetadata } from "./minio_metadata.ts";
 import type { Change, KeyState, Rule, Stamp, Version } from "./model.ts";
-import type { Cause, ObjectInfo, ObjectMeta, Target } from "./object_store.ts";
+import type { Cause, KeyAddress, ObjectInfo, ObjectMeta } from "./object_store.ts";
 import type { KeyChange } from "./quota.ts";
 import { versionIdOf } from "./version_id.ts";
 
@@ -37,7 +37,7 @@ export const MINIO_EVENT_NAMES: Readonly<Partial<Record<EventName, string>>> = {
   "LifecycleExpiration:DeleteMarkerCreated": "ObjectRemoved:DeleteMarkerCreated",
 };
 
-export interface ObjectEvent extends Target {
+export interface ObjectEvent extends KeyAddress {
   readonly name: EventName;
   readonly timeMs: number;
   readonly versionId: string | undefined;

@@ -1,12 +1,12 @@
 import { S3Error } from "../base/errors.ts";
-import type { ObjectInfo, ObjectStore, VersionTarget } from "./object_store.ts";
+import type { ObjectInfo, ObjectStore, VersionAddress } from "./object_store.ts";
 
 const ABSENT = ["NoSuchKey", "NoSuchVersion", "MethodNotAllowed"];
 
 /** Returns the object, or undefined if it is missing or is a delete marker. Throws NoSuchBucket. */
 export async function findObject(
   store: Pick<ObjectStore, "head">,
-  target: VersionTarget,
+  target: VersionAddress,
 ): Promise<ObjectInfo | undefined> {
   try {
     return await store.head(target);

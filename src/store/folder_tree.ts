@@ -1,6 +1,6 @@
 /** Describes what the files of a single server have beyond their objects. */
 
-import type { Target } from "./object_store.ts";
+import type { KeyAddress } from "./object_store.ts";
 
 export const USUAL_FILE_MODE = 0o644;
 export const USUAL_FOLDER_MODE = 0o755;
@@ -15,7 +15,7 @@ export interface FolderTree {
   /** Resolves when the files show all committed changes. */
   flush(): Promise<void>;
   /** Returns the file of a current version, unless the journal has yet to write it. */
-  findPath(target: Target): string | undefined;
+  findPath(target: KeyAddress): string | undefined;
 }
 
 export interface ListedFolder {

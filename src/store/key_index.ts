@@ -19,13 +19,13 @@ import type {
   ObjectPart,
   ObjectStore,
   PartInfo,
+  UploadAddress,
   UploadInfo,
   UploadPage,
   UploadQuery,
-  UploadTarget,
+  VersionAddress,
   VersionPage,
   VersionQuery,
-  VersionTarget,
 } from "./object_store.ts";
 import type { FolderTree } from "./folder_tree.ts";
 
@@ -78,16 +78,16 @@ export interface KeyIndex<Blob> extends AsyncDisposable, Pick<ObjectStore, "find
   deleteBucket(name: string): Promise<void>;
 
   /** Returns the named version, or the current version if none is named. */
-  find(target: VersionTarget): Promise<StoredVersion<Blob> | undefined>;
+  find(target: VersionAddress): Promise<StoredVersion<Blob> | undefined>;
   /** Returns the parts of a multipart object, or undefined for any other object. */
-  findParts(target: VersionTarget): Promise<readonly ObjectPart[] | undefined>;
+  findParts(target: VersionAddress): Promise<readonly ObjectPart[] | undefined>;
   /**
    * Applies a rule to one key, atomically and linearizably. Resolves when the change is durable. If
    * `rule` throws, the state that it saw is made durable before the error is rethrown, so that no
    * request is rejected because of a write that a crash then undoes.
    */
   change<Answer>(
-    target: VersionTarget & { readonly uploadId?: string },
+    target: VersionAddress & { readonly uploadId?: string },
     rule: Rule<Blob, Answer>,
   ): Promise<Answer>;
   /**
@@ -111,15 +111,15 @@ export interface KeyIndex<Blob> extends AsyncDisposable, Pick<ObjectStore, "find
   listVersions(bucket: string, query: VersionQuery): Promise<VersionPage>;
 
   createUpload(upload: Omit<UploadInfo, "initiatedMs" | "uploadId">): Promise<UploadInfo>;
-  findUpload(target: UploadTarget): Promise<UploadState | undefined>;
+  findUpload(target: UploadAddress): Promise<UploadState | undefined>;
   /** Removes an upload. Returns false if it does not exist. */
-  removeUpload(target: UploadTarget): Promise<boolean>;
+  removeUpload(target: UploadAddress): Promise<boolean>;
   listUploads(bucket: string, query: UploadQuery): Promise<UploadPage>;
   /** Stores a part, replacing any part with the same number. Throws NoSuchUpload. */
-  putPart(target: UploadTarget, part: Omit<PartInfo, "modifiedMs">, blob: Blob): Promise<PartInfo>;
+  putPart(target: UploadAddress, part: Omit<PartInfo, "modifiedMs">, blob: Blob): Promise<PartInfo>;
   /** Lists the parts with numbers greater than `after`, in ascending order. */
   listParts(
-    target: UploadTarget,
+    target: UploadAddress,
     after: number,
     limit: number,
   ): Promise<readonly StoredPart<Blob>[]>;

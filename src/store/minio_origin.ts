@@ -6,10 +6,10 @@
 import { LIMITS } from "../base/limits.ts";
 import type {
   BucketInfo,
+  KeyAddress,
   ObjectStore,
-  Target,
+  VersionAddress,
   VersionPosition,
-  VersionTarget,
 } from "./object_store.ts";
 import { importedVersionId, isUuid, publicVersionId, versionIdOf } from "./version_id.ts";
 
@@ -33,7 +33,7 @@ export function isFromMinio(store: Settings, bucket: string): boolean {
  * Returns the target with the key under which the object is stored. If a key begins with a slash,
  * MinIO removes that slash and collapses repeated slashes, and so does an imported bucket.
  */
-export function withStoredKey<T extends Target>(store: Settings, target: T): T {
+export function withStoredKey<T extends KeyAddress>(store: Settings, target: T): T {
   if (!target.key.startsWith("/") || !isFromMinio(store, target.bucket)) return target;
   const key = target.key.replace(/\/+/g, "/").slice(1);
   return key === "" ? target : { ...target, key };
@@ -52,7 +52,7 @@ export function findPolicySource({ policy, settings }: BucketInfo): string | und
  * an id that no version has and that sorts after all others, so that a listing which resumes there
  * skips nothing.
  */
-export function withStoredVersionId<T extends VersionTarget>(
+export function withStoredVersionId<T extends VersionAddress>(
   index: Pick<ObjectStore, "listVersions">,
   target: T,
 ): T | Promise<T> {
@@ -67,7 +67,7 @@ export function withStoredVersionId<T extends VersionTarget>(
 /** Returns the stored id of the key's version that has MinIO's `uuid`, if there is one. */
 async function findImportedVersion(
   index: Pick<ObjectStore, "listVersions">,
-  { bucket, key }: Target,
+  { bucket, key }: KeyAddress,
   uuid: string,
 ): Promise<string | undefined> {
   let after: VersionPosition | undefined;

@@ -158,9 +158,7 @@ export interface ObjectPart {
   readonly checksum?: string;
 }
 
-export interface ObjectInfo {
-  readonly bucket: string;
-  readonly key: string;
+export interface ObjectInfo extends KeyAddress {
   readonly size: number;
   /** The unquoted ETag: 32 hex digits, followed by `-N` for a multipart object with N parts. */
   readonly etag: string;
@@ -177,9 +175,7 @@ export interface ObjectInfo {
 }
 
 /** A version that marks its key as deleted. */
-export interface DeleteMarker {
-  readonly bucket: string;
-  readonly key: string;
+export interface DeleteMarker extends KeyAddress {
   readonly versionId: string;
   readonly modifiedMs: number;
 }
@@ -235,13 +231,13 @@ export interface WriteCondition {
   readonly mayBypassGovernance?: boolean;
 }
 
-export interface Target {
+export interface KeyAddress {
   readonly bucket: string;
   readonly key: string;
 }
 
 /** An object, or one version of it. */
-export interface VersionTarget extends Target {
+export interface VersionAddress extends KeyAddress {
   /** The version, which defaults to the current one. */
   readonly versionId?: string | undefined;
   /** Whether a background job reads the object. An evicting quota does not count that as a use. */
@@ -268,7 +264,7 @@ export interface Cause {
   readonly requestId?: string;
 }
 
-export interface PutRequest extends Target {
+export interface PutRequest extends KeyAddress {
   readonly body: Body;
   /**
    * The expected length of the body, if known. It is only a hint for choosing a buffer or a file.
@@ -286,8 +282,8 @@ export interface PutRequest extends Target {
 }
 
 export interface CopyRequest {
-  readonly from: VersionTarget;
-  readonly to: Target;
+  readonly from: VersionAddress;
+  readonly to: KeyAddress;
   /**
    * Returns the copy's metadata, or throws if a copy condition fails. It is called with the
    * resolved source. If the plan's `checksum` is an algorithm, the store computes that checksum.
@@ -387,7 +383,7 @@ export interface VersionPage {
   readonly next: VersionPosition | undefined;
 }
 
-export interface UploadInit extends Target {
+export interface UploadInit extends KeyAddress {
   /** The initiator's access key. */
   readonly initiator: string | undefined;
   /**
@@ -404,7 +400,7 @@ export interface UploadInfo extends UploadInit {
   readonly initiatedMs: number;
 }
 
-export interface UploadTarget extends Target {
+export interface UploadAddress extends KeyAddress {
   readonly uploadId: string;
 }
 
@@ -420,7 +416,7 @@ export interface PartInfo {
   readonly stored?: BytesInfo;
 }
 
-export interface PutPartRequest extends UploadTarget {
+export interface PutPartRequest extends UploadAddress {
   readonly number: number;
   readonly body: Body;
   readonly sizeHint?: number;
@@ -445,7 +441,7 @@ export interface CompletedPart {
   readonly checksum?: { readonly algorithm: ChecksumAlgorithm; readonly value: string };
 }
 
-export interface CompleteRequest extends UploadTarget {
+export interface CompleteRequest extends UploadAddress {
   /**
    * The parts, of which there is at least one. The S3 layer has checked that their numbers ascend.
    */
@@ -513,21 +509,21 @@ export interface ObjectStore extends AsyncDisposable {
    * NoSuchVersion, or MethodNotAllowed if that is a delete marker. The other methods that look up a
    * version throw the same errors.
    */
-  head(target: VersionTarget): Promise<ObjectInfo>;
+  head(target: VersionAddress): Promise<ObjectInfo>;
   /** Returns whether the version is known to be damaged, without reading it. */
-  isDamaged?(target: VersionTarget): Promise<boolean>;
+  isDamaged?(target: VersionAddress): Promise<boolean>;
   /**
    * Reads the whole version, and throws ObjectDamaged unless it has the recorded hash. Returns the
    * version that was read, which may have replaced an earlier one during the call.
    */
-  verify?(target: VersionTarget): Promise<ObjectInfo>;
+  verify?(target: VersionAddress): Promise<ObjectInfo>;
   /**
    * Opens an object, which the caller must dispose of. `customerKey` is required for SSE-C objects
    * and forbidden for others. Throws InvalidRequest, AccessDenied or KMS.NotFoundException.
    */
-  open(target: VersionTarget, customerKey?: CustomerKey): Promise<OpenObject>;
+  open(target: VersionAddress, customerKey?: CustomerKey): Promise<OpenObject>;
   /** Returns the parts of a multipart object in order, or undefined for any other object. */
-  findParts(target: VersionTarget): Promise<readonly ObjectPart[] | undefined>;
+  findParts(target: VersionAddress): Promise<readonly ObjectPart[] | undefined>;
   /**
    * Stores an object. Throws NoSuchBucket, StorageFull, the errors of the body and of `seal`, and
    * PreconditionFailed or NoSuchKey if the condition fails.
@@ -538,14 +534,14 @@ export interface ObjectStore extends AsyncDisposable {
    * named. Deleting a missing object succeeds. Throws NoSuchBucket, and PreconditionFailed or
    * NoSuchKey if the condition fails.
    */
-  delete(target: VersionTarget, condition?: WriteCondition, cause?: Cause): Promise<Deletion>;
+  delete(target: VersionAddress, condition?: WriteCondition, cause?: Cause): Promise<Deletion>;
   /**
    * Copies an object, possibly onto itself. The copy has a single part, even if the source is
    * multipart. Throws NoSuchBucket, NoSuchKey, PreconditionFailed, StorageFull and the errors of
    * `plan`.
    */
   copy(request: CopyRequest): Promise<ObjectInfo>;
-  update(target: VersionTarget, patch: ObjectPatch, cause?: Cause): Promise<ObjectInfo>;
+  update(target: VersionAddress, patch: ObjectPatch, cause?: Cause): Promise<ObjectInfo>;
   /** Throws NoSuchBucket. */
   list(bucket: string, query: ListQuery): Promise<ListPage>;
   /** Throws NoSuchBucket. */
@@ -556,7 +552,7 @@ export interface ObjectStore extends AsyncDisposable {
   /**
    * Throws NoSuchBucket, or NoSuchUpload if the upload does not exist or belongs to another key.
    */
-  findUpload(target: UploadTarget): Promise<UploadInfo>;
+  findUpload(target: UploadAddress): Promise<UploadInfo>;
   /**
    * Stores a part, replacing any part with the same number. Throws NoSuchUpload, StorageFull and
    * the errors of the body and of `seal`.
@@ -564,7 +560,7 @@ export interface ObjectStore extends AsyncDisposable {
   putPart(request: PutPartRequest): Promise<PartInfo>;
   /** Lists the parts with numbers greater than `after`, in ascending order. Throws NoSuchUpload. */
   listParts(
-    target: UploadTarget,
+    target: UploadAddress,
     after: number,
     limit: number,
   ): Promise<{ parts: readonly PartInfo[]; isTruncated: boolean }>;
@@ -575,6 +571,6 @@ export interface ObjectStore extends AsyncDisposable {
    */
   completeUpload(request: CompleteRequest): Promise<ObjectInfo>;
   /** Throws NoSuchUpload. */
-  abortUpload(target: UploadTarget): Promise<void>;
+  abortUpload(target: UploadAddress): Promise<void>;
   listUploads(bucket: string, query: UploadQuery): Promise<UploadPage>;
 }

@@ -1,7 +1,7 @@
 /** Defines bucket quotas, and the interface through which a store enforces them. */
 
 import { memoizeLast } from "../base/memoize_last.ts";
-import type { BucketSettings, ObjectInfo, UploadTarget } from "./object_store.ts";
+import type { BucketSettings, ObjectInfo, UploadAddress } from "./object_store.ts";
 
 export interface Quota {
   /** The limit on the total size of all versions and of the parts of incomplete uploads. */
@@ -38,7 +38,7 @@ export interface QuotaTracker {
   /** Records that an object was read. */
   noteRead(object: ObjectInfo): void;
   /** Records a new part, or with undefined the end of the upload. */
-  noteUpload(upload: UploadTarget, partBytes: number | undefined): void;
+  noteUpload(upload: UploadAddress, partBytes: number | undefined): void;
   noteBucketDeleted(bucket: string): void;
 }
 

@@ -84,21 +84,21 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
     this.#notifyBucketEvent("BucketRemoved:*", bucket, undefined);
   }
 
-  async head(target: api.VersionTarget): Promise<api.ObjectInfo> {
+  async head(target: api.VersionAddress): Promise<api.ObjectInfo> {
     const stored = await withStoredVersionId(this.index, target);
     const info = rules.requireObject(await this.index.find(stored), target);
     if (!target.isBackground) this.#core.quotas?.noteRead(info);
     return info;
   }
 
-  isDamaged(target: api.VersionTarget): Promise<boolean> {
+  isDamaged(target: api.VersionAddress): Promise<boolean> {
     return this.#core.withObject(target, () => Promise.resolve(false)).catch((error) => {
       if (error instanceof ObjectDamaged) return true;
       throw error;
     });
   }
 
-  open(target: api.VersionTarget, customerKey?: CustomerKey): Promise<api.OpenObject> {
+  open(target: api.VersionAddress, customerKey?: CustomerKey): Promise<api.OpenObject> {
     return this.#core.withObject(target, ({ info, blob }) => {
       if (!target.isBackground) this.#core.quotas?.noteRead(info);
       return this.#core.sealed.open(info, blob, customerKey);
@@ -109,7 +109,7 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
    * Opens an object without decrypting it, so that it can be copied verbatim. Its metadata states
    * what is known about its hash, for `restore`.
    */
-  async openStored(target: api.VersionTarget): Promise<api.OpenObject> {
+  async openStored(target: api.VersionAddress): Promise<api.OpenObject> {
     return await this.#core.withObject(target, ({ info, blob }) => {
       const meta = withHashState(info, hashStateOf(info));
       return this.#core.sealed.openStored(rules.withMeta(info, meta), blob);
@@ -117,7 +117,7 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
   }
 
   /** Reads a whole object, and throws ObjectDamaged unless it has the recorded hash. */
-  verify(target: api.VersionTarget): Promise<api.ObjectInfo> {
+  verify(target: api.VersionAddress): Promise<api.ObjectInfo> {
     return this.#core.withObject(target, async (object) => {
       await this.verifyStored(object);
       return object.info;
@@ -148,14 +148,14 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
     return replaceBytes(this.#core, damaged, copy, beforeCommit, isStored);
   }
 
-  async findParts(target: api.VersionTarget): Promise<readonly api.ObjectPart[] | undefined> {
+  async findParts(target: api.VersionAddress): Promise<readonly api.ObjectPart[] | undefined> {
     target = await withStoredVersionId(this.index, target);
     const { partCount } = await this.head(target);
     return partCount === undefined ? undefined : await this.index.findParts(target);
   }
 
   /** Fails fast before the body is read. The condition is checked again at commit. */
-  checkEarly(target: api.Target, condition: api.WriteCondition | undefined): Promise<void> {
+  checkEarly(target: api.KeyAddress, condition: api.WriteCondition | undefined): Promise<void> {
     return this.#core.checkEarly(target, condition);
   }
 
@@ -216,7 +216,7 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
   }
 
   async delete(
-    target: api.VersionTarget,
+    target: api.VersionAddress,
     condition?: api.WriteCondition,
     cause?: api.Cause,
   ): Promise<api.Deletion> {
@@ -233,7 +233,7 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
   }
 
   async update(
-    target: api.VersionTarget,
+    target: api.VersionAddress,
     patch: api.ObjectPatch,
     cause?: api.Cause,
   ): Promise<api.ObjectInfo> {
@@ -255,7 +255,7 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
     return uploads.createUpload(this.#core, init, encryption);
   }
 
-  findUpload(target: api.UploadTarget): Promise<api.UploadInfo> {
+  findUpload(target: api.UploadAddress): Promise<api.UploadInfo> {
     return uploads.findUpload(this.#core, target);
   }
 
@@ -264,7 +264,7 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
   }
 
   listParts(
-    target: api.UploadTarget,
+    target: api.UploadAddress,
     after: number,
     limit: number,
   ): Promise<{ parts: readonly api.PartInfo[]; isTruncated: boolean }> {
@@ -275,7 +275,7 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
     return uploads.completeUpload(this.#core, request);
   }
 
-  abortUpload(target: api.UploadTarget): Promise<void> {
+  abortUpload(target: api.UploadAddress): Promise<void> {
     return uploads.abortUpload(this.#core, target);
   }
 

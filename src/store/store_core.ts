@@ -38,7 +38,7 @@ export class StoreCore<Blob> {
 
   /** Applies a rule to a key, and then notifies the listeners and the quota accounting. */
   async change<Answer>(
-    target: api.VersionTarget & { readonly uploadId?: string },
+    target: api.VersionAddress & { readonly uploadId?: string },
     rule: Rule<Blob, Answer>,
     name: EventName | undefined,
     cause: api.Cause = {},
@@ -52,7 +52,7 @@ export class StoreCore<Blob> {
   }
 
   /** Fails fast before the body is read. The condition is checked again at commit. */
-  async checkEarly(target: api.Target, condition: api.WriteCondition | undefined) {
+  async checkEarly(target: api.KeyAddress, condition: api.WriteCondition | undefined) {
     if (condition === undefined) return;
     const { bucket, key } = target;
     const newest = await this.index.find({ bucket, key });
@@ -61,7 +61,7 @@ export class StoreCore<Blob> {
 
   /** Runs `work` on the object, and retries with the new version if it is replaced concurrently. */
   withObject<T>(
-    target: api.VersionTarget,
+    target: api.VersionAddress,
     work: (object: StoredObject<Blob>) => Promise<T>,
   ): Promise<T> {
     return retryOnBlobGone(async () => {
@@ -143,7 +143,7 @@ type Described = Omit<Written<never>, "blob">;
 
 /** Describes a new object from its written bytes and its metadata. */
 export function objectOf(
-  { bucket, key }: api.Target,
+  { bucket, key }: api.KeyAddress,
   written: Described,
   meta: api.ObjectMeta,
 ): rules.Draft<never>["info"] {

@@ -24,7 +24,7 @@ export async function createUpload<Blob>(
 
 export async function findUpload<Blob>(
   core: StoreCore<Blob>,
-  target: api.UploadTarget,
+  target: api.UploadAddress,
 ): Promise<api.UploadInfo> {
   const state = await core.index.findUpload(target);
   if (state?.kind !== "open") throw new S3Error("NoSuchUpload");
@@ -58,7 +58,7 @@ export async function putPart<Blob>(
 
 export async function listParts<Blob>(
   core: StoreCore<Blob>,
-  target: api.UploadTarget,
+  target: api.UploadAddress,
   after: number,
   limit: number,
 ): Promise<{ parts: readonly api.PartInfo[]; isTruncated: boolean }> {
@@ -119,7 +119,7 @@ export async function completeUpload<Blob>(
 
 export async function abortUpload<Blob>(
   core: StoreCore<Blob>,
-  target: api.UploadTarget,
+  target: api.UploadAddress,
 ): Promise<void> {
   if (!await core.index.removeUpload(target)) throw new S3Error("NoSuchUpload");
   core.quotas?.noteUpload(target, undefined);

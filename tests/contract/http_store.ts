@@ -78,15 +78,15 @@ export class HttpStore implements api.ObjectStore {
     return this.#buckets.deleteBucket(bucket);
   }
 
-  head(target: api.VersionTarget): Promise<api.ObjectInfo> {
+  head(target: api.VersionAddress): Promise<api.ObjectInfo> {
     return this.#objects.head(target);
   }
 
-  open(target: api.VersionTarget): Promise<api.OpenObject> {
+  open(target: api.VersionAddress): Promise<api.OpenObject> {
     return this.#objects.open(target);
   }
 
-  findParts(target: api.VersionTarget): Promise<readonly api.ObjectPart[] | undefined> {
+  findParts(target: api.VersionAddress): Promise<readonly api.ObjectPart[] | undefined> {
     return this.#objects.findParts(target);
   }
 
@@ -94,7 +94,7 @@ export class HttpStore implements api.ObjectStore {
     return this.#objects.put(request);
   }
 
-  delete(target: api.VersionTarget, condition?: api.WriteCondition): Promise<api.Deletion> {
+  delete(target: api.VersionAddress, condition?: api.WriteCondition): Promise<api.Deletion> {
     return this.#objects.delete(target, condition);
   }
 
@@ -102,7 +102,7 @@ export class HttpStore implements api.ObjectStore {
     return this.#objects.copy(request);
   }
 
-  update(target: api.VersionTarget, patch: api.ObjectPatch): Promise<api.ObjectInfo> {
+  update(target: api.VersionAddress, patch: api.ObjectPatch): Promise<api.ObjectInfo> {
     return this.#objects.update(target, patch);
   }
 
@@ -118,7 +118,7 @@ export class HttpStore implements api.ObjectStore {
     return this.#uploads.createUpload(init);
   }
 
-  findUpload(target: api.UploadTarget): Promise<api.UploadInfo> {
+  findUpload(target: api.UploadAddress): Promise<api.UploadInfo> {
     return this.#uploads.findUpload(target);
   }
 
@@ -127,7 +127,7 @@ export class HttpStore implements api.ObjectStore {
   }
 
   listParts(
-    target: api.UploadTarget,
+    target: api.UploadAddress,
     after: number,
     limit: number,
   ): Promise<{ parts: readonly api.PartInfo[]; isTruncated: boolean }> {
@@ -138,7 +138,7 @@ export class HttpStore implements api.ObjectStore {
     return this.#uploads.completeUpload(request);
   }
 
-  abortUpload(target: api.UploadTarget): Promise<void> {
+  abortUpload(target: api.UploadAddress): Promise<void> {
     return this.#uploads.abortUpload(target);
   }
 

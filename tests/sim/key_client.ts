@@ -6,11 +6,11 @@
 import type { S3ErrorCode } from "../../src/base/errors.ts";
 import type {
   CompletedPart,
+  KeyAddress,
   ListPosition,
   ObjectInfo,
-  Target,
-  UploadTarget,
-  VersionTarget,
+  UploadAddress,
+  VersionAddress,
 } from "../../src/store/object_store.ts";
 import { sleep } from "../../src/base/async/timers.ts";
 import type { SeededRandom } from "../support/seed.ts";
@@ -51,7 +51,7 @@ export type KeyStep =
   | "upload";
 
 /** A version that was acknowledged to a client. */
-export interface ListedVersionEntry extends VersionTarget {
+export interface ListedVersionEntry extends VersionAddress {
   readonly id: string;
 }
 
@@ -393,7 +393,7 @@ export class KeyClient {
     return { client: this.#name, node };
   }
 
-  #target(key: string): Target {
+  #target(key: string): KeyAddress {
     return { bucket: this.#world.bucket, key };
   }
 
@@ -404,7 +404,7 @@ export class KeyClient {
 }
 
 interface FullUpload {
-  readonly target: UploadTarget;
+  readonly target: UploadAddress;
   readonly parts: readonly CompletedPart[];
 }
 

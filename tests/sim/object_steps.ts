@@ -8,12 +8,12 @@ import { createHash } from "node:crypto";
 import type {
   Body,
   ByteRange,
+  KeyAddress,
   ObjectInfo,
   ObjectMeta,
   ObjectStore,
   OpenObject,
-  Target,
-  VersionTarget,
+  VersionAddress,
   WriteCondition,
 } from "../../src/store/object_store.ts";
 import type { Content, Contents } from "./contents.ts";
@@ -41,7 +41,7 @@ export async function* bodyOf(bytes: Uint8Array): Body {
 
 export async function putContent(
   store: ObjectStore,
-  target: Target,
+  target: KeyAddress,
   content: Content,
   condition: WriteCondition = {},
 ): Promise<ObjectInfo> {
@@ -66,7 +66,7 @@ export function partsOf({ bytes }: Content): readonly Uint8Array[] {
  */
 export async function readContent(
   store: ObjectStore,
-  target: VersionTarget,
+  target: VersionAddress,
   contents: Contents,
   rangeOf: (info: ObjectInfo) => ByteRange | undefined = () => undefined,
 ): Promise<Version> {

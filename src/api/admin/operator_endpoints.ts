@@ -4,7 +4,7 @@ import { isSameString } from "../../base/hashes/constant_time.ts";
 import { CONTENT_TYPE, Exposition } from "../../base/metrics/exposition.ts";
 import type { Emit, FolderRequest, RestoreReport } from "../../jobs/restore/restore_contract.ts";
 import { isKey, isOperatorBucketName } from "../../store/names.ts";
-import type { Target } from "../../store/object_store.ts";
+import type { KeyAddress } from "../../store/object_store.ts";
 import { invalidArgument } from "../protocol/invalid_argument.ts";
 import { Reply } from "../protocol/reply.ts";
 import type { AdminRequest } from "./admin_request.ts";
@@ -31,7 +31,7 @@ export interface OperatorView {
   /** Starts a scrub pass. Returns false if one is already running. */
   startScrub(): boolean;
   /** Accepts or replaces a file that differs from its hash. Resolves to a message for the user. */
-  resolveDamage(target: Target, keep: "file" | "copy"): Promise<string>;
+  resolveDamage(target: KeyAddress, keep: "file" | "copy"): Promise<string>;
   /** Restores a folder from the server's copies, and stops once `emit` rejects. */
   restore(request: FolderRequest, emit: Emit): Promise<RestoreReport>;
   /**

@@ -16,7 +16,12 @@ import { ACCOUNT, type Caller } from "../auth/keyring.ts";
 import { S3Error } from "../../base/errors.ts";
 import type { IncomingRequest } from "../../base/http/incoming_request.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
-import type { BucketInfo, ObjectStore, Target, VersionTarget } from "../../store/object_store.ts";
+import type {
+  BucketInfo,
+  KeyAddress,
+  ObjectStore,
+  VersionAddress,
+} from "../../store/object_store.ts";
 import { requireAccepted } from "./acl/accept_acl.ts";
 import { requireCopySource } from "../protocol/headers/copy_source.ts";
 import type { Need, Operation } from "../protocol/operation.ts";
@@ -156,7 +161,7 @@ async function checkOwner(name: string, expected: string, store: ObjectStore): P
  * AccessDenied if the caller may not list the bucket. Other callers pass this check and get
  * NoSuchKey from the read.
  */
-export function authorizeRead(asking: AuthorizationContext, target: VersionTarget): Promise<void> {
+export function authorizeRead(asking: AuthorizationContext, target: VersionAddress): Promise<void> {
   const actions = [nameFor("GetObject", target.versionId)];
   return require(asking, { ...target, need: "read", actions });
 }
@@ -168,7 +173,7 @@ export function authorizeRead(asking: AuthorizationContext, target: VersionTarge
  */
 export async function authorizeWrite(
   asking: AuthorizationContext,
-  target: Target,
+  target: KeyAddress,
   written: Written | typeof UNKNOWN,
 ): Promise<void> {
   const { acl = "private", tags = {}, lock }: Written = written === UNKNOWN ? {} : written;
@@ -187,7 +192,7 @@ export async function authorizeWrite(
 /** Throws AccessDenied unless the caller may delete the object or version. */
 export function authorizeDeletion(
   asking: AuthorizationContext,
-  target: VersionTarget,
+  target: VersionAddress,
 ): Promise<void> {
   const actions = [nameFor("DeleteObject", target.versionId)];
   return require(asking, { ...target, need: "write", actions });
@@ -196,7 +201,7 @@ export function authorizeDeletion(
 /** Returns whether the request asks to bypass GOVERNANCE retention and is allowed to. */
 export async function mayBypassGovernance(
   asking: AuthorizationContext,
-  target: VersionTarget,
+  target: VersionAddress,
   written?: Written,
 ): Promise<boolean> {
   const header = asking.request.headers.get("x-amz-bypass-governance-retention");
@@ -206,7 +211,10 @@ export async function mayBypassGovernance(
 }
 
 /** Returns whether the caller may read the object's tags. Throws NoSuchBucket. */
-export function mayReadTags(asking: AuthorizationContext, target: VersionTarget): Promise<boolean> {
+export function mayReadTags(
+  asking: AuthorizationContext,
+  target: VersionAddress,
+): Promise<boolean> {
   const actions = [nameFor("GetObjectTagging", target.versionId)];
   return isAllowed(asking, { ...target, need: "inspect", actions });
 }

@@ -36,7 +36,7 @@ import { startTasks } from "./node_tasks.ts";
 import { type PeerRequests, peerRequests } from "./peer_requests.ts";
 import { placeOf } from "./placement.ts";
 import { bucketName, type ClusterRecord, type RecordName } from "./records/record.ts";
-import { TAKE_OVER_MS } from "./replacement.ts";
+import { JOB_HANDOVER_MS } from "./replacement.ts";
 
 export class ClusterNode implements AsyncDisposable {
   readonly store: Store<BlockBlob, PeersIndex>;
@@ -196,7 +196,7 @@ export class ClusterNode implements AsyncDisposable {
     const { membership, placement } = this.#parts;
     const { self } = membership;
     const reachable = this.members().filter(({ heardAgoMs = Infinity }) =>
-      heardAgoMs < TAKE_OVER_MS
+      heardAgoMs < JOB_HANDOVER_MS
     ).map(({ member }) => member);
     const nearest = placement.owners(placeOf(bucketName(bucket)))
       .find((member) => member === self || reachable.includes(member));

@@ -9,7 +9,7 @@ import type { MemberInfo } from "./membership_view.ts";
 import { isStaying, STAGE } from "./stages.ts";
 
 export const WATCH_INTERVAL_MS = 5_000; // the interval at which the failure detector probes
-export const TAKE_OVER_MS = 15_000; // how long a member is unreachable before its jobs move
+export const JOB_HANDOVER_MS = 15_000; // how long a member is unreachable before its jobs move
 
 /** Returns the addresses of members at which a node responds that is not a member yet. */
 export function findTakenAddresses(members: readonly MemberInfo[]): string[] {
@@ -58,5 +58,5 @@ function findSuccessor(old: MemberInfo, members: readonly MemberInfo[]): MemberI
 
 function isMissing({ stage, isDisplaced, heardAgoMs = Infinity }: MemberInfo): boolean {
   if (stage === STAGE.known || stage === STAGE.gone) return false;
-  return !isStaying(stage) || isDisplaced || heardAgoMs >= TAKE_OVER_MS;
+  return !isStaying(stage) || isDisplaced || heardAgoMs >= JOB_HANDOVER_MS;
 }

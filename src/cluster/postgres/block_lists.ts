@@ -1,7 +1,7 @@
 /** Reads the block lists of all versions and parts, in short queries and without a snapshot. */
 
 import { Buffer } from "node:buffer";
-import type { VersionTarget } from "../../store/object_store.ts";
+import type { VersionAddress } from "../../store/object_store.ts";
 import { NULL_VERSION } from "../../store/version_id.ts";
 import { type BlockRef, unpackBlocks } from "../blocks/block.ts";
 import type { Database } from "./index/database.ts";
@@ -50,7 +50,7 @@ export async function* findVersionsWith(
   database: Database,
   hashes: ReadonlySet<string>,
   pause: () => Promise<void> | void,
-): AsyncGenerator<VersionTarget> {
+): AsyncGenerator<VersionAddress> {
   for await (const lists of readBlockLists(database)) {
     for (const { row, blocks } of lists) {
       if (row["key"] === undefined || !blocks.some(({ hash }) => hashes.has(hash))) continue;

@@ -5,13 +5,13 @@ import type {
   BucketInfo,
   Checksum,
   DeleteMarker,
+  KeyAddress,
   ListedVersionEntry,
   ObjectInfo,
   ObjectPart,
   ObjectStore,
   OpenObject,
-  Target,
-  VersionTarget,
+  VersionAddress,
 } from "../../store/object_store.ts";
 import type { Store } from "../../store/store.ts";
 
@@ -74,7 +74,7 @@ export interface ImportSink extends Pick<ObjectStore, "listBuckets" | "listVersi
    * Throws ObjectProblem if the version must stay. A destination that only ever holds a copy of
    * the source, such as a backup, does not need this.
    */
-  preserve?(target: VersionTarget, successor?: Successor): Promise<string | undefined>;
+  preserve?(target: VersionAddress, successor?: Successor): Promise<string | undefined>;
 }
 
 /** A verified object that is about to replace another one. */
@@ -99,7 +99,7 @@ export interface BucketFiles<Blob = unknown> {
   /** Returns the folder that is served as the bucket, if it has one. */
   findServed(bucket: string): { readonly isReadOnly: boolean; readonly path: string } | undefined;
   /** Returns the blob in a form that gives the key's file these attributes when it is committed. */
-  withAttributes(blob: Blob, target: Target, file: FileAttributes): Promise<Blob>;
+  withAttributes(blob: Blob, target: KeyAddress, file: FileAttributes): Promise<Blob>;
   /** Creates the folders that are missing. */
   makeFolders(bucket: string, folders: readonly Folder[]): Promise<void>;
   /** Gives the surviving files of one key their records, oldest first, unless they have any. */
@@ -178,14 +178,14 @@ export interface ImportSource extends Pick<ObjectStore, "listBuckets"> {
   /** Completes a listed object, if listings lack metadata. `open` then receives the result. */
   describe?(listed: ObjectInfo): Promise<ObjectInfo>;
   /** Opens an object. Should be cheap, because the body of a present object may not be read. */
-  open(target: VersionTarget): Promise<SourceObject>;
+  open(target: VersionAddress): Promise<SourceObject>;
   /**
    * Looks up a version or delete marker without relying on `listKeys`. The import deletes only what
    * the source denies having. Throws if the source cannot tell.
    */
-  has(target: VersionTarget): Promise<boolean>;
+  has(target: VersionAddress): Promise<boolean>;
   /** Returns whether the key may exist but is not listed because it cannot be read. */
-  isUnreadable?(target: Target): boolean;
+  isUnreadable?(target: KeyAddress): boolean;
 }
 
 /** A failure of the whole source, which aborts the import. */

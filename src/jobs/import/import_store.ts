@@ -21,7 +21,7 @@ import type {
   BucketInfo,
   ListedVersionEntry,
   ObjectInfo,
-  VersionTarget,
+  VersionAddress,
 } from "../../store/object_store.ts";
 import { NULL_VERSION } from "../../store/version_id.ts";
 import type { Account } from "../account.ts";
@@ -350,7 +350,7 @@ class Import {
     slot?.[Symbol.dispose]();
   }
 
-  async #preserve(target: VersionTarget, successor?: Successor): Promise<void> {
+  async #preserve(target: VersionAddress, successor?: Successor): Promise<void> {
     const path = await this.#sink.preserve?.(target, successor);
     if (path === undefined) return;
     if (target.bucket !== SYSTEM_BUCKET) this.#totals.preserved++;

@@ -46,7 +46,7 @@ export interface SourceBucket {
 }
 
 /** Returns the metadata of a version in the destination, if it is there. */
-export type FindCopy = (target: api.VersionTarget) => Promise<api.ObjectMeta | undefined>;
+export type FindCopy = (target: api.VersionAddress) => Promise<api.ObjectMeta | undefined>;
 
 export const NO_META: api.ObjectMeta = { headers: {}, user: {}, tags: {}, acl: "private" };
 
@@ -83,9 +83,9 @@ class RemoteSource implements ImportSource {
   /** Whether each versioned bucket is listed in key order. */
   readonly #isOrdered = new Map<string, boolean>();
   /** The server's side of the objects that `listKeys` has returned. */
-  readonly #places = new WeakMap<api.VersionTarget, RemotePlace>();
+  readonly #places = new WeakMap<api.VersionAddress, RemotePlace>();
   /** The objects that `describe` has returned. */
-  readonly #objects = new WeakMap<api.VersionTarget, SourceObject>();
+  readonly #objects = new WeakMap<api.VersionAddress, SourceObject>();
 
   constructor(buckets: readonly SourceBucket[], findCopy: FindCopy) {
     this.#buckets = new Map(buckets.map((bucket) => [bucket.info.name, bucket]));
@@ -110,7 +110,7 @@ class RemoteSource implements ImportSource {
     }
   }
 
-  async has({ bucket, key, versionId = NULL_VERSION }: api.VersionTarget): Promise<boolean> {
+  async has({ bucket, key, versionId = NULL_VERSION }: api.VersionAddress): Promise<boolean> {
     const { info, remote } = required(this.#buckets.get(bucket));
     if (info.versioning !== undefined) return await hasVersion(remote, key, versionId);
     return versionId === NULL_VERSION && await remote.head(key) !== undefined;
@@ -125,7 +125,7 @@ class RemoteSource implements ImportSource {
   }
 
   /** Opens an object that `describe` has returned. The request is sent when the body is read. */
-  open(target: api.VersionTarget): Promise<SourceObject> {
+  open(target: api.VersionAddress): Promise<SourceObject> {
     return Promise.resolve(required(this.#objects.get(target)));
   }
 

@@ -7,7 +7,7 @@ import { S3Error } from "../../base/errors.ts";
 import { systemReason } from "../../base/start_error.ts";
 import { identify } from "../../store/damaged_objects.ts";
 import type { StoredObject } from "../../store/model.ts";
-import type { ObjectInfo, VersionTarget } from "../../store/object_store.ts";
+import type { ObjectInfo, VersionAddress } from "../../store/object_store.ts";
 import { digested } from "../../store/rules/copy_plan.ts";
 import type { Store } from "../../store/store.ts";
 import { NULL_VERSION } from "../../store/version_id.ts";
@@ -33,7 +33,7 @@ export class ReplacedObjects {
   }
 
   /** Implements `ImportSink.preserve`. */
-  async preserve(target: VersionTarget, successor?: Successor): Promise<string | undefined> {
+  async preserve(target: VersionAddress, successor?: Successor): Promise<string | undefined> {
     const old = await this.#findReplaced(target);
     if (old === undefined) return undefined;
     const path = await successor?.hasContentOf(old.info)
@@ -50,7 +50,7 @@ export class ReplacedObjects {
   }
 
   /** Returns the object that a version with the target's id would overwrite. */
-  async #findReplaced(target: VersionTarget): Promise<StoredObject<unknown> | undefined> {
+  async #findReplaced(target: VersionAddress): Promise<StoredObject<unknown> | undefined> {
     const { bucket, key, versionId = NULL_VERSION } = target;
     const current = await this.#store.index.find({ bucket, key });
     const found = current?.info.versionId === undefined

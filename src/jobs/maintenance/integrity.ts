@@ -1,7 +1,7 @@
 /** Defines what the scrub and the repair job need from a running engine, and what they report. */
 
 import type { StoredObject } from "../../store/model.ts";
-import type { ObjectInfo, Target } from "../../store/object_store.ts";
+import type { KeyAddress, ObjectInfo } from "../../store/object_store.ts";
 import type { AccountReport } from "../account.ts";
 import type { CheckPoint, CheckWatch } from "./check.ts";
 import type { DamagedObjects, ObjectIdentity } from "../../store/damaged_objects.ts";
@@ -22,10 +22,10 @@ export interface Integrity<Blob = unknown> {
     /** Returns the object's file if it is a current version in such a folder. It reads no file. */
     find(object: ObjectIdentity): ServedFile | undefined;
     /** Makes the file's bytes the object's content. Returns false if either has changed. */
-    accept(target: Target): Promise<boolean>;
+    accept(target: KeyAddress): Promise<boolean>;
   };
   /** Drops a cached body, which would hide the state of the bytes on disk. */
-  uncache?(target: Target): void;
+  uncache?(target: KeyAddress): void;
   /**
    * Restores this node's copy of the object from its peers, and returns whether a peer's bytes were
    * used. `aside` receives the damaged bytes.
@@ -67,9 +67,7 @@ export interface PassStatus {
   readonly account: AccountReport | null;
 }
 
-export interface DamagedStatus {
-  readonly bucket: string;
-  readonly key: string;
+export interface DamagedStatus extends KeyAddress {
   readonly versionId: string | null;
   readonly found: string;
   readonly reason: string;

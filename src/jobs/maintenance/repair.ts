@@ -16,7 +16,7 @@ import { describeProblem, type Problem } from "../../base/problem.ts";
 import { dropEntry } from "../../store/cache_entries.ts";
 import type { Pass } from "../scheduler.ts";
 import type { StoredObject } from "../../store/model.ts";
-import type { ObjectInfo, Target } from "../../store/object_store.ts";
+import type { KeyAddress, ObjectInfo } from "../../store/object_store.ts";
 import type { Sites } from "../replication/sites.ts";
 import type { Store } from "../../store/store.ts";
 import type { CheckWatch } from "./check.ts";
@@ -85,7 +85,7 @@ export class Repair {
    * Applies the operator's decision about a file in a served folder, and returns the outcome as a
    * sentence. Throws InvalidRequest, and changes nothing, if the decision cannot be applied.
    */
-  async resolve({ bucket, key }: Target, keep: "file" | "copy"): Promise<string> {
+  async resolve({ bucket, key }: KeyAddress, keep: "file" | "copy"): Promise<string> {
     const { store, integrity, log } = this.#options;
     const { damaged, servedFiles } = integrity;
     const refusal = (reason: string): S3Error =>
@@ -278,7 +278,7 @@ export class Repair {
     log.notice(`${describeObject(entry)} is damaged and cannot be repaired, because ${message}`);
   }
 
-  #createAsidePath({ bucket, key }: Target): string {
+  #createAsidePath({ bucket, key }: KeyAddress): string {
     const root = `${this.#options.dataDir}/.damaged`;
     for (const folder of [root, `${root}/${bucket}`]) {
       diskFiles.makeDirectory(folder, PRIVATE_FOLDER);

@@ -12,7 +12,7 @@ import { decodeUtf8 } from "../../base/text.ts";
 import type { Encryption } from "../../store/encryption/encryption.ts";
 import type { MasterKey } from "../../store/encryption/master_keys.ts";
 import { compareUtf8 } from "../../store/names.ts";
-import type { Target } from "../../store/object_store.ts";
+import type { KeyAddress } from "../../store/object_store.ts";
 import { decryptDare, decryptedSize, hmac, openAead } from "./dare.ts";
 import type { ObjectMetadata } from "./xl_meta.ts";
 
@@ -43,7 +43,7 @@ export function isEncrypted({ notes }: Pick<ObjectMetadata, "notes">): boolean {
 /** Returns an encrypted object's key, and its metadata as clients saw it. Throws MissingKey. */
 export function unsealObject(
   { notes, headers, parts, checksums }: ObjectMetadata,
-  { bucket, key }: Target,
+  { bucket, key }: KeyAddress,
   masterKeys: readonly MasterKey[],
 ): UnsealedObject {
   if (notes.has(`${SSE}-sealed-key`)) {

@@ -4,7 +4,7 @@
  */
 
 import type { MasterKey } from "../../store/encryption/master_keys.ts";
-import type { Target } from "../../store/object_store.ts";
+import type { KeyAddress } from "../../store/object_store.ts";
 import { type ErasureSet, isDeleted } from "./erasure_sets.ts";
 import { isEncrypted, MissingKey, unsealObject } from "./kms.ts";
 import type { FoundObject, Layout } from "./layout.ts";
@@ -79,7 +79,7 @@ async function* keysOf(
 
 function withBytes(
   version: ShardedObject,
-  target: Target,
+  target: KeyAddress,
   masterKeys: readonly MasterKey[],
 ): FoundObject {
   const found = {

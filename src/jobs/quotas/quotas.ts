@@ -7,7 +7,7 @@ import type { Log } from "../../base/log.ts";
 import { formatBytes } from "../../base/quantities.ts";
 import type { Problem } from "../../base/problem.ts";
 import type { FileChanges, FileSearch } from "../../store/key_index.ts";
-import type { ObjectInfo, UploadTarget } from "../../store/object_store.ts";
+import type { ObjectInfo, UploadAddress } from "../../store/object_store.ts";
 import {
   findQuota,
   type KeyChange,
@@ -145,7 +145,7 @@ export class Quotas implements QuotaTracker, AsyncDisposable {
     this.#peers.announce(bucket, change);
   }
 
-  noteUpload({ bucket, uploadId }: UploadTarget, partBytes: number | undefined): void {
+  noteUpload({ bucket, uploadId }: UploadAddress, partBytes: number | undefined): void {
     this.#caches.get(bucket)?.noteUpload(uploadId, partBytes);
   }
 

@@ -10,7 +10,7 @@ import { S3Error } from "../../base/errors.ts";
 import { KiB } from "../../base/limits.ts";
 import { hashStateOf, UNPROVEN } from "../../store/etag_hash.ts";
 import { findObject } from "../../store/find_object.ts";
-import type { ObjectInfo, Target, VersionTarget } from "../../store/object_store.ts";
+import type { KeyAddress, ObjectInfo, VersionAddress } from "../../store/object_store.ts";
 import { findChange, findNewRetention, type Updatable } from "./find_change.ts";
 import { findMarker, isReplica, type Marker, originalOf, originOf } from "./marker.ts";
 import { needsOf } from "./object_names.ts";
@@ -56,7 +56,7 @@ export type BeforeReplace = (next: ObjectInfo) => Promise<void>;
  */
 export async function copyObject(
   store: SourceStore,
-  { bucket, key }: Target,
+  { bucket, key }: KeyAddress,
   remote: RemoteBucket,
   isResend = false,
   beforeReplace?: BeforeReplace,
@@ -82,7 +82,7 @@ export async function copyObject(
  */
 export async function deleteCopy(
   store: SourceStore,
-  { bucket, key }: Target,
+  { bucket, key }: KeyAddress,
   remote: RemoteBucket,
   isOthers: (origin: string) => Promise<boolean> = () => Promise.resolve(false),
 ): Promise<"deleted" | "absent" | "kept"> {
@@ -145,7 +145,7 @@ export async function findOrigin(store: SourceStore, bucket: string): Promise<st
 
 async function attemptCopy(
   store: SourceStore,
-  address: VersionTarget,
+  address: VersionAddress,
   remote: RemoteBucket,
   isRetry: boolean,
   isResend: boolean,

@@ -3,7 +3,7 @@
 import { Buffer } from "node:buffer";
 import { hash } from "node:crypto";
 import { MiB } from "../../base/limits.ts";
-import type { Target } from "../../store/object_store.ts";
+import type { KeyAddress } from "../../store/object_store.ts";
 import { download, type RemotePlace } from "../import/remote_read.ts";
 import type { RemoteRequest } from "./permissions.ts";
 import { RemoteError, unlessStatus } from "./remote_error.ts";
@@ -26,7 +26,7 @@ type Send = (request: RemoteRequest, range?: readonly [number, number]) => Promi
 export async function copyWithin(
   from: RemotePlace,
   object: RemoteObject,
-  to: Target,
+  to: KeyAddress,
   partBytes = COPIED_PART_BYTES,
 ): Promise<void> {
   const { client } = from.remote;
@@ -47,7 +47,7 @@ export async function copyWithin(
 export async function copyRange(
   from: RemotePlace,
   object: RemoteObject,
-  to: Target,
+  to: KeyAddress,
   start: number,
   bytes: Uint8Array,
 ): Promise<boolean> {
@@ -86,7 +86,7 @@ function copierOf(from: RemotePlace, object: RemoteObject): Send {
 async function assemble(
   { remote: { client } }: RemotePlace,
   { size, marker, isEncrypted }: RemoteObject,
-  to: Target,
+  to: KeyAddress,
   partBytesMin: number,
   send: Send,
   isMultipart = size > partBytesMin,

@@ -1,7 +1,7 @@
 /** Lists the keys under a prefix of another server's bucket, including those with escaped names. */
 
 import { compareUtf8 } from "../../store/names.ts";
-import type { Target } from "../../store/object_store.ts";
+import type { KeyAddress } from "../../store/object_store.ts";
 import type { ListPage, PageQuery } from "./bucket_view.ts";
 import { readListPage } from "./list_page.ts";
 import { ESCAPED_FOLDER, type ObjectNames } from "./object_names.ts";
@@ -27,12 +27,12 @@ export interface ObjectPage {
 /** Every method throws RemoteError, which is retryable because it concerns all objects. */
 export class KeyListing {
   readonly #client: S3Client;
-  readonly #root: Target;
+  readonly #root: KeyAddress;
   readonly #names: ObjectNames;
   #escaped: { readonly value: Promise<ListedObject[]>; readonly expiresMs: number } | undefined;
 
   /** `root.key` is the prefix to which all keys and names are relative. */
-  constructor(client: S3Client, root: Target, names: ObjectNames) {
+  constructor(client: S3Client, root: KeyAddress, names: ObjectNames) {
     this.#client = client;
     this.#root = root;
     this.#names = names;

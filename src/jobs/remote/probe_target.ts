@@ -3,7 +3,7 @@
  * of round_trip.ts, these probes store no object, and their results are not recorded.
  */
 
-import type { Target } from "../../store/object_store.ts";
+import type { KeyAddress } from "../../store/object_store.ts";
 import { ORIGIN_HEADER, REPLICATION_HEADER } from "./marker.ts";
 import { RemoteError, unlessStatus } from "./remote_error.ts";
 import { ENCRYPTION_HEADER, isFromMinio } from "./remote_object.ts";
@@ -26,7 +26,7 @@ const PROBE_KEY = "zs3-replication-probe";
 const UNSUPPORTED = [400, 405, 501];
 
 /** Probes with read-only requests. `root.key` is the prefix that the credentials may use. */
-export async function probeFeatures(client: S3Client, root: Target): Promise<Features> {
+export async function probeFeatures(client: S3Client, root: KeyAddress): Promise<Features> {
   const { bucket } = root;
   const headers = { [REPLICATION_HEADER]: "1" };
   const head = await unlessStatus([403], client.call({ method: "HEAD", bucket, headers }));
@@ -51,10 +51,10 @@ export async function probeFeatures(client: S3Client, root: Target): Promise<Fea
  * Returns whether the server confirms SSE-S3 for a multipart upload, which is then aborted. Throws
  * if the bucket is not writable.
  */
-export async function probeEncryption(client: S3Client, root: Target): Promise<boolean> {
-  const target = { bucket: root.bucket, key: root.key + PROBE_KEY };
+export async function probeEncryption(client: S3Client, root: KeyAddress): Promise<boolean> {
+  const address = { bucket: root.bucket, key: root.key + PROBE_KEY };
   const begin = (headers: Record<string, string>) =>
-    client.call({ method: "POST", ...target, query: { uploads: "" }, headers });
+    client.call({ method: "POST", ...address, query: { uploads: "" }, headers });
   const { headers, text } =
     await unlessStatus([403, ...UNSUPPORTED], begin({ [ENCRYPTION_HEADER]: "AES256" })) ??
       await begin({});
@@ -66,10 +66,10 @@ export async function probeEncryption(client: S3Client, root: Target): Promise<b
   try {
     // MinIO confirms the encryption only for a part.
     const query = { partNumber: "1", uploadId };
-    const part = await client.call({ method: "PUT", ...target, query, body: "probe" });
+    const part = await client.call({ method: "PUT", ...address, query, body: "probe" });
     return (headers[ENCRYPTION_HEADER] ?? part.headers[ENCRYPTION_HEADER]) !== undefined;
   } finally {
-    const abort = client.call({ method: "DELETE", ...target, query: { uploadId } });
+    const abort = client.call({ method: "DELETE", ...address, query: { uploadId } });
     await unlessStatus([403, 404], abort);
   }
 }

@@ -17,11 +17,11 @@ export async function openCopy(
   key: string,
 ): Promise<OpenCopy | undefined> {
   await remote.features();
-  const target = remote.locate(key);
+  const address = remote.locate(key);
   // Without this header, a proxy could compress or decompress the body.
   const headers = { ...DESCRIBE_HEADERS, "accept-encoding": "identity" };
-  const request = remote.client.open({ method: "GET", ...target, headers });
+  const request = remote.client.open({ method: "GET", ...address, headers });
   const response = await unlessStatus([404], request);
   if (response === undefined) return undefined;
-  return { ...response, size: parseRemoteObject(target, response.headers).size };
+  return { ...response, size: parseRemoteObject(address, response.headers).size };
 }

@@ -4,7 +4,7 @@ import { ReadRateLimiter } from "../../base/async/read_rate_limiter.ts";
 import { Semaphore } from "../../base/async/semaphore.ts";
 import { systemTimers, type Timers } from "../../base/async/timers.ts";
 import { KiB } from "../../base/limits.ts";
-import type { Body, Tags, Target } from "../../store/object_store.ts";
+import type { Body, KeyAddress, Tags } from "../../store/object_store.ts";
 import type { Capabilities } from "./capabilities.ts";
 import { KeyListing, type ListedObject, type ObjectPage } from "./key_listing.ts";
 import { REPLICATION_HEADER } from "./marker.ts";
@@ -123,7 +123,7 @@ export class RemoteBucket implements Disposable {
   }
 
   /** Returns the bucket and the object's full name on the server. Call `features` first. */
-  locate(key: string): Target {
+  locate(key: string): KeyAddress {
     return { bucket: this.bucket, key: this.prefix + this.#names.nameOf(key) };
   }
 
@@ -201,13 +201,13 @@ export class RemoteBucket implements Disposable {
     const request = this.call(key, { method: "HEAD", headers: DESCRIBE_HEADERS });
     const response = await unlessStatus([404], request);
     if (response === undefined) return undefined;
-    const target = this.locate(key);
+    const address = this.locate(key);
     // A restore does not know the target's limits, but the marker shows whose copy has answered.
-    const alias = { ...target, key: aliasOf(target.key) };
-    if (alias.key !== target.key && parseRemoteObject(alias, response.headers).marker) {
+    const alias = { ...address, key: aliasOf(address.key) };
+    if (alias.key !== address.key && parseRemoteObject(alias, response.headers).marker) {
       return undefined;
     }
-    return parseRemoteObject(target, response.headers);
+    return parseRemoteObject(address, response.headers);
   }
 
   /** Returns an object's tags, or undefined if the server does not support tags. */

@@ -3,7 +3,13 @@
 import { CHECKSUM_ALGORITHMS, checksumHeaderName } from "../../base/hashes/checksum.ts";
 import { decodeWord, encodeWord, hasSeveralWords } from "../../base/http/encoded_words.ts";
 import { isHeaderName, isHeaderValue } from "../../base/http/header_text.ts";
-import type { Checksum, ObjectLock, ObjectMeta, Tags, Target } from "../../store/object_store.ts";
+import type {
+  Checksum,
+  KeyAddress,
+  ObjectLock,
+  ObjectMeta,
+  Tags,
+} from "../../store/object_store.ts";
 import {
   DAMAGED_HEADER,
   findMarker,
@@ -51,8 +57,8 @@ export const VERBATIM_HEADERS = [
 /** The storage class is not copied, because each server has its own classes. */
 const COPIED_HEADERS = [...VERBATIM_HEADERS, "expires", REDIRECT_HEADER];
 
-/** Parses the response for the object at `target`, which names the remote bucket and key. */
-export function parseRemoteObject(target: Target, headers: ResponseHeaders): RemoteObject {
+/** Parses the response for the object at `address`, which names the remote bucket and key. */
+export function parseRemoteObject(address: KeyAddress, headers: ResponseHeaders): RemoteObject {
   const etag = unquote(headers.etag);
   const size = parseSize(headers, etag);
   const { [SAVED_NAME]: savedText, ...user } = Object.fromEntries(
@@ -64,7 +70,7 @@ export function parseRemoteObject(target: Target, headers: ResponseHeaders): Rem
     headers[ENCRYPTION_HEADER]?.startsWith("aws:kms") ||
     !/^[0-9a-f]{32}(?:-\d+)?$/.test(etag);
   const lock = findLock(headers);
-  const marker = findMarker({ ...target, size, etag, meta: { user } }, hasOpaqueEtag);
+  const marker = findMarker({ ...address, size, etag, meta: { user } }, hasOpaqueEtag);
   const saved = marker && claimed;
   const checksum = saved?.checksum ?? findChecksum(headers, marker);
   return {

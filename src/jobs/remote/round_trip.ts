@@ -8,7 +8,7 @@ import { hash, randomBytes } from "node:crypto";
 import { gzipSync } from "node:zlib";
 import { checksumOf } from "../../base/hashes/checksum.ts";
 import { MiB } from "../../base/limits.ts";
-import type { Target } from "../../store/object_store.ts";
+import type { KeyAddress } from "../../store/object_store.ts";
 import type { Capability } from "./capabilities.ts";
 import { readListPage } from "./list_page.ts";
 import type { RemoteRequest } from "./permissions.ts";
@@ -72,7 +72,7 @@ export const PROBED_CAPABILITIES = Object.keys(PROBES) as readonly ProbedCapabil
  */
 export async function probeCapability(
   client: S3Client,
-  root: Target,
+  root: KeyAddress,
   name: ProbedCapability,
 ): Promise<boolean | undefined> {
   await using trip = new RoundTrip(client, root);
@@ -91,7 +91,7 @@ export async function probeCapability(
  * Writes, overwrites, lists and reads an object. Throws RemoteError unless all of that works,
  * except that a bucket lock may refuse the overwrite.
  */
-export async function proveRoundTrip(client: S3Client, root: Target): Promise<void> {
+export async function proveRoundTrip(client: S3Client, root: KeyAddress): Promise<void> {
   await using trip = new RoundTrip(client, root);
   const name = "a b+c%20\u00e9";
   await trip.put(name, {}, Buffer.from("overwritten"));
@@ -107,11 +107,11 @@ export async function proveRoundTrip(client: S3Client, root: Target): Promise<vo
 /** The objects of one probe, in a random folder. Disposing deletes them if that is allowed. */
 class RoundTrip implements AsyncDisposable {
   readonly #client: S3Client;
-  readonly #root: Target;
+  readonly #root: KeyAddress;
   readonly #folder = `${PROBE_FOLDER}/${randomBytes(8).toString("hex")}/`;
   readonly #written: { readonly name: string; readonly versionId: string | undefined }[] = [];
 
-  constructor(client: S3Client, root: Target) {
+  constructor(client: S3Client, root: KeyAddress) {
     this.#client = client;
     this.#root = root;
   }
@@ -197,7 +197,7 @@ class RoundTrip implements AsyncDisposable {
   }
 
   /** Moves a leading slash in front of the folder, where a key with that slash would have it. */
-  #locate(name: string): Target {
+  #locate(name: string): KeyAddress {
     const { bucket, key } = this.#root;
     return { bucket, key: key + name.replace(/^\/?/, (slash) => slash + this.#folder) };
   }

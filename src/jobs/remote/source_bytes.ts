@@ -66,10 +66,10 @@ export async function readSource(
 ): Promise<SourceBytes> {
   const { info } = object;
   if (isBuffered(info)) return await readBuffered(object);
-  const target = { bucket: info.bucket, key: info.key, isBackground: true };
-  const stored = info.partCount === undefined ? undefined : await store.findParts(target);
+  const address = { bucket: info.bucket, key: info.key, isBackground: true };
+  const stored = info.partCount === undefined ? undefined : await store.findParts(address);
   if (stored !== undefined || info.partCount !== undefined) {
-    requireUnchanged(info, await store.head(target));
+    requireUnchanged(info, await store.head(address));
   }
   const ownSizes = stored?.map(({ size }) => size);
   // Garage refuses an empty part, and MinIO any part of a key that ends with a slash.

@@ -1,6 +1,6 @@
 /** Caches what has been recorded or probed about a target's bucket. */
 
-import type { Target } from "../../store/object_store.ts";
+import type { KeyAddress } from "../../store/object_store.ts";
 import type { Capabilities } from "./capabilities.ts";
 import { type Features, probeEncryption, probeFeatures } from "./probe_target.ts";
 import {
@@ -116,6 +116,6 @@ export class TargetKnowledge {
   }
 }
 
-function rootOf({ bucket, prefix }: Prober): Target {
+function rootOf({ bucket, prefix }: Prober): KeyAddress {
   return { bucket, key: prefix };
 }

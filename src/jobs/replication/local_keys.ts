@@ -3,9 +3,9 @@
 import { allObjects, allVersions, infoOf } from "../../store/all_versions.ts";
 import type { Version } from "../../store/model.ts";
 import type {
+  KeyAddress,
   ListedVersionEntry,
   ObjectInfo,
-  Target,
   VersionQuery,
 } from "../../store/object_store.ts";
 import {
@@ -81,7 +81,7 @@ export function sizeOf({ versions }: LocalKey): number {
 /** Returns all versions of a key if `isVersioned`, or else only the newest one. */
 export async function readVersions(
   store: Store<unknown>,
-  { bucket, key }: Target,
+  { bucket, key }: KeyAddress,
   isVersioned: boolean,
 ): Promise<Versions> {
   if (!isVersioned) {

@@ -1,6 +1,6 @@
 /** Stores when a target was last read back, and with which result, in the system bucket. */
 
-import type { ObjectStore } from "../../store/object_store.ts";
+import type { KeyAddress, ObjectStore } from "../../store/object_store.ts";
 import type { ReplicationTarget } from "../../store/rules/replication_targets.ts";
 import { changeSystemRecord, deleteSystemRecord, findRebuildable } from "./server/system_record.ts";
 
@@ -18,9 +18,7 @@ export interface Proof {
   readonly note?: string | undefined;
 }
 
-export interface UnrestorableCopy {
-  readonly bucket: string;
-  readonly key: string;
+export interface UnrestorableCopy extends KeyAddress {
   readonly reason: string;
 }
 

@@ -1,7 +1,7 @@
 /** Holds the site of each target URL. Only this file chooses between the kinds of target. */
 
 import { storeBackground } from "../../base/async/background.ts";
-import type { BucketInfo, Target } from "../../store/object_store.ts";
+import type { BucketInfo, KeyAddress } from "../../store/object_store.ts";
 import {
   findLocalPath,
   findRule,
@@ -75,7 +75,7 @@ export class Sites implements AsyncDisposable {
   }
 
   /** Opens the usable targets that may have a copy of the object. The caller disposes of them. */
-  async openCopies({ bucket, key }: Target, signal?: AbortSignal): Promise<Destination[]> {
+  async openCopies({ bucket, key }: KeyAddress, signal?: AbortSignal): Promise<Destination[]> {
     const targets = (await this.#context.targets.list(bucket)).filter((it) => findRule(it, key));
     // A copy on this machine comes first, because reading it costs nothing.
     targets.sort((a, b) => Number(!findLocalPath(a)) - Number(!findLocalPath(b)));

@@ -8,7 +8,7 @@ import { MiB } from "../../base/limits.ts";
 import { systemReason } from "../../base/start_error.ts";
 import type { PastEntry, PastSource } from "../replication/past/past_source.ts";
 import { allVersions, infoOf } from "../../store/all_versions.ts";
-import type { Body, DeleteMarker, ObjectInfo, VersionTarget } from "../../store/object_store.ts";
+import type { Body, DeleteMarker, ObjectInfo, VersionAddress } from "../../store/object_store.ts";
 import type { Store } from "../../store/store.ts";
 import { isMadeAfter, NULL_VERSION, versionIdOf } from "../../store/version_id.ts";
 import { Account } from "../account.ts";
@@ -38,7 +38,7 @@ export interface FolderRestoreOptions {
   /** The server's store, if the bucket's own versions are a source. */
   readonly versions?: Store<unknown> | undefined;
   /** Lists the versions to fetch, if the server knows them. Otherwise the copies decide. */
-  readonly listWanted?: () => Iterable<VersionTarget>;
+  readonly listWanted?: () => Iterable<VersionAddress>;
 }
 
 interface Origin extends Pick<Copy, "url" | "unsent"> {
@@ -67,7 +67,7 @@ export function isSelected(path: string, key: string): boolean {
 }
 
 /** Returns the name under which a refill reports one version of a key. */
-export function subjectOfVersion(info: VersionTarget): string {
+export function subjectOfVersion(info: VersionAddress): string {
   const id = versionIdOf(info);
   return `${info.bucket}/${info.key}${id === NULL_VERSION ? "" : ` (version ${id})`}`;
 }

@@ -4,7 +4,7 @@
 
 import { parseArgs } from "@std/cli/parse-args";
 import { isKey, isOperatorBucketName } from "../../store/names.ts";
-import type { Target } from "../../store/object_store.ts";
+import type { KeyAddress } from "../../store/object_store.ts";
 import { type Action, COMMAND_TABLE, flagsOf } from "./commands.ts";
 import {
   FLAG_NAMES,
@@ -69,7 +69,7 @@ export function parseArguments(given: readonly string[], environment: Environmen
 }
 
 /** Parses the operand `BUCKET/KEY`, which may start with `s3://`. Throws UsageError. */
-export function parseObjectName(operand: string): Target {
+export function parseObjectName(operand: string): KeyAddress {
   const [bucket = "", ...parts] = operand.replace(/^s3:\/\//, "").split("/");
   const key = parts.join("/");
   if (isOperatorBucketName(bucket) && isKey(key)) return { bucket, key };

@@ -11,7 +11,7 @@ import type {
   RestoreReport,
 } from "../../jobs/restore/restore_contract.ts";
 import type { DiskRecovery } from "../../standalone/maintenance/disk_recovery.ts";
-import type { VersionTarget } from "../../store/object_store.ts";
+import type { VersionAddress } from "../../store/object_store.ts";
 
 export interface Refill {
   readonly recovery: DiskRecovery;
@@ -36,7 +36,7 @@ export async function refill(
   await remark(`${bucket} is missing its files, so the empty disk in its place becomes its disk`);
   if (!isDryRun) await recovery.beginRefill(bucket);
   /** The encrypted objects whose copies are plaintext, from which no equal file can be made. */
-  const postponed = new Map<string, VersionTarget>();
+  const postponed = new Map<string, VersionAddress>();
   let isBack = false;
   let hasWriteFailed = false;
   const output: RestoreOutput = {

@@ -6,7 +6,7 @@ import { LIMITS } from "../../base/limits.ts";
 import { allUploads, allVersions, infoOf } from "../../store/all_versions.ts";
 import type { KeyIndex } from "../../store/key_index.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
-import type { VersionTarget } from "../../store/object_store.ts";
+import type { VersionAddress } from "../../store/object_store.ts";
 import { NULL_VERSION } from "../../store/version_id.ts";
 
 const TESTING_RESET_CONCURRENCY = 64; // concurrent deletions, which share their commits
@@ -46,7 +46,7 @@ async function removeBucket(index: KeyIndex<unknown>, bucket: string): Promise<v
 async function removeContents(index: KeyIndex<unknown>, bucket: string): Promise<void> {
   for await (const upload of allUploads(index, bucket)) await index.removeUpload(upload);
   // Each key's versions are removed oldest first, so that none has to become current again.
-  const keys: VersionTarget[][] = [];
+  const keys: VersionAddress[][] = [];
   for await (const versions of allVersions(index, bucket)) {
     keys.push(versions.map(infoOf).reverse());
   }

@@ -9,7 +9,7 @@ import {
   placeholderEtag,
   UNPROVEN,
 } from "../../store/etag_hash.ts";
-import type { Target } from "../../store/object_store.ts";
+import type { KeyAddress } from "../../store/object_store.ts";
 import type { ObjectRow } from "../../store/rows/catalog_rows.ts";
 import { decodeMeta, encodeMeta, guessedMeta, objectInfo } from "../../store/rows/object_row.ts";
 
@@ -19,7 +19,7 @@ export type FileFacts = Pick<ObjectRow, "etag" | "meta">;
 /** Describes a file. Without `md5`, it gets a placeholder ETag and waits for its hash. */
 export function factsOfFile(
   files: Pick<Files, "open">,
-  { bucket, key }: Target,
+  { bucket, key }: KeyAddress,
   path: string,
   stat: FileStat,
   md5: string | undefined,

@@ -227,7 +227,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
     await partFiles.discardAll(temps);
   }
 
-  async find(target: api.VersionTarget): Promise<StoredVersion<FileBlob> | undefined> {
+  async find(target: api.VersionAddress): Promise<StoredVersion<FileBlob> | undefined> {
     const { bucket, key, versionId } = target;
     const { catalog: { read }, waker } = this.#context;
     const waking = waker.forRead(bucket, key);
@@ -260,7 +260,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
     }
   }
 
-  async findParts(target: api.VersionTarget): Promise<api.ObjectPart[] | undefined> {
+  async findParts(target: api.VersionAddress): Promise<api.ObjectPart[] | undefined> {
     const { bucket, key } = target;
     const { read } = this.#context.catalog;
     const version = await this.find(target);
@@ -332,12 +332,12 @@ export class FileIndex implements KeyIndex<FileBlob> {
     return upload;
   }
 
-  async findUpload(target: api.UploadTarget): Promise<UploadState | undefined> {
+  async findUpload(target: api.UploadAddress): Promise<UploadState | undefined> {
     const { versioning = null } = await this.#buckets.get(target.bucket);
     return findUploadState(this.#context.catalog.read, target, { versioning });
   }
 
-  async removeUpload(target: api.UploadTarget): Promise<boolean> {
+  async removeUpload(target: api.UploadAddress): Promise<boolean> {
     const state = await this.findUpload(target);
     if (state?.kind !== "open") return false;
     const temps = await this.#context.catalog.transact((change) =>
@@ -357,7 +357,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
   }
 
   async putPart(
-    target: api.UploadTarget,
+    target: api.UploadAddress,
     part: Omit<api.PartInfo, "modifiedMs">,
     blob: FileBlob,
   ): Promise<api.PartInfo> {
@@ -383,7 +383,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
 
   // deno-lint-ignore require-await -- as above
   async listParts(
-    { uploadId }: api.UploadTarget,
+    { uploadId }: api.UploadAddress,
     after: number,
     limit: number,
   ): Promise<StoredPart<FileBlob>[]> {

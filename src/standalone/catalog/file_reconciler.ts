@@ -18,7 +18,7 @@ import type { FileStoreContext } from "../files/file_store_context.ts";
 import type { HotObject } from "./hot_objects.ts";
 import { findContentHash } from "../../store/etag_hash.ts";
 import { objectId } from "../../store/names.ts";
-import type { Target } from "../../store/object_store.ts";
+import type { KeyAddress } from "../../store/object_store.ts";
 import { hasTrailer } from "../../store/encryption/found_file.ts";
 import {
   bucketInfo,
@@ -65,7 +65,7 @@ const REFRESH_WAIT_MS_MAX = 20_000;
 
 export class FileReconciler implements Disposable {
   /** Receives the keys whose files no request will hash. */
-  onUnhashed: (target: Target) => void = () => {};
+  onUnhashed: (target: KeyAddress) => void = () => {};
   readonly #context: FileStoreContext;
   /** The refreshes in flight, at most one per key. */
   readonly #refreshing = new Map<string, Promise<boolean>>();
@@ -268,13 +268,13 @@ export class FileReconciler implements Disposable {
   /**
    * Makes the bytes of a damaged object's file its content. Returns false if the object changed.
    */
-  async acceptFile({ bucket, key }: Target): Promise<boolean> {
+  async acceptFile({ bucket, key }: KeyAddress): Promise<boolean> {
     const row = this.#context.catalog.read.findObject(bucket, key);
     if (row === undefined || !this.#context.damaged.has(objectInfo(row, null))) return false;
     return await this.#recordEdit(row, true);
   }
 
-  #defer({ bucket, key }: Target): void {
+  #defer({ bucket, key }: KeyAddress): void {
     this.#context.catalog.requireWriter();
     this.onUnhashed({ bucket, key });
   }
@@ -398,7 +398,7 @@ export class FileReconciler implements Disposable {
   /** Queues the events that `externalChange` decides on, and returns the id of its new version. */
   #applyRule(
     change: CatalogChange,
-    { bucket, key }: Target,
+    { bucket, key }: KeyAddress,
     stat?: FileStat,
     writtenMs = stat?.mtimeMs,
   ): string | null {

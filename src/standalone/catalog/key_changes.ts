@@ -36,7 +36,7 @@ import {
   uploadInfo,
   versionOf,
 } from "../../store/rows/object_row.ts";
-import type { BucketInfo, ObjectInfo, VersionTarget } from "../../store/object_store.ts";
+import type { BucketInfo, ObjectInfo, VersionAddress } from "../../store/object_store.ts";
 import type { FileReconciler } from "./file_reconciler.ts";
 import {
   planVersionSteps,
@@ -46,7 +46,7 @@ import {
 import { newVersionId, NULL_VERSION, placeOfNull, versionIdOf } from "../../store/version_id.ts";
 import { versionPlace } from "../files/version_files.ts";
 
-export type ChangeTarget = VersionTarget & { readonly uploadId?: string };
+export type ChangeTarget = VersionAddress & { readonly uploadId?: string };
 
 /**
  * Aborts an attempt before its first write, because asynchronous work must be done outside the

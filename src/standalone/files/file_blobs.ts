@@ -19,10 +19,10 @@ import { ifOwner, type OpenFile, WRITE_BUFFER_BYTES } from "../../base/disk/file
 import type {
   Body,
   BodyDigest,
+  KeyAddress,
   ObjectInfo,
   OpenObject,
-  Target,
-  UploadTarget,
+  UploadAddress,
 } from "../../store/object_store.ts";
 import { inheritAccess } from "./folder_access.ts";
 import type { PartName } from "./part_files.ts";
@@ -127,7 +127,7 @@ export class FileBlobs implements Blobs<FileBlob> {
     return this.#context.room.make(bucket, bytes);
   }
 
-  async copy(source: FileBlob, to: Target): Promise<FileBlob> {
+  async copy(source: FileBlob, to: KeyAddress): Promise<FileBlob> {
     await this.#prepare(to);
     if (source.kind === "bytes") return source;
     const { files } = this.#context;
@@ -152,7 +152,7 @@ export class FileBlobs implements Blobs<FileBlob> {
     });
   }
 
-  async restrictCopy(blob: FileBlob, source: FileBlob, to: Target): Promise<FileBlob> {
+  async restrictCopy(blob: FileBlob, source: FileBlob, to: KeyAddress): Promise<FileBlob> {
     const { files, tree } = this.#context;
     const row = "hot" in source ? source.hot?.row : undefined;
     const noncurrent = source.kind === "file" ? source.path : undefined;
@@ -175,7 +175,7 @@ export class FileBlobs implements Blobs<FileBlob> {
     });
   }
 
-  async join(parts: readonly FileBlob[], to: UploadTarget): Promise<FileBlob> {
+  async join(parts: readonly FileBlob[], to: UploadAddress): Promise<FileBlob> {
     await this.#prepare(to);
     const rows = parts.flatMap((part) => part.kind === "part" ? part.row : []);
     const size = rows.reduce((sum, row) => sum + row.size, 0);
@@ -307,7 +307,7 @@ export class FileBlobs implements Blobs<FileBlob> {
    * Syncs the file if durability is strict.
    */
   async #newFile(
-    to: Target,
+    to: KeyAddress,
     fill: (path: string) => Promise<void>,
     link?: (path: string) => boolean,
   ): Promise<FileBlob> {
@@ -370,7 +370,7 @@ export class FileBlobs implements Blobs<FileBlob> {
     return bytes;
   }
 
-  #open(blob: Exclude<FileBlob, { kind: "bytes" }>, target?: Target): OpenFile {
+  #open(blob: Exclude<FileBlob, { kind: "bytes" }>, target?: KeyAddress): OpenFile {
     let file: OpenFile | undefined;
     try {
       file = this.#context.files.open(this.#pathOf(blob));

@@ -17,7 +17,7 @@ import {
 import { FolderSyncs } from "../../base/disk/folder_syncs.ts";
 import { join, nameOf, parentOf, parentsOf } from "../../base/disk/paths.ts";
 
-import type { Target } from "../../store/object_store.ts";
+import type { KeyAddress } from "../../store/object_store.ts";
 import { BucketDisks } from "./bucket_disks.ts";
 import { BucketPlaces, type BucketRoot } from "./bucket_places.ts";
 import { FolderNames } from "./folder_names.ts";
@@ -125,7 +125,7 @@ export class FileTree {
    * Returns the error for a request that failed to read the key's file, and notes the file for the
    * status. A denied access becomes AccessDenied, because a client's retry would not help.
    */
-  explainReadError({ bucket, key }: Target, error: unknown): unknown {
+  explainReadError({ bucket, key }: KeyAddress, error: unknown): unknown {
     if (isUnreadable(error)) this.skipped.note(bucket, keyToPath(key));
     if (!(error instanceof Deno.errors.PermissionDenied)) return error;
     const message = "The server's user is not permitted to read the file of this object.";

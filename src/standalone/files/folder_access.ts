@@ -7,7 +7,7 @@
 import { applyUmask, SETGID } from "../../base/disk/file_access.ts";
 import type { Files, OpenFile } from "../../base/disk/files.ts";
 import { join, parentOf, parentsOf } from "../../base/disk/paths.ts";
-import type { Target } from "../../store/object_store.ts";
+import type { KeyAddress } from "../../store/object_store.ts";
 import type { FileTree } from "./file_tree.ts";
 import { NEW_FILE } from "./temp_files.ts";
 
@@ -15,7 +15,12 @@ import { NEW_FILE } from "./temp_files.ts";
  * Creates an empty temp file with the access of a new file of the key, unless the temp file exists.
  * If that fails, for example on a file system without hard links, the caller creates a plain one.
  */
-export function inheritAccess(tree: FileTree, files: Files, target: Target, temp: string): void {
+export function inheritAccess(
+  tree: FileTree,
+  files: Files,
+  target: KeyAddress,
+  temp: string,
+): void {
   const { bucket, key } = target;
   const to = tree.temps.path(temp);
   try {

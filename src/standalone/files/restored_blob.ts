@@ -7,7 +7,7 @@ import { allSettled } from "../../base/async/concurrency.ts";
 import { applyAccess, applyUmask } from "../../base/disk/file_access.ts";
 import { ifOwner } from "../../base/disk/files.ts";
 import type { FileAttributes } from "../../jobs/import/import_contract.ts";
-import type { Target } from "../../store/object_store.ts";
+import type { KeyAddress } from "../../store/object_store.ts";
 import type { FileBlob } from "./file_blobs.ts";
 import type { FileStoreContext } from "./file_store_context.ts";
 import { inheritAccess } from "./folder_access.ts";
@@ -16,7 +16,7 @@ import { RESTORED } from "./temp_files.ts";
 export async function withAttributes(
   { files, tree, temps, isStrict }: FileStoreContext,
   blob: FileBlob,
-  target: Target,
+  target: KeyAddress,
   { mtimeMs: mtime, mode }: FileAttributes,
 ): Promise<FileBlob> {
   const found = mode === undefined ? undefined : tree.findFile(target.bucket, target.key);

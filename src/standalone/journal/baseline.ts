@@ -5,7 +5,7 @@
 
 import { type FileStat, isUnreadable } from "../../base/disk/files.ts";
 import { readSmallFile } from "../../base/disk/small_files.ts";
-import type { Target } from "../../store/object_store.ts";
+import type { KeyAddress } from "../../store/object_store.ts";
 import { exactly } from "../../store/rows/catalog_rows.ts";
 import { isSameOrShifted } from "../catalog/file_evidence.ts";
 import type { FileTree, FoundFile } from "../files/file_tree.ts";
@@ -35,7 +35,7 @@ type Order = "earlier" | "later" | "unknown";
 /** Returns the baseline in a served folder. Never throws, because it runs in a group commit. */
 export function findBaseline(
   { tree, files }: JournaledFiles,
-  target: Target,
+  target: KeyAddress,
   previous?: JournalEntry,
 ): Baseline | undefined {
   try {
@@ -172,6 +172,6 @@ function isSince(timeMs: number, startMs: number): boolean {
 }
 
 /** Detects a symbolic link, whose target changes with another key and is never replaced. */
-function isLink(tree: FileTree, { bucket, key }: Target, { plainPath }: FoundFile): boolean {
+function isLink(tree: FileTree, { bucket, key }: KeyAddress, { plainPath }: FoundFile): boolean {
   return plainPath === undefined && tree.findEntry(bucket, keyToPath(key))?.kind === "symlink";
 }

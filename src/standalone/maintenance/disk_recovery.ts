@@ -16,7 +16,7 @@ import type {
   Folder,
 } from "../../jobs/import/import_contract.ts";
 import { storedBytesOf } from "../../store/etag_hash.ts";
-import type { Body, ObjectInfo, Target, VersionTarget } from "../../store/object_store.ts";
+import type { Body, KeyAddress, ObjectInfo, VersionAddress } from "../../store/object_store.ts";
 import type { ObjectRow, VersionRow } from "../../store/rows/catalog_rows.ts";
 import { encodeParts, markerRow, objectRow } from "../../store/rows/object_row.ts";
 import { NULL_VERSION, placeOfNull, versionIdOf } from "../../store/version_id.ts";
@@ -46,7 +46,7 @@ export class DiskRecovery implements BucketFiles<FileBlob> {
     return this.#context.tree.places.folders.get(bucket);
   }
 
-  withAttributes(blob: FileBlob, target: Target, file: FileAttributes): Promise<FileBlob> {
+  withAttributes(blob: FileBlob, target: KeyAddress, file: FileAttributes): Promise<FileBlob> {
     return withAttributes(this.#context, blob, target, file);
   }
 
@@ -120,7 +120,7 @@ export class DiskRecovery implements BucketFiles<FileBlob> {
   }
 
   /** Yields the versions that have a row but no file. */
-  *listLacking(bucket: string): Generator<VersionTarget> {
+  *listLacking(bucket: string): Generator<VersionAddress> {
     for (const row of this.#listRows(bucket)) {
       if (row.meta === null || this.#hasFile(row)) continue;
       const id = "id" in row ? (row.is_null ? null : row.id) : row.version;

@@ -10,7 +10,7 @@ import { S3Error } from "../../base/errors.ts";
 import type { CheckWatch } from "../../jobs/maintenance/check.ts";
 import { hashStateOf, NOT_HASHED, withHashState } from "../../store/etag_hash.ts";
 import { objectId } from "../../store/names.ts";
-import type { ObjectInfo, Target } from "../../store/object_store.ts";
+import type { KeyAddress, ObjectInfo } from "../../store/object_store.ts";
 import type { VersionRow } from "../../store/rows/catalog_rows.ts";
 import { describesFile, encodeMeta, objectInfo } from "../../store/rows/object_row.ts";
 import { ADOPTED_HASH_BYTES_MAX, type FileReconciler } from "../catalog/file_reconciler.ts";
@@ -27,7 +27,7 @@ const QUEUED_FILES_MAX = 10_000;
 export class FileHasher {
   readonly #context: FileStoreContext;
   readonly #reconciler: FileReconciler;
-  readonly #queue = new Map<string, Target>();
+  readonly #queue = new Map<string, KeyAddress>();
   /** Whether the catalog may have unhashed files that are not in the queue. */
   #mustSearch = true;
 
@@ -89,7 +89,7 @@ export class FileHasher {
     });
   }
 
-  enqueue(target: Target): void {
+  enqueue(target: KeyAddress): void {
     if (this.#queue.size >= QUEUED_FILES_MAX) this.#mustSearch = true;
     else this.#queue.set(objectId(target.bucket, target.key), target);
   }

@@ -1,6 +1,6 @@
 /** Defines the row types of the catalog tables. The schema is in catalog_schema.ts. */
 
-import type { Versioning } from "../object_store.ts";
+import type { KeyAddress, Versioning } from "../object_store.ts";
 
 export interface BucketRow {
   readonly name: string;
@@ -17,9 +17,7 @@ export interface BucketRow {
   readonly settings: string | null;
 }
 
-export interface ObjectRow {
-  readonly bucket: string;
-  readonly key: string;
+export interface ObjectRow extends KeyAddress {
   /** The ETag, or null if the file has not been hashed yet. */
   readonly etag: string | null;
   readonly size: number;
@@ -62,10 +60,8 @@ export type JournalAction =
   | "makeBucket"
   | "removeBucket";
 
-export interface JournalRow {
+export interface JournalRow extends KeyAddress {
   readonly seq: number;
-  readonly bucket: string;
-  readonly key: string;
   readonly action: JournalAction;
   /** The size of the body, or null if the action has none. */
   readonly size: number | null;
@@ -86,10 +82,8 @@ export interface DirectoryRow {
   readonly ino?: number | null;
 }
 
-export interface UploadRow {
+export interface UploadRow extends KeyAddress {
   readonly id: string;
-  readonly bucket: string;
-  readonly key: string;
   readonly initiated: number;
   readonly initiator: string | null;
   readonly meta: string;
@@ -122,10 +116,8 @@ export type ListedRow = readonly [
   ctime: number | null,
 ];
 
-export interface CompletedRow {
+export interface CompletedRow extends KeyAddress {
   readonly id: string;
-  readonly bucket: string;
-  readonly key: string;
   readonly completed: number;
   /** The resulting `ObjectRow`, as JSON. */
   readonly object: string;
@@ -144,10 +136,8 @@ export function exactly(text: string): TextRange {
   return { from: text, isFromIncluded: true, before: `${text}\0` };
 }
 
-export interface EventRow {
+export interface EventRow extends KeyAddress {
   readonly seq: number;
-  readonly bucket: string;
-  readonly key: string;
   readonly target: string;
   readonly text: string;
 }

@@ -16,13 +16,13 @@ import type {
   BucketInfo,
   BucketSettings,
   Checksum,
+  KeyAddress,
   ObjectInfo,
   ObjectLock,
   ObjectMeta,
   ObjectPart,
   PartInfo,
   Tags,
-  Target,
   UploadInfo,
 } from "../object_store.ts";
 import type { BytesInfo, Encryption } from "../encryption/encryption.ts";
@@ -187,7 +187,7 @@ export function versionOf(row: VersionRow): Version {
 }
 
 export function markerRow(
-  { bucket, key }: Target,
+  { bucket, key }: KeyAddress,
   id: string,
   isNull: boolean,
   modified: number,

@@ -17,11 +17,11 @@ import type {
   BucketPatch,
   CompleteRequest,
   Deletion,
+  KeyAddress,
   ObjectInfo,
   ObjectMeta,
   ObjectPatch,
-  Target,
-  VersionTarget,
+  VersionAddress,
   WriteCondition,
 } from "../object_store.ts";
 import { NULL_VERSION, versionIdOf } from "../version_id.ts";
@@ -99,7 +99,7 @@ export function replaceMetadata<Blob>(
  * only if it has other versions to hide.
  */
 export function deleteObject<Blob>(
-  { bucket, key }: Target,
+  { bucket, key }: KeyAddress,
   condition: WriteCondition | undefined,
 ): Rule<Blob, Deletion> {
   return (state, stamp) => {
@@ -151,7 +151,7 @@ export function deleteVersion<Blob>(
 
 /** Returns the rule that changes a version's tags, ACL or lock. Its id and time stay the same. */
 export function updateObject<Blob>(
-  target: VersionTarget,
+  target: VersionAddress,
   patch: ObjectPatch,
 ): Rule<Blob, ObjectInfo> {
   return ({ bucket, newest, named }, { timeMs }) => {
@@ -168,7 +168,7 @@ export function updateObject<Blob>(
 /** Returns the version's object. Throws NoSuchKey, NoSuchVersion or MethodNotAllowed. */
 export function requireObject<V extends Version>(
   version: V | undefined,
-  target: VersionTarget,
+  target: VersionAddress,
 ): Extract<V, { kind: "object" }>["info"] {
   if (version?.kind === "object") return version.info;
   throw notFoundError(version, target);
@@ -180,7 +180,7 @@ export function requireObject<V extends Version>(
  */
 export function notFoundError(
   marker: Version | undefined,
-  { key, versionId }: VersionTarget,
+  { key, versionId }: VersionAddress,
 ): S3Error {
   const details = { Key: key };
   if (marker === undefined) {

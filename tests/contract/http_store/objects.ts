@@ -11,6 +11,7 @@ import type {
   ByteRange,
   CopyRequest,
   Deletion,
+  KeyAddress,
   LockPatch,
   ObjectInfo,
   ObjectPart,
@@ -18,8 +19,7 @@ import type {
   ObjectStore,
   OpenObject,
   PutRequest,
-  Target,
-  VersionTarget,
+  VersionAddress,
   WriteCondition,
 } from "../../../src/store/object_store.ts";
 import { joined } from "../object_store/support.ts";
@@ -51,12 +51,12 @@ export class HttpObjects implements ObjectHalf {
     this.#connection = connection;
   }
 
-  async head(target: VersionTarget): Promise<ObjectInfo> {
+  async head(target: VersionAddress): Promise<ObjectInfo> {
     const reply = await this.#head(target);
     return await this.#describe(target, reply, Number(reply.header("content-length")));
   }
 
-  async open(target: VersionTarget): Promise<OpenObject> {
+  async open(target: VersionAddress): Promise<OpenObject> {
     const { bucket, key } = target;
     const reply = await this.#connection.send({
       method: "GET",
@@ -82,7 +82,7 @@ export class HttpObjects implements ObjectHalf {
     };
   }
 
-  async findParts(target: VersionTarget): Promise<readonly ObjectPart[] | undefined> {
+  async findParts(target: VersionAddress): Promise<readonly ObjectPart[] | undefined> {
     const first = await this.#head(target, { partNumber: "1" });
     const count = first.headers.get("x-amz-mp-parts-count");
     if (count === undefined) return undefined;
@@ -112,7 +112,7 @@ export class HttpObjects implements ObjectHalf {
     return await this.infoOf({ bucket, key }, etag, written);
   }
 
-  async delete(target: VersionTarget, condition?: WriteCondition): Promise<Deletion> {
+  async delete(target: VersionAddress, condition?: WriteCondition): Promise<Deletion> {
     const { bucket, key } = target;
     const headers = conditionHeaders(condition);
     const query = versionQuery(target);
@@ -146,7 +146,7 @@ export class HttpObjects implements ObjectHalf {
     return await this.infoOf(to, etag, { size: source.size, meta });
   }
 
-  async update(target: VersionTarget, { tags, acl, lock }: ObjectPatch): Promise<ObjectInfo> {
+  async update(target: VersionAddress, { tags, acl, lock }: ObjectPatch): Promise<ObjectInfo> {
     const { bucket, key } = target;
     const request = { method: "PUT", bucket, key } as const;
     if (tags !== undefined) {
@@ -161,7 +161,7 @@ export class HttpObjects implements ObjectHalf {
     return await this.head(target);
   }
 
-  async #updateLock(target: VersionTarget, lock: LockPatch): Promise<void> {
+  async #updateLock(target: VersionAddress, lock: LockPatch): Promise<void> {
     const { bucket, key } = target;
     const put = async (name: string, xml: string) => {
       const query = { [name]: "", ...versionQuery(target) };
@@ -188,7 +188,7 @@ export class HttpObjects implements ObjectHalf {
    * locally known values.
    */
   async infoOf(
-    { bucket, key }: Target,
+    { bucket, key }: KeyAddress,
     etag: string,
     written: Pick<ObjectInfo, "size" | "meta"> & Partial<Pick<ObjectInfo, "versionId">>,
   ): Promise<ObjectInfo> {
@@ -205,7 +205,7 @@ export class HttpObjects implements ObjectHalf {
    * Sends a HEAD. A 404 does not say whether the key or the bucket is missing, so a second HEAD
    * checks.
    */
-  async #head(target: VersionTarget, part: Record<string, string> = {}): Promise<S3Reply> {
+  async #head(target: VersionAddress, part: Record<string, string> = {}): Promise<S3Reply> {
     const { bucket, key } = target;
     const query = { ...part, ...versionQuery(target) };
     const request = { method: "HEAD", bucket, headers: CHECKSUM_MODE } as const;
@@ -229,7 +229,7 @@ export class HttpObjects implements ObjectHalf {
     }
   }
 
-  async #describe(target: VersionTarget, reply: S3Reply, size: number): Promise<ObjectInfo> {
+  async #describe(target: VersionAddress, reply: S3Reply, size: number): Promise<ObjectInfo> {
     const { bucket, key } = target;
     const etag = reply.etag();
     const parts = /-(\d+)$/.exec(etag)?.[1];
@@ -247,7 +247,7 @@ export class HttpObjects implements ObjectHalf {
 
   /** Reads the tags and ACL with separate requests, by which time the key may have been deleted. */
   async #readTagsAndAcl(
-    target: VersionTarget,
+    target: VersionAddress,
     reply: S3Reply,
   ): Promise<Pick<ObjectInfo["meta"], "tags" | "acl">> {
     const read = (query: Record<string, string>) =>
@@ -277,7 +277,7 @@ export class HttpObjects implements ObjectHalf {
   }
 }
 
-function versionQuery({ versionId }: VersionTarget): Record<string, string> {
+function versionQuery({ versionId }: VersionAddress): Record<string, string> {
   return versionId === undefined ? {} : { versionId };
 }
 

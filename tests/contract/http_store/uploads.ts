@@ -10,12 +10,12 @@ import type {
   ObjectStore,
   PartInfo,
   PutPartRequest,
+  UploadAddress,
   UploadEntry,
   UploadInfo,
   UploadInit,
   UploadPage,
   UploadQuery,
-  UploadTarget,
 } from "../../../src/store/object_store.ts";
 import { compareUtf8 } from "../../../src/store/names.ts";
 import type { S3Connection } from "./connection.ts";
@@ -63,7 +63,7 @@ export class HttpUploads implements UploadHalf {
     return await this.findUpload({ bucket, key, uploadId });
   }
 
-  async findUpload(target: UploadTarget): Promise<UploadInfo> {
+  async findUpload(target: UploadAddress): Promise<UploadInfo> {
     await this.listParts(target, 0, 1);
     const after = { key: target.key, uploadId: previousId(target.uploadId) };
     const query = { prefix: target.key, delimiter: "", after, limit: 1 };
@@ -91,7 +91,7 @@ export class HttpUploads implements UploadHalf {
   }
 
   async listParts(
-    { bucket, key, uploadId }: UploadTarget,
+    { bucket, key, uploadId }: UploadAddress,
     after: number,
     limit: number,
   ): Promise<{ parts: readonly PartInfo[]; isTruncated: boolean }> {
@@ -124,7 +124,7 @@ export class HttpUploads implements UploadHalf {
     return await this.#objects.infoOf({ bucket, key }, etag, { size: 0, meta: UNSEEN_META });
   }
 
-  async abortUpload({ bucket, key, uploadId }: UploadTarget): Promise<void> {
+  async abortUpload({ bucket, key, uploadId }: UploadAddress): Promise<void> {
     await this.#connection.sendForXml({ method: "DELETE", bucket, key, query: { uploadId } });
   }
 

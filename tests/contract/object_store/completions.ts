@@ -17,7 +17,7 @@ import type {
   CompleteRequest,
   ObjectStore,
   PartInfo,
-  UploadTarget,
+  UploadAddress,
 } from "../../../src/store/object_store.ts";
 import {
   assertBytes,
@@ -138,7 +138,7 @@ export function completionTests(suite: Suite): void {
     const small = await putPart(store, upload, 1, "small");
     const large = await putPart(store, upload, 2, LARGE_PART);
     const { etag } = large;
-    const table: readonly (readonly [S3ErrorCode, Omit<CompleteRequest, keyof UploadTarget>])[] = [
+    const table: readonly (readonly [S3ErrorCode, Omit<CompleteRequest, keyof UploadAddress>])[] = [
       ["InvalidPart", { parts: [{ number: 3, etag }] }],
       ["InvalidPart", { parts: [{ number: 2, etag: md5Of("other") }] }],
       ["InvalidPart", { parts: [...named([large]), { number: 3, etag }] }],

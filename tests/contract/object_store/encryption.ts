@@ -2,7 +2,7 @@
 
 import { assertEquals, assertNotEquals } from "@std/assert";
 import { S3Error } from "../../../src/base/errors.ts";
-import type { ObjectStore, Target } from "../../../src/store/object_store.ts";
+import type { KeyAddress, ObjectStore } from "../../../src/store/object_store.ts";
 import type { CustomerKey, EncryptionRequest } from "../../../src/store/encryption/encryption.ts";
 import {
   assertBytes,
@@ -241,7 +241,7 @@ function customerKeyOf(encryption: EncryptionRequest): { customerKey?: CustomerK
   return encryption.kind === "customer" ? { customerKey: encryption.key } : {};
 }
 
-async function read(store: ObjectStore, target: Target, encryption?: EncryptionRequest) {
+async function read(store: ObjectStore, target: KeyAddress, encryption?: EncryptionRequest) {
   using object = await store.open(target, keyOf(encryption));
   return await bytesOf(object);
 }

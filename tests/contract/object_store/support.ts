@@ -8,6 +8,7 @@ import { S3Error, type S3ErrorCode } from "../../../src/base/errors.ts";
 import type {
   Body,
   ByteRange,
+  KeyAddress,
   ListPosition,
   ListQuery,
   ObjectInfo,
@@ -16,9 +17,8 @@ import type {
   OpenObject,
   PartInfo,
   PutRequest,
-  Target,
+  UploadAddress,
   UploadInfo,
-  UploadTarget,
 } from "../../../src/store/object_store.ts";
 
 /** A store without buckets. Disposal removes the store. */
@@ -122,7 +122,7 @@ export const MiB = 1024 * 1024;
 
 export const PLAIN_META: ObjectMeta = { headers: {}, user: {}, tags: {}, acl: "private" };
 
-export function at(key: string, bucket = BUCKET): Target {
+export function at(key: string, bucket = BUCKET): KeyAddress {
   return { bucket, key };
 }
 
@@ -168,7 +168,7 @@ export function put(
 
 export async function readBytes(
   store: ObjectStore,
-  target: Target,
+  target: KeyAddress,
   range?: ByteRange,
 ): Promise<Uint8Array> {
   using object = await store.open(target);
@@ -307,7 +307,7 @@ export function createUpload(
 
 export function putPart(
   store: ObjectStore,
-  upload: UploadTarget,
+  upload: UploadAddress,
   number: number,
   content: BodyLike,
   checksum?: PartInfo["checksum"],
@@ -319,7 +319,7 @@ export function putPart(
   return store.putPart({ bucket, key, uploadId, number, body: bodyOf(content), seal, ...sizeHint });
 }
 
-export function targetOf({ bucket, key, uploadId }: UploadTarget): UploadTarget {
+export function targetOf({ bucket, key, uploadId }: UploadAddress): UploadAddress {
   return { bucket, key, uploadId };
 }
 

@@ -7,9 +7,9 @@ import { assert, assertEquals } from "@std/assert";
 import { infoOf } from "../../../src/store/all_versions.ts";
 import type {
   ObjectStore,
+  VersionAddress,
   VersionEntry,
   VersionQuery,
-  VersionTarget,
 } from "../../../src/store/object_store.ts";
 import {
   assertCode,
@@ -300,7 +300,7 @@ export function versionTests(suite: Suite): void {
   versioned(
     "a permanently deleted version stays deleted despite concurrent writes",
     async (store) => {
-      const removed: VersionTarget[] = [];
+      const removed: VersionAddress[] = [];
       for (let round = 0; round < 6; round++) {
         const keys = Array.from({ length: 10 }, (_, n) => `key ${round}${n}`);
         await Promise.all(keys.map(async (key) => {

@@ -11,11 +11,11 @@ import type {
   Body,
   BucketInfo,
   DeleteMarker,
+  KeyAddress,
   ObjectInfo,
   ObjectMeta,
   ObjectPart,
   ObjectStore,
-  Target,
   VersionPage,
 } from "../../../src/store/object_store.ts";
 import {
@@ -111,11 +111,11 @@ class FakeSink implements ImportSink {
   }
 }
 
-async function put(store: ObjectStore, target: Target, bytes: Uint8Array): Promise<ObjectInfo> {
+async function put(store: ObjectStore, target: KeyAddress, bytes: Uint8Array): Promise<ObjectInfo> {
   return await store.put({ ...target, body: bodyOf(bytes), seal: () => META });
 }
 
-async function putInParts(store: ObjectStore, target: Target): Promise<Uint8Array> {
+async function putInParts(store: ObjectStore, target: KeyAddress): Promise<Uint8Array> {
   const pieces = [pattern(5 * 1024 * 1024, 1), pattern(10, 2)];
   const { checksum: _, ...meta } = META;
   const upload = await store.createUpload({
@@ -155,7 +155,7 @@ async function fill(store: ObjectStore): Promise<Map<string, Uint8Array>> {
   return contents;
 }
 
-function targetOf(name: string): Target {
+function targetOf(name: string): KeyAddress {
   const slash = name.indexOf("/");
   return { bucket: name.slice(0, slash), key: name.slice(slash + 1) };
 }

@@ -5,7 +5,12 @@ import { S3Error } from "../../../src/base/errors.ts";
 import { ClusterNode } from "../../../src/cluster/peers/cluster_node.ts";
 import { PeerError } from "../../../src/cluster/transport/transport.ts";
 import { MemoryContent } from "../disk/memory_content.ts";
-import type { ListPage, ObjectInfo, ObjectStore, Target } from "../../../src/store/object_store.ts";
+import type {
+  KeyAddress,
+  ListPage,
+  ObjectInfo,
+  ObjectStore,
+} from "../../../src/store/object_store.ts";
 import { SIM_TIMES } from "../cluster_nodes.ts";
 import { ConnectionLost, type NodeConnection } from "../node_connection.ts";
 import { EventLoop } from "../event_loop.ts";
@@ -173,7 +178,7 @@ const BROKEN: Record<string, Faking> = {
   "a HEAD returns a stale version": shared((store, { random }) => {
     const last = new Map<string, ObjectInfo>();
     return {
-      head: async (target: Target) => {
+      head: async (target: KeyAddress) => {
         const old = last.get(`${target.bucket}/${target.key}`);
         if (old !== undefined && random.oneIn(3)) return old;
         const info = await store.head(target);

@@ -3,7 +3,7 @@
 import { S3Error } from "../../../base/errors.ts";
 import type { IncomingRequest } from "../../../base/http/incoming_request.ts";
 import { checkKey, isOperatorBucketName } from "../../../store/names.ts";
-import type { VersionTarget } from "../../../store/object_store.ts";
+import type { VersionAddress } from "../../../store/object_store.ts";
 import { fromHeaderText } from "../../../base/http/header_text.ts";
 import { checkVersionId } from "./version_id.ts";
 
@@ -11,7 +11,7 @@ const HEADER = "x-amz-copy-source";
 const VERSION_MARK = "?versionId=";
 
 /** Returns the request's copy source. Throws InvalidArgument if it is missing or invalid. */
-export function requireCopySource(request: IncomingRequest): VersionTarget {
+export function requireCopySource(request: IncomingRequest): VersionAddress {
   return parseCopySource(request.headers.get(HEADER) ?? "");
 }
 
@@ -45,7 +45,7 @@ export function checkCopySize(sizeBytes: number, bytesMax: number): void {
  * form-decodes this header, so a plus sign means a space. Throws KeyTooLongError or
  * InvalidArgument, which includes access point ARNs.
  */
-export function parseCopySource(header: string): VersionTarget {
+export function parseCopySource(header: string): VersionAddress {
   const text = fromHeaderText(header);
   const mark = text.lastIndexOf(VERSION_MARK);
   const versionId = mark === -1 ? undefined : text.slice(mark + VERSION_MARK.length);

@@ -5,7 +5,7 @@
  */
 
 import { S3Error } from "../../../base/errors.ts";
-import type { VersionTarget } from "../../../store/object_store.ts";
+import type { VersionAddress } from "../../../store/object_store.ts";
 import { statusOf } from "../../protocol/error_reply.ts";
 import { parseCopySource } from "../../protocol/headers/copy_source.ts";
 import type { DeletedKey } from "../../protocol/reply.ts";
@@ -65,7 +65,7 @@ function implied(
   };
 }
 
-function findTarget(source: string): VersionTarget | undefined {
+function findTarget(source: string): VersionAddress | undefined {
   try {
     return parseCopySource(source);
   } catch (error) {

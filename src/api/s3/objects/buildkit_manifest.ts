@@ -7,7 +7,7 @@ import { TimeSlice } from "../../../base/async/concurrency.ts";
 import { S3Error } from "../../../base/errors.ts";
 import type { CustomerKey } from "../../../store/encryption/encryption.ts";
 import { findObject } from "../../../store/find_object.ts";
-import type { ListPosition, ObjectStore, Target } from "../../../store/object_store.ts";
+import type { KeyAddress, ListPosition, ObjectStore } from "../../../store/object_store.ts";
 
 /** The default `manifests_prefix`. By default, the layers are in `blobs/`, next to it. */
 export const MANIFESTS = /(?<=^|\/)manifests\//;
@@ -28,7 +28,7 @@ const LAYER_CHARS = '"blob":"sha256:"'.length + 64;
  */
 export async function requireLayers(
   store: ObjectStore,
-  { bucket, key }: Target,
+  { bucket, key }: KeyAddress,
   customerKey: CustomerKey | undefined,
 ): Promise<void> {
   const root = key.slice(0, key.search(MANIFESTS));
@@ -59,7 +59,7 @@ export async function requireLayers(
 /** Returns the digest of the manifest's first layer that is not stored under `prefix`. */
 async function findMissingLayer(
   store: ObjectStore,
-  { bucket, key }: Target,
+  { bucket, key }: KeyAddress,
   customerKey: CustomerKey | undefined,
   prefix: string,
 ): Promise<string | undefined> {

@@ -10,10 +10,10 @@ import { LIMITS } from "../../../base/limits.ts";
 import type {
   ChecksumAlgorithm,
   CopyPlan,
+  KeyAddress,
   ObjectInfo,
   ObjectMeta,
-  Target,
-  VersionTarget,
+  VersionAddress,
 } from "../../../store/object_store.ts";
 import type { CustomerKey, EncryptionRequest } from "../../../store/encryption/encryption.ts";
 import { authorizeRead, authorizeWrite, mayReadTags } from "../authorize.ts";
@@ -79,7 +79,7 @@ function readOptions(call: Call<ObjectOperation>): CopyOptions {
 
 async function copy(
   call: Call<ObjectOperation>,
-  source: VersionTarget,
+  source: VersionAddress,
   options: CopyOptions,
   { mayCarryTags, isIdle }: { readonly mayCarryTags: boolean; readonly isIdle: boolean },
 ): Promise<Reply> {
@@ -164,7 +164,7 @@ function isReplaced(headers: Headers, name: string): boolean {
   throw invalidArgument(`The ${name} must be COPY or REPLACE.`, name, directive);
 }
 
-function isSame(a: Target, b: Target): boolean {
+function isSame(a: KeyAddress, b: KeyAddress): boolean {
   return a.bucket === b.bucket && a.key === b.key;
 }
 

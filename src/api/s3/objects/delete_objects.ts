@@ -12,7 +12,7 @@ import { scaleToBudget } from "../../../base/memory.ts";
 import { withStoredKey } from "../../../store/minio_origin.ts";
 import { publicVersionId } from "../../../store/version_id.ts";
 import { checkKey } from "../../../store/names.ts";
-import type { VersionTarget, WriteCondition } from "../../../store/object_store.ts";
+import type { VersionAddress, WriteCondition } from "../../../store/object_store.ts";
 import { authorizeDeletion, mayBypassGovernance } from "../authorize.ts";
 import { deleteCondition } from "./conditions.ts";
 import { errorMessage } from "../../protocol/error_reply.ts";
@@ -50,7 +50,7 @@ export const deleteObjects: Handler<BucketOperation> = async (call) => {
   const { payload } = call;
   const { isQuiet, objects } = parseDeletions(await readSmallBody(payload));
   const asking = { ...call, turn: new TimeSlice() };
-  const confirm = async (target: VersionTarget): Promise<WriteCondition> => {
+  const confirm = async (target: VersionAddress): Promise<WriteCondition> => {
     await authorizeDeletion(asking, target);
     return await mayBypassGovernance(asking, target) ? { mayBypassGovernance: true } : {};
   };
@@ -71,7 +71,7 @@ interface Result extends DeletedKey {
 async function deleteOne(
   call: Call<BucketOperation>,
   deletion: Deletion,
-  confirm: (target: VersionTarget) => Promise<WriteCondition>,
+  confirm: (target: VersionAddress) => Promise<WriteCondition>,
 ): Promise<Result> {
   const { operation: { bucket }, services: { store } } = call;
   const { key, versionId } = deletion;

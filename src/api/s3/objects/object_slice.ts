@@ -7,10 +7,10 @@ import type { IncomingRequest } from "../../../base/http/incoming_request.ts";
 import type {
   ByteRange,
   Checksum,
+  KeyAddress,
   ObjectInfo,
   ObjectPart,
   ObjectStore,
-  Target,
 } from "../../../store/object_store.ts";
 import { isRangeFresh } from "./conditions.ts";
 import { parseRange, rangeLength } from "./ranges.ts";
@@ -48,7 +48,7 @@ export interface Slice {
  */
 export async function readSliceRequest(
   request: IncomingRequest,
-  target: Target,
+  target: KeyAddress,
   store: ObjectStore,
 ): Promise<SliceRequest> {
   const { headers } = request;

@@ -3,13 +3,13 @@
 import { S3Error } from "../../../base/errors.ts";
 import { findQuery, type IncomingRequest } from "../../../base/http/incoming_request.ts";
 import { LIMITS } from "../../../base/limits.ts";
-import type { UploadTarget } from "../../../store/object_store.ts";
+import type { UploadAddress } from "../../../store/object_store.ts";
 import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import type { Call } from "../call.ts";
 import type { ObjectOperation } from "../../protocol/operation.ts";
 
 /** Returns the upload that the request names. Throws NoSuchUpload if `uploadId` is missing. */
-export function uploadTarget({ operation, request }: Call<ObjectOperation>): UploadTarget {
+export function uploadTarget({ operation, request }: Call<ObjectOperation>): UploadAddress {
   const uploadId = findQuery(request, "uploadId");
   if (uploadId === undefined || uploadId === "") throw new S3Error("NoSuchUpload");
   return { bucket: operation.bucket, key: operation.key, uploadId };

@@ -25,11 +25,11 @@ import { infoOf as entryInfo } from "../../../store/all_versions.ts";
 import { compareUtf8, isOperatorBucketName, objectId } from "../../../store/names.ts";
 import type {
   BucketInfo,
+  KeyAddress,
   ListedVersionEntry,
   ObjectInfo,
   ObjectStore,
-  Target,
-  VersionTarget,
+  VersionAddress,
 } from "../../../store/object_store.ts";
 import { importedVersionId, NULL_VERSION, toUuid, withoutUuid } from "../../../store/version_id.ts";
 import { readBucket } from "./bucket_settings.ts";
@@ -126,7 +126,7 @@ export class MinioDir implements ImportSource {
     }
   }
 
-  async has({ bucket, key, versionId }: VersionTarget): Promise<boolean> {
+  async has({ bucket, key, versionId }: VersionAddress): Promise<boolean> {
     const found = await orMissing(this.#find(bucket, key)) ?? [];
     return found.some(({ entry }) => entryInfo(entry).versionId === versionId);
   }
@@ -150,14 +150,14 @@ export class MinioDir implements ImportSource {
     }
   }
 
-  isUnreadable({ bucket, key }: Target): boolean {
+  isUnreadable({ bucket, key }: KeyAddress): boolean {
     const name = `${bucket}/${key}`;
     // In the xl format an object is itself a directory.
     return this.#unreadable.has(name) ||
       this.#unreadableFolders.values().some((folder) => `${name}/`.startsWith(folder));
   }
 
-  async open(target: VersionTarget): Promise<SourceObject> {
+  async open(target: VersionAddress): Promise<SourceObject> {
     const { info, version } = await this.#require(target);
     return {
       info,
@@ -168,7 +168,7 @@ export class MinioDir implements ImportSource {
     };
   }
 
-  async #require(target: VersionTarget): Promise<{ info: ObjectInfo; version: FoundObject }> {
+  async #require(target: VersionAddress): Promise<{ info: ObjectInfo; version: FoundObject }> {
     const name = objectId(target.bucket, target.key);
     const versions = this.#opened.get(name) ?? await this.#find(target.bucket, target.key);
     this.#opened.set(name, versions);

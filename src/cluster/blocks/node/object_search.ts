@@ -7,7 +7,7 @@ import { type DamagedObjects, describeObject, WRONG_HASH } from "../../../store/
 import { explainMissingHash, hashStateOf, UNPROVEN } from "../../../store/etag_hash.ts";
 import type { StoredObject } from "../../../store/model.ts";
 import { SYSTEM_BUCKET } from "../../../store/names.ts";
-import type { ObjectInfo, VersionTarget } from "../../../store/object_store.ts";
+import type { ObjectInfo, VersionAddress } from "../../../store/object_store.ts";
 import type { Store } from "../../../store/store.ts";
 import type { BlockBlob } from "../blobs/block_blobs.ts";
 import type { BlockExchange } from "../exchange/block_exchange.ts";
@@ -27,7 +27,7 @@ export interface LostBlockSource {
   findVersions?(
     hashes: ReadonlySet<string>,
     pace: CheckWatch["pace"],
-  ): AsyncIterable<VersionTarget>;
+  ): AsyncIterable<VersionAddress>;
 }
 
 /**
@@ -124,7 +124,7 @@ async function listBucketNames(store: BlockStoreOfObjects): Promise<string[]> {
 
 async function* findEach(
   store: BlockStoreOfObjects,
-  versions: AsyncIterable<VersionTarget>,
+  versions: AsyncIterable<VersionAddress>,
 ): AsyncGenerator<StoredObject<BlockBlob>> {
   for await (const version of versions) {
     const found = await store.index.find(version).catch(ignoreDeletedBucket);

@@ -5,7 +5,7 @@
 
 import type { Random } from "../../../base/async/clock.ts";
 import type { Change, KeyState, Rule, Stamp, UploadState } from "../../../store/model.ts";
-import type { VersionTarget } from "../../../store/object_store.ts";
+import type { VersionAddress } from "../../../store/object_store.ts";
 import type { ClusterRecord, Timestamp as Ballot } from "../records/record.ts";
 import type { JsonObject } from "../../../base/json.ts";
 import { objectName, uploadName, versionName } from "../records/record.ts";
@@ -32,7 +32,7 @@ import {
 } from "./object_record.ts";
 
 interface KeyPlanOptions {
-  readonly target: VersionTarget & { readonly uploadId?: string };
+  readonly target: VersionAddress & { readonly uploadId?: string };
   readonly ballot: Ballot;
   readonly bucket: ClusterRecord;
   readonly records: KeyRecords;

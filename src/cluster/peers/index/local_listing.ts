@@ -17,11 +17,11 @@ import {
 import type { RecordStore } from "../records/content_store.ts";
 import type {
   BucketInfo,
+  KeyAddress,
   ListedVersionEntry,
   ListPage,
   ListQuery,
   ObjectInfo,
-  Target,
   VersionPage,
   VersionQuery,
 } from "../../../store/object_store.ts";
@@ -89,7 +89,7 @@ export function listVersionsLocally(
   );
 }
 
-function orderOf(records: RecordStore, { bucket, key }: Target, versionId: string): string {
+function orderOf(records: RecordStore, { bucket, key }: KeyAddress, versionId: string): string {
   if (versionId === NULL_VERSION) {
     const isNull = (record: RecordHead) => versionOf(record).info.versionId === NULL_VERSION;
     return records.scanHeads(versionRange({ bucket, key }), Number.MAX_SAFE_INTEGER).find(isNull)

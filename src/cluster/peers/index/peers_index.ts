@@ -116,7 +116,7 @@ export class PeersIndex implements KeyIndex<BlockBlob> {
     await this.#options.buckets.delete(name);
   }
 
-  async find(target: api.VersionTarget): Promise<StoredVersion<BlockBlob> | undefined> {
+  async find(target: api.VersionAddress): Promise<StoredVersion<BlockBlob> | undefined> {
     const found = await this.#findRecord(target);
     if (found === undefined) return undefined;
     const { record, version, heldSince } = found;
@@ -124,13 +124,13 @@ export class PeersIndex implements KeyIndex<BlockBlob> {
     return { ...version, blob: { blocks: record.blocks, inline: record.inline, heldSince } };
   }
 
-  async findParts(target: api.VersionTarget): Promise<api.ObjectPart[] | undefined> {
+  async findParts(target: api.VersionAddress): Promise<api.ObjectPart[] | undefined> {
     const found = await this.#findRecord(target);
     return found && objectParts(found.record);
   }
 
   async change<Answer>(
-    target: api.VersionTarget & { readonly uploadId?: string },
+    target: api.VersionAddress & { readonly uploadId?: string },
     rule: Rule<BlockBlob, Answer>,
   ): Promise<Answer> {
     const { registers, buckets, quorum, intake, requireReady } = this.#options;
@@ -212,12 +212,12 @@ export class PeersIndex implements KeyIndex<BlockBlob> {
     return upload;
   }
 
-  async findUpload(target: api.UploadTarget): Promise<UploadState | undefined> {
+  async findUpload(target: api.UploadAddress): Promise<UploadState | undefined> {
     const { upload, isVersioned } = await this.#findUpload(target);
     return decodeUploadState(upload, isVersioned);
   }
 
-  async removeUpload(target: api.UploadTarget): Promise<boolean> {
+  async removeUpload(target: api.UploadAddress): Promise<boolean> {
     const { quorum, clock } = this.#options;
     const { upload } = await this.#findUpload(target);
     if (upload === undefined || upload.isDeleted) return false;
@@ -235,7 +235,7 @@ export class PeersIndex implements KeyIndex<BlockBlob> {
   }
 
   async putPart(
-    target: api.UploadTarget,
+    target: api.UploadAddress,
     part: Omit<api.PartInfo, "modifiedMs">,
     blob: BlockBlob,
   ): Promise<api.PartInfo> {
@@ -261,7 +261,7 @@ export class PeersIndex implements KeyIndex<BlockBlob> {
   }
 
   async listParts(
-    { bucket, key, uploadId }: api.UploadTarget,
+    { bucket, key, uploadId }: api.UploadAddress,
     after: number,
     limit: number,
   ): Promise<StoredPart<BlockBlob>[]> {
@@ -282,7 +282,7 @@ export class PeersIndex implements KeyIndex<BlockBlob> {
    * Returns the record of the requested version, and a time at which its blocks were still
    * referenced.
    */
-  async #findRecord(target: api.VersionTarget) {
+  async #findRecord(target: api.VersionAddress) {
     const { quorum, timers, requireReady } = this.#options;
     requireReady();
     const { bucket, key, versionId } = target;
@@ -309,7 +309,7 @@ export class PeersIndex implements KeyIndex<BlockBlob> {
    * Searches the history for the null version or, without a version id, for a current delete
    * marker.
    */
-  async #findOlder(target: api.VersionTarget): Promise<ClusterRecord | undefined> {
+  async #findOlder(target: api.VersionAddress): Promise<ClusterRecord | undefined> {
     if (target.versionId === NULL_VERSION) return (await this.#nullVersions(target))[0];
     if (target.versionId !== undefined) return undefined;
     const [last] = await this.#lastVersions(target);
@@ -317,13 +317,13 @@ export class PeersIndex implements KeyIndex<BlockBlob> {
   }
 
   /** Implements KeyRecords.lastVersions. */
-  async #lastVersions(target: api.Target): Promise<readonly ClusterRecord[]> {
+  async #lastVersions(target: api.KeyAddress): Promise<readonly ClusterRecord[]> {
     await this.#options.sync.catchUp();
     return this.#options.records.scan(versionRange(target), LAST_VERSIONS);
   }
 
   /** Implements KeyRecords.nullVersions. */
-  async #nullVersions(target: api.Target): Promise<readonly ClusterRecord[]> {
+  async #nullVersions(target: api.KeyAddress): Promise<readonly ClusterRecord[]> {
     const { sync, records } = this.#options;
     await sync.catchUp();
     return records.scanHeads(versionRange(target), Number.MAX_SAFE_INTEGER)
@@ -331,7 +331,7 @@ export class PeersIndex implements KeyIndex<BlockBlob> {
       .flatMap((head) => records.find(head) ?? []);
   }
 
-  async #findUpload({ bucket, key, uploadId }: api.UploadTarget) {
+  async #findUpload({ bucket, key, uploadId }: api.UploadAddress) {
     this.#options.requireReady();
     const names = [bucketName(bucket)];
     // A malformed id is not sent to the peers.
@@ -381,7 +381,7 @@ const LAST_VERSIONS = 4;
  * Returns the name of the requested version's history record, unless the request names no version
  * or the null version.
  */
-function namedVersion({ bucket, key, versionId }: api.VersionTarget): RecordName[] {
+function namedVersion({ bucket, key, versionId }: api.VersionAddress): RecordName[] {
   const isOwn = versionId !== undefined && versionId !== NULL_VERSION;
   return isOwn ? [versionName(bucket, key, versionId)] : [];
 }

@@ -1,6 +1,6 @@
 /** Detects and repairs damage to the bytes that small objects have in a peer's records. */
 
-import type { ObjectInfo, Target } from "../../../store/object_store.ts";
+import type { KeyAddress, ObjectInfo } from "../../../store/object_store.ts";
 import { isInlineDamaged } from "../../blocks/blobs/inline_hash.ts";
 import { objectInfo } from "../index/object_record.ts";
 import type { RecordStore } from "../records/content_store.ts";
@@ -61,7 +61,7 @@ async function withIntactInline(
  */
 export async function repairInline(
   { records, fetchCopies }: InlineRepairOptions,
-  { bucket, key, modifiedMs }: Target & Pick<ObjectInfo, "modifiedMs">,
+  { bucket, key, modifiedMs }: KeyAddress & Pick<ObjectInfo, "modifiedMs">,
   aside: () => string,
 ): Promise<boolean> {
   let usedPeer = false;
@@ -86,7 +86,7 @@ export async function repairInline(
 /** Returns this node's records of all versions of a key. */
 function listRecords(
   records: Pick<RecordStore, "find" | "scan">,
-  { bucket, key }: Target,
+  { bucket, key }: KeyAddress,
 ): readonly ClusterRecord[] {
   const range = { bucket, from: { kind: "from", key }, before: `${key}\0` } as const;
   const history = records.scan({ kind: "version", ...range }, Number.MAX_SAFE_INTEGER);

@@ -1,6 +1,6 @@
 /** Shared helpers for scanning ranges of records. */
 
-import type { Target } from "../../../store/object_store.ts";
+import type { KeyAddress } from "../../../store/object_store.ts";
 import {
   type NameBound,
   RECORD_SCAN_BATCH,
@@ -10,7 +10,7 @@ import {
 import type { RecordHead, RecordKind, RecordName } from "./record.ts";
 
 /** Returns the range of a key's noncurrent versions and delete markers, newest first. */
-export function versionRange({ bucket, key }: Target): RecordRange {
+export function versionRange({ bucket, key }: KeyAddress): RecordRange {
   const from = { kind: "from", key } as const;
   return { kind: "version", bucket, from, before: `${key}\0`, isDescending: true };
 }

@@ -2,14 +2,14 @@
 
 import type { Random } from "../../../base/async/clock.ts";
 import type { KeyState, Stamp, UploadState, Version } from "../../../store/model.ts";
-import type { BucketInfo, VersionTarget } from "../../../store/object_store.ts";
+import type { BucketInfo, VersionAddress } from "../../../store/object_store.ts";
 import type { VersionChain } from "../../../store/rules/version_steps.ts";
 import { newVersionId, versionIdOf } from "../../../store/version_id.ts";
 import { objectInfo, versionOf } from "../../../store/rows/object_row.ts";
 import type { CachedBucket } from "./postgres_buckets.ts";
 import type { KeyRow, PlacedRow } from "./rows.ts";
 
-export type ChangeTarget = VersionTarget & { readonly uploadId?: string };
+export type ChangeTarget = VersionAddress & { readonly uploadId?: string };
 
 export interface KeyFactsOptions {
   readonly target: ChangeTarget;

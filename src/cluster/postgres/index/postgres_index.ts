@@ -71,7 +71,7 @@ export class PostgresIndex implements KeyIndex<BlockBlob> {
   readonly #options: PostgresIndexOptions;
   readonly #buckets: PostgresBuckets;
   readonly #changes: KeyChanges;
-  readonly #newest = new Batches<api.Target, Row | undefined>({
+  readonly #newest = new Batches<api.KeyAddress, Row | undefined>({
     run: (targets) => this.#findNewest(targets),
     concurrency: DATABASE_BATCH_CONCURRENCY,
     itemsMax: DATABASE_BATCH_MAX,
@@ -126,7 +126,7 @@ export class PostgresIndex implements KeyIndex<BlockBlob> {
     await this.#buckets.delete(name);
   }
 
-  async find(target: api.VersionTarget): Promise<StoredVersion<BlockBlob> | undefined> {
+  async find(target: api.VersionAddress): Promise<StoredVersion<BlockBlob> | undefined> {
     const { timers } = this.#options;
     const { bucket: name, versionId } = target;
     const heldSince = timers.elapsed();
@@ -149,7 +149,7 @@ export class PostgresIndex implements KeyIndex<BlockBlob> {
     return version;
   }
 
-  async findParts(target: api.VersionTarget): Promise<readonly api.ObjectPart[] | undefined> {
+  async findParts(target: api.VersionAddress): Promise<readonly api.ObjectPart[] | undefined> {
     const { id } = await this.#buckets.current(target.bucket);
     const values = [id, encodeKey(target.key)];
     const [newest] = await this.#options.database.find(bindQuery(FIND_PARTS, ...values));
@@ -161,7 +161,7 @@ export class PostgresIndex implements KeyIndex<BlockBlob> {
   }
 
   change<Answer>(
-    target: api.VersionTarget & { readonly uploadId?: string },
+    target: api.VersionAddress & { readonly uploadId?: string },
     rule: Rule<BlockBlob, Answer>,
   ): Promise<Answer> {
     return this.#changes.run(target, rule);
@@ -195,7 +195,7 @@ export class PostgresIndex implements KeyIndex<BlockBlob> {
     return this.uploads.create(init);
   }
 
-  async findUpload(target: api.UploadTarget): Promise<UploadState | undefined> {
+  async findUpload(target: api.UploadAddress): Promise<UploadState | undefined> {
     await this.#current(target.bucket);
     const state = await this.uploads.find(target);
     // A repeated CompleteMultipartUpload is acknowledged from this row without a write.
@@ -203,7 +203,7 @@ export class PostgresIndex implements KeyIndex<BlockBlob> {
     return state;
   }
 
-  removeUpload(target: api.UploadTarget): Promise<boolean> {
+  removeUpload(target: api.UploadAddress): Promise<boolean> {
     return this.uploads.remove(target);
   }
 
@@ -245,7 +245,7 @@ export class PostgresIndex implements KeyIndex<BlockBlob> {
     return bucket;
   }
 
-  async #findNewest(targets: readonly api.Target[]): Promise<(Row | undefined)[]> {
+  async #findNewest(targets: readonly api.KeyAddress[]): Promise<(Row | undefined)[]> {
     const names = binaryArray(targets.map(({ bucket }) => bucket));
     const keys = binaryArray(targets.map(({ key }) => encodeKey(key)));
     const found: (Row | undefined)[] = targets.map(() => undefined);
@@ -257,7 +257,7 @@ export class PostgresIndex implements KeyIndex<BlockBlob> {
 
   async #findNoncurrent(
     bucket: number,
-    { key, versionId }: api.VersionTarget,
+    { key, versionId }: api.VersionAddress,
   ): Promise<Row | undefined> {
     const values = [bucket, encodeKey(key)];
     const wanted = versionId === undefined

@@ -8,11 +8,11 @@ import type { StoredPart, UploadState } from "../../../store/model.ts";
 import { newUploadId } from "../../../store/rules/multipart.ts";
 import type {
   PartInfo,
+  UploadAddress,
   UploadInfo,
   UploadInit,
   UploadPage,
   UploadQuery,
-  UploadTarget,
 } from "../../../store/object_store.ts";
 import { retryConflicts, single } from "./database.ts";
 import { bindQuery, statement } from "./statement.ts";
@@ -63,7 +63,7 @@ export class PostgresUploads {
     return upload;
   }
 
-  async find(target: UploadTarget): Promise<UploadState | undefined> {
+  async find(target: UploadAddress): Promise<UploadState | undefined> {
     const { database, buckets } = this.#options;
     const { id, info } = await buckets.current(target.bucket);
     const wanted = findUpload(id, target);
@@ -71,7 +71,7 @@ export class PostgresUploads {
   }
 
   /** Implements `KeyIndex.removeUpload`. */
-  async remove(target: UploadTarget): Promise<boolean> {
+  async remove(target: UploadAddress): Promise<boolean> {
     const { database, buckets } = this.#options;
     const { id } = await buckets.current(target.bucket);
     let isFound = false;
@@ -108,7 +108,7 @@ export class PostgresUploads {
 
   /** Implements `KeyIndex.putPart`. */
   async putPart(
-    target: UploadTarget,
+    target: UploadAddress,
     part: Omit<PartInfo, "modifiedMs">,
     blob: BlockBlob,
   ): Promise<PartInfo> {
@@ -134,7 +134,7 @@ export class PostgresUploads {
   }
 
   async listParts(
-    { uploadId }: UploadTarget,
+    { uploadId }: UploadAddress,
     after: number,
     limit: number,
   ): Promise<StoredPart<BlockBlob>[]> {

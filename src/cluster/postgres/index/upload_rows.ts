@@ -4,7 +4,7 @@
  */
 
 import type { UploadState } from "../../../store/model.ts";
-import type { BucketInfo, UploadInfo, UploadTarget } from "../../../store/object_store.ts";
+import type { BucketInfo, UploadAddress, UploadInfo } from "../../../store/object_store.ts";
 import type { ObjectRow, UploadRow } from "../../../store/rows/catalog_rows.ts";
 import { objectInfo, uploadInfo, uploadRow } from "../../../store/rows/object_row.ts";
 import { bindQuery, type Query, type Row, statement } from "./statement.ts";
@@ -22,7 +22,7 @@ const HOLD = [
   statement(`SELECT object FROM completed WHERE ${IS_THIS}`),
 ];
 
-type Upload = Pick<UploadTarget, "key"> & { readonly uploadId: string | undefined };
+type Upload = Pick<UploadAddress, "key"> & { readonly uploadId: string | undefined };
 
 /** Returns the query that finds the upload, or undefined if the id is missing or invalid. */
 export function findUpload(bucket: number, { key, uploadId }: Upload): Query | undefined {

@@ -3,11 +3,11 @@
 import { isDeepStrictEqual } from "node:util";
 import { findContentHash } from "../../../store/etag_hash.ts";
 import type { Version } from "../../../store/model.ts";
-import type { ObjectInfo, VersionTarget } from "../../../store/object_store.ts";
+import type { ObjectInfo, VersionAddress } from "../../../store/object_store.ts";
 import { versionIdOf } from "../../../store/version_id.ts";
 import type { Versions } from "../local_keys.ts";
 
-export function addressOf({ info }: Version): VersionTarget {
+export function addressOf({ info }: Version): VersionAddress {
   return { bucket: info.bucket, key: info.key, versionId: versionIdOf(info) };
 }
 

@@ -9,7 +9,7 @@ import { recycleChunks } from "../../../base/http/chunk_stream.ts";
 import { findContentHash } from "../../../store/etag_hash.ts";
 import { INLINE_BODY_BYTES_MAX } from "../../../store/hashed_body.ts";
 import type { Change, Version } from "../../../store/model.ts";
-import type { Body, ObjectInfo, OpenObject, Target } from "../../../store/object_store.ts";
+import type { Body, KeyAddress, ObjectInfo, OpenObject } from "../../../store/object_store.ts";
 import { WrongHash } from "../../../store/restore.ts";
 import { withMeta } from "../../../store/rules/changes.ts";
 import type { Store } from "../../../store/store.ts";
@@ -39,7 +39,7 @@ export interface KeyMirroring {
 }
 
 /** Throws the first failure, but only after it has copied the versions that it can. */
-export async function mirrorKey(address: Target, options: KeyMirroring): Promise<CopyResult> {
+export async function mirrorKey(address: KeyAddress, options: KeyMirroring): Promise<CopyResult> {
   const { source, mirror, isVersioned, mayDelete, isResend } = options;
   const versions = await readVersions(source, address, isVersioned);
   const copies = await readVersions(mirror, address, isVersioned);
@@ -75,7 +75,7 @@ export async function mirrorKey(address: Target, options: KeyMirroring): Promise
 }
 
 /** Deletes all versions of a key. */
-export async function removeKey(mirror: Store<unknown>, address: Target): Promise<void> {
+export async function removeKey(mirror: Store<unknown>, address: KeyAddress): Promise<void> {
   const copies = await readVersions(mirror, address, true);
   for (const copy of [...copies.values()].toReversed()) await remove(mirror, copy);
 }

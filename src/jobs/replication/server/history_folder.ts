@@ -7,7 +7,7 @@
 import { MiB } from "../../../base/limits.ts";
 import { encryptedSize } from "../../../store/encryption/chunk_format.ts";
 import { EtagHash, findContentHash, storedBytesOf } from "../../../store/etag_hash.ts";
-import type { Body, Target } from "../../../store/object_store.ts";
+import type { Body, KeyAddress } from "../../../store/object_store.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
 import { sourceDamaged } from "../../remote/source_bytes.ts";
 import {
@@ -31,7 +31,7 @@ import {
 import { refusesOverwrites } from "./revisions.ts";
 
 /** Has the target make a chunk from content that it has. Resolves to whether that succeeded. */
-export type CopyChunk = (to: Target, start: number, bytes: Uint8Array) => Promise<boolean>;
+export type CopyChunk = (to: KeyAddress, start: number, bytes: Uint8Array) => Promise<boolean>;
 
 /** This size is part of the stored format. */
 const CHUNK_BYTES = 4 * MiB;

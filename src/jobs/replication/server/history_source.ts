@@ -105,8 +105,8 @@ export class HistorySource implements ImportSource, Disposable {
   /** The recorded modes and times of the files, by bucket. */
   readonly #folders = new Map<string, BucketPast["folders"] | undefined>();
   readonly #planned = new Set<string>();
-  readonly #versions = new WeakMap<api.VersionTarget, PlannedVersion>();
-  readonly #described = new WeakMap<api.VersionTarget, SourceObject>();
+  readonly #versions = new WeakMap<api.VersionAddress, PlannedVersion>();
+  readonly #described = new WeakMap<api.VersionAddress, SourceObject>();
   readonly #attributes = new RemoteAttributes({ hasLock: false, hasAcls: false });
   #open: { readonly bucket: string; readonly remote: RemoteBucket } | undefined;
   #cleanup = new DisposableStack();
@@ -171,8 +171,8 @@ export class HistorySource implements ImportSource, Disposable {
     return object.info;
   }
 
-  open(target: api.VersionTarget): Promise<SourceObject> {
-    return Promise.resolve(required(this.#described.get(target)));
+  open(address: api.VersionAddress): Promise<SourceObject> {
+    return Promise.resolve(required(this.#described.get(address)));
   }
 
   async #planBucket(bucket: api.BucketInfo): Promise<void> {

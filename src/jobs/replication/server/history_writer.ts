@@ -5,7 +5,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { S3Error } from "../../../base/errors.ts";
-import type { Body, Target } from "../../../store/object_store.ts";
+import type { Body, KeyAddress } from "../../../store/object_store.ts";
 import type { Store } from "../../../store/store.ts";
 import { NULL_VERSION, versionIdOf } from "../../../store/version_id.ts";
 import { ImportStopped } from "../../import/import_contract.ts";
@@ -31,7 +31,7 @@ import {
 
 export interface HistoryWriterOptions {
   readonly store: Store<unknown>;
-  readonly address: Target;
+  readonly address: KeyAddress;
   /** The place of the ordinary copies. */
   readonly remote: RemoteBucket;
   readonly folder: HistoryFolder;
@@ -55,7 +55,7 @@ class VersionGone extends Error {}
 /** Returns the versions of a key, newest first. */
 export async function readRecorded(
   store: Store<unknown>,
-  address: Target,
+  address: KeyAddress,
 ): Promise<RecordedVersion[]> {
   return [...(await readVersions(store, address, true)).values()].map(toRecorded);
 }
