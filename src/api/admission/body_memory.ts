@@ -60,9 +60,7 @@ export class BodyMemory {
   #findShare(caller: Caller): Share | undefined {
     const count = findUserCounter(caller);
     if (count === undefined) return undefined;
-    let share = this.#shares.get(count);
-    if (share === undefined) this.#shares.set(count, share = this.#openShare(count));
-    return share;
+    return this.#shares.getOrInsertComputed(count, () => this.#openShare(count));
   }
 
   #openShare(count: number): Share {

@@ -13,6 +13,7 @@ import type { Keeping } from "./past/past_keeper.ts";
 import type { PastSource } from "./past/past_source.ts";
 import type { PastStorage } from "./past/past_storage.ts";
 import type { ManifestDraft, ManifestName } from "./server/manifest.ts";
+import type { RemoteRequest } from "../remote/permissions.ts";
 
 /** One target of one bucket. */
 export interface BucketTarget {
@@ -82,10 +83,7 @@ export interface KeyRange {
   readonly last: string;
 }
 
-export interface PingOptions {
-  /** Whether to skip the retries, for a caller that cannot wait or has its own backoff. */
-  readonly isSingleAttempt?: boolean;
-}
+export type PingOptions = Pick<RemoteRequest, "isSingleAttempt">;
 
 export interface ExtrasQuery {
   readonly prefix: string;

@@ -157,9 +157,8 @@ export class BucketFolders {
   reserveOf(bucket: string): DiskReserve {
     const { files, reserve, tree } = this.#options;
     if (!this.isMountPoint(bucket)) return reserve;
-    const own = this.#reserves.get(bucket) ?? new DiskReserve(files, tree.bucketPath(bucket));
-    this.#reserves.set(bucket, own);
-    return own;
+    const create = () => new DiskReserve(files, tree.bucketPath(bucket));
+    return this.#reserves.getOrInsertComputed(bucket, create);
   }
 
   /**

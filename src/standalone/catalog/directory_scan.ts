@@ -123,7 +123,7 @@ export class DirectoryScan {
     if (tree.findFolder(bucket, path) === undefined) return;
     let first: TreeEntry | undefined;
     try {
-      for await (first of readFolder(tree.rootOf(bucket), path)) break;
+      for await (first of readFolder(tree.places.rootOf(bucket), path)) break;
       if (first?.kind === "folder") await this.addAnyFile({ bucket, path: first.path });
       if (first?.kind !== "file") return;
       const { key } = first;

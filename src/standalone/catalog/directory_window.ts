@@ -52,7 +52,7 @@ export async function readWindow(
     const prefix = `${parent}${name}/`;
     return contains(range, prefix) || from.startsWith(prefix);
   };
-  for await (const entry of readFolder(tree.rootOf(bucket), path, mayBeInRange)) {
+  for await (const entry of readFolder(tree.places.rootOf(bucket), path, mayBeInRange)) {
     if (entry.kind === "file") {
       if (contains(range, entry.key)) entries.push({ place: entry.key });
     } else if (entry.kind === "folder") {

@@ -3,12 +3,7 @@
  * snapshots to detect writes.
  */
 
-import {
-  exactly,
-  type JournalAction,
-  type ObjectRow,
-  type VersionRow,
-} from "../../store/rows/catalog_rows.ts";
+import { exactly, type ObjectRow, type VersionRow } from "../../store/rows/catalog_rows.ts";
 import type { CatalogSession } from "./catalog_session.ts";
 
 export interface ObjectSnapshot {
@@ -18,9 +13,7 @@ export interface ObjectSnapshot {
   /** The noncurrent versions and delete markers. */
   readonly versions: readonly VersionRow[];
   /** The key's journal entry, if it has one. */
-  readonly entry:
-    | { readonly seq: number; readonly action: JournalAction; readonly temp: string | null }
-    | undefined;
+  readonly entry: ReturnType<CatalogSession["findJournal"]>;
 }
 
 /**

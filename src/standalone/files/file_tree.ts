@@ -19,7 +19,7 @@ import { join, nameOf, parentOf, parentsOf } from "../../base/disk/paths.ts";
 
 import type { KeyAddress } from "../../store/object_store.ts";
 import { BucketDisks } from "./bucket_disks.ts";
-import { BucketPlaces, type BucketRoot } from "./bucket_places.ts";
+import { BucketPlaces } from "./bucket_places.ts";
 import { FolderNames } from "./folder_names.ts";
 import { keyToAliasPath, keyToPath, keyToPortablePath } from "./key_path.ts";
 import { SkippedFiles } from "./skipped_files.ts";
@@ -115,10 +115,6 @@ export class FileTree {
 
   bucketPath(bucket: string): string {
     return this.places.pathOf(bucket);
-  }
-
-  rootOf(bucket: string): BucketRoot {
-    return this.places.rootOf(bucket);
   }
 
   /**

@@ -42,7 +42,7 @@ async function describeFolder(
   paths: string[],
   turn: TimeSlice,
 ): Promise<ListedFolder | undefined> {
-  const root = tree.rootOf(bucket);
+  const root = tree.places.rootOf(bucket);
   const findMode = (at: string, usual: number): number | undefined => {
     if (Deno.build.os === "windows") return usual;
     const own = absolutePath(root, at);

@@ -218,7 +218,7 @@ export class StoreBackup {
       await eachLimited([...keys], BACKUP_CONCURRENCY, (key) => this.#take(bucket, key));
       keys.clear();
     };
-    for await (const entry of walkBucket(this.#options.source.tree.rootOf(bucket))) {
+    for await (const entry of walkBucket(this.#options.source.tree.places.rootOf(bucket))) {
       if (entry.kind !== "file") this.#reportSkipped(entry);
       else if (!this.#isTaken(bucket, entry.key)) keys.add(entry.key);
       if (entry.kind === "unreadable") await this.#retainFolder(bucket, entry.path);
@@ -287,7 +287,7 @@ export class StoreBackup {
   async #retainFolder(bucket: string, path: string): Promise<void> {
     const { previous } = this.#options;
     if (previous === undefined) return;
-    for await (const entry of walkBucket(previous.tree.rootOf(bucket), path)) {
+    for await (const entry of walkBucket(previous.tree.places.rootOf(bucket), path)) {
       if (entry.kind === "file" && !this.#isTaken(bucket, entry.key)) {
         await this.#retain(bucket, entry.key);
       }

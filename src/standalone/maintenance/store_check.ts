@@ -403,7 +403,7 @@ export class StoreCheck {
   async #countUnrecorded(bucket: string): Promise<void> {
     const { tree, repair, hasher, isScrub } = this.#store;
     let found = 0;
-    const root = tree.rootOf(bucket);
+    const root = tree.places.rootOf(bucket);
     for await (const entry of walkBucket(root)) {
       if (entry.kind !== "file") this.#reportSkipped(entry);
       else if (!this.#isRecorded(bucket, entry.key)) {

@@ -5,6 +5,7 @@
 
 import { infoOf } from "../../../store/all_versions.ts";
 import {
+  listedEntry,
   type ListedVersion,
   listObjects,
   listVersions,
@@ -164,10 +165,10 @@ function placeOf(key: string, entry: ListedVersionEntry): string {
 
 function olderEntry(records: RecordStore, record: RecordHead): ListedVersionEntry {
   const version = versionOf(record);
-  if (version.kind === "object") return { kind: "object", object: version.info, isLatest: false };
+  if (version.kind === "object") return listedEntry(version, false);
   const newest = currentVersion(records.find(objectName(record.bucket, record.key)), true);
   const isLatest = newest === undefined
     ? records.scanHeads(versionRange(record), 1)[0]?.sub === record.sub
     : newest.info.versionId === version.info.versionId;
-  return { kind: "marker", marker: version.info, isLatest };
+  return listedEntry(version, isLatest);
 }

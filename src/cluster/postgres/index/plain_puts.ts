@@ -4,8 +4,6 @@
  */
 
 import { Batches } from "../../../base/async/batches.ts";
-import type { Random } from "../../../base/async/clock.ts";
-import type { Timers } from "../../../base/async/timers.ts";
 import { S3Error } from "../../../base/errors.ts";
 import type { BlockBlob } from "../../blocks/blobs/block_blobs.ts";
 import type { Change, KeyState, NewEvent, Rule, Stamp } from "../../../store/model.ts";
@@ -13,9 +11,9 @@ import { isReplicationQueue } from "../../../store/rules/replication_queue.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import type { ObjectRow } from "../../../store/rows/catalog_rows.ts";
 import { objectRow } from "../../../store/rows/object_row.ts";
-import { allOrNone, type Database } from "./database.ts";
+import { allOrNone } from "./database.ts";
 import type { ChangeTarget } from "./key_facts.ts";
-import type { CachedBucket, PostgresBuckets } from "./postgres_buckets.ts";
+import type { CachedBucket, PostgresBuckets, PostgresBucketsOptions } from "./postgres_buckets.ts";
 import { binaryArray, encodeKey, newNumber, numberArray } from "./rows.ts";
 import { bindQuery } from "./statement.ts";
 
@@ -43,11 +41,8 @@ const PUT_AND_QUEUE = allOrNone(
     SELECT * FROM unnest($10::text[], $11::bytea[], $12::text[], $13::text[])`,
 );
 
-export interface PlainPutsOptions {
-  readonly database: Database;
+export interface PlainPutsOptions extends Omit<PostgresBucketsOptions, "notifyPeers"> {
   readonly buckets: PostgresBuckets;
-  readonly timers: Timers;
-  readonly random: Random;
 }
 
 interface PlainPut {

@@ -3,9 +3,7 @@
  * one. A request without a valid ticket receives an empty 403 response.
  */
 
-import type { Random } from "../../../base/async/clock.ts";
 import { KiB } from "../../../base/limits.ts";
-import type { Timers } from "../../../base/async/timers.ts";
 import { deliver, encodeOutcome } from "../delivery.ts";
 import type { LinkMessage } from "./link_codec.ts";
 import { LinkEnd } from "./link_end.ts";
@@ -14,16 +12,14 @@ import { refusal } from "../outcome.ts";
 import type { ProofKey } from "../proof_key.ts";
 import { SEAL_HEADER } from "../seal.ts";
 import { type Contact, type MessageHandler, PeerFault } from "../transport.ts";
-import { PEER_CALLS_IN_FLIGHT_MAX } from "../http_transport.ts";
+import { type HttpTransportOptions, PEER_CALLS_IN_FLIGHT_MAX } from "../http_transport.ts";
 
 export const LINK_CALL_BYTES_MAX = 64 * KiB;
 /** A link that receives nothing for this long is closed. */
 export const LINK_RECEIVE_TIMEOUT_MS = 60_000;
 
-export interface LinkEndpointOptions {
-  readonly key: ProofKey;
-  readonly timers: Timers;
-  readonly random: Random;
+export interface LinkEndpointOptions
+  extends Pick<HttpTransportOptions, "key" | "timers" | "random"> {
   /** The handler for the calls on all links. */
   readonly handler: MessageHandler;
   /** Receives any error other than a PeerFault that a handler throws. */

@@ -73,12 +73,8 @@ export function Field(props: FieldProps) {
   );
 }
 
-export interface ChoiceProps {
-  readonly label: string;
-  readonly value: string;
+export interface ChoiceProps extends Pick<FieldProps, "label" | "value" | "onChange" | "hint"> {
   readonly options: Readonly<Record<string, string>>;
-  readonly onChange: (value: string) => void;
-  readonly hint?: string | undefined;
 }
 
 /** Renders a drop-down list. `options` maps each value to its label. */

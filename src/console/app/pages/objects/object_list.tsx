@@ -8,12 +8,9 @@ import { linkTo } from "../../parts/route.ts";
 import { useWindow } from "../../parts/use_window.ts";
 import type { EntryOrder, SortedBy } from "./entry_order.ts";
 import { ROW_INDEX_OFFSET, type RowFocus, useRowFocus } from "./use_row_focus.ts";
+import type { Folder } from "./selection.ts";
 
-export interface ObjectListProps {
-  readonly bucket: string;
-  /** The prefix of the displayed folder. */
-  readonly prefix: string;
-  readonly at: Date | undefined;
+export interface ObjectListProps extends Folder {
   readonly entries: readonly Entry[];
   readonly isComplete: boolean;
   readonly selected: ReadonlySet<string>;

@@ -3,14 +3,12 @@
 import type { ServerTargetReport } from "../../../../jobs/replication/server/server_report.ts";
 import type { TargetReport } from "../../../../jobs/replication/target_report.ts";
 import { counted, formatBytes, formatDateTime, formatSeconds } from "../../parts/format.ts";
-import { Card, STATES } from "./target_card.tsx";
+import { Card, STATES, type TargetCardProps } from "./target_card.tsx";
 
-export interface ServerTargetCardProps {
+export interface ServerTargetCardProps extends Omit<TargetCardProps, "target"> {
   readonly server: ServerTargetReport;
   /** The targets of the buckets that this target receives. */
   readonly buckets: readonly TargetReport[];
-  readonly canChange: boolean;
-  readonly onChange: () => void;
 }
 
 export function ServerTargetCard({ server, buckets, canChange, onChange }: ServerTargetCardProps) {

@@ -1,10 +1,7 @@
 /** Finds common mistakes in a bucket policy as the user types. The server validates it on save. */
 
 import { parse, type ParseError, printParseErrorCode } from "jsonc-parser";
-
-interface Statement {
-  readonly [name: string]: unknown;
-}
+import type { Statement } from "./public_folders.ts";
 
 const KNOWN = [
   "Sid",

@@ -2,7 +2,7 @@
  * Reads and edits the statements of a bucket policy that let anyone read the objects in a folder.
  */
 
-interface Statement {
+export interface Statement {
   readonly [name: string]: unknown;
 }
 
