@@ -124,7 +124,7 @@ export class StoreBackup {
     for (const entry of listNonBuckets(files, source.tree.dataDir, { includesFiles: true })) {
       this.#reportSkipped(entry);
     }
-    const buckets = await this.#takeBuckets();
+    const buckets = this.#takeBuckets();
     this.#bytesTotal = buckets.reduce((sum, name) => sum + this.#write.sumSizes(name), 0);
     for (const bucket of buckets) {
       await this.#takeRecorded(bucket);
@@ -167,7 +167,7 @@ export class StoreBackup {
    * Creates every bucket that has a row or a directory. A bucket whose directory is missing is
    * reported and omitted. Throws StartError if that would lose the previous backup of its objects.
    */
-  async #takeBuckets(): Promise<string[]> {
+  #takeBuckets(): string[] {
     const { source, watch } = this.#options;
     const folders = source.tree.places.list();
     const buckets: string[] = [];
