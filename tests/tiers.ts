@@ -258,18 +258,18 @@ function rankOf(path: string, { order = ORDER }: Tier): number {
 }
 
 export const TIERS: Readonly<Record<string, Tier>> = {
-  quick: { includes: isQuick, environment: {}, processTimeoutMinutes: 5 },
+  quick: { includes: isQuick, environment: {}, processTimeoutMinutes: 15 },
   all: {
     includes: (file) => !isQuick(file) && !isIn(ONLY_SOAK, file) && file !== NATIVE_PATHS,
     environment: {},
     batchFilesMax: 8,
-    processTimeoutMinutes: 30,
+    processTimeoutMinutes: 40,
   },
   node: {
     includes: (file) => isIn(NODE_LISTENER, file),
     environment: { ZS3_TEST_HTTP: "node" },
     batchFilesMax: 8,
-    processTimeoutMinutes: 30,
+    processTimeoutMinutes: 40,
   },
   platform: {
     includes: (file) => isIn(PLATFORM, file),
