@@ -50,8 +50,18 @@ const OWN_NPM = withNpx(NODE, NPM);
 const OTHER_MANAGERS = [
   { name: "pnpm 10", programs: { node: NODE, pnpm: findTool("pnpm-10") } },
   { name: "pnpm 12", programs: { node: NODE, pnpm: findTool("pnpm-12") } },
-  { name: "Yarn 1", programs: { node: NODE, yarn: findTool("yarn-1") } },
-  { name: "Yarn 4", programs: { node: NODE, yarn: findTool("yarn-4") }, isPlugAndPlay: true },
+  // On a busy machine, Yarn's downloads time out while it unpacks the other packages.
+  {
+    name: "Yarn 1",
+    programs: { node: NODE, yarn: findTool("yarn-1") },
+    variables: { YARN_NETWORK_TIMEOUT: "900000" },
+  },
+  {
+    name: "Yarn 4",
+    programs: { node: NODE, yarn: findTool("yarn-4") },
+    variables: { YARN_HTTP_TIMEOUT: "900000" },
+    isPlugAndPlay: true,
+  },
   { name: "Bun", programs: { bun: findTool("bun-1") } },
 ];
 
@@ -95,12 +105,12 @@ Deno.test("the package", { ignore: !isInstalled({ ...OWN_NPM, GIT }) }, async (t
     assertEquals(await checkCommand([`${other.cwd}/global/bin/zs3`], other), 0);
   });
 
-  for (const { name, programs, isPlugAndPlay = false } of OTHER_MANAGERS) {
+  for (const { name, programs, variables = {}, isPlugAndPlay = false } of OTHER_MANAGERS) {
     await inProject(`${name} installs it`, programs, async (other) => {
       const manager = Object.keys(programs).at(-1);
       copyTarball(other);
       if (isPlugAndPlay) await Deno.writeTextFile(`${other.cwd}/package.json`, "{}");
-      await run(other, INSTALL.replace("npm install", `${manager} add`));
+      await run(withVariables(other, variables), INSTALL.replace("npm install", `${manager} add`));
       assertEquals(existsSync(`${other.cwd}/node_modules`), !isPlugAndPlay);
       const node = isPlugAndPlay ? "yarn node" : "node";
       await checkGuideTest(manager === "bun" ? "bun test" : `${node} --test`, other);
