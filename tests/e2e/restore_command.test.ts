@@ -502,6 +502,10 @@ for (const [kind, keep] of [["mirror", "off"], ["copy", "30d"]]) {
     await world.server[Symbol.asyncDispose]();
     Deno.removeSync(`${dir}/data`, { recursive: true });
     Deno.removeSync(`${dir}/ro/song`);
+    Deno.mkdirSync(`${dir}/trial-ro`);
+    const trial = `--data-dir=${dir}/trial --buckets=music:dir=${dir}/trial-ro:readonly`;
+    await zs3(`restore --all --detached --from=${from} ${trial}`);
+    assertEquals([readdirSync(`${dir}/ro`), read(`${dir}/trial-ro/song`)], [[], "la"]);
     // An interrupted restore leaves a folder that has files, but is no survivor.
     for (const name of keep === "off" ? ["%~restoring", "first"] : []) {
       Deno.writeTextFileSync(`${dir}/ro/${name}`, "");

@@ -23,7 +23,8 @@ export async function continueMirrors(
   for (const from of new Set([...saved, ...mirrorPathsOf(config.replicate)])) {
     try {
       if (statMark(from) === undefined) {
-        const remedy = "if it has survived, mount it and run this command again";
+        const remedy = "if it has survived, mount it and run this command again. " +
+          "Otherwise start the server, and add a new one with zs3 replication add --all";
         run.print(`the mirror ${from} was not found: ${remedy}`);
         continue;
       }

@@ -106,7 +106,7 @@ export function requireServedAgain(config: Config, bucket: string, folder?: Serv
 
 /** Lifts `:readonly` from the new, empty folders of a lost server, for its restore only. */
 export function withFillableFolders(config: Config): Config {
-  if (!isSuccession(config)) return config;
+  if (config.command !== "restore" || config.wholeServer === undefined) return config;
   const buckets = config.buckets.map((spec) =>
     spec.folder?.isReadOnly && mayFill(resolveAbsolute(spec.folder.path))
       ? { ...spec, folder: { ...spec.folder, isReadOnly: false } }
