@@ -13,6 +13,7 @@ import { ObjectProblem } from "../../jobs/import/source_content.ts";
 import type { PlainFile, Step } from "../../jobs/restore/restore_contract.ts";
 import { hashFile } from "../../standalone/files/file_hash.ts";
 import { keyToPath } from "../../standalone/files/key_path.ts";
+import { INLINE_BODY_BYTES_MAX } from "../../store/hashed_body.ts";
 import type { Body } from "../../store/object_store.ts";
 
 const folderSyncs = new FolderSyncs(diskFiles);
@@ -66,13 +67,21 @@ export async function makePlainFolders(
   await makeFolders(diskFiles, resolveAbsolute(directory), folders);
 }
 
-async function writeFile(path: string, { mtimeMs, mode }: PlainFile, body: Body): Promise<void> {
+async function writeFile(
+  path: string,
+  { size, mtimeMs, mode }: PlainFile,
+  body: Body,
+): Promise<void> {
   // The name is repeatable, so that a resumed restore removes what a killed one has left.
   const temp = `${dirname(path)}/%~restore-${hash("md5", path)}`;
   if (diskFiles.stat(temp) !== undefined) diskFiles.remove(temp);
   try {
     using file = diskFiles.create(temp, mode === undefined ? undefined : 0o600);
-    for await (const chunk of body) await file.write(chunk);
+    for await (const chunk of body) {
+      // Passing a small write to another thread costs more than the write.
+      if (size <= INLINE_BODY_BYTES_MAX) file.writeSync(chunk);
+      else await file.write(chunk);
+    }
     ifOwner(() => file.setMtime(mtimeMs));
     if (mode !== undefined && diskFiles.findAccess(temp) !== undefined) {
       ifOwner(() => diskFiles.setMode(temp, mode & 0o777));
