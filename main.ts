@@ -5,6 +5,7 @@
  * invalid command line.
  */
 
+import { UNTRACKED } from "./src/base/async/run_record.ts";
 import { systemReason } from "./src/base/start_error.ts";
 import type { Problem } from "./src/base/problem.ts";
 import { announce } from "./src/cli/announce.ts";
@@ -36,6 +37,7 @@ async function main(args: readonly string[]): Promise<number> {
     const loaded = await applyRunAs(given);
     const { command } = loaded.config;
     if (command === "serve") return await serve(loaded, load, isNew);
+    using _memory = limitMemory({ ...loaded.config, threads: 1 }, UNTRACKED);
     return await runCommand(command, { ...loaded, config: await withVolumeFolder(loaded.config) });
   } catch (error) {
     if (error instanceof Deno.errors.BrokenPipe) return 0; // For example, `zs3 index | head`.

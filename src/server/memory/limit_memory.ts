@@ -1,4 +1,4 @@
-/** Applies a server's configuration to the memory use of the calling thread. */
+/** Applies the configuration of a server or a command to the memory use of the calling thread. */
 
 import type { LoopTracker } from "../../base/async/run_record.ts";
 import { MiB } from "../../base/limits.ts";
