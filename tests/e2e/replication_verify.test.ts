@@ -111,7 +111,7 @@ Deno.test("verifying a copy", async ({ step }) => {
     await remote.call("order/0", { method: "PUT", body: "extra" });
     using reversed = openRemote(server, "copy");
     // It lists one key per page in descending order, ignores start-after, and has a stale entry.
-    reversed.listPage = (_, { "continuation-token": token = "0" }) => {
+    reversed.listPage = (_, token = "0") => {
       const keys = ["stale", "c", "b", "a", "0"];
       const objects = [{ key: `order/${keys[Number(token)]}`, size: 1, etag: "" }];
       return Promise.resolve({ objects, ...(token !== "4" && { token: `${Number(token) + 1}` }) });
