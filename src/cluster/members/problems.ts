@@ -6,33 +6,34 @@ import { count, formatDuration } from "../../base/quantities.ts";
 import { outageProblem, type Problem } from "../../base/problem.ts";
 import type { DiskSpace } from "../../base/disk/files.ts";
 
+/** The fields of a member's report from which problems are derived. */
+interface ReportedState extends Partial<DiskSpace> {
+  readonly version?: string;
+  readonly uptimeSeconds?: number;
+  /** Whether the missing copies have yet to be counted for the current members. */
+  readonly isScanning?: boolean;
+  /** The number of block copies that the member should have and lacks. */
+  readonly underReplicatedBlocks?: number;
+  /** The number of blocks that the member could not find on any reachable node. */
+  readonly lostBlocks?: number;
+  /** The names of the first objects that another member has found to be damaged. */
+  readonly damagedObjects?: unknown;
+  /** The reason why the member's own disk accepts no writes. */
+  readonly outage?: string | undefined;
+  /** Whether the member's disk has no room for blocks. */
+  readonly isFull?: boolean;
+  /** The addresses that the member reaches only through other nodes. */
+  readonly brokenLinks?: readonly string[];
+  /** The obstacles to the member's repair, as noun phrases. Nodes before 0.5.0 omit them. */
+  readonly repairWaits?: readonly string[];
+  /** The member's `--block-dirs`, if it has any. */
+  readonly disks?: readonly DiskStatus[];
+}
+
 export interface MemberView {
   readonly address: string;
   /** The member's report, or undefined if it did not respond. */
-  readonly report?:
-    | Partial<DiskSpace> & {
-      readonly version?: string;
-      readonly uptimeSeconds?: number;
-      /** Whether the missing copies have yet to be counted for the current members. */
-      readonly isScanning?: boolean;
-      /** The number of block copies that the member should have and lacks. */
-      readonly underReplicatedBlocks?: number;
-      /** The number of blocks that the member could not find on any reachable node. */
-      readonly lostBlocks?: number;
-      /** The names of the first objects that another member has found to be damaged. */
-      readonly damagedObjects?: unknown;
-      /** The reason why the member's own disk accepts no writes. */
-      readonly outage?: string | undefined;
-      /** Whether the member's disk has no room for blocks. */
-      readonly isFull?: boolean;
-      /** The addresses that the member reaches only through other nodes. */
-      readonly brokenLinks?: readonly string[];
-      /** The obstacles to the member's repair, as noun phrases. Nodes before 0.5.0 omit them. */
-      readonly repairWaits?: readonly string[];
-      /** The member's `--block-dirs`, if it has any. */
-      readonly disks?: readonly DiskStatus[];
-    }
-    | undefined;
+  readonly report?: ReportedState | undefined;
   readonly silentMs: number;
   /** Whether the member still reports to the database, which prevents its eviction. */
   readonly hasHeartbeat?: boolean;
