@@ -88,8 +88,7 @@ export function storeSink<Blob>(store: Store<Blob, KeyIndex<Blob>>): ImportSink 
       const copy = await store.head(info);
       const current = await store.index.find({ bucket: info.bucket, key: info.key });
       const isCurrent = current !== undefined && versionIdOf(current.info) === versionIdOf(info);
-      const hasSameMetadata = (["headers", "user"] as const)
-        .every((name) => isDeepStrictEqual({ ...copy.meta[name] }, { ...info.meta[name] }));
+      const hasSameMetadata = hasSameFields(copy.meta, info.meta, ["headers", "user"]);
       const hash = await store.isDamaged(info) ? NOT_HASHED : hashStateOf(copy);
       return { hash, isCurrent, hasSameMetadata };
     },
@@ -103,6 +102,15 @@ export function storeSink<Blob>(store: Store<Blob, KeyIndex<Blob>>): ImportSink 
     importObject: (info, parts, body) => store.restore(info, parts, body),
     importMarker: (marker) => store.restoreMarker(marker),
   };
+}
+
+/** Compares the entries of the named fields, regardless of the prototypes of their objects. */
+export function hasSameFields(
+  a: ObjectMeta,
+  b: ObjectMeta,
+  fields: readonly ("headers" | "user" | "tags")[],
+): boolean {
+  return fields.every((field) => isDeepStrictEqual({ ...a[field] }, { ...b[field] }));
 }
 
 /** Returns the differences in tags, ACL and lock, which can change without a new version. */

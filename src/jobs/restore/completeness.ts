@@ -21,7 +21,7 @@ import {
 } from "../replication/server/manifest.ts";
 import { openRemotePast, RemotePast } from "../replication/server/remote_past.ts";
 import type { SavedBucket } from "../replication/server/server_state.ts";
-import { isSelected } from "./folder_restore.ts";
+import { isSelected, timeOf } from "./folder_restore.ts";
 import { type CheckedCopy, HiddenCopies, isInPast } from "./hidden_copies.ts";
 
 export interface CompletenessOptions {
@@ -184,8 +184,4 @@ function isLaterWrite(copy: RemoteObject, version: ManifestVersion, manifestMs: 
   // A file that is put in place by hand may have any time. Last-Modified has whole seconds.
   return copy.marker.modifiedMs > version[1] ||
     (!hasContent(copy, version) && copy.modifiedMs + 1000 > manifestMs);
-}
-
-function timeOf(ms: number): string {
-  return new Date(ms).toISOString();
 }

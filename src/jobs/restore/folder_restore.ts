@@ -50,7 +50,7 @@ interface Origin extends Pick<Copy, "url" | "unsent"> {
 interface CopiedState extends Pick<Origin, "doubt"> {
   readonly info?: ObjectInfo;
   readonly file?: SourceObject["file"];
-  /** The time of a change that no earlier version has outlived. */
+  /** The time of a known change to the key. Versions from before it are outdated. */
   readonly changedMs?: number;
 }
 
@@ -191,7 +191,7 @@ export class FolderRestore implements Disposable {
     await visitAll(source.list(path, atMs), async (entry) => {
       if (unsent?.keys.has(entry.key)) return;
       const subject = `${bucket}/${entry.key}`;
-      // Beyond its reach a copy goes by file times, which must not override the records of another.
+      // For times before its recorded past, a copy relies on file times. Other copies take priority.
       const isOverruled = (source.reachMs ?? Infinity) > atMs && this.#isDecided(subject);
       if (isSelected(path, entry.key) && !isOverruled) await this.#visit(copy, entry, subject);
     });
@@ -300,7 +300,7 @@ export class FolderRestore implements Disposable {
 
   async #restore(origin: Origin, subject: string, object: SourceObject): Promise<void> {
     const { url, unsent } = origin;
-    const enter = (doubt = origin.doubt): void =>
+    const addToAccount = (doubt = origin.doubt): void =>
       doubt === undefined
         ? this.#account.addVerified()
         : this.#account.add("notVerified", subject, doubt);
@@ -308,14 +308,14 @@ export class FolderRestore implements Disposable {
     const { info: { key, size }, evidence } = object;
     const step = await output.plan(object, unsent?.hasOthers);
     if (step === undefined) return;
-    if (step.action === "unchanged") enter();
+    if (step.action === "unchanged") addToAccount();
     else if (step.action === "kept") this.#totals.newer++;
     else {
       if (!isDryRun) {
         const check = new ContentCheck(object);
         await step.write(this.#withProgress(check.pass(() => object.body())));
         const isUnproved = evidence.kind === "none" && check.hash !== evidence.candidate?.hash;
-        enter(isUnproved ? evidence.reason : undefined);
+        addToAccount(isUnproved ? evidence.reason : undefined);
       }
       this.#totals.bytes += size;
       this.#sources[url] = (this.#sources[url] ?? 0) + 1;
@@ -347,6 +347,6 @@ function existedAt(info: ObjectInfo | DeleteMarker, atMs: number): boolean {
   return id === NULL_VERSION ? info.modifiedMs <= atMs : !isMadeAfter(id, atMs);
 }
 
-function timeOf(ms: number): string {
+export function timeOf(ms: number): string {
   return new Date(ms).toISOString();
 }

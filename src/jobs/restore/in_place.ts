@@ -1,6 +1,5 @@
 /** Writes earlier states into the bucket of a running server, as ordinary new writes. */
 
-import { isDeepStrictEqual } from "node:util";
 import { diskFiles } from "../../base/disk/files.ts";
 import { S3Error } from "../../base/errors.ts";
 import { findContentHash } from "../../store/etag_hash.ts";
@@ -10,6 +9,7 @@ import { withMeta } from "../../store/rules/changes.ts";
 import { isExcludedFromVersioning } from "../../store/rules/versioning_exclusions.ts";
 import type { Folder, ImportDestination, SourceObject } from "../import/import_contract.ts";
 import { fileOf, ObjectProblem } from "../import/source_content.ts";
+import { hasSameFields } from "../import/store_sink.ts";
 import type { RestoreOutput, Selection, Step } from "./restore_contract.ts";
 
 /** The resolution of modification times on FAT, which is the coarsest. */
@@ -49,7 +49,8 @@ export class InPlace implements RestoreOutput {
           "wait until the copy is current, or use --to",
       );
     }
-    const hasNewMeta = old.modifiedMs > this.#selection.atMs && !hasSameMeta(old, info);
+    const hasNewMeta = old.modifiedMs > this.#selection.atMs &&
+      !hasSameFields(old.meta, info.meta, ["headers", "user", "tags"]);
     return isEqual && !hasNewMeta && this.#hasAttributes(old, object)
       ? { action: "unchanged" }
       : { action: "replaced", write };
@@ -104,11 +105,6 @@ export class InPlace implements RestoreOutput {
     const successor = { info, hasContentOf: () => Promise.resolve(false) };
     this.savedPath = await sink.preserve?.({ bucket, key }, successor) ?? this.savedPath;
   }
-}
-
-function hasSameMeta({ meta: a }: ObjectInfo, { meta: b }: ObjectInfo): boolean {
-  return (["headers", "user", "tags"] as const)
-    .every((field) => isDeepStrictEqual({ ...a[field] }, { ...b[field] }));
 }
 
 function hasSameContent(old: ObjectInfo, info: ObjectInfo): boolean {

@@ -15,7 +15,7 @@ import type { Selection, UseCopy } from "./restore_contract.ts";
 export interface ServerCopy {
   /** A client that only this restore uses, because it is redirected to retained versions. */
   readonly root: RemoteBucket;
-  /** The place of the bucket's ordinary copies. It uses the connection and the view of `root`. */
+  /** The place of the bucket's ordinary copies. It shares the retained versions of `root`. */
   readonly remote: RemoteBucket;
   readonly bucket: SavedBucket;
   readonly options: Pick<ServerTarget, "keepMs" | "copiesDeletions">;

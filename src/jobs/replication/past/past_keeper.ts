@@ -52,7 +52,7 @@ export interface KeyChange {
   readonly isUnlisted?: boolean;
 }
 
-/** A file that returns is queued with its own time, which can precede that of its upload. */
+/** The tolerated difference between a file's modification time and the time of its upload. */
 const FILE_TIME_STEP_MS = 2_000;
 
 /** Records a change before it is applied. The caller serializes the work on each key. */
