@@ -42,7 +42,7 @@ class World {
       },
       renew: (hashes) => {
         this.renewals.push(hashes);
-        return Promise.resolve([...this.missing]);
+        return Promise.resolve([...this.missing, ...hashes.filter((it) => !this.stored.has(it))]);
       },
     },
     memory: new Semaphore(8 * MiB),
@@ -134,6 +134,8 @@ Deno.test("intake: a body or store error leaves no pending work and releases all
 
 Deno.test("intake: a slow upload renews its leases before they expire", async () => {
   const world = new World();
+  // The next block arrives while a renewal waits for the previous one.
+  world.store = () => world.loop.sleep(LEASE_MS / 4);
   async function* slow() {
     for (let chunk = 0; chunk < 10; chunk++) {
       await world.loop.sleep(LEASE_MS / 5);
@@ -144,7 +146,7 @@ Deno.test("intake: a slow upload renews its leases before they expire", async ()
     storeBody(slow(), undefined, world.options),
   );
   assert(
-    world.loop.nowMs - heldSince <= LEASE_MS / 2,
+    world.loop.nowMs - heldSince < LEASE_MS,
     `held since ${world.loop.nowMs - heldSince} ms`,
   );
   assert(world.renewals.length >= 4);

@@ -184,8 +184,10 @@ class BodyIntake {
   async #renew(): Promise<void> {
     const { timers, exchange } = this.#options;
     const since = timers.elapsed();
+    // A block that is added during the wait may not be stored yet, and its lease is newer anyway.
+    const blocks = [...this.#blocks];
     await Promise.all(this.#storing);
-    await renewAll(exchange, this.#blocks);
+    await renewAll(exchange, blocks);
     this.#heldSince = since;
   }
 
