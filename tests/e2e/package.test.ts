@@ -25,7 +25,15 @@ import { commitWorkingTree } from "../support/working_tree.ts";
 import { checkApplicationSetups } from "./package/application_setup.ts";
 import { checkCommand, isListening, serve, spawn } from "./package/command.ts";
 import { restoreStep } from "./package/restore.ts";
-import { listLeftovers, makeProject, run, withVariables } from "./package/workspace.ts";
+import {
+  JEST,
+  listLeftovers,
+  makeProject,
+  run,
+  RUNNER_TIMEOUT_MS,
+  VITEST,
+  withVariables,
+} from "./package/workspace.ts";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const README = readFileSync(`${ROOT}README.md`, "utf8");
@@ -41,6 +49,8 @@ const AWKWARD_NAME = "Zoë Doe";
 const TEST_PACKAGES = "vitest@3 vite@6 typescript@5 @types/node@20 jest@30 " +
   "jest-environment-jsdom@30 dotenv@17";
 
+const BUN_TEST = `bun test --timeout=${RUNNER_TIMEOUT_MS}`;
+
 const DENO = { path: Deno.execPath() };
 const [NODE, NPM, GIT] = ["node", "npm", "git"].map((name) => findTool(name));
 /** The programs on the PATH for each package manager. .ci/install_clients names them. */
@@ -50,11 +60,11 @@ const OWN_NPM = withNpx(NODE, NPM);
 const OTHER_MANAGERS = [
   { name: "pnpm 10", programs: { node: NODE, pnpm: findTool("pnpm-10") } },
   { name: "pnpm 12", programs: { node: NODE, pnpm: findTool("pnpm-12") } },
-  // On a busy machine, Yarn's downloads time out while it unpacks the other packages.
+  // On a busy machine, Yarn's downloads stall while it unpacks the other packages.
   {
     name: "Yarn 1",
     programs: { node: NODE, yarn: findTool("yarn-1") },
-    variables: { YARN_NETWORK_TIMEOUT: "900000" },
+    variables: { YARN_NETWORK_TIMEOUT: "900000", YARN_NETWORK_CONCURRENCY: "1" },
   },
   {
     name: "Yarn 4",
@@ -113,7 +123,7 @@ Deno.test("the package", { ignore: !isInstalled({ ...OWN_NPM, GIT }) }, async (t
       await run(withVariables(other, variables), INSTALL.replace("npm install", `${manager} add`));
       assertEquals(existsSync(`${other.cwd}/node_modules`), !isPlugAndPlay);
       const node = isPlugAndPlay ? "yarn node" : "node";
-      await checkGuideTest(manager === "bun" ? "bun test" : `${node} --test`, other);
+      await checkGuideTest(manager === "bun" ? BUN_TEST : `${node} --test`, other);
       await checkCommand([manager, "zs3"], other);
       if (manager === "bun") await checkReplacedGlobals("bun", other);
     });
@@ -217,8 +227,8 @@ async function testLibrary(t, project) {
   for (
     const [line, passed] of [
       ["node --test with_node.mjs", /pass 1\n/],
-      ["npx --no vitest run with_vitest.spec.mjs", /2 passed/],
-      ["npx --no -- jest --runInBand --testRegex='jest_\\w+.cjs' 2>&1", /Tests: +2 passed/],
+      [`npx --no -- ${VITEST} with_vitest.spec.mjs`, /2 passed/],
+      [`npx --no -- ${JEST} --runInBand --testRegex='jest_\\w+.cjs' 2>&1`, /Tests: +2 passed/],
       ["deno test -A with_deno.ts", /1 passed/],
       ["deno test -NRWES --no-check with_deno.ts", /1 passed/], // The server runs in the process.
     ]

@@ -5,7 +5,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { assertEquals, assertMatch } from "@std/assert";
 import { startServer } from "../../../src/mod.ts";
-import { listLeftovers, type Project, run, withVariables } from "./workspace.ts";
+import { JEST, listLeftovers, type Project, run, VITEST, withVariables } from "./workspace.ts";
 
 const MANUAL = readFileSync(new URL("../../../src/manual/testing.md", import.meta.url), "utf8");
 const TEST = `
@@ -13,7 +13,7 @@ const client = new sdk.S3Client();
 test("the application uploads", async () => {
   await client.send(new sdk.PutObjectCommand({ Bucket: "uploads", Key: "a", Body: "hello" }));
   expect(await s3.requests()).toMatchObject([{ operation: "PutObject", status: 200 }]);
-}, 120_000);`;
+});`;
 
 export async function checkApplicationSetups(project: Project): Promise<void> {
   await using account = await startServer({ accessKeyId: "work", secretAccessKey: "work-secret" });
@@ -29,7 +29,7 @@ export async function checkApplicationSetups(project: Project): Promise<void> {
   };
   for (const [name, text] of Object.entries(files)) writeFileSync(`${cwd}/${name}`, text);
   const shell = { ...account.env, AWS_PROFILE: "work", AWS_CONFIG_FILE: `${cwd}/config` };
-  for (const line of ["vitest run --globals a.test.mjs", "jest b.test.cjs"]) {
+  for (const line of [`${VITEST} --globals a.test.mjs`, `${JEST} b.test.cjs`]) {
     const command = `../node_modules/.bin/${line} 2>&1`;
     const { stdout } = await run(withVariables({ ...project, cwd }, shell), command);
     assertMatch(stdout, /Tests:? +1 passed/);

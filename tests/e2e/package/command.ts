@@ -23,7 +23,8 @@ export async function checkCommand(command: readonly string[], project: Project)
   const upload = await new AwsClient({ ...credentials, service: "s3", retries: 0 })
     .fetch(`${server.url}/uploads/a.txt`, { method: "PUT", body });
   assertEquals([upload.status, await upload.text()], [200, ""]);
-  assertEquals(await Deno.readTextFile(`${project.cwd}/data/uploads/a.txt`), body);
+  const readFile = () => Deno.readTextFile(`${project.cwd}/data/uploads/a.txt`).catch(() => "");
+  await until(async () => await readFile() === body, "the object's file");
   const [, consoleUrl] = /console +(http\S+)/.exec(server.output.stdout);
   const page = await (await fetch(consoleUrl)).text();
   const script = await fetch(new URL(/<script[^>]* src="([^"]+)"/.exec(page)[1], consoleUrl));

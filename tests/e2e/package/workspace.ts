@@ -9,6 +9,12 @@ export interface Project {
   readonly environment: Readonly<Record<string, string>>;
 }
 
+/** Replaces the five seconds of test runners, in which a busy machine cannot start a server. */
+export const RUNNER_TIMEOUT_MS = 120_000;
+export const JEST = `jest --testTimeout=${RUNNER_TIMEOUT_MS}`;
+export const VITEST =
+  `vitest run --testTimeout=${RUNNER_TIMEOUT_MS} --hookTimeout=${RUNNER_TIMEOUT_MS}`;
+
 /** The system's programs that package managers, git and the library run. */
 const UTILITIES = [
   "/bin/readlink",
