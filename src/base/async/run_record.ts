@@ -27,18 +27,21 @@ export class RunRecord {
     this.#clock = clock;
   }
 
-  /** Runs `work`, and rethrows its error. A run during which an error was noted is no success. */
+  /**
+   * Runs `work`, and rethrows its error. A run during which an error was noted is no success. A run
+   * that its owner has aborted is neither a success nor a failure.
+   */
   async track(work: () => Promise<void> | void): Promise<void> {
     const errors = this.#errors;
     try {
       await work();
     } catch (error) {
-      this.noteError(error);
+      if (!(error instanceof DOMException && error.name === "AbortError")) this.noteError(error);
       throw error;
     } finally {
       this.#runMs = this.#clock.now();
-      if (this.#errors === errors) this.#successMs = this.#runMs;
     }
+    if (this.#errors === errors) this.#successMs = this.#runMs;
   }
 
   /** Records an error that does not end the run. It must contain no secret. */

@@ -1,4 +1,4 @@
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertRejects } from "@std/assert";
 import { storeBackground } from "../../../src/base/async/background.ts";
 import { LoopRecords, RunRecord } from "../../../src/base/async/run_record.ts";
 import { S3Error } from "../../../src/base/errors.ts";
@@ -22,6 +22,12 @@ Deno.test("a run that continues after an error is no success", async () => {
   const record = new RunRecord("repair", new StepTimers());
   await record.track(() => Promise.resolve(record.noteError("one block failed")));
   assertEquals(record.status().lastSuccess, null);
+});
+
+Deno.test("an aborted run is neither a success nor a failure", async () => {
+  const record = new RunRecord("catch-up", new StepTimers());
+  await assertRejects(() => record.track(() => AbortSignal.abort().throwIfAborted()));
+  assertEquals([record.status().lastSuccess, record.status().lastError], [null, null]);
 });
 
 Deno.test("a failed run that is reported afterwards is no success", async () => {
