@@ -13,6 +13,7 @@ import {
   loadProof,
   type Proof,
   proofNameOf,
+  proofSince,
   type UnrestorableCopy,
 } from "./proof.ts";
 import type { Sites, SitesOptions } from "./sites.ts";
@@ -45,7 +46,7 @@ export class Drills implements AsyncDisposable {
   readonly #settings: DrillSettings;
   readonly #background: Background;
   /** The time before which the stored proof need not be read again, by the name of the proof. */
-  readonly #dueMs = new Map<string, number>();
+  readonly #schedule = new Map<string, { readonly addedMs: number; readonly dueMs: number }>();
   #running: Promise<void> | undefined;
 
   constructor(options: DrillsOptions) {
@@ -70,6 +71,7 @@ export class Drills implements AsyncDisposable {
       const isFirst = !proofs.has(name);
       const proof = proofs.get(name) ?? await loadProof(this.#options.store, name);
       proofs.set(name, proof);
+      const { provedMs } = proofSince(proof, target.addedMs);
       const failures = (proof.failures ?? []).filter((failure) => failure.bucket === bucket);
       const overdue = isFirst ? this.#findOverdue(proof, target.addedMs) : undefined;
       const subject = `${bucket} at ${target.url}`;
@@ -85,7 +87,7 @@ export class Drills implements AsyncDisposable {
       ];
       return {
         ...report,
-        provedAt: proof.provedMs === undefined ? null : new Date(proof.provedMs).toISOString(),
+        provedAt: provedMs === undefined ? null : new Date(provedMs).toISOString(),
         hasFailedDrill: failures.length > 0,
         drillNote: proof.note,
         ...reportProblems(report.state === "off" ? [] : [...report.problemDetails, ...problems]),
@@ -100,15 +102,16 @@ export class Drills implements AsyncDisposable {
   async #runDue(active: readonly BucketTarget[]): Promise<void> {
     const { store, timers, isOwn } = this.#options;
     const groups = Map.groupBy(active, ({ bucket, target }) => proofNameOf(bucket, target));
-    for (const name of this.#dueMs.keys()) {
-      if (!groups.has(name) && this.#dueMs.delete(name)) await deleteProof(store, name);
+    for (const name of this.#schedule.keys()) {
+      if (!groups.has(name) && this.#schedule.delete(name)) await deleteProof(store, name);
     }
     for (const [name, places] of groups) {
       const [first] = places;
       if (first === undefined || !isOwn(first.target.serverTargetId ?? first.bucket)) continue;
-      if (timers.now() < (this.#dueMs.get(name) ?? 0)) continue;
-      const proof = await loadProof(store, name);
       const addedMs = places.reduce((ms, { target }) => Math.min(ms, target.addedMs), Infinity);
+      const known = this.#schedule.get(name);
+      if (known?.addedMs === addedMs && timers.now() < known.dueMs) continue;
+      const proof = proofSince(await loadProof(store, name), addedMs);
       const dueMs = this.#dueMsOf(proof, addedMs);
       const { window } = this.#options;
       const daily = window && proof.startedMs !== undefined
@@ -116,10 +119,10 @@ export class Drills implements AsyncDisposable {
         : undefined;
       const isDue = admits(daily, dueMs, timers.now());
       const isWaiting = daily !== undefined && !isDue && dueMs < Infinity;
-      this.#dueMs.set(
-        name,
-        isWaiting ? nextOpeningMs(daily, Math.max(dueMs, timers.now())) : dueMs,
-      );
+      this.#schedule.set(name, {
+        addedMs,
+        dueMs: isWaiting ? nextOpeningMs(daily, Math.max(dueMs, timers.now())) : dueMs,
+      });
       if (isDue) await this.#drill(name, places, proof.failures ?? []);
     }
   }

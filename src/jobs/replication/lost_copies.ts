@@ -17,6 +17,7 @@ import type { Finding } from "../finding.ts";
 import { INSPECT_CONCURRENCY, type OpenTarget } from "./destination.ts";
 import { type LocalKey, readVersions, type Versions } from "./local_keys.ts";
 import { addFailures, type Failure, loadProgress } from "./progress.ts";
+import { changeProof, loadProof, proofNameOf } from "./proof.ts";
 import { REPLICATION_BATCH_MAX } from "./queue_drain.ts";
 import { markChanged, type TargetStore } from "./target_store.ts";
 import type { InspectedKey } from "./walk.ts";
@@ -56,7 +57,7 @@ export function failureOf(key: string, reason: string, isDamaged: boolean | unde
 
 /**
  * Starts a new comparison of a target that has lost all copies, unless none counts as sent. The
- * stored progress trails the replicator, so `wasWritten` overrides it.
+ * stored progress trails the replicator, so `wasWritten` overrides it. The proof is withdrawn.
  */
 export async function recordLostBucket(
   store: Store<unknown>,
@@ -71,6 +72,10 @@ export async function recordLostBucket(
   if (target === undefined) return;
   const { isBehind, comparison } = await loadProgress(store, bucket, target);
   if (!wasWritten && isBehind && comparison?.after === undefined) return;
+  const name = proofNameOf(bucket, target);
+  if ((await loadProof(store, name)).provedMs !== undefined) {
+    await changeProof(store, name, () => ({ provedMs: undefined, drilledMs: undefined }));
+  }
   await targets.change(
     bucket,
     (all, nowMs) => all.map((each) => each.id === target.id ? markChanged(each, nowMs) : each),

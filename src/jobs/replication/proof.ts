@@ -7,11 +7,11 @@ import { changeSystemRecord, deleteSystemRecord, findRebuildable } from "./serve
 /** Times are absent until the event has happened. */
 export interface Proof {
   /** The start of the last drill, even if it was interrupted. */
-  readonly startedMs?: number;
+  readonly startedMs?: number | undefined;
   /** The end of the last drill that reached a result. */
-  readonly drilledMs?: number;
+  readonly drilledMs?: number | undefined;
   /** The end of the last drill or `verify --read` that verified objects and found no failure. */
-  readonly provedMs?: number;
+  readonly provedMs?: number | undefined;
   /** The first copies that could not be restored, until they are read back successfully. */
   readonly failures?: readonly UnrestorableCopy[];
   /** The gaps of the last drill, or the reason why it reached no result. */
@@ -32,6 +32,13 @@ export function proofNameOf(
 
 export async function loadProof(store: ObjectStore, name: string): Promise<Proof> {
   return (await findRebuildable<Proof>(store, keyOf(name)))?.value ?? {};
+}
+
+/** Omits the times before a target was last added, because it may have been another disk then. */
+export function proofSince(proof: Proof, addedMs: number): Proof {
+  const [startedMs, drilledMs, provedMs] = [proof.startedMs, proof.drilledMs, proof.provedMs]
+    .map((ms) => ms !== undefined && ms >= addedMs ? ms : undefined);
+  return { ...proof, startedMs, drilledMs, provedMs };
 }
 
 /** Changes some fields atomically. `edit` may be called more than once. */

@@ -97,6 +97,15 @@ export class TargetStore {
     return id;
   }
 
+  /** Has the effect of adding the target again, but keeps its settings. */
+  restart(bucket: string, id: string): Promise<void> {
+    return this.change(bucket, (targets, nowMs) =>
+      targets.map((target) => {
+        const changed = markChanged(target, nowMs);
+        return target.id === id ? { ...changed, addedMs: changed.changedMs } : target;
+      }));
+  }
+
   /** Removes the target with this id or URL, or all targets. Returns the URLs that it removed. */
   async remove(bucket: string, name: string | undefined): Promise<string[]> {
     const lost = (await this.listLost(bucket))

@@ -8,11 +8,7 @@ import { isRemoteRegion } from "../../../jobs/remote/target_url.ts";
 import type { Replication } from "../../../jobs/replication/replication.ts";
 import { targetIdOf } from "../../../jobs/replication/server/server_target.ts";
 import type { ServerTargetSpec } from "../../../jobs/replication/server/server_target_store.ts";
-import {
-  markChanged,
-  normalizeUrl,
-  type TargetSpec,
-} from "../../../jobs/replication/target_store.ts";
+import { normalizeUrl, type TargetSpec } from "../../../jobs/replication/target_store.ts";
 import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import { requireBucket } from "../buckets/bucket.ts";
 import type { Services } from "../call.ts";
@@ -38,11 +34,8 @@ export async function addTarget(
   const addition = { buckets, isKnown: old !== undefined, replacesOwner };
   const accepted = await explainRemoteError(site.accept(spec, addition));
   if (replacesOwner && old?.isDeclared) {
-    // A mirror from the configuration keeps its settings, and is only compared again.
-    await replication.targets.change(
-      bucket,
-      (all, nowMs) => all.map((it) => it.id === old.id ? markChanged(it, nowMs) : it),
-    );
+    // A mirror from the configuration keeps its settings, and only starts again.
+    await replication.targets.restart(bucket, old.id);
   } else await replication.targets.add(bucket, accepted);
   await replication.refresh();
   return { id: targetIdOf(url), capabilities: accepted.capabilities };

@@ -71,7 +71,8 @@ export function reportServerTarget(
     keepMs: server.keepMs,
     past: server.keepMs ? sumPasts(buckets.flatMap(({ past }) => past ?? [])) : undefined,
     savedAt: savedMs === undefined ? null : new Date(savedMs).toISOString(),
-    provedAt: buckets[0]?.provedAt ?? null,
+    // A bucket that is newer than the last drill has no proof.
+    provedAt: buckets.find(({ provedAt }) => provedAt)?.provedAt ?? null,
     hasFailedDrill: buckets.some(({ hasFailedDrill }) => hasFailedDrill),
     ...reportProblems(problems),
   };
