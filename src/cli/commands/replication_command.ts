@@ -52,6 +52,13 @@ interface AddedServerTarget {
   readonly usesDefaultKeys: boolean;
 }
 
+/** One bucket on one target. `origin` selects a deleted bucket. */
+interface VerifiedPlace extends Pick<TargetReport, "serverTargetId"> {
+  readonly bucket: string | undefined;
+  readonly url: string | undefined;
+  readonly origin?: string;
+}
+
 /** Runs the action that `config.operands` names, and returns the exit code. */
 export async function runReplicationCommand(transfer: Transfer): Promise<number> {
   const { config } = transfer;
@@ -176,7 +183,7 @@ async function remove(config: Config, print: Print): Promise<number> {
 /** Returns the targets that `verify` compares. */
 async function listVerified(
   config: Config,
-): Promise<{ bucket: string | undefined; url: string | undefined; origin?: string }[]> {
+): Promise<VerifiedPlace[]> {
   const { replicationTarget: named, operands: [, bucket], wholeServer } = config;
   if (wholeServer === undefined && named !== undefined) return [{ bucket, url: named }];
   const { targets, serverTargets } = await readOverview(config);
@@ -233,8 +240,11 @@ async function verify(config: Config, print: Print): Promise<number> {
   for (const place of places) {
     const { bucket, url, origin } = place;
     using bar = new ProgressBar(isJson ? Deno.stderr : Deno.stdout);
+    // All buckets of a mirror have the same URL.
+    const isShared = wholeServer !== undefined && !origin && findLocalPath({ url: url ?? "" });
     const suffix = (origin ? ` of the deleted bucket ${bucket}` : "") +
-      (places.length === 1 ? "" : ` at ${url}`);
+      (places.length === 1 ? "" : ` at ${url}${isShared ? `/${bucket}` : ""}`);
+    const source = { url, ...(wholeServer && { bucket }) };
     const subjectOf = (key: string): string => key + suffix;
     let compared = 0;
     let differences = 0;
@@ -248,10 +258,10 @@ async function verify(config: Config, print: Print): Promise<number> {
         : await call(config, "GET", "/verify", query);
       bar.erase();
       for (const key of batch.deleted ?? []) {
-        print(isJson ? JSON.stringify({ url, deleted: key }) : `deleted: ${subjectOf(key)}`);
+        print(isJson ? JSON.stringify({ ...source, deleted: key }) : `deleted: ${subjectOf(key)}`);
       }
       for (const difference of batch.differences) {
-        if (isJson) print(JSON.stringify({ url, ...difference }));
+        if (isJson) print(JSON.stringify({ ...source, ...difference }));
         label = `${difference.kind}: `;
         account.add("failed", subjectOf(difference.key), difference.reason);
       }
@@ -272,9 +282,10 @@ async function verify(config: Config, print: Print): Promise<number> {
     totalStates += pastStates;
     const counts = { compared, differences, ...(pastStates > 0 && { pastStates }) };
     const isLast = place === places.at(-1);
-    if (isJson) print(JSON.stringify({ url, ...counts, ...(isLast && { account }) }));
+    if (isJson) print(JSON.stringify({ ...source, ...counts, ...(isLast && { account }) }));
   }
-  const where = places.length === 1 ? places[0]?.url : count(places.length, "target");
+  const targets = new Set(places.map((it) => it.serverTargetId ?? idOfName(it.url ?? "")));
+  const where = places.length === 1 ? places[0]?.url : count(targets.size, "target");
   const what = read ? "content" : "recorded hashes";
   const work = `compared the ${what} and metadata of ${count(total, "key")} with ${where}`;
   if (!isJson && totalStates > 0) print(`read ${count(totalStates, "earlier state")} back intact`);
