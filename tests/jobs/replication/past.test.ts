@@ -2,8 +2,10 @@
 
 import { assert, assertEquals } from "@std/assert";
 import { NO_META } from "../../../src/jobs/import/remote_source.ts";
+import { attributesAt, updateFolders } from "../../../src/jobs/replication/past/bucket_past.ts";
 import {
   pastNameOf,
+  retain,
   stateAt,
   stateIdOf,
   withState,
@@ -88,6 +90,39 @@ Deno.test("the states between changes that were copied together are not kept", (
     "present",
   ]);
   assertEquals(at(15).nearestMs, 9);
+});
+
+Deno.test("a deletion of kept content is kept, and the time to try has content", () => {
+  const object = (id, fromMs, untilMs?) => ({ id, fromMs, untilMs, saved: {} });
+  const all = [
+    object("third", 50),
+    { fromMs: 40, untilMs: 50 },
+    object("second", 30, 40),
+    { fromMs: 20, untilMs: 30 },
+    object("first", 10, 20),
+    { fromMs: 1, untilMs: 5 },
+  ];
+  const at = (ms) => stateAt({ key, states: retain(all, keepMs, 60) }, undefined, ms, 0);
+  assertEquals(at(25).kind, "absent");
+  assertEquals([7, 35].map((ms) => at(ms).contentMs), [10, 19]);
+});
+
+Deno.test("a file has the mode of its time, or a narrower one that is in doubt", async () => {
+  for (const [count, hasDoubt] of [[20, false], [6000, true]]) {
+    let folders;
+    for (const [index, mode] of [0o644, undefined, 0o644, 0o666].entries()) {
+      const files = Array.from({ length: count }, (_, at) => ({
+        key: `dir/${at}`,
+        mode,
+        times: [index, 0],
+      }));
+      const listed = mode ? [{ prefix: "dir/", mode: 0o755, isEmpty: false, files }] : [];
+      folders = await updateFolders(folders, ReadableStream.from(listed), keepMs, 10 * index + 10);
+    }
+    const { mode, doubt } = attributesAt(folders, { key: "dir/0", modifiedMs: 2 }, 35);
+    assertEquals([mode, doubt !== undefined], [0o644, hasDoubt]);
+    assertEquals(attributesAt(folders, { key: "dir/0", modifiedMs: 3 }, 45).mode, 0o666);
+  }
 });
 
 Deno.test("only a new target keeps the past by default", () => {

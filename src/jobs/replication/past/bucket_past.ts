@@ -18,6 +18,8 @@ import { type Period, thin } from "./retention.ts";
 export const BUCKET_PAST = "folders";
 /** The folders and files in one document, which is held in memory. */
 export const ATTRIBUTES_MAX = 100_000;
+/** The size up to which a document keeps every state, rather than the first of each hour. */
+const UNTHINNED_MAX = 10_000;
 const COMMON_FILES_MIN = 16;
 /** A time that is recorded later than this after a write was set by another program. */
 const RECORD_DELAY_MS_MAX = 600_000;
@@ -59,6 +61,17 @@ export interface PastFolder {
   readonly mode: number;
   readonly isEmpty: boolean;
 }
+
+export interface PastAttributes {
+  readonly mtimeMs: number;
+  readonly mode: number | undefined;
+  /** The reason why the mode may not be the one of the selected time. */
+  readonly doubt?: string | undefined;
+}
+
+const MODE_NOT_KEPT =
+  "its mode at that time is no longer kept, so it has only the rights that it " +
+  "had both before and after";
 
 const USUAL: FolderState = {
   fromMs: 0,
@@ -102,6 +115,11 @@ export async function updateFolders(
 ): Promise<Folders | undefined> {
   const folders: Record<string, readonly FolderState[]> = {};
   const [old, isFirst] = [recorded ?? {}, recorded === undefined];
+  const isSmall = sizeOf(Object.values(old).flat()) <= UNTHINNED_MAX;
+  const keep = (states: readonly FolderState[]): FolderState[] =>
+    isSmall
+      ? states.filter(({ untilMs = Infinity }) => nowMs - untilMs < keepMs)
+      : thin(states, keepMs, nowMs);
   let size = 0;
   const add = (prefix: string, next: FolderState): void => {
     if (!(prefix in old) && isDeepStrictEqual(next, USUAL)) return;
@@ -112,7 +130,7 @@ export async function updateFolders(
     // The assumed first state neither takes an hour's place, nor predates the first search.
     const groups = Map.groupBy(states, ({ fromMs }) => fromMs === 0);
     if (isFirst) groups.delete(true);
-    const kept = new Set(groups.values().flatMap((group) => thin(group, keepMs, nowMs)));
+    const kept = new Set(groups.values().flatMap(keep));
     // The state before a removal is needed to refill a lost disk.
     folders[prefix] = states.filter((it, at) =>
       kept.has(it) || (at < 2 && next.content === "gone")
@@ -139,8 +157,9 @@ export function foldersAt(folders: Folders, start: string, atMs: number): PastFo
     const state = folderAt(states, atMs);
     if (!prefix.startsWith(start) || state.content === "gone") return [];
     const isEmpty = state.content === "none";
-    const isWanted = isEmpty ? state.fromMs <= atMs : state.mode !== USUAL_FOLDER_MODE;
-    return isWanted ? [{ prefix, mode: state.mode, isEmpty }] : [];
+    const mode = state.mode & (findBeforeGap(states, atMs) ?? state).mode;
+    const isWanted = isEmpty ? state.fromMs <= atMs : mode !== USUAL_FOLDER_MODE;
+    return isWanted ? [{ prefix, mode, isEmpty }] : [];
   });
 }
 
@@ -150,7 +169,7 @@ export function attributesAt(
   folders: Folders | undefined,
   { key, modifiedMs }: ObjectInfo,
   atMs: number,
-): { readonly mtimeMs: number; readonly mode: number | undefined } {
+): PastAttributes {
   if (folders === undefined) return { mtimeMs: modifiedMs, mode: undefined };
   const states = folders[key.slice(0, key.lastIndexOf("/") + 1)] ?? [];
   const timeIn = (state: FolderState): number | undefined => {
@@ -162,7 +181,23 @@ export function attributesAt(
   const isFirstRecord = (it: FolderState): boolean =>
     it.fromMs < modifiedMs + RECORD_DELAY_MS_MAX && (timeIn(it) ?? Infinity) < modifiedMs;
   const state = (then.fromMs < modifiedMs && states.findLast(isFirstRecord)) || then;
-  return { mtimeMs: timeIn(state) ?? modifiedMs, mode: fileIn(state, key)?.mode ?? state.fileMode };
+  const mtimeMs = timeIn(state) ?? modifiedMs;
+  const modeIn = (it: FolderState): number => fileIn(it, key)?.mode ?? it.fileMode;
+  const earlier = state === then ? findBeforeGap(states, atMs) : undefined;
+  if (earlier === undefined || modeIn(earlier) === modeIn(state)) {
+    return { mtimeMs, mode: modeIn(state) };
+  }
+  return { mtimeMs, mode: modeIn(earlier) & modeIn(state), doubt: MODE_NOT_KEPT };
+}
+
+/** Returns the last kept state before that time, if the state of that time has been dropped. */
+function findBeforeGap(states: readonly FolderState[], atMs: number): FolderState | undefined {
+  const state = states.find(({ fromMs }) => fromMs <= atMs);
+  return state?.untilMs !== undefined && state.untilMs <= atMs ? state : undefined;
+}
+
+function sizeOf(states: readonly FolderState[]): number {
+  return states.reduce((sum, { files }) => sum + 1 + files.length, 0);
 }
 
 function fileIn(state: FolderState, key: string): FileAttributes | undefined {

@@ -67,11 +67,13 @@ export type StateAt =
   | { readonly kind: "absent" }
   /**
    * `nearestMs` is the last earlier time at which the key's state is known. `isUncertain` means
-   * that the key changed at an unknown time after that.
+   * that the key changed at an unknown time after that. `contentMs` is the last earlier time, or
+   * else the first later one, for which content is kept.
    */
   | {
     readonly kind: "notKept";
     readonly nearestMs: number | undefined;
+    readonly contentMs: number | undefined;
     readonly isUncertain?: true;
   };
 
@@ -102,16 +104,26 @@ export function stateAt(
   atMs: number,
   reachMs: number,
 ): StateAt {
-  const state = statesOf(past, current).find((it) => it.fromMs <= atMs && isReadable(it, current));
-  if (state === undefined) return { kind: "notKept", nearestMs: undefined };
+  const states = statesOf(past, current).filter((it) => isReadable(it, current));
+  const notKept = (nearestMs?: number) =>
+    ({ kind: "notKept", nearestMs, contentMs: findContentMs(states, atMs) }) as const;
+  const state = states.find(({ fromMs }) => fromMs <= atMs);
+  if (state === undefined) return notKept();
   const { id, saved, fromMs, untilMs = Infinity, uncertainMs } = state;
   if (uncertainMs !== undefined && atMs >= uncertainMs) {
-    return { kind: "notKept", nearestMs: uncertainMs - 1 || undefined, isUncertain: true };
+    return { ...notKept(uncertainMs - 1 || undefined), isUncertain: true };
   }
-  if (atMs >= untilMs) return { kind: "notKept", nearestMs: untilMs - 1 };
+  if (atMs >= untilMs) return notKept(untilMs - 1);
   if (id !== undefined) return { kind: "present", saved };
   const isAssumed = fromMs === 0 && atMs < reachMs;
-  return isAssumed ? { kind: "notKept", nearestMs: undefined } : { kind: "absent" };
+  return isAssumed ? notKept() : { kind: "absent" };
+}
+
+function findContentMs(states: readonly KeyState[], atMs: number): number | undefined {
+  const objects = states.filter(({ id }) => id !== undefined);
+  const earlier = objects.find(({ fromMs }) => fromMs <= atMs);
+  const endMs = earlier?.uncertainMs ?? earlier?.untilMs;
+  return endMs === undefined ? objects.at(-1)?.fromMs : endMs - 1;
 }
 
 /** Returns the states of a key, including a write that needed no document. */
@@ -162,12 +174,17 @@ export function isReadable({ id, saved }: KeyState, current: CurrentCopy | undef
   return id === undefined || saved !== undefined || id === current?.id;
 }
 
-/** Returns the states that are due to be kept. The last content of a deleted key always is. */
+/**
+ * Returns the states that are due to be kept. The last content of a deleted key always is, and so
+ * is the absence that follows kept content, because it takes no space.
+ */
 export function retain(states: readonly KeyState[], keepMs: number, nowMs: number): KeyState[] {
   const objects = states.filter(({ id }) => id !== undefined);
   const groups = [objects, objects.slice(0, 1), states.filter(({ id }) => id === undefined)];
   const kept = new Set(groups.flatMap((group) => thin(group, keepMs, nowMs)));
-  return states.filter((state) => kept.has(state));
+  const followsContent = ({ id }: KeyState, earlier: KeyState | undefined): boolean =>
+    id === undefined && earlier?.id !== undefined && kept.has(earlier);
+  return states.filter((state, at) => kept.has(state) || followsContent(state, states[at + 1]));
 }
 
 /** Returns the time from which `retain` may drop another state. */

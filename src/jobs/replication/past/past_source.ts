@@ -12,10 +12,18 @@ import {
   type BucketPast,
   foldersAt,
   isInGap,
+  type PastAttributes,
   type PastFolder,
   reachOf,
 } from "./bucket_past.ts";
-import { type KeyPast, pastNameOf, pastPrefixOf, type StateAt, stateAt } from "./key_past.ts";
+import {
+  type KeyPast,
+  pastNameOf,
+  pastPrefixOf,
+  PASTS,
+  type StateAt,
+  stateAt,
+} from "./key_past.ts";
 import {
   type CopiedObject,
   describeSaved,
@@ -38,8 +46,13 @@ export interface PastSource {
   list(prefix: string, atMs: number): AsyncIterable<PastEntry>;
   find(key: string, atMs: number): Promise<PastEntry>;
   findVersion(key: string, versionId: string): Promise<PastEntry>;
+  /**
+   * Returns a function that tells whether a key's last recorded state is an absence, and with
+   * `atMs` also its state at that time. A key that has never changed costs no request.
+   */
+  openRemovals(atMs?: number): Promise<(key: string) => Promise<boolean>>;
   /** Returns the latest time and mode of an object's file. */
-  attributesOf(info: ObjectInfo): ReturnType<typeof attributesAt>;
+  attributesOf(info: ObjectInfo): PastAttributes;
   /** Returns the folders that were empty, or whose mode was not 0755. */
   listFolders(prefix: string, atMs: number): PastFolder[];
 }
@@ -47,7 +60,7 @@ export interface PastSource {
 export type PastEntry =
   & { readonly key: string }
   & (
-    | ({ readonly kind: "present" } & CopiedObject & ReturnType<typeof attributesAt>)
+    | ({ readonly kind: "present" } & CopiedObject & PastAttributes)
     | Exclude<StateAt, { kind: "present" }>
     | { readonly kind: "failed"; readonly reason: string }
   );
@@ -56,6 +69,8 @@ type FoundState = CopiedObject | Exclude<StateAt, { kind: "present" }>;
 type FoundPast = KeyPast | "damaged" | undefined;
 
 const ABSENT = { kind: "absent" } as const;
+/** The time that selects the last recorded state, even if this machine's clock is wrong. */
+const LAST_MS = Number.MAX_SAFE_INTEGER;
 
 export async function openPastSource(
   storage: PastStorage,
@@ -90,6 +105,18 @@ export async function openPastSource(
     listFolders: (prefix, atMs) => foldersAt(bucket?.folders ?? {}, prefix, atMs),
     find: async (key, atMs) => resolve(key, await findPast(storage, pastNameOf(key)), atMs),
     findVersion: (key, id) => entryOf(key, Infinity, findVersion(storage, key, id)),
+    async openRemovals(atMs = LAST_MS) {
+      const digests = new Set<number>();
+      for await (const name of storage.listNames(PASTS)) digests.add(digestOf(name));
+      return async (key) => {
+        const name = pastNameOf(key);
+        const past = digests.has(digestOf(name)) ? await findPast(storage, name) : undefined;
+        if (typeof past !== "object" || past.states[0]?.id !== undefined) return false;
+        const times = [...new Set([atMs, LAST_MS])];
+        const entries = await Promise.all(times.map((ms) => resolve(key, past, ms)));
+        return entries.every(({ kind }) => kind === "absent");
+      };
+    },
     async *list(prefix, atMs) {
       const damaged = new Set(record === "damaged" ? [BUCKET_PAST] : []);
       for await (const keys of inBatches(listKeys(storage, prefix, damaged), IMPORT_CONCURRENCY)) {
@@ -100,6 +127,11 @@ export async function openPastSource(
       }
     },
   };
+}
+
+/** Shortens a record's name to a small integer, so that millions of them fit into memory. */
+function digestOf(name: string): number {
+  return parseInt(name.slice(-7), 16);
 }
 
 /** Yields each key with its past. Adds the names of the records without a key to `damaged`. */

@@ -166,7 +166,12 @@ export class HistorySource implements ImportSource, Disposable {
       : version.isInCopy
       ? await this.#describeRecordedCopy(listed, version)
       : this.#describeSaved(listed, version);
-    const file = attributesAt(this.#folders.get(listed.bucket), object.info, this.#options.sinceMs);
+    const { account, sinceMs, keepsOverwrites } = this.#options;
+    // The record of an earlier time may lack a later file, which would then get the usual mode.
+    const isLater = keepsOverwrites || object.info.modifiedMs > sinceMs;
+    const { bucket, key } = listed;
+    const file = attributesAt(this.#folders.get(bucket), object.info, isLater ? Infinity : sinceMs);
+    if (file.doubt !== undefined) account.add("notVerified", `${bucket}/${key}`, file.doubt);
     this.#described.set(object.info, { ...object, file });
     return object.info;
   }
@@ -350,11 +355,11 @@ export class HistorySource implements ImportSource, Disposable {
   }
 }
 
-export function explainNotKept({ nearestMs, isUncertain }: StateAt & { kind: "notKept" }): string {
+export function explainNotKept({ contentMs, isUncertain }: StateAt & { kind: "notKept" }): string {
   const cause = isUncertain
     ? "uncertain, because the time of a change is unknown"
     : "no longer kept";
-  const remedy = nearestMs === undefined ? "" : `: try --at=${new Date(nearestMs).toISOString()}`;
+  const remedy = contentMs === undefined ? "" : `: try --at=${new Date(contentMs).toISOString()}`;
   return `its state at that time is ${cause}${remedy}`;
 }
 
