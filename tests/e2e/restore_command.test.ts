@@ -232,6 +232,21 @@ Deno.test("zs3 restore reports success only for the requested state", async (t) 
     assertMatch(again, /complete as of [^]*0 replaced, 2 unchanged/);
   });
 
+  await t.step("a file that was made private stays so, and its earlier mode is named", async () => {
+    const path = `${dir}/data/bkt/sub/a`;
+    const { mode } = Deno.statSync(path);
+    Deno.chmodSync(path, 0o600);
+    assertMatch(await zs3(`restore bkt ${start} --yes`), /sub\/a: not verified: .* but is 600/);
+    assertEquals(modeOf("data/bkt/sub/a"), 0o600);
+    Deno.chmodSync(path, mode);
+  });
+
+  await t.step("a file that is older than the copy is restored, but not verified", async () => {
+    const output = await zs3(`restore disk/touched --at=yesterday --to=${dir}/older`);
+    assertMatch(output, /not verified: its copies reach back to/);
+    assertEquals(read(`${dir}/older/touched`), "touched");
+  });
+
   await t.step(
     "the copies have the time and mode of a file as soon as it is restored",
     async () => {
@@ -499,12 +514,17 @@ for (const [kind, keep] of [["mirror", "off"], ["copy", "30d"]]) {
     }
     const listing = await get("/disk?list-type=2");
     await settle();
+    Deno.mkdirSync(`${dir}/trial-ro`);
+    const trial = `restore --all --detached --from=${from} --data-dir=${dir}/trial ` +
+      `--buckets=music:dir=${dir}/trial-ro:readonly`;
+    if (kind === "copy") assertMatch(await zs3(trial, 1), /may be serving \S+trial-ro/);
     await world.server[Symbol.asyncDispose]();
     Deno.removeSync(`${dir}/data`, { recursive: true });
     Deno.removeSync(`${dir}/ro/song`);
-    Deno.mkdirSync(`${dir}/trial-ro`);
-    const trial = `--data-dir=${dir}/trial --buckets=music:dir=${dir}/trial-ro:readonly`;
-    await zs3(`restore --all --detached --from=${from} ${trial}`);
+    assertMatch(await zs3(trial), keep === "off" ? /keeps no past/ : /disk\/once.* stays out/);
+    for (const key of ["once", "twice"]) {
+      assertEquals(existsSync(`${dir}/trial/disk/${key}`), keep === "off", key);
+    }
     assertEquals([readdirSync(`${dir}/ro`), read(`${dir}/trial-ro/song`)], [[], "la"]);
     // An interrupted restore leaves a folder that has files, but is no survivor.
     for (const name of keep === "off" ? ["%~restoring", "first"] : []) {
@@ -513,7 +533,7 @@ for (const [kind, keep] of [["mirror", "off"], ["copy", "30d"]]) {
     const output = await zs3(
       `restore --all --yes --from=${from} --data-dir=${dir}/data ${flagsOf(dir)}`,
     );
-    assertMatch(output, /disk\/once.* no longer in its surviving folder/);
+    assertMatch(output, /disk\/once.* deleted or renamed/);
     assertEquals([read(`${dir}/ro/song`), existsSync(`${dir}/ro/%~restoring`)], ["la", false]);
     world.server = await world.start();
     assertEquals(await get("/disk?list-type=2"), listing);
@@ -535,16 +555,42 @@ for (const kind of ["mirror", "copy"]) {
     const pathsOf = (key: string) => ["bkt", "docs", "disk"].map((name) => `/${name}/${key}`);
     const paths = [...pathsOf("a"), ...pathsOf("deleted")];
     await put("/docs?versioning", VERSIONING);
-    for (const path of paths) await put(path, "good");
+    for (const path of [...paths, "/bkt/early", "/bkt/late"]) await put(path, "good");
+    const fileOf = async (key: string) => {
+      await until(() => existsSync(`${dir}/data/bkt/${key}`), key);
+      return `${dir}/data/bkt/${key}`;
+    };
+    const removeByHand = async (key: string) => {
+      Deno.removeSync(await fileOf(key));
+      assertEquals((await world.server.send("HEAD", `/bkt/${key}`)).status, 404);
+    };
+    Deno.chmodSync(await fileOf("a"), 0o755);
     await zs3(`replication add --all --to=${from}`);
+    await settle();
+    await removeByHand("early");
     const at = await settle();
+    await removeByHand("late");
+    Deno.chmodSync(await fileOf("a"), 0o600);
+    Deno.writeTextFileSync(`${dir}/data/bkt/private`, "later", { mode: 0o600 });
+    // A restore that writes a file has the copy record the present modes.
+    await put("/bkt/deleted", "other");
+    await settle();
+    await zs3(`restore bkt/deleted ${at} --yes`);
+    await get("/bkt/private");
     for (const path of pathsOf("a")) await put(path, "garbage");
     for (const path of pathsOf("deleted")) await world.server.must("DELETE", path);
     await settle();
     await world.server[Symbol.asyncDispose]();
     Deno.removeSync(`${dir}/data`, { recursive: true });
     const expectTrial = async (name: string, flags: string) => {
-      await zs3(`restore --all ${flags} --from=${from} --data-dir=${dir}/${name}`);
+      const output = await zs3(`restore --all ${flags} --from=${from} --data-dir=${dir}/${name}`);
+      const modeOf = (key: string) => Deno.statSync(`${dir}/${name}/bkt/${key}`).mode & 0o777;
+      assertEquals(["a", "private"].map(modeOf), [0o755, 0o600]);
+      assertEquals(readdirSync(`${dir}/${name}/bkt`).sort(), ["a", "deleted", "late", "private"]);
+      assertMatch(
+        output,
+        name === "then" ? /kept 1 object from a later time/ : /early.* stays out/,
+      );
       await using trial = await startSource({ dataDir: `${dir}/${name}` });
       for (const path of paths) assertEquals((await trial.must("GET", path)).text, "good", path);
       assertEquals((await trial.status()).serverTargets, undefined);
@@ -553,7 +599,10 @@ for (const kind of ["mirror", "copy"]) {
 
     const line = `restore --all --from=${from} --data-dir=${dir}/data ${flagsOf(dir)}`;
     assertMatch(await zs3(`${line} --json`, 1), /add --yes .* or --detached for a trial/);
-    assertMatch(await zs3(`${line} --dry-run`), /^bkt: 1 object[^]*^would import up to 5 objects/m);
+    assertMatch(
+      await zs3(`${line} --dry-run`),
+      /^bkt: 4 objects[^]*^would import up to 8 objects/m,
+    );
     assertEquals(existsSync(`${dir}/data`), false);
 
     await zs3(`${line} ${at} --yes`);
@@ -604,11 +653,14 @@ for (const [scope, operand] of [["*", "--all"], ["bkt", "bkt"]]) {
   Deno.test(`add ${operand} --take-over restarts a configured mirror on an empty disk`, async () => {
     await using stack = new AsyncDisposableStack();
     const flagsOf = (dir: string) => ["--buckets=bkt", `--replicate=${scope}=${dir}/mirror`];
-    const { dir, zs3, settle, put } = await openWorld(stack, flagsOf);
+    const { dir, zs3, settle, put, server } = await openWorld(stack, flagsOf);
+    const isProved = async () => (await server.status()).replication[0].provedAt !== null;
     const isMirrored = () => existsSync(`${dir}/mirror/bkt/a`);
     await put("/bkt/a", "a");
     await until(isMirrored, "the mirror");
     await settle();
+    await zs3(`replication verify ${operand} --read`);
+    assertEquals(await isProved(), true);
     Deno.renameSync(`${dir}/mirror`, `${dir}/dead`);
     Deno.mkdirSync(`${dir}/mirror/foreign`, { recursive: true });
     const line = `replication add ${operand} --take-over --to=${dir}/mirror`;
@@ -617,5 +669,6 @@ for (const [scope, operand] of [["*", "--all"], ["bkt", "bkt"]]) {
     await zs3(line);
     await until(isMirrored, "the new mirror");
     await settle();
+    assertEquals(await isProved(), false);
   });
 }

@@ -178,15 +178,27 @@ Deno.test("each kind of loss is restored as the manual says", {
   });
 
   await t.step("the machine", async () => {
+    server = await start();
+    await s3().must("PUT", "/photos/removed.jpg", "by hand");
+    await until(() => existsSync(`${photos}/removed.jpg`), "the file");
+    await settle();
+    Deno.removeSync(`${photos}/removed.jpg`);
+    await s3().must("GET", "/photos?list-type=2");
+    await settle();
+    await server.stop("SIGKILL");
     const before = await identify();
     for (const disk of [photos, mirror, dataDir]) replaceDisk(disk);
     assertMatch(
       await zs3(`${commandsOf("The machine")[0]} --yes`),
-      /complete as of [^]*no problems/,
+      /removed.jpg.* stays out[^]*--all --to=DIR[^]*complete as of [^]*1 not verified, 0 left/,
     );
     server = await start();
-    await expectProtected(1);
+    await settle(1);
+    assertEquals(describeTree(photos), original);
     assertEquals(await identify(), before);
+    assertMatch(await zs3("restore photos --yes"), /1 added/);
+    await settle(1);
+    assertMatch(await zs3("replication verify --all"), /no problems/);
   });
 });
 

@@ -99,7 +99,7 @@ export class FolderRestore implements Disposable {
    * selected time. Returns whether all of them could be read to the end.
    */
   async readCopies(copies: readonly Copy[]): Promise<boolean> {
-    const { request: { bucket, atMs = Infinity }, versions } = this.#options;
+    const { request: { bucket, path, atMs = Infinity }, versions } = this.#options;
     const reaches = new Map<Copy, number>();
     const outages = new Map<string, string>();
     const queue = [...copies];
@@ -120,7 +120,13 @@ export class FolderRestore implements Disposable {
     if (reaches.size > 0 && reachMs > atMs) {
       const reach = reachMs === Infinity ? "keep no past" : `reach back to ${timeOf(reachMs)}`;
       const reason = `its copies ${reach}, so files may be missing or have later content`;
-      this.#account.add(versions === undefined ? "leftOut" : "notVerified", bucket, reason);
+      // If the selection is one file and that was found, nothing can be missing.
+      const isFound = this.ledger.stateOf(`${bucket}/${path}`) === "settled";
+      this.#account.add(
+        versions !== undefined || isFound ? "notVerified" : "leftOut",
+        bucket,
+        reason,
+      );
     } else if (copies.length === 0) this.#account.add("notVerified", bucket, UNCONFIRMED);
     return outages.size === 0;
   }
@@ -243,9 +249,14 @@ export class FolderRestore implements Disposable {
 
   async #visit(copy: Copy, entry: PastEntry, subject: string): Promise<void> {
     if (entry.kind === "present") {
-      const file = { mtimeMs: entry.mtimeMs, mode: entry.mode };
-      await this.#restoreLocal(entry.key, { info: entry.info, file });
-      await this.#attempt(copy, subject, async () => ({ ...await entry.open(), file }));
+      const { key, info, mtimeMs, mode, doubt } = entry;
+      const file = { mtimeMs, mode };
+      await this.#restoreLocal(key, { info, file, doubt });
+      await this.#attempt(
+        { ...copy, doubt },
+        subject,
+        async () => ({ ...await entry.open(), file }),
+      );
     } else if (entry.kind === "failed") {
       this.ledger.defer({ outcome: "failed", subject, reason: entry.reason });
     } else if (entry.kind === "notKept") {
@@ -300,14 +311,14 @@ export class FolderRestore implements Disposable {
 
   async #restore(origin: Origin, subject: string, object: SourceObject): Promise<void> {
     const { url, unsent } = origin;
-    const addToAccount = (doubt = origin.doubt): void =>
-      doubt === undefined
-        ? this.#account.addVerified()
-        : this.#account.add("notVerified", subject, doubt);
     const { request: { isDryRun }, output, emit } = this.#options;
     const { info: { key, size }, evidence } = object;
     const step = await output.plan(object, unsent?.hasOthers);
     if (step === undefined) return;
+    const addToAccount = (doubt = origin.doubt ?? step.doubt): void =>
+      doubt === undefined
+        ? this.#account.addVerified()
+        : this.#account.add("notVerified", subject, doubt);
     if (step.action === "unchanged") addToAccount();
     else if (step.action === "kept") this.#totals.newer++;
     else {

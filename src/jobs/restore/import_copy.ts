@@ -11,15 +11,14 @@ import { type ImportRun, importStore, type ImportTotals } from "../import/import
 import type { PastSource } from "../replication/past/past_source.ts";
 import { FolderRestore, UNCERTAIN } from "./folder_restore.ts";
 import { InPlace } from "./in_place.ts";
+import { omitRemoved, type RemovalEvidence } from "./removed_files.ts";
 import type { ServerSelection } from "./restore_contract.ts";
 import { keepSurvivors } from "./served_folders.ts";
 
-export interface CopyImport extends ServerSelection {
+export interface CopyImport extends ServerSelection, RemovalEvidence {
   readonly url: string;
   readonly source: ImportSource;
   readonly sink: ImportSink;
-  /** The past of each bucket whose objects the copy has. */
-  readonly pasts: ReadonlyMap<string, PastSource | undefined>;
 }
 
 export async function importCopy(
@@ -27,7 +26,7 @@ export async function importCopy(
   destination: ImportDestination,
   run: ImportRun,
 ): Promise<ImportTotals> {
-  const { source, pasts, atMs, beforeMs, isSuccession } = copy;
+  const { source, pasts, atMs, beforeMs, isSuccession, omitsRemoved } = copy;
   const plain: ImportSink = {
     ...copy.sink,
     // The empty and private folders are created before the files arrive.
@@ -37,7 +36,8 @@ export async function importCopy(
       return created;
     },
   };
-  const sink = isSuccession ? keepSurvivors(plain, destination, pasts) : plain;
+  const keeping = isSuccession ? keepSurvivors(plain, destination) : plain;
+  const sink = omitsRemoved ? omitRemoved(keeping, destination, copy, run.print) : keeping;
   const totals = await importStore(source, sink, run);
   for (const { name, createdMs } of await source.listBuckets()) {
     const past = pasts.get(name);
@@ -69,16 +69,21 @@ async function rollBack(
   { account, print }: ImportRun,
 ): Promise<void> {
   const { store } = destination;
+  // The imported files must be on disk, so that their modes can be compared.
+  await store.index.tree?.flush();
   const request = { bucket, path: "", atMs, isDryRun: false };
   using restore = new FolderRestore({
     request,
-    output: new InPlace(destination, request),
+    output: new InPlace(destination, request, { grantsAccess: true }),
     emit: () => Promise.resolve(),
     versions: (await store.findBucket(bucket))?.versioning && store,
     account,
   });
   await restore.readCopies([{ url, read: (use) => use(source) }]);
   await restore.readLocalKeys(store);
-  const { added, replaced } = restore.finish({ mayBeEmpty: true });
-  print(`${bucket}: returned ${count(added + replaced, "object")} to the state of that time`);
+  const { added, replaced, newer } = restore.finish({ mayBeEmpty: true });
+  const later = newer === 0 ? "" : `, and kept ${count(newer, "object")} from a later time`;
+  print(
+    `${bucket}: returned ${count(added + replaced, "object")} to the state of that time${later}`,
+  );
 }

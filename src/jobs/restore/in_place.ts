@@ -4,7 +4,7 @@ import { diskFiles } from "../../base/disk/files.ts";
 import { S3Error } from "../../base/errors.ts";
 import { findContentHash } from "../../store/etag_hash.ts";
 import { findObject } from "../../store/find_object.ts";
-import type { Body, ObjectInfo, WriteCondition } from "../../store/object_store.ts";
+import type { Body, KeyAddress, ObjectInfo, WriteCondition } from "../../store/object_store.ts";
 import { withMeta } from "../../store/rules/changes.ts";
 import { isExcludedFromVersioning } from "../../store/rules/versioning_exclusions.ts";
 import type { Folder, ImportDestination, SourceObject } from "../import/import_contract.ts";
@@ -15,15 +15,30 @@ import type { RestoreOutput, Selection, Step } from "./restore_contract.ts";
 /** The resolution of modification times on FAT, which is the coarsest. */
 const MTIME_STEP_MS = 2_000;
 
+interface AttributeComparison {
+  /** Whether a write would leave the file's time and mode as they are. */
+  readonly isSame: boolean;
+  /** The modes, if a write would withhold some of the wanted rights. */
+  readonly narrowed?: NarrowedMode;
+}
+
+interface NarrowedMode {
+  readonly wanted: number;
+  readonly granted: number;
+}
+
 export class InPlace implements RestoreOutput {
   /** The path of one of the saved files, if any content was saved. */
   savedPath: string | undefined;
   readonly #destination: ImportDestination;
   readonly #selection: Selection;
+  readonly #grantsAccess: boolean;
   /** The keys that a client wrote during the restore, which no later source may replace either. */
   readonly #contested = new Set<string>();
 
-  constructor(destination: ImportDestination, selection: Selection) {
+  /** Without `grantsAccess`, a file never gets rights that the one which it replaces lacks. */
+  constructor(destination: ImportDestination, selection: Selection, { grantsAccess = false } = {}) {
+    this.#grantsAccess = grantsAccess;
     this.#destination = destination;
     this.#selection = selection;
   }
@@ -51,19 +66,35 @@ export class InPlace implements RestoreOutput {
     }
     const hasNewMeta = old.modifiedMs > this.#selection.atMs &&
       !hasSameFields(old.meta, info.meta, ["headers", "user", "tags"]);
-    return isEqual && !hasNewMeta && this.#hasAttributes(old, object)
-      ? { action: "unchanged" }
-      : { action: "replaced", write };
+    const { isSame, narrowed } = this.#compareAttributes(old, object);
+    if (narrowed !== undefined && this.#grantsAccess) {
+      const grant = (): Promise<void> => this.#setMode(address, narrowed.wanted);
+      return { action: "replaced", write: (body) => write(body).then(grant) };
+    }
+    const doubt = narrowed && explainNarrowed(narrowed);
+    return isEqual && !hasNewMeta && isSame
+      ? { action: "unchanged", doubt }
+      : { action: "replaced", write, doubt };
   }
 
-  /** Returns false if a restore would give the file another time or mode. */
-  #hasAttributes(old: ObjectInfo, { file }: SourceObject): boolean {
+  #compareAttributes(old: ObjectInfo, { file }: SourceObject): AttributeComparison {
     const path = this.#destination.store.index.tree?.findPath(old);
-    if (path === undefined || file?.mode === undefined) return true;
+    if (path === undefined || file?.mode === undefined) return { isSame: true };
     const [stat, access] = [diskFiles.stat(path), diskFiles.findAccess(path)];
-    if (stat && Math.abs(stat.mtimeMs - file.mtimeMs) > MTIME_STEP_MS) return false;
-    // A restore grants rights only to the owner.
-    return !access || (access.mode & 0o777) === (file.mode & (access.mode | 0o700) & 0o777 | 0o400);
+    const hasTime = !stat || Math.abs(stat.mtimeMs - file.mtimeMs) <= MTIME_STEP_MS;
+    if (access === undefined) return { isSame: hasTime };
+    // A write grants new rights only to the owner.
+    const wanted = file.mode & 0o777 | 0o400;
+    const granted = wanted & (access.mode | 0o700);
+    const isSame = hasTime && (access.mode & 0o777) === granted;
+    return granted === wanted ? { isSame } : { isSame, narrowed: { wanted, granted } };
+  }
+
+  async #setMode(address: KeyAddress, mode: number): Promise<void> {
+    const { tree } = this.#destination.store.index;
+    await tree?.flush();
+    const path = tree?.findPath(address);
+    if (path !== undefined) diskFiles.setMode(path, mode);
   }
 
   /** Reads the object, because damage that no record shows may be the reason for the restore. */
@@ -105,6 +136,11 @@ export class InPlace implements RestoreOutput {
     const successor = { info, hasContentOf: () => Promise.resolve(false) };
     this.savedPath = await sink.preserve?.({ bucket, key }, successor) ?? this.savedPath;
   }
+}
+
+function explainNarrowed({ wanted, granted }: NarrowedMode): string {
+  return `its mode was ${wanted.toString(8)} but is ${granted.toString(8)}, because a restore ` +
+    "grants other users no new rights: use chmod if they should have them";
 }
 
 function hasSameContent(old: ObjectInfo, info: ObjectInfo): boolean {

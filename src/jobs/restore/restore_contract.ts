@@ -24,6 +24,8 @@ export interface ServerSelection {
   readonly isDryRun?: boolean;
   /** Whether the served folders are those of the lost server, whose files must stay. */
   readonly isSuccession: boolean;
+  /** Whether the files that were removed by hand stay out. `replication restore` returns them. */
+  readonly omitsRemoved: boolean;
 }
 
 /** The body of `POST /_zs3/restore`. No field names a directory or a host. */
@@ -118,8 +120,15 @@ export interface RestoreOutput {
 }
 
 /** "kept" means that a different object stays in place. */
-export type Step = { readonly action: "unchanged" } | { readonly action: "kept" } | {
+export type Step =
+  & ({ readonly action: "unchanged" } | { readonly action: "kept" } | WriteStep)
+  & {
+    /** The reason why the result differs from the selected state, although its content is right. */
+    readonly doubt?: string | undefined;
+  };
+
+interface WriteStep {
   readonly action: "added" | "replaced";
   /** Stores the content, or nothing if the body throws. */
   write(body: Body): Promise<void>;
-};
+}

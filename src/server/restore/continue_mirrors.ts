@@ -24,7 +24,7 @@ export async function continueMirrors(
     try {
       if (statMark(from) === undefined) {
         const remedy = "if it has survived, mount it and run this command again. " +
-          "Otherwise start the server, and add a new one with zs3 replication add --all";
+          "Otherwise start the server, and add a new one with zs3 replication add --all --to=DIR";
         run.print(`the mirror ${from} was not found: ${remedy}`);
         continue;
       }

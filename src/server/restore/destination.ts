@@ -16,6 +16,7 @@ import { ReplacedObjects } from "../../jobs/import/replaced_objects.ts";
 import { storeSink } from "../../jobs/import/store_sink.ts";
 import type { RemoteTarget } from "../../jobs/remote/remote_bucket.ts";
 import type { Replication } from "../../jobs/replication/replication.ts";
+import type { ServerSelection } from "../../jobs/restore/restore_contract.ts";
 import { FileIndex } from "../../standalone/catalog/file_index.ts";
 import { BucketPlaces, type ServedFolder } from "../../standalone/files/bucket_places.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
@@ -90,6 +91,11 @@ export function isSuccession({ command, wholeServer }: Config): boolean {
   return command === "restore" && wholeServer?.isDetached === false;
 }
 
+/** Returns the options in which `restore --all` differs from `replication restore`. */
+export function modeOf(config: Config): Pick<ServerSelection, "isSuccession" | "omitsRemoved"> {
+  return { isSuccession: isSuccession(config), omitsRemoved: config.command === "restore" };
+}
+
 /** Throws StartError if the bucket's served folder has survived, but the settings omit it. */
 export function requireServedAgain(config: Config, bucket: string, folder?: ServedFolder): void {
   const isPlaced = config.buckets.some((spec) => spec.name === bucket && spec.folder);
@@ -104,14 +110,17 @@ export function requireServedAgain(config: Config, bucket: string, folder?: Serv
   );
 }
 
-/** Lifts `:readonly` from the new, empty folders of a lost server, for its restore only. */
+/**
+ * Lifts `:readonly` from the new, empty folders of a lost server, for its restore only. Throws
+ * StartError if a running server may be serving one of them, which it would not have marked.
+ */
 export function withFillableFolders(config: Config): Config {
   if (config.command !== "restore" || config.wholeServer === undefined) return config;
-  const buckets = config.buckets.map((spec) =>
-    spec.folder?.isReadOnly && mayFill(resolveAbsolute(spec.folder.path))
-      ? { ...spec, folder: { ...spec.folder, isReadOnly: false } }
-      : spec
-  );
+  const buckets = config.buckets.map((spec) => {
+    if (!spec.folder?.isReadOnly || !mayFill(resolveAbsolute(spec.folder.path))) return spec;
+    requireStopped(config, spec.folder.path);
+    return { ...spec, folder: { ...spec.folder, isReadOnly: false } };
+  });
   return { ...config, buckets };
 }
 
@@ -136,7 +145,7 @@ function requireStopped({ host: hostname, port }: Config, path: string): void {
   } catch (error) {
     if (!(error instanceof Deno.errors.AddrInUse)) return;
     throw new StartError(
-      `a server is running on port ${port}, and may be serving ${path}: stop it`,
+      `a server is running on port ${port}, and may be serving ${path}: stop it, or use another --port if it does not`,
     );
   }
 }

@@ -39,7 +39,13 @@ import { SERVER_TARGETS_KEY } from "../../jobs/replication/server/server_target.
 import { endFilling, inheritBucket } from "../../jobs/restore/served_folders.ts";
 import { infoOf } from "../../store/all_versions.ts";
 import { continueCopies } from "./continue_copies.ts";
-import { isSuccession, type NamedCopy, type OwnCopy, requireServedAgain } from "./destination.ts";
+import {
+  isSuccession,
+  modeOf,
+  type NamedCopy,
+  type OwnCopy,
+  requireServedAgain,
+} from "./destination.ts";
 import { openMirror } from "./open_mirror.ts";
 import { openStandaloneSource } from "./standalone_source.ts";
 
@@ -108,7 +114,7 @@ export async function restoreMirror(
     run.print("a mirror has only the latest buckets, settings and users, so those are restored");
   }
   const sink = restoreSink(destination);
-  const copy = { url: from, source, sink, pasts, atMs, isSuccession: isSuccession(config) };
+  const copy = { url: from, source, sink, pasts, atMs, ...modeOf(config) };
   const totals = await importCopy(copy, destination, { ...run, rereads: true, checkKey });
   if (run.account.exitCode === 0) {
     totals.completeAsOf = completeAsOf;

@@ -20,7 +20,7 @@ import type { Selection, UseCopy } from "../../jobs/restore/restore_contract.ts"
 import { findState, restoreServer, type ServerRestore } from "../../jobs/restore/restore_server.ts";
 import { createKeyCheck } from "../../store/encryption/key_file.ts";
 import { continueMirrors } from "./continue_mirrors.ts";
-import { isSuccession, type NamedCopy, type OwnCopy, requireServedAgain } from "./destination.ts";
+import { modeOf, type NamedCopy, type OwnCopy, requireServedAgain } from "./destination.ts";
 import { readStorageSettings } from "./remote_settings.ts";
 
 export function restoreRemote(
@@ -37,7 +37,7 @@ export function restoreRemote(
   const request: ServerRestore = {
     ...config.wholeServer,
     target: { ...target, url: normalizeUrl(target.url) },
-    isSuccession: isSuccession(config),
+    ...modeOf(config),
     checkBucket: ({ info, folder }) => requireServedAgain(config, info.name, folder),
     continueMirrors: (store, paths) => continueMirrors(config, store, paths, run),
     secrets: new ConfiguredSecrets(keyPairs, cluster?.clusterSecret),
