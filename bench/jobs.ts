@@ -17,7 +17,10 @@ import {
 
 export const benchmark: Benchmark = {
   flags: { ...BUILD_FLAGS, only: "", servers: ["zs3", ...PEER_NAMES].join(), rounds: 5, scale: 1 },
-  pages: { "README.md": [headlineTable], "bench/README.md": [caption, secondsTable, ratioTable] },
+  pages: {
+    "README.md": [caption, headlineTable],
+    "bench/README.md": [caption, secondsTable, ratioTable],
+  },
   async measure(run): Promise<string> {
     const jobs = withUploads(run.flags.select(JOBS));
     const scale = run.flags.positive("scale");

@@ -41,9 +41,11 @@ const SERVER_TITLES: Readonly<Record<string, string>> = {
 };
 /** Matches the single zs3 servers. The others receive only the administrator's GETs. */
 const SINGLE_ZS3 = /^(zs3|before|quiet|relaxed|two|four|node|small|source)/;
+/** A cache stores the last use of its entries every five seconds. */
+const LAST_USE_REST_MS = 5500;
 const CONNECTIONS = 16;
 const CACHE = "cache";
-/** The reads of each key in a turn. zs3 caches a body at its second read, so one turn warms it up. */
+/** The reads of each key in a turn. The keys exceed zs3's cache, so each read opens its file. */
 const READS_PER_KEY = 2;
 /** A write costs about four times as much as a read, so this makes all turns similarly long. */
 const WRITES_PER_KEY = 0.5;
@@ -79,7 +81,8 @@ export const benchmark: Benchmark = {
         const turns = await takeTurns(
           ordered.filter((subject) => callers.get(subject)?.has(kind)),
           {
-            isWrite: kind.method === "PUT",
+            isWrite: kind.method === "PUT" || kind.caller === "token",
+            restMs: kind.caller === "token" ? LAST_USE_REST_MS : undefined,
             work: (subject) => send(subject, callers.get(subject)?.get(kind)?.() ?? []),
           },
         );

@@ -12,7 +12,7 @@ import { requireProgram } from "./harness/peers.ts";
 import { divideRounds, medianOf, type Results, type Sample, valuesOf } from "./harness/results.ts";
 import type { Benchmark } from "./harness/run.ts";
 import { BUCKET, type Subject } from "./harness/subject.ts";
-import { caption, formatNumber, formatRatios, markdownTable } from "./harness/tables.ts";
+import { caption, formatNumber, formatRatios, markdownTable, titleOf } from "./harness/tables.ts";
 import { memoryMb } from "./harness/usage.ts";
 import { fill, putOf, rcloneRemote, startQuiet, untilCurrent } from "./replication/setup.ts";
 
@@ -146,7 +146,7 @@ function restoreTable(results: Results): string {
   const rclone = valuesOf(results, "rclone", "bucket", "seconds");
   const rows = Object.entries(results.rounds).flatMap(([program, [first = {}]]) =>
     Object.keys(first).map((name) => [
-      `${program}, ${name}`,
+      `${titleOf(results, program)}, ${name}`,
       ...["files", "requests", "seconds", "peakMb"].map((field) =>
         formatNumber(medianOf(results, program, name, field))
       ),

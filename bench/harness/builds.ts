@@ -30,7 +30,7 @@ export function bundleCommand(path: string): string[] {
 /** Throws UsageError if the build does not run. */
 export async function readVersion({ name, command }: Build): Promise<string> {
   const { stdout } = await new Deno.Command("env", { args: [...command, "--version"] }).output();
-  const version = /\d+\.\d+\.\d+/.exec(new TextDecoder().decode(stdout))?.[0];
+  const version = /\d+\.\d+\.\d+(?:[+-]dev)?/.exec(new TextDecoder().decode(stdout))?.[0];
   if (version !== undefined) return version;
   throw new UsageError(`--${name} must start zs3, but "${command.join(" ")} --version" failed`);
 }

@@ -47,7 +47,6 @@ export async function runBenchmark(
   const run = new Run(flags, dir, header, async (results) => {
     const out = flags.string("out");
     if (out !== "") await Deno.writeTextFile(out, serializeResults(results));
-    if (flags.isOn("record")) await recordResults(name, benchmark.pages ?? {}, results);
   });
   if ("zs3" in benchmark.flags) {
     for (const build of run.builds) versions[build.name] = await readVersion(build);
@@ -56,6 +55,8 @@ export async function runBenchmark(
   }
   const text = await benchmark.measure(run);
   await run.save(run.results);
+  // Only a complete run replaces the published figures.
+  if (flags.isOn("record")) await recordResults(name, benchmark.pages ?? {}, run.results);
   return text ?? mediansTable(run.results);
 }
 

@@ -6,6 +6,8 @@ import { mainThreadSeconds, memoryMb, resetPeakMemory } from "./usage.ts";
 export interface Turn<S, R> {
   /** Whether the servers may defer a part of the work. */
   readonly isWrite: boolean;
+  /** The quiet time that proves the end of the deferred work, if the default is too short. */
+  readonly restMs?: number | undefined;
   /** Runs while the server is still paused. */
   prepare?(subject: S): Promise<void>;
   work(subject: S): Promise<R>;
@@ -56,7 +58,7 @@ export async function takeTurns<S extends Subject, R>(
   if (turn.isWrite) {
     await Promise.all(
       turns.map(({ subject, usage }) =>
-        addUsage(subject, usage, () => subject.rest(undefined, SHARED_REST_MS_MAX))
+        addUsage(subject, usage, () => subject.rest(turn.restMs, SHARED_REST_MS_MAX))
       ),
     );
   }

@@ -3,7 +3,7 @@
  * all headers and the whole body, and responds from memory with as many headers and bytes as zs3
  * does. It does not verify signatures or store anything.
  *
- *     deno run -A bench/speed/ceiling.ts
+ *     deno run -A bench/loads/ceiling.ts
  */
 
 import { printLine } from "../../src/cli/print.ts";
