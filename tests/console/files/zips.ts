@@ -3,7 +3,7 @@
 import { IS_EXHAUSTIVE } from "../../support/exhaustive.ts";
 import { HeadObjectCommand, PutBucketPolicyCommand } from "@aws-sdk/client-s3";
 import { assertEquals, assertStringIncludes } from "@std/assert";
-import { existsSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { findTool, runTool } from "../../support/tools.ts";
 import { until } from "../../support/until.ts";
 import { type FileVisit, MARKUP } from "./file_visit.ts";
@@ -24,7 +24,11 @@ export async function testZips(files: FileVisit): Promise<void> {
   await session.send("Browser.setDownloadBehavior", { behavior: "allow", downloadPath: temp.path });
   const downloaded = async (name: string) => {
     const path = `${temp.path}/${name}`;
-    await until(() => existsSync(path), `the download of ${name}`);
+    // The time limit applies to each step of progress, because a large file takes minutes.
+    const partialBytes = () => statSync(`${path}.crdownload`, { throwIfNoEntry: false })?.size ?? 0;
+    for (let bytes = 0; !existsSync(path); bytes = partialBytes()) {
+      await until(() => existsSync(path) || partialBytes() > bytes, `the download of ${name}`);
+    }
     const { stdout } = await runTool(python, ["-c", READ_ZIP, path]);
     await Deno.remove(path);
     return JSON.parse(stdout);
