@@ -245,6 +245,7 @@ Deno.test("zs3 restore reports success only for the requested state", async (t) 
     const output = await zs3(`restore disk/touched --at=yesterday --to=${dir}/older`);
     assertMatch(output, /not verified: its copies reach back to/);
     assertEquals(read(`${dir}/older/touched`), "touched");
+    await zs3(`restore disk --at=yesterday --to=${dir}/older`, 1);
   });
 
   await t.step(
@@ -521,7 +522,13 @@ for (const [kind, keep] of [["mirror", "off"], ["copy", "30d"]]) {
     await world.server[Symbol.asyncDispose]();
     Deno.removeSync(`${dir}/data`, { recursive: true });
     Deno.removeSync(`${dir}/ro/song`);
-    assertMatch(await zs3(trial), keep === "off" ? /keeps no past/ : /disk\/once.* stays out/);
+    const remarks = keep === "off" ? [/keeps no past/] : [/once.* stays out/, /twice.* marker/];
+    const trialOutput = await zs3(trial);
+    for (const remark of remarks) assertMatch(trialOutput, remark);
+    // A second run must not take the partly filled folder for a survivor.
+    Deno.removeSync(`${dir}/trial-ro/song`);
+    Deno.writeTextFileSync(`${dir}/trial-ro/first`, "");
+    await zs3(trial.replace(":readonly", ""));
     for (const key of ["once", "twice"]) {
       assertEquals(existsSync(`${dir}/trial/disk/${key}`), keep === "off", key);
     }
@@ -556,21 +563,23 @@ for (const kind of ["mirror", "copy"]) {
     const paths = [...pathsOf("a"), ...pathsOf("deleted")];
     await put("/docs?versioning", VERSIONING);
     for (const path of [...paths, "/bkt/early", "/bkt/late"]) await put(path, "good");
-    const fileOf = async (key: string) => {
-      await until(() => existsSync(`${dir}/data/bkt/${key}`), key);
-      return `${dir}/data/bkt/${key}`;
+    for (const text of ["first", "second"]) await put("/docs/early", text);
+    const fileOf = async (path: string) => {
+      await until(() => existsSync(`${dir}/data/${path}`), path);
+      return `${dir}/data/${path}`;
     };
-    const removeByHand = async (key: string) => {
-      Deno.removeSync(await fileOf(key));
-      assertEquals((await world.server.send("HEAD", `/bkt/${key}`)).status, 404);
+    const removeByHand = async (path: string) => {
+      Deno.removeSync(await fileOf(path));
+      assertEquals((await world.server.send("HEAD", `/${path}`)).status, 404);
     };
-    Deno.chmodSync(await fileOf("a"), 0o755);
+    Deno.chmodSync(await fileOf("bkt/a"), 0o755);
     await zs3(`replication add --all --to=${from}`);
     await settle();
-    await removeByHand("early");
+    await until(() => read(`${dir}/data/docs/early`) === "second", "the second version");
+    for (const path of ["bkt/early", "docs/early"]) await removeByHand(path);
     const at = await settle();
-    await removeByHand("late");
-    Deno.chmodSync(await fileOf("a"), 0o600);
+    await removeByHand("bkt/late");
+    Deno.chmodSync(await fileOf("bkt/a"), 0o600);
     Deno.writeTextFileSync(`${dir}/data/bkt/private`, "later", { mode: 0o600 });
     // A restore that writes a file has the copy record the present modes.
     await put("/bkt/deleted", "other");
@@ -593,6 +602,7 @@ for (const kind of ["mirror", "copy"]) {
       );
       await using trial = await startSource({ dataDir: `${dir}/${name}` });
       for (const path of paths) assertEquals((await trial.must("GET", path)).text, "good", path);
+      assertEquals((await trial.send("HEAD", "/docs/early")).status, 404);
       assertEquals((await trial.status()).serverTargets, undefined);
     };
     await expectTrial("then", `--detached ${at}`);
@@ -601,11 +611,12 @@ for (const kind of ["mirror", "copy"]) {
     assertMatch(await zs3(`${line} --json`, 1), /add --yes .* or --detached for a trial/);
     assertMatch(
       await zs3(`${line} --dry-run`),
-      /^bkt: 4 objects[^]*^would import up to 8 objects/m,
+      /^bkt: 4 objects[^]*^would import up to 10 objects/m,
     );
     assertEquals(existsSync(`${dir}/data`), false);
 
-    await zs3(`${line} ${at} --yes`);
+    Deno.chmodSync(`${dir}/disk/a`, 0o600);
+    assertMatch(await zs3(`${line} ${at} --yes`), /disk\/a: not verified: .* but is 600/);
     const saved = readdirSync(`${dir}/data/.replaced`, { recursive: true, withFileTypes: true })
       .filter((it) => it.isFile() && read(`${it.parentPath}/${it.name}`) === "garbage");
     assertEquals(saved.length, 2);

@@ -45,7 +45,10 @@ export class Drills implements AsyncDisposable {
   readonly #options: DrillsOptions;
   readonly #settings: DrillSettings;
   readonly #background: Background;
-  /** The time before which the stored proof need not be read again, by the name of the proof. */
+  /**
+   * The time before which the stored proof need not be read again, by the name of the proof. It
+   * holds only while the target has the same `addedMs`.
+   */
   readonly #schedule = new Map<string, { readonly addedMs: number; readonly dueMs: number }>();
   #running: Promise<void> | undefined;
 

@@ -121,7 +121,7 @@ export class FolderRestore implements Disposable {
       const reach = reachMs === Infinity ? "keep no past" : `reach back to ${timeOf(reachMs)}`;
       const reason = `its copies ${reach}, so files may be missing or have later content`;
       // If the selection is one file and that was found, nothing can be missing.
-      const isFound = this.ledger.stateOf(`${bucket}/${path}`) === "settled";
+      const isFound = !path.endsWith("/") && this.ledger.stateOf(`${bucket}/${path}`) === "settled";
       this.#account.add(
         versions !== undefined || isFound ? "notVerified" : "leftOut",
         bucket,
@@ -140,7 +140,8 @@ export class FolderRestore implements Disposable {
       const { key } = infoOf(current);
       const isUnseen = (): boolean => this.ledger.stateOf(`${bucket}/${key}`) === "unseen";
       if (!isSelected(path, key) || !isUnseen()) return;
-      await this.#restoreLocal(key, {});
+      // A complete copy has shown that the key was absent, which a version's time cannot refute.
+      if (!this.#isListed) await this.#restoreLocal(key, {});
       if (isUnseen() && current.kind === "object") this.#totals.newer++;
     });
   }

@@ -13,12 +13,19 @@ import { FolderRestore, UNCERTAIN } from "./folder_restore.ts";
 import { InPlace } from "./in_place.ts";
 import { omitRemoved, type RemovalEvidence } from "./removed_files.ts";
 import type { ServerSelection } from "./restore_contract.ts";
-import { keepSurvivors } from "./served_folders.ts";
+import { hasSurvived, keepSurvivors } from "./served_folders.ts";
 
 export interface CopyImport extends ServerSelection, RemovalEvidence {
   readonly url: string;
   readonly source: ImportSource;
   readonly sink: ImportSink;
+}
+
+interface RolledBackBucket {
+  readonly name: string;
+  readonly past: PastSource;
+  /** Whether its folder had files before the restore, whose owner has chosen their modes. */
+  readonly isSurvivor: boolean;
 }
 
 export async function importCopy(
@@ -37,7 +44,8 @@ export async function importCopy(
     },
   };
   const keeping = isSuccession ? keepSurvivors(plain, destination) : plain;
-  const sink = omitsRemoved ? omitRemoved(keeping, destination, copy, run.print) : keeping;
+  const sink = omitsRemoved ? omitRemoved(keeping, destination, copy, run) : keeping;
+  const survivors = new Set(pasts.keys().filter((name) => hasSurvived(destination, name)));
   const totals = await importStore(source, sink, run);
   for (const { name, createdMs } of await source.listBuckets()) {
     const past = pasts.get(name);
@@ -46,7 +54,8 @@ export async function importCopy(
       run.account.add("notVerified", name, UNCERTAIN);
     }
     if (atMs === undefined || past === undefined) continue;
-    if (createdMs <= atMs) await rollBack(copy, name, past, destination, run);
+    const bucket = { name, past, isSurvivor: survivors.has(name) };
+    if (createdMs <= atMs) await rollBack(copy, bucket, destination, run);
     else run.account.add("notVerified", name, "it did not exist then, so it has its latest state");
   }
   return totals;
@@ -63,8 +72,7 @@ function listFolders(past: PastSource, beforeMs = Infinity): Folder[] {
 /** Writes as a restore in place does, so later content becomes noncurrent or is saved. */
 async function rollBack(
   { url, atMs }: CopyImport,
-  bucket: string,
-  source: PastSource,
+  { name: bucket, past: source, isSurvivor }: RolledBackBucket,
   destination: ImportDestination,
   { account, print }: ImportRun,
 ): Promise<void> {
@@ -74,7 +82,7 @@ async function rollBack(
   const request = { bucket, path: "", atMs, isDryRun: false };
   using restore = new FolderRestore({
     request,
-    output: new InPlace(destination, request, { grantsAccess: true }),
+    output: new InPlace(destination, request, { grantsAccess: !isSurvivor }),
     emit: () => Promise.resolve(),
     versions: (await store.findBucket(bucket))?.versioning && store,
     account,

@@ -8,24 +8,27 @@ import type { DeleteMarker, ObjectInfo } from "../../store/object_store.ts";
 import { findObject } from "../../store/find_object.ts";
 import { idAfter, NULL_VERSION, versionIdOf } from "../../store/version_id.ts";
 import type { ImportDestination, ImportSink } from "../import/import_contract.ts";
+import type { ImportRun } from "../import/import_store.ts";
 import type { PastSource } from "../replication/past/past_source.ts";
 import { subjectOfVersion } from "./folder_restore.ts";
 import type { ServerSelection } from "./restore_contract.ts";
 import { hasSurvived } from "./served_folders.ts";
 
-export interface RemovalEvidence extends Pick<ServerSelection, "atMs"> {
+export interface RemovalEvidence extends Pick<ServerSelection, "atMs" | "isSuccession"> {
   /** The past of each bucket whose objects the copy has. */
   readonly pasts: ReadonlyMap<string, PastSource | undefined>;
 }
 
+const HIDDEN = "it was deleted or renamed, so its versions are restored under a delete marker: " +
+  "zs3 restore with its name and an earlier --at returns it";
 const UNRECORDED = "the copy keeps no past, so it also returns the files that were deleted or " +
   "renamed by hand, except in folders that have survived";
 
 export function omitRemoved(
   sink: ImportSink,
   destination: ImportDestination,
-  { pasts, atMs }: RemovalEvidence,
-  print: (line: string) => void,
+  { pasts, atMs, isSuccession }: RemovalEvidence,
+  { account, print }: Pick<ImportRun, "account" | "print">,
 ): ImportSink {
   const { store, files } = destination;
   /** The test for the bucket that is being imported. */
@@ -45,8 +48,9 @@ export function omitRemoved(
       wasRemoved = undefined;
       if (past?.reachMs !== undefined) wasRemoved = await past.openRemovals(atMs);
       // A copy without a past records no removals, so a surviving folder is the only evidence.
-      else if (hasSurvived(destination, info.name)) wasRemoved = () => Promise.resolve(true);
-      else if (pasts.has(info.name) && files !== undefined && !hasWarned) {
+      else if (isSuccession && hasSurvived(destination, info.name)) {
+        wasRemoved = () => Promise.resolve(true);
+      } else if (pasts.has(info.name) && files !== undefined && !hasWarned) {
         print(UNRECORDED);
         hasWarned = true;
       }
@@ -68,7 +72,9 @@ export function omitRemoved(
     },
     async importObject(info, ...content) {
       await sink.importObject(info, ...content);
-      if (toHide.delete(subjectOfVersion(info))) await sink.importMarker(markerAfter(info));
+      if (!toHide.delete(subjectOfVersion(info))) return;
+      await sink.importMarker(markerAfter(info));
+      account.add("notVerified", `${info.bucket}/${info.key}`, HIDDEN);
     },
   };
 }

@@ -18,7 +18,7 @@ import { type Period, thin } from "./retention.ts";
 export const BUCKET_PAST = "folders";
 /** The folders and files in one document, which is held in memory. */
 export const ATTRIBUTES_MAX = 100_000;
-/** The size up to which a document keeps every state, rather than the first of each hour. */
+/** The number of folder states and file entries up to which a document keeps every state. */
 const UNTHINNED_MAX = 10_000;
 const COMMON_FILES_MIN = 16;
 /** A time that is recorded later than this after a write was set by another program. */
@@ -69,8 +69,7 @@ export interface PastAttributes {
   readonly doubt?: string | undefined;
 }
 
-const MODE_NOT_KEPT =
-  "its mode at that time is no longer kept, so it has only the rights that it " +
+const MODE_NOT_KEPT = "its mode at that time is no longer kept, so it has the rights that it " +
   "had both before and after";
 
 const USUAL: FolderState = {
@@ -184,9 +183,7 @@ export function attributesAt(
   const mtimeMs = timeIn(state) ?? modifiedMs;
   const modeIn = (it: FolderState): number => fileIn(it, key)?.mode ?? it.fileMode;
   const earlier = state === then ? findBeforeGap(states, atMs) : undefined;
-  if (earlier === undefined || modeIn(earlier) === modeIn(state)) {
-    return { mtimeMs, mode: modeIn(state) };
-  }
+  if (earlier === undefined) return { mtimeMs, mode: modeIn(state) };
   return { mtimeMs, mode: modeIn(earlier) & modeIn(state), doubt: MODE_NOT_KEPT };
 }
 
