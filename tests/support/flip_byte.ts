@@ -1,8 +1,12 @@
-/** Simulates bit rot by corrupting one byte without changing the file's size or mtime. */
-export async function flipByte(path: string, offset: number): Promise<void> {
-  const { atime, mtime } = await Deno.stat(path);
-  const bytes = await Deno.readFile(path);
+/**
+ * Simulates bit rot by corrupting one byte without changing the file's size or mtime. The calls are
+ * synchronous, because a server in this process would treat an intermediate state as an edit.
+ */
+export function flipByte(path: string, offset: number): Promise<void> {
+  const { atime, mtime } = Deno.statSync(path);
+  const bytes = Deno.readFileSync(path);
   bytes[offset] = (bytes[offset] ?? 0) ^ 0xff;
-  await Deno.writeFile(path, bytes);
-  await Deno.utime(path, atime ?? 0, mtime ?? 0);
+  Deno.writeFileSync(path, bytes);
+  Deno.utimeSync(path, atime ?? 0, mtime ?? 0);
+  return Promise.resolve();
 }
