@@ -3,9 +3,9 @@
 import { S3Client } from "@aws-sdk/client-s3";
 import { assertEquals } from "@std/assert";
 import { Buffer } from "node:buffer";
-import { readdirSync } from "node:fs";
 import { describeServer } from "../support/describe_server.ts";
 import { rejectsChecksumMode, splitsEncodedWords } from "../support/dialects.ts";
+import { listBelow } from "../support/list_below.ts";
 import { startProviderMock } from "../support/provider_mock.ts";
 import { createRemoteBucket, remoteCredentials } from "../support/remote_targets.ts";
 import { runInProcess } from "../support/run_in_process.ts";
@@ -99,7 +99,7 @@ export async function findFile(directory: string, content: string): Promise<stri
     Deno.readFile(path).then((bytes) => Buffer.from(content).equals(bytes), () => false);
   let found = "";
   await until(async () => {
-    for (const name of readdirSync(directory, { recursive: true, encoding: "utf8" })) {
+    for (const name of listBelow(directory)) {
       if (/^\.(index|tmp|damaged|past)/.test(name)) continue;
       if (await hasContent(found = `${directory}/${name}`)) return true;
     }

@@ -36,6 +36,8 @@ Deno.test("a damaged entry of a replicated cache is a miss until it is repaired"
   await using server = await ScrubbedServer.start(`${dir.path}/data`, CACHE, flag);
   for (const [key, body] of ENTRIES) await server.put(`/bkt/${key}`, body);
   await until(() => ENTRIES.every(([key]) => existsSync(`${target.dataDir}/bkt/${key}`)), "copies");
+  // A key that is still queued would be read, and so repaired, before the first request.
+  await until(async () => (await server.status()).replication[0].state === "current", "the queue");
   await server.restart(() => Promise.all(ENTRIES.map(([key]) => server.flip(`bkt/${key}`))));
   for (const [key] of ENTRIES) assertEquals((await server.send("GET", `/bkt/${key}`)).status, 404);
   await server.untilDamaged();

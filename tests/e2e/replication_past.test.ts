@@ -6,6 +6,7 @@ import { existsSync, readdirSync } from "node:fs";
 import { copyRange, copyWithin } from "../../src/jobs/remote/copy_within.ts";
 import { HistoryFolder } from "../../src/jobs/replication/server/history_folder.ts";
 import { findBytes, putBytes } from "../../src/jobs/replication/server/reserved_objects.ts";
+import { listBelow } from "../support/list_below.ts";
 import { bothCopies, openPasts, readPast, settleCopies } from "../support/past_copies.ts";
 import { startProviderMock } from "../support/provider_mock.ts";
 import { errorReply } from "../support/provider_quirks.ts";
@@ -126,7 +127,7 @@ Deno.test("expired states leave no file behind", async () => {
   await settleCopies(source, ({ past }) => past.objects === 0);
   const list = () =>
     [`${world.mirror}/.past`, `${world.target.direct.dataDir}/copy`]
-      .flatMap((path) => readdirSync(path, { recursive: true }))
+      .flatMap((path) => listBelow(path))
       .filter((name) => /\/(past|versions)\//.test(name));
   await until(() => list().length === 0, () => `the expiry of ${list()}`);
 });
@@ -231,8 +232,12 @@ Deno.test("verify --read and drills find damage in the past", async () => {
   const reads = () =>
     target.requests.filter((it) => it.method === "GET" && /versions\//.test(it.key));
   await until(() => reads().length >= 2, "two drills");
-  const { serverTargets } = await source.status();
-  assertEquals(serverTargets.map((it) => /its content before/.test(it.problems)), [true, true]);
+  // These requests do not show whether the mirror's drill has stored a result.
+  let targets;
+  await until(async () => {
+    ({ serverTargets: targets } = await source.status());
+    return targets.filter((it) => /its content before/.test(it.problems)).length === 2;
+  }, () => `a problem with both copies: ${JSON.stringify(targets)}`);
 });
 
 Deno.test("verify --read covers deleted buckets, and rejects the records of other buckets", async () => {
