@@ -10,8 +10,8 @@ from botocore.exceptions import ClientError
 BUCKET = "uploads"
 
 
-def connect(**options):
-    retries = {"mode": "standard", "total_max_attempts": 3}
+def connect(attempts=3, **options):
+    retries = {"mode": "standard", "total_max_attempts": attempts}
     config = Config(retries=retries, **options)
     return boto3.client("s3", endpoint_url=os.environ["ENDPOINT"], config=config)
 
@@ -62,7 +62,9 @@ s3.put_object(Bucket=BUCKET, Key="twice", Body=b"text")
 assert len(s3.list_object_versions(Bucket=BUCKET, Prefix="twice")["Versions"]) == 2
 
 inject("HeadBucket", {"kind": "delay", "ms": 600_000})
-assert connect(read_timeout=2).head_bucket(Bucket=BUCKET)["ResponseMetadata"]["RetryAttempts"] >= 1
+# On a busy machine, the retries may time out too.
+impatient = connect(attempts=10, read_timeout=2)
+assert impatient.head_bucket(Bucket=BUCKET)["ResponseMetadata"]["RetryAttempts"] >= 1
 
 inject("DeleteObject", "AccessDenied", times=3)
 assert error_of(s3.delete_object, Key="a") == "AccessDenied"

@@ -59,9 +59,15 @@ Deno.test("many reads pause the watch of a bucket", async () => {
   const revision = fileChanges.revisionOf(BUCKET);
   await search(() => Promise.resolve());
   await until(() => fileChanges.revisionOf(BUCKET) > revision, "the watch to start");
+  // Only the reads within ten seconds count, so the monotonic clock must not advance.
+  const [{ now }, nowMs] = [performance, performance.now()];
+  using stack = new DisposableStack();
+  stack.defer(() => performance.now = now);
+  performance.now = () => nowMs;
   for (let n = 0; n < BUSY_OPENS; n++) {
     assertEquals(fileChanges.findWatchGap(BUCKET), undefined);
     using _object = await store.open(at("key"));
   }
+  stack.dispose();
   assertEquals(fileChanges.findWatchGap(BUCKET), { kind: "paused" });
 });

@@ -14,12 +14,14 @@ Deno.test("timers fire once when due, in scheduling order", async () => {
     called.push(name);
     assert(performance.now() - startMs >= dueMs - 1, name);
   };
+  // The pause starts first, so that it ends before "a" even if the process stalls here.
+  const paused = pause(10);
   systemTimers.after(20, note("a", 20));
   systemTimers.after(20, () => {
     systemTimers.after(20, note("c", 40));
     systemTimers.after(30, last.resolve);
   });
-  await pause(10);
+  await paused;
   systemTimers.after(20, note("b", 30));
   await last.promise;
   assertEquals(called, ["a", "b", "c"]);

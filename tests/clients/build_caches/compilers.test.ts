@@ -12,10 +12,11 @@ testBuildTool("ccache", compiler && findTool("ccache"), async (world, test) => {
   await writeFiles(SOURCES);
   /** Compiles without a local cache, and returns the misses, remote hits and remote errors. */
   const compile = async (environment: string, attribute: string, source: string) => {
-    // The default timeout of 100 ms is too short for a busy machine.
+    // The default timeouts of 100 ms and 10 s are too short for a busy machine.
+    const timeouts = "connect-timeout=60000|operation-timeout=60000";
     const output = await run(`${environment}
       export CCACHE_DIR=$HOME/local CCACHE_TEMPDIR=$HOME/temp
-      CCACHE_REMOTE_STORAGE="$CCACHE_REMOTE_STORAGE${attribute}|connect-timeout=60000"
+      CCACHE_REMOTE_STORAGE="$CCACHE_REMOTE_STORAGE${attribute}|${timeouts}"
       rm -rf local *.o; ccache gcc -c ${source}; ccache --print-stats`);
     return ["cache_miss", "remote_storage_hit", "remote_storage_error"]
       .map((name) => Number(output.match(`(?:^|\n)${name}\t(\\d+)`)?.[1]));

@@ -1,5 +1,6 @@
 /** Table-driven tests of policy evaluation that cover the whole policy grammar. */
 
+import { cpuUsage } from "node:process";
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import { S3Error } from "../../../../src/base/errors.ts";
 import type { Caller } from "../../../../src/api/auth/keyring.ts";
@@ -269,10 +270,11 @@ Deno.test("policy: a thousand networks are checked once for all keys of a reques
   const values = Array.from({ length: 1000 }, (_, n) => `10.${n % 250}.${n >> 2}.0/24`);
   const policy = parse([READ, { ...DENY, Condition: { IpAddress: { "aws:SourceIp": values } } }]);
   const asked = question({ facts: { "aws:sourceip": ["192.168.0.1"] } });
-  const startMs = performance.now();
+  const start = cpuUsage();
   for (let n = 0; n < 2000; n++) assertEquals(evaluatePolicy(policy, asked), "allow");
   // Rebuilding the network list for each key would take 18 s of CPU time.
-  assert(performance.now() - startMs < 5_000);
+  const { user, system } = cpuUsage(start);
+  assert((user + system) / 1000 < 5_000);
   assertEquals(
     evaluatePolicy(policy, question({ facts: { "aws:sourceip": ["10.3.0.1"] } })),
     "deny",
