@@ -2,6 +2,7 @@
 
 import { hash } from "node:crypto";
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { pastNameOf } from "../../src/jobs/replication/past/key_past.ts";
 import { administrator, allow, endpointOf, makeUserAs, policy } from "../support/actions.ts";
 import { patternBytes } from "../support/bytes.ts";
 import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";
@@ -104,12 +105,12 @@ for (const [name, flags] of Object.entries(DEPLOYMENTS)) {
     await next.settle();
     const uploads = target.requests.filter(({ method }) => method === "PUT" || method === "POST")
       .map(({ bucket, key }) => `/${bucket}/${key}`).filter((path) =>
-        !/\/\.zs3\/(owner|state|.*(keys|complete|manifest))/.test(path)
+        !/probe|\/\.zs3\/(owner|state|.*(keys|complete|manifest))/.test(path)
       );
-    // The comparison and the queue can both reach the new key. The later PUT is then refused.
-    assertEquals([...new Set(uploads)].filter((path) => !path.includes("probe")), [
-      "/backup/site/plain/after-restore",
-    ]);
+    // The comparison and the queue can both reach the new key. If the comparison is first, it
+    // records the key's arrival in the past. The later PUT of the object is refused.
+    const others = uploads.filter((path) => !path.endsWith(pastNameOf("after-restore")));
+    assertEquals([...new Set(others)], ["/backup/site/plain/after-restore"]);
     const direct = clientOf(target.direct.url, {
       accessKeyId: target.accessKey,
       secretAccessKey: target.secretKey,
