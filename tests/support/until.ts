@@ -23,3 +23,15 @@ export async function until(
     await new Promise((resolve) => setTimeout(resolve, Math.min(pauseMs, PAUSE_MS_MAX)));
   }
 }
+
+/** Works like `until` for long work: the timeout starts again whenever `progress` grows. */
+export async function untilFinished(
+  isFinished: () => boolean | Promise<boolean>,
+  progress: () => number,
+  what: string,
+): Promise<void> {
+  while (!await isFinished()) {
+    const before = progress();
+    await until(async () => await isFinished() || progress() > before, what);
+  }
+}

@@ -3,9 +3,9 @@
 import { IS_EXHAUSTIVE } from "../../support/exhaustive.ts";
 import { HeadObjectCommand, PutBucketPolicyCommand } from "@aws-sdk/client-s3";
 import { assertEquals, assertStringIncludes } from "@std/assert";
-import { existsSync, statSync } from "node:fs";
+import { existsSync, readFileSync, statSync } from "node:fs";
 import { findTool, runTool } from "../../support/tools.ts";
-import { until } from "../../support/until.ts";
+import { untilFinished } from "../../support/until.ts";
 import { type FileVisit, MARKUP } from "./file_visit.ts";
 
 const python = findTool("python3");
@@ -24,11 +24,8 @@ export async function testZips(files: FileVisit): Promise<void> {
   await session.send("Browser.setDownloadBehavior", { behavior: "allow", downloadPath: temp.path });
   const downloaded = async (name: string) => {
     const path = `${temp.path}/${name}`;
-    // The time limit applies to each step of progress, because a large file takes minutes.
     const partialBytes = () => statSync(`${path}.crdownload`, { throwIfNoEntry: false })?.size ?? 0;
-    for (let bytes = 0; !existsSync(path); bytes = partialBytes()) {
-      await until(() => existsSync(path) || partialBytes() > bytes, `the download of ${name}`);
-    }
+    await untilFinished(() => existsSync(path), partialBytes, `the download of ${name}`);
     const { stdout } = await runTool(python, ["-c", READ_ZIP, path]);
     await Deno.remove(path);
     return JSON.parse(stdout);
@@ -105,6 +102,12 @@ async function testHugeObject(files: FileVisit, downloaded: (name: string) => Pr
     await visit.press("Rename");
     await visit.fill("New name", "renamed.bin");
     await files.confirm("Rename");
+    // An idle server also writes a little, so only large steps count as progress.
+    const writtenSteps = () => {
+      const io = readFileSync(`/proc/${visit.program.pid}/io`, "utf8");
+      return Math.floor(Number(/wchar: (\d+)/.exec(io)[1]) / 2 ** 26);
+    };
+    await untilFinished(() => !existsSync(path), writtenSteps, "the removal of the old name");
     await files.seesRows("renamed.bin", "z.txt");
     const { ContentLength } = await client.send(
       new HeadObjectCommand({ Bucket, Key: "renamed.bin" }),
