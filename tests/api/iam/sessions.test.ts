@@ -256,6 +256,21 @@ Deno.test("rotating the administrator's secret key keeps users and ends sessions
   assertNotEquals(latter, former);
 });
 
+Deno.test("concurrent requests rotate the data key only once", async () => {
+  const { server } = await openWorld();
+  const log = { notice: () => {}, request: () => {}, fault: () => {} };
+  const store = new IdentityStore(server.store, ["changed", KEY_PAIRS.admin.secretKey], log);
+  const change = store.change.bind(store);
+  let changes = 0;
+  store.change = (...args) => {
+    changes++;
+    return change(...args);
+  };
+  await Promise.all([store.refresh(), store.refresh(), store.refresh()]);
+  // A second rotation would end the sessions that were issued after the first.
+  assertEquals(changes, 1);
+});
+
 Deno.test("session and identity policies in MinIO's spelling are enforced", async () => {
   const server = await openTestServer();
   const admin = administrator(server);

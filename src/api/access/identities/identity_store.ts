@@ -57,6 +57,8 @@ export class IdentityStore {
   readonly #log: Log;
   /** Serializes local updates, so only other nodes can cause conflicts. */
   readonly #changes = new KeyedQueue();
+  /** Serializes checks of the data key, because concurrent ones would each replace it. */
+  readonly #checks = new KeyedQueue();
 
   constructor(store: ObjectStore, secrets: readonly string[], log: Log) {
     this.#store = store;
@@ -127,8 +129,15 @@ export class IdentityStore {
    * key, which invalidates all sessions.
    */
   async refresh(): Promise<void> {
-    const { etag, dataKey } = await this.current();
+    const { etag } = await this.current();
     if (etag === this.#checkedEtag) return;
+    await this.#checks.run("", async () => {
+      if (this.#known.etag !== this.#checkedEtag) await this.#checkDataKey();
+    });
+  }
+
+  async #checkDataKey(): Promise<void> {
+    const { etag, dataKey } = await this.current();
     if (dataKey !== undefined) await this.#rewrap();
     const problem = this.findProblem();
     if (problem !== undefined) this.#log.notice(problem);
@@ -156,7 +165,7 @@ export class IdentityStore {
     // Drop the cache, because a new secret may unwrap a data key that the old secrets could not.
     if (this.#known.dataKey === undefined) this.#known = EMPTY;
     this.#checkedEtag = undefined;
-    await this.refresh();
+    await this.#checks.run("", () => this.#checkDataKey());
   }
 
   #startReading(): Promise<Snapshot> {
