@@ -6,7 +6,7 @@ import { mainThreadSeconds, memoryMb, resetPeakMemory } from "./usage.ts";
 export interface Turn<S, R> {
   /** Whether the servers may defer a part of the work. */
   readonly isWrite: boolean;
-  /** The quiet time that proves the end of the deferred work, if the default is too short. */
+  /** How long a server must be idle before its deferred work counts as finished. */
   readonly restMs?: number | undefined;
   /** Runs while the server is still paused. */
   prepare?(subject: S): Promise<void>;

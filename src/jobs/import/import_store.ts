@@ -288,8 +288,8 @@ class Import {
   ): Promise<string | undefined> {
     if (state === "outdated") return "kept the destination's object, because it is newer";
     if (state === "removed") {
-      return "it was deleted or renamed, so it stays out: zs3 restore with its name returns it, " +
-        "on a detached server with --from and --to";
+      return "it was deleted or renamed, so it stays out. To recover it, run zs3 restore " +
+        "BUCKET/KEY, and add --from and --to if you used --detached";
     }
     if (state === "readOnly") return "it is missing from a readonly folder, which was left alone";
     if (state === "missing" && isSuperseded) {

@@ -46,8 +46,8 @@ export class Drills implements AsyncDisposable {
   readonly #settings: DrillSettings;
   readonly #background: Background;
   /**
-   * The time before which the stored proof need not be read again, by the name of the proof. It
-   * holds only while the target has the same `addedMs`.
+   * The time before which the stored proof need not be read again, by the name of the proof. An
+   * entry becomes invalid when its target is added again, which changes `addedMs`.
    */
   readonly #schedule = new Map<string, { readonly addedMs: number; readonly dueMs: number }>();
   #running: Promise<void> | undefined;

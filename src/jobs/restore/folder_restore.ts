@@ -140,7 +140,7 @@ export class FolderRestore implements Disposable {
       const { key } = infoOf(current);
       const isUnseen = (): boolean => this.ledger.stateOf(`${bucket}/${key}`) === "unseen";
       if (!isSelected(path, key) || !isUnseen()) return;
-      // A complete copy has shown that the key was absent, which a version's time cannot refute.
+      // If a complete copy did not list the key, it was absent, even if it has an older version.
       if (!this.#isListed) await this.#restoreLocal(key, {});
       if (isUnseen() && current.kind === "object") this.#totals.newer++;
     });

@@ -24,7 +24,7 @@ export interface CopyImport extends ServerSelection, RemovalEvidence {
 interface RolledBackBucket {
   readonly name: string;
   readonly past: PastSource;
-  /** Whether its folder had files before the restore, whose owner has chosen their modes. */
+  /** Whether its folder had files before the restore, which must not widen their modes. */
   readonly isSurvivor: boolean;
 }
 

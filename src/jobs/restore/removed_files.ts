@@ -19,8 +19,8 @@ export interface RemovalEvidence extends Pick<ServerSelection, "atMs" | "isSucce
   readonly pasts: ReadonlyMap<string, PastSource | undefined>;
 }
 
-const HIDDEN = "it was deleted or renamed, so its versions are restored under a delete marker: " +
-  "zs3 restore with its name and an earlier --at returns it";
+const HIDDEN = "it was deleted or renamed, so its versions are restored under a delete marker. " +
+  "To recover it, run zs3 restore BUCKET/KEY with an earlier --at";
 const UNRECORDED = "the copy keeps no past, so it also returns the files that were deleted or " +
   "renamed by hand, except in folders that have survived";
 

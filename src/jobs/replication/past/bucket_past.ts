@@ -69,8 +69,8 @@ export interface PastAttributes {
   readonly doubt?: string | undefined;
 }
 
-const MODE_NOT_KEPT = "its mode at that time is no longer kept, so it has the rights that it " +
-  "had both before and after";
+const MODE_NOT_KEPT = "its mode at that time is no longer kept, so it has only the " +
+  "permissions that its earlier and later modes have in common";
 
 const USUAL: FolderState = {
   fromMs: 0,
