@@ -30,6 +30,10 @@ import { catchStrayErrors } from "./src/server/log/stray_errors.ts";
 async function main(args: readonly string[]): Promise<number> {
   try {
     checkRuntime();
+    // The image's `mc` has a syntax of its own, and reads none of the settings.
+    if (args[0] === "mc") {
+      return await (await import("./src/cli/mc/run_mc.ts")).runMc(args.slice(1), readEnvironment());
+    }
     const load = () => loadWithService(args, readEnvironment());
     const given = await load();
     // This precedes --run-as and the takeover of a MinIO volume, which both create directories.
@@ -66,6 +70,11 @@ async function serve(loaded: Loaded, load: () => Promise<Loaded>, isNew: boolean
   // A signal abandons an import of MinIO's data, which the next start resumes.
   const config = await Promise.race([openVolume(loaded.config, log), stop.received]);
   if (config === undefined) return 0;
+  if (config.cluster?.index !== undefined) {
+    const { awaitDatabase } = await import("./src/server/deployments/await_database.ts");
+    const isUp = awaitDatabase(config, config.cluster.index, log).then(() => true);
+    if (!await Promise.race([isUp, stop.received])) return 0;
+  }
   using _memory = limitMemory(config, log.loops);
   // The port opens before the reloader can be created.
   const created = Promise.withResolvers<Reloader>();

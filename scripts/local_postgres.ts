@@ -100,7 +100,6 @@ export class LocalPostgres implements AsyncDisposable {
       listen_addresses: "127.0.0.1",
       unix_socket_directories: "",
       fsync: isDurable ? "on" : "off",
-      max_connections: 200,
     };
     const words = Object.entries(settings).map(([name, value]) => `-c ${name}=${value}`);
     await this.#control(["-l", `${dataDir}/log`, "-o", words.join(" "), "start"]);

@@ -18,7 +18,7 @@ import { openLayout } from "../src/jobs/minio_drives/open_layout.ts";
 import { printLine } from "../src/cli/print.ts";
 import { Account } from "../src/jobs/account.ts";
 import type { SourceObject } from "../src/jobs/import/import_contract.ts";
-import { nameOf } from "../src/jobs/import/import_store.ts";
+import { nameOf } from "../src/jobs/import/import_report.ts";
 import { asProblem, ContentCheck, ObjectProblem } from "../src/jobs/import/source_content.ts";
 import type { Config } from "../src/server/config/config.ts";
 import { loadConfig } from "../src/server/config/load.ts";

@@ -47,6 +47,14 @@ const ONLY_SOAK = [
   "network/read_your_writes.test.ts",
   // Adding a node to full disks: cluster/peers/full_disk, in virtual time.
   "faults/full_cluster.test.ts",
+  // The loss of a zone on six real nodes: the simulator.
+  "e2e/peer_zones.test.ts",
+  "network/zones.test.ts",
+  // The history in a browser on each node of a cluster: e2e/console_files, on one server.
+  "e2e/console_cluster.test.ts",
+  // Operators on real nodes: the simulator, cluster/postgres/marks and registry_transport.
+  "faults/growth.test.ts",
+  "faults/postgres_operator.test.ts",
   // A takeover on real nodes: e2e/replication_job, on clusters in one process.
   "faults/replication_takeover.test.ts",
   // Memory under very large transfers: the tests of body memory and of block intake.
@@ -61,6 +69,8 @@ const ONLY_SOAK = [
   "clients/build_caches/buildkit.test.ts",
   "clients/certbot.test.ts",
   "clients/keycloak.test.ts",
+  // A real SeaweedFS: its failing probes in e2e/remote_dialects.
+  "clients/seaweedfs.test.ts",
   // The contract on other file systems: standalone/other_disks, and scenarios of faults/fault_loop.
   "contract/other_disks_store.test.ts",
 ];
@@ -97,16 +107,19 @@ const SOAK = [
   "e2e/upgrade_procedure.test.ts",
   "faults/fault_loop.test.ts",
   "faults/fuzz.test.ts",
+  "faults/hanging_disks.test.ts",
   "faults/kill.test.ts",
   "faults/open_files.test.ts",
   "faults/replication.test.ts",
   "faults/replication_past.test.ts",
   "faults/replication_restore.test.ts",
+  "faults/replication_year.test.ts",
   "faults/shared_folder.test.ts",
   "sim/cluster_sim.test.ts",
   "sim/failing_disks.test.ts",
   "sim/failover.test.ts",
   "sim/progress.test.ts",
+  "sim/released_nodes.test.ts",
   "sim/scenarios.test.ts",
   "sim/shared_index.test.ts",
 ];
@@ -169,6 +182,9 @@ const OWN_PROCESS = [
   "e2e/providers.test.ts",
   "e2e/reload.test.ts",
   "e2e/worker_failure.test.ts",
+  "faults/peer_targets.test.ts",
+  "faults/replication_expiry.test.ts",
+  "faults/replication_year.test.ts",
 ];
 
 /**

@@ -13,6 +13,10 @@ jobs:
   test:
     runs-on: ubuntu-24.04
     timeout-minutes: 45
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [checks, quick, clients, e2e, faults, systems]
     # .ci/install_clients names Debian 12 packages. The tests need privileges for mounts and network
     # namespaces, and an init process that reaps orphans.
     container:
@@ -37,7 +41,7 @@ jobs:
           git config --system --add safe.directory "$GITHUB_WORKSPACE"
           apt-get -qq update
           apt-get -qq install --yes --no-install-recommends default-jdk-headless maven
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.part }}
 
   action:
     runs-on: ubuntu-24.04

@@ -23,6 +23,8 @@ COPY --from=busybox:1.37-musl /bin/busybox /bin/busybox
 RUN ["/bin/busybox", "--install", "-s", "/bin"]
 # Any user can write to a new volume, because it inherits the mode of this directory.
 RUN ["/bin/sh", "-c", "mkdir -m 777 /data && chown 65532:65532 /data"]
+# Without this setting, glibc returns only the first address of a name in /etc/hosts, such as ::1.
+RUN ["/bin/sh", "-c", "echo multi on >/etc/host.conf"]
 COPY scripts/appliance/image /usr/bin
 COPY --from=build /zs3/dist/zs3 /usr/local/bin/zs3
 ENV ZS3_DATA_DIR=/data ZS3_HOST=0.0.0.0 ZS3_RUN_AS=owner

@@ -18,6 +18,12 @@ export async function findBuildId(root: string | URL, given: string | undefined)
   return tags.split("\n").includes(RELEASE_TAG) ? "" : commit;
 }
 
+/** Returns whether the build with this id was made from the sources that `root` has now. */
+export async function isCurrentBuild(root: string | URL, buildId: string): Promise<boolean> {
+  if (!/^[0-9a-f]*$/.test(buildId)) return false;
+  return await git(root, "diff", "--name-only", buildId || RELEASE_TAG, "--", ...SOURCES) === "";
+}
+
 async function git(cwd: string | URL, ...args: string[]): Promise<string | undefined> {
   try {
     const { success, stdout } = await new Deno.Command("git", { args, cwd, stderr: "null" })

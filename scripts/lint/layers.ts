@@ -70,6 +70,26 @@ const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   "mod.ts": ["server"], // The library's entry point is the only file outside the folders.
 };
 
+/** The parts of `jobs` that write and read copies. Each may import only those before it. */
+const COPY_ORDER = [
+  "jobs/replication/format",
+  "jobs/replication/past",
+  "jobs/restore/plan",
+  "jobs/restore/restore.ts",
+  "jobs/restore/read_back.ts",
+  "jobs/replication/targets",
+  "jobs/replication/sync",
+  "jobs/replication/bucket",
+  "jobs/replication/mirror",
+  "jobs/replication/server",
+  "jobs/replication/sites.ts",
+  "jobs/restore/sources",
+  "jobs/restore/writers",
+  "jobs/restore", // The other presets.
+  "jobs/replication/verify",
+  "jobs/replication", // The job itself.
+];
+
 const plugin: Deno.lint.Plugin = {
   name: "project",
   rules: {
@@ -119,8 +139,18 @@ function findViolation(file: string, specifier: string): string | undefined {
   if (from === undefined) return `src/${importer} is in no layer; see src/README.md`;
   const imported = sourcePath(resolve(dirname(file), specifier));
   const to = findLayer(imported);
-  if (to === from || (to !== undefined && ALLOWED_IMPORTS[from]?.includes(to))) return undefined;
+  if (to === from) return findCopyViolation(importer, imported);
+  if (to !== undefined && ALLOWED_IMPORTS[from]?.includes(to)) return undefined;
   return `${from} must not import ${to ?? imported}; see src/README.md`;
+}
+
+function findCopyViolation(importer: string, imported: string): string | undefined {
+  const rankOf = (path: string) => COPY_ORDER.findIndex((it) => `${path}/`.startsWith(`${it}/`));
+  const [from, to] = [rankOf(importer), rankOf(imported)];
+  if (from === -1 || to <= from) return undefined;
+  return `${COPY_ORDER[from]} must not import ${
+    COPY_ORDER[to]
+  }; see src/jobs/replication/README.md`;
 }
 
 function sourcePath(file: string): string {

@@ -12,10 +12,12 @@ import {
 import { LIMITS } from "../base/limits.ts";
 import { needMainThread } from "../base/main_thread_needed.ts";
 import { withStoredKey } from "../store/minio_origin.ts";
+import { withoutIgnoredAcl } from "./s3/acl/minio_access.ts";
 import { authorize } from "./s3/authorize.ts";
 import { findTagsRequest } from "./s3/buckets/bucket_tagging.ts";
 import { findCorsDecision } from "./s3/cors.ts";
 import { applyHoistedHeaders } from "./s3/hoisted_headers.ts";
+import { startPrefetch } from "./s3/prefetch.ts";
 import type { Address } from "./protocol/operation.ts";
 import { findHostBucket, parseAddress, recognize, type Recognized } from "./s3/recognize.ts";
 import { Reply } from "./protocol/reply.ts";
@@ -33,7 +35,8 @@ export async function answerS3(
   exchange: Exchange,
   isOtherApi: boolean,
 ): Promise<Reply> {
-  const { services, domains, memory, users, forms, bodyIdleMsMax: idleMsMax, testing } = state;
+  let { services } = state;
+  const { domains, memory, users, forms, bodyIdleMsMax: idleMsMax, testing } = state;
   const { raw, info, requestId, progress } = exchange;
   testing?.recorder.begin(exchange);
   state.admin?.cluster?.requireReady();
@@ -44,7 +47,7 @@ export async function answerS3(
   const sent = cache?.request ?? received;
   // The signature is verified against `sent`. All other steps use the normalized `request`.
   const bucketRequest = isOtherApi ? findBucketRequest(sent) : undefined;
-  const request = bucketRequest ?? applyHoistedHeaders(sent);
+  let request = bucketRequest ?? applyHoistedHeaders(sent);
   const { keyring, clock, signedRegion } = services;
   const hostBucket = bucketRequest === undefined ? findHostBucket(sent, domains) : undefined;
   const identify = cache?.identify ??
@@ -67,7 +70,13 @@ export async function answerS3(
   const { caller } = authentication;
   progress.caller = caller;
   if (caller.kind === "signed") refuseServiceWorker(request);
-  await authorize(operation, need, { caller, request, services, foundBucket: cache?.bucket });
+  using prefetch = state.isCluster
+    ? startPrefetch(services.store, operation, request, caller)
+    : undefined;
+  if (prefetch !== undefined) services = { ...services, store: prefetch.store };
+  const foundBucket = cache && await cache.requireBucket(services.store);
+  request = await withoutIgnoredAcl(request, operation, services);
+  await authorize(operation, need, { caller, request, services, foundBucket });
   // A form carries its signature in the body, so its handler identifies the caller and then calls
   // `admit`.
   const isForm = operation.name === "PostObject" || operation.name === "Action";

@@ -2,7 +2,7 @@
 
 import { S3Error } from "../base/errors.ts";
 import type { Handler } from "../base/http/http_port.ts";
-import { splitUrl } from "../base/http/incoming_request.ts";
+import { openIncomingRequest, splitUrl } from "../base/http/incoming_request.ts";
 import { isFromThisMachine } from "../base/http/this_machine.ts";
 import type { EndpointName } from "../base/log.ts";
 import {
@@ -16,10 +16,11 @@ import * as node from "./admin/node_endpoints.ts";
 import * as operator from "./admin/operator_endpoints.ts";
 import { findPublicAddress } from "./admin/public_address.ts";
 import * as replication from "./admin/replication_endpoints.ts";
-import { answerRestore } from "./admin/restore_endpoint.ts";
+import * as restore from "./admin/restore_endpoint.ts";
 import { answerFolders } from "./console/folders.ts";
 import type { Authentication } from "./auth/authenticate.ts";
 import type { Reply } from "./protocol/reply.ts";
+import { refuseForeignPage } from "./s3/web_pages.ts";
 import type { ServerState } from "./server_state.ts";
 
 export interface OwnRequest extends AdminRequest {
@@ -69,6 +70,7 @@ const SCRAPER: Permission = (request) =>
 const NODE = { onlyWith: "cluster", hasJsonErrors: true } as const;
 const STORE = { needsStore: true, yieldsToBucket: true } as const;
 const CACHE: Traits = { name: "ChangeCache", ...STORE, hasJsonErrors: true };
+const RESTORE: Traits = { name: "Restore", ...STORE, hasJsonErrors: true };
 const REPLICATION: Traits = { name: "Replication", hasJsonErrors: true, yieldsToBucket: true };
 const TESTING: Traits = { name: "Testing", onlyWith: "testing", yieldsToBucket: true };
 
@@ -81,16 +83,12 @@ export const ENDPOINTS: readonly Endpoint[] = [
   row("GET", "cache-stats", SERVER_INFO, ofServer(operator.reportCaches), { name: "CacheStats" }),
   row("GET", "log", LOG, ofServer(operator.readLog), { name: "RecentLog" }),
   row("POST", "scrub", COMMAND, ofServer(operator.startScrub), { name: "Scrub" }),
-  row("POST", "repair", COMMAND, ofServer(operator.repair), {
-    name: "Repair",
-    ...STORE,
-    hasJsonErrors: true,
-  }),
-  row("POST", "restore", COMMAND, ofServer(answerRestore), {
-    name: "Restore",
-    ...STORE,
-    hasJsonErrors: true,
-  }),
+  row("POST", "rekey", COMMAND, ofServer(operator.rekey), { ...RESTORE, name: "Rekey" }),
+  row("POST", "repair", COMMAND, ofServer(operator.repair), { ...RESTORE, name: "Repair" }),
+  row("POST", "restore", forContent(COMMAND), ofServer(restore.run), RESTORE),
+  row("POST", "restore/list", forContent(COMMAND), ofServer(restore.list), RESTORE),
+  row("GET", "restore/content", forContent(ADMIN), ofServer(restore.read), RESTORE),
+  row("GET", "restore/directories", ADMIN, ofServer(restore.listDirectories), RESTORE),
 
   // Any credentials can sign a link. Each folder and each object is authorized on its own.
   row("GET", "address", SIGNED, ofServer(findPublicAddress), { name: "Address", ...STORE }),
@@ -108,6 +106,8 @@ export const ENDPOINTS: readonly Endpoint[] = [
   row("POST", "replication/add", COMMAND, replication.add, REPLICATION),
   row("POST", "replication/remove", COMMAND, replication.remove, REPLICATION),
   row("POST", "replication/prune", COMMAND, replication.prune, REPLICATION),
+  row("POST", "replication/accept", COMMAND, replication.accept, REPLICATION),
+  row("POST", "replication/expire", COMMAND, replication.expire, REPLICATION),
 
   row("GET", "ping", localOr(ADMIN), ofNode(node.ping), { name: "Ping", ...NODE }),
   row("GET", "peers", localOr(ADMIN), ofNode(node.listPeers), { name: "Peers", ...NODE }),
@@ -117,6 +117,7 @@ export const ENDPOINTS: readonly Endpoint[] = [
     ...NODE,
   }),
   row("POST", "nodes/remove", COMMAND, ofNode(node.remove), { name: "RemoveNode", ...NODE }),
+  row("POST", "nodes/confirm", COMMAND, ofNode(node.confirm), { name: "ConfirmCluster", ...NODE }),
 
   row("GET", "testing/requests", TESTER, answerTesting, TESTING),
   row("POST", "testing/reset", TESTER, answerTesting, TESTING),
@@ -146,6 +147,18 @@ function row<Proof>(
 /** Admits requests from this machine without credentials. */
 function localOr(permit: Permission): Permission {
   return (request) => isFromThisMachine(request.raw, request.info.remoteAddr) || permit(request);
+}
+
+/** Protects objects from foreign web pages, which know the default credentials, as S3 does. */
+function forContent(permit: Permission): Permission {
+  return (request) => {
+    const { raw, requestId, progress, services, state: { domains, websiteDomains } } = request;
+    const incoming = openIncomingRequest(raw, requestId);
+    if (services.usesDefaultKeys) {
+      refuseForeignPage(incoming, domains, progress.cors, websiteDomains);
+    }
+    return permit(request);
+  };
 }
 
 type Answer = (request: OwnRequest) => unknown;

@@ -5,7 +5,13 @@
 
 import { accepts } from "@std/http/negotiation";
 import { STATUS_CODE } from "@std/http/status";
-import { describeRequest, type Exchange, findClaimedKey, type Progress } from "./s3/request_log.ts";
+import {
+  describeRequest,
+  type Exchange,
+  findClaimedKey,
+  findLength,
+  type Progress,
+} from "./s3/request_log.ts";
 import { systemClock } from "../base/async/clock.ts";
 import { senderOf } from "../base/http/client_address.ts";
 import { BodyMemory } from "./admission/body_memory.ts";
@@ -150,7 +156,7 @@ async function respond<Own>(
   }
   if (!(reply instanceof Reply)) return reply;
   // Prefers the parsed headers, because the first access to `raw.headers` costs 1 µs.
-  const sent: SentHeaders = progress.headers ?? raw.headers;
+  const sent = progress.headers ?? raw.headers;
   const isExpecting = sent.has("expect");
   const isDenoServe = info.listener !== "node";
   if (isDenoServe) keepAliveAfterUnreadBody(raw);
@@ -166,7 +172,7 @@ async function respond<Own>(
     timeMs,
     durationMs: clock.now() - timeMs,
     method: raw.method,
-    receivedBytes: findLength(sent),
+    receivedBytes: findLength(sent.get("content-length")),
     isConsole: (sent.has("origin") || sent.has("sec-fetch-site")) &&
       isFromConsole(raw, state.services.console),
   };
@@ -189,17 +195,6 @@ function keepAliveAfterUnreadBody(raw: Request): void {
   if (raw.method !== "GET" && raw.method !== "HEAD" && !raw.bodyUsed) void raw.body;
 }
 
-/** The common interface of `Headers` and the parsed header map. */
-interface SentHeaders {
-  has(name: string): boolean;
-  get(name: string): string | null | undefined;
-}
-
-function findLength(headers: SentHeaders): number | undefined {
-  const length = headers.get("content-length") ?? "";
-  return /^\d{1,15}$/.test(length) ? Number(length) : undefined;
-}
-
 function padHead({ body, status, headers, size }: Reply): void {
   if (body === null || body instanceof ReadableStream || size === undefined) return;
   const padding = findPadding(status, headers, size);
@@ -213,8 +208,9 @@ function answerError(
 ): Reply {
   const isForMainThread = cause instanceof MainThreadNeeded;
   if (isForMainThread && !raw.bodyUsed) throw cause;
+  // A request whose body has been read cannot be forwarded to the main thread, but its retry can.
   const error = isForMainThread
-    ? askToRetry(cause)
+    ? new S3Error("SlowDown", { cause })
     : toS3Error(cause, requestId, state.services.log);
   progress.error = error;
   progress.isCacheRefusal = isCacheRefusal(state, progress, error);
@@ -246,14 +242,6 @@ function isCacheRefusal({ services }: ServerState, { address }: Progress, error:
   } catch {
     return false; // A failing catalog must not keep the refusal from being sent.
   }
-}
-
-/**
- * Asks the client to retry a request that cannot be forwarded to the main thread because its body
- * has been read. The retry can be forwarded.
- */
-function askToRetry(cause: MainThreadNeeded): S3Error {
-  return new S3Error("SlowDown", { cause });
 }
 
 /**

@@ -36,6 +36,8 @@ export interface ServerOptions {
    * Returns the bytes of an upload that the store buffers, if it needs more than a single server.
    */
   readonly storeBufferBytes?: (length: number | undefined, partNumber: number) => number;
+  /** Whether each lookup in the store is a round trip to other machines. */
+  readonly isCluster?: boolean;
   /** Load counters that all threads share. Absent if only one thread serves requests. */
   readonly load?: SharedLoad;
   /** The idle timeout of a request body, by default LIMITS.bodyIdleMsMax. */

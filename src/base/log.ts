@@ -4,13 +4,9 @@ import type { LoopRecords } from "./async/run_record.ts";
 
 /** The endpoints outside the S3 API, including those that only cluster nodes serve. */
 export type EndpointName =
-  | "Health"
-  | "Metrics"
-  | "Status"
-  | "RecentLog"
-  | "History"
-  | "CacheStats"
+  | typeof POLLED[number]
   | "Scrub"
+  | "Rekey"
   | "Repair"
   | "Testing"
   | "ListFolders"
@@ -22,17 +18,13 @@ export type EndpointName =
   | "Ping"
   | "Peers"
   | "Providers"
+  | "ConfirmCluster"
   | "RemoveNode"
   | "SafeToStop";
+
 /** The endpoints that load balancers, Prometheus and the console poll every few seconds. */
-export const POLLED_ENDPOINTS: readonly (string | undefined)[] = [
-  "Health",
-  "Metrics",
-  "Status",
-  "RecentLog",
-  "History",
-  "CacheStats",
-] satisfies EndpointName[];
+const POLLED = ["Health", "Metrics", "Status", "RecentLog", "History", "CacheStats"] as const;
+export const POLLED_ENDPOINTS: readonly (string | undefined)[] = POLLED;
 
 /** The log record of one request. It omits query and header values, which may be secret. */
 export interface RequestRecord {

@@ -37,25 +37,18 @@ export function memoryBudget(bodyBytesMax: number, memoryBytes: number): number 
   return Math.min(memoryBytes, USUAL_BUDGET_BYTES * bodyBytesMax / LIMITS.bodyMemoryBytesMax);
 }
 
-/** The parts into which a cluster node divides `--max-body-memory`. */
-export interface BodyMemoryParts {
-  /** The memory for the bodies that clients are sending. */
-  readonly requestBytes: number;
-  /** The memory for complete blocks, until all their holders have answered. */
-  readonly outgoingBytes: number;
-  /** The memory for the messages that peers are sending. */
-  readonly incomingBytes: number;
-}
-
 /**
  * Divides a cluster node's `--max-body-memory`. With one pool, nodes that had all filled it with
  * outgoing blocks could not receive each other's blocks, and would deadlock.
  */
-export function splitBodyMemory(totalBytes: number = LIMITS.bodyMemoryBytesMax): BodyMemoryParts {
+export function splitBodyMemory(totalBytes: number = LIMITS.bodyMemoryBytesMax) {
   const partBytes = Math.min(Math.ceil(totalBytes / 8), GiB); // A semaphore counts in 32 bits.
   return {
+    /** The memory for the bodies that clients are sending. */
     requestBytes: totalBytes - 2 * partBytes,
+    /** The memory for complete blocks, until all their holders have answered. */
     outgoingBytes: partBytes,
+    /** The memory for the messages that peers are sending. */
     incomingBytes: partBytes,
   };
 }

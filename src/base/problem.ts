@@ -13,6 +13,8 @@ export interface Problem {
   readonly message: string;
   /** The operator's next step, which may be to wait. */
   readonly remedy: string;
+  /** Whether this is ordinary work in progress, such as a first copy, which causes no alert. */
+  readonly isExpected?: true;
 }
 
 /** The fields in which a JSON document lists its problems. */

@@ -14,3 +14,13 @@ export function startWorker(url: string, name: string): Worker {
   }
   return new Worker(url, { type: "module", name });
 }
+
+/** Starts a worker that runs `program`, which is JavaScript without imports. */
+export function startProgram(program: string, name: string): Worker {
+  const url = URL.createObjectURL(new Blob([program], { type: "text/javascript" }));
+  try {
+    return startWorker(url, name);
+  } finally {
+    URL.revokeObjectURL(url);
+  }
+}

@@ -14,6 +14,7 @@ import { findDataDir } from "../server/deployments/data_dir.ts";
 import type { Listing } from "../server/deployments/deployment.ts";
 import { findDeploymentKind, findKindOfDataDir } from "../server/deployments/deployment_kinds.ts";
 import { STANDALONE } from "../server/deployments/standalone.ts";
+import { unfinishedImportsOf } from "../server/deployments/unfinished_imports.ts";
 import { SkippedFiles } from "../standalone/files/skipped_files.ts";
 import { BackupFiles } from "../jobs/maintenance/backup.ts";
 import { CheckStateFile, checkStatePath } from "../jobs/maintenance/check_state.ts";
@@ -82,6 +83,10 @@ async function backup(config: Config, log: Log, print: Print): Promise<number> {
   };
   try {
     if (paths.previous !== undefined) requireKeysOf(paths.previous, source, config);
+    for (const command of await unfinishedImportsOf(source).list()) {
+      await unfinishedImportsOf(paths.target).add(command);
+      log.notice(`the backup is incomplete, because \`${command}\` has not finished`);
+    }
     const checkKey = createKeyCheck(paths.target, config.encryptionKeys, diskFiles);
     const damaged = {
       source: new DamagedObjects(source),

@@ -60,6 +60,8 @@ export async function runCommand(
     case "repair":
       print(await (await import("./commands/repair_command.ts")).repairObject(loaded));
       return 0;
+    case "rekey":
+      return await (await import("./commands/rekey_command.ts")).rekey(config, print);
     case "alert":
       await (await import("./commands/alert_command.ts")).sendTestAlert(config, print);
       return 0;

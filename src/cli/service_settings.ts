@@ -2,6 +2,7 @@
 
 import { resolve } from "node:path";
 import { readTextFile, TextError } from "../base/text.ts";
+import type { Config } from "../server/config/config.ts";
 import type { Environment } from "../server/config/flags/flag.ts";
 import type { FlagName } from "../server/config/flags/flags.ts";
 import { loadConfig, type Loaded } from "../server/config/load.ts";
@@ -18,7 +19,8 @@ const INDEPENDENT: readonly string[] = ["serve", "rm-minio", "help", "version", 
 
 /**
  * Loads the configuration. A command that names no other server also gets the service's variables,
- * if the caller may read them. Flags and the caller's own variables take precedence.
+ * if the caller may read them. Flags and the caller's own variables take precedence. For `share`,
+ * those include the variables that `zs3 artifacts` prints.
  */
 export async function loadWithService(
   words: readonly string[],
@@ -29,6 +31,8 @@ export async function loadWithService(
   const { config: { command, dataDir, dataDirUse }, settings } = own;
   const isGiven = (name: FlagName) => settings.find(name) !== undefined;
   if (INDEPENDENT.includes(command) || SELECTING.some(isGiven)) return own;
+  const aws = command === "share" ? findAwsAccount(own.config, environment) : undefined;
+  if (aws !== undefined) return { ...own, config: aws };
   const variables = readServiceFile(path);
   if (variables === undefined) return own;
   const service = { ZS3_DATA_DIR: DATA_DIR, ...variables };
@@ -36,6 +40,25 @@ export async function loadWithService(
   const hasOwnDir = isGiven("data-dir") || (dataDirUse !== undefined && command !== "doctor");
   if (hasOwnDir && resolve(dataDir) !== resolve(service.ZS3_DATA_DIR)) return own;
   return await loadConfig(words, { ...service, ...environment });
+}
+
+/** Returns undefined without an endpoint, because the credentials then belong to AWS itself. */
+function findAwsAccount(config: Config, environment: Environment): Config | undefined {
+  const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretKey } = environment;
+  const text = environment["AWS_ENDPOINT_URL_S3"] || environment["AWS_ENDPOINT_URL"];
+  if (!text || !accessKeyId || !secretKey) return undefined;
+  const url = URL.parse(text);
+  if (url === null || !/^https?:$/.test(url.protocol) || url.pathname !== "/") {
+    throw new UsageError("AWS_ENDPOINT_URL must have the form http[s]://HOST[:PORT]");
+  }
+  return {
+    ...config,
+    host: url.hostname,
+    endpoint: url.origin,
+    serverUrl: config.serverUrl ?? url.origin,
+    region: config.region ?? (environment["AWS_REGION"] || undefined),
+    keyPairs: [{ accessKeyId, secretKey, role: "admin" }],
+  };
 }
 
 /** Returns undefined if there is no service, or if the caller may not read its settings. */

@@ -4,16 +4,11 @@ const SIGNALS: readonly Deno.Signal[] = Deno.build.os === "windows"
   ? ["SIGINT", "SIGBREAK"]
   : ["SIGTERM", "SIGINT"];
 
-/** Disposing restores the default signal handling. */
-export interface StopSignal extends Disposable {
-  /** Resolves at the first signal. */
-  readonly received: Promise<void>;
-  /** Aborts at the first signal. */
-  readonly signal: AbortSignal;
-}
-
-/** Listens for stop signals. `onSecond` is called on a repeated signal, to force an exit. */
-export function openStopSignal(onSecond: () => void): StopSignal {
+/**
+ * Listens for stop signals until it is disposed. The first resolves `received` and aborts `signal`.
+ * `onSecond` is called on a repeated signal, to force an exit.
+ */
+export function openStopSignal(onSecond: () => void) {
   const first = Promise.withResolvers<void>();
   const stop = new AbortController();
   stop.signal.onabort = () => first.resolve();

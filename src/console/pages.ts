@@ -106,6 +106,7 @@ function pageText(
     "zipEntriesMax",
     "zipManifestBytesMax",
     "consoleObjectsMax",
+    "pastPreviewBytesMax",
   ]);
   return `<!doctype html>
 <html lang="en" data-port="${port}" data-url="${url}" data-region="${region}" data-version="${VERSION}" data-base="${basePath}" data-provider="${provider}" data-limits='${limits}'>

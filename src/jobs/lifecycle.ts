@@ -3,6 +3,7 @@
 import type { Clock } from "../base/async/clock.ts";
 import { eachLimited, TimeSlice } from "../base/async/concurrency.ts";
 import { ignoreCodes, S3Error } from "../base/errors.ts";
+import { blake3Hex } from "../base/hashes/blake3.ts";
 import type { Log } from "../base/log.ts";
 import {
   findRemovals,
@@ -16,7 +17,12 @@ import {
 import { allUploads, allVersions, infoOf } from "../store/all_versions.ts";
 import type { BucketInfo, ListedVersionEntry, ObjectStore } from "../store/object_store.ts";
 import { versionIdOf } from "../store/version_id.ts";
-import { COPY_CHECK_BATCH, type CopyCheck, type CopyGuard } from "./replication/copy_guard.ts";
+import {
+  COPY_CHECK_BATCH,
+  type CopyCheck,
+  type CopyGuard,
+} from "./replication/verify/copy_guard.ts";
+import { changeSystemRecord, findRebuildable } from "./replication/targets/system_record.ts";
 import type { Pass } from "./scheduler.ts";
 import type { FileChanges } from "../store/key_index.ts";
 import { admits, type DailyWindow } from "./daily_window.ts";
@@ -25,6 +31,7 @@ const LIFECYCLE_BATCH = 32; // the deletions between two checks that the rules a
 const LIFECYCLE_CONCURRENCY = 4;
 /** The longest time for which an unchanged bucket is skipped because nothing in it can be due. */
 const LOOKAHEAD_DAYS = 7;
+const SHARED_RUN_KEYS_MIN = 10_000; // A run over fewer keys is cheap enough to repeat.
 
 export interface LifecycleOptions {
   readonly store: ObjectStore;
@@ -40,6 +47,8 @@ export interface LifecycleOptions {
    */
   readonly window?: DailyWindow | undefined;
   readonly fileChanges?: FileChanges | undefined;
+  /** Whether to record the runs over large buckets, so that a restart or handover repeats none. */
+  readonly isCluster?: boolean;
 }
 
 /** One run over a bucket. `text` is the stored configuration that `rules` was parsed from. */
@@ -50,18 +59,17 @@ interface BucketRun {
   readonly signal: AbortSignal;
   /** The number of expired objects that were kept until they are replicated. */
   held: number;
+  listedKeys: number;
   /** Whether anything will be due within `LOOKAHEAD_DAYS`. */
   isDueSoon: boolean;
 }
 
 /** The last complete run over a bucket. */
-interface LastRun extends Pick<BucketRun, "text" | "isDueSoon"> {
+interface LastRun extends Pick<BucketRun, "isDueSoon"> {
+  readonly rulesHash: string;
   readonly startedMs: number;
   readonly revision: number | undefined;
 }
-
-/** The number of objects, versions and uploads that rules have removed since startup, by bucket. */
-export type RemovalCounts = ReadonlyMap<string, number>;
 
 export class Lifecycle {
   readonly #options: LifecycleOptions;
@@ -72,7 +80,8 @@ export class Lifecycle {
     this.#options = options;
   }
 
-  get removed(): RemovalCounts {
+  /** The number of objects, versions and uploads removed since startup, by bucket. */
+  get removed(): ReadonlyMap<string, number> {
     return this.#removed;
   }
 
@@ -86,16 +95,21 @@ export class Lifecycle {
     const text = settings?.lifecycle;
     const rules = text === undefined ? [] : parseStoredLifecycle(text);
     if (text === undefined || !rules.some(({ isEnabled }) => isEnabled) || !isOwn(name)) return;
-    const start = { text, startedMs: clock.now(), revision: fileChanges?.revisionOf(name) };
+    const start = {
+      rulesHash: blake3Hex(text),
+      startedMs: clock.now(),
+      revision: fileChanges?.revisionOf(name),
+    };
+    if (this.#isDue(name, start)) await this.#loadRun(name);
     const isDue = this.#isDue(name, start);
-    const run = { bucket: name, rules, text, signal, held: 0, isDueSoon: false };
+    const run = { bucket: name, rules, text, signal, held: 0, listedKeys: 0, isDueSoon: false };
     const counts = new Map<string, number>();
     const count = (rule: string) => counts.set(rule, (counts.get(rule) ?? 0) + 1);
     try {
       for (const prefix of isDue ? listRulePrefixes(rules) : []) {
         if (!signal.aborted) await this.#removeVersions(run, prefix, count);
       }
-      if (isDue && run.held === 0) this.#lastRuns.set(name, { ...start, isDueSoon: run.isDueSoon });
+      if (isDue && run.held === 0 && !signal.aborted) await this.#saveRun(run, start);
       await this.#abortUploads(run, count);
     } finally {
       if (run.held > 0) log.notice(`lifecycle: ${run.held} kept in ${name} until replicated`);
@@ -106,10 +120,30 @@ export class Lifecycle {
     }
   }
 
-  #isDue(bucket: string, { text, startedMs, revision }: Omit<LastRun, "isDueSoon">): boolean {
+  async #loadRun(bucket: string): Promise<void> {
+    const { store, window, isCluster } = this.#options;
+    if (!isCluster || window === undefined) return;
+    const record = await findRebuildable<LastRun>(store, `lifecycle/${bucket}`);
+    if (record?.value) this.#lastRuns.set(bucket, record.value);
+  }
+
+  async #saveRun(
+    { bucket, isDueSoon, listedKeys }: BucketRun,
+    start: Omit<LastRun, "isDueSoon">,
+  ): Promise<void> {
+    const { store, window, isCluster } = this.#options;
+    const last = { ...start, isDueSoon };
+    this.#lastRuns.set(bucket, last);
+    if (!isCluster || window === undefined || listedKeys < SHARED_RUN_KEYS_MIN) return;
+    await changeSystemRecord(store, `lifecycle/${bucket}`, () => last, findRebuildable);
+  }
+
+  #isDue(bucket: string, { rulesHash, startedMs, revision }: Omit<LastRun, "isDueSoon">): boolean {
     const { window, dayMs } = this.#options;
     const last = this.#lastRuns.get(bucket);
-    if (window === undefined || last?.text !== text || startedMs < last.startedMs) return true;
+    if (window === undefined || last?.rulesHash !== rulesHash || startedMs < last.startedMs) {
+      return true;
+    }
     const isQuiet = !last.isDueSoon && revision !== undefined && revision === last.revision;
     return admits(window, last.startedMs + (isQuiet ? (LOOKAHEAD_DAYS - 1) * dayMs : 1), startedMs);
   }
@@ -146,6 +180,7 @@ export class Lifecycle {
     };
     for await (const versions of allVersions(store, bucket, { prefix, skipsHashing: true })) {
       if (run.signal.aborted) return;
+      run.listedKeys++;
       const nowMs = clock.now();
       due.push(...findRemovals(versions, rules, { nowMs, dayMs }));
       run.isDueSoon ||=

@@ -1,7 +1,9 @@
 /** Creates the buckets that `--buckets` and MINIO_DEFAULT_BUCKETS list. */
 
+import { followsMinioInNewBuckets } from "../api/s3/acl/minio_access.ts";
 import type { Config } from "./config/config.ts";
 import { S3Error } from "../base/errors.ts";
+import { MINIO_ACCESS } from "../store/minio_origin.ts";
 import type { ObjectStore } from "../store/object_store.ts";
 import { publicPolicy } from "../store/rules/public_policy.ts";
 
@@ -10,7 +12,7 @@ import { publicPolicy } from "../store/rules/public_policy.ts";
  * and quota. Existing buckets keep their owner and objects. A private bucket keeps a custom policy.
  */
 export async function createBuckets(
-  store: Pick<ObjectStore, "createBucket" | "findBucket" | "updateBucket">,
+  store: ObjectStore,
   config: Pick<Config, "buckets" | "keyPairs">,
 ): Promise<void> {
   const owner = config.keyPairs.find((pair) => pair.role === "admin")?.accessKeyId;
@@ -18,7 +20,8 @@ export async function createBuckets(
     try {
       // Creating a bucket whose directory is missing would make its objects appear deleted.
       if ((await store.findBucket(name))?.isMissing) throw new S3Error("BucketAlreadyExists");
-      await store.createBucket(name, { owner, acl: "private" });
+      const inherited = await followsMinioInNewBuckets({ store }) && { settings: MINIO_ACCESS };
+      await store.createBucket(name, { owner, acl: "private", ...inherited });
     } catch (error) {
       if (!(error instanceof S3Error && error.code === "BucketAlreadyExists")) throw error;
       if (initialAccess !== undefined) continue;

@@ -7,15 +7,14 @@ import { splitBodyMemory } from "../base/memory.ts";
 import { blockBytesFor } from "../cluster/blocks/blobs/block_sizes.ts";
 import type { ReplaceableKeyring } from "../api/auth/keyring.ts";
 import { type Config, DEFAULT_REGION } from "./config/config.ts";
-import type { Handler } from "../base/http/http_port.ts";
-import type { ServiceCall } from "../api/iam/actions/action.ts";
 import { openIdentityServices } from "../api/iam/identity_services.ts";
 import type { Services } from "../api/s3/call.ts";
 import { Expirations } from "../api/s3/expirations.ts";
 import { createServer } from "../api/server.ts";
 import type { ServerOptions } from "../api/server_state.ts";
 import { Staging } from "../store/staging.ts";
-import { ObjectStatuses } from "../jobs/replication/object_status.ts";
+import { ObjectStatuses } from "../jobs/replication/sync/object_status.ts";
+import { replacesMinio } from "./deployments/minio_volume.ts";
 
 export interface ConfiguredServerOptions
   extends Pick<ServerOptions, "load" | "isOwn" | "admin" | "testing"> {
@@ -37,17 +36,10 @@ export interface ConfiguredServerOptions
   >;
 }
 
-export interface ConfiguredServer {
-  readonly handle: Handler;
-  /** The configured credentials together with those of IAM users. */
-  readonly keyring: Services["keyring"];
-  readonly identities: Services["identities"];
-  readonly findDocuments: ServiceCall["findDocuments"];
-}
-
+/** The returned keyring has the configured credentials together with those of IAM users. */
 export function createConfiguredServer(
   { config, configured, services, clock = systemClock, ...options }: ConfiguredServerOptions,
-): ConfiguredServer {
+) {
   const { store, log } = services;
   const { region = DEFAULT_REGION } = config;
   const { findDocuments, ...identity } = openIdentityServices({
@@ -70,10 +62,9 @@ export function createConfiguredServer(
       expirations: new Expirations(store, config.lifecycleDayMs),
       replicationStatuses: new ObjectStatuses(store),
       usesDefaultKeys: config.usesDefaultKeys,
+      replacesMinio: replacesMinio(config),
       sharesConsoleOrigin: sharesConsoleOrigin(config),
-      allowsKeysOverHttp: config.allowsKeysOverHttp,
-      autoEncrypts: config.autoEncrypts,
-      corsOrigins: config.corsOrigins,
+      settings: config,
       region,
       signedRegion: config.region,
     },
@@ -84,6 +75,7 @@ export function createConfiguredServer(
     ...bodyMemoryOptions(config),
     bodyIdleMsMax: config.bodyIdleMsMax,
     trustedProxies: config.trustedProxies,
+    isCluster: config.cluster !== undefined,
     isTls: config.tls !== undefined,
   });
   return { handle, keyring: identity.keyring, identities: identity.identities, findDocuments };

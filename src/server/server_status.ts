@@ -78,6 +78,7 @@ function listOwnProblems(
 ): Problem[] {
   return [
     ...listCertificateProblems(chain, Date.now()),
+    ...jobs.publicAcls.listProblems(),
     ...jobs.quotas.listProblems(),
     keyringProblem === undefined ? undefined : {
       kind: "users-locked",

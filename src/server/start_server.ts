@@ -3,6 +3,8 @@
  * servers can run in one process.
  */
 
+import { resolveAbsolute } from "../base/disk/system_paths.ts";
+import { retireKey } from "../jobs/maintenance/retire_key.ts";
 import { createSharedLoad } from "../api/admission/shared_load.ts";
 import { RequestGate } from "../api/admission/request_gate.ts";
 import type { OperatorView } from "../api/admin/operator_endpoints.ts";
@@ -22,13 +24,14 @@ import { createConfiguredServer } from "./configured_server.ts";
 import { openConsole } from "./ports/console_port.ts";
 import { findDeploymentKind } from "./deployments/deployment_kinds.ts";
 import { checkDataDir, markDataDir } from "./deployments/required_data_dir.ts";
+import { requireFinishedImports } from "./deployments/unfinished_imports.ts";
 import { findExpiryMs, readValidities, type Validity } from "./ports/certificate_expiry.ts";
 import { drain } from "./ports/drain.ts";
 import { listen, type Serve } from "./ports/listen.ts";
 import { type Activity, watchActivity } from "./metrics/activity.ts";
 import { CacheStatistics } from "./metrics/cache_statistics.ts";
 import { exposeConnections } from "./metrics/connection_metrics.ts";
-import { exposeCertificate } from "./metrics/process_metrics.ts";
+import { exposeValues } from "./metrics/descriptions.ts";
 import { exposeDisk } from "./metrics/store_metrics.ts";
 import type { Reloadable } from "./reload.ts";
 import { readStatus, type StatusSources } from "./server_status.ts";
@@ -97,9 +100,10 @@ export async function openServer(
     : undefined;
   const clock = testingMode?.clock;
   const deployment = opened.use(await (await findDeploymentKind(config)).open(config, log, clock));
+  await requireFinishedImports(config, log);
   await markDataDir(config);
   const load = createSharedLoad();
-  const jobs = opened.use(openJobs(config, deployment, log, load, clock));
+  const jobs = opened.use(await openJobs(config, deployment, log, load, clock));
   opened.use(keepBlockingThread(log.loops));
 
   const { store, cooperation: { listening }, cluster, sharing, openWriter } = deployment;
@@ -119,11 +123,25 @@ export async function openServer(
     metricsToken: config.metricsToken,
     status: () => readStatus(findSources()),
     startScrub: jobs.integrity.startScrub,
+    retireKey: (name) => retireKey(store, name),
     resolveDamage: jobs.integrity.resolveDamage,
     async restore(request, emit) {
       const { restoreOnline } = await import("./restore/restore_online.ts");
       return await restoreOnline({ ...jobs, config, store }, request, emit);
     },
+    async listPast(request, emit) {
+      const { listPast } = await import("./restore/browse_past.ts");
+      await listPast({ ...jobs, config, store }, request, emit);
+    },
+    async readPast(address, send) {
+      const { readPast } = await import("./restore/browse_past.ts");
+      await readPast({ ...jobs, config, store }, address, send);
+    },
+    findDirectory: (bucket) =>
+      store.index.tree &&
+      resolveAbsolute(
+        store.index.tree.findServedFolder(bucket)?.path ?? `${config.dataDir}/${bucket}`,
+      ),
     reload,
     findListener: () => (
       { serverUrl: config.serverUrl, host: config.host, port, certificate: main.tls?.cert }
@@ -138,7 +156,8 @@ export async function openServer(
     async exposeMetrics(metrics, namesAccessKeys = false) {
       log.metrics.expose(metrics, gate.inFlight, await activity.count());
       if (config.http.listener === "node") exposeConnections(metrics, load.connections);
-      exposeCertificate(metrics, findExpiryMs(readChain()));
+      const expiryMs = findExpiryMs(readChain());
+      exposeValues(metrics, { zs3_certificate_expiry_time_seconds: expiryMs && expiryMs / 1000 });
       exposeDisk(metrics, findSpace(config.dataDir));
       jobs.exposeMetrics(metrics);
       await statistics.expose(metrics, namesAccessKeys);

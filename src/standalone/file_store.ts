@@ -4,7 +4,6 @@
  */
 
 import { type Clock, type Random, systemClock, systemRandom } from "../base/async/clock.ts";
-import { BucketFolders } from "./catalog/bucket_folders.ts";
 import {
   Catalog,
   type CatalogOptions,
@@ -17,7 +16,7 @@ import { DiskReserve } from "../base/disk/disk_reserve.ts";
 import { type FileBlob, FileBlobs } from "./files/file_blobs.ts";
 import { FileBuckets } from "./catalog/file_buckets.ts";
 import { FileIndex } from "./catalog/file_index.ts";
-import type { FileStoreContext } from "./files/file_store_context.ts";
+import { completeContext, type FileStoreContext } from "./files/file_store_context.ts";
 import { FileTree, openFileTree } from "./files/file_tree.ts";
 import { loadUmask, PRIVATE_FOLDER } from "../base/disk/file_access.ts";
 import { diskFiles, type Files } from "../base/disk/files.ts";
@@ -27,7 +26,6 @@ import { DamagedObjects } from "../store/damaged_objects.ts";
 import { Journal, type JournalOptions } from "./journal/journal.ts";
 import { Md5Thread } from "../base/hashes/md5_thread.ts";
 import { noteDataDir, type OutageLog, Outages } from "../base/disk/outages.ts";
-import { PartFiles } from "./files/part_files.ts";
 import { Store } from "../store/store.ts";
 import type { Changes } from "./workers/shared_store.ts";
 import { TreeWriter } from "./files/tree_writer.ts";
@@ -39,12 +37,10 @@ import {
   recordFolders,
   type ServedFolders,
 } from "./files/bucket_places.ts";
-import { DirectoryProbe } from "../base/disk/directory_probe.ts";
 import { DiskRecovery } from "./maintenance/disk_recovery.ts";
 import type { DailyWindow } from "../jobs/daily_window.ts";
-import { FolderWatches } from "./catalog/folder_watches.ts";
-import { CacheRoom } from "./files/cache_room.ts";
-import { DiskWaker } from "./files/disk_waker.ts";
+import type { CacheRoom } from "./files/cache_room.ts";
+import { unlessStalled } from "../base/disk/disk_channel.ts";
 
 export interface FileStoreOptions extends Partial<OutageLog>, Pick<JournalOptions, "loops"> {
   /** The absolute path of an existing directory. */
@@ -58,6 +54,8 @@ export interface FileStoreOptions extends Partial<OutageLog>, Pick<JournalOption
   readonly verifiesReads?: boolean;
   /** Whether to use an `Md5Thread`, which is faster but needs memory. The default is true. */
   readonly usesMd5Thread?: boolean;
+  /** Whether a disk that stalls fails its own calls instead of blocking the thread. */
+  readonly separatesDisks?: boolean;
   readonly clock?: Clock;
   /** See `FileStoreContext.objectClock`. The default is `clock`. */
   readonly objectClock?: Clock | undefined;
@@ -100,7 +98,7 @@ export async function openFileStore(options: FileStoreOptions): Promise<FileStor
     await recordFolders(files, dataDir, folders);
     const context = await openContext({ ...options, files: protectFolders(files, folders) }, known);
     const buckets = new FileBuckets(context);
-    const index = new FileIndex({ context, buckets, lock });
+    const index = new FileIndex(context, buckets, lock);
     await index.sweep().catch((error) => context.onFault("removing expired catalog rows", error));
     const blobs = new FileBlobs(context, buckets);
     return Object.assign(new Store(index, blobs, masterKeys), {
@@ -141,9 +139,10 @@ async function openContext(
   });
   // Everything fails while the data directory is missing, and that outage is already logged.
   const onFault = (what: string, error: unknown) => {
-    if (catalog.isInPlace()) options.onFault?.(what, error);
+    if (catalog.file.isInPlace()) options.onFault?.(what, error);
   };
   try {
+    if (options.separatesDisks) await tree.disks.locate();
     if (isStrict) { for (const folder of [`${dataDir}/.index`, dataDir]) await files.sync(folder); }
     for (const bucket of catalog.read.listMounted()) {
       // Release 0.3.0 left this row behind when it forgot a bucket.
@@ -158,40 +157,30 @@ async function openContext(
     const versions = new VersionFiles(tree, files, isStrict);
     if (snapshot === undefined) versions.protect();
     const writer = new TreeWriter(tree, files);
-    const { temps } = tree;
-    const parts = { catalog, tree, temps, writer, files, versions, faults };
+    const parts = { catalog, tree, writer, files, versions, faults, reserve, outages, onFault };
     const journal = new Journal({
       ...parts,
       isSnapshot: snapshot !== undefined,
       durability,
-      onFault,
       loops: options.loops,
       movingFiles: changes?.files,
     });
     await journal.replay();
-    const md5Thread = new Md5Thread(options.usesMd5Thread);
-    const partFiles = new PartFiles(catalog, temps);
-    const watches = new FolderWatches(tree, catalog, options.window);
-    const shared = { ...parts, journal, partFiles, reserve, watches };
-    const folders = new BucketFolders({ ...shared, outages });
-    const context = {
-      ...shared,
-      folders,
-      room: new CacheRoom({ ...shared, folders, onFault }),
-      md5Thread,
-      waker: new DiskWaker(tree),
-      probe: new DirectoryProbe(files, dataDir, ".tmp"),
+    const context = completeContext({
+      ...parts,
+      journal,
+      md5Thread: new Md5Thread(options.usesMd5Thread),
       damaged: new DamagedObjects(dataDir, { files }),
       verifiesReads: options.verifiesReads ?? false,
       clock,
       objectClock,
       random,
       isStrict,
-      onFault,
-    };
+    }, options.window);
     await removeStrayTemps(context);
     return context;
   } catch (error) {
+    tree.disks[Symbol.dispose]();
     await catalog.close();
     throw error;
   }
@@ -205,7 +194,7 @@ async function removeStrayTemps(context: FileStoreContext): Promise<void> {
   const { catalog, journal, temps } = context;
   // Another bucket's disk may be in the place of a missing one, and its temp files are not strays.
   const isOwn = (bucket: string | undefined): boolean =>
-    bucket === undefined || !temps.isOthers(bucket);
+    bucket === undefined || unlessStalled(() => temps.isOthers(bucket)) === false;
   const wanted = new Set([...catalog.read.uploads.listPartTemps(), ...journal.temps()]);
   const names = await temps.list(temps.listOwners().filter(isOwn));
   await temps.discard(names.filter((name) => !wanted.has(name)));

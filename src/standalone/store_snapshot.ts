@@ -18,14 +18,18 @@ export interface StoreSnapshot extends AsyncDisposable {
   readonly store: FileStore;
 }
 
-/** Throws if the data directory is in use, or is not that of a standalone server. */
+/**
+ * Throws if the data directory is not that of a standalone server, or is in use without `isRunning`.
+ * The later writes of a running server look like files that were changed by hand.
+ */
 export async function openStoreSnapshot(
   options: Pick<FileStoreOptions, "dataDir" | "encryptionKeys">,
+  isRunning = false,
 ): Promise<StoreSnapshot> {
   const { dataDir } = options;
   await using opened = new AsyncDisposableStack();
   const isUsed = diskFiles.stat(catalogPath(dataDir)) !== undefined;
-  if (isUsed) opened.use(lockDataDir(dataDir, diskFiles));
+  if (isUsed && !isRunning) opened.use(lockDataDir(dataDir, diskFiles));
   requireStandalone(dataDir, diskFiles);
   const temp = await Deno.makeTempDir({ prefix: "zs3-snapshot-" });
   opened.defer(() => Deno.remove(temp, { recursive: true }));

@@ -72,7 +72,7 @@ export interface Blobs<Blob> {
    * Returns whether new bytes would pass for an encrypted file if their metadata were lost. Only
    * an engine that describes files from their content implements this method.
    */
-  looksEncrypted?(blob: Blob): boolean;
+  looksEncrypted?(blob: Blob): boolean | Promise<boolean>;
 }
 
 /** The blob's version was replaced or deleted after the index lookup. Repeat the lookup. */

@@ -36,6 +36,8 @@ export interface DamagedObject extends ObjectIdentity {
 }
 
 export const WRONG_HASH = "its bytes do not have the recorded hash";
+/** The reason for an object whose bytes may be intact on a disk or node that is out of service. */
+export const BLOCK_UNREACHABLE = "a block of it cannot be found on any reachable node";
 
 /** The index of the shared counter of changes to the marker files. */
 const REVISION = 0;

@@ -2,31 +2,73 @@
 
 import type { KeyAddress } from "./object_store.ts";
 
+export const OWNER_WRITE = 0o200;
 export const USUAL_FILE_MODE = 0o644;
 export const USUAL_FOLDER_MODE = 0o755;
+/** Deno cannot read these attributes, so the files that have them cannot be named. */
+export const UNSEEN_ATTRIBUTES = "a copy holds no extended attributes or ACLs of the file system";
+export const NO_LINKS_RECORDED = "the copy recorded no symbolic links at that time, so links to " +
+  "files return as plain files, and other links are missing";
 
 export interface FolderTree {
   /** Returns the `dir=` of a bucket that has one. */
   findServedFolder(
     bucket: string,
   ): { readonly path: string; readonly isReadOnly: boolean } | undefined;
-  /** Yields every readable folder. Throws if the bucket's directory is missing. */
+  /** Yields every folder. Throws if the bucket's directory is missing. */
   listFolders(bucket: string): AsyncIterable<ListedFolder>;
   /** Resolves when the files show all committed changes. */
   flush(): Promise<void>;
+  /**
+   * Returns a blob that is a hard link to the file of `from`, if that has the MD5 and can be
+   * linked.
+   */
+  link(from: KeyAddress, md5: string): Promise<unknown>;
   /** Returns the file of a current version, unless the journal has yet to write it. */
   findPath(target: KeyAddress): string | undefined;
 }
 
-export interface ListedFolder {
+/** An entry that a restore creates or names, and that is not an object. */
+export type FolderEntry = Folder | Link | Omission;
+
+export interface Folder {
   /** The prefix of the folder's keys, which is empty or ends with a slash. */
   readonly prefix: string;
+  readonly mode: number | undefined;
+  /** The group's id. It is absent if both the entry and its parent have the server's group. */
+  readonly gid?: number | undefined;
+  /** Whether a restore has written the folder's content, so that it may become read-only. */
+  readonly isFilled?: boolean;
+}
+
+/** A symbolic link. */
+export interface Link {
+  readonly key: string;
+  readonly target: string;
+  /** The time of the object that the link is served as, if it leads to a file in its bucket. */
+  readonly modifiedMs?: number;
+  /** Whether a restore replaces another link, or keeps any other entry. By default, it refuses. */
+  readonly existing?: "replace" | "keep";
+  /** The time at which the link was absent, if a restore removes it instead of creating it. */
+  readonly absentMs?: number;
+}
+
+/** Something that a copy does not hold, or that a restore could not set. */
+export interface Omission {
+  readonly key: string;
+  /** "leftOut" if content is missing, and "notVerified" for an attribute, a pipe or a socket. */
+  readonly outcome: "leftOut" | "notVerified";
+  readonly reason: string;
+}
+
+export interface ListedFolder extends Folder {
   readonly mode: number;
   readonly isEmpty: boolean;
   readonly files: readonly FileAttributes[];
+  readonly extras?: readonly (Link | Omission)[] | undefined;
 }
 
-export interface FileAttributes {
+export interface FileAttributes extends Pick<Folder, "gid"> {
   readonly key: string;
   readonly mode: number;
   /** The object's `modifiedMs` and the file's modification time, if they differ. */

@@ -11,22 +11,7 @@ import type {
   StoredVersion,
   UploadState,
 } from "./model.ts";
-import type {
-  BucketInfo,
-  BucketSettings,
-  ListPage,
-  ListQuery,
-  ObjectPart,
-  ObjectStore,
-  PartInfo,
-  UploadAddress,
-  UploadInfo,
-  UploadPage,
-  UploadQuery,
-  VersionAddress,
-  VersionPage,
-  VersionQuery,
-} from "./object_store.ts";
+import type * as api from "./object_store.ts";
 import type { FolderTree } from "./folder_tree.ts";
 
 /** Runs a search of a bucket's files if it is forced, or if they may have changed. */
@@ -46,30 +31,35 @@ export interface FileChanges {
   openSearch(bucket: string, datesChanges?: boolean): FileSearch;
 }
 
+/** Recognizes the files that another program has renamed or moved within a replicated bucket. */
+export interface FileMoves {
+  /** Returns the numeric value of the latest event's sequencer. */
+  lastSequence(): number;
+  /** Finds the moves after a search of the prefix. `searched` is the `lastSequence` at its start. */
+  pair(bucket: string, prefix: string, searched: number): Promise<void>;
+  /** Returns the key to which the file went when it last disappeared. */
+  findNewKey(old: api.KeyAddress): string | undefined;
+  /** Returns the keys that probably had this file. The caller must compare the content. */
+  listOldKeys(present: api.KeyAddress): readonly string[];
+}
+
 /**
  * Methods that take a bucket throw NoSuchBucket if it does not exist, and ServiceUnavailable while
  * its contents cannot be determined.
  */
-export interface KeyIndex<Blob> extends AsyncDisposable, Pick<ObjectStore, "findOutage"> {
+export interface KeyIndex<Blob> extends api.IndexQueries, AsyncDisposable {
   /** Present if the objects are files that other programs can change. */
   readonly fileChanges?: FileChanges;
+  readonly moves?: FileMoves;
   readonly tree?: FolderTree;
   /** Yields the recorded keys whose files are missing or were modified, and records nothing. */
   listStaleKeys?(bucket: string, prefix?: string): AsyncIterable<string>;
-  /** Lists the buckets, sorted by name. */
-  listBuckets(): Promise<readonly BucketInfo[]>;
-  findBucket(name: string): Promise<BucketInfo | undefined>;
-  knownBucketCount(): number;
-  /** See `ObjectStore.knownPolicy`. */
-  knownPolicy(name: string): string | undefined;
-  /** See `ObjectStore.knownSettings`. */
-  knownSettings(name: string): BucketSettings | undefined;
   /**
    * Creates or updates a bucket. `rule` maps its current state to the new one, and may be retried.
    */
   changeBucket(
     name: string,
-    rule: (bucket: BucketInfo | undefined, nowMs: number) => BucketInfo,
+    rule: (bucket: api.BucketInfo | undefined, nowMs: number) => api.BucketInfo,
   ): Promise<void>;
   /**
    * Deletes a bucket and aborts its uploads. Throws BucketNotEmpty. If the deletion races with a
@@ -78,25 +68,25 @@ export interface KeyIndex<Blob> extends AsyncDisposable, Pick<ObjectStore, "find
   deleteBucket(name: string): Promise<void>;
 
   /** Returns the named version, or the current version if none is named. */
-  find(target: VersionAddress): Promise<StoredVersion<Blob> | undefined>;
+  find(target: api.VersionAddress): Promise<StoredVersion<Blob> | undefined>;
   /** Returns the parts of a multipart object, or undefined for any other object. */
-  findParts(target: VersionAddress): Promise<readonly ObjectPart[] | undefined>;
+  findParts(target: api.VersionAddress): Promise<readonly api.ObjectPart[] | undefined>;
   /**
    * Applies a rule to one key, atomically and linearizably. Resolves when the change is durable. If
    * `rule` throws, the state that it saw is made durable before the error is rethrown, so that no
    * request is rejected because of a write that a crash then undoes.
    */
   change<Answer>(
-    target: VersionAddress & { readonly uploadId?: string },
+    target: api.VersionAddress & { readonly uploadId?: string },
     rule: Rule<Blob, Answer>,
   ): Promise<Answer>;
   /**
    * Lists the queues that have undelivered events. An implementation MUST persist `Change.events`
    * atomically with their change, and retain them until `removeEvents`. That holds even if the
    * process is killed, the key changes again, or the bucket is deleted. Several servers may read
-   * the same events.
+   * the same events. An implementation MAY stop counting a queue at `countMax`.
    */
-  listEventQueues(): Promise<readonly EventQueue[]>;
+  listEventQueues(countMax?: number): Promise<readonly EventQueue[]>;
   /**
    * Returns up to about `limit` events, oldest first, starting after the queued event `after` if it
    * is given. The events of one key are in the order of its changes.
@@ -107,19 +97,21 @@ export interface KeyIndex<Blob> extends AsyncDisposable, Pick<ObjectStore, "find
     after?: QueuedEvent,
   ): Promise<readonly QueuedEvent[]>;
   removeEvents(events: readonly QueuedEvent[]): Promise<void>;
-  list(bucket: string, query: ListQuery): Promise<ListPage>;
-  listVersions(bucket: string, query: VersionQuery): Promise<VersionPage>;
+  listVersions(bucket: string, query: api.VersionQuery): Promise<api.VersionPage>;
 
-  createUpload(upload: Omit<UploadInfo, "initiatedMs" | "uploadId">): Promise<UploadInfo>;
-  findUpload(target: UploadAddress): Promise<UploadState | undefined>;
+  createUpload(upload: Omit<api.UploadInfo, "initiatedMs" | "uploadId">): Promise<api.UploadInfo>;
+  findUpload(target: api.UploadAddress): Promise<UploadState | undefined>;
   /** Removes an upload. Returns false if it does not exist. */
-  removeUpload(target: UploadAddress): Promise<boolean>;
-  listUploads(bucket: string, query: UploadQuery): Promise<UploadPage>;
+  removeUpload(target: api.UploadAddress): Promise<boolean>;
   /** Stores a part, replacing any part with the same number. Throws NoSuchUpload. */
-  putPart(target: UploadAddress, part: Omit<PartInfo, "modifiedMs">, blob: Blob): Promise<PartInfo>;
+  putPart(
+    target: api.UploadAddress,
+    part: Omit<api.PartInfo, "modifiedMs">,
+    blob: Blob,
+  ): Promise<api.PartInfo>;
   /** Lists the parts with numbers greater than `after`, in ascending order. */
   listParts(
-    target: UploadAddress,
+    target: api.UploadAddress,
     after: number,
     limit: number,
   ): Promise<readonly StoredPart<Blob>[]>;

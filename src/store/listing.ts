@@ -4,22 +4,7 @@
  */
 
 import { infoOf } from "./all_versions.ts";
-import type {
-  ListedVersionEntry,
-  ListEntry,
-  ListPage,
-  ListPosition,
-  ListQuery,
-  ObjectInfo,
-  UploadEntry,
-  UploadInfo,
-  UploadPage,
-  UploadQuery,
-  VersionEntry,
-  VersionPage,
-  VersionPosition,
-  VersionQuery,
-} from "./object_store.ts";
+import type * as api from "./object_store.ts";
 import { compareUtf8, prefixEnd } from "./names.ts";
 import { isMadeAfter, NULL_VERSION } from "./version_id.ts";
 import type { Version } from "./model.ts";
@@ -85,18 +70,21 @@ export interface FoldedPage<Row> {
 }
 
 /** Returns one page of objects. */
-export function listObjects(scan: Scan<KeyPlace, ObjectInfo>, query: ListQuery): ListPage {
+export function listObjects(
+  scan: Scan<KeyPlace, api.ObjectInfo>,
+  query: api.ListQuery,
+): api.ListPage {
   return listPage(foldRows({ scan }, objectFold(query)));
 }
 
-export function objectFold(query: ListQuery): FoldQuery<KeyPlace> {
+export function objectFold(query: api.ListQuery): FoldQuery<KeyPlace> {
   const { after } = query;
   const position = after.kind === "key" ? markerPosition(after.key, query) : after;
   return { ...query, from: boundOf(position, query.prefix) };
 }
 
-export function listPage(page: FoldedPage<ObjectInfo>): ListPage {
-  const entries = page.entries.map((entry): ListEntry =>
+export function listPage(page: FoldedPage<api.ObjectInfo>): api.ListPage {
+  const entries = page.entries.map((entry): api.ListEntry =>
     entry.kind === "row"
       ? { kind: "object", object: entry.row }
       : { kind: "prefix", prefix: entry.prefix }
@@ -110,10 +98,10 @@ export interface VersionPlace extends KeyPlace {
 }
 
 export interface ListedVersion extends VersionPlace {
-  readonly entry: ListedVersionEntry;
+  readonly entry: api.ListedVersionEntry;
 }
 
-export function listedEntry(version: Version, isLatest: boolean): ListedVersionEntry {
+export function listedEntry(version: Version, isLatest: boolean): api.ListedVersionEntry {
   return version.kind === "object"
     ? { kind: "object", object: version.info, isLatest }
     : { kind: "marker", marker: version.info, isLatest };
@@ -150,15 +138,15 @@ export function mergeVersions(
 /** Returns one page of versions. `order` is the position of the query's version marker. */
 export function listVersions(
   scan: Scan<VersionPlace, ListedVersion>,
-  query: VersionQuery,
+  query: api.VersionQuery,
   order: string | undefined,
-): VersionPage {
+): api.VersionPage {
   return versionPage(foldRows({ scan }, versionFold(query, order)));
 }
 
 /** Converts a page of objects to a page of versions, for a bucket that was never versioned. */
-export function versionsOfObjects(page: ListPage): VersionPage {
-  const entries = page.entries.map((entry): VersionEntry =>
+export function versionsOfObjects(page: api.ListPage): api.VersionPage {
+  const entries = page.entries.map((entry): api.VersionEntry =>
     entry.kind === "object" ? { ...entry, isLatest: true } : entry
   );
   return { entries, next: page.next && versionPosition(entries.at(-1)) };
@@ -169,11 +157,11 @@ export function versionsOfObjects(page: ListPage): VersionPage {
  * position. Each has up to `limit` entries, so the first `limit` merged entries have no gaps.
  */
 export function mergeVersionPages(
-  newest: VersionPage,
-  older: VersionPage,
+  newest: api.VersionPage,
+  older: api.VersionPage,
   limit: number,
-): VersionPage {
-  const entries: VersionEntry[] = [];
+): api.VersionPage {
+  const entries: api.VersionEntry[] = [];
   const rest = older.entries.values();
   let next = rest.next().value;
   for (const entry of newest.entries) {
@@ -193,12 +181,12 @@ export function mergeVersionPages(
   return { entries: listed, next: isTruncated ? versionPosition(listed.at(-1)) : undefined };
 }
 
-function placeOf(entry: VersionEntry): string {
+function placeOf(entry: api.VersionEntry): string {
   return entry.kind === "prefix" ? entry.prefix : infoOf(entry).key;
 }
 
 export function versionFold(
-  query: VersionQuery,
+  query: api.VersionQuery,
   order: string | undefined,
 ): FoldQuery<VersionPlace> {
   const { after } = query;
@@ -206,12 +194,12 @@ export function versionFold(
   return { ...query, from: boundAfterMarker(after?.key, place, query) };
 }
 
-export function versionPage(page: FoldedPage<ListedVersion>): VersionPage {
+export function versionPage(page: FoldedPage<ListedVersion>): api.VersionPage {
   const entries = page.entries.map((entry) => entry.kind === "row" ? entry.row.entry : entry);
   return { entries, next: page.isTruncated ? versionPosition(entries.at(-1)) : undefined };
 }
 
-function versionPosition(last: VersionEntry | undefined): VersionPosition | undefined {
+function versionPosition(last: api.VersionEntry | undefined): api.VersionPosition | undefined {
   if (last === undefined) return undefined;
   if (last.kind === "prefix") return { key: last.prefix, versionId: undefined };
   const { key, versionId } = infoOf(last);
@@ -219,11 +207,14 @@ function versionPosition(last: VersionEntry | undefined): VersionPosition | unde
 }
 
 /** Returns one page of multipart uploads. */
-export function listUploads(scan: Scan<UploadPlace, UploadInfo>, query: UploadQuery): UploadPage {
+export function listUploads(
+  scan: Scan<UploadPlace, api.UploadInfo>,
+  query: api.UploadQuery,
+): api.UploadPage {
   return uploadPage(foldRows({ scan }, uploadFold(query)));
 }
 
-export function uploadFold(query: UploadQuery): FoldQuery<UploadPlace> {
+export function uploadFold(query: api.UploadQuery): FoldQuery<UploadPlace> {
   const { after } = query;
   const place = after?.uploadId === undefined
     ? undefined
@@ -231,8 +222,8 @@ export function uploadFold(query: UploadQuery): FoldQuery<UploadPlace> {
   return { ...query, from: boundAfterMarker(after?.key, place, query) };
 }
 
-export function uploadPage(page: FoldedPage<UploadInfo>): UploadPage {
-  const entries = page.entries.map((entry): UploadEntry =>
+export function uploadPage(page: FoldedPage<api.UploadInfo>): api.UploadPage {
+  const entries = page.entries.map((entry): api.UploadEntry =>
     entry.kind === "row" ? { kind: "upload", upload: entry.row } : entry
   );
   return { entries, isTruncated: page.isTruncated };
@@ -244,8 +235,8 @@ export function uploadPage(page: FoldedPage<UploadInfo>): UploadPage {
  */
 export function markerPosition(
   marker: string,
-  query: Pick<ListQuery, "prefix" | "delimiter">,
-): ListPosition {
+  query: Pick<api.ListQuery, "prefix" | "delimiter">,
+): api.ListPosition {
   const prefix = findCommonPrefix(marker, query);
   return prefix === undefined ? { kind: "key", key: marker } : { kind: "prefix", prefix };
 }
@@ -348,14 +339,14 @@ function* foldSteps<Place extends KeyPlace, Row extends Place>(
 /** Returns the key up to and including the first delimiter after the prefix, if there is one. */
 function findCommonPrefix(
   key: string,
-  query: Pick<ListQuery, "prefix" | "delimiter">,
+  query: Pick<api.ListQuery, "prefix" | "delimiter">,
 ): string | undefined {
   if (query.delimiter === "" || !key.startsWith(query.prefix)) return undefined;
   const at = key.indexOf(query.delimiter, query.prefix.length);
   return at < 0 ? undefined : key.slice(0, at + query.delimiter.length);
 }
 
-function boundOf(position: ListPosition, prefix: string): LowerBound<KeyPlace> | undefined {
+function boundOf(position: api.ListPosition, prefix: string): LowerBound<KeyPlace> | undefined {
   switch (position.kind) {
     case "start":
       return boundFrom(prefix);
@@ -372,7 +363,7 @@ function boundOf(position: ListPosition, prefix: string): LowerBound<KeyPlace> |
 function boundAfterMarker<Place extends KeyPlace>(
   key: string | undefined,
   place: Place | undefined,
-  query: Pick<ListQuery, "prefix" | "delimiter">,
+  query: Pick<api.ListQuery, "prefix" | "delimiter">,
 ): LowerBound<Place> | undefined {
   if (key === undefined || compareUtf8(key, query.prefix) < 0) return boundFrom(query.prefix);
   const prefix = findCommonPrefix(key, query);
@@ -393,7 +384,7 @@ function later(key: string | undefined, least: string): string | undefined {
   return key !== undefined && compareUtf8(key, least) < 0 ? least : key;
 }
 
-function positionAt(entry: ListEntry | undefined): ListPosition | undefined {
+function positionAt(entry: api.ListEntry | undefined): api.ListPosition | undefined {
   if (entry === undefined) return undefined;
   return entry.kind === "object"
     ? { kind: "key", key: entry.object.key }

@@ -68,8 +68,10 @@ export interface Stamp {
 export interface Change<Blob> {
   /** The new current version. It replaces any existing version with the same id. */
   readonly add?: NewObject<Blob> | Extract<Version, { kind: "marker" }>;
-  /** New metadata for the version with the same id. The bytes are unchanged. */
+  /** New metadata for the version with the same id. */
   readonly update?: ObjectInfo;
+  /** New stored bytes for the version that `update` names, which must be noncurrent. */
+  readonly content?: Pick<NewObject<Blob>, "blob" | "parts">;
   /**
    * The id of a version to delete, if it exists. If it is current, the next older one becomes
    * current.

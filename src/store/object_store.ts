@@ -71,6 +71,7 @@ export type BucketSetting =
   | "lifecycleUpdated"
   | "lock"
   | "logging"
+  | "minioAccess"
   | "notification"
   | "ownership"
   | "policyPrincipals"
@@ -416,6 +417,8 @@ export interface PartInfo {
   readonly stored?: BytesInfo;
 }
 
+export type PartPage = { readonly parts: readonly PartInfo[]; readonly isTruncated: boolean };
+
 export interface PutPartRequest extends UploadAddress {
   readonly number: number;
   readonly body: Body;
@@ -474,7 +477,8 @@ export interface UploadPage {
   readonly isTruncated: boolean;
 }
 
-export interface ObjectStore extends AsyncDisposable {
+/** The queries that a store passes unchanged to its index. */
+export interface IndexQueries {
   /**
    * Returns a one-line reason why reads or writes would currently fail, or undefined if they would
    * succeed. "buckets" checks for outages that affect only some buckets.
@@ -493,6 +497,12 @@ export interface ObjectStore extends AsyncDisposable {
   knownPolicy(bucket: string): string | undefined;
   /** Returns the bucket's settings from local state, with the same staleness as `knownPolicy`. */
   knownSettings(bucket: string): BucketSettings | undefined;
+  /** Throws NoSuchBucket. */
+  list(bucket: string, query: ListQuery): Promise<ListPage>;
+  listUploads(bucket: string, query: UploadQuery): Promise<UploadPage>;
+}
+
+export interface ObjectStore extends IndexQueries, AsyncDisposable {
   /** Throws BucketAlreadyExists, even if the caller owns the existing bucket. */
   createBucket(bucket: string, init: BucketInit): Promise<void>;
   /** Throws NoSuchBucket. */
@@ -543,8 +553,6 @@ export interface ObjectStore extends AsyncDisposable {
   copy(request: CopyRequest): Promise<ObjectInfo>;
   update(target: VersionAddress, patch: ObjectPatch, cause?: Cause): Promise<ObjectInfo>;
   /** Throws NoSuchBucket. */
-  list(bucket: string, query: ListQuery): Promise<ListPage>;
-  /** Throws NoSuchBucket. */
   listVersions(bucket: string, query: VersionQuery): Promise<VersionPage>;
 
   /** Starts a multipart upload. `encryption` works as in `put`. Throws NoSuchBucket. */
@@ -559,11 +567,7 @@ export interface ObjectStore extends AsyncDisposable {
    */
   putPart(request: PutPartRequest): Promise<PartInfo>;
   /** Lists the parts with numbers greater than `after`, in ascending order. Throws NoSuchUpload. */
-  listParts(
-    target: UploadAddress,
-    after: number,
-    limit: number,
-  ): Promise<{ parts: readonly PartInfo[]; isTruncated: boolean }>;
+  listParts(target: UploadAddress, after: number, limit: number): Promise<PartPage>;
   /**
    * Assembles the object from the listed parts. A retry returns the same object for as long as the
    * completion is remembered. Throws NoSuchUpload, InvalidPart, EntityTooSmall, BadDigest,
@@ -572,5 +576,4 @@ export interface ObjectStore extends AsyncDisposable {
   completeUpload(request: CompleteRequest): Promise<ObjectInfo>;
   /** Throws NoSuchUpload. */
   abortUpload(target: UploadAddress): Promise<void>;
-  listUploads(bucket: string, query: UploadQuery): Promise<UploadPage>;
 }

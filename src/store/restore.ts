@@ -85,13 +85,15 @@ export async function replaceBytes<Blob>(
   copy: Body,
   beforeCommit: () => Promise<void>,
   isStored: boolean,
+  finish?: FinishBlob<Blob>,
 ): Promise<void> {
   const { bucket, key } = damaged;
   const parts = await core.index.findParts({ bucket, key });
   const isEncrypted = damaged.meta.encryption !== undefined;
-  const object = isStored
+  const written = isStored
     ? await write(core, damaged, parts, copy, isEncrypted, findContentHash(damaged) ?? "")
     : await write(core, damaged, parts, verifiedCopy(copy, damaged, parts), false);
+  const object = await finished(core, written, finish);
   const { encryption, contentHash } = object.info.meta;
   await core.orDiscard(object.blob, async () => {
     await beforeCommit();
@@ -110,6 +112,7 @@ export async function replaceBytes<Blob>(
       };
     });
   });
+  core.blobs.forgetDamage?.(damaged);
 }
 
 async function finished<Blob>(
@@ -122,7 +125,7 @@ async function finished<Blob>(
 }
 
 /** Writes the body, and returns the object with the hash of the bytes that were stored. */
-async function write<Blob>(
+export async function write<Blob>(
   core: StoreCore<Blob>,
   given: ObjectInfo,
   parts: Parts,

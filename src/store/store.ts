@@ -19,6 +19,7 @@ import { withStoredVersionId } from "./minio_origin.ts";
 import type { StoredObject } from "./model.ts";
 import type * as api from "./object_store.ts";
 import type { QuotaTracker } from "./quota.ts";
+import { rekey } from "./rekey.ts";
 import { type FinishBlob, replaceBytes, restore, rewrite } from "./restore.ts";
 import * as rules from "./rules/changes.ts";
 import { objectOf, StoreCore } from "./store_core.ts";
@@ -28,10 +29,12 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
   readonly index: Index;
   /** The live listeners for changes completed through this store. */
   readonly listeners: Listeners;
+  readonly masterKeys: MasterKeys;
   readonly #core: StoreCore<Blob>;
 
   constructor(index: Index, blobs: Blobs<Blob>, masterKeys = new MasterKeys([])) {
     this.index = index;
+    this.masterKeys = masterKeys;
     this.#core = new StoreCore(index, blobs, masterKeys);
     this.listeners = this.#core.listeners;
   }
@@ -144,8 +147,14 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
     copy: api.Body,
     beforeCommit: () => Promise<void>,
     isStored = false,
+    finish?: FinishBlob<Blob>,
   ): Promise<void> {
-    return replaceBytes(this.#core, damaged, copy, beforeCommit, isStored);
+    return replaceBytes(this.#core, damaged, copy, beforeCommit, isStored, finish);
+  }
+
+  /** Moves a version to the newest master key if it uses the named one. No event is sent. */
+  rekey(target: api.VersionAddress, oldName: string): Promise<void> {
+    return rekey(this.#core, target, oldName);
   }
 
   async findParts(target: api.VersionAddress): Promise<readonly api.ObjectPart[] | undefined> {
@@ -263,11 +272,7 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
     return uploads.putPart(this.#core, request);
   }
 
-  listParts(
-    target: api.UploadAddress,
-    after: number,
-    limit: number,
-  ): Promise<{ parts: readonly api.PartInfo[]; isTruncated: boolean }> {
+  listParts(target: api.UploadAddress, after: number, limit: number): Promise<api.PartPage> {
     return uploads.listParts(this.#core, target, after, limit);
   }
 

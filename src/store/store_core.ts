@@ -104,13 +104,13 @@ export class StoreCore<Blob> {
    * - Its bytes look like an encrypted file. If they were stored unchanged, they would be decrypted
    *   for the uploader after a loss of the index.
    */
-  commit<Draft extends rules.Draft<Blob>, T>(
+  async commit<Draft extends rules.Draft<Blob>, T>(
     draft: Draft,
     commit: (draft: Draft) => Promise<T>,
     parts: readonly SourcePart[] | undefined = draft.parts,
   ): Promise<T> {
     const mustEncrypt = draft.info.meta.encryption === undefined &&
-      (parts?.some((part) => part.stored) || this.blobs.looksEncrypted?.(draft.blob));
+      (parts?.some((part) => part.stored) || await this.blobs.looksEncrypted?.(draft.blob));
     if (!mustEncrypt) return commit(draft);
     return this.sealed.encrypt(draft.info, draft.blob, parts).then(({ blob, encryption }) =>
       this.orDiscard(blob, async () => {

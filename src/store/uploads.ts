@@ -61,7 +61,7 @@ export async function listParts<Blob>(
   target: api.UploadAddress,
   after: number,
   limit: number,
-): Promise<{ parts: readonly api.PartInfo[]; isTruncated: boolean }> {
+): Promise<api.PartPage> {
   await findUpload(core, target);
   const found = await core.index.listParts(target, after, limit + 1);
   return {

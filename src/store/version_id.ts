@@ -108,6 +108,7 @@ function writeTime(ms: number): string {
   return new Date(ms).toISOString().replaceAll(":", "");
 }
 
-function readTime(text: string): number {
-  return Date.parse(text.replace(/T(\d\d)(\d\d)/, "T$1:$2:"));
+/** Returns the time at which an id was made. */
+export function readTime(text: string): number {
+  return Date.parse(text.slice(0, TIME_LENGTH).replace(/T(\d\d)(\d\d)/, "T$1:$2:"));
 }

@@ -127,7 +127,10 @@ Deno.test("the log gives the reason for a rejection and omits the signature", as
     ["AccessDenied", "not signed, and not public"],
     ["AccessDenied", "Invalid date (should be seconds since epoch)"],
     ["AccessDenied", "AWS authentication requires a valid Date or x-amz-date header"],
-    ["SignatureDoesNotMatch", "wrong signature for access key ALICEKEY"],
+    [
+      "SignatureDoesNotMatch",
+      "wrong signature for access key ALICEKEY: it signs the headers content-md5;content-type;x-amz-*, and the request has host localhost:9000 and content-type (none)",
+    ],
     ["AccessDenied", "s3:GetObject: not granted"],
     [undefined, undefined],
     ["AccessDenied", "s3:GetObject: the key is missing, and the caller lacks s3:ListBucket"],

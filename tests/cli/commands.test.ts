@@ -228,7 +228,7 @@ Deno.test("check limits its read rate, and idle time earns no credit", async () 
   let nowMs = 1000;
   const pace = new ReadRateLimiter(1_000_000, {
     ...systemTimers,
-    now: () => nowMs,
+    elapsed: () => nowMs,
     after(ms, callback) {
       nowMs += ms;
       queueMicrotask(callback);

@@ -67,8 +67,8 @@ Deno.test("zs3 help lists every page in one of six parts, and prints it", async 
 });
 
 Deno.test("zs3 help prints a page for every topic of a release", async () => {
-  const released = `access appliance backup buckets caches clients clusters console deduplication
-    disks encryption files guarantees import installation integrity kubernetes
+  const released = `access appliance backup buckets caches clients clusters completeness console
+    copies deduplication disks encryption files guarantees import installation integrity kubernetes
     limits metrics minio minio_admin minio_data minio_settings mirror operations
     postgresql providers python replication replication_reference s3_behavior
     s3_operations settings sign_on sts testing troubleshooting upgrades`;

@@ -3,7 +3,6 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { importAll } from "../support/import_all.ts";
 import { Account } from "../../src/jobs/account.ts";
-import { storeSink } from "../../src/jobs/import/store_sink.ts";
 import { MinioDir } from "../../src/cli/import/minio/minio_dir.ts";
 import { openLayout } from "../../src/jobs/minio_drives/open_layout.ts";
 import { StartError } from "../../src/base/start_error.ts";
@@ -27,7 +26,7 @@ async function importDrives(drives) {
   const account = new Account((line) => void lines.push(line));
   const layout = await openLayout(drives, { encryptionKeys: [] }, () => {});
   const store = await openMemoryStore();
-  await importAll(new MinioDir(layout, account), storeSink(store), { account, lines });
+  await importAll(new MinioDir(layout, account), store, { account, lines });
   const query = { prefix: "", delimiter: "", after: { kind: "start" }, limit: 1000 };
   const hashes = {};
   for (const { object: { key } } of (await store.list("data", query)).entries) {

@@ -4,7 +4,7 @@ import { assert, assertEquals, assertObjectMatch, assertRejects } from "@std/ass
 import { checksumOf } from "../../src/base/hashes/checksum.ts";
 import { toHeaderText } from "../../src/base/http/header_text.ts";
 import { copyObject, deleteCopy } from "../../src/jobs/remote/copy_object.ts";
-import { openCopy } from "../../src/jobs/remote/read_copy.ts";
+import { download } from "../../src/jobs/import/remote_read.ts";
 import type { RemoteBucket } from "../../src/jobs/remote/remote_bucket.ts";
 import { RemoteError } from "../../src/jobs/remote/remote_error.ts";
 import { md5, patternBytes } from "../support/bytes.ts";
@@ -21,8 +21,8 @@ const MiB = 1024 * 1024;
 const mcTool = findMc();
 
 async function hashOfCopy(remote: RemoteBucket, key: string) {
-  using copy = await openCopy(remote, key);
-  return copy && md5(await readAll(copy.body));
+  const copy = await remote.head(key);
+  return copy && md5(await readAll(download({ remote, key }, copy)));
 }
 
 /** Opens a bucket with credentials that may only list, read and write objects. */

@@ -129,11 +129,8 @@ async function testLifeOfCopy(target: OtherServer, isFull: boolean) {
     const { code, output } = await run("verify", "photos", `--to=${url}`);
     assertEquals(code, 1);
     assertMatch(output, /^missing: empty: .*\n.*: 1 problem \(.* 1 failed\)$/);
-    const again = await run("add", "photos", `--to=${url}`);
-    assertMatch(
-      again.output,
-      /^changed: --deletions .*\nchanged: --bandwidth=524288000 is now off/m,
-    );
+    await run("add", "photos", `--to=${url}`);
+    assertMatch((await run("list")).output, /\) +copied +524 MB/);
     await until(async () => (await run("verify", "photos")).code === 0, "the repair");
     assertMatch((await run("remove", "photos")).output, /^removed /);
     assertEquals((await run("list")).output, "there is no replication target");

@@ -149,7 +149,10 @@ export async function watchStatus(t: Deno.TestContext): Promise<void> {
     assertMatch(nodes, /Unreachable last seen (just now|\d+ \w+ ago)/);
     assert(nodes.includes("Unreachable: The node does not answer."), nodes);
     assertMatch(nodes.slice(nodes.indexOf(disk.path)), /^\S+ \S+\s+Online\s+\d.*\s+\d/);
-    assertMatch(problems, /At \d+ \w+ \d{4}, \d\d:\d\d:\d\d the other nodes/);
+    assertMatch(
+      problems,
+      /At \d+ \w+ \d{4}, \d\d:\d\d:\d\d(\.\d{3})? (UTC|[+-]\d\d:\d\d) the other nodes/,
+    );
     await page.goto("about:blank");
   });
 

@@ -62,7 +62,9 @@ export async function restoreVersions(t: Deno.TestContext): Promise<void> {
   await step("a version can be permanently deleted", async () => {
     await visit.press("Permanently delete this version");
     await visit.sees("This cannot be undone.");
-    await visit.page.locator("dialog button.danger").click();
+    const button = await visit.page.locator("dialog button.danger").waitHandle();
+    assertEquals(await button.evaluate((element) => element.textContent), "Delete");
+    await button.click();
     await visit.seesNo("This cannot be undone.");
     assertEquals((await count())[0], 2);
   });

@@ -43,7 +43,7 @@ async function openStore(): Promise<StoreFixture> {
     readEvents: { areWanted: false, notify: () => {}, setNotifications: () => {} },
     listening: store.listeners,
     usesDefaultKeys: false,
-    allowsKeysOverHttp: false,
+    settings: { allowsKeysOverHttp: false },
     log,
   };
   const server = Deno.serve(

@@ -74,10 +74,14 @@ for (const kind of TARGET_KINDS) {
       await assertVerified();
     });
 
-    await step("keeps the copies of a renamed folder until --delete-extra", async () => {
+    await step("follows a rename with a past, and else waits for --delete-extra", async () => {
       await Deno.rename(`${dataDir}/photos/before`, `${dataDir}/photos/after`);
       await source.must("GET", "/photos/after/file");
       await world.settle();
+      if (kind.name.endsWith("in a directory")) {
+        await source.send("HEAD", "/photos/before/file");
+        return await assertVerified();
+      }
       assertMatch(await assertFound(["before/file"]), /^extra: .* --delete-extra/m);
       assertMatch(
         (await world.verify("--delete-extra")).output,
@@ -110,7 +114,9 @@ for (const kind of TARGET_KINDS) {
 
     await step("verify --read finds damaged versions, which are sent again", async () => {
       for (const path of await findCopies()) await flipByte(path, 100);
-      await assertFound(keys, "--read");
+      const output = await assertFound(keys, "--read");
+      assertEquals(output.match(/is now intact/g)?.length, keys.length, output);
+      assert((await source.status()).replication.every((it) => !it.hasFailedDrill));
       await assertVerified("--read");
     });
 

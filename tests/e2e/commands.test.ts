@@ -127,13 +127,17 @@ Deno.test("import creates a node's data directory and leaves the source unchange
   const words = ["import", `--from=${old}`, `--data-dir=${fresh}`];
   const all =
     "imported 4 objects of 3000015 bytes into 1 bucket: no problems (5 verified, 0 not verified, 0 left out, 0 failed)\n";
-  assertEquals(await runProgram(words), { code: 0, stdout: all, stderr: "" });
+  const run = async () => {
+    const outcome = await runProgram(words);
+    return { ...outcome, stdout: outcome.stdout.replace(/^each replica .* 3.0 MB, .* free\n/, "") };
+  };
+  assertEquals(await run(), { code: 0, stdout: all, stderr: "" });
   const again =
     "imported 0 objects of 0 bytes into 1 bucket, 4 objects already present: no problems (5 verified, 0 not verified, 0 left out, 0 failed)\n";
-  assertEquals(await runProgram(words), { code: 0, stdout: again, stderr: "" });
+  assertEquals(await run(), { code: 0, stdout: again, stderr: "" });
   // A further run replaces the copies that have been damaged since.
   for (const path of globSync(`${fresh}/.cas/*/*.blob`)) await flipByte(path, 0);
-  assertMatch((await runProgram(words)).stdout, /^imported [12] objects? .*: no problems/);
+  assertMatch((await runProgram(words)).stdout, /^imported [12] objects? .*: no problems/m);
 
   const check = await runProgram(["check", `--data-dir=${fresh}`]);
   assertEquals([check.code, check.stderr], [0, ""]);
@@ -183,7 +187,7 @@ Deno.test("import preserves versions and their ids", async () => {
   const words = ["import", `--from=${old}`, `--data-dir=${fresh}`];
   for (const count of [4, 0]) {
     const { code, stdout } = await runProgram(words);
-    assertEquals([code, stdout.startsWith(`imported ${count} objects`)], [0, true], stdout);
+    assertEquals([code, stdout.includes(`\nimported ${count} objects`)], [0, true], stdout);
   }
   const flags = ["--distributed", "--discovery=off"];
   await using node = await Program.start({ dataDir: fresh, flags });

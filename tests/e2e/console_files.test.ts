@@ -6,6 +6,7 @@ import { assert, assertEquals } from "@std/assert";
 import { testAccess } from "../console/files/access.ts";
 import { testCopies } from "../console/files/copies.ts";
 import { startFileVisit } from "../console/files/file_visit.ts";
+import { testHistory } from "../console/files/history.ts";
 import { testListings } from "../console/files/listings.ts";
 import { testRestores } from "../console/files/restores.ts";
 import { testUploads } from "../console/files/uploads.ts";
@@ -26,6 +27,7 @@ Deno.test("console: file operations", { ignore: chromium === undefined }, async 
     assert(bytes > 10_000 && bytes < FIRST_VIEW_BYTES_MAX, `${bytes} bytes`);
   });
 
+  await testHistory(files);
   for (const test of [testUploads, testCopies, testListings, testRestores, testAccess, testZips]) {
     await test(files);
   }

@@ -114,8 +114,18 @@ Deno.test("edits and decay in a served folder", { ignore: !canRunUnprivileged() 
     await zs3.start(":readonly");
     assertStringIncludes((await zs3.decide(key, "copy")).text, ":readonly");
     assertEquals(hashOf(pathOf(key)), hash);
-    for (const key of decayed.slice(1)) assertEquals((await zs3.decide(key, "file")).status, 200);
+    for (const key of decayed.slice(1, -1)) {
+      assertEquals((await zs3.decide(key, "file")).status, 200);
+    }
     assertEquals((await zs3.get(key)).hash, hash);
+  });
+
+  await t.step("in a readonly folder, a new time makes the file an edit", async () => {
+    const key = decayed.at(-1);
+    await zs3.scrub();
+    Deno.utimeSync(pathOf(key), new Date(), new Date());
+    await zs3.scrub();
+    assertEquals((await zs3.get(key)).hash, hashOf(pathOf(key)));
     assertEquals((await zs3.status()).scrub.damaged, []);
   });
 });

@@ -173,8 +173,18 @@ const SET_UPS: Record<string, (t: Deno.TestContext, image: Image, dir: string) =
         [`curl -fv ${live}`, 2, /stand-in/],
         ["mc ready local", 0, /^The cluster 'local' is ready\n$/],
         [`MC_HOST_x=http://a:b@localhost:9000 mc ready --insecure x`, 0, /'x' is ready/],
-        ["mc ready other", 2, /stand-in/],
-        ["mc mb local/bucket", 2, /stand-in/],
+        ["mc ready other", 1, /no alias/],
+        ["mc cp file local/bucket", 2, /stand-in/],
+        [
+          `/usr/bin/mc config host add z http://localhost:9000 "$MINIO_ROOT_USER" "$MINIO_ROOT_PASSWORD"`,
+          0,
+          /^Added/,
+        ],
+        [
+          `mc mb z/site && mc policy set download z/site && curl -f ${URL}/site`,
+          0,
+          /ListBucketResult/,
+        ],
         ["mc", 2, /stand-in/],
       ] as const;
       for (const [line, code, output] of cases) {
@@ -217,6 +227,9 @@ const SET_UPS: Record<string, (t: Deno.TestContext, image: Image, dir: string) =
     await t.step("health checks over HTTPS", async () => {
       await assertHealthy(container);
       assertEquals((await container.exec("curl", "-fk", "https://localhost:9443/bucket")).code, 22);
+      // The hosts file lists ::1 first, and the server listens only on IPv4.
+      const byName = await container.exec("zs3", "health", "https://localhost:9443/_zs3/health");
+      assertEquals(byName.code, 0, byName.stderr);
     });
     await t.step("--quiet and MINIO_BROWSER", async () => {
       assertEquals(container.output.stdout + container.output.stderr, `zs3 ready ${url}\n`);

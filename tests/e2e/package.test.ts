@@ -230,6 +230,8 @@ async function testLibrary(t, project) {
       [`npx --no -- ${VITEST} with_vitest.spec.mjs`, /2 passed/],
       [`npx --no -- ${JEST} --runInBand --testRegex='jest_\\w+.cjs' 2>&1`, /Tests: +2 passed/],
       ["deno test -A with_deno.ts", /1 passed/],
+      ["TMPDIR=/dev/shm node --test with_node.mjs", /pass 1\n/],
+      ["TMPDIR=/dev/shm deno test -A --no-check with_deno.ts", /1 passed/],
       ["deno test -NRWES --no-check with_deno.ts", /1 passed/], // The server runs in the process.
     ]
   ) {

@@ -3,8 +3,8 @@
 import { assertEquals } from "@std/assert";
 import { blake3Hex } from "../../src/base/hashes/blake3.ts";
 import { endpointOf, TestUser } from "../support/actions.ts";
-import { openTestDatabase } from "../support/postgres.ts";
-import { Program } from "../support/program.ts";
+import { emptyDatabase, openTestDatabase, sql } from "../support/postgres.ts";
+import { Program, runProgram } from "../support/program.ts";
 import { until } from "../support/until.ts";
 
 const ROOT = { accessKeyId: "minioadmin", secretKey: "minioadmin" };
@@ -47,4 +47,15 @@ Deno.test("with PostgreSQL, all nodes free the block of a deleted object", {
   assertEquals((await user.s3("DELETE", "/bkt/deleted")).status, 204);
   await untilStored(["kept"]);
   assertEquals((await user.s3("GET", "/bkt/kept")).text, bodyOf("kept"));
+});
+
+Deno.test("a used node creates no tables in an empty database", { ignore: !url }, async () => {
+  await emptyDatabase(url);
+  const flags = ["--distributed", "--discovery=off", `--index=${url}`];
+  await using node = await Program.start({ flags });
+  await node.stop();
+  await emptyDatabase(url);
+  const { code, stderr } = await runProgram([...flags, "--port=0", `--data-dir=${node.dataDir}`]);
+  assertEquals([code, stderr.includes("restore its dump first")], [1, true], stderr);
+  assertEquals(await sql(url, "SELECT 1 FROM pg_tables WHERE schemaname = 'public'"), []);
 });

@@ -26,6 +26,7 @@ const releases = {
   "f50f774": await findRelease("f50f774"),
   "0.3.0": await findRelease("08be8c23"),
   "0.4.0": await findRelease("323d37fe"),
+  "0.5.0": await findRelease("19cf3e73"),
 };
 const environment = {
   ZS3_INDEX: url,

@@ -13,7 +13,7 @@ import { findProxyEnv } from "../../src/jobs/remote/proxy_variables.ts";
 import { RemoteError } from "../../src/jobs/remote/remote_error.ts";
 import { findTargetParts } from "../../src/jobs/remote/target_url.ts";
 import { SiteClients } from "../../src/jobs/replication/bucket/site_clients.ts";
-import { TargetStore } from "../../src/jobs/replication/target_store.ts";
+import { TargetStore } from "../../src/jobs/replication/targets/target_store.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
 import { allObjects } from "../../src/store/all_versions.ts";
 import type { ObjectStore } from "../../src/store/object_store.ts";

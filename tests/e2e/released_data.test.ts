@@ -1,10 +1,10 @@
 /** Opens the data that releases wrote before they were killed. See fixtures/write_release.ts. */
 
 import { existsSync } from "node:fs";
-import { rm } from "node:fs/promises";
-import { fileURLToPath } from "node:url";
 import * as s3 from "@aws-sdk/client-s3";
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
+import { testRestores } from "../contract/restore_suite.ts";
+import { extractDisks } from "../contract/restore_world.ts";
 import { endpointOf, TestUser } from "../support/actions.ts";
 import { AwsClient } from "../support/aws_client.ts";
 import { describeWithSettings } from "../support/describe_server.ts";
@@ -20,12 +20,11 @@ import {
   USER_SECRET,
 } from "../support/release_data.ts";
 import { TempDir } from "../support/temp_dir.ts";
-import { runTool } from "../support/tools.ts";
 import { until } from "../support/until.ts";
 
 const url = await openTestDatabase();
 
-for (const commit of ["08be8c23", "323d37fe"]) {
+for (const commit of ["08be8c23", "323d37fe", "19cf3e73"]) {
   for (const [deployment, { flags, targetPort }] of Object.entries(RELEASE_DEPLOYMENTS)) {
     const isPostgres = deployment === "postgres";
     Deno.test(
@@ -50,6 +49,9 @@ for (const commit of ["08be8c23", "323d37fe"]) {
           "the server serves all of it",
           () => assertServes(server, `${temp.path}/served.json`),
         );
+        if (deployment === "node") {
+          await step("the unpacked peer is recognized as a copy", () => confirmCopy(server));
+        }
         await step("replication continues", () => assertReplicates(server, target));
         await step("the unfinished upload can be completed", () => assertCompletes(server));
       },
@@ -66,20 +68,25 @@ for (const commit of ["08be8c23", "323d37fe"]) {
   });
 }
 
-Deno.test("data of 323d37fe: copies, a served folder, a cache and block disks", async ({ step }) => {
+for (const commit of ["323d37fe", "19cf3e73"]) {
+  Deno.test(`data of ${commit}: copies, a served folder, a cache and block disks`, ({ step }) =>
+    testDisks(commit, step));
+  for (const isMirror of [true, false]) {
+    const kind = { commit, isMirror, isWhole: true, hasPast: commit !== "323d37fe" };
+    Deno.test(`restores from the ${isMirror ? "mirror" : "S3 copy"} of ${commit}`, ({ step }) =>
+      testRestores(kind, step));
+  }
+}
+
+async function testDisks(commit: string, step): Promise<void> {
   await using cleanup = new AsyncDisposableStack();
-  const remove = () => rm(DISKS_ROOT, { recursive: true, force: true });
-  await remove();
-  await Deno.mkdir(DISKS_ROOT);
-  cleanup.defer(remove);
-  // Unlike `unpack`, tar keeps the modes and the exact times.
-  const archive = fileURLToPath(new URL("../fixtures/323d37fe_disks.tar.gz", import.meta.url));
-  await runTool({ path: "tar", version: "" }, ["xpf", archive, "-C", DISKS_ROOT]);
+  await extractDisks(commit, cleanup);
   await using offsite = await Program.start(DISKS_SERVERS.offsite);
   const environment = RELEASE_ENVIRONMENT;
 
+  const hasPast = commit !== "323d37fe";
   const sources = {
-    mirror: [`--from=${DISKS_ROOT}/mirror`],
+    mirror: [`--from=${DISKS_ROOT}/mirror`, ...(hasPast ? ["--detached"] : [])],
     "whole-server copy": [`--from=${offsite.url}/copy`, "--detached", ...REMOTE_KEYS],
   };
   for (const [name, flags] of Object.entries(sources)) {
@@ -87,12 +94,21 @@ Deno.test("data of 323d37fe: copies, a served folder, a cache and block disks", 
       await using temp = await TempDir.make();
       const dataDir = `${temp.path}/data`;
       await assertSucceeds(
-        ["replication", "restore", "--all", `--data-dir=${dataDir}`, ...flags],
+        [
+          ...(hasPast ? [] : ["replication"]),
+          "restore",
+          "--all",
+          `--data-dir=${dataDir}`,
+          ...flags,
+        ],
         environment,
       );
       await using server = await Program.start({ dataDir, environment });
       await assertServes(server, `${DISKS_ROOT}/home.json`);
     });
+    if (!hasPast) continue;
+    const source = flags.filter((flag) => flag !== "--detached");
+    await step(`the past of the ${name} restores`, () => assertRestoresPast(source));
   }
 
   await step("the server serves all of it, and both copies continue", async () => {
@@ -114,6 +130,8 @@ Deno.test("data of 323d37fe: copies, a served folder, a cache and block disks", 
       "verify",
       "--all",
       "--read",
+      // The mirror still has the file that was removed by hand.
+      ...(hasPast ? ["--delete-extra"] : []),
       `--port=${new URL(server.url).port}`,
     ]);
   });
@@ -123,7 +141,22 @@ Deno.test("data of 323d37fe: copies, a served folder, a cache and block disks", 
     await using server = await Program.start(DISKS_SERVERS.node);
     await assertServes(server, `${DISKS_ROOT}/node.json`);
   });
-});
+}
+
+async function assertRestoresPast(flags: string[]): Promise<void> {
+  await using temp = await TempDir.make();
+  const { at } = JSON.parse(await Deno.readTextFile(`${DISKS_ROOT}/past.json`));
+  const to = `${temp.path}/files`;
+  await assertSucceeds(
+    ["restore", "folder", `--at=${at}`, `--to=${to}`, ...flags],
+    RELEASE_ENVIRONMENT,
+  );
+  for (const key of ["edited", "deleted", "removed by hand"]) {
+    assertEquals(await Deno.readTextFile(`${to}/${key}`), `before: ${key}`);
+  }
+  assertEquals((await Deno.stat(`${to}/2023/by hand.txt`)).mode & 0o777, 0o600);
+  assertEquals((await Deno.stat(`${to}/empty`)).mode & 0o777, 0o750);
+}
 
 function assertChecks(dataDir: string, environment): Promise<void> {
   return assertSucceeds(["check", `--data-dir=${dataDir}`], environment);
@@ -146,6 +179,12 @@ async function assertServes(server: Program, description: string): Promise<void>
   const anonymous = new TestUser(endpointOf(server), undefined);
   assertEquals((await anonymous.s3("GET", "/photos/locked")).status, 200);
   assertEquals((await anonymous.s3("GET", "/photos/versions")).status, 403);
+}
+
+async function confirmCopy({ url }: Program): Promise<void> {
+  const { problemDetails } = await (await fetch(`${url}/_zs3/status`)).json();
+  assert(problemDetails.some(({ kind }) => kind === "cluster-unconfirmed"));
+  await assertSucceeds(["nodes", "confirm", `--port=${new URL(url).port}`]);
 }
 
 /** The target has versions, so an object that was sent twice would be listed twice. */

@@ -2,7 +2,7 @@
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { copyObject, findObstacle } from "../../src/jobs/remote/copy_object.ts";
-import { openCopy } from "../../src/jobs/remote/read_copy.ts";
+import { download } from "../../src/jobs/import/remote_read.ts";
 import type { RemoteBucket } from "../../src/jobs/remote/remote_bucket.ts";
 import { RemoteError } from "../../src/jobs/remote/remote_error.ts";
 import { S3Client } from "../../src/jobs/remote/s3_client.ts";
@@ -21,8 +21,8 @@ const MiB = 1024 * 1024;
 const KEYS = { accessKeyId: "access", secretKey: "secret" };
 
 async function readCopy(remote: RemoteBucket, key: string) {
-  using copy = await openCopy(remote, key);
-  return copy && await readAll(copy.body);
+  const copy = await remote.head(key);
+  return copy && await readAll(download({ remote, key }, copy));
 }
 
 async function failureOf(work: () => Promise<unknown>) {

@@ -1,6 +1,8 @@
 /** Tests adding, verifying and restoring a target that is busy or deviates in its responses. */
 
 import { assertEquals, assertRejects } from "@std/assert";
+import { Buffer } from "node:buffer";
+import { textElement, xmlDocument } from "../../src/jobs/remote/response_xml.ts";
 import { decodeWord, encodeWord } from "../../src/base/http/encoded_words.ts";
 import { toHeaderText } from "../../src/base/http/header_text.ts";
 import { rejectsChecksumMode, splitsEncodedWords, TITLE } from "../support/dialects.ts";
@@ -19,6 +21,23 @@ const TARGETS: Record<string, Quirk> = {
     if (memory.has(name)) return await next(request);
     memory.set(name, 1);
     return errorReply(503, "SlowDown");
+  },
+  "fails optional probes with status 500": (request, next) =>
+    (request.method === "PUT" && request.key.endsWith("/a/b")) ||
+      ("tagging" in request.query && request.key.endsWith("-probe"))
+      ? Promise.resolve(errorReply(500, "InternalError"))
+      : next(request),
+  async "starts each listing with an empty page"(request, next) {
+    const { "continuation-token": token, ...query } = request.query;
+    if (token?.startsWith("{")) return await next({ ...request, query: JSON.parse(token) });
+    if (token !== undefined || !query["list-type"]) return await next(request);
+    const content = textElement("IsTruncated", "true") +
+      textElement("NextContinuationToken", JSON.stringify(query));
+    return {
+      status: 200,
+      headers: {},
+      body: Buffer.from(xmlDocument("ListBucketResult", content)),
+    };
   },
   "rejects x-amz-checksum-mode": rejectsChecksumMode,
   "returns metadata in several encoded words": splitsEncodedWords,

@@ -183,7 +183,7 @@ test("adding a target again without a prefix keeps its prefixes", async () => {
 test("adding another prefix keeps the bandwidth limit", async () => {
   await add({ prefix: "a/", bytesPerSecond: 1_000_000 });
   assertEquals((await add({ prefix: "b/" })).json().target.bytesPerSecond, 1_000_000);
-  assertEquals((await add()).json().target.bytesPerSecond, undefined);
+  assertEquals((await add({ bytesPerSecond: 0 })).json().target.bytesPerSecond, undefined);
 });
 
 test("two servers that replicate to each other converge and stop", async () => {

@@ -6,10 +6,10 @@ import { silentLog } from "../../src/base/log.ts";
 import { DAY_MS } from "../../src/base/quantities.ts";
 import { BucketDestination } from "../../src/jobs/replication/bucket/bucket_destination.ts";
 import { copyObject } from "../../src/jobs/remote/copy_object.ts";
-import { DRILL_OBJECTS_MAX } from "../../src/jobs/replication/drill.ts";
-import { DRILL_RETRY_MS, Drills } from "../../src/jobs/replication/drills.ts";
-import { loadProgress, ProgressWriter } from "../../src/jobs/replication/progress.ts";
-import { changeProof, loadProof } from "../../src/jobs/replication/proof.ts";
+import { DRILL_OBJECTS_MAX } from "../../src/jobs/replication/verify/drill.ts";
+import { DRILL_RETRY_MS, Drills } from "../../src/jobs/replication/verify/drills.ts";
+import { loadProgress, ProgressWriter } from "../../src/jobs/replication/targets/progress.ts";
+import { changeProof, loadProof } from "../../src/jobs/replication/targets/proof.ts";
 import { patternBytes } from "../support/bytes.ts";
 import { flipByte } from "../support/flip_byte.ts";
 import { openLocalBucket } from "../support/local_bucket.ts";
@@ -136,18 +136,14 @@ Deno.test("a damaged copy is found and sent again", async ({ step }) => {
     await until(async () => (await report(source)).state === "current", "the first copy");
     await flipByte(path, 0);
 
-    await step("by verify --read, and status needs attention until that passes", async () => {
+    await step("by verify --read, which needs no second run", async () => {
       await assertRejects(() => run(source, "status", "--read"), Error, "--read is a flag of");
       assertEquals((await run(source, "verify", "photos")).code, 0);
       const { code, output } = await run(source, "verify", "photos", "--read");
       assertEquals(code, 1);
       assertMatch(output, /^different: k: its copy cannot be restored/);
+      assertMatch(output, /is now intact/);
       await until(() => isRepaired(source), "the repair");
-      assertMatch(
-        (await run(source, "status")).output,
-        /not yet\n.* keeps no past\n! .* failed a restore drill/,
-      );
-      assertMatch((await run(source, "verify", "photos", "--read")).output, /\(1 verified, 0 not/);
       assertMatch(
         (await run(source, "status")).output,
         / ago\n.* keeps no past\nnothing needs attention/,

@@ -2,7 +2,7 @@
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { MiB } from "../../src/base/limits.ts";
-import { readBack } from "../../src/jobs/import/read_back.ts";
+import { readBackCurrent } from "../../src/jobs/restore/read_back.ts";
 import { isOffline } from "../../src/jobs/remote/archived.ts";
 import { copyObject } from "../../src/jobs/remote/copy_object.ts";
 import { readSource, REMOTE_PART_BYTES } from "../../src/jobs/remote/source_bytes.ts";
@@ -112,7 +112,7 @@ Deno.test("features of AWS that affect a restore", async ({ step }) => {
       const query = { prefix: "", depth: "hash" };
       const [batch] = await Array.fromAsync(compareBucket(store, bucket, remote, query));
       assertEquals([batch.verified, batch.differences[0]?.kind], [0, "archived"]);
-      assertEquals((await readBack(remote, "k"))?.kind, "archived");
+      assertEquals((await readBackCurrent(remote, "k"))?.kind, "archived");
       await using restored = await restore(mock, "copy");
       assertEquals(restored.code, 1);
       assertMatch(restored.output, /^photos\/k.*Glacier.*aws s3api restore-object/m);

@@ -7,15 +7,19 @@ import { systemTimers, type Timers } from "../../src/base/async/timers.ts";
 import { LIMITS } from "../../src/base/limits.ts";
 import { silentLog } from "../../src/base/log.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
-import { ObjectStatuses } from "../../src/jobs/replication/object_status.ts";
-import { listProgress, loadProgress, ProgressWriter } from "../../src/jobs/replication/progress.ts";
+import { ObjectStatuses } from "../../src/jobs/replication/sync/object_status.ts";
+import {
+  listProgress,
+  loadProgress,
+  ProgressWriter,
+} from "../../src/jobs/replication/targets/progress.ts";
 import { Replication, type ReplicationOptions } from "../../src/jobs/replication/replication.ts";
 import { REPLICATION_QUEUE_STRETCH } from "../../src/jobs/replication/queue_limits.ts";
 import {
   PROBE_INTERVAL_MS,
   PROBE_STALE_MS,
 } from "../../src/jobs/replication/bucket/host_probes.ts";
-import type { TargetReport } from "../../src/jobs/replication/target_report.ts";
+import type { TargetReport } from "../../src/jobs/replication/sync/target_report.ts";
 import type { Store } from "../../src/store/store.ts";
 import { flipByte } from "../support/flip_byte.ts";
 import { openLocalBucket } from "../support/local_bucket.ts";
@@ -26,9 +30,9 @@ import { openRemote, startZs3 } from "../support/remote_targets.ts";
 import { runJob } from "../support/run_job.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { until } from "../support/until.ts";
-import { REPLICATION_CONCURRENCY } from "../../src/jobs/replication/key_copier.ts";
-import { REPLICATION_LARGE_BYTES_MIN } from "../../src/jobs/replication/queue_drain.ts";
-import { REPLICATION_SETTLE_MS } from "../../src/jobs/replication/replicator.ts";
+import { REPLICATION_CONCURRENCY } from "../../src/jobs/replication/sync/key_copier.ts";
+import { REPLICATION_LARGE_BYTES_MIN } from "../../src/jobs/replication/sync/queue_drain.ts";
+import { REPLICATION_SETTLE_MS } from "../../src/jobs/replication/sync/replicator.ts";
 
 const bucket = "photos";
 const META = { headers: {}, user: {}, tags: {}, acl: "private" };

@@ -2,12 +2,13 @@
 
 import { hash } from "node:crypto";
 import { assert, assertEquals, assertMatch, assertNotMatch } from "@std/assert";
-import { historyNameOf } from "../../src/jobs/replication/server/key_history.ts";
+import { historyNameOf } from "../../src/jobs/replication/format/key_history.ts";
 import {
   decodeDocument,
   encodeDocument,
-} from "../../src/jobs/replication/server/reserved_objects.ts";
+} from "../../src/jobs/replication/format/reserved_objects.ts";
 import type { OtherServer } from "../support/other_servers.ts";
+import { settleCopies } from "../support/past_copies.ts";
 import { startProviderMock } from "../support/provider_mock.ts";
 import { bucketLock, errorReply } from "../support/provider_quirks.ts";
 import {
@@ -286,6 +287,33 @@ Deno.test("the restore of a folder checks that folder, and its cost ignores the 
   ]);
 });
 
+Deno.test("a restore that the mirror can serve reads nothing off site", async () => {
+  await using target = await startProviderMock();
+  await using world = await openWorld(target);
+  const { source, temp } = world;
+  await world.copy();
+  await source.replication(target, "add", "--all", `--to=${temp.path}/mirror`);
+  const at = `--at=${new Date(await settleCopies(source)).toISOString()}`;
+  await source.must("PUT", "/photos/2023/a", "garbage");
+  await settleCopies(source);
+  target.requests.length = 0;
+  for (const flag of ["--dry-run", "--yes"]) {
+    const { output } = await world.run(
+      "restore",
+      "photos",
+      at,
+      flag,
+      `--port=${new URL(source.url).port}`,
+    );
+    assertMatch(output, /1 replaced, 4 unchanged.*no problems/);
+  }
+  // Replication sends the restored file. A reader would first ask for the target's versioning.
+  assertEquals(
+    target.requests.filter(({ key, query }) => "versioning" in query || /2023\/[b-e]/.test(key)),
+    [],
+  );
+});
+
 Deno.test("the command in the alert undoes a mass change that was made by hand", async () => {
   await using target = await startZs3();
   await using world = await openWorld(target);
@@ -332,6 +360,9 @@ for (
     await source.must("PUT", "/photos/late", "late", { "x-amz-tagging": "a=b" });
     await source.must("PUT", "/photos/later", "later");
     await source.settle();
+    // Markers have whole seconds, so one from the copy's first second might predate its past.
+    const nextSecondMs = Math.ceil((Date.now() + 1) / 1000) * 1000;
+    await until(() => Date.now() >= nextSecondMs, "the next second");
     const restoreBoth = async () => [
       await world.restore("all", "--detached"),
       await world.run("restore", "photos", `--from=${url}`, `--to=${temp.path}/out`),
@@ -362,14 +393,16 @@ for (
 
     // The server's own deletions since the manifest are no failures.
     await source.must("DELETE", "/photos/late");
+    await source.must("DELETE", "/photos/later");
     await source.must("DELETE", "/docs/a");
     Deno.removeSync(`${temp.path}/source/photos/2023/a`);
     await source.must("GET", "/photos?list-type=2");
     await source.settle();
     await source.replication(target, "verify", "--all", "--delete-extra");
-    assertEquals((await world.listKeys(/2023\/a/)).length, flags.includes("--deletions") ? 0 : 1);
-    if (!flags.includes("--keep")) await expectNamed(0, /2023\/a: not verified: .*deleted since/);
-    else for (const { output } of await restoreBoth()) assertMatch(output, COMPLETE);
+    assertEquals((await world.listKeys(/2023\/a/)).length, 0);
+    if (flags.includes("--keep")) {
+      for (const { output } of await restoreBoth()) assertMatch(output, COMPLETE);
+    } else await expectNamed(0, /2023\/a: not verified: .*deleted since[^]*later: .*on purpose/);
   });
 }
 

@@ -218,7 +218,9 @@ Deno.test("damage and lost files of the source do not reach the mirror", async (
   await Deno.remove(`${it.dataDir}/${bucket}/removed`);
   await it.store.delete({ bucket, key: "damaged" });
   await it.settle();
-  assertEquals(await it.verify(), ["extra removed"]);
+  assertEquals(await Deno.readTextFile(`${it.path}/${bucket}/removed`), "text");
+  const hasPassed = async () => (await it.verify()).length === 0;
+  await until(hasPassed, "the record of the removal");
 });
 
 Deno.test("an idle mirror is closed, and is not opened by checks", async () => {

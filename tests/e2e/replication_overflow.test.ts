@@ -5,13 +5,16 @@ import { existsSync } from "node:fs";
 import { SecretCipher } from "../../src/api/access/identities/secret_cipher.ts";
 import { systemTimers, type Timers } from "../../src/base/async/timers.ts";
 import { silentLog } from "../../src/base/log.ts";
-import { verifyPastPage } from "../../src/jobs/replication/past/verify_past.ts";
+import { verifyPastPage } from "../../src/jobs/replication/verify/verify_past.ts";
 import { limitQueues } from "../../src/jobs/replication/queue_limits.ts";
 import { Replicators } from "../../src/jobs/replication/replicators.ts";
 import { ConfiguredSecrets } from "../../src/api/access/identities/configured_secrets.ts";
 import { NO_META } from "../../src/jobs/import/remote_source.ts";
+import { ContentCheck } from "../../src/jobs/import/source_content.ts";
 import { Replication } from "../../src/jobs/replication/replication.ts";
+import { loadProgress } from "../../src/jobs/replication/targets/progress.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
+import { isInGap as hasGapAt } from "../../src/jobs/replication/past/bucket_past.ts";
 import { readPast } from "../support/past_copies.ts";
 import { createRemoteBucket, startZs3 } from "../support/remote_targets.ts";
 import { runJob } from "../support/run_job.ts";
@@ -29,7 +32,7 @@ async function takeMoment(): Promise<number> {
   return atMs;
 }
 
-async function openWorld() {
+async function openWorld(keepMs = 86_400_000, kinds = ["mirror", "S3"]) {
   const stack = new AsyncDisposableStack();
   const { path } = stack.use(await TempDir.make());
   const remote = stack.use(await startZs3());
@@ -40,7 +43,7 @@ async function openWorld() {
     openFileStore({ dataDir, ...(files && { files }), durability: "relaxed", onFault() {} });
   const store = stack.use(await openStore(dataDir));
   await store.createBucket(bucket, { owner: undefined, acl: "private" });
-  const all = { bucket: "*", keepMs: 86_400_000, rules: [{ prefix: "", copiesDeletions: true }] };
+  const all = { bucket: "*", keepMs, rules: [{ prefix: "", copiesDeletions: true }] };
   const declared = [
     { ...all, url: mirror, accessKeyId: "", secretKey: "" },
     {
@@ -49,7 +52,7 @@ async function openWorld() {
       accessKeyId: remote.accessKey,
       secretKey: remote.secretKey,
     },
-  ];
+  ].filter(({ url }) => kinds.includes(url === mirror ? "mirror" : "S3"));
   const [cipher, secrets] = [
     new SecretCipher(ADMIN, undefined),
     new ConfiguredSecrets(ADMIN, undefined),
@@ -75,8 +78,8 @@ async function openWorld() {
     await until(async () => {
       await runJob(job, store);
       reports = await job.report(bucket);
-      return reports.filter(({ state }) => state === "current").length === 2;
-    }, () => `two current copies: ${JSON.stringify(reports)}`);
+      return reports.filter(({ state }) => state === "current").length === kinds.length;
+    }, () => `current copies: ${JSON.stringify(reports)}`);
   }
   return {
     store,
@@ -141,6 +144,13 @@ Deno.test("moves, overflows and a removed target never make the past wrong", () 
     async function catchUp(): Promise<void> {
       await using job = world.openJob();
       await world.settle(job);
+      // An expiry follows each comparison. Stopping it can leave saved content without its record.
+      for (const target of await job.targets.list(bucket)) {
+        await until(async () => {
+          const { isBehind, past, comparedMs } = await loadProgress(store, bucket, target);
+          return !isBehind && past.expiredMs >= comparedMs;
+        }, "the end of the expiry");
+      }
       await note("settled");
     }
     /** Applies a limit to the queues, but does not drain them. */
@@ -180,11 +190,11 @@ Deno.test("moves, overflows and a removed target never make the past wrong", () 
         for (const [index, { phase, atMs, objects }] of moments.entries()) {
           const prefix = phase === "settled" ? "" : phase;
           const found = await readPast(source, prefix, atMs);
-          const isInGap = source.isUncertain(atMs);
+          const isInGap = hasGapAt(source.record, atMs);
           if (phase !== "settled") assertEquals(isInGap, phase !== "queued", phase);
           for (const key of Object.keys({ ...objects, ...found })) {
             if (!key.startsWith(prefix)) continue;
-            if (found[key] === "uncertain") uncertain.add(key);
+            if (["uncertain", "notKept"].includes(found[key])) uncertain.add(key);
             const isExact = phase === "settled" && !isInGap
               ? !key.startsWith("wanderer")
               : key === "untouched";
@@ -203,7 +213,8 @@ Deno.test("moves, overflows and a removed target never make the past wrong", () 
         const { findings } = await verifyPastPage(storage, "");
         const first = await verifyPastPage(storage, "", { bytesMax: 1 });
         const rest = await verifyPastPage(storage, first.next);
-        assert(rest.findings.length > 0 && findings.every(({ kind }) => kind === "verified"));
+        assertEquals(findings.filter(({ kind }) => kind !== "verified"), [], target.url);
+        assert(rest.findings.length > 0);
         assertEquals([...first.findings, ...rest.findings], findings);
       });
     }
@@ -226,3 +237,116 @@ Deno.test("a mirror that is emptied before its progress was stored is filled aga
   await Deno.remove(`${world.mirror}/${bucket}`, { recursive: true });
   await until(isFilled, "the second copy");
 });
+
+Deno.test("a copy without a past drops only the versions whose deletion was recorded", async () => {
+  await using world = await openWorld(0);
+  const { store } = world;
+  const put = (key: string, size: number) =>
+    store.put({
+      ...{ bucket, key, body: new Blob(["x".repeat(size)]).stream(), seal: () => NO_META },
+      ...(key === "encrypted" && { encryption: { kind: "aws:kms" } }),
+    });
+  // The fates of the versions of sizes 1 and 2, and the sizes that the copies must then have.
+  const cases = {
+    lost: ["lost", "lost", [3, 2, 1]],
+    encrypted: ["lost", "lost", [3, 2, 1]],
+    pruned: ["deleted", "kept", [3, 2]],
+    mixed: ["lost", "deleted", [3, 1]],
+    absent: ["deleted", "lost", [2]],
+  };
+  const fates = new Map();
+  // These objects are from before versioning, so they have no history on S3.
+  const early = { early: ["lost", "", [3, 1]], earlyDeleted: ["deleted", "", [3]] };
+  for (const [key, [fate]] of Object.entries(early)) {
+    fates.set({ ...await put(key, 1), versionId: "null" }, fate);
+  }
+  {
+    await using job = world.openJob();
+    await world.settle(job);
+  }
+  await store.updateBucket(bucket, { versioning: "Enabled" });
+  for (const [key, [first, second]] of Object.entries(cases)) {
+    fates.set(await put(key, 1), first).set(await put(key, 2), second);
+  }
+  Object.assign(cases, early);
+  {
+    await using job = world.openJob();
+    await world.settle(job);
+  }
+  for (const [it, fate] of fates) {
+    // A direct change of the index queues nothing.
+    if (fate === "lost") await store.index.change(it, () => ({ change: { remove: it.versionId } }));
+    if (fate === "deleted") await store.delete(it);
+  }
+  for (const key of Object.keys(cases)) if (key !== "absent") await put(key, 3);
+  await using job = world.openJob();
+  await world.settle(job);
+  for (const target of await job.targets.list(bucket)) {
+    using destination = await job.sites.open({ bucket, target });
+    await destination.usePast(async (storage) => {
+      for (const [key, [, , sizes]] of Object.entries(cases)) {
+        const { versions } = await (await storage.findKey(key)).listRestorable(0);
+        assertEquals(versions.map(({ info }) => info.size), sizes, `${key} in ${target.url}`);
+        for (const version of versions) {
+          using object = await version.open();
+          assertEquals(object.info.meta.encryption !== undefined, key === "encrypted");
+          await new ContentCheck(object).drain(() => object.body());
+        }
+      }
+    });
+  }
+});
+
+Deno.test("a write ends a queued deletion, so the copies outlive the loss of its object", async () => {
+  await using world = await openWorld(0);
+  const { store } = world;
+  const put = () =>
+    store.put({ bucket, key: "a", body: new Blob(["a"]).stream(), seal: () => NO_META });
+  await put();
+  {
+    await using job = world.openJob();
+    await world.settle(job);
+  }
+  await store.delete({ bucket, key: "a" });
+  await store.index.change(await put(), () => ({ change: { remove: "null" } }));
+  await using job = world.openJob();
+  await world.settle(job);
+  for (const target of await job.targets.list(bucket)) {
+    using destination = await job.sites.open({ bucket, target });
+    assert((await destination.usePast((storage) => storage.findKey("a"))).current, target.url);
+  }
+});
+
+for (const kind of ["mirror", "S3"]) {
+  Deno.test(`a lost version expires only after an answer: ${kind}`, async () => {
+    await using world = await openWorld(200, [kind]);
+    const { store } = world;
+    await store.updateBucket(bucket, { versioning: "Enabled" });
+    const put = (text: string) =>
+      store.put({ bucket, key: "a", body: new Blob([text]).stream(), seal: () => NO_META });
+    const [deleted, lost] = [await put("1"), await put("22")];
+    {
+      await using job = world.openJob();
+      await world.settle(job);
+    }
+    await store.index.change(lost, () => ({ change: { remove: lost.versionId } }));
+    await store.delete(deleted);
+    await using job = world.openJob();
+    const [target] = await job.targets.list(bucket);
+    const isKept = async () => {
+      await runJob(job, store);
+      using destination = await job.sites.open({ bucket, target });
+      const { versions } = await destination.usePast(async (storage) =>
+        (await storage.findKey("a")).listRestorable(0)
+      );
+      return versions.some(({ info }) => info.size === 2);
+    };
+    await until(async () => {
+      assert(await isKept());
+      return job.holds.listProblems().some(({ kind }) => kind === "unexplained-removal");
+    }, "a hold");
+    assert(await isKept());
+    await job.holds.accept(bucket);
+    await until(async () => !await isKept(), "the expiry");
+  });
+}

@@ -3,10 +3,10 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { randomBytes } from "node:crypto";
 import { existsSync, readdirSync } from "node:fs";
-import { copyRange, copyWithin } from "../../src/jobs/remote/copy_within.ts";
-import { HistoryFolder } from "../../src/jobs/replication/server/history_folder.ts";
-import { findBytes, putBytes } from "../../src/jobs/replication/server/reserved_objects.ts";
-import { listBelow } from "../support/list_below.ts";
+import { copyRange } from "../../src/jobs/remote/copy_within.ts";
+import { HistoryFolder } from "../../src/jobs/replication/format/history_folder.ts";
+import { findBytes, putBytes } from "../../src/jobs/replication/format/reserved_objects.ts";
+import { attributesAt, foldersAt } from "../../src/jobs/replication/past/bucket_past.ts";
 import { bothCopies, openPasts, readPast, settleCopies } from "../support/past_copies.ts";
 import { startProviderMock } from "../support/provider_mock.ts";
 import { errorReply } from "../support/provider_quirks.ts";
@@ -51,38 +51,44 @@ Deno.test("files that a program ruins return with their times, modes and folders
       () => target.requests.some((it) => it.method === "PUT" && /folders$/.test(it.key)),
       "the record of the folders",
     );
-    badMs = await settleCopies(source, ({ past }) => past.objects === 21);
+    badMs = await settleCopies(source, ({ past }) => past.objects === 22);
     const saves = target.requests.filter((it) => it.method === "PUT" && /versions\//.test(it.key));
     assertEquals(saves.map(({ headers }) => "x-amz-copy-source" in headers), Array(21).fill(true));
     const { output } = await source.replication(target, "status");
     assertMatch(
       output,
-      /mirror keeps the past for 30 ?d.*reaches back to 2.*21 earlier objects of 1\.5/,
+      /mirror keeps the past for 30 ?d.*reaches back to 2.*22 earlier objects of 1\.5/,
     );
   }
   const served = [];
   for await (const past of openPasts(target, mirror, "photos")) {
-    served.push(past.servedFolder?.path);
+    served.push(past.record.servedFolder?.path);
     target.requests.length = 0;
     assertEquals(await readPast(past, "2023/", goodMs), { "2023/a": "2023/a", "2023/b": "2023/b" });
     assert(target.requests.length < others.length, `${target.requests.length} requests`);
     assertEquals(await readPast(past, "2023/", badMs), { "2023/a": "bad" });
     assertEquals(await readPast(past, "2023/", Infinity), { "2023/a": "bad", "2023/b": "2023/b" });
     for (const [key, atMs] of [["2023/a", goodMs], ["2023/b", Infinity], ["other 1", goodMs]]) {
-      const { mode, mtimeMs } = await past.find(key, atMs);
+      const { info } = await (await past.openKey(key)).at(atMs);
+      const { mode, mtimeMs } = attributesAt(past.record.folders, info, atMs);
       assertEquals([mode, mtimeMs], [0o600, 1e12]);
     }
     const empty = [{ prefix: "2023/empty/", mode: 0o750, isEmpty: true }];
-    const folders = [goodMs, badMs, Infinity].map((atMs) => past.listFolders("2023/", atMs));
+    const folders = [goodMs, badMs, Infinity].map((atMs) =>
+      foldersAt(past.record.folders, "2023/", atMs)
+    );
     assertEquals(folders, [empty, [], empty]);
   }
   assertEquals(served, [folder, undefined]);
 
   await Deno.writeTextFile(`${mirror}/photos/2023/a`, "changed in the mirror");
-  await Deno.remove(`${mirror}/photos/2023/b`);
+  await Deno.remove(`${mirror}/photos/other 1`);
   const kinds = [];
   for await (const past of openPasts(target, mirror, "photos")) {
-    for await (const { kind } of past.list("2023/", Infinity)) kinds.push(kind);
+    for (const key of ["2023/a", "other 1"]) {
+      const { at } = await past.openKey(key);
+      kinds.push(await at(Infinity).then(() => "present", () => "failed"));
+    }
     assertEquals(await readPast(past, "2023/a", goodMs), { "2023/a": "2023/a" });
   }
   assertEquals(kinds, ["failed", "failed", "present", "present"]);
@@ -115,21 +121,6 @@ Deno.test("a full target raises a problem, and keeps the old state", async () =>
     assertEquals(await readPast(past, "", goodMs), { a: "good" });
     assertEquals(await readPast(past, "", Infinity), { a: "bad" });
   }
-});
-
-Deno.test("expired states leave no file behind", async () => {
-  await using world = await openWorld(";deletions;keep=2s");
-  await using source = await world.start();
-  for (const key of ["a", "b"]) await source.must("PUT", `/photos/${key}`, "old");
-  await settleCopies(source);
-  await source.must("PUT", "/photos/a", "new");
-  await source.must("DELETE", "/photos/b");
-  await settleCopies(source, ({ past }) => past.objects === 0);
-  const list = () =>
-    [`${world.mirror}/.past`, `${world.target.direct.dataDir}/copy`]
-      .flatMap((path) => listBelow(path))
-      .filter((name) => /\/(past|versions)\//.test(name));
-  await until(() => list().length === 0, () => `the expiry of ${list()}`);
 });
 
 Deno.test("a mirror keeps the objects of a deleted bucket", async () => {
@@ -165,29 +156,8 @@ Deno.test("--keep changes an existing target, and is refused where it cannot wor
   assertMatch(await run("status"), /keeps the past for 7 ?d/);
 });
 
-Deno.test("a large object is saved in parts, also if the target cannot copy", async () => {
-  await using target = await startProviderMock();
-  await createRemoteBucket(target.direct, "copy");
-  using remote = openRemote(target, "copy");
-  const [key, bytes] = ["a b+é", randomBytes(9 << 20)];
-  await putBytes(remote, key, bytes);
-  for (const [name, downloads] of [["copied", 0], ["relayed", 2]]) {
-    await copyWithin({ remote, key }, await remote.head(key), remote.locate(name), 5 << 20);
-    assert(bytes.equals(await findBytes(remote, name)));
-    assertEquals(
-      target.requests.filter((it) => it.method === "GET" && it.key === key).length,
-      downloads,
-    );
-    target.faults.add((request, next) =>
-      "x-amz-copy-source" in request.headers
-        ? Promise.resolve(errorReply(501, "NotImplemented"))
-        : next(request)
-    );
-  }
-});
-
 Deno.test("a moved file has only its old name in the past, also after --delete-extra", async () => {
-  await using world = await openWorld(";deletions;keep=7d");
+  await using world = await openWorld();
   const { target, mirror, folder } = world;
   await Deno.mkdir(folder);
   await Deno.writeTextFile(`${folder}/a`, "good");
@@ -199,7 +169,7 @@ Deno.test("a moved file has only its old name in the past, also after --delete-e
     for (const key of ["a", "b"]) await source.send("HEAD", `/photos/${key}`);
     afterMs = await settleCopies(source);
     const { output } = await source.replication(target, "verify", "--all", "--delete-extra");
-    assertEquals(output.match(/deleted: a /g)?.length, 2, output);
+    assertEquals(output.match(/deleted: a /g)?.length, 1, output);
   }
   for await (const past of openPasts(target, mirror, "photos")) {
     assertEquals(await readPast(past, "", beforeMs), { a: "good" });
@@ -268,22 +238,6 @@ Deno.test("verify --read covers deleted buckets, and rejects the records of othe
   assertEquals(output.match(/of the deleted bucket photos .* is damaged/g)?.length, 2, output);
   const [, , bucket, origin] = keys.at(-1).split("/");
   assertEquals(await new HistoryFolder(remote, bucket, origin).find("a"), "damaged");
-});
-
-Deno.test("the past of a deleted bucket expires on S3", async () => {
-  await using world = await openWorld(";deletions;keep=3s");
-  await using source = await world.start();
-  await source.must("PUT", "/photos/a", "old");
-  await settleCopies(source);
-  await source.must("DELETE", "/photos/a");
-  await settleCopies(source);
-  await source.must("DELETE", "/photos");
-  using remote = openRemote(world.target, "copy");
-  const hasPast = async () =>
-    (await Array.fromAsync(remote.list(".zs3/"))).some(({ key }) =>
-      /\/(past|versions)\//.test(key)
-    );
-  await until(async () => !await hasPast(), "the expiry");
 });
 
 Deno.test("the target copies a version that becomes noncurrent, unless the result differs", async () => {

@@ -10,7 +10,7 @@ import {
   assertStringIncludes,
   assertThrows,
 } from "@std/assert";
-import { listExpired } from "../../src/jobs/replication/server/server_state.ts";
+import { listExpired } from "../../src/jobs/replication/format/server_state.ts";
 import { parseConfig } from "../../src/server/config/config.ts";
 import { administrator, allow, endpointOf, makeUserAs } from "../support/actions.ts";
 import { startProviderMock } from "../support/provider_mock.ts";

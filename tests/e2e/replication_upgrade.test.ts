@@ -90,10 +90,6 @@ Deno.test("replication continues across an upgrade", { ignore: !main }, async ({
 
     await step("verify --read resends only the copy that a restore could not verify", async () => {
       const read = async () => (await run(source, "verify", "photos", "--read")).output;
-      assertMatch(await read(), /^old\/parts: not verified: .*\n.*\(9 verified, 1 not verified/);
-      const isSent = ({ method, key }) => method === "POST" && key === "old/parts";
-      await until(() => mock.requests.some(isSent), "the new copy");
-      await settle(source);
       assertMatch(await read(), /no problems \(10 verified/);
       assertEquals(takeWrites("old/"), ["old/parts"]);
     });

@@ -2,11 +2,11 @@
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { MiB } from "../../src/base/limits.ts";
-import { copyObject, findOrigin } from "../../src/jobs/remote/copy_object.ts";
-import { originalOf } from "../../src/jobs/remote/marker.ts";
+import { copyObject } from "../../src/jobs/remote/copy_object.ts";
+import { originalOf, originOf } from "../../src/jobs/remote/marker.ts";
 import { readSource, REMOTE_PART_BYTES } from "../../src/jobs/remote/source_bytes.ts";
 import { uploadObject } from "../../src/jobs/remote/upload_object.ts";
-import { verifyBatch } from "../../src/jobs/replication/verify_batch.ts";
+import { verifyBatch } from "../../src/jobs/replication/verify/verify_batch.ts";
 import { ADOPTED_HASH_BYTES_MAX } from "../../src/standalone/catalog/file_reconciler.ts";
 import { md5, patternBytes } from "../support/bytes.ts";
 import { flipByte } from "../support/flip_byte.ts";
@@ -86,7 +86,7 @@ Deno.test("verifying a copy", async ({ step }) => {
   await step("a copy with the marker of release 0.3.0 is not sent again", async () => {
     await restore("earlier", `${"e".repeat(32)}-1`, patternBytes(100));
     using object = await store.open({ bucket, key: "earlier" });
-    const marker = originalOf(object.info, await findOrigin(store, bucket));
+    const marker = originalOf(object.info, originOf(await store.findBucket(bucket)));
     const bytes = await readSource(store, object, remote.signal);
     await uploadObject(remote, { info: object.info, bytes, marker, replaces: undefined });
     assertEquals((await remote.head("earlier"))?.marker?.hash, undefined);

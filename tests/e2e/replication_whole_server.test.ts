@@ -105,7 +105,7 @@ for (const [name, flags] of Object.entries(DEPLOYMENTS)) {
     await next.settle();
     const uploads = target.requests.filter(({ method }) => method === "PUT" || method === "POST")
       .map(({ bucket, key }) => `/${bucket}/${key}`).filter((path) =>
-        !/probe|\/\.zs3\/(owner|state|.*(keys|complete|manifest))/.test(path)
+        !/probe|\/\.zs3\/(owner|state|.*(keys|complete|manifest|folders$|census$))/.test(path)
       );
     // The comparison and the queue can both reach the new key. If the comparison is first, it
     // records the key's arrival in the past. The later PUT of the object is refused.

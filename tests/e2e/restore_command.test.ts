@@ -119,6 +119,7 @@ Deno.test("zs3 restore on a single server", async (t) => {
     assertMatch(await zs3("restore bkt/typo --yes", 1), /no copy has it/);
     assertMatch(await zs3("restore bkt --at=10d --yes", 1), /reach back to/);
     assertMatch(await zs3(`restore bkt --yes --from=${dir}/disk`, 1), /not a target/);
+    assertMatch(await zs3(`restore bkt --from=${url}/copy/typo --to=${dir}/none`, 1), /is empty/);
     const body = JSON.stringify({ bucket: "bkt", to: `${dir}/named` });
     assertEquals((await world.server.send("POST", "/_zs3/restore", body, COMMAND)).status, 400);
     const unsigned = await fetch(`${world.server.url}/_zs3/restore`, {
@@ -285,6 +286,20 @@ Deno.test("zs3 restore reports success only for the requested state", async (t) 
     assertEquals(await get("/music/song"), "la");
   });
 
+  await t.step({
+    name: "an administrator's --to gives the files to the folder's owner",
+    ignore: Deno.uid() !== 0,
+    async fn() {
+      Deno.mkdirSync(`${dir}/theirs`);
+      Deno.chownSync(`${dir}/theirs`, 1234, 1234);
+      await zs3(`restore bkt --to=${dir}/theirs`);
+      assertEquals(["sub", "sub/a"].map((it) => Deno.statSync(`${dir}/theirs/${it}`).uid), [
+        1234,
+        1234,
+      ]);
+    },
+  });
+
   await t.step("a surviving folder does not get the old names of renamed files", async () => {
     Deno.renameSync(`${dir}/disk/opened`, `${dir}/disk/renamed`);
     Deno.mkdirSync(`${dir}/disk/later`);
@@ -299,7 +314,9 @@ Deno.test("zs3 restore reports success only for the requested state", async (t) 
       assertEquals(existsSync(`${dir}/disk/opened`), false);
       assertEquals(await get("/disk/touched"), "touched");
     }
-    await zs3("restore disk/opened --yes");
+    // A renamed file is not lost, so its old name needs a time.
+    await settle();
+    await zs3(`restore disk/opened ${start} --yes`);
     assertEquals(await get("/disk/opened"), "opened");
     await settle();
   });
@@ -333,10 +350,26 @@ Deno.test("zs3 restore reports success only for the requested state", async (t) 
       return serverTargets.find((it) => it.url === `${url}/copy`).state === "current";
     }, "the off-site copy");
     const line = `restore bkt --at=${new Date().toISOString()} --yes`;
-    assertMatch(await zs3(`${line} --from=${dir}/mirror`, 1), /sub\/a: .* has not reached/);
+    assertMatch(
+      await zs3(`${line} --from=${dir}/mirror`),
+      /sub\/a: not verified: it was left alone/,
+    );
     assertMatch(await zs3(line), /0 replaced, 1 unchanged.*no problems/);
     assertEquals(await get("/bkt/sub/a"), "wanted");
   });
+
+  await t.step(
+    "one refill returns the previous content of a change that was not copied",
+    async () => {
+      await until(() => read(`${dir}/data/bkt/sub/a`) === "wanted", "the file");
+      Deno.renameSync(`${dir}/data/bkt`, `${dir}/dead-bkt`);
+      assertMatch(
+        await zs3(`restore bkt --yes --from=${dir}/mirror`),
+        /sub\/a: .* previous content/,
+      );
+      assertEquals(await get("/bkt/sub/a"), "old");
+    },
+  );
 });
 
 Deno.test("zs3 restore weighs what each source knows about a time", async (t) => {
@@ -380,7 +413,7 @@ Deno.test("zs3 restore weighs what each source knows about a time", async (t) =>
   );
 
   await t.step(
-    "a local version fills a gap in the past, but not with its predecessor",
+    "a local version fills a gap in the past, and its predecessor is named as older",
     async () => {
       const times = [];
       for (const text of ["first", "second", "third"]) {
@@ -403,10 +436,10 @@ Deno.test("zs3 restore weighs what each source knows about a time", async (t) =>
       Deno.writeTextFileSync(`${dir}/data/versioned/a`, "edited by hand");
       await get("/versioned/a");
       assertMatch(
-        await zs3(`restore versioned/a --at=${now.toISOString()} --yes`, 1),
-        /not reached/,
+        await zs3(`restore versioned/a --at=${now.toISOString()} --yes`),
+        /versioned\/a: not verified: .* older than asked/,
       );
-      assertEquals(await get("/versioned/a"), "edited by hand");
+      assertEquals(await get("/versioned/a"), "third");
     },
   );
 });
@@ -429,20 +462,26 @@ Deno.test("zs3 restore claims no state for a time that the server did not see", 
 
   await t.step("changes while it was stopped are uncertain until it notices them", async () => {
     await world.server[Symbol.asyncDispose]();
+    const stopMs = Date.now();
+    await until(() => {
+      Deno.writeTextFileSync(`${dir}/clock`, "tick");
+      return Deno.statSync(`${dir}/clock`).mtime.getTime() > stopMs;
+    }, "the coarse clock of the file system");
     for (const name of ["added", ...edited]) Deno.writeTextFileSync(`${dir}/disk/${name}`, "newer");
     Deno.removeSync(`${dir}/disk/removed`);
     const stopped = await takeTime();
     world.server = await world.start();
-    await zs3(`restore disk/edited0 ${stopped} --yes`, 1);
+    assertMatch(
+      await zs3(`restore disk/edited0 ${stopped} --yes`),
+      /not verified: it was left alone/,
+    );
     assertEquals(await get("/disk/edited0"), "newer");
     await settle();
     for (const [index, from] of copies.entries()) {
       const to = `${dir}/out${index}`;
-      const output = await zs3(`restore disk ${stopped} --from=${from} --to=${to}`, 1);
-      for (const key of ["added", "edited0", "removed"]) {
-        assertMatch(output, new RegExp(`disk/${key}: its state at that time is uncertain`));
-      }
-      assertEquals(readdirSync(to), ["untouched"]);
+      const output = await zs3(`restore disk ${stopped} --from=${from} --to=${to} --json`);
+      assertMatch(output, /"older":21.*disk\/added","reason":"its state at that time is uncertain/);
+      assertEquals(readdirSync(to).sort(), [...edited, "removed", "untouched"].sort());
       await zs3(`restore disk ${before} --from=${from} --to=${to}`);
       assertEquals([read(`${to}/edited0`), read(`${to}/removed`)], ["old", "old"]);
     }
@@ -491,7 +530,7 @@ for (const kind of ["peers", "PostgreSQL"]) {
     const at = await settle();
     await put("/bkt/a", "garbage");
     await settle();
-    assertMatch(await zs3(`restore bkt ${at} --yes`), /is saved in[^]*1 replaced/);
+    assertMatch(await zs3(`restore bkt ${at} --yes`), /1 replaced.*no problems/);
     assertEquals(await get("/bkt/a"), "good");
   });
 }
@@ -522,7 +561,7 @@ for (const [kind, keep] of [["mirror", "off"], ["copy", "30d"]]) {
     await world.server[Symbol.asyncDispose]();
     Deno.removeSync(`${dir}/data`, { recursive: true });
     Deno.removeSync(`${dir}/ro/song`);
-    const remarks = keep === "off" ? [/keeps no past/] : [/once.* stays out/, /twice.* marker/];
+    const remarks = keep === "off" ? [/keeps no past/] : [/once.* stays out/, /twice.* stays out/];
     const trialOutput = await zs3(trial);
     for (const remark of remarks) assertMatch(trialOutput, remark);
     // A second run must not take the partly filled folder for a survivor.
@@ -611,15 +650,13 @@ for (const kind of ["mirror", "copy"]) {
     assertMatch(await zs3(`${line} --json`, 1), /add --yes .* or --detached for a trial/);
     assertMatch(
       await zs3(`${line} --dry-run`),
-      /^bkt: 4 objects[^]*^would import up to 10 objects/m,
+      /^bkt: 2 objects[^]*^would restore up to 7 objects/m,
     );
     assertEquals(existsSync(`${dir}/data`), false);
 
     Deno.chmodSync(`${dir}/disk/a`, 0o600);
     assertMatch(await zs3(`${line} ${at} --yes`), /disk\/a: not verified: .* but is 600/);
-    const saved = readdirSync(`${dir}/data/.replaced`, { recursive: true, withFileTypes: true })
-      .filter((it) => it.isFile() && read(`${it.parentPath}/${it.name}`) === "garbage");
-    assertEquals(saved.length, 2);
+    assertEquals(existsSync(`${dir}/data/.replaced`), false);
     world.server = await world.start();
     for (const path of paths) assertEquals(await get(path), "good", path);
     assertEquals((await get("/docs?versions&prefix=a")).match(/<Version>/g).length, 3);

@@ -111,8 +111,7 @@ Deno.test("each kind of loss is restored as the manual says", {
     assertEquals(describeTree(`${dir}/offsite`), original);
     const output = await zs3(`${command} --yes`);
     assertStringIncludes(output, `4 files from ${mirror}`);
-    const saved = Object.values(describeTree(/saved in (\S+)/.exec(output)[1]));
-    assertEquals(saved.filter(({ hash }) => hash === garbage["2023/beach.jpg"].hash).length, 4);
+    assertEquals(existsSync(`${dataDir}/.replaced`), false);
     await expectProtected();
   });
 

@@ -18,6 +18,7 @@ const first = await findRelease("b3b3913");
 const second = await findRelease("f50f774");
 const third = await findRelease("08be8c23");
 const fourth = await findRelease("323d37fe");
+const fifth = await findRelease("19cf3e73");
 const Bucket = "upgrade";
 
 /** Three nodes with fixed ports and data directories, each of which can run any release. */
@@ -123,7 +124,12 @@ function bodyOf(key) {
 }
 
 for (
-  const [release, main] of Object.entries({ "f50f774": second, "0.3.0": third, "0.4.0": fourth })
+  const [release, main] of Object.entries({
+    "f50f774": second,
+    "0.3.0": third,
+    "0.4.0": fourth,
+    "0.5.0": fifth,
+  })
 ) {
   Deno.test(`a cluster of ${release} serves and repairs while it is upgraded node by node`, {
     ignore: main === undefined,

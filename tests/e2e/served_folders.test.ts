@@ -45,6 +45,13 @@ function write(folder: string, names: readonly string[]): void {
   }
 }
 
+/** Gives two files equal times, and waits until zs3 no longer treats them as just changed. */
+async function makeTwins(a: string, b: string): Promise<void> {
+  const ctimeOf = (path: string) => Deno.statSync(path).ctime.getTime();
+  do for (const path of [a, b]) Deno.utimeSync(path, 1e9, 1e9); while (ctimeOf(a) !== ctimeOf(b));
+  await until(() => Date.now() - ctimeOf(a) > 2_000, "the files to age");
+}
+
 /** Describes every entry with the times that any change would alter. */
 function snapshot(path: string): unknown {
   const { isDirectory, mtime, ctime, size } = Deno.lstatSync(path);
@@ -227,6 +234,7 @@ Deno.test("unplugged and swapped disks are outages, also at a start", { ignore }
   await using temp = await TempDir.make();
   const at = (name: string) => `${temp.path}/${name}`;
   write(temp.path, ["disk1/same", "disk1/one", "disk2/same", "disk3/Music/song"]);
+  await makeTwins(at("disk1/same"), at("disk2/same"));
   for (const name of ["m1", "m2", "m3"]) await Deno.mkdir(at(name));
   const plug = (disk: number, to: number, ...options: string[]) =>
     Mount.at(at(`m${to}`), ["--bind", ...options, at(`disk${disk}`)]);
@@ -255,6 +263,9 @@ Deno.test("unplugged and swapped disks are outages, also at a start", { ignore }
   assertEquals(await client.put("one", "new", "text"), "ServiceUnavailable");
   const { code, stdout } = await status(program);
   assertEquals([code, stdout.match(/until its disk is back at/g)?.length], [1, 3]);
+  assertEquals(stdout.match(/zs3 restore \w+ --to=\S+/g), [
+    `zs3 restore music --to=${at("m3/Music")}`,
+  ]);
   assertEquals([...Deno.readDirSync(at("m1"))], []);
   {
     await using _swapped = await plug(1, 2);
@@ -395,3 +406,36 @@ Deno.test(
     }
   },
 );
+
+Deno.test("a mirror on mergerfs works, or is refused with the cause", {
+  ignore: ignore || !mergerfs,
+}, async () => {
+  await using temp = await TempDir.make();
+  await using program = await Program.start({ flags: ["--buckets=photos"] });
+  using client = new ObjectClient(program);
+  await client.put("photos", "key", "text");
+  await using mounts = new AsyncDisposableStack();
+  for (const cache of ["off", "partial"]) {
+    const [disk, pool] = [`${temp.path}/disk-${cache}`, `${temp.path}/${cache}`];
+    for (const path of [disk, pool]) Deno.mkdirSync(path);
+    await runTool(mergerfs, ["-o", `use_ino,cache.files=${cache},minfreespace=1M`, disk, pool]);
+    mounts.defer(async () =>
+      void await new Deno.Command("umount", { args: ["-l", pool] }).output()
+    );
+    const port = `--port=${new URL(program.url).port}`;
+    const { code, stderr } = await runProgram([
+      "replication",
+      "add",
+      "--all",
+      `--to=${pool}`,
+      port,
+    ]);
+    // Later releases of mergerfs can map files without the cache.
+    if (code === 0) await until(() => existsSync(`${disk}/photos/key`), "the copy");
+    else {
+      assertMatch(stderr, /cannot hold a mirror.*cache\.files=partial/);
+      assertEquals([cache, ...Deno.readDirSync(disk)], ["off"]);
+    }
+  }
+  await program.stop();
+});

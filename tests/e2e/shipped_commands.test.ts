@@ -81,6 +81,19 @@ Deno.test("every command works as it is shipped", { ignore: !canRunUnprivileged(
   await t.step("replication and restores", () => testReplication(zs3, server, dir, target.url));
   await t.step("MinIO's volume", () => testVolume(zs3, dir));
   await t.step("repair", () => testRepair(zs3, dir));
+  await t.step("rekey", async () => {
+    const keys = ["new", "old"].map((name) => `${name}:${btoa(name.padEnd(32))}`);
+    await using keyed = await zs3.serve(
+      `${dir}/keyed`,
+      "--buckets=photos",
+      `--encryption-keys=${keys}`,
+    );
+    await clientOf(keyed.url).must("PUT", "/photos/beach", TEXT, {
+      "x-amz-server-side-encryption": "aws:kms",
+      "x-amz-server-side-encryption-aws-kms-key-id": "old",
+    });
+    assertMatch(await zs3.run("rekey old"), /^moved 1 version from old to new\ncopies need old /);
+  });
   await t.step("nodes", () => testNodes(zs3, dir));
 
   await t.step("no action lacks a test", () => {
@@ -184,7 +197,10 @@ async function testReplication(
   for (const [scope, to] of copies) await zs3.run(`replication add ${scope} --to=${to}`);
   await untilCopied(server.url);
   const listed = await zs3.run("replication list");
+  assertMatch(await zs3.run(`restore ${server.dataDir}/photos/beach --list`), /bytes \(current\)/);
   assertMatch(await zs3.run("replication status"), /current/);
+  assertMatch(await zs3.run("replication accept"), /nothing to accept/);
+  assertMatch(await zs3.run("replication expire --all"), /there is nothing to expire/);
   for (const [scope, to] of copies) {
     assertStringIncludes(listed, to);
     assertMatch(
@@ -193,6 +209,9 @@ async function testReplication(
     );
     assertStringIncludes(await zs3.run(`replication remove ${scope} --to=${to}`), `removed ${to}`);
   }
+  await zs3.run(`replication add photos --to=${dir}/own`);
+  assertMatch(await zs3.run("replication expire photos"), /there is nothing to expire/);
+  await zs3.run("replication remove photos");
   await server.stop();
   const commands = copies.map(([scope, from]) => `replication restore ${scope} --from=${from}`);
   commands.push(`restore --all --detached --from=${dir}/mirror`);
@@ -274,6 +293,7 @@ async function testNodes(zs3: Shell, dir: string): Promise<void> {
     await zs3.run(`nodes safe-to-stop ${host}`),
     RegExp(`^it is safe to stop ${host}\n- `),
   );
+  assertMatch(await zs3.run("nodes confirm"), /^nothing was accepted/);
   await zs3.run(`nodes remove ${host} --force`);
   const health = () => fetch(`${first.url}/_zs3/health`, { method: "HEAD" });
   await until(async () => (await health()).status === 503, "the node to leave");

@@ -120,6 +120,8 @@ export class FaultyDisk {
       makeDirectory: (path, mode) => (this.#step(`mkdir ${path}`), files.makeDirectory(path, mode)),
       findAccess: (path) => (this.#step(`stat ${path}`), files.findAccess(path)),
       setMode: (path, mode) => (this.#step(`chmod ${path}`), files.setMode(path, mode)),
+      findDetails: (path) => files.findDetails(path),
+      symlink: (target, path) => (this.#step(`symlink ${path}`), files.symlink(target, path)),
       setOwner: (path, ...ids) => (this.#step(`chown ${path}`), files.setOwner(path, ...ids)),
       setMtime: (path, mtime) => (this.#step(`utime ${path}`), files.setMtime(path, mtime)),
       readDirectory: (path) => (this.#step(`readdir ${path}`), files.readDirectory(path)),

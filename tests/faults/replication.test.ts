@@ -5,7 +5,7 @@
  */
 
 import { assert, assertEquals } from "@std/assert";
-import { openCopy } from "../../src/jobs/remote/read_copy.ts";
+import { download } from "../../src/jobs/import/remote_read.ts";
 import { RemoteBucket } from "../../src/jobs/remote/remote_bucket.ts";
 import { RemoteError } from "../../src/jobs/remote/remote_error.ts";
 import { md5, patternBytes } from "../support/bytes.ts";
@@ -52,8 +52,8 @@ async function change(source: RemoteBucket, round: number, random: SeededRandom)
 async function contentOf(remote: RemoteBucket) {
   const objects = [];
   for await (const { key } of remote.list("")) {
-    using copy = await openCopy(remote, key);
-    const hash = copy && md5(await readAll(copy.body));
+    const copy = await remote.head(key);
+    const hash = copy && md5(await readAll(download({ remote, key }, copy)));
     const user = (await remote.head(key))?.meta.user;
     objects.push({ key, hash, user, tags: await remote.findTags(key) });
   }

@@ -132,7 +132,7 @@ Deno.test("both copies return earlier moments, although the server is killed", (
       for await (const source of openPasts(target, mirror, bucket)) {
         for (const [index, { atMs, objects }] of moments.entries()) {
           const found = await readPast(source, "", atMs);
-          if (index === chosen) kept.push(found);
+          if (index === chosen) kept.push(await readPast(source, "", atMs, true));
           for (const key of KEYS) {
             const states = moments.map((moment) => moment.objects[`${bucket}/${key}`]);
             const expected = objects[`${bucket}/${key}`];

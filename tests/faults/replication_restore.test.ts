@@ -210,7 +210,11 @@ Deno.test("every copy restores the server after kills of the source", async ({ s
         ...environment,
         ZS3_DURABILITY: "relaxed",
       });
-      assertMatch(output, /: no problems \(/);
+      // Without a past, nothing tells a copied deletion since the manifest from a loss.
+      const doubts = output.match(/^.*: not verified: .*/gm) ?? [];
+      for (const line of doubts) assertMatch(line, /deleted on purpose|it was deleted since/);
+      if (doubts.length === 0) assertMatch(output, /: no problems \(/);
+      else assertMatch(output, / 0 left out, 0 failed/);
       const flags = [`--data-dir=${dataDir}`, "--port=0", "--host=127.0.0.1", "--console-port=off"];
       await using restored = await startServer(parseConfig(flags, ENVIRONMENT));
       const actual = await readAnswers(restored.url, ADMIN);

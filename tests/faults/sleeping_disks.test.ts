@@ -150,7 +150,10 @@ Deno.test({
       assertEquals((await client.list("slow")).length, 42);
       await program.stop();
     }
-    await mount.unmount(); // This empties the caches.
+    // An unmount leaves the cached data if another test's mount namespace has inherited the mount.
+    const evict = 'sync -f . && for name; do dd if="$name" iflag=nocache count=0; done';
+    await runTool({ path: "sh" }, ["-ec", evict, "sh", ...names, "large"], { cwd: disk });
+    await mount.unmount(); // This empties the other caches.
     await mount.again();
     await using program = await Program.start(options);
     cleanup.defer(() => daemon.kill("SIGCONT"));
@@ -159,7 +162,7 @@ Deno.test({
 
     daemon.kill("SIGSTOP");
     try {
-      let answered = 0;
+      const answers: string[] = [];
       const range = new s3.GetObjectCommand({
         Bucket: "slow",
         Key: "large",
@@ -170,7 +173,7 @@ Deno.test({
         client.send(range).then(({ Body }) => Body.transformToString()),
         client.put("slow", "new/key", large),
         client.delete("slow", "album/one"),
-      ].map((request) => request.finally(() => answered++)));
+      ].map((request) => request.then((text) => (answers.push(text), text))));
       using other = new ObjectClient(program);
       for (let round = 0; round < 10; round++) {
         const health = await fetch(`${program.url}/_zs3/health`, {
@@ -180,7 +183,7 @@ Deno.test({
         assertEquals(await other.put("other", "key", large), "ok");
         assert(await other.get("other", "key") === large);
       }
-      assertEquals(answered, 0);
+      assertEquals(answers, []);
       daemon.kill("SIGCONT");
       assertEquals(await waiting, [...names, "0123456789", "ok", "ok"]);
     } finally {

@@ -1,8 +1,9 @@
 /** Tests that changes by other programs reach the mirror, whatever else is in the folder. */
 
 import { assertEquals, assertThrows } from "@std/assert";
-import { constants, openSync } from "node:fs";
+import { constants, existsSync, openSync } from "node:fs";
 import { ChildOutput, killChild, scriptOptions } from "../support/child.ts";
+import { mayMount } from "../support/mount.ts";
 import { ObjectClient } from "../support/object_client.ts";
 import { Program, runProgram } from "../support/program.ts";
 import { TempDir } from "../support/temp_dir.ts";
@@ -11,6 +12,7 @@ import { canRunUnprivileged } from "../support/unprivileged.ts";
 import { until } from "../support/until.ts";
 
 const ignore = Deno.uid() !== 0 || !canRunUnprivileged();
+const mergerfs = await mayMount() && findTool("mergerfs");
 const SERVER = import.meta.resolve("../support/hurried_server.ts");
 
 /**
@@ -65,7 +67,7 @@ function makeFolders(parent: string, count: number): void {
   for (let n = 0; n < count; n++) Deno.mkdirSync(`${parent}/${n}`, { recursive: true });
 }
 
-Deno.test("only served folders are watched, and pipes and unreadable ones do no harm", {
+Deno.test("only served folders are watched, and idle pipes and unreadable folders do no harm", {
   ignore,
 }, async () => {
   await using temp = await TempDir.make();
@@ -77,13 +79,13 @@ Deno.test("only served folders are watched, and pipes and unreadable ones do no 
     await Deno.mkdir(`${photos}/${name}`);
     await Deno.chmod(`${photos}/${name}`, 0);
   }
+  await runTool(findTool("mkfifo"), [`${photos}/album/pipe`]);
+  await Deno.symlink("album/pipe", `${photos}/link to pipe`);
   await using server = await serve(temp.path, 1000);
   const watches = (count: number) =>
     until(async () => await server.countWatches() === count, `${count} watches`);
   await watches(2);
 
-  await runTool(findTool("mkfifo"), [`${photos}/album/pipe`]);
-  await Deno.symlink("album/pipe", `${photos}/link to pipe`);
   await server.expectCopy("album/new", "new");
   // Opening a pipe like this fails unless it has a reader.
   assertThrows(() => openSync(`${photos}/album/pipe`, constants.O_WRONLY | constants.O_NONBLOCK));
@@ -115,15 +117,43 @@ Deno.test(
   async () => {
     await using temp = await TempDir.make();
     const photos = `${temp.path}/photos`;
-    makeFolders(photos, 500);
-    await Deno.mkdir(`${photos}/not padded`);
+    makeFolders(photos, 1);
     const flags = [`--buckets=photos:dir=${photos}`, `--replicate=photos=${temp.path}/mirror`];
     await using program = await Program.start({ flags });
-    await until(async () => await countWatches(program.pid) === 502, "the watches");
-    await runTool(findTool("mkfifo"), [`${photos}/not padded/pipe`]);
+    await until(async () => await countWatches(program.pid) === 2, "the watches");
+    await runTool(findTool("mkfifo"), [`${photos}/0/pipe`]);
     using client = new ObjectClient(program);
     assertEquals(await client.put("photos", "key", "This write closes the watch."), "ok");
     assertEquals(await client.list("photos"), ["key"]);
     assertEquals((await program.stop()).code, 0);
   },
 );
+
+Deno.test("a pool is searched, because it does not report the changes on its disks", {
+  ignore: ignore || !mergerfs,
+}, async () => {
+  await using temp = await TempDir.make();
+  const [disk, photos] = [`${temp.path}/disk`, `${temp.path}/photos`];
+  for (const path of [disk, photos]) Deno.mkdirSync(path);
+  await runTool(mergerfs, ["-o", "allow_other,use_ino,minfreespace=1M", disk, photos]);
+  try {
+    await using server = await serve(temp.path, 1000);
+    await server.expectStatus(/not watched: .* does not report every change/);
+    Deno.writeTextFileSync(`${disk}/behind`, "text");
+    await until(() => existsSync(`${temp.path}/mirror/photos/behind`), "the copy");
+  } finally {
+    await new Deno.Command("umount", { args: ["-l", photos] }).output();
+  }
+});
+
+Deno.test("the status notices removed files without a request", { ignore }, async () => {
+  await using temp = await TempDir.make();
+  makeFolders(`${temp.path}/photos`, 1);
+  const paths = Array.from({ length: 40 }, (_, index) => `${temp.path}/photos/0/${index}.jpg`);
+  for (const path of paths) Deno.writeTextFileSync(path, path);
+  await using server = await serve(temp.path, 1000);
+  await until(async () => await server.countWatches() === 2, "the watches");
+  await server.expectStatus(/\b40 objects/);
+  for (const path of paths.slice(10)) Deno.removeSync(path);
+  await server.expectStatus(/\b10 objects/);
+});

@@ -58,11 +58,12 @@ clusterTest(
     await cluster.start(2, { flags: [cluster.bootstrap(1)] });
     const copy = cluster.real.dataDir(3);
     await run("cp", ["-r", cluster.real.dataDir(2), copy]);
-    const { message } = await assertRejects(() => cluster.start(3), Error, "ended with 1");
+    const start = () => cluster.start(3, { flags: [cluster.bootstrap(1)] });
+    const { message } = await assertRejects(start, Error, "ended with 1");
     assertStringIncludes(message, "another running node has the same id as this data directory");
     await createBucket(cluster.store(2), BUCKET);
     await Deno.remove(`${copy}/.node_id`);
-    await cluster.start(3);
+    await start();
     await cluster.whole();
     await eventually("the copy lists what the others do", async () => {
       assertEquals((await cluster.store(3).listBuckets()).map(({ name }) => name), [BUCKET]);

@@ -15,6 +15,10 @@ export interface WorkloadTerms {
   /** The test's `import.meta.url`. */
   readonly file: string;
   readonly stepsEach: number;
+  /** Whether the clients repeat their steps until the faults have ended. */
+  readonly isRepeated?: boolean;
+  /** Waits for the cluster to recover. The default is `TestCluster.whole`, which needs peers. */
+  readonly whole?: () => Promise<void>;
   /** Returns the nodes that clients currently use. By default, these are the running nodes. */
   readonly asked?: () => readonly number[];
   /**
@@ -26,6 +30,7 @@ export interface WorkloadTerms {
 
 /** The outcomes of the requests to healthy nodes. */
 export interface Outcome {
+  answered: number;
   unavailable: number;
   lost: number;
   /** The longest latency of a request that succeeded or was refused because of the stored state. */
@@ -39,10 +44,12 @@ export interface Outcome {
  */
 export async function underWorkload(
   cluster: TestCluster,
-  { file, stepsEach, asked = () => cluster.real.running, wasWell = () => true }: WorkloadTerms,
-  hurt: () => Promise<void>,
+  terms: WorkloadTerms,
+  hurt: (outcome: Readonly<Outcome>) => Promise<void>,
 ): Promise<Outcome> {
-  const outcome = { unavailable: 0, lost: 0, slowestMs: 0 };
+  const { file, stepsEach, asked = () => cluster.real.running, wasWell = () => true } = terms;
+  const { whole = () => cluster.whole() } = terms;
+  const outcome = { answered: 0, unavailable: 0, lost: 0, slowestMs: 0 };
   await withSeed(file, async ({ seed }) => {
     const toNode = cluster.numbers.map((number) => {
       const door = httpDoor(`node ${number}`, cluster.store(number), () => workload.contents);
@@ -52,8 +59,9 @@ export async function underWorkload(
     const timers = systemTimers;
     const workload: Workload = new Workload({ ...REAL_WORKLOAD, seed, doors, timers, stepsEach });
     await workload.prepare();
-    await all([workload.run(), hurt()]);
-    await cluster.whole();
+    let { isRepeated = false } = terms;
+    await all([workload.run(() => isRepeated), hurt(outcome).finally(() => isRepeated = false)]);
+    await whole();
     await workload.readAll();
     workload.check();
     const objects = await assertAlike(doors(), workload.contents);
@@ -79,7 +87,10 @@ function watched(
         if (error instanceof ConnectionLost) outcome.lost++;
         else if (error instanceof S3Error && error.code === "ServiceUnavailable") {
           outcome.unavailable++;
-        } else outcome.slowestMs = Math.max(outcome.slowestMs, ms);
+        } else {
+          outcome.answered++;
+          outcome.slowestMs = Math.max(outcome.slowestMs, ms);
+        }
       };
       try {
         const answer = await request(ask);

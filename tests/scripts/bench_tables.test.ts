@@ -113,6 +113,7 @@ Deno.test("bad arguments are refused", async () => {
     assertRejects(() => runBenchmark("jobs", jobs, words), UsageError, message);
   await refuses(["--round=1"], "unknown argument --round=1");
   await refuses(["--record"], "needs the bundled program");
+  await refuses(["--record", `--zs3=${Deno.execPath()}`], "needs a build of the current sources");
   await refuses(["--record", "--zs3=a.js", "--scale=0.1"], "cannot be combined with --scale");
   assertThrows(() => openRun(["--rounds=1.5"]), UsageError, "positive integer");
   assertThrows(() => openRun(["--only=x"]).flags.select([{ name: "a" }]), UsageError, "none of: a");

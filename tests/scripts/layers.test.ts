@@ -66,3 +66,11 @@ Deno.test("other layers may not import MinIO's API", () => {
     assertEquals(mayImport(file, "api/minio/a.ts"), false, file);
   }
 });
+
+Deno.test("imports between the parts of replication and restore run one way", () => {
+  const folders = "format past targets sync bucket mirror server ../restore verify .".split(" ");
+  const files = folders.map((folder) => `jobs/replication/${folder}/a.ts`);
+  for (const [rank, from] of files.entries()) {
+    assertEquals(files.filter((to) => mayImport(from, to)), files.slice(0, rank + 1), from);
+  }
+});

@@ -2,7 +2,8 @@
 
 import { existsSync, readdirSync } from "node:fs";
 import { assert, assertEquals } from "@std/assert";
-import { describeReferences, METRIC_GROUPS } from "../../scripts/reference_pages.ts";
+import { describeReferences } from "../../scripts/reference_pages.ts";
+import { METRIC_GROUPS } from "../../src/server/metrics/descriptions.ts";
 
 const ROOT = new URL("../../", import.meta.url);
 const read = (path) => Deno.readTextFileSync(new URL(path, ROOT));
@@ -77,12 +78,16 @@ for (const [name, text] of Object.entries(describeReferences())) {
 
 Deno.test("the page on metrics lists every metric that the source declares", () => {
   // minio_differences.md lists the metrics derived from these under MinIO's names.
-  const declarations = listFiles(".ts")
-    .filter((path) => path.startsWith("src/") && path !== "src/api/minio/metrics.ts")
-    .flatMap((path) => read(path).match(/\.(?:counter|gauge|histogram)\(/g) ?? []);
+  const exempt = ["src/api/minio/metrics.ts", "src/server/metrics/descriptions.ts"];
+  const source = listFiles(".ts")
+    .filter((path) => path.startsWith("src/") && !exempt.includes(path))
+    .map((path) => read(path)).join("\n");
   assertEquals(
-    read("src/manual/metrics.md").match(/^\| `/gm).length,
-    declarations.length,
-    `declare metrics with literal names and help texts, in ${Object.keys(METRIC_GROUPS)}`,
+    source.match(/\.(?:counter|gauge|histogram)\(/g),
+    null,
+    "describe metrics in src/server/metrics/descriptions.ts, and add them with `exposeValues`",
   );
+  const names = Object.values(METRIC_GROUPS).flatMap(Object.keys);
+  assertEquals(names.filter((name) => !new RegExp(`\\b${name}[:"]`).test(source)), []);
+  assertEquals(read("src/manual/metrics.md").match(/^\| `/gm).length, names.length);
 });

@@ -82,8 +82,9 @@ Deno.test("a node's banner says how many failures the cluster survives", () => {
     "--replicas=3": /survives the failure of 1 node out of 3 or more/,
     "--replicas=5": /survives the failure of 2 nodes out of 5 or more/,
     "--replicas=1": /the failure of any node interrupts requests/,
-    "--write-quorum=3": /the failure of any node interrupts requests/,
-    "--write-quorum=3 --index=postgres://db.example/zs3": /failure of 2 nodes out of 5 or more/,
+    "--write-quorum=3": /survives the failure of 2 nodes out of 5 or more/,
+    "--write-quorum=3 --index=postgres://db.example/zs3":
+      /survives the failure of 2 nodes out of 5 or more/,
   };
   for (const [words, expected] of Object.entries(cases)) {
     const config = parseConfig(["-d", "--cluster-secret=hush-hush", ...words.split(" ")], {});

@@ -133,7 +133,7 @@ Deno.test("the status reports users whose secret keys cannot be decrypted", asyn
   };
   assertEquals(await run("first-secret", ["CreateUser", "CreateAccessKey"]), []);
   const [problem = ""] = await run("second-secret", []);
-  assertMatch(problem, /^IAM users cannot authenticate.*earlier credentials in --acl/);
+  assertMatch(problem, /^IAM users cannot authenticate.*ZS3_ACL=admin:old:EARLIER_SECRET_KEY/);
   assertEquals(await run("second-secret", [], "--acl=admin:former:first-secret"), []);
   assertEquals(await run("second-secret", []), []);
 });

@@ -9,7 +9,7 @@ import type { NodeStorage } from "../../src/cluster/blocks/placement/layout.ts";
 import { S3Error } from "../../src/base/errors.ts";
 import { type NodeId, PeerError, PeerFault } from "../../src/cluster/transport/transport.ts";
 import type { Timers } from "../../src/base/async/timers.ts";
-import type { OpenNode } from "./sim_cluster.ts";
+import type { NodeParts, OpenNode } from "./sim_cluster.ts";
 
 export const SIM_TERMS: QuorumTerms = { replicas: 3, writeQuorum: 2, readQuorum: 2 };
 
@@ -25,13 +25,18 @@ export type SimTimes = { readonly [Name in keyof typeof SIM_TIMES]: number };
 
 export interface ClusterNodesOptions {
   readonly times?: Partial<SimTimes>;
+  readonly zoneOf?: (address: string) => string;
+  /** The node of another release. */
+  readonly Node?: typeof ClusterNode;
   readonly terms?: QuorumTerms;
   /** Whether each machine places data as 0.3.0 does until its first restart. */
   readonly startsLegacy?: boolean;
   /** Whether the nodes refuse to forward calls, as releases before 0.5.0 do. */
   readonly refusesRelay?: boolean;
   /** Modifies each started node, for mutation tests. */
-  readonly tamper?: (node: ClusterNode) => void;
+  readonly tamper?: (node: ClusterNode, content: NodeParts["content"]) => void;
+  /** Whether copies of a disk look like the original, for mutation tests. */
+  readonly hidesClones?: boolean;
   /** Overrides for the node's rules, for mutation tests. */
   readonly rules?: Partial<ClusterRules>;
   /** An override for the version clock, for mutation tests. */
@@ -39,18 +44,29 @@ export interface ClusterNodesOptions {
 }
 
 export function clusterNodes(
-  { times, terms = SIM_TERMS, startsLegacy, rules, makeVersions, refusesRelay, tamper }:
-    ClusterNodesOptions = {},
+  {
+    times,
+    terms = SIM_TERMS,
+    startsLegacy,
+    rules,
+    makeVersions,
+    refusesRelay,
+    hidesClones,
+    zoneOf,
+    Node = ClusterNode,
+    tamper,
+  }: ClusterNodesOptions = {},
 ): OpenNode {
   const started = new Set<string>();
   return async ({ contact, content, transport, timers, random, bootstrap }, fail) => {
     const isLegacy = startsLegacy === true && !started.has(contact.address);
     started.add(contact.address);
-    const node = await ClusterNode.open({
+    const node = await Node.open({
       ...SIM_TIMES,
       ...times,
       ...(makeVersions && { versions: makeVersions(timers, contact.id) }),
       self: contact,
+      origin: { directory: hidesClones ? "" : contact.address, settings: "" },
       content,
       ledgerDatabase: content.ledgerDatabase,
       transport,
@@ -59,13 +75,19 @@ export function clusterNodes(
       bootstrap,
       terms,
       describe: () => ({ totalBytes: 1e12, freeBytes: 1e12 }),
-      ...(!isLegacy && { describeStorage: () => storageOf(contact.id) }),
+      ...(!isLegacy &&
+        {
+          describeStorage: () => ({
+            ...storageOf(contact.id),
+            ...(zoneOf && { zone: zoneOf(contact.address) }),
+          }),
+        }),
       rules: { ...CLUSTER_RULES, ...rules },
       onFault: (_what, error) => {
         if (!isOthersFault(error)) fail(error);
       },
     });
-    tamper?.(node);
+    tamper?.(node, content);
     return {
       peer: node,
       store: node.store,

@@ -5,6 +5,7 @@
  */
 
 import { assertAlike, findDifference, findMisplaced } from "./convergence.ts";
+import type { Contents } from "./contents.ts";
 import { GuaranteeViolation } from "./history.ts";
 import { ALL_FAULTS, type FaultKind, Nemesis } from "./nemesis.ts";
 import type { SeededRandom } from "../support/seed.ts";
@@ -28,7 +29,11 @@ export interface SimulationOptions {
   readonly workload?: Partial<WorkloadOptions>;
 }
 
-export type Ordeal = (cluster: SimCluster, random: SeededRandom) => Promise<void>;
+export type Ordeal = (
+  cluster: SimCluster,
+  random: SeededRandom,
+  contents: Contents,
+) => Promise<void>;
 
 export interface SimulationReport {
   readonly virtualMs: number;
@@ -129,7 +134,10 @@ class Simulation {
     let isOver = false;
     const working = this.#workload.run().finally(() => isOver = true);
     if (ordeal !== undefined) {
-      await Promise.all([working, ordeal(this.#cluster, randomFor(seed, "ordeal"))]);
+      await Promise.all([
+        working,
+        ordeal(this.#cluster, randomFor(seed, "ordeal"), this.#workload.contents),
+      ]);
     } else if (faults.length > 0) {
       const options = { kinds: faults, gapMsMax: 4_000, holdMsMax: 12_000, nodesMax: nodes + 2 };
       this.#nemesis = new Nemesis(this.#cluster, randomFor(seed, "nemesis"), options);

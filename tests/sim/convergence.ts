@@ -131,6 +131,7 @@ export async function assertAlike(
 async function listAll(store: ObjectStore): Promise<ObjectInfo[]> {
   const objects: ObjectInfo[] = [];
   for (const { name } of await store.listBuckets()) {
+    if (name.startsWith(".")) continue; // The jobs keep their state in the system bucket.
     let after: ListPosition | undefined = { kind: "start" };
     while (after !== undefined) {
       const query = { prefix: "", delimiter: "", after, limit: NAMES_AT_ONCE };

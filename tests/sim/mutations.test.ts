@@ -10,7 +10,9 @@ import { CLUSTER_RULES } from "../../src/cluster/peers/rules.ts";
 import { printLine } from "../../src/cli/print.ts";
 import { S3Error } from "../../src/base/errors.ts";
 import type { VersionClock } from "../../src/cluster/peers/consensus/hybrid_clock.ts";
-import type { NodeId } from "../../src/cluster/transport/transport.ts";
+import { decodeRecord } from "../../src/cluster/peers/consensus/record_codec.ts";
+import { bucketName } from "../../src/cluster/peers/records/record.ts";
+import { type NodeId, PeerFault } from "../../src/cluster/transport/transport.ts";
 import type { Timers } from "../../src/base/async/timers.ts";
 import {
   readThenLose,
@@ -85,6 +87,24 @@ const MUTATIONS: readonly Mutation[] = [
     seeds: 1,
     broken: { rules: { isGarbage: ({ isLeased, isPastGrace }) => !isLeased && isPastGrace } },
   },
+  {
+    name: "a node that lacks a bucket makes a writer delete its object",
+    run: scenario("growth"),
+    seeds: 1,
+    broken: { tamper: denyUnknownBuckets, rules: { isBucketDeleted: () => true } },
+  },
+  {
+    name: "a rolled-back node is believed",
+    run: scenario("rollback"),
+    seeds: 1,
+    broken: { rules: { comparesMarks: false } },
+  },
+  {
+    name: "a clone calls the original cluster",
+    run: scenario("clone"),
+    seeds: 1,
+    broken: { hidesClones: true },
+  },
 ];
 
 for (const { name, run, seeds, broken } of MUTATIONS) {
@@ -116,6 +136,20 @@ async function isCaught(run: (seed: number) => Promise<unknown>, seeds: number):
 
 function scenario(name: ScenarioName): Mutation["run"] {
   return (seed, broken) => runScenario(name, seed, {}, broken);
+}
+
+/** Makes a node answer as releases before 0.6.0 do if it does not know a record's bucket. */
+function denyUnknownBuckets(node, { records }): void {
+  const handle = node.handle.bind(node);
+  const isUnknown = ({ kind, bucket, isDeleted }) =>
+    kind === "object" && !isDeleted && records.find(bucketName(bucket)) === undefined;
+  node.handle = (from, message) => {
+    const { kind, data } = message;
+    const isOwnWrite = kind === "record.write" && !data.bucket && !data.copies;
+    return isOwnWrite && data.records.map(decodeRecord).some(isUnknown)
+      ? Promise.reject(new PeerFault("noBucket", "the bucket doesn't exist"))
+      : handle(from, message);
+  };
 }
 
 /** Returns a faulty clock that ignores observed versions. */

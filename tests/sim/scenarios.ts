@@ -8,8 +8,11 @@ import { Layout } from "../../src/cluster/blocks/placement/layout.ts";
 import { memberKey } from "../../src/cluster/members/member.ts";
 import { clusterNodes, type ClusterNodesOptions, SIM_TERMS, storageOf } from "./cluster_nodes.ts";
 import { simulate, type SimulationOptions, type SimulationReport } from "./cluster_sim.ts";
+import type { Contents } from "./contents.ts";
+import { putContent, readContent } from "./object_steps.ts";
 import { GuaranteeViolation } from "./history.ts";
 import { ALL_FAULTS, type FaultKind } from "./nemesis.ts";
+import { type OperatorAction, simulateOperator } from "./operator.ts";
 import { addressOf, type SimCluster } from "./sim_cluster.ts";
 import { expectEvents, NOTIFICATION } from "./event_check.ts";
 import type { WorkloadOptions } from "./workload.ts";
@@ -17,7 +20,10 @@ import type { WorkloadOptions } from "./workload.ts";
 export interface Scenario
   extends
     Omit<SimulationOptions, "seed" | "openNode" | "replicas">,
-    Pick<ClusterNodesOptions, "times" | "terms" | "startsLegacy"> {}
+    Pick<ClusterNodesOptions, "times" | "terms" | "startsLegacy" | "zoneOf"> {
+  /** The actions of an operator, which replace the random faults. */
+  readonly actions?: readonly OperatorAction[];
+}
 
 const TWO_REPLICAS = { replicas: 2, writeQuorum: 2, readQuorum: 1 };
 const MINUTE_MS = 60_000;
@@ -165,6 +171,11 @@ export const SCENARIOS = {
     workload: { keySteps: ["put", "get"], bodySizes: [4096, 20 * 1024], stepsEach: 40 },
     ordeal: cutOffEach,
   },
+  "lost zone": { nodes: 6, zoneOf, workload: { thinkMsMax: 3_000 }, ordeal: loseZone },
+  growth: { nodes: 1, actions: ["grow", "grow", "remove", "replace"] },
+  rollback: { nodes: 3, actions: ["rollBack", "restoreAll"] },
+  clone: { nodes: 3, actions: ["clone"] },
+  operator: { nodes: 3, actions: ["any", "any", "any"] },
 } as const satisfies { readonly [name: string]: Scenario };
 
 export type ScenarioName = keyof typeof SCENARIOS;
@@ -181,11 +192,12 @@ export function runScenario(
   broken: ClusterNodesOptions = {},
 ): Promise<SimulationReport> {
   const scenario: Scenario = { ...SCENARIOS[name], ...changes };
-  const { times = {}, terms = SIM_TERMS, startsLegacy = false } = scenario;
+  const { times = {}, terms = SIM_TERMS, startsLegacy = false, zoneOf } = scenario;
   // Forwarding would end the disagreement that the upgrade scenarios create with a broken link.
   const refusesRelay = startsLegacy;
-  const openNode = clusterNodes({ ...broken, times, terms, startsLegacy, refusesRelay });
-  return simulate({ ...scenario, seed, openNode, replicas: terms.replicas });
+  const openNode = clusterNodes({ ...broken, times, terms, startsLegacy, refusesRelay, zoneOf });
+  const options = { ...scenario, seed, openNode, replicas: terms.replicas };
+  return scenario.actions ? simulateOperator(options, scenario.actions) : simulate(options);
 }
 
 /**
@@ -252,6 +264,39 @@ async function fillDisks(cluster: SimCluster, random: SeededRandom): Promise<voi
     await cluster.loop.sleep(random.below(3_000));
     cluster.start(name);
   }
+}
+
+function zoneOf(address: string): string {
+  return "abc"[parseInt(address.slice(1)) % 3];
+}
+
+/** Cuts off a zone until it is evicted. The other nodes must fail no request in that time. */
+async function loseZone(
+  cluster: SimCluster,
+  random: SeededRandom,
+  contents: Contents,
+): Promise<void> {
+  await cluster.loop.sleep(10_000);
+  const zone = random.pick([..."abc"]);
+  const { lost, left } = Object.groupBy(
+    cluster.names,
+    (name) => zoneOf(name) === zone ? "lost" : "left",
+  );
+  const ask = (request) => cluster.door(random.pick(left)).request(request);
+  const keyOf = (number: number) => ({ bucket: "probes", key: `${number % 8}` });
+  await ask((store) => store.createBucket("probes", { owner: "sim", acl: "private" }));
+  for (let n = 0; n < 8; n++) await ask((store) => putContent(store, keyOf(n), contents.make()));
+  cluster.network.partition([lost.map(addressOf), left.map(addressOf)]);
+  for (let n = 0, endMs = cluster.loop.nowMs + 90_000; cluster.loop.nowMs < endMs; n++) {
+    await ask((store) => readContent(store, keyOf(n), contents));
+    await ask((store) => putContent(store, keyOf(n), contents.make()));
+    await ask((store) => store.listBuckets());
+    const outage = await ask((store) => store.findOutage("writes"));
+    if (outage !== undefined) throw new GuaranteeViolation(outage);
+    await cluster.loop.sleep(1_000);
+  }
+  cluster.network.healAll();
+  await cluster.loop.sleep(10_000);
 }
 
 /** Removes a machine permanently, so that the others must re-replicate its data. */

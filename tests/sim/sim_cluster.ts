@@ -104,6 +104,8 @@ export class SimCluster {
   readonly loop = new EventLoop();
   readonly trace = new Trace(() => this.loop.nowMs);
   readonly network: SimNetwork;
+  /** Whether the clients are kept away from all nodes. */
+  isClosed = false;
   readonly #options: SimClusterOptions;
   readonly #machines = new Map<string, Machine>();
   readonly #started = new Set<string>();
@@ -120,9 +122,9 @@ export class SimCluster {
     return this.#fault.promise;
   }
 
-  /** The names of all machines ever added, in order. */
+  /** The names of all machines except clones, in the order of their addition. */
   get names(): readonly string[] {
-    return [...this.#machines.keys()];
+    return [...this.#machines.keys()].filter((name) => !isClone(name));
   }
 
   get running(): readonly string[] {
@@ -154,6 +156,22 @@ export class SimCluster {
     });
   }
 
+  /** Adds a machine with a copy of another one's disk, and returns its name. */
+  clone(original: string): string {
+    const name = CLONE + original;
+    this.add(name);
+    const machine = this.#machine(name);
+    machine.id = this.idOf(original);
+    machine.disk = this.disk(original).snapshot({ timers: machine.timers, syncDelayMs: () => 1 });
+    return name;
+  }
+
+  /** Rolls a stopped machine back to a snapshot of its disk. */
+  restore(name: string, snapshot: MemoryContent): void {
+    this.trace.note("restore", name);
+    this.#machine(name).disk = snapshot;
+  }
+
   /** Starts a node on the machine's current disk. */
   start(name: string): void {
     const machine = this.#machine(name);
@@ -172,7 +190,9 @@ export class SimCluster {
       transport: port.transport,
       timers,
       random: machine.random,
-      bootstrap: [...this.#started].filter((other) => other !== name).map(addressOf),
+      bootstrap: [...this.#started].filter((other) =>
+        other !== name && isClone(other) === isClone(name)
+      ).map(addressOf),
     }, this.#fault.reject);
     this.#started.add(name);
     const ended = Promise.withResolvers<never>();
@@ -206,6 +226,7 @@ export class SimCluster {
   scrap(name: string): void {
     this.crash(name, "silent");
     this.#machines.delete(name);
+    this.#started.delete(name);
   }
 
   stop(name: string): void {
@@ -246,7 +267,8 @@ export class SimCluster {
 
   /** Describes the state of each running node, one per line. */
   describe(): string {
-    return this.running.map((name) =>
+    const running = [...this.#machines.values()].filter(({ life }) => life !== undefined);
+    return running.map(({ name }) =>
       `  ${name}: ${this.#machine(name).life?.node?.describe() ?? "is opening"}`
     ).join("\n");
   }
@@ -270,6 +292,7 @@ export class SimCluster {
   }
 
   doors(): readonly NodeConnection[] {
+    if (this.isClosed) return [];
     return this.running.flatMap((name) => this.door(name) ?? []);
   }
 
@@ -301,6 +324,12 @@ export class SimCluster {
     if (life === undefined) throw new Error(`${name} doesn't run`);
     return life;
   }
+}
+
+const CLONE = "clone-";
+
+function isClone(name: string): boolean {
+  return name.startsWith(CLONE);
 }
 
 function requestOf<T>(life: Process, ask: (store: ObjectStore) => Promise<T>): Promise<T> {

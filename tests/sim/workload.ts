@@ -106,8 +106,8 @@ export class Workload {
     }
   }
 
-  /** Runs all clients to completion. */
-  async run(): Promise<void> {
+  /** Runs all clients to completion. Each one repeats its steps while `isRepeated` holds. */
+  async run(isRepeated = () => false): Promise<void> {
     const { seed, clients, stepsEach } = this.#options;
     const keyClients = Array.from({ length: clients }, (_, index) => {
       const name = `client-${index + 1}`;
@@ -120,7 +120,9 @@ export class Workload {
       history: this.#buckets,
       thinkMsMax: this.#options.thinkMsMax,
     }, randomFor(seed, "buckets"));
-    await Promise.all([...keyClients, bucketClient].map((client) => client.run(stepsEach)));
+    await Promise.all([...keyClients, bucketClient].map(async (client) => {
+      do await client.run(stepsEach); while (isRepeated());
+    }));
   }
 
   /** Reads and lists everything through every node. Call it after the cluster has healed. */

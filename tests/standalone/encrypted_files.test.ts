@@ -5,7 +5,7 @@
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { importAll } from "../support/import_all.ts";
-import { storeSink, storeSource } from "../../src/jobs/import/store_sink.ts";
+import { storeSource } from "../../src/jobs/import/store_source.ts";
 import { keyFilePath } from "../../src/store/encryption/key_file.ts";
 import type { MasterKey } from "../../src/store/encryption/master_keys.ts";
 import { type FileStore, openFileStore } from "../../src/standalone/file_store.ts";
@@ -190,7 +190,7 @@ Deno.test("encrypted objects are imported without their keys", async () => {
   }
   await using source = await open(from.path, [masterKey("another")]);
   await using target = await open(to.path, [key]);
-  assertEquals((await importAll(storeSource(source), storeSink(target))).code, 0);
+  assertEquals((await importAll(storeSource(source), target)).code, 0);
   await assertReadable(target);
   assertEquals(await check(target), []);
 });

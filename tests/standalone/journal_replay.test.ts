@@ -1,14 +1,13 @@
 /** Tests that the journal loses neither an acknowledged write nor the owner's later work. */
 
 import { existsSync, readdirSync } from "node:fs";
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertRejects } from "@std/assert";
 import { openDatabase } from "../../src/base/disk/database.ts";
 import { diskFiles } from "../../src/base/disk/files.ts";
-import { Journal } from "../../src/standalone/journal/journal.ts";
 import { Materializer } from "../../src/standalone/journal/materializer.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
 import { openStoreSnapshot } from "../../src/standalone/store_snapshot.ts";
-import { at, BUCKET, put } from "../contract/object_store/support.ts";
+import { at, BUCKET, put, readText } from "../contract/object_store/support.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { until } from "../support/until.ts";
 
@@ -35,7 +34,7 @@ async function untilNextCtime(root: string, marginMs = 0): Promise<void> {
   }, "the next change time");
 }
 
-Deno.test("a replay repairs a torn file, and keeps the files that the owner has written", async () => {
+Deno.test("a replay keeps the files that the owner has written", async () => {
   await using temp = await TempDir.make();
   const { path, options } = makeFolder(temp.path);
   const owned = ["edited", "deleted", "moved in", "moved over", "same time"];
@@ -44,17 +43,18 @@ Deno.test("a replay repairs a torn file, and keeps the files that the owner has 
     const sync = (at: string) =>
       at === path ? Promise.reject(new Error("EIO")) : diskFiles.sync(at);
     await using store = await openFileStore({ ...options, files: { ...diskFiles, sync } });
-    for (const key of [...owned, "torn"]) await put(store, key, "uploaded");
-    for (const key of ["deleted", "moved in"]) await store.delete(at(key));
+    await assertRejects(() => put(store, "first", "uploaded"));
+    await Promise.allSettled([...owned, "removed"].map((key) => put(store, key, "uploaded")));
+    await Promise.allSettled(["deleted", "moved in"].map((key) => store.delete(at(key))));
   }
   await untilNextCtime(temp.path);
-  Deno.writeTextFileSync(`${path}/torn`, "up\0");
+  Deno.removeSync(`${path}/removed`);
   for (const key of ["edited", "deleted"]) Deno.writeTextFileSync(`${path}/${key}`, "by owner");
   for (const key of ["moved in", "moved over"]) writeDated(`${path}/${key}`, "by owner", LONG_AGO);
   writeDated(`${path}/same time`, "by owner", Deno.statSync(`${path}/same time`).mtime ?? LONG_AGO);
   await (await openFileStore(options))[Symbol.asyncDispose]();
   for (const key of owned) assertEquals(Deno.readTextFileSync(`${path}/${key}`), "by owner", key);
-  assertEquals(Deno.readTextFileSync(`${path}/torn`), "uploaded");
+  assert(!existsSync(`${path}/removed`));
 });
 
 for (const retry of ["in the same process", "after a restart"]) {
@@ -62,48 +62,59 @@ for (const retry of ["in the same process", "after a restart"]) {
     await using temp = await TempDir.make();
     const { path, options } = makeFolder(temp.path);
     const owned = ["small", "large", "deleted"];
-    for (const key of [...owned, "chmod"]) writeDated(`${path}/${key}`, "old", LONG_AGO);
+    for (const key of [...owned, "untouched"]) writeDated(`${path}/${key}`, "old", LONG_AGO);
     let isBroken = false;
     const rename = (from: string, to: string) => {
-      if (isBroken && to.startsWith(path)) throw new Error("EIO");
+      if (isBroken && [from, to].some((at) => at.startsWith(path))) throw new Error("EIO");
       diskFiles.rename(from, to);
     };
     {
       await using store = await openFileStore({ ...options, files: { ...diskFiles, rename } });
       isBroken = true;
-      await put(store, "large", "x".repeat(100_000));
       await Promise.all([
-        ...["small", "chmod"].map((key) => put(store, key, "uploaded")),
+        put(store, "large", "x".repeat(100_000)),
+        ...["small", "untouched"].map((key) => put(store, key, "uploaded")),
         store.delete(at("deleted")),
-      ]);
+      ].map((request) => assertRejects(() => request, Error, "could not be changed")));
       if (retry === "after a restart") await untilNextCtime(temp.path);
       for (const key of owned) writeDated(`${path}/${key}`, "by owner", LONG_AGO);
-      Deno.chmodSync(`${path}/chmod`, 0o600);
       if (retry === "in the same process") {
         isBroken = false;
-        await until(() => Deno.readTextFileSync(`${path}/chmod`) === "uploaded", "the retry");
+        await until(() => Deno.readTextFileSync(`${path}/untouched`) === "uploaded", "the retry");
       }
     }
     await (await openFileStore(options))[Symbol.asyncDispose]();
     for (const key of owned) assertEquals(Deno.readTextFileSync(`${path}/${key}`), "by owner", key);
-    assertEquals(Deno.readTextFileSync(`${path}/chmod`), "uploaded");
+    assertEquals(Deno.readTextFileSync(`${path}/untouched`), "uploaded");
   });
 }
 
-Deno.test("steady uploads do not keep an entry of a served folder in the journal", async () => {
+Deno.test("a served folder has a synced file and nothing to replay at the response", async () => {
   await using temp = await TempDir.make();
-  const { options } = makeFolder(temp.path);
-  await using store = await openFileStore(options);
-  await put(store, "first", "uploaded");
+  const { path, options } = makeFolder(temp.path);
+  const synced = new Set<unknown>();
+  const sync = (at: string) =>
+    diskFiles.sync(at).then(() => void synced.add(diskFiles.stat(at)?.ino));
+  const rename = (from: string, to: string) => {
+    if (to.includes("/key")) assert(synced.has(diskFiles.stat(from).ino), "it could be torn");
+    diskFiles.rename(from, to);
+  };
+  await using store = await openFileStore({ ...options, files: { ...diskFiles, sync, rename } });
   using stack = new DisposableStack();
   const catalog = stack.adopt(
     openDatabase(`${options.dataDir}/.index/catalog.db`),
     (database) => database.close(),
   );
-  await until(async () => {
-    await put(store, "busy", "uploaded");
-    return catalog.prepare("SELECT 1 FROM journal WHERE key = 'first'").all().length === 0;
-  }, "the settled entry");
+  const entries = catalog.prepare("SELECT 1 FROM journal WHERE key = ?");
+  await Promise.all(Array.from({ length: 100 }, async (_, index) => {
+    const key = `key${index}`;
+    await put(store, key, key);
+    assertEquals([Deno.readTextFileSync(`${path}/${key}`), entries.all(key)], [key, []]);
+    await store.delete(at(key));
+    assertEquals([existsSync(`${path}/${key}`), entries.all(key)], [false, []]);
+  }));
+  await Promise.all(["one", "two", "three"].map((text) => put(store, "key", text)));
+  assertEquals([Deno.readTextFileSync(`${path}/key`), entries.all("key")], ["three", []]);
 });
 
 /** Replays the journal. Returns the saved contents, and checks that the log names each file. */
@@ -131,47 +142,34 @@ function makeStallingDisk(path: string) {
   return { fails, files: { ...diskFiles, sync, rename } };
 }
 
-Deno.test("a replay does not take the file of the previous entry for the owner's", async () => {
+Deno.test("an edit with the size and time of an interrupted upload wins, and is reported", async () => {
   await using temp = await TempDir.make();
   const { path, options } = makeFolder(temp.path);
-  const bodies = { small: "second", large: "x".repeat(100_000) };
-  const keys = ["small", "large", "deleted"];
+  const { fails, files } = makeStallingDisk(path);
   {
-    await using store = await openFileStore(options);
-    const [{ plan }, { schedule }] = [Journal.prototype, Materializer.prototype];
-    using stack = new DisposableStack();
-    stack.defer(() => Journal.prototype.plan = plan);
-    stack.defer(() => Materializer.prototype.schedule = schedule);
-    // Every entry is deferred, and is materialized only inside the transaction of its successor.
-    Materializer.prototype.schedule = () => {};
-    await Promise.all(keys.map((key) => put(store, key, "first")));
-    Journal.prototype.plan = function (change, planned) {
-      const entry = plan.call(this, change, planned);
-      this.materializeKey(planned.bucket, planned.key);
-      return entry;
-    };
-    await Promise.all([
-      ...Object.entries(bodies).map(([key, body]) => put(store, key, body)),
-      store.delete(at("deleted")),
-    ]);
+    await using store = await openFileStore({ ...options, files });
+    await put(store, "key", "old");
+    fails.rename = true;
+    await assertRejects(() => put(store, "key", "uploaded"));
   }
-  // This has the effect of a transaction that stayed open until the next second.
-  await untilNextCtime(temp.path);
-  for (const key of keys) Deno.chmodSync(`${path}/${key}`, 0o600);
-  await replay(options);
-  for (const [key, body] of Object.entries(bodies)) {
-    assertEquals(Deno.readTextFileSync(`${path}/${key}`), body);
-  }
-  assert(!existsSync(`${path}/deleted`));
+  const catalog = openDatabase(`${options.dataDir}/.index/catalog.db`);
+  const { mtime } = catalog.prepare("SELECT mtime FROM journal").get();
+  catalog.close();
+  writeDated(`${path}/key`, "by owner", new Date(mtime));
+  assertEquals(await replay(options), ["uploaded"]);
+  await using store = await openFileStore(options);
+  assertEquals(await readText(store, "key"), "by owner");
+  const kinds = async () => (await store.index.listProblems()).map(({ kind }) => kind);
+  assertEquals(await kinds(), ["write-conflict"]);
+  Deno.removeSync(`${options.dataDir}/.replaced/journal`, { recursive: true });
+  assertEquals(await kinds(), []);
 });
 
-for (const kind of ["a served folder", "an ordinary bucket", "a journal of 0.4.0"]) {
+for (const kind of ["an ordinary bucket", "a journal of 0.4.0"]) {
   const prepare = async (root: string) => {
-    const folder = makeFolder(root);
-    const { options } = folder;
-    const isServed = kind === "a served folder";
-    if (!isServed) options.folders.clear();
-    const path = isServed ? folder.path : `${options.dataDir}/${BUCKET}`;
+    const { options } = makeFolder(root);
+    options.folders.clear();
+    const path = `${options.dataDir}/${BUCKET}`;
     Deno.mkdirSync(path, { recursive: true });
     const { fails, files } = makeStallingDisk(path);
     const store = await openFileStore({ ...options, files });
@@ -221,7 +219,6 @@ for (const kind of ["a served folder", "an ordinary bucket", "a journal of 0.4.0
       ...["upload edited", "upload same time", "upload touched", "upload truncated"],
     ]);
     assertEquals(read("edited"), "owner edited");
-    if (kind === "a served folder") assertEquals(read("touched"), "upload touched");
   });
 
   if (kind !== "a journal of 0.4.0") {

@@ -138,3 +138,14 @@ test("closing the store materializes pending entries", async ({ store, close, fi
   await close();
   for (const key of KEYS) assertEquals(fileText(key), LAST);
 });
+
+test("a batch of deletions does not probe its folder for every file", async (fixture) => {
+  const { store, created, listDirectory } = fixture;
+  const keys = Array.from({ length: 10 }, (_, n) => `folder/${n}`);
+  for (const key of keys) await put(store, key, "text");
+  const before = created();
+  await Promise.all(keys.map((key) => store.delete(at(key))));
+  assertEquals(listDirectory(""), []);
+  // Only the last key needs a probe, unless a disk that seems slow reorders the deletions.
+  assert(created() - before <= keys.length / 2, `${created() - before} probes`);
+});

@@ -345,3 +345,17 @@ test("a touched file keeps its record and its mode", async ({ store, dataDir, to
   await using copy = await open(to);
   assertEquals((await copy.index.find(at("a"))).info.meta.tags, { kept: "yes" });
 });
+
+test("a backup fails if a bucket's disk disappears while it is copied", async ({ store, dataDir, to }) => {
+  await put(store, "a", pattern(LARGE));
+  await settled(dataDir);
+  const statExpected = (path: string) => {
+    if (path === `${dataDir}/${BUCKET}/a`) Deno.renameSync(`${dataDir}/${BUCKET}`, `${to}.away`);
+    return diskFiles.statExpected(path);
+  };
+  await assertRejects(
+    () => backUp(dataDir, to, { faults: { statExpected } }),
+    Error,
+    "disappeared",
+  );
+});

@@ -295,3 +295,34 @@ Deno.test("noncurrent versions are recovered after the catalog is lost", async (
   }
   await assertRejects(() => store.head(at("deleted")), "NoSuchKey");
 });
+
+Deno.test("a repair forgets nothing if the bucket's disk disappears during the check", async () => {
+  await using temp = await TempDir.make();
+  await filled(temp.path, ["a", "b"]);
+  await using store = await open(temp.path);
+  const [here, away] = [`${temp.path}/${BUCKET}`, `${temp.path}/.away`];
+  const { watch, problems } = watching();
+  const skipped: string[] = [];
+  await store.index.checkAndRepair({
+    ...watch,
+    verified: () => Deno.renameSync(here, away),
+    skipped: ({ subject }) => skipped.push(subject),
+  }, { acceptsDamaged: false });
+  assertEquals([problems, skipped], [[["missing", BUCKET, false]], [`${BUCKET}/b`]]);
+  Deno.renameSync(away, here);
+  assertEquals(await readText(store, "b"), "the bytes of b");
+});
+
+Deno.test("each of two concurrent repairs starts only after the journal has settled", async () => {
+  await using temp = await TempDir.make();
+  await using store = await openFileStore({ dataDir: temp.path, durability: "strict" });
+  await createBucket(store, BUCKET);
+  await put(store, "a", "text");
+  const unsettled = new Set<number>();
+  const watch = {
+    ...watching().watch,
+    progress: () => unsettled.add(store.index.journalLoad.entries),
+  };
+  await Promise.all([1, 2].map(() => store.index.checkAndRepair(watch, { acceptsDamaged: false })));
+  assertEquals([...unsettled], [0]);
+});

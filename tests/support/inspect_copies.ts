@@ -2,9 +2,9 @@
 
 import type { RemoteBucket } from "../../src/jobs/remote/remote_bucket.ts";
 import { BucketDestination } from "../../src/jobs/replication/bucket/bucket_destination.ts";
-import type { Depth } from "../../src/jobs/replication/destination.ts";
-import { tally } from "../../src/jobs/replication/verify_batch.ts";
-import { walk } from "../../src/jobs/replication/walk.ts";
+import type { Depth } from "../../src/jobs/replication/targets/destination.ts";
+import { tally } from "../../src/jobs/replication/verify/verify_batch.ts";
+import { walk } from "../../src/jobs/replication/sync/walk.ts";
 import type { Store } from "../../src/store/store.ts";
 
 /** Returns both sides of a target that copies the keys with this prefix, and their deletions. */
@@ -16,7 +16,7 @@ export function openTarget(
 ) {
   const target = { url: "", rules: [{ prefix, isEnabled: true, copiesDeletions: true }] };
   const destination = new BucketDestination(store, { bucket, target }, remote);
-  return { store, bucket, target, destination };
+  return { store, bucket, target, destination, async adoptFailures() {} };
 }
 
 /** Yields the counts and differences of each batch, with its last key. */

@@ -110,6 +110,12 @@ export class MemoryFiles implements Files {
   setMode(): void {}
   setOwner(): void {}
 
+  findDetails(): undefined {}
+
+  symlink(): never {
+    throw new Deno.errors.NotSupported("this file system has no symbolic links");
+  }
+
   setMtime(path: string, mtimeMs: number): void {
     const node = this.#find(path);
     if (node === undefined) throw new Deno.errors.NotFound(path);

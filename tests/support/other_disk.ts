@@ -65,6 +65,8 @@ export function otherDisk(root: string, system: OtherSystem): Files {
     makeDirectory: (path, mode) => diskFiles.makeDirectory(at(path), mode),
     findAccess: (path) => diskFiles.findAccess(at(path)),
     setMode: (path, mode) => diskFiles.setMode(at(path), mode),
+    findDetails: (path) => diskFiles.findDetails(at(path)),
+    symlink: (target, path) => diskFiles.symlink(target, at(path)),
     setOwner: (path, uid, gid) => diskFiles.setOwner(at(path), uid, gid),
     setMtime: (path, mtimeMs) => diskFiles.setMtime(at(path), mtimeMs),
     readDirectory: (path) => diskFiles.readDirectory(at(path)),

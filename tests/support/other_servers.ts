@@ -1,4 +1,4 @@
-/** Starts a real MinIO or Garage on a free port of 127.0.0.1. */
+/** Starts a real MinIO, Garage or SeaweedFS on a free port of 127.0.0.1. */
 
 import { ChildOutput, killChild } from "./child.ts";
 import { findFreePorts } from "./free_ports.ts";
@@ -8,6 +8,7 @@ import { until } from "./until.ts";
 
 export const findMinio = (): Tool | undefined => findTool("minio", ["--version"], /^minio version/);
 export const findGarage = (): Tool | undefined => findTool("garage", ["--version"], /^garage /);
+export const findSeaweed = (): Tool | undefined => findTool("weed", ["version"], /^version /);
 
 type Environment = Readonly<Record<string, string>>;
 
@@ -59,6 +60,33 @@ export async function startGarage(tool: Tool, region = "garage"): Promise<OtherS
   await spawn(stack, tool, ["server"], environment, /S3 API server listening/);
   const credentials = await initializeGarage(tool, environment);
   return serverOf(stack, { url: `http://127.0.0.1:${port}`, region, ...credentials });
+}
+
+/** Starts the master, a volume server, the filer and the S3 gateway in one process. */
+export async function startSeaweed(tool: Tool): Promise<OtherServer> {
+  await using stack = new AsyncDisposableStack();
+  const { path } = stack.use(await TempDir.make());
+  const port = findFreePorts(8);
+  const ports = ["s3", "master", "volume", "filer"].flatMap((
+    name,
+    at,
+  ) => [`-${name}.port=${port + at}`, `-${name}.port.grpc=${port + 4 + at}`]);
+  const words = [
+    ...["server", "-s3", `-dir=${path}`, "-ip=127.0.0.1", "-ip.bind=127.0.0.1", ...ports],
+    ...["-master.telemetry=false", "-s3.port.iceberg=0", "-master.peers=none"],
+    ...["-master.volumeSizeLimitMB=64", "-volume.max=100"],
+    ...["s3", "filer"].map((name) => `-${name}.localSocket=${path}/${name}.sock`),
+  ];
+  const [accessKey, secretKey] = ["seaweed-access", "seaweed-secret"];
+  const environment = {
+    HOME: path,
+    AWS_ACCESS_KEY_ID: accessKey,
+    AWS_SECRET_ACCESS_KEY: secretKey,
+  };
+  await spawn(stack, tool, words, environment, /Start Seaweed S3 API/);
+  const url = `http://127.0.0.1:${port}`;
+  await until(() => isOk(`${url}/status`).catch(() => false), "SeaweedFS to become ready");
+  return serverOf(stack, { url, region: "us-east-1", accessKey, secretKey });
 }
 
 /** Writes the configuration of a single node. The returned variables select that file. */

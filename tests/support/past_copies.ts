@@ -1,9 +1,10 @@
 /** Reads the past of the two kinds of copy, and verifies the content as a restore does. */
 
+import { fail } from "@std/assert";
 import { Buffer } from "node:buffer";
 import { ContentCheck } from "../../src/jobs/import/source_content.ts";
 import { openMirrorPast } from "../../src/jobs/replication/mirror/mirror_past.ts";
-import type { PastSource } from "../../src/jobs/replication/past/past_source.ts";
+import type { CopyReader } from "../../src/jobs/replication/past/copy_reader.ts";
 import { openRemotePast } from "../../src/jobs/replication/server/remote_past.ts";
 import { openStoreSnapshot } from "../../src/standalone/store_snapshot.ts";
 import type { OtherServer } from "./other_servers.ts";
@@ -40,13 +41,25 @@ export async function* openPasts(target: OtherServer, mirror: string, bucket: st
   yield await openRemotePast(root, remote, info);
 }
 
-/** Returns the trimmed content of each key, its ETag if encrypted, "notKept" or "uncertain". */
-export async function readPast(source: PastSource, prefix: string, atMs: number) {
+/**
+ * Returns the trimmed content of each key, its ETag if encrypted, "notKept" or "uncertain". Without
+ * `takesOlder`, only the exact state counts as kept.
+ */
+export async function readPast(
+  source: CopyReader,
+  prefix: string,
+  atMs: number,
+  takesOlder = false,
+) {
   const found: Record<string, string> = {};
-  for await (const entry of source.list(prefix, atMs)) {
-    if (entry.kind === "failed") throw new Error(`${entry.key}: ${entry.reason}`);
-    if (entry.kind === "notKept") found[entry.key] = entry.isUncertain ? "uncertain" : entry.kind;
-    if (entry.kind !== "present") continue;
+  for await (const { key, at } of source.listKeys(prefix, fail)) {
+    const entry = { key, ...await at(atMs) };
+    if (entry.kind === "notKept") found[key] = entry.isUncertain ? "uncertain" : entry.kind;
+    if (entry.kind !== "object") continue;
+    if (entry.knownMs !== undefined && !takesOlder) {
+      found[key] = "notKept";
+      continue;
+    }
     using object = await entry.open();
     const body = object.body();
     const bytes = Buffer.concat(body instanceof Uint8Array ? [body] : await Array.fromAsync(body));

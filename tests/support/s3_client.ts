@@ -91,6 +91,7 @@ export interface TestServerOptions {
   readonly domains?: readonly string[];
   readonly websiteDomains?: readonly string[];
   readonly store?: ObjectStore;
+  readonly isCluster?: boolean;
   readonly random?: Random;
   readonly webhooks?: readonly Webhook[];
   readonly admin?: ServerOptions["admin"];
@@ -153,7 +154,7 @@ export async function openTestServer(options: TestServerOptions = {}): Promise<T
     random,
     ...identities,
     usesDefaultKeys,
-    allowsKeysOverHttp,
+    settings: { allowsKeysOverHttp },
     region,
     signedRegion,
     webhooks,
@@ -172,6 +173,7 @@ export async function openTestServer(options: TestServerOptions = {}): Promise<T
     options;
   const serve = createServer({
     testing: options.testing,
+    isCluster: options.isCluster,
     services,
     domains,
     websiteDomains,

@@ -12,7 +12,7 @@ import { until } from "./until.ts";
 const MiB = 1024 * 1024;
 
 /** Directories to copy real files from. Not every machine has all of them. */
-const SOURCES = ["/usr/include", "/usr/share/doc", "/usr/lib/python3", "/usr/share/perl"];
+const SOURCES = ["/usr/include", "/usr/share/doc", "/usr/lib/python3", "/usr/share/perl", "/usr"];
 const SOURCE_FILE_BYTES_MAX = 256 * 1024;
 
 export interface TreeOptions {

@@ -14,6 +14,6 @@ fi
 
 # Bitnami's image also runs any other program that is given as the command.
 case "$1" in
-  sh | bash | /*) exec "$@" ;;
+  sh | bash | mc | /*) exec "$@" ;;
   *) exec /usr/bin/minio "$@" ;;
 esac

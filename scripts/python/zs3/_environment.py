@@ -22,6 +22,10 @@ _own_urls: set[str] = set()
 
 def apply_environment(server: Server, patch: pytest.MonkeyPatch) -> None:
     """Sets the server's variables, and hides all other credentials and endpoints. Idempotent."""
+    # pytest loads this module in every run, and botocore is slow to import.
+    from ._moto import share_with_moto
+
+    share_with_moto(server)
     _own_urls.add(server.url)
     for name in filter(ACCOUNT_VARIABLE.match, list(os.environ)):
         patch.delenv(name)

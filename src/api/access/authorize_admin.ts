@@ -7,6 +7,7 @@ import { evaluateOwnPolicies } from "./policy/policy_cache.ts";
 import { evaluatePolicy, type Verdict } from "./policy/evaluate.ts";
 import { type FactSources, RequestFacts } from "./policy/facts.ts";
 import { S3_ARN, type Statement } from "./policy/policy.ts";
+import { accessDenied } from "../protocol/invalid_argument.ts";
 
 /** A signed request for an admin action. */
 export interface ActionContext extends Pick<FactSources, "request"> {
@@ -55,9 +56,7 @@ export async function evaluateAction(
 
 export function notAuthorized({ caller }: ActionContext, name: string): S3Error {
   const who = caller.identity?.name ?? caller.accessKeyId;
-  return new S3Error("AccessDenied", {
-    message: `Access Denied. ${who} is not authorized to perform admin:${name}.`,
-  });
+  return accessDenied(`Access Denied. ${who} is not authorized to perform admin:${name}.`);
 }
 
 /** Restricts an Allow to the actions that it names with the `admin:` prefix. */

@@ -17,6 +17,7 @@ import type { Services } from "../s3/call.ts";
 import { parseFields } from "../protocol/json_body.ts";
 import { Fields } from "../protocol/json_fields.ts";
 import type { Exchange } from "../s3/request_log.ts";
+import { accessDenied } from "../protocol/invalid_argument.ts";
 
 /** The CLI sends this header with every request that changes something. */
 export const COMMAND_HEADER = "x-zs3-command";
@@ -39,7 +40,7 @@ export function requireCommand(request: AdminRequest): Authentication {
 export function requireTester(request: AdminRequest): Authentication {
   const authentication = requireAdmin(request);
   if (!request.raw.headers.has("origin")) return authentication;
-  throw new S3Error("AccessDenied", { message: "Web pages may not use the testing API." });
+  throw accessDenied("Web pages may not use the testing API.");
 }
 
 /** Throws AccessDenied or an authentication error unless an administrator signed the request. */

@@ -28,6 +28,8 @@ export interface ClusterView {
   remove(name: string, isForced: boolean): Promise<Removal>;
   /** Checks whether the node with this address or id may be stopped. */
   checkStop(name: string): Promise<StopVerdict>;
+  /** Accepts restored or incomplete metadata. Returns the conditions that this has ended. */
+  confirm?(isForced: boolean): Promise<readonly string[]>;
 }
 
 interface StopVerdict {
@@ -79,6 +81,10 @@ export async function checkStop(view: ClusterView, { raw }: AdminRequest): Promi
 export function remove(view: ClusterView, { raw }: AdminRequest): Promise<Removal> {
   const { searchParams } = new URL(raw.url);
   return view.remove(searchParams.get("node") ?? "", searchParams.has("force"));
+}
+
+export async function confirm(view: ClusterView, { raw }: AdminRequest): Promise<object> {
+  return { confirmed: await view.confirm?.(new URL(raw.url).searchParams.has("force")) ?? [] };
 }
 
 /** Lists the nodes that hold the block whose hash ends the path. */

@@ -2,7 +2,14 @@
 
 import { isSameString } from "../../base/hashes/constant_time.ts";
 import { CONTENT_TYPE, Exposition } from "../../base/metrics/exposition.ts";
-import type { Emit, FolderRequest, RestoreReport } from "../../jobs/restore/restore_contract.ts";
+import type {
+  Emit,
+  FolderRequest,
+  ListRequest,
+  RestoreReport,
+  SendState,
+  StateAddress,
+} from "../../jobs/restore/plan/restore_contract.ts";
 import { isKey, isOperatorBucketName } from "../../store/names.ts";
 import type { KeyAddress } from "../../store/object_store.ts";
 import { invalidArgument } from "../protocol/invalid_argument.ts";
@@ -30,10 +37,16 @@ export interface OperatorView {
   reportCaches(bucket: string | undefined): Promise<CacheStatsReport>;
   /** Starts a scrub pass. Returns false if one is already running. */
   startScrub(): boolean;
+  /** Moves all versions from the named master key to the newest, and returns a report. */
+  retireKey(name: string): Promise<object>;
   /** Accepts or replaces a file that differs from its hash. Resolves to a message for the user. */
   resolveDamage(target: KeyAddress, keep: "file" | "copy"): Promise<string>;
   /** Restores a folder from the server's copies, and stops once `emit` rejects. */
   restore(request: FolderRequest, emit: Emit): Promise<RestoreReport>;
+  listPast(request: ListRequest, emit: Emit): Promise<void>;
+  readPast(address: StateAddress, send: SendState): Promise<void>;
+  /** Returns the absolute path of a bucket's files, or undefined in a cluster. */
+  findDirectory(bucket: string): string | undefined;
   /**
    * Reloads the configuration. Resolves to the reason if some of it is not in effect afterwards.
    */
@@ -55,6 +68,10 @@ export async function readLog(view: OperatorView, { raw }: AdminRequest): Promis
 
 export function startScrub(view: OperatorView): object {
   return { isNew: view.startScrub() };
+}
+
+export function rekey(view: OperatorView, { raw }: AdminRequest): Promise<object> {
+  return view.retireKey(new URL(raw.url).searchParams.get("from") ?? "");
 }
 
 export async function repair(view: OperatorView, { raw }: AdminRequest): Promise<object> {

@@ -2,16 +2,20 @@
 
 import { describeFallbacks } from "../../jobs/remote/capabilities.ts";
 import { S3Error } from "../../base/errors.ts";
-import { LIMITS } from "../../base/limits.ts";
-import { listDeleted, verifyDeleted } from "../../jobs/replication/past/verify_deleted.ts";
+import { listDeleted, verifyDeleted } from "../../jobs/replication/verify/verify_deleted.ts";
 import { isOperatorBucketName } from "../../store/names.ts";
-import type { VerifiedBatch } from "../../jobs/replication/verify_batch.ts";
+import type { VerifiedBatch } from "../../jobs/replication/verify/verify_batch.ts";
 import {
+  idOfName,
   normalizeUrl,
   requireTarget,
   type TargetSpec,
-} from "../../jobs/replication/target_store.ts";
-import { isActive, type ReplicationTarget } from "../../store/rules/replication_targets.ts";
+} from "../../jobs/replication/targets/target_store.ts";
+import {
+  isActive,
+  ownTargets,
+  type ReplicationTarget,
+} from "../../store/rules/replication_targets.ts";
 import { type AdminRequest, readCommandBody, requireAdmin } from "./admin_request.ts";
 import { invalidArgument } from "../protocol/invalid_argument.ts";
 import type { Services } from "../s3/call.ts";
@@ -22,6 +26,7 @@ import {
   explainRemoteError,
   requireReplication,
 } from "../s3/replication/add_target.ts";
+import { deriveTarget } from "../../jobs/replication/targets/server_target.ts";
 
 /** The query of a request. `bucket` is undefined for the whole server. */
 type Query = Readonly<Record<"bucket" | "id" | "after" | "read" | "origin", string | undefined>>;
@@ -43,7 +48,8 @@ export async function add(request: AdminRequest): Promise<unknown> {
   const spec = parseSpec(fields, await replication.targets.list(bucket));
   const { id, capabilities } = await addTarget(services, bucket, spec, takesOver);
   const target = (await replication.report(bucket)).find((report) => report.id === id);
-  return { target, capabilities, fallbacks: describeFallbacks(capabilities) };
+  const omissions = await replication.previewOmissions(id, bucket);
+  return { target, capabilities, fallbacks: describeFallbacks(capabilities), omissions };
 }
 
 export async function remove(request: AdminRequest): Promise<unknown> {
@@ -54,6 +60,33 @@ export async function remove(request: AdminRequest): Promise<unknown> {
     : await replication.targets.remove(bucket, id);
   await replication.refresh();
   return { removed };
+}
+
+/** Ends the hold of one bucket, or all holds. */
+export async function accept(request: AdminRequest): Promise<unknown> {
+  const { bucket } = parseQuery(request, { needsScope: false });
+  return { accepted: await requireReplication(request.services).holds.accept(bucket) };
+}
+
+/** Lets removed objects and buckets expire on the targets that have kept them so far. */
+export async function expire(request: AdminRequest): Promise<unknown> {
+  const replication = requireReplication(request.services);
+  const { targets, serverTargets } = replication;
+  const { bucket, id } = parseQuery(request);
+  const all = bucket === undefined
+    ? await serverTargets.list()
+    : ownTargets(await targets.list(bucket));
+  const chosen = all.filter((it) => it.keepMs !== undefined && it.id === idOfName(id ?? it.id));
+  if (chosen.length === 0) {
+    throw invalidArgument("No such target keeps a past. See zs3 replication status.");
+  }
+  const switched = chosen.filter((it) => !it.expiresRemovals);
+  for (const { id } of switched) {
+    if (bucket === undefined) await serverTargets.restart(id, { expiresRemovals: true });
+    else await targets.restart(bucket, id, { expiresRemovals: true });
+  }
+  await replication.refresh();
+  return { expiring: switched.map(({ url }) => url) };
 }
 
 export async function verify(request: AdminRequest): Promise<unknown> {
@@ -98,7 +131,9 @@ async function addForAll(services: Services, fields: Fields): Promise<unknown> {
   const both = excluded.find((name) => included.includes(name));
   if (both !== undefined) throw invalidArgument(`${both} cannot be both excluded and included.`);
   const takesOver = fields.boolean("takesOver") ?? false;
-  const spec = { ...parseSpec(fields, []), excluded, included };
+  const known = (await requireReplication(services).serverTargets.list())
+    .map((server) => ({ ...deriveTarget(server, "", 0), url: server.url }));
+  const spec = { ...parseSpec(fields, known), excluded, included };
   if (spec.rules.some(({ prefix }) => prefix !== "")) {
     throw invalidArgument("A target for all buckets cannot have a prefix rule.");
   }
@@ -110,7 +145,9 @@ async function addForAll(services: Services, fields: Fields): Promise<unknown> {
   const target = serverTargets.find((report) => report.id === id);
   // Histories record the locks, and hold the objects that the target cannot encrypt.
   const fallbacks = describeFallbacks({ ...capabilities, hasLock: true, hasEncryption: true });
-  return { target, capabilities, fallbacks, skipped, usesDefaultKeys: services.usesDefaultKeys };
+  const omissions = await requireReplication(services).previewOmissions(id);
+  const { usesDefaultKeys } = services;
+  return { target, capabilities, fallbacks, skipped, omissions, usesDefaultKeys };
 }
 
 function parseBucketNames(fields: Fields, name: string): string[] {
@@ -131,28 +168,25 @@ function isAdmin(request: AdminRequest): boolean {
   }
 }
 
-/**
- * Parses the body of `add`. Without a prefix, a known target keeps its prefixes, so that it never
- * receives excluded keys. With a new prefix, it keeps its bandwidth limit unless another is given.
- */
+/** Parses the body of `add`. A known target keeps every setting that the body does not name. */
 function parseSpec(fields: Fields, known: readonly ReplicationTarget[]): TargetSpec {
-  const copiesDeletions = fields.boolean("copiesDeletions") ?? false;
+  const copiesDeletions = fields.boolean("copiesDeletions");
   const url = fields.string("url") ?? "";
   const prefix = fields.string("prefix");
   const old = known.find((target) => target.url === normalizeUrl(url));
   const kept = old?.rules.filter(({ isEnabled }) => isEnabled).map((rule) => rule.prefix) ?? [];
-  const isNewPrefix = prefix !== undefined && kept.length > 0 && !kept.includes(prefix);
+  const deletes = (prefix: string): boolean =>
+    copiesDeletions ?? old?.rules.find((rule) => rule.prefix === prefix)?.copiesDeletions ?? false;
   const prefixes = prefix === undefined && kept.length > 0 ? kept : [prefix ?? ""];
   const spec = {
     url,
     accessKeyId: fields.string("accessKeyId") ?? "",
     secretKey: fields.string("secretKey") ?? "",
     sessionToken: fields.string("sessionToken"),
-    region: fields.string("region"),
-    bytesPerSecond: fields.integer("bytesPerSecond", LIMITS.replicationBytesPerSecondMin) ??
-      (isNewPrefix ? old?.bytesPerSecond : undefined),
+    region: fields.string("region") ?? old?.region,
+    bytesPerSecond: (fields.integer("bytesPerSecond", 0) ?? old?.bytesPerSecond) || undefined,
     keepMs: fields.integer("keepMs", 0),
-    rules: prefixes.map((prefix) => ({ prefix, copiesDeletions })),
+    rules: prefixes.map((prefix) => ({ prefix, copiesDeletions: deletes(prefix) })),
   };
   fields.refuseOthers();
   return spec;

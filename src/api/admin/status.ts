@@ -8,7 +8,7 @@ import type { JobStatus } from "../../jobs/scheduler.ts";
 import type { ScrubStatus } from "../../jobs/maintenance/integrity.ts";
 import type { BucketTotal } from "../../store/totals.ts";
 import type { ServerTargetReport } from "../../jobs/replication/server/server_report.ts";
-import type { TargetReport } from "../../jobs/replication/target_report.ts";
+import type { TargetReport } from "../../jobs/replication/sync/target_report.ts";
 
 /**
  * A figure that is unknown is absent or null, never 0. The totals are always absent with `--index`,
@@ -58,6 +58,8 @@ export interface Status extends ProblemReport, Partial<Readonly<BucketTotal>> {
   readonly failuresSurvived?: number;
 
   // Peer clusters only.
+  /** The zones of which any one is known to be able to fail now. Absent without zones. */
+  readonly zonesSurvived?: readonly string[];
   readonly members?: readonly MemberStatus[];
   readonly recordsBehind?: number;
   readonly garbageWaitingBlocks?: number;

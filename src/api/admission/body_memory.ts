@@ -10,7 +10,6 @@ import { ANONYMOUS, findUserCounter } from "./user_shares.ts";
 /** The default reservation for one streamed body. Its buffers take 320 KiB if memory is tight. */
 export const BODY_BYTES_IN_MEMORY = 384 * KiB;
 export const BODY_MEMORY_WAIT_MS = 5_000;
-const KIB = 1024;
 
 interface Share {
   readonly max: number;
@@ -29,7 +28,7 @@ export class BodyMemory {
   readonly #userBodies: Int32Array;
 
   constructor(bytesMax: number, load?: SharedLoad) {
-    this.#max = Math.ceil(bytesMax / KIB);
+    this.#max = Math.ceil(bytesMax / KiB);
     this.#total = new Semaphore(this.#max, Infinity, load?.bodies);
     this.#userBodies = load?.userBodies ?? new Int32Array(USER_COUNTERS);
   }
@@ -47,7 +46,7 @@ export class BodyMemory {
     // A request without a body, such as CopyObject, does not queue behind uploads.
     if (length === 0) return new DisposableStack();
     const bytes = Math.min(length ?? Infinity, bufferBytes);
-    const amount = Math.min(Math.ceil(bytes / KIB), this.#max);
+    const amount = Math.min(Math.ceil(bytes / KiB), this.#max);
     const share = this.#findShare(caller);
     using held = new DisposableStack();
     if (share !== undefined) {

@@ -16,6 +16,7 @@ import { parseAuthorizationHeader, type SignatureClaim } from "./signature_claim
 import { checkSignatureV2, type ClaimV2 } from "./signature_v2.ts";
 import { checkSignatureV4, checkSignedHeaders } from "./signature_v4.ts";
 import { hash } from "node:crypto";
+import { signingKeyOf } from "./signature.ts";
 
 const DISCOVERY_REGION = "us-east-1";
 
@@ -124,8 +125,8 @@ function verifyV4(
   checkSignedHeaders(request, claim);
   if (claim.form === "header") checkSkew(claim, nowFor(clock, claim));
   else checkPresignedTime(claim, nowFor(clock, claim));
-  const { date, region, scope } = claim.credential;
-  const signingKey = keyring.signingKey(pair, date, region);
+  const { scope } = claim.credential;
+  const signingKey = signingKeyOf(pair, claim.credential);
   const timestamp = checkSignatureV4(request, claim, signingKey);
   const { form, signature } = claim;
   if (form === "header") clock.noteSigner?.(claim.timeMs);
@@ -190,7 +191,11 @@ export function requireCredentials(
 ): Credentials {
   const pair = keyring.find(accessKeyId, token);
   if (pair !== undefined) return pair;
-  throw new S3Error("InvalidAccessKeyId", { details: { AWSAccessKeyId: accessKeyId } });
+  throw unknownKey(accessKeyId);
+}
+
+export function unknownKey(accessKeyId: string): S3Error {
+  return new S3Error("InvalidAccessKeyId", { details: { AWSAccessKeyId: accessKeyId } });
 }
 
 /** Returns the session token from the headers or from the query of a presigned URL. */
@@ -249,11 +254,10 @@ export function authenticateAction(
   if (authorization === undefined) throw new S3Error("MissingAuthenticationToken");
   const contentSha256 = hash("sha256", body);
   const claim = parseAuthorizationHeader(authorization, request, undefined, contentSha256);
-  const { accessKeyId, date, region, service } = claim.credential;
-  const pair = requireCredentials(keyring, accessKeyId, findToken(request));
+  const pair = requireCredentials(keyring, claim.credential.accessKeyId, findToken(request));
   // GDAL signs only the Host header. That is safe, because every signature covers the timestamp.
   checkSignedHeaders(request, { ...claim, signedHeaders: [...claim.signedHeaders, "x-amz-date"] });
   checkSkew(claim, nowFor(clock, claim));
-  checkSignatureV4(request, claim, keyring.signingKey(pair, date, region, service));
+  checkSignatureV4(request, claim, signingKeyOf(pair, claim.credential));
   return callerOf(pair);
 }

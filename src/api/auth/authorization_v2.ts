@@ -2,10 +2,9 @@
 
 import { fromHeaderText } from "../../base/http/header_text.ts";
 import type { IncomingRequest } from "../../base/http/incoming_request.ts";
-import { invalidArgument } from "../protocol/invalid_argument.ts";
+import { accessDenied, invalidArgument } from "../protocol/invalid_argument.ts";
 import type { HeaderClaimV2, PresignedClaimV2 } from "./signature_v2.ts";
 import { requireRequestTime } from "./request_time.ts";
-import { S3Error } from "../../base/errors.ts";
 
 /** The prefix of a Version 2 header. */
 export const SCHEME_V2 = "AWS ";
@@ -49,9 +48,7 @@ export function parsePresignedV2(request: IncomingRequest): PresignedClaimV2 {
   const signature = requiredParameter(request, "Signature");
   const expires = requiredParameter(request, "Expires");
   if (!/^\d{1,12}$/.test(expires)) {
-    throw new S3Error("AccessDenied", {
-      message: `Invalid date (should be seconds since epoch): ${expires}`,
-    });
+    throw accessDenied(`Invalid date (should be seconds since epoch): ${expires}`);
   }
   const expiresMs = Number(expires) * 1000;
   return { form: "presigned", accessKeyId, signature, dateLine: expires, expiresMs };
@@ -62,8 +59,7 @@ function requiredParameter(request: IncomingRequest, name: string): string {
   if (parameter !== undefined && parameter.value !== "" && another === undefined) {
     return parameter.value;
   }
-  throw new S3Error("AccessDenied", {
-    message:
-      "Query-string authentication requires the Signature, Expires and AWSAccessKeyId parameters",
-  });
+  throw accessDenied(
+    "Query-string authentication requires the Signature, Expires and AWSAccessKeyId parameters",
+  );
 }

@@ -1,8 +1,6 @@
-/** Defines credentials, roles and callers, the keyring, and the cache of signing keys. */
+/** Defines credentials, roles and callers, and the keyring. */
 
 import { S3Error } from "../../base/errors.ts";
-import { LRUCache } from "lru-cache";
-import { deriveSigningKey } from "./signature.ts";
 
 /**
  * The role of configured credentials.
@@ -47,6 +45,12 @@ export interface SignedCaller {
   /** Whether the caller sent a token instead of a signature, which only caches accept. */
   readonly usesToken?: boolean;
 }
+
+/**
+ * How long a request may reuse the caller's policies before it reloads them. One request can
+ * authorize a thousand objects, and can run for hours.
+ */
+export const REREAD_MS = 20;
 
 /** The id of the only account, as it appears in ARNs. */
 export const ACCOUNT = "000000000000";
@@ -106,8 +110,6 @@ export interface Keyring {
    * InvalidToken or ExpiredToken.
    */
   find(accessKeyId: string, token?: string): Credentials | undefined;
-  /** Returns the 32-byte Version 4 signing key for a date (YYYYMMDD), region and service. */
-  signingKey(pair: Credentials, date: string, region: string, service?: string): Uint8Array;
   /** Loads credentials created on other nodes. The method is absent if there can be none. */
   refresh?(): Promise<void>;
   /** Explains why stored credentials cannot be used, and what the operator should do. */
@@ -135,37 +137,20 @@ export interface ReplaceableKeyring extends Keyring {
 
 /** Creates a keyring. Throws a RangeError if an access key is repeated. */
 export function createKeyring(pairs: readonly KeyPair[]): ReplaceableKeyring {
-  return new CachingKeyring(pairs);
-}
-
-class CachingKeyring implements ReplaceableKeyring {
-  #pairs: ReadonlyMap<string, KeyPair>;
-  /** The cached signing keys of the current credentials. */
-  readonly #signingKeys = new SigningKeys();
-  readonly #listeners: ((pairs: readonly KeyPair[]) => void)[] = [];
-
-  constructor(pairs: readonly KeyPair[]) {
-    this.#pairs = byId(pairs);
-  }
-
-  onReplace(listener: (pairs: readonly KeyPair[]) => void): void {
-    this.#listeners.push(listener);
-  }
-
-  replace(pairs: readonly KeyPair[]): void {
-    this.#pairs = byId(pairs);
-    for (const listener of this.#listeners) listener(pairs);
-  }
-
-  find(accessKeyId: string, token?: string): KeyPair | undefined {
-    const pair = this.#pairs.get(accessKeyId);
-    if (pair !== undefined && token !== undefined) throw new S3Error("InvalidToken");
-    return pair;
-  }
-
-  signingKey(pair: Credentials, date: string, region: string, service = "s3"): Uint8Array {
-    return this.#signingKeys.get(pair, date, region, service);
-  }
+  let current = byId(pairs);
+  const listeners: ((pairs: readonly KeyPair[]) => void)[] = [];
+  return {
+    find(accessKeyId, token) {
+      const pair = current.get(accessKeyId);
+      if (pair !== undefined && token !== undefined) throw new S3Error("InvalidToken");
+      return pair;
+    },
+    replace(next) {
+      current = byId(next);
+      for (const listener of listeners) listener(next);
+    },
+    onReplace: (listener) => void listeners.push(listener),
+  };
 }
 
 function byId(pairs: readonly KeyPair[]): ReadonlyMap<string, KeyPair> {
@@ -200,28 +185,4 @@ export const DEFAULT_KEY_PAIR: KeyPair = {
 /** Returns whether the credentials equal the defaults, even if they were set explicitly. */
 export function isWellKnown({ accessKeyId, secretKey }: KeyPair): boolean {
   return accessKeyId === DEFAULT_KEY_PAIR.accessKeyId && secretKey === DEFAULT_KEY_PAIR.secretKey;
-}
-
-export const SIGNING_KEYS_CACHED_MAX = 1000;
-
-/** Caches derived signing keys, because each derivation takes four HMACs. */
-export class SigningKeys {
-  readonly #keys = new LRUCache<string, { readonly secretKey: string; readonly key: Uint8Array }>({
-    max: SIGNING_KEYS_CACHED_MAX,
-  });
-
-  get(
-    { accessKeyId, secretKey }: { readonly accessKeyId: string; readonly secretKey: string },
-    date: string,
-    region: string,
-    service: string,
-  ): Uint8Array {
-    const name = `${accessKeyId}/${date}/${region}/${service}`;
-    const cached = this.#keys.get(name);
-    // An access key can be given a new secret key.
-    if (cached?.secretKey === secretKey) return cached.key;
-    const key = deriveSigningKey(secretKey, date, region, service);
-    this.#keys.set(name, { secretKey, key });
-    return key;
-  }
 }

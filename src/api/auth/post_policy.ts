@@ -3,13 +3,12 @@
 import { isSameString } from "../../base/hashes/constant_time.ts";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { invalidArgument } from "../protocol/invalid_argument.ts";
+import { accessDenied, invalidArgument } from "../protocol/invalid_argument.ts";
 import type { Caller } from "./keyring.ts";
 import { parsePostPolicy, type PostCondition, type PostPolicy } from "./post_conditions.ts";
-import { hmacHex, hmacSha1Base64, signatureMismatch } from "./signature.ts";
+import { hmacHex, hmacSha1Base64, signatureMismatch, signingKeyOf } from "./signature.ts";
 import { type AuthContext, callerOf, requireCredentials, twoSignatures } from "./authenticate.ts";
-import { findTimestampMs } from "./request_time.ts";
-import { ALGORITHM, type ErrorFactory, parseCredential } from "./signature_claim.ts";
+import { checkAlgorithm, parseScope } from "./presigned_query.ts";
 
 /** The form fields that precede the file, by lowercase name. */
 export type PostFields = ReadonlyMap<string, string>;
@@ -61,20 +60,16 @@ function verifyV2(policy: string, fields: PostFields, { keyring }: AuthContext):
 }
 
 function verifyV4(policy: string, fields: PostFields, { keyring, region }: AuthContext): Caller {
-  checkAlgorithm(requireField(fields, "x-amz-algorithm"));
+  const algorithm = requireField(fields, "x-amz-algorithm");
+  if (algorithm === "AWS4-ECDSA-P256-SHA256") throw new S3Error("NotImplemented");
+  checkAlgorithm(algorithm);
   const credentialText = requireField(fields, "x-amz-credential");
   const timestamp = requireField(fields, "x-amz-date");
   const signature = requireField(fields, "x-amz-signature");
-  if (findTimestampMs(timestamp) === undefined) {
-    throw badField(`X-Amz-Date must be in the ISO8601 Long Format "yyyyMMdd'T'HHmmss'Z'"`);
-  }
-  const credential = parseCredential(credentialText, timestamp, region, badCredential);
-  const pair = requireCredentials(
-    keyring,
-    credential.accessKeyId,
-    fields.get("x-amz-security-token"),
-  );
-  const key = keyring.signingKey(pair, credential.date, credential.region);
+  const { credential } = parseScope(credentialText, timestamp, region);
+  const token = fields.get("x-amz-security-token");
+  const pair = requireCredentials(keyring, credential.accessKeyId, token);
+  const key = signingKeyOf(pair, credential);
   if (isSameString(hmacHex(key, policy), signature)) return callerOf(pair);
   throw signatureMismatch(pair.accessKeyId, signature, { StringToSign: policy });
 }
@@ -98,7 +93,8 @@ export function checkPolicy(policy: PostPolicy, fields: PostFields, nowMs: numbe
       checkField(condition, fields.get(name));
     }
   }
-  checkCovered(fields, covered);
+  const extra = [...fields.keys()].filter((name) => !covered.has(name) && !EXEMPT.test(name));
+  if (extra.length > 0) throw denied(`Extra input fields: ${extra.join(", ")}`);
   return bounds;
 }
 
@@ -120,23 +116,11 @@ function isMet(condition: FieldCondition, value: string): boolean {
   return values.every((each) => each.trimStart().startsWith(condition.prefix));
 }
 
-function checkCovered(fields: PostFields, covered: ReadonlySet<string>): void {
-  const extra = [...fields.keys()].filter((name) => !covered.has(name) && !isExempt(name));
-  if (extra.length > 0) throw denied(`Extra input fields: ${extra.join(", ")}`);
-}
-
-/** https://docs.aws.amazon.com/AmazonS3/latest/API/sigv4-HTTPPOSTConstructPolicy.html */
-function isExempt(name: string): boolean {
-  return EXEMPT.has(name) || name.startsWith("x-ignore-");
-}
-
-const EXEMPT: ReadonlySet<string> = new Set([
-  "policy",
-  "x-amz-signature",
-  "awsaccesskeyid",
-  "signature",
-  "file",
-]);
+/**
+ * The fields that need no condition:
+ * https://docs.aws.amazon.com/AmazonS3/latest/API/sigv4-HTTPPOSTConstructPolicy.html
+ */
+const EXEMPT = /^(?:policy|x-amz-signature|awsaccesskeyid|signature|file)$|^x-ignore-/;
 
 function requireField(fields: PostFields, name: string): string {
   const value = fields.get(name);
@@ -152,18 +136,6 @@ export function missingField(name: string): S3Error {
   );
 }
 
-function checkAlgorithm(algorithm: string): void {
-  if (algorithm === ALGORITHM) return;
-  if (algorithm === "AWS4-ECDSA-P256-SHA256") throw new S3Error("NotImplemented");
-  throw badField(`X-Amz-Algorithm only supports "${ALGORITHM}".`);
-}
-
 function denied(reason: string): S3Error {
-  return new S3Error("AccessDenied", { message: `Invalid according to Policy: ${reason}` });
+  return accessDenied(`Invalid according to Policy: ${reason}`);
 }
-
-const badField: ErrorFactory = (reason, details = {}) =>
-  new S3Error("AuthorizationQueryParametersError", { message: reason, details });
-
-const badCredential: ErrorFactory = (reason, details) =>
-  badField(`Error parsing the X-Amz-Credential parameter; ${reason}`, details);

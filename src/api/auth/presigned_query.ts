@@ -11,6 +11,7 @@ import {
   parseCredential,
   parseSignedHeaders,
   type PresignedClaim,
+  refuseEcdsa,
 } from "./signature_claim.ts";
 
 export const UNSIGNED_PAYLOAD = "UNSIGNED-PAYLOAD";
@@ -37,18 +38,13 @@ export function parsePresignedQuery(
   request: IncomingRequest,
   region: ExpectedRegion,
 ): PresignedClaim {
-  const algorithm = requiredParameter(request, "X-Amz-Algorithm");
-  checkAlgorithm(algorithm);
+  checkAlgorithm(requiredParameter(request, "X-Amz-Algorithm"));
   const credentialText = requiredParameter(request, "X-Amz-Credential");
   const signature = requiredParameter(request, "X-Amz-Signature");
   const timestamp = requiredParameter(request, "X-Amz-Date");
   const signedHeadersText = requiredParameter(request, "X-Amz-SignedHeaders");
   const expiresSeconds = parseExpires(requiredParameter(request, "X-Amz-Expires"));
-  const timeMs = findTimestampMs(timestamp);
-  if (timeMs === undefined) {
-    throw badQuery(`X-Amz-Date must be in the ISO8601 Long Format "yyyyMMdd'T'HHmmss'Z'"`);
-  }
-  const credential = parseCredential(credentialText, timestamp, region, badCredential);
+  const { timeMs, credential } = parseScope(credentialText, timestamp, region);
   const signedHeaders = parseSignedHeaders(signedHeadersText, badQuery);
   const contentSha256 = contentSha256Of(request, signedHeaders);
   return {
@@ -84,14 +80,19 @@ function optionalParameter(request: IncomingRequest, name: string): string | und
   return found;
 }
 
-function checkAlgorithm(algorithm: string): void {
-  if (algorithm === ALGORITHM) return;
-  if (algorithm === "AWS4-ECDSA-P256-SHA256") {
-    throw new S3Error("NotImplemented", {
-      message: `Signature Version 4A (${algorithm}) is not implemented. Please use ${ALGORITHM}.`,
-    });
+/** Validates the X-Amz-Algorithm of a URL or form. */
+export function checkAlgorithm(algorithm: string): void {
+  refuseEcdsa(algorithm);
+  if (algorithm !== ALGORITHM) throw badQuery(`X-Amz-Algorithm only supports "${ALGORITHM}".`);
+}
+
+/** Parses the X-Amz-Credential and X-Amz-Date of a URL or form. */
+export function parseScope(credential: string, timestamp: string, region: ExpectedRegion) {
+  const timeMs = findTimestampMs(timestamp);
+  if (timeMs === undefined) {
+    throw badQuery(`X-Amz-Date must be in the ISO8601 Long Format "yyyyMMdd'T'HHmmss'Z'"`);
   }
-  throw badQuery(`X-Amz-Algorithm only supports "${ALGORITHM}".`);
+  return { timeMs, credential: parseCredential(credential, timestamp, region, badCredential) };
 }
 
 /** Parses X-Amz-Expires. Like S3, this accepts 0, which yields an already expired URL. */

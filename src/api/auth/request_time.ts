@@ -5,6 +5,8 @@ import { S3Error } from "../../base/errors.ts";
 import type { IncomingRequest } from "../../base/http/incoming_request.ts";
 import { memoizeLast } from "../../base/memoize_last.ts";
 import { LIMITS } from "../../base/limits.ts";
+import { accessDenied } from "../protocol/invalid_argument.ts";
+import { findHttpDate } from "../protocol/http_date.ts";
 
 /** The signing time of a request that is signed in its headers. */
 export interface RequestTime {
@@ -33,11 +35,9 @@ export function requireRequestTime({ headers }: IncomingRequest): RequestTime {
   const sent = headers.get("x-amz-date") ?? headers.get("date") ?? "";
   const timestampMs = findTimestampMs(sent);
   if (timestampMs !== undefined) return { ms: timestampMs, timestamp: sent, sent };
-  const ms = findDateMs(sent);
+  const ms = findHttpDate(sent, DATE_FORMS);
   if (ms !== undefined) return { ms, timestamp: formatTimestamp(ms), sent };
-  throw new S3Error("AccessDenied", {
-    message: "AWS authentication requires a valid Date or x-amz-date header",
-  });
+  throw accessDenied("AWS authentication requires a valid Date or x-amz-date header");
 }
 
 /** Converts `YYYYMMDDTHHMMSSZ` to epoch milliseconds. Returns undefined for any other string. */
@@ -49,7 +49,7 @@ export const findTimestampMs = memoizeLast((text: string): number | undefined =>
 });
 
 /** Formats a time as `YYYYMMDDTHHMMSSZ`. */
-function formatTimestamp(ms: number): string {
+export function formatTimestamp(ms: number): string {
   return new Date(ms).toISOString().replace(/[-:]|\.\d{3}/g, "");
 }
 
@@ -59,18 +59,6 @@ const DATE_FORMS = [
   /^[A-Z][a-z]{2}, \d{1,2} [A-Z][a-z]{2} \d{4} \d{2}:\d{2}:\d{2} (?:GMT|UTC|[+-]\d{4})$/,
   /^[A-Z][a-z]{5,8}, \d{2}-[A-Z][a-z]{2}-\d{2} \d{2}:\d{2}:\d{2} GMT$/,
 ];
-const ASCTIME_FORM = /^[A-Z][a-z]{2} [A-Z][a-z]{2} [ \d]\d \d{2}:\d{2}:\d{2} \d{4}$/;
-
-/**
- * Parses an HTTP date. The format is checked first, because `Date.parse` accepts almost anything,
- * including the digits of a presigned URL's Expires.
- */
-function findDateMs(text: string): number | undefined {
-  const isAsctime = ASCTIME_FORM.test(text);
-  if (!isAsctime && !DATE_FORMS.some((form) => form.test(text))) return undefined;
-  const ms = Date.parse(isAsctime ? `${text} GMT` : text);
-  return Number.isNaN(ms) ? undefined : ms;
-}
 
 /**
  * Throws AccessDenied if a Version 4 presigned URL has expired, or was signed further in the future
@@ -99,11 +87,7 @@ export function checkExpiry(
   if (nowMs < expiresMs) return;
   throw new S3Error("AccessDenied", {
     message: "Request has expired",
-    details: {
-      ...details,
-      Expires: formatSeconds(expiresMs),
-      ServerTime: formatSeconds(nowMs),
-    },
+    details: { ...details, Expires: formatSeconds(expiresMs), ServerTime: formatSeconds(nowMs) },
   });
 }
 

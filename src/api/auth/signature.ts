@@ -4,6 +4,7 @@
  */
 
 import { createHash, createHmac } from "node:crypto";
+import { LRUCache } from "lru-cache";
 import { S3Error } from "../../base/errors.ts";
 import {
   type HmacKey,
@@ -39,6 +40,26 @@ export function hmacHex(key: Uint8Array, text: string): string {
 /** Returns the Version 2 signature of a string. */
 export function hmacSha1Base64(secretKey: string, text: string): string {
   return createHmac("sha1", secretKey).update(text, "latin1").digest("base64");
+}
+
+export const SIGNING_KEYS_CACHED_MAX = 2000;
+
+const signingKeys = new LRUCache<string, { readonly secretKey: string; readonly key: Uint8Array }>({
+  max: SIGNING_KEYS_CACHED_MAX,
+});
+
+/** Returns the result of `deriveSigningKey` from a cache, because a derivation takes four HMACs. */
+export function signingKeyOf(
+  { accessKeyId, secretKey }: { readonly accessKeyId: string; readonly secretKey: string },
+  { date, region, service }: Readonly<Record<"date" | "region" | "service", string>>,
+): Uint8Array {
+  const name = `${accessKeyId}/${date}/${region}/${service}`;
+  const cached = signingKeys.get(name);
+  // An access key can be given a new secret key.
+  if (cached?.secretKey === secretKey) return cached.key;
+  const key = deriveSigningKey(secretKey, date, region, service);
+  signingKeys.set(name, { secretKey, key });
+  return key;
 }
 
 /** Derives the 32-byte signing key for one date, region and service. */

@@ -7,7 +7,7 @@ import { S3Error } from "../../base/errors.ts";
 import { fromHeaderText } from "../../base/http/header_text.ts";
 import type { IncomingRequest } from "../../base/http/incoming_request.ts";
 import { memoizeLast } from "../../base/memoize_last.ts";
-import { invalidArgument, invalidRequest } from "../protocol/invalid_argument.ts";
+import { invalidArgument, invalidRequest, notImplemented } from "../protocol/invalid_argument.ts";
 import { requireRequestTime } from "./request_time.ts";
 import { EMPTY_SHA256 } from "./signature.ts";
 
@@ -85,15 +85,10 @@ export function parseAuthorizationHeader(
   const { ms: timeMs, timestamp, sent: sentTimestamp } = requireRequestTime(request);
   const contentSha256 = actionSha256 ?? request.headers.get("x-amz-content-sha256") ??
     requireEmptyBodyHash(request);
+  const services = actionSha256 === undefined ? S3 : ACTIONS;
   return {
     form: "header",
-    credential: parseCredential(
-      credential,
-      timestamp,
-      region,
-      malformed,
-      actionSha256 === undefined ? S3 : ACTIONS,
-    ),
+    credential: parseCredential(credential, timestamp, region, malformed, services),
     timestamp,
     sentTimestamp,
     timeMs,
@@ -116,12 +111,16 @@ function requireEmptyBodyHash({ headers }: IncomingRequest): string {
   );
 }
 
+/** Throws NotImplemented for the algorithm of Signature Version 4A. */
+export function refuseEcdsa(algorithm: string): void {
+  if (algorithm !== "AWS4-ECDSA-P256-SHA256") return;
+  throw notImplemented(
+    `Signature Version 4A (${algorithm}) is not implemented. Please use ${ALGORITHM}.`,
+  );
+}
+
 function unsupportedScheme(scheme: string): S3Error {
-  if (scheme === "AWS4-ECDSA-P256-SHA256") {
-    return new S3Error("NotImplemented", {
-      message: `Signature Version 4A (${scheme}) is not implemented. Please use ${ALGORITHM}.`,
-    });
-  }
+  refuseEcdsa(scheme);
   const hint = /^(?:basic|bearer)$/i.test(scheme)
     ? ". A token is accepted only for the entries of a cache. See `zs3 cache list`."
     : "";

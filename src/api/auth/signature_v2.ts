@@ -3,17 +3,13 @@
  * clients use it in headers. Access keys and times are checked in authenticate.ts.
  */
 
-import { Buffer } from "node:buffer";
 import { isSameString } from "../../base/hashes/constant_time.ts";
-import { S3Error } from "../../base/errors.ts";
 import type { IncomingRequest } from "../../base/http/incoming_request.ts";
 import { invalidArgument } from "../protocol/invalid_argument.ts";
 import { hmacSha1Base64, signatureMismatch } from "./signature.ts";
 import { joinAsSigned } from "./signature_v4.ts";
 import { byName } from "./uri_encoding.ts";
-
-// A lowercase header name (RFC 9110 §5.6.2), which cannot contain a colon.
-const HEADER_NAME = /^[a-z0-9!#$%&'*+.^_`|~-]+$/;
+import { isHeaderName, toHeaderText } from "../../base/http/header_text.ts";
 
 /** The unverified Signature Version 2 fields of a request. */
 export type ClaimV2 = HeaderClaimV2 | PresignedClaimV2;
@@ -129,7 +125,7 @@ export function checkSignatureV2(
   const query = signedQuery(request);
   const resources = signedPaths(request.rawPath, hostBucket).map((path) => path + query);
   const candidates = signedHeads(request, claim).flatMap((head) =>
-    resources.map((resource) => head + utf8AsLatin1(resource))
+    resources.map((resource) => head + toHeaderText(resource))
   );
   if (candidates.some((text) => isSameString(hmacSha1Base64(secretKey, text), claim.signature))) {
     return;
@@ -173,24 +169,20 @@ function amzHeaders(
   for (const parameter of query) {
     const name = parameter.name.toLowerCase();
     if (!name.startsWith("x-amz-")) continue;
-    const value = utf8AsLatin1(parameter.value);
-    const isUnambiguous = HEADER_NAME.test(name) && !value.includes("\n") && !found.has(name) &&
+    const value = toHeaderText(parameter.value);
+    const isUnambiguous = isHeaderName(name) && !value.includes("\n") && !found.has(name) &&
       (headers.get(name) ?? value) === value;
-    if (!isUnambiguous) throw ambiguousParameter(parameter.name);
+    if (!isUnambiguous) {
+      const message = `The query parameter ${parameter.name} must be a valid header name, occur ` +
+        "once, have no line break, and equal any header of the same name.";
+      throw invalidArgument(message, parameter.name);
+    }
     found.set(name, value);
   }
   for (const [name, value] of headers) {
     if (name.startsWith("x-amz-")) found.set(name, value);
   }
   return [...found].sort(byName);
-}
-
-function ambiguousParameter(name: string): S3Error {
-  return invalidArgument(
-    `The query parameter ${name} must be a valid header name, occur once, have no line break, ` +
-      "and equal any header of the same name.",
-    name,
-  );
 }
 
 /** Returns the paths that may have been signed. boto3 signs `/bucket/` but sends `/bucket`. */
@@ -205,11 +197,4 @@ function signedQuery({ query }: IncomingRequest): string {
     .map(({ name, value }): NamedValue => [name, value]).sort(byName);
   if (signed.length === 0) return "";
   return "?" + signed.map(([name, value]) => value === "" ? name : `${name}=${value}`).join("&");
-}
-
-/**
- * Encodes a string as UTF-8 with one byte per code unit, the form in which header values arrive.
- */
-function utf8AsLatin1(text: string): string {
-  return Buffer.from(text, "utf8").toString("latin1");
 }

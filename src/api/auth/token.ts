@@ -5,6 +5,7 @@ import { isSameString } from "../../base/hashes/constant_time.ts";
 import { fromHeaderText } from "../../base/http/header_text.ts";
 import { type Authentication, callerOf } from "./authenticate.ts";
 import type { Keyring } from "./keyring.ts";
+import { accessDenied } from "../protocol/invalid_argument.ts";
 
 /**
  * Verifies the token in an Authorization header. Throws InvalidToken, InvalidAccessKeyId,
@@ -18,10 +19,10 @@ export function authenticateToken(authorization: string, keyring: Keyring): Auth
   }
   // The secret key is not compared, so that tokens cannot be used to guess it.
   if (credentials.role === "admin") {
-    throw new S3Error("AccessDenied", {
-      message: "The administrator's credentials are not accepted as a token. " +
+    throw accessDenied(
+      "The administrator's credentials are not accepted as a token. " +
         "Use a token that `zs3 cache create` prints.",
-    });
+    );
   }
   if (!isSameString(credentials.secretKey, secretKey)) {
     throw new S3Error("SignatureDoesNotMatch", {

@@ -7,8 +7,6 @@ import { requireSoundEntry } from "../../store/cache_entries.ts";
 import { findObject } from "../../store/find_object.ts";
 import { READ_WHOLE_BYTES_MAX } from "../../store/hashed_body.ts";
 import type { BodyMemory } from "../admission/body_memory.ts";
-import type { ObjectOperation } from "../protocol/operation.ts";
-import type { Call } from "../s3/call.ts";
 import {
   ACTION_RESULT,
   type BlobReference,
@@ -18,6 +16,7 @@ import {
 } from "./action_result.ts";
 import { requireDigest } from "./blob_digest.ts";
 import type { Protocol } from "./protocol.ts";
+import type { ObjectCall } from "../s3/call.ts";
 
 const DIGEST = /^(?:[0-9a-f]{64}|[0-9a-f]{40})$/;
 const CONCURRENT_LOOKUPS = 16;
@@ -49,7 +48,7 @@ export const BAZEL_ACTIONS: Protocol = {
 
 /** Checks the blobs of one action, and reads at most LIMITS.bazelMessageBytesMax to do so. */
 class BlobCheck {
-  readonly #call: Call<ObjectOperation>;
+  readonly #call: ObjectCall;
   readonly #memory: BodyMemory;
   /** The prefix of the blobs' keys, which is next to the action's `ac/`. */
   readonly #prefix: string;
@@ -57,7 +56,7 @@ class BlobCheck {
   readonly #turn = new TimeSlice();
   #bytesLeft: number = LIMITS.bazelMessageBytesMax;
 
-  constructor(call: Call<ObjectOperation>, memory: BodyMemory) {
+  constructor(call: ObjectCall, memory: BodyMemory) {
     this.#call = call;
     this.#memory = memory;
     this.#prefix = call.operation.key.replace(/ac\/[^/]+$/, "cas/");

@@ -6,7 +6,7 @@
 import { S3Error } from "../../base/errors.ts";
 import type { IncomingRequest } from "../../base/http/incoming_request.ts";
 import { withStoredKey } from "../../store/minio_origin.ts";
-import type { BucketInfo } from "../../store/object_store.ts";
+import type { BucketInfo, ObjectStore } from "../../store/object_store.ts";
 import { isCache } from "../../store/quota.ts";
 import type { Authentication } from "../auth/authenticate.ts";
 import { authenticateToken } from "../auth/token.ts";
@@ -21,11 +21,13 @@ import { BAZEL_ACTIONS, BAZEL_BLOBS } from "./bazel.ts";
 import { NX } from "./nx.ts";
 import { type Protocol, SHARED_STATUSES } from "./protocol.ts";
 import { TURBOREPO } from "./turborepo.ts";
+import { accessDenied, invalidRequest } from "../protocol/invalid_argument.ts";
 
 export interface CacheRequest {
   /** The equivalent S3 request. */
   readonly request: IncomingRequest;
-  readonly bucket: BucketInfo;
+  /** Throws AccessDenied if the bucket has ceased to be a cache. */
+  readonly requireBucket: (store: ObjectStore) => Promise<BucketInfo>;
   readonly recognized: Recognized;
   readonly identify: () => Authentication;
 }
@@ -63,8 +65,10 @@ export async function findCacheRequest(
   const { store, keyring } = state.services;
   const named = parseAddress(sent, findHostBucket(sent, state.domains));
   if (!("bucket" in named)) return undefined;
-  const bucket = await store.findBucket(named.bucket);
-  if (bucket === undefined || !isCache(bucket.settings)) return undefined;
+  // A cluster confirms a known cache later, concurrently with its other lookups.
+  const isKnown = state.isCluster && isCache(store.knownSettings(named.bucket));
+  const found = isKnown ? undefined : await store.findBucket(named.bucket);
+  if (!isKnown && !isCache(found?.settings)) return undefined;
   if (WEBDAV_METHODS.includes(sent.method)) {
     progress.address = named;
     throw new S3Error("MethodNotAllowed", {
@@ -79,7 +83,11 @@ export async function findCacheRequest(
   const request = translateRequest(protocol, sent, address.key);
   return {
     request,
-    bucket,
+    async requireBucket(store) {
+      const bucket = found ?? await store.findBucket(named.bucket);
+      if (bucket !== undefined && isCache(bucket.settings)) return bucket;
+      throw accessDenied("Only a cache accepts a token.");
+    },
     recognized: recognizeIn(protocol, request, address, state),
     identify: () => authenticateToken(sent.headers.get("authorization") ?? "", keyring),
   };
@@ -109,10 +117,10 @@ function refuseS3Features({ ignoredParameters = [] }: Protocol, sent: IncomingRe
     sent.headers.keys().some((name) => name.startsWith("x-amz-")) ||
     sent.query.some(({ name }) => !ignoredParameters.includes(name));
   if (!isRefused) return;
-  throw new S3Error("InvalidRequest", {
-    message: "A request with a token cannot have query parameters, or x-amz- or x-minio- " +
+  throw invalidRequest(
+    "A request with a token cannot have query parameters, or x-amz- or x-minio- " +
       "headers. Remove them, or use an S3 client.",
-  });
+  );
 }
 
 function recognizeIn(

@@ -4,14 +4,13 @@ import { STATUS_CODE } from "@std/http/status";
 import type { S3Error, S3ErrorCode } from "../../base/errors.ts";
 import type { BodyMemory } from "../admission/body_memory.ts";
 import type { Payload } from "../auth/body/payload.ts";
-import type { ObjectOperation } from "../protocol/operation.ts";
 import type { Reply } from "../protocol/reply.ts";
-import type { Call, Handler } from "../s3/call.ts";
+import type { ObjectCall, ObjectHandler } from "../s3/call.ts";
 
 /** An operation that has no counterpart in S3. Its handler authorizes the caller. */
 export interface OwnOperation {
   readonly name: string;
-  readonly handler: Handler<ObjectOperation>;
+  readonly handler: ObjectHandler;
 }
 
 /** The ways in which a tool's requests differ from GET, HEAD, PUT and DELETE of an object. */
@@ -26,9 +25,9 @@ export interface Protocol {
   /** Adds the S3 headers that express the protocol's rules for a PUT. */
   prepareWrite?(headers: Map<string, string>, key: string): void;
   /** Runs before an authorized PUT. Returns the payload to store. */
-  checkWrite?(call: Call<ObjectOperation>): Payload | Promise<Payload>;
+  checkWrite?(call: ObjectCall): Payload | Promise<Payload>;
   /** Runs before an authorized GET or HEAD. Throws NoSuchKey if the entry must not be served. */
-  checkRead?(call: Call<ObjectOperation>, memory: BodyMemory): Promise<void>;
+  checkRead?(call: ObjectCall, memory: BodyMemory): Promise<void>;
   /** The request headers that are stored with an entry and returned with it. */
   readonly storedHeaders?: readonly string[];
   /** Formats the body of an error, which is plain text by default. */

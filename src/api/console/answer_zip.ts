@@ -87,7 +87,10 @@ async function* readEntries(
       errors.push(`${JSON.stringify(key)}: a URL cannot contain the segment "."`);
       continue;
     }
-    const url = `${origin}/${bucket}/${key.split("/").map(encode).join("/")}?${query}&${ownQuery}`;
+    const path = new URLSearchParams(ownQuery).has("stateId")
+      ? "_zs3/restore/content"
+      : `${bucket}/${key.split("/").map(encode).join("/")}`;
+    const url = `${origin}/${path}?${query}&${ownQuery}`;
     const { promise: completed, resolve: complete } = Promise.withResolvers<void>();
     const { remoteAddr, tlsVersion, listener } = info;
     const connection = { remoteAddr, tlsVersion, listener, completed };

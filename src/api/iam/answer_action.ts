@@ -20,7 +20,7 @@ import type { Caller } from "../auth/keyring.ts";
 import type { Reply } from "../protocol/reply.ts";
 import { xmlReply } from "../protocol/xml.ts";
 import type { Result, ServiceCall } from "./actions/action.ts";
-import { Input, invalid, requireString } from "./actions/input.ts";
+import { Input, invalid } from "./actions/input.ts";
 import { resultXml } from "./result_xml.ts";
 import { IAM_ACTIONS, runAction } from "./run_action.ts";
 import { refuseUnsupportedSts, STS_ACTIONS, TOKEN_ACTIONS } from "./sts.ts";
@@ -38,7 +38,7 @@ export async function answerAction(
 ): Promise<Reply> {
   const body = await readSmallBody(payload, LIMITS.actionBytesMax);
   const input = parseInput(request.rawQuery, body);
-  const name = requireString(input, "Action");
+  const name = input.requireString("Action");
   const call: ServiceCall = { ...parts, input, request, nowMs: clock.now(), random, region, log };
   const reply = (service: "iam" | "sts", result: Result | void) => {
     // STS stores nothing, so its credentials can still be withheld here.

@@ -1,13 +1,12 @@
 /** Authorizes IAM and STS operations. Administrators may do everything that no policy denies. */
 
-import { S3Error } from "../../base/errors.ts";
 import type { Caller, SignedCaller } from "../auth/keyring.ts";
 import { type FactSources, RequestFacts } from "../access/policy/facts.ts";
 import { evaluatePolicy, type Verdict } from "../access/policy/evaluate.ts";
 import { evaluateOwnPolicies, mergeOwnPolicies } from "../access/policy/policy_cache.ts";
 import type { ServiceCall } from "./actions/action.ts";
-import { listOf, tagsOf } from "./actions/input.ts";
 import { findByArn, type Identities } from "../access/identities/identities.ts";
+import { accessDenied } from "../protocol/invalid_argument.ts";
 
 /** An action such as "iam:CreateUser" on an ARN, with the condition keys of the operation. */
 export interface Right extends Pick<FactSources, "claims" | "resourceTags" | "written"> {
@@ -29,13 +28,11 @@ export async function authorizeAction(
   const setsBoundary = /^(?:Create(?:User|Role)|Put\w+Boundary)$/.test(name);
   const boundary = setsBoundary ? input.get("PermissionsBoundary") : entity?.boundary;
   const attached = /^(?:At|De)tach/.test(name) ? input.get("PolicyArn") : undefined;
-  const requestTags = /^(?:Create|Tag)/.test(name) ? tagsOf(input) : {};
+  const requestTags = /^(?:Create|Tag)/.test(name) ? input.tags() : {};
   const right = {
     resource,
     resourceTags: entity?.tags,
-    written: name.startsWith("Untag")
-      ? { removedTagKeys: listOf(input, "TagKeys") }
-      : { requestTags },
+    written: name.startsWith("Untag") ? { removedTagKeys: input.list("TagKeys") } : { requestTags },
     claims: {
       "iam:permissionsboundary": boundary === undefined ? [] : [boundary],
       "iam:policyarn": attached === undefined ? [] : [attached],
@@ -47,10 +44,10 @@ export async function authorizeAction(
     if (await evaluateCaller(caller, { ...right, action: `iam:${each}` }, call) === "allow") {
       continue;
     }
-    throw new S3Error("AccessDenied", {
-      message: `${caller.identity?.name ?? caller.accessKeyId} is not authorized to perform: ` +
+    throw accessDenied(
+      `${caller.identity?.name ?? caller.accessKeyId} is not authorized to perform: ` +
         `iam:${each} on resource: ${resource}`,
-    });
+    );
   }
 }
 
@@ -83,7 +80,7 @@ export function refuseDeniedSession(
   const right = { action, resource: "*", claims };
   const question = { ...right, caller, facts: factsOf(caller, right, call) };
   if (evaluatePolicy({ ...policy, statements }, question) !== "deny") return;
-  throw new S3Error("AccessDenied", { message: `A policy of the user denies ${action}.` });
+  throw accessDenied(`A policy of the user denies ${action}.`);
 }
 
 export function factsOf(

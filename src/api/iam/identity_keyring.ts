@@ -8,9 +8,10 @@ import type { Clock } from "../../base/async/clock.ts";
 import {
   type Credentials,
   type Identity,
+  type IdentityPolicies,
   type Keyring,
   type PrincipalIds,
-  SigningKeys,
+  REREAD_MS,
 } from "../auth/keyring.ts";
 import { S3Error } from "../../base/errors.ts";
 import { mergeTags } from "./actions/input.ts";
@@ -28,13 +29,9 @@ import {
 import type { IdentityStore, Snapshot } from "../access/identities/identity_store.ts";
 import type { OpenIdConfig } from "./openid_config.ts";
 import { unseal } from "../access/identities/secret_box.ts";
-import {
-  type Attributes,
-  type CurrentPolicies,
-  type FixedFields,
-  RequestIdentity,
-} from "./request_identity.ts";
 import { findRole, isOriginValid, openSession, type Session } from "./session_token.ts";
+import { unknownKey } from "../auth/authenticate.ts";
+import { reuseBriefly } from "../../base/async/reuse_briefly.ts";
 
 const SESSIONS_CACHED_MAX = 1000;
 
@@ -43,7 +40,6 @@ export class IdentityKeyring implements Keyring {
   readonly #identities: IdentityStore;
   readonly #clock: Clock;
   readonly #openId: OpenIdConfig | undefined;
-  readonly #signingKeys = new SigningKeys();
   /** A cache of decrypted sessions, by session token. */
   readonly #sessions = new LRUCache<
     string,
@@ -85,13 +81,6 @@ export class IdentityKeyring implements Keyring {
     });
     const role = user === undefined ? this.#configured.find(parent.id)?.role : undefined;
     return { accessKeyId, secretKey, role, identity };
-  }
-
-  signingKey(pair: Credentials, date: string, region: string, service = "s3"): Uint8Array {
-    if (pair.identity === undefined) {
-      return this.#configured.signingKey(pair, date, region, service);
-    }
-    return this.#signingKeys.get(pair, date, region, service);
   }
 
   async refresh(): Promise<void> {
@@ -210,16 +199,51 @@ export class IdentityKeyring implements Keyring {
   }
 }
 
+/** The mutable attributes of a user or role that are visible to policies. */
+type Attributes = Pick<Identity, "name" | "path" | "tags">;
+type FixedFields = Omit<Identity, keyof Attributes | "findPolicies">;
+type CurrentPolicies = IdentityPolicies & { readonly attributes: Attributes };
+
+/**
+ * The identity of one request's caller, whose attributes follow its most recent policies. This is a
+ * class because V8 is slow to create and to collect object literals with getters.
+ */
+class RequestIdentity implements Identity {
+  // The constructor also copies the optional fields of `FixedFields`.
+  declare readonly kind: Identity["kind"];
+  declare readonly id: string;
+  readonly findPolicies: () => Promise<IdentityPolicies>;
+  #attributes: Attributes;
+
+  constructor(fixed: FixedFields, known: Attributes, read: () => Promise<CurrentPolicies>) {
+    Object.assign(this, fixed);
+    this.#attributes = known;
+    this.findPolicies = reuseBriefly(async () => {
+      const policies = await read();
+      this.#attributes = policies.attributes;
+      return policies;
+    }, REREAD_MS);
+  }
+
+  get name(): string {
+    return this.#attributes.name;
+  }
+
+  get path(): string {
+    return this.#attributes.path;
+  }
+
+  get tags(): Identity["tags"] {
+    return this.#attributes.tags;
+  }
+}
+
 interface UsableKey {
   readonly parent: ServiceAccount["parent"];
   /** The parent, unless it is a configured access key. */
   readonly user: User | undefined;
   readonly account?: ServiceAccount;
   readonly secretKey: string;
-}
-
-function unknownKey(accessKeyId: string): S3Error {
-  return new S3Error("InvalidAccessKeyId", { details: { AWSAccessKeyId: accessKeyId } });
 }
 
 function findActiveKey({ identities, dataKey }: Snapshot, id: string): UsableKey | undefined {

@@ -4,17 +4,11 @@ import { ACCOUNT, type Claims, type SignedCaller } from "../auth/keyring.ts";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Result, ServiceCall } from "./actions/action.ts";
-import { secondsOf } from "./actions/input.ts";
 import type { Role } from "../access/identities/identities.ts";
 import type { SessionAttributes } from "./session_attributes.ts";
-import {
-  findUserKey,
-  issueSession,
-  type Origin,
-  proofOf,
-  proofOfStored,
-  type Session,
-} from "./session_token.ts";
+import { type Origin, originOf, sealSession, type Session } from "./session_token.ts";
+import { accessDenied } from "../protocol/invalid_argument.ts";
+import { newId, newSecret } from "../access/identities/access_keys.ts";
 
 export const HOUR = 3600;
 
@@ -29,9 +23,7 @@ export async function issueOwn(
   policies: readonly string[] | undefined,
 ): Promise<Result> {
   if (caller.identity?.issuedMs !== undefined) {
-    throw new S3Error("AccessDenied", {
-      message: "Temporary credentials cannot be renewed. Use long-term credentials.",
-    });
+    throw accessDenied("Temporary credentials cannot be renewed. Use long-term credentials.");
   }
   await caller.identity?.findPolicies();
   return await issue(call, { origin: await originOf(caller, call), seconds, policies });
@@ -51,18 +43,13 @@ export interface RoleTerms {
 export async function issueForRole(call: ServiceCall, terms: RoleTerms): Promise<Result> {
   const { role, sessionName, by, policies, secondsMax, defaultSeconds = HOUR, claims } = terms;
   const { sourceIdentity, ...tagging } = terms.attributes;
-  const seconds = secondsOf(call.input, "DurationSeconds", defaultSeconds, [900, secondsMax]);
+  const seconds = call.input.seconds("DurationSeconds", defaultSeconds, [900, secondsMax]);
   const origin = { kind: "role", roleId: role.id, sessionName, by } as const;
   const source = sourceIdentity === undefined ? {} : { "aws:sourceidentity": [sourceIdentity] };
   const Arn = sessionArn(role.name, sessionName);
+  const scope = { origin, seconds, policies, claims: { ...claims, ...source }, ...tagging };
   return {
-    Credentials: await issue(call, {
-      origin,
-      seconds,
-      policies,
-      claims: { ...claims, ...source },
-      ...tagging,
-    }),
+    Credentials: await issue(call, scope),
     SourceIdentity: sourceIdentity,
     AssumedRoleUser: { AssumedRoleId: `${role.id}:${sessionName}`, Arn },
   };
@@ -75,8 +62,9 @@ export async function issue(
   },
 ): Promise<Result> {
   const expiresMs = nowMs + seconds * 1000;
-  const terms = { ...scope, issuedMs: nowMs, expiresMs };
-  const { session, token } = issueSession(terms, await store.requireDataKey(), random);
+  const keys = { accessKeyId: newId("ASIA", random), secretKey: newSecret(random) };
+  const session = { ...scope, issuedMs: nowMs, expiresMs, ...keys };
+  const token = sealSession(session, await store.requireDataKey());
   if (token.length > LIMITS.sessionTokenCharsMax) {
     throw new S3Error("PackedPolicyTooLarge", {
       message: "The session's policies and tags are too long to be sent with each request.",
@@ -88,30 +76,6 @@ export async function issue(
     SessionToken: token,
     Expiration: new Date(expiresMs),
   };
-}
-
-export async function originOf(
-  { identity, accessKeyId }: SignedCaller,
-  { store, configured }: ServiceCall,
-): Promise<Origin> {
-  if (identity?.origin !== undefined) return identity.origin as Origin;
-  if (identity?.isServiceAccount) {
-    // A session would outlive the restrictions and the expiry of the service account.
-    throw new S3Error("AccessDenied", {
-      message: "Service accounts cannot obtain temporary credentials. Use those of the user.",
-    });
-  }
-  if (identity !== undefined) {
-    const origin = { kind: "user", userId: identity.id, keyId: accessKeyId } as const;
-    const key = findUserKey(store.known.identities, origin);
-    if (key === undefined) throw new S3Error("InvalidAccessKeyId");
-    return { ...origin, proof: proofOfStored(key) };
-  }
-  const proof = proofOf(
-    configured.find(accessKeyId)?.secretKey ?? "",
-    await store.requireDataKey(),
-  );
-  return { kind: "key", keyId: accessKeyId, proof };
 }
 
 export function sessionArn(role: string, sessionName: string): string {

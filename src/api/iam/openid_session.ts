@@ -4,7 +4,6 @@
  */
 
 import { createHash } from "node:crypto";
-import { S3Error } from "../../base/errors.ts";
 import type { Claims } from "../auth/keyring.ts";
 import { CANNED_POLICIES, findAttachableArn, findNamedPolicy } from "../access/named_policies.ts";
 import { findIgnoringCase, normalised } from "../access/policy/facts.ts";
@@ -13,6 +12,7 @@ import { policyArn } from "../access/identities/identities.ts";
 import type { OpenIdConfig } from "./openid_config.ts";
 import { type OpenIdOrigin, proofOfOpenId } from "./session_token.ts";
 import type { WebIdentity } from "./web_identity.ts";
+import { accessDenied } from "../protocol/invalid_argument.ts";
 
 /** The claims that can supply a user's display name, in order of preference. */
 const NAME_CLAIMS = ["preferred_username", "email", "name"];
@@ -33,7 +33,7 @@ export async function originOfUser(
   if (attached.length === 0) {
     const source = grant.kind === "claim" ? `the claim "${grant.claim}"` : "the configuration";
     const reason = names.length === 0 ? "is missing or empty" : "names no policy that exists";
-    throw new S3Error("AccessDenied", { message: `The user has no policy: ${source} ${reason}.` });
+    throw accessDenied(`The user has no policy: ${source} ${reason}.`);
   }
   const hash = createHash("sha256").update(JSON.stringify([issuer, subject])).digest("hex");
   const name = NAME_CLAIMS.map((claim) => payload[claim]).find((each) => typeof each === "string");

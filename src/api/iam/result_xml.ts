@@ -1,6 +1,6 @@
 /** Presents the result of an IAM or STS operation as the XML of AWS's query protocol. */
 
-import { group, leaf, plainXmlDocument, type Xml } from "../protocol/xml.ts";
+import { type Members, plainXmlDocument, type Xml, type XmlValue } from "../protocol/xml.ts";
 import type { Result, Value } from "./actions/action.ts";
 
 const NAMESPACES = {
@@ -15,19 +15,25 @@ export function resultXml(
   RequestId: string,
 ): Xml {
   const response = { [`${action}Result`]: result ?? undefined, ResponseMetadata: { RequestId } };
-  const attributes = `xmlns="${NAMESPACES[service]}"`;
-  return plainXmlDocument(`${action}Response`, Object.entries(response).flatMap(toXml), attributes);
+  return plainXmlDocument(
+    `${action}Response`,
+    { "@xmlns": NAMESPACES[service] },
+    membersOf(response),
+  );
 }
 
-function toXml([name, value]: [string, Value]): Xml | [] {
-  if (value === undefined) return [];
+function membersOf(result: Result): Members {
+  return Object.fromEntries(Object.entries(result).map(([name, it]) => [name, toXml(name, it)]));
+}
+
+function toXml(name: string, value: Value): XmlValue {
+  if (value === undefined) return undefined;
   // IAM percent-encodes policy documents.
   if (typeof value !== "object") {
-    return leaf(name, name.endsWith("Document") ? encodeURIComponent(value) : value);
+    return name.endsWith("Document") ? encodeURIComponent(value) : value;
   }
-  if (value instanceof Date) return leaf(name, value.toISOString().replace(/\.\d+/, ""));
-  if (Array.isArray(value)) return group(name, value.flatMap((item) => toXml(["member", item])));
-  const entries = Object.entries(value);
-  if (!name.endsWith("Map")) return group(name, entries.flatMap(toXml));
-  return group(name, entries.flatMap(([key, value]) => toXml(["entry", { key, value }])));
+  if (value instanceof Date) return value.toISOString().replace(/\.\d+/, "");
+  if (Array.isArray(value)) return { member: value.map((item) => toXml("member", item)) };
+  if (!name.endsWith("Map")) return membersOf(value as Result);
+  return { entry: Object.entries(value).map(([key, value]) => membersOf({ key, value })) };
 }

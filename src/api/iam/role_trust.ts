@@ -8,6 +8,7 @@ import type { ServiceCall } from "./actions/action.ts";
 import { factsOf, type Right } from "./authorize_action.ts";
 import { arnOf, type Role } from "../access/identities/identities.ts";
 import type { RoleTerms } from "./issue_credentials.ts";
+import { accessDenied } from "../protocol/invalid_argument.ts";
 
 /** Lists the permissions that a session needs. Tags and a source identity each need their own. */
 export function rightsOf(
@@ -55,7 +56,5 @@ export function requireTrust(
  * cannot probe for role names.
  */
 export function notTrusted(action: string, roleArn: string): S3Error {
-  return new S3Error("AccessDenied", {
-    message: `Not authorized to perform ${action} on resource: ${roleArn}`,
-  });
+  return accessDenied(`Not authorized to perform ${action} on resource: ${roleArn}`);
 }

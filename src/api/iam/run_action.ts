@@ -14,6 +14,7 @@ import { STUB_ACTIONS, USER_ACTIONS } from "./actions/users.ts";
 import { authorizeAction } from "./authorize_action.ts";
 import type { Identities } from "../access/identities/identities.ts";
 import { seal } from "../access/identities/secret_box.ts";
+import { accessDenied } from "../protocol/invalid_argument.ts";
 
 export const IAM_ACTIONS: Actions = {
   ...USER_ACTIONS,
@@ -79,7 +80,7 @@ export async function runAction(
  */
 export function refuseSession({ identity }: SignedCaller): void {
   if (identity?.issuedMs === undefined || identity.kind === "role") return;
-  throw new S3Error("AccessDenied", {
-    message: "Temporary credentials cannot change users or policies. Use long-term credentials.",
-  });
+  throw accessDenied(
+    "Temporary credentials cannot change users or policies. Use long-term credentials.",
+  );
 }

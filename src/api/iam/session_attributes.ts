@@ -8,7 +8,7 @@ import { isJsonObject } from "../../base/json.ts";
 import type { Tags } from "../../store/object_store.ts";
 import type { Identity } from "../auth/keyring.ts";
 import { findIgnoringCase } from "../access/policy/facts.ts";
-import { checkTags, type Input, invalid, listOf, tagsOf } from "./actions/input.ts";
+import { checkTags, type Input, invalid } from "./actions/input.ts";
 
 export interface SessionAttributes {
   readonly tags: Tags;
@@ -32,8 +32,8 @@ export function parseRequestAttributes(
     throw invalid("The source identity of a session cannot be changed.");
   }
   return checkAttributes(
-    [...Object.entries(inherited), ...Object.entries(tagsOf(input))],
-    [...Object.keys(inherited), ...listOf(input, "TransitiveTagKeys")],
+    [...Object.entries(inherited), ...Object.entries(input.tags())],
+    [...Object.keys(inherited), ...input.list("TransitiveTagKeys")],
     sourceIdentity,
   );
 }

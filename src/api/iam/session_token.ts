@@ -4,18 +4,19 @@
  */
 
 import { createHmac } from "node:crypto";
-import type { Random } from "../../base/async/clock.ts";
 import type { Tags } from "../../store/object_store.ts";
-import type { Claims, Keyring } from "../auth/keyring.ts";
+import type { Claims, Keyring, SignedCaller } from "../auth/keyring.ts";
 import {
   type AccessKey,
   type Identities,
   providerArn,
   type Role,
 } from "../access/identities/identities.ts";
-import { newId, newSecret } from "../access/identities/access_keys.ts";
 import type { OpenIdConfig } from "./openid_config.ts";
 import { seal, unseal } from "../access/identities/secret_box.ts";
+import { S3Error } from "../../base/errors.ts";
+import type { ServiceCall } from "./actions/action.ts";
+import { accessDenied } from "../protocol/invalid_argument.ts";
 
 export interface Session {
   readonly accessKeyId: string;
@@ -68,18 +69,8 @@ export interface OpenIdOrigin {
 
 const PURPOSE = "session token";
 
-export interface TemporaryCredentials {
-  readonly session: Session;
-  readonly token: string;
-}
-
-export function issueSession(
-  terms: Omit<Session, "accessKeyId" | "secretKey">,
-  dataKey: Uint8Array,
-  random: Random,
-): TemporaryCredentials {
-  const session = { ...terms, accessKeyId: newId("ASIA", random), secretKey: newSecret(random) };
-  return { session, token: seal(dataKey, JSON.stringify(session), PURPOSE) };
+export function sealSession(session: Session, dataKey: Uint8Array): string {
+  return seal(dataKey, JSON.stringify(session), PURPOSE);
 }
 
 /** Decrypts a session token. Returns undefined if it was not issued with this data key. */
@@ -89,12 +80,35 @@ export function openSession(token: string, dataKey: Uint8Array): Session | undef
 }
 
 /** Returns a keyed fingerprint of a secret key, so that tokens need not contain the secret key. */
-export function proofOf(secretKey: string, dataKey: Uint8Array): string {
+function proofOf(secretKey: string, dataKey: Uint8Array): string {
   return createHmac("sha256", dataKey).update(secretKey).digest("base64url").slice(0, 22);
 }
 
 export function proofOfOpenId(config: OpenIdConfig, dataKey: Uint8Array): string {
   return proofOf(JSON.stringify([config.discoveryUrl, config.clientId, config.grant]), dataKey);
+}
+
+/** Returns the origin of a session that the caller requests. */
+export async function originOf(
+  { identity, accessKeyId }: SignedCaller,
+  { store, configured }: ServiceCall,
+): Promise<Origin> {
+  if (identity?.origin !== undefined) return identity.origin as Origin;
+  if (identity?.isServiceAccount) {
+    // A session would outlive the restrictions and the expiry of the service account.
+    throw accessDenied(
+      "Service accounts cannot obtain temporary credentials. Use those of the user.",
+    );
+  }
+  if (identity !== undefined) {
+    const origin = { kind: "user", userId: identity.id, keyId: accessKeyId } as const;
+    const key = findUserKey(store.known.identities, origin);
+    if (key === undefined) throw new S3Error("InvalidAccessKeyId");
+    return { ...origin, proof: proofOfStored(key) };
+  }
+  const secretKey = configured.find(accessKeyId)?.secretKey ?? "";
+  const proof = proofOf(secretKey, await store.requireDataKey());
+  return { kind: "key", keyId: accessKeyId, proof };
 }
 
 /** Returns whether the credentials, roles and provider behind a session are all still valid. */
@@ -125,12 +139,12 @@ export function isOriginValid(
 }
 
 /** Returns the nonce of the encrypted secret key, which changes whenever the secret key does. */
-export function proofOfStored({ secret }: AccessKey): string {
+function proofOfStored({ secret }: AccessKey): string {
   return secret.slice(0, 16);
 }
 
 /** Returns the access key if its user still exists and the access key is active. */
-export function findUserKey(
+function findUserKey(
   { users }: Identities,
   { userId, keyId }: { readonly userId: string; readonly keyId: string },
 ): AccessKey | undefined {

@@ -8,7 +8,7 @@ import { S3Error } from "../../base/errors.ts";
 import { findIgnoringCase, normalised } from "../access/policy/facts.ts";
 import type { Result, ServiceCall } from "./actions/action.ts";
 import { checkDocument } from "../access/policy/check_document.ts";
-import { type Input, invalid, requireRoleName, requireString, secondsOf } from "./actions/input.ts";
+import { type Input, invalid } from "./actions/input.ts";
 import { requirePolicy } from "./actions/policies.ts";
 import { evaluateCaller, refuseDeniedSession } from "./authorize_action.ts";
 import {
@@ -23,12 +23,14 @@ import {
   providerArn,
   providerName,
 } from "../access/identities/identities.ts";
-import { HOUR, issue, issueForRole, issueOwn, originOf, sessionArn } from "./issue_credentials.ts";
+import { HOUR, issue, issueForRole, issueOwn, sessionArn } from "./issue_credentials.ts";
+import { originOf } from "./session_token.ts";
 import type { OpenIdConfig } from "./openid_config.ts";
 import { originOfUser } from "./openid_session.ts";
 import { notTrusted, requireTrust, rightsOf } from "./role_trust.ts";
 import { parseRequestAttributes, parseTokenAttributes } from "./session_attributes.ts";
 import { verifyConfigured, verifyRegistered } from "./web_identity.ts";
+import { accessDenied } from "../protocol/invalid_argument.ts";
 
 const SESSION_SECONDS: readonly [number, number] = [900, 36 * HOUR];
 const POLICY_CHARS_MAX = 2048;
@@ -76,7 +78,7 @@ async function getCallerIdentity(_call: ServiceCall, caller: SignedCaller): Prom
 
 async function getSessionToken(call: ServiceCall, caller: SignedCaller): Promise<Result> {
   refuseMfa(call.input);
-  const seconds = secondsOf(call.input, "DurationSeconds", 12 * HOUR, SESSION_SECONDS);
+  const seconds = call.input.seconds("DurationSeconds", 12 * HOUR, SESSION_SECONDS);
   return { Credentials: await issueOwn(call, caller, seconds, undefined) };
 }
 
@@ -88,7 +90,7 @@ async function assumeRole(call: ServiceCall, caller: SignedCaller): Promise<Resu
   const policies = sessionPolicies(input, identities);
   if (isPlaceholder(roleArn, identities)) {
     input.ignore("RoleSessionName", "ExternalId");
-    const seconds = secondsOf(input, "DurationSeconds", HOUR, SESSION_SECONDS);
+    const seconds = input.seconds("DurationSeconds", HOUR, SESSION_SECONDS);
     const { own = [], boundary = [] } = await caller.identity?.findPolicies() ?? {};
     const right = { action: "sts:AssumeRole", claims: durationClaim(input, HOUR) };
     refuseDeniedSession(caller, [...own, ...boundary], right, call);
@@ -98,7 +100,7 @@ async function assumeRole(call: ServiceCall, caller: SignedCaller): Promise<Resu
     return { Credentials, AssumedRoleUser: { AssumedRoleId: name, Arn } };
   }
   const role = identities.roles.find((role) => arnOf("role", role) === roleArn);
-  const sessionName = requireRoleName(input, "RoleSessionName");
+  const sessionName = input.requireRoleName("RoleSessionName");
   const attributes = parseRequestAttributes(input, caller.identity);
   if (role === undefined) throw notTrusted("sts:AssumeRole", roleArn);
   const externalId = input.get("ExternalId");
@@ -133,10 +135,10 @@ async function assumeRoleWithWebIdentity(call: ServiceCall): Promise<Result> {
   if (openId === undefined && identities.providers.length === 0 && !input.get("RoleArn")) {
     throw invalid("The server has no OpenID Connect provider (`zs3 help sts`).");
   }
-  const roleArn = requireString(input, "RoleArn");
+  const roleArn = input.requireString("RoleArn");
   const token = requireToken(input);
   const sessionName = input.has("RoleSessionName")
-    ? requireRoleName(input, "RoleSessionName")
+    ? input.requireRoleName("RoleSessionName")
     : "web";
   const verification = { token, nowMs, documents: await call.findDocuments() };
   const { issuer, subject, audience, claims, payload } = await verifyRegistered(
@@ -184,7 +186,7 @@ async function issueForOpenIdUser(call: ServiceCall, config: OpenIdConfig): Prom
   input.ignore("RoleSessionName");
   const token = requireToken(input);
   const { sessionSeconds } = config;
-  const seconds = secondsOf(input, "DurationSeconds", sessionSeconds, [900, sessionSeconds]);
+  const seconds = input.seconds("DurationSeconds", sessionSeconds, [900, sessionSeconds]);
   const verification = { token, nowMs, documents: await call.findDocuments() };
   const user = await verifyConfigured(verification, config, input.get("WebIdentityAccessToken"));
   const origin = await originOfUser(call, config, user);
@@ -213,7 +215,7 @@ async function issueForOpenIdUser(call: ServiceCall, config: OpenIdConfig): Prom
 
 /** Returns the token, which MinIO also accepts in the parameter `Token`. */
 function requireToken(input: Input): string {
-  return input.get("Token") || requireString(input, "WebIdentityToken");
+  return input.get("Token") || input.requireString("WebIdentityToken");
 }
 
 /** Returns MinIO's condition key for the duration of the requested session. */
@@ -238,9 +240,7 @@ function isPlaceholder(roleArn: string, { roles }: Identities): boolean {
 /** zs3 has no MFA devices, so no serial number or code can be valid. */
 function refuseMfa(input: Input): void {
   if (!input.get("SerialNumber") && !input.get("TokenCode")) return;
-  throw new S3Error("AccessDenied", {
-    message: "MultiFactorAuthentication failed, because zs3 does not support MFA devices.",
-  });
+  throw accessDenied("MultiFactorAuthentication failed, because zs3 does not support MFA devices.");
 }
 
 /**

@@ -57,14 +57,9 @@ export async function verifyRegistered(
   const payload = await verify(verification, url, verification.documents.ofIssuer(url));
   const { aud, azp } = payload;
   const audience = audiences.find((each) => [azp ?? aud].flat().includes(each));
-  if (audience === undefined) {
-    throw invalidToken(
-      azp === undefined
-        ? "Incorrect token audience"
-        : "Incorrect token audience. The azp claim must be one of the provider's client IDs.",
-    );
-  }
-  return identityOf(payload, audience, [providerName(provider)]);
+  if (audience !== undefined) return identityOf(payload, audience, [providerName(provider)]);
+  const hint = azp === undefined ? "" : ". The azp claim must be one of the provider's client IDs.";
+  throw invalidToken(`Incorrect token audience${hint}`);
 }
 
 /**
@@ -165,15 +160,15 @@ function refusalOf(cause: unknown): S3Error {
     return new S3Error("ExpiredTokenException", { message: "The token has expired", cause });
   }
   if (cause instanceof errors.JWTClaimValidationFailed) {
-    return invalidToken(
-      `The token's ${cause.claim} is ${cause.reason === "missing" ? "missing" : "wrong"}`,
-      cause,
-    );
+    const reason = cause.reason === "missing" ? "missing" : "wrong";
+    return invalidToken(`The token's ${cause.claim} is ${reason}`, cause);
   }
   // jose throws its generic error for a key set that is not JSON.
   const isTokenError = cause instanceof errors.JOSEError && cause.code !== errors.JOSEError.code &&
     !(cause instanceof errors.JWKSTimeout || cause instanceof errors.JWKSInvalid);
-  return isTokenError ? invalidToken("The token isn't valid", cause) : unreachable(cause);
+  if (isTokenError) return invalidToken("The token isn't valid", cause);
+  const message = "The public keys of the identity provider could not be fetched";
+  return new S3Error("IDPCommunicationError", { message, cause });
 }
 
 /**
@@ -192,11 +187,4 @@ function flattenClaims(claims: object, prefix: string, depth = 1): [string, stri
 
 function invalidToken(message: string, cause?: unknown): S3Error {
   return new S3Error("InvalidIdentityToken", { message, cause });
-}
-
-function unreachable(cause?: unknown): S3Error {
-  return new S3Error("IDPCommunicationError", {
-    message: "The public keys of the identity provider could not be fetched",
-    cause,
-  });
 }

@@ -3,7 +3,6 @@
  * https://pkg.go.dev/github.com/minio/madmin-go/v3
  */
 
-import { STATUS_CODE } from "@std/http/status";
 import { S3Error } from "../../base/errors.ts";
 import { type IncomingRequest, openIncomingRequest } from "../../base/http/incoming_request.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -47,19 +46,18 @@ export async function answerAdmin(state: ServerState, exchange: Exchange): Promi
     ? await memory.take(payload.length, caller, LIMITS.actionBytesMax)
     : undefined;
   const sent = await readSmallBody(payload, LIMITS.actionBytesMax);
-  const { encrypted, status = STATUS_CODE.OK } = route;
-  const isEncrypted = (side: string) => encrypted === side || encrypted === "both";
+  const isEncrypted = (side: string) => route.encrypted === side || route.encrypted === "both";
   const body = isEncrypted("request") ? await decryptBody(sent, secretKey) : sent;
   const confirm = () => {
     const { identity } = identify();
     return authorize(route, { ...context, caller: { ...caller, ...identity && { identity } } });
   };
   const result = await route.handle({ ...context, body, operator: admin?.operator, confirm });
-  if (result === undefined) return new Reply(null, { status });
+  if (result === undefined || result instanceof Reply) return result ?? new Reply(null);
   const json = JSON.stringify(result);
   return new Reply(
     isEncrypted("reply") ? await encryptBody(new TextEncoder().encode(json), secretKey) : json,
-    { status, headers: { "content-type": "application/json", "cache-control": "no-store" } },
+    { headers: { "content-type": "application/json", "cache-control": "no-store" } },
   );
 }
 

@@ -5,7 +5,7 @@ import { S3Error } from "../../base/errors.ts";
 import { type IncomingRequest, openIncomingRequest } from "../../base/http/incoming_request.ts";
 import { Exposition } from "../../base/metrics/exposition.ts";
 import { mayScrape, metricsReply } from "../admin/operator_endpoints.ts";
-import { requireCredentials, withKeyringRefresh } from "../auth/authenticate.ts";
+import { callerOf, requireCredentials, withKeyringRefresh } from "../auth/authenticate.ts";
 import type { SignedCaller } from "../auth/keyring.ts";
 import type { Services } from "../s3/call.ts";
 import { type Reply, requireGetOrHead } from "../protocol/reply.ts";
@@ -13,6 +13,7 @@ import type { ServerState } from "../server_state.ts";
 import type { Exchange } from "../s3/request_log.ts";
 import { requireAction } from "../access/authorize_admin.ts";
 import { METRIC_GROUPS } from "./metrics.ts";
+import { accessDenied, notImplemented } from "../protocol/invalid_argument.ts";
 
 const HEALTH_CHECK = { method: "HEAD", rawPath: "/minio/health/cluster", rawQuery: "" };
 
@@ -24,10 +25,10 @@ export async function answerMetrics(
   const request = openIncomingRequest(raw, requestId, progress.sender);
   const expose = METRIC_GROUPS.get(request.rawPath);
   if (expose === undefined || admin === undefined) {
-    throw new S3Error("NotImplemented", {
-      message: "zs3 serves its metrics at /_zs3/metrics, and MinIO's common ones at " +
+    throw notImplemented(
+      "zs3 serves its metrics at /_zs3/metrics, and MinIO's common ones at " +
         "/minio/v2/metrics/cluster, /minio/v2/metrics/node and /minio/v2/metrics/bucket.",
-    });
+    );
   }
   requireGetOrHead(raw);
   const { operator } = admin;
@@ -58,22 +59,20 @@ async function authenticateToken(
   const token = /^Bearer (\S+)$/i.exec(headers.get("authorization") ?? "")?.[1] ?? "";
   try {
     const accessKeyId = String(decodeJwt(token).sub);
-    const { secretKey, role, identity } = await withKeyringRefresh(
-      keyring,
-      () => requireCredentials(keyring, accessKeyId, undefined),
-    );
-    await jwtVerify(token, new TextEncoder().encode(secretKey), {
+    const find = () => requireCredentials(keyring, accessKeyId, undefined);
+    const credentials = await withKeyringRefresh(keyring, find);
+    await jwtVerify(token, new TextEncoder().encode(credentials.secretKey), {
       algorithms: ["HS256", "HS384", "HS512"],
       issuer: "prometheus",
       currentDate: new Date(clock.now()),
     });
-    return { kind: "signed", accessKeyId, role, ...(identity && { identity }) };
+    return callerOf(credentials);
   } catch (cause) {
     const isUnknownKey = cause instanceof S3Error && cause.code === "InvalidAccessKeyId";
     if (!isUnknownKey && !(cause instanceof errors.JOSEError)) throw cause;
-    throw new S3Error("AccessDenied", {
-      message: "Send the bearer token that `mc admin prometheus generate` prints, or start the " +
+    throw accessDenied(
+      "Send the bearer token that `mc admin prometheus generate` prints, or start the " +
         "server with MINIO_PROMETHEUS_AUTH_TYPE=public.",
-    });
+    );
   }
 }

@@ -21,20 +21,16 @@ export interface AdminCall extends AdminContext {
   readonly confirm: () => Promise<void>;
 }
 
-/** Returns the value to send as JSON, or nothing for an empty response. */
-export type AdminHandler = (call: AdminCall) => Promise<unknown>;
-
 /** A row of the table in calls.ts. */
 export interface AdminRoute {
   /** The operation's name in the log and the metrics. */
   readonly name: string;
   /** The required policy action without its `admin:` prefix, or a function that throws. */
   readonly access: string | ((context: AdminContext) => Promise<void>);
-  readonly handle: AdminHandler;
+  /** Returns a `Reply`, the value to send as JSON, or nothing for an empty 200 response. */
+  readonly handle: (call: AdminCall) => Promise<unknown>;
   /** The bodies that are encrypted with the caller's secret key. */
-  readonly encrypted?: "request" | "reply" | "both";
-  /** The status of a successful response, if it is not 200. */
-  readonly status?: number;
+  readonly encrypted: "request" | "reply" | "both" | undefined;
 }
 
 /** Returns a query parameter. Throws XMinioAdminInvalidArgument if it is missing or empty. */

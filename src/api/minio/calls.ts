@@ -1,168 +1,79 @@
 /** The routing table of MinIO's admin API, and the alternatives to the calls that zs3 lacks. */
 
+import * as group from "./groups.ts";
+import * as policy from "./policies.ts";
+import * as quota from "./quota.ts";
+import * as target from "./remote_targets.ts";
+import * as account from "./service_accounts.ts";
+import * as user from "./users.ts";
 import { S3Error } from "../../base/errors.ts";
-import { anyAction } from "../access/authorize_admin.ts";
-import type { AdminRoute } from "./call.ts";
-import { getGroup, listGroups, setGroupStatus, updateGroup } from "./groups.ts";
-import {
-  addPolicy,
-  attachPolicies,
-  deletePolicy,
-  detachPolicies,
-  getPolicy,
-  listPolicies,
-  listPolicyEntities,
-  setPolicies,
-} from "./policies.ts";
-import { authorizeQuota, getQuota, setQuota } from "./quota.ts";
 import { getServerInfo } from "./server_info.ts";
 import { restartService } from "./service.ts";
-import {
-  actionOrParent,
-  addServiceAccount,
-  authorizeCreation,
-  authorizeListing,
-  deleteServiceAccount,
-  getAccessKey,
-  getServiceAccount,
-  listAccessKeys,
-  listServiceAccounts,
-  updateServiceAccount,
-} from "./service_accounts.ts";
-import {
-  actionOrOwnUser,
-  addUser,
-  deleteUser,
-  getUser,
-  listUsers,
-  setUserStatus,
-} from "./users.ts";
-import { REPLICATION_CALLS } from "./remote_targets.ts";
+import type { AdminRoute } from "./call.ts";
+import { anyAction } from "../access/authorize_admin.ts";
+import { notImplemented } from "../protocol/invalid_argument.ts";
 
 const ASSOCIATING = anyAction("UpdatePolicyAssociation", "AttachUserOrGroupPolicy");
+const LISTING = anyAction("ListGroups", "ListUsers", "ListUserPolicies");
+const CREATING = account.authorizeCreation;
+const UPDATING = "UpdateServiceAccount";
+const REMOVING = account.actionOrParent("RemoveServiceAccount");
+const READING = account.actionOrParent("ListServiceAccounts");
+const SEARCHING = account.authorizeListing;
+
+const [get, put, post, del] = [rows("GET"), rows("PUT"), rows("POST"), rows("DELETE")];
 
 /** The supported calls, by method and the path after `/minio/admin/v3/`. */
-export const ADMIN_CALLS: Readonly<Record<string, AdminRoute>> = {
-  ...REPLICATION_CALLS,
-  "GET info": { name: "MinioServerInfo", access: "ServerInfo", handle: getServerInfo },
-  "POST service": { name: "MinioRestart", access: "ServiceRestart", handle: restartService },
+export const ADMIN_CALLS: Readonly<Record<string, AdminRoute>> = Object.fromEntries([
+  get("info", "MinioServerInfo", "ServerInfo", getServerInfo),
+  post("service", "MinioRestart", "ServiceRestart", restartService),
 
-  "PUT add-user": {
-    name: "MinioAddUser",
-    access: actionOrOwnUser("CreateUser"),
-    handle: addUser,
-    encrypted: "request",
-  },
-  "GET user-info": { name: "MinioGetUser", access: actionOrOwnUser("GetUser"), handle: getUser },
-  "GET list-users": {
-    name: "MinioListUsers",
-    access: "ListUsers",
-    handle: listUsers,
-    encrypted: "reply",
-  },
-  "DELETE remove-user": { name: "MinioDeleteUser", access: "DeleteUser", handle: deleteUser },
-  "PUT set-user-status": {
-    name: "MinioSetUserStatus",
-    access: "EnableUser",
-    handle: setUserStatus,
-  },
+  put("add-user", "MinioAddUser", user.actionOrOwn("CreateUser"), user.add, "request"),
+  get("user-info", "MinioGetUser", user.actionOrOwn("GetUser"), user.get),
+  get("list-users", "MinioListUsers", "ListUsers", user.list, "reply"),
+  del("remove-user", "MinioDeleteUser", "DeleteUser", user.remove),
+  put("set-user-status", "MinioSetUserStatus", "EnableUser", user.setStatus),
 
-  "PUT update-group-members": {
-    name: "MinioUpdateGroup",
-    access: "AddUserToGroup",
-    handle: updateGroup,
-  },
-  "GET group": { name: "MinioGetGroup", access: "GetGroup", handle: getGroup },
-  "GET groups": { name: "MinioListGroups", access: "ListGroups", handle: listGroups },
-  "PUT set-group-status": {
-    name: "MinioSetGroupStatus",
-    access: "EnableGroup",
-    handle: setGroupStatus,
-  },
+  put("update-group-members", "MinioUpdateGroup", "AddUserToGroup", group.update),
+  get("group", "MinioGetGroup", "GetGroup", group.get),
+  get("groups", "MinioListGroups", "ListGroups", group.list),
+  put("set-group-status", "MinioSetGroupStatus", "EnableGroup", group.setStatus),
 
-  "PUT add-canned-policy": { name: "MinioAddPolicy", access: "CreatePolicy", handle: addPolicy },
-  "GET info-canned-policy": { name: "MinioGetPolicy", access: "GetPolicy", handle: getPolicy },
-  "GET list-canned-policies": {
-    name: "MinioListPolicies",
-    access: "ListUserPolicies",
-    handle: listPolicies,
-  },
-  "DELETE remove-canned-policy": {
-    name: "MinioDeletePolicy",
-    access: "DeletePolicy",
-    handle: deletePolicy,
-  },
-  "PUT set-user-or-group-policy": {
-    name: "MinioSetPolicies",
-    access: "AttachUserOrGroupPolicy",
-    handle: setPolicies,
-  },
-  "POST idp/builtin/policy/attach": {
-    name: "MinioAttachPolicies",
-    access: ASSOCIATING,
-    handle: attachPolicies,
-    encrypted: "both",
-  },
-  "POST idp/builtin/policy/detach": {
-    name: "MinioDetachPolicies",
-    access: ASSOCIATING,
-    handle: detachPolicies,
-    encrypted: "both",
-  },
-  "GET idp/builtin/policy-entities": {
-    name: "MinioListPolicyEntities",
-    access: anyAction("ListGroups", "ListUsers", "ListUserPolicies"),
-    handle: listPolicyEntities,
-    encrypted: "reply",
-  },
+  put("add-canned-policy", "MinioAddPolicy", "CreatePolicy", policy.add),
+  get("info-canned-policy", "MinioGetPolicy", "GetPolicy", policy.get),
+  get("list-canned-policies", "MinioListPolicies", "ListUserPolicies", policy.list),
+  del("remove-canned-policy", "MinioDeletePolicy", "DeletePolicy", policy.remove),
+  put("set-user-or-group-policy", "MinioSetPolicies", "AttachUserOrGroupPolicy", policy.set),
+  post("idp/builtin/policy/attach", "MinioAttachPolicies", ASSOCIATING, policy.attach, "both"),
+  post("idp/builtin/policy/detach", "MinioDetachPolicies", ASSOCIATING, policy.detach, "both"),
+  get("idp/builtin/policy-entities", "MinioListPolicyEntities", LISTING, policy.listUses, "reply"),
 
-  "PUT add-service-account": {
-    name: "MinioAddServiceAccount",
-    access: authorizeCreation,
-    handle: addServiceAccount,
-    encrypted: "both",
-  },
-  "POST update-service-account": {
-    name: "MinioUpdateServiceAccount",
-    access: "UpdateServiceAccount",
-    handle: updateServiceAccount,
-    encrypted: "request",
-    status: 204,
-  },
-  "DELETE delete-service-account": {
-    name: "MinioDeleteServiceAccount",
-    access: actionOrParent("RemoveServiceAccount"),
-    handle: deleteServiceAccount,
-    status: 204,
-  },
-  "GET info-service-account": {
-    name: "MinioGetServiceAccount",
-    access: actionOrParent("ListServiceAccounts"),
-    handle: getServiceAccount,
-    encrypted: "reply",
-  },
-  "GET info-access-key": {
-    name: "MinioGetAccessKey",
-    access: actionOrParent("ListServiceAccounts"),
-    handle: getAccessKey,
-    encrypted: "reply",
-  },
-  "GET list-service-accounts": {
-    name: "MinioListServiceAccounts",
-    access: authorizeListing,
-    handle: listServiceAccounts,
-    encrypted: "reply",
-  },
-  "GET list-access-keys-bulk": {
-    name: "MinioListAccessKeys",
-    access: authorizeListing,
-    handle: listAccessKeys,
-    encrypted: "reply",
-  },
+  put("add-service-account", "MinioAddServiceAccount", CREATING, account.add, "both"),
+  post("update-service-account", "MinioUpdateServiceAccount", UPDATING, account.update, "request"),
+  del("delete-service-account", "MinioDeleteServiceAccount", REMOVING, account.remove),
+  get("info-service-account", "MinioGetServiceAccount", READING, account.get, "reply"),
+  get("info-access-key", "MinioGetAccessKey", READING, account.getAccessKey, "reply"),
+  get("list-service-accounts", "MinioListServiceAccounts", SEARCHING, account.list, "reply"),
+  get("list-access-keys-bulk", "MinioListAccessKeys", SEARCHING, account.listAccessKeys, "reply"),
 
-  "GET get-bucket-quota": { name: "GetBucketQuota", access: authorizeQuota, handle: getQuota },
-  "PUT set-bucket-quota": { name: "PutBucketQuota", access: authorizeQuota, handle: setQuota },
-};
+  get("get-bucket-quota", "GetBucketQuota", quota.authorizeQuota, quota.get),
+  put("set-bucket-quota", "PutBucketQuota", quota.authorizeQuota, quota.set),
+
+  put("set-remote-target", "SetRemoteTarget", "SetBucketTarget", target.set, "request"),
+  get("list-remote-targets", "ListRemoteTargets", "GetBucketTarget", target.list),
+  del("remove-remote-target", "RemoveRemoteTarget", "SetBucketTarget", target.remove),
+]);
+
+/** Returns the function that makes the table's rows for one method. */
+function rows(method: string) {
+  return (
+    path: string,
+    name: string,
+    access: AdminRoute["access"],
+    handle: AdminRoute["handle"],
+    encrypted?: AdminRoute["encrypted"],
+  ): [string, AdminRoute] => [`${method} ${path}`, { name, access, handle, encrypted }];
+}
 
 /** Advice for unsupported calls, by a pattern of their path. The first match is used. */
 const ALTERNATIVES: readonly (readonly [RegExp, string])[] = [
@@ -184,7 +95,5 @@ const ALTERNATIVES: readonly (readonly [RegExp, string])[] = [
 
 export function unsupportedCall(path: string): S3Error {
   const advice = ALTERNATIVES.find(([pattern]) => pattern.test(path))?.[1];
-  return new S3Error("NotImplemented", {
-    message: `zs3 does not support this call of MinIO's admin API. ${advice}`,
-  });
+  return notImplemented(`zs3 does not support this call of MinIO's admin API. ${advice}`);
 }

@@ -7,17 +7,17 @@ import {
   changeIdentities,
   checkName,
   isEnabling,
-  membersOf,
   namesOf,
   readIdentities,
   requireGroup,
   requireUser,
 } from "./identity_calls.ts";
+import { membersOf } from "../access/identities/identities.ts";
 import { findString, listStrings, parseFields } from "../protocol/json_body.ts";
 import { policyNames } from "../access/named_policies.ts";
 
 /** Adds members and creates the group if necessary, or removes members, or removes the group. */
-export async function updateGroup(call: AdminCall): Promise<void> {
+export async function update(call: AdminCall): Promise<void> {
   const fields = parseFields(call.body);
   const name = findString(fields, "group") ?? "";
   const names = listStrings(fields, "members");
@@ -43,7 +43,7 @@ export async function updateGroup(call: AdminCall): Promise<void> {
   });
 }
 
-export async function getGroup(call: AdminCall): Promise<unknown> {
+export async function get(call: AdminCall): Promise<unknown> {
   const identities = await readIdentities(call);
   const group = requireGroup(identities, requireParameter(call, "group"));
   const members = new Set(membersOf(group));
@@ -56,11 +56,11 @@ export async function getGroup(call: AdminCall): Promise<unknown> {
   };
 }
 
-export async function listGroups(call: AdminCall): Promise<unknown> {
+export async function list(call: AdminCall): Promise<unknown> {
   return namesOf((await readIdentities(call)).groups);
 }
 
-export async function setGroupStatus(call: AdminCall): Promise<void> {
+export async function setStatus(call: AdminCall): Promise<void> {
   const isEnabled = isEnabling(call);
   await changeIdentities(call, ({ identities }) => {
     const group = requireGroup(identities, requireParameter(call, "group"));

@@ -2,8 +2,20 @@
 
 import { S3Error } from "../../base/errors.ts";
 import type { Draft } from "../access/identities/access_keys.ts";
-import { isName, isSecretKey, NAME_RULE, SECRET_KEY_RULE } from "../access/identities/names.ts";
-import type { Group, Identities, User } from "../access/identities/identities.ts";
+import {
+  ACCESS_KEY_RULE,
+  isAccessKey,
+  isName,
+  isSecretKey,
+  NAME_RULE,
+  SECRET_KEY_RULE,
+} from "../access/identities/names.ts";
+import {
+  type Group,
+  type Identities,
+  membersOf,
+  type User,
+} from "../access/identities/identities.ts";
 import { refuseSession } from "../iam/run_action.ts";
 import { evaluateAction, notAuthorized } from "../access/authorize_admin.ts";
 import {
@@ -71,11 +83,6 @@ export function requireGroup({ groups }: Identities, name: string): Group {
   return group;
 }
 
-/** Returns the user IDs of a group's members, whether or not the group is enabled. */
-export function membersOf(group: Group): string[] {
-  return group.suspendedMembers ?? group.members;
-}
-
 export function groupsOf({ groups }: Identities, user: User): Group[] {
   return groups.filter((group) => membersOf(group).includes(user.id));
 }
@@ -87,6 +94,12 @@ export function namesOf(entities: readonly { readonly name: string }[]): string[
 export function checkName(name: string): void {
   if (isName(name)) return;
   throw invalidAdminArgument(`A name must ${NAME_RULE}.`);
+}
+
+export function checkAccessKey(accessKey: string): void {
+  if (isAccessKey(accessKey)) return;
+  const message = `The access key must ${ACCESS_KEY_RULE}.`;
+  throw new S3Error("XMinioAdminInvalidAccessKey", { message });
 }
 
 export function checkSecretKey(secretKey: string): void {

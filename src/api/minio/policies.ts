@@ -32,7 +32,7 @@ import {
 } from "../access/named_policies.ts";
 
 /** Creates or replaces a policy. */
-export async function addPolicy(call: AdminCall): Promise<void> {
+export async function add(call: AdminCall): Promise<void> {
   const name = requireParameter(call, "name");
   checkName(name);
   if (name.includes(",")) throw invalidAdminArgument("A policy's name must not contain a comma.");
@@ -40,19 +40,19 @@ export async function addPolicy(call: AdminCall): Promise<void> {
   await changeIdentities(call, (draft) => putPolicy(draft, name, text));
 }
 
-export async function getPolicy(call: AdminCall): Promise<unknown> {
+export async function get(call: AdminCall): Promise<unknown> {
   const described = describePolicy(await readIdentities(call), requireParameter(call, "name"));
   return findQuery(call.request, "v") === "2" ? described : described.Policy;
 }
 
-export async function listPolicies(call: AdminCall): Promise<unknown> {
+export async function list(call: AdminCall): Promise<unknown> {
   const identities = await readIdentities(call);
   const names = [...CANNED_POLICIES.keys(), ...namesOf(identities.policies)];
   return Object.fromEntries(names.map((name) => [name, describePolicy(identities, name).Policy]));
 }
 
 /** Removes a policy. As in MinIO, a missing policy is not an error. */
-export async function deletePolicy(call: AdminCall): Promise<void> {
+export async function remove(call: AdminCall): Promise<void> {
   const name = requireParameter(call, "name");
   await changeIdentities(call, ({ identities }) => {
     const { users, groups, roles, policies } = identities;
@@ -69,18 +69,18 @@ export async function deletePolicy(call: AdminCall): Promise<void> {
   });
 }
 
-export async function attachPolicies(call: AdminCall): Promise<unknown> {
+export async function attach(call: AdminCall): Promise<unknown> {
   const policiesAttached = await changeAttached(call, (attached, arns) => attached.union(arns));
   return { policiesAttached, updatedAt: new Date(call.services.clock.now()) };
 }
 
-export async function detachPolicies(call: AdminCall): Promise<unknown> {
+export async function detach(call: AdminCall): Promise<unknown> {
   const policiesDetached = await changeAttached(call, (all, arns) => all.difference(arns));
   return { policiesDetached, updatedAt: new Date(call.services.clock.now()) };
 }
 
 /** Replaces all attached policies. This is the call of the older `mc admin policy set`. */
-export async function setPolicies(call: AdminCall): Promise<void> {
+export async function set(call: AdminCall): Promise<void> {
   const name = requireParameter(call, "userOrGroup");
   const names = (findQuery(call.request, "policyName") ?? "").split(",")
     .map((each) => each.trim()).filter((each) => each !== "");
@@ -91,7 +91,7 @@ export async function setPolicies(call: AdminCall): Promise<void> {
 }
 
 /** Lists the policies of the given users and groups, and the holders of the given policies. */
-export async function listPolicyEntities(call: AdminCall): Promise<unknown> {
+export async function listUses(call: AdminCall): Promise<unknown> {
   const identities = await readIdentities(call);
   const { users, groups } = identities;
   const select = <T extends Holder>(all: readonly T[], parameter: string) =>

@@ -16,7 +16,7 @@ export function authorizeQuota(context: AdminContext): Promise<void> {
 }
 
 /** Returns the bucket's quota. An evicting quota is reported as MinIO's legacy type "fifo". */
-export async function getQuota(call: AdminCall): Promise<unknown> {
+export async function get(call: AdminCall): Promise<unknown> {
   const { settings } = await requireBucket(call.services.store, requireBucketName(call));
   const quota = findQuota(settings);
   const size = quota?.bytes ?? 0;
@@ -28,7 +28,7 @@ export async function getQuota(call: AdminCall): Promise<unknown> {
  * Sets the bucket's quota. A size of 0 removes it. An evicting quota keeps its mode, because `mc`
  * always sends the type "hard".
  */
-export async function setQuota(call: AdminCall): Promise<void> {
+export async function set(call: AdminCall): Promise<void> {
   const { bytes, type } = parseQuotaJson(call.body);
   const { store } = call.services;
   const bucket = requireBucketName(call);

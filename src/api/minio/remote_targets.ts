@@ -3,15 +3,13 @@
  * https://pkg.go.dev/github.com/minio/madmin-go/v3#BucketTarget
  */
 
-import { STATUS_CODE } from "@std/http/status";
 import { findQuery } from "../../base/http/incoming_request.ts";
 import { isJsonObject } from "../../base/json.ts";
 import { parseTargetUrl } from "../../jobs/remote/remote_bucket.ts";
 import { hasArn } from "../../store/rules/replication_targets.ts";
-import { normalizeUrl } from "../../jobs/replication/target_store.ts";
+import { normalizeUrl } from "../../jobs/replication/targets/target_store.ts";
 import {
   type AdminCall,
-  type AdminRoute,
   invalidAdminArgument,
   requireBucketName,
   requireParameter,
@@ -19,32 +17,13 @@ import {
 import { findString, parseFields } from "../protocol/json_body.ts";
 import { addTarget, requireReplication } from "../s3/replication/add_target.ts";
 import { arnOf, resolveDestination } from "../s3/replication/replication_document.ts";
-
-export const REPLICATION_CALLS: Readonly<Record<string, AdminRoute>> = {
-  "PUT set-remote-target": {
-    name: "SetRemoteTarget",
-    access: "SetBucketTarget",
-    encrypted: "request",
-    handle: setRemoteTarget,
-  },
-  "GET list-remote-targets": {
-    name: "ListRemoteTargets",
-    access: "GetBucketTarget",
-    handle: listRemoteTargets,
-  },
-  "DELETE remove-remote-target": {
-    name: "RemoveRemoteTarget",
-    access: "SetBucketTarget",
-    status: STATUS_CODE.NoContent,
-    handle: removeRemoteTarget,
-  },
-};
+import { noContent, Reply } from "../protocol/reply.ts";
 
 /**
  * Adds a target without rules, and returns the ARN by which PutBucketReplication names it. A target
  * that has rules is never changed, because mc sends the new rule afterwards, which may be refused.
  */
-async function setRemoteTarget(call: AdminCall): Promise<string> {
+export async function set(call: AdminCall): Promise<string> {
   const fields = parseFields(call.body);
   if (findQuery(call.request, "update") === "true") {
     throw invalidAdminArgument("A target cannot be updated in part. Remove it and add it again.");
@@ -83,7 +62,7 @@ async function setRemoteTarget(call: AdminCall): Promise<string> {
   );
 }
 
-async function listRemoteTargets(call: AdminCall): Promise<unknown> {
+export async function list(call: AdminCall): Promise<unknown> {
   const name = findQuery(call.request, "bucket") ? requireBucketName(call) : undefined;
   const reports = await requireReplication(call.services).report(name);
   return reports.filter(hasArn).map((report) => {
@@ -104,10 +83,11 @@ async function listRemoteTargets(call: AdminCall): Promise<unknown> {
 }
 
 /** Removes a target unless a rule still uses it. `mc replicate rm` calls this for every rule. */
-async function removeRemoteTarget(call: AdminCall): Promise<void> {
+export async function remove(call: AdminCall): Promise<Reply> {
   const arn = requireParameter(call, "arn");
   await requireReplication(call.services).targets.change(requireBucketName(call), (targets) => {
     const target = resolveDestination(targets.filter(hasArn), arn);
     return target.rules.length > 0 ? targets : targets.filter((each) => each !== target);
   });
+  return noContent();
 }

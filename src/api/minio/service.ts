@@ -6,16 +6,17 @@
 import { S3Error } from "../../base/errors.ts";
 import { findQuery } from "../../base/http/incoming_request.ts";
 import { type AdminCall, requireParameter } from "./call.ts";
+import { notImplemented } from "../protocol/invalid_argument.ts";
 
 /** Reloads this node, as SIGHUP does. Throws InvalidRequest if that does not replace a restart. */
 export async function restartService(call: AdminCall): Promise<unknown> {
   const { request, operator, services: { log } } = call;
   const action = requireParameter(call, "action");
   if (action !== "restart") {
-    throw new S3Error("NotImplemented", {
-      message: "zs3 supports only `mc admin service restart`. " +
+    throw notImplemented(
+      "zs3 supports only `mc admin service restart`. " +
         "Use your service manager to stop the server.",
-    });
+    );
   }
   const dryRun = findQuery(request, "dry-run") === "true";
   // An embedded server has no source of configuration other than the one that it started with.

@@ -5,7 +5,6 @@ import { findQuery } from "../../base/http/incoming_request.ts";
 import { isJsonObject } from "../../base/json.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { type Draft, isKeyTaken, newId, newSecret } from "../access/identities/access_keys.ts";
-import { ACCESS_KEY_RULE, isAccessKey } from "../access/identities/names.ts";
 import {
   findManagedPolicy,
   type Identities,
@@ -23,6 +22,7 @@ import {
 import {
   callerName,
   changeIdentities,
+  checkAccessKey,
   checkSecretKey,
   isConfigured,
   namesOf,
@@ -33,6 +33,7 @@ import {
 import { badJson, type Fields, findString, parseFields } from "../protocol/json_body.ts";
 import { findDefaultVersion, fromMinio } from "../access/named_policies.ts";
 import { presentPolicy } from "./policies.ts";
+import { noContent, Reply } from "../protocol/reply.ts";
 
 /** Clients show this time as "no expiry". */
 const NEVER = new Date(0);
@@ -59,17 +60,14 @@ export async function authorizeListing(context: AdminContext): Promise<void> {
   await requireActionOrSelf(context, "ListServiceAccounts", subject);
 }
 
-export async function addServiceAccount(call: AdminCall): Promise<unknown> {
+export async function add(call: AdminCall): Promise<unknown> {
   const { random } = call.services;
   const fields = parseFields(call.body);
   const given = findString(fields, "targetUser") ?? call.caller.accessKeyId;
   const target = given === call.caller.accessKeyId ? callerName(call) ?? given : given;
   const accessKey = findString(fields, "accessKey") ?? newId("AKIA", random);
   const secretKey = findString(fields, "secretKey") ?? newSecret(random);
-  if (!isAccessKey(accessKey)) {
-    const message = `The access key must ${ACCESS_KEY_RULE}.`;
-    throw new S3Error("XMinioAdminInvalidAccessKey", { message });
-  }
+  checkAccessKey(accessKey);
   const confirm = async () => {
     await call.confirm();
     await requireActionOrSelf(call, "CreateServiceAccount", target);
@@ -82,39 +80,35 @@ export async function addServiceAccount(call: AdminCall): Promise<unknown> {
     const isTaken = isKeyTaken(identities, accessKey) || isConfigured(call, accessKey) ||
       identities.users.some(({ name }) => name === accessKey);
     if (isTaken) throw new S3Error("XMinioIAMServiceAccountNotAllowed");
-    const account: ServiceAccount = {
-      id: accessKey,
-      createdMs,
-      isActive: true,
-      secret: "",
-      parent,
-    };
-    update(draft, account, { ...fields, secretKey });
+    const account = { id: accessKey, createdMs, isActive: true, secret: "", parent };
+    applyFields(draft, account, { ...fields, secretKey });
     (identities.serviceAccounts ??= []).push(account);
     checkSize(identities, account);
     return { credentials: { ...summarize(account), secretKey } };
   });
 }
 
-export async function updateServiceAccount(call: AdminCall): Promise<void> {
+export async function update(call: AdminCall): Promise<Reply> {
   // The fields are those of a new account, with names such as `newSecretKey`.
   const fields = Object.entries(parseFields(call.body))
     .map(([name, value]) => [name.replace(/^new(.)/, (_, first) => first.toLowerCase()), value]);
   await changeIdentities(call, (draft) => {
     const account = requireAccount(call, draft.identities);
-    update(draft, account, Object.fromEntries(fields));
+    applyFields(draft, account, Object.fromEntries(fields));
     if (account.isActive) checkSize(draft.identities, account);
   });
+  return noContent();
 }
 
-export async function deleteServiceAccount(call: AdminCall): Promise<void> {
+export async function remove(call: AdminCall): Promise<Reply> {
   await changeIdentities(call, ({ identities }) => {
     const account = requireAccount(call, identities);
     identities.serviceAccounts &&= identities.serviceAccounts.filter((each) => each !== account);
   });
+  return noContent();
 }
 
-export async function getServiceAccount(call: AdminCall): Promise<object> {
+export async function get(call: AdminCall): Promise<object> {
   const identities = await readIdentities(call);
   const account = requireAccount(call, identities);
   const policy = account.policy ? presentPolicy(account.policy) : parentPolicy(identities, account);
@@ -125,10 +119,10 @@ export async function getAccessKey(call: AdminCall): Promise<unknown> {
   if (findAccount(call, await readIdentities(call)) === undefined) {
     throw new S3Error("XMinioAdminNoSuchAccessKey");
   }
-  return { ...await getServiceAccount(call), userType: "Service Account", userProvider: "builtin" };
+  return { ...await get(call), userType: "Service Account", userProvider: "builtin" };
 }
 
-export async function listServiceAccounts(call: AdminCall): Promise<unknown> {
+export async function list(call: AdminCall): Promise<unknown> {
   const [parent = ""] = requestedParents(call);
   const identities = await readIdentities(call);
   const accounts = accountsOf(identities, parent)
@@ -145,9 +139,7 @@ export async function listAccessKeys(call: AdminCall): Promise<unknown> {
   }
   const accounts = identities.serviceAccounts ?? [];
   const users = namesOf(identities.users);
-  const keys = accounts.filter(({ parent }) => parent.kind === "key").map(({ parent }) =>
-    parent.id
-  );
+  const keys = accounts.flatMap(({ parent }) => parent.kind === "key" ? parent.id : []);
   const names = findQuery(call.request, "all") === "true"
     ? [...users, ...keys, callerName(call) ?? ""]
     : requestedParents(call);
@@ -160,14 +152,11 @@ export async function listAccessKeys(call: AdminCall): Promise<unknown> {
 }
 
 /** Applies the fields that are set, and leaves the others unchanged. */
-function update({ dataKey, nowMs }: Draft, account: ServiceAccount, fields: Fields): void {
-  const [secretKey, status, name, description, expiration] = [
-    "secretKey",
-    "status",
-    "name",
-    "description",
-    "expiration",
-  ].map((n) => findString(fields, n));
+function applyFields({ dataKey, nowMs }: Draft, account: ServiceAccount, fields: Fields): void {
+  const names = ["secretKey", "status", "name", "description", "expiration"];
+  const [secretKey, status, name, description, expiration] = names.map((n) =>
+    findString(fields, n)
+  );
   if (secretKey !== undefined) {
     checkSecretKey(secretKey);
     account.secret = seal(dataKey, secretKey, account.id);

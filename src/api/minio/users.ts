@@ -1,9 +1,7 @@
 /** The calls of `mc admin user`. A user that is created here has its name as its access key. */
 
-import { S3Error } from "../../base/errors.ts";
 import { findQuery } from "../../base/http/incoming_request.ts";
 import { putUserKey } from "../access/identities/access_keys.ts";
-import { ACCESS_KEY_RULE, isAccessKey } from "../access/identities/names.ts";
 import {
   type Identities,
   isDisabled,
@@ -19,6 +17,7 @@ import {
 import {
   callerName,
   changeIdentities,
+  checkAccessKey,
   checkName,
   checkSecretKey,
   groupsOf,
@@ -34,20 +33,17 @@ import { findString, parseFields } from "../protocol/json_body.ts";
 import { policyNames } from "../access/named_policies.ts";
 
 /** Requires `admin:NAME`, except from the user that the parameter `accessKey` names. */
-export function actionOrOwnUser(name: string): (context: AdminContext) => Promise<void> {
+export function actionOrOwn(name: string): (context: AdminContext) => Promise<void> {
   return (context) => requireActionOrSelf(context, name, findQuery(context.request, "accessKey"));
 }
 
 /** Creates a user, or changes the secret key and the status of an existing one. */
-export async function addUser(call: AdminCall): Promise<void> {
+export async function add(call: AdminCall): Promise<void> {
   const name = requireParameter(call, "accessKey");
   const fields = parseFields(call.body);
   const secretKey = findString(fields, "secretKey") ?? "";
   const isEnabled = isEnabling(call, findString(fields, "status") ?? "enabled");
-  if (!isAccessKey(name)) {
-    const message = `The access key must ${ACCESS_KEY_RULE}.`;
-    throw new S3Error("XMinioAdminInvalidAccessKey", { message });
-  }
+  checkAccessKey(name);
   checkName(name);
   checkSecretKey(secretKey);
   if (findString(fields, "policy")) {
@@ -58,22 +54,22 @@ export async function addUser(call: AdminCall): Promise<void> {
     throw notAllowed("A user's secret key cannot be set with its other credentials.");
   }
   await changeIdentities(call, (draft) => {
-    setStatus(putUserKey(draft, name, name, secretKey).user, isEnabled);
+    enableKeys(putUserKey(draft, name, name, secretKey).user, isEnabled);
   });
 }
 
-export async function getUser(call: AdminCall): Promise<unknown> {
+export async function get(call: AdminCall): Promise<unknown> {
   const identities = await readIdentities(call);
   return describeUser(identities, requireUser(identities, requireParameter(call, "accessKey")));
 }
 
-export async function listUsers(call: AdminCall): Promise<unknown> {
+export async function list(call: AdminCall): Promise<unknown> {
   const identities = await readIdentities(call);
   const described = identities.users.map((user) => [user.name, describeUser(identities, user)]);
   return Object.fromEntries(described);
 }
 
-export async function deleteUser(call: AdminCall): Promise<void> {
+export async function remove(call: AdminCall): Promise<void> {
   const name = requireParameter(call, "accessKey");
   if (name === callerName(call)) throw notAllowed("A user cannot remove itself.");
   await changeIdentities(call, ({ identities }) => {
@@ -81,7 +77,7 @@ export async function deleteUser(call: AdminCall): Promise<void> {
   });
 }
 
-export async function setUserStatus(call: AdminCall): Promise<void> {
+export async function setStatus(call: AdminCall): Promise<void> {
   const name = requireParameter(call, "accessKey");
   const isEnabled = isEnabling(call);
   if (name === callerName(call)) throw invalidAdminArgument("A user cannot change its own status.");
@@ -90,12 +86,12 @@ export async function setUserStatus(call: AdminCall): Promise<void> {
     if (!isEnabled && user.keys.length === 0) {
       throw notAllowed("The user has no access key to deactivate. Remove the user instead.");
     }
-    setStatus(user, isEnabled);
+    enableKeys(user, isEnabled);
   });
 }
 
 /** Disables all access keys, or restores them. Those deactivated through IAM stay inactive. */
-function setStatus(user: User, isEnabled: boolean): void {
+function enableKeys(user: User, isEnabled: boolean): void {
   for (const key of user.keys) {
     if (key.id === user.name) key.isActive = isEnabled;
     else if (key.isActive || key.isSuspended) {

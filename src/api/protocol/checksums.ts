@@ -4,11 +4,10 @@
  */
 
 import { CHECKSUM_ALGORITHMS, findAlgorithm, isChecksumValue } from "../../base/hashes/checksum.ts";
-import { S3Error } from "../../base/errors.ts";
 import type { Checksum, ChecksumAlgorithm } from "../../store/object_store.ts";
-import { invalidRequest } from "./invalid_argument.ts";
-import { leaf, type Xml } from "./xml.ts";
-import { findText, type XmlElement } from "./xml_reader.ts";
+import { invalidArgument, invalidRequest } from "./invalid_argument.ts";
+import type { XmlElement } from "./xml_reader.ts";
+import type { Members } from "./xml.ts";
 
 type Headers = ReadonlyMap<string, string>;
 
@@ -47,15 +46,15 @@ export function findChecksumType(headers: Headers): Checksum["type"] | undefined
 
 /** The algorithm of each XML element, such as ChecksumCRC32, whose content is base64. */
 const ALGORITHM_OF_ELEMENT: ReadonlyMap<string, ChecksumAlgorithm> = new Map(
-  CHECKSUM_ALGORITHMS.map((algorithm) => [elementName(algorithm), algorithm]),
+  CHECKSUM_ALGORITHMS.map((algorithm) => [`Checksum${algorithm}`, algorithm]),
 );
 
 /** The names of all checksum elements. */
 export const CHECKSUM_ELEMENTS: readonly string[] = [...ALGORITHM_OF_ELEMENT.keys()];
 
 /** Returns the checksum's element, or no element for undefined. */
-export function checksumLeaves(checksum: ChecksumValue | undefined): Xml[] {
-  return checksum === undefined ? [] : [leaf(elementName(checksum.algorithm), checksum.value)];
+export function checksumMember(checksum: ChecksumValue | undefined): Members {
+  return checksum === undefined ? {} : { [`Checksum${checksum.algorithm}`]: checksum.value };
 }
 
 /**
@@ -65,21 +64,16 @@ export function checksumLeaves(checksum: ChecksumValue | undefined): Xml[] {
 export function findChecksum(element: XmlElement): ChecksumValue | undefined {
   const found = element.children.flatMap(({ name }) => {
     const algorithm = ALGORITHM_OF_ELEMENT.get(name);
-    const value = algorithm === undefined ? undefined : findText(element, name)?.trim();
+    const value = algorithm === undefined ? undefined : element.findText(name)?.trim();
     return algorithm === undefined || value === undefined ? [] : [{ algorithm, value }];
   });
   const [checksum] = found;
   const isValid = found.every(({ algorithm, value }) => isChecksumValue(algorithm, value));
   if (found.length <= 1 && isValid) return checksum;
-  throw new S3Error("InvalidArgument", {
-    message: "Invalid Base64 or multiple checksums present in request",
-    details: {
-      ArgumentName: "Checksum",
-      ArgumentValue: found.map(({ algorithm, value }) => `${algorithm}:${value};`).join(""),
-    },
-  });
-}
-
-function elementName(algorithm: ChecksumAlgorithm): string {
-  return `Checksum${algorithm}`;
+  const sent = found.map(({ algorithm, value }) => `${algorithm}:${value};`).join("");
+  throw invalidArgument(
+    "Invalid Base64 or multiple checksums present in request",
+    "Checksum",
+    sent,
+  );
 }

@@ -1,4 +1,4 @@
-/** Refuses a header, parameter or element with an unusable value. */
+/** Creates the errors with which most requests are refused. */
 
 import { S3Error } from "../../base/errors.ts";
 
@@ -13,6 +13,14 @@ export function invalidArgument(message: string, name?: string, value?: string):
 
 export function invalidRequest(message: string): S3Error {
   return new S3Error("InvalidRequest", { message });
+}
+
+export function accessDenied(message: string): S3Error {
+  return new S3Error("AccessDenied", { message });
+}
+
+export function notImplemented(message: string, details: S3Error["details"] = {}): S3Error {
+  return new S3Error("NotImplemented", { message, details });
 }
 
 /**

@@ -1,8 +1,6 @@
-/**
- * Builds S3's XML responses from typed fragments that enforce escaping. xml_reader.ts parses XML.
- */
+/** Writes S3's XML responses from plain data, and escapes all text. xml_reader.ts parses XML. */
 
-import { Reply } from "./reply.ts";
+import { Reply, type ReplyHeaders } from "./reply.ts";
 
 const NAMESPACE = "http://s3.amazonaws.com/doc/2006-03-01/";
 /** The declaration that starts every document. */
@@ -15,6 +13,19 @@ declare const isXml: unique symbol;
  */
 export type Xml = string & { readonly [isXml]: true };
 
+/**
+ * The children of an element, by name and in order. A list repeats the child, and undefined omits
+ * it. A name that starts with "@" is an attribute. Names are not escaped.
+ */
+export interface Members {
+  readonly [name: string]: XmlValue | readonly XmlValue[];
+}
+
+export type XmlValue = string | number | boolean | Members | undefined;
+
+/** A part of an element's content. */
+type Part = Members | Xml | readonly Xml[];
+
 /** Escapes a string as character data. */
 export function text(value: string): Xml {
   return escapeXml(value) as Xml;
@@ -23,44 +34,48 @@ export function text(value: string): Xml {
 /**
  * Marks a string as XML without escaping it. Every value in it must be escaped by `text` or be a
  * trusted name or number. This is for elements that a listing repeats a thousand times, where one
- * template takes half the time of the equivalent `leaf` calls, and for documents that zs3 stored.
+ * template takes half the time of the equivalent `element` call, and for documents that zs3 stored.
  */
 export function markup(written: string): Xml {
   return written as Xml;
 }
 
-/** Returns `<name>value</name>`, with the value escaped. */
-export function leaf(name: string, value: string | number | boolean): Xml {
-  const content = typeof value === "string" ? escapeXml(value) : String(value);
-  return `<${name}>${content}</${name}>` as Xml;
-}
-
-/** Returns a `leaf`, or no element if the value is undefined. */
-export function optionalLeaf(name: string, value: string | number | boolean | undefined): Xml {
-  return value === undefined ? "" as Xml : leaf(name, value);
-}
-
-/** Returns an element with children. `attributes` is not escaped, so pass only constants. */
-export function group(name: string, children: readonly Xml[], attributes = ""): Xml {
-  const open = attributes === "" ? name : `${name} ${attributes}`;
-  return `<${open}>${children.join("")}</${name}>` as Xml;
+/** Returns the element `name`, whose content is the sequence of `parts`. */
+export function element(name: string, ...parts: readonly Part[]): Xml {
+  let attributes = "";
+  let content = "";
+  for (const part of parts) {
+    if (typeof part === "string") content += part;
+    else if (Array.isArray(part)) content += part.join("");
+    else {
+      for (const [key, value] of Object.entries(part)) {
+        if (key.startsWith("@")) attributes += ` ${key.slice(1)}="${escapeXml(String(value))}"`;
+        else content += writeMember(key, value);
+      }
+    }
+  }
+  return `<${name}${attributes}>${content}</${name}>` as Xml;
 }
 
 /** Returns a document whose root has the S3 namespace. */
-export function xmlDocument(root: string, children: readonly Xml[]): Xml {
-  return XML_DECLARATION + group(root, children, `xmlns="${NAMESPACE}"`) as Xml;
+export function xmlDocument(root: string, ...parts: readonly Part[]): Xml {
+  return plainXmlDocument(root, { "@xmlns": NAMESPACE }, ...parts);
 }
 
-/** Returns a document without the S3 namespace, such as an error. `attributes` is not escaped. */
-export function plainXmlDocument(root: string, children: readonly Xml[], attributes = ""): Xml {
-  return XML_DECLARATION + group(root, children, attributes) as Xml;
+/** Returns a document without the S3 namespace, such as an error. */
+export function plainXmlDocument(root: string, ...parts: readonly Part[]): Xml {
+  return XML_DECLARATION + element(root, ...parts) as Xml;
 }
 
-export function xmlReply(
-  document: Xml,
-  headers: Readonly<Record<string, string>> = {},
-): Reply {
+export function xmlReply(document: Xml, headers: ReplyHeaders = {}): Reply {
   return new Reply(document, { headers: { "content-type": "application/xml", ...headers } });
+}
+
+function writeMember(name: string, value: Members[string]): string {
+  if (value === undefined) return "";
+  if (typeof value !== "object") return `<${name}>${escapeXml(String(value))}</${name}>`;
+  if (Array.isArray(value)) return value.map((item) => writeMember(name, item)).join("");
+  return element(name, value as Members);
 }
 
 // Characters that XML 1.0 forbids are written as numeric references (`&#x1;`), as S3 does, so that

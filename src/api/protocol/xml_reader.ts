@@ -13,12 +13,52 @@ import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { decodeUnicode, TextError } from "../../base/text.ts";
 
-/** A parsed element. Names have their namespace prefix removed. */
-export interface XmlElement {
+/** A parsed element. Its methods throw MalformedXML if the element has another shape. */
+export class XmlElement {
+  /** The name without its namespace prefix. */
   readonly name: string;
   readonly children: readonly XmlElement[];
   /** Decoded character data, never trimmed; "" for an element that has children. */
   readonly text: string;
+
+  constructor(name: string, children: readonly XmlElement[], text: string) {
+    this.name = name;
+    this.children = children;
+    this.text = text;
+  }
+
+  /** Returns this element, which must have no text, and only children with these names. */
+  allow(...names: readonly string[]): this {
+    if (this.text.trim() !== "") throw malformed(`${this.name} must not hold text.`);
+    const unexpected = this.children.find((child) => !names.includes(child.name));
+    if (unexpected === undefined) return this;
+    throw malformed(`${unexpected.name} is not allowed in ${this.name}.`);
+  }
+
+  /** Returns the children named `name`. */
+  all(name: string): XmlElement[] {
+    return this.children.filter((child) => child.name === name);
+  }
+
+  /** Returns the child named `name`, which must not be repeated. */
+  find(name: string): XmlElement | undefined {
+    const found = this.all(name);
+    if (found.length > 1) throw malformed(`${name} must not be repeated in ${this.name}.`);
+    return found[0];
+  }
+
+  /** Returns the text of the child named `name`, which must not be repeated or have children. */
+  findText(name: string): string | undefined {
+    const child = this.find(name);
+    if (child === undefined || child.children.length === 0) return child?.text;
+    throw malformed(`${name} must hold text only.`);
+  }
+
+  /** Returns the value of a Boolean child. */
+  findFlag(name: string): boolean | undefined {
+    const text = this.findText(name);
+    return text === undefined ? undefined : oneOf(name, text, ["true", "false"]) === "true";
+  }
 }
 
 /**
@@ -41,46 +81,11 @@ export function parseXml(bytes: Uint8Array, root: string): XmlElement {
   return element;
 }
 
-/** Returns the child named `name`, if any. Throws MalformedXML if it is repeated. */
-export function findChild(element: XmlElement, name: string): XmlElement | undefined {
-  const found = element.children.filter((child) => child.name === name);
-  if (found.length > 1) throw malformed(`${name} must not be repeated in ${element.name}.`);
-  return found[0];
-}
-
-/**
- * Returns the text of the child named `name`, if any. Throws MalformedXML if the child is repeated
- * or has children.
- */
-export function findText(element: XmlElement, name: string): string | undefined {
-  const child = findChild(element, name);
-  if (child !== undefined && child.children.length > 0) {
-    throw malformed(`${name} must hold text only.`);
-  }
-  return child?.text;
-}
-
-/** Throws MalformedXML if the element contains text, or a child whose name is not in `names`. */
-export function allowChildren(element: XmlElement, names: readonly string[]): void {
-  if (element.text.trim() !== "") throw malformed(`${element.name} must not hold text.`);
-  const unexpected = element.children.find((child) => !names.includes(child.name));
-  if (unexpected !== undefined) {
-    throw malformed(`${unexpected.name} is not allowed in ${element.name}.`);
-  }
-}
-
-/** Returns the value of a Boolean child, if any. Throws MalformedXML for other content. */
-export function findFlag(element: XmlElement, name: string): boolean | undefined {
-  const text = findText(element, name);
-  if (text === undefined) return undefined;
-  if (text === "true" || text === "false") return text === "true";
-  throw malformed(`${name} must be true or false.`);
-}
-
-/** Returns the element's children. Throws MalformedXML unless all are named `name`. */
-export function childrenNamed(element: XmlElement, name: string): readonly XmlElement[] {
-  allowChildren(element, [name]);
-  return element.children;
+/** Returns the text of the element `name`. Throws MalformedXML unless it is one of `values`. */
+export function oneOf<const T>(name: string, text: string | undefined, values: readonly T[]): T {
+  const value = values.find((each) => each === text);
+  if (value !== undefined) return value;
+  throw malformed(`${name} must be ${values.join(" or ")}.`);
 }
 
 export function malformed(message: string, cause?: unknown): S3Error {
@@ -138,9 +143,9 @@ function toElement(node: ElementNode, depth: number): XmlElement {
     if (child instanceof ElementNode) children.push(toElement(child, depth + 1));
     else if (child instanceof TextNode) text += child.text;
   }
-  if (children.length === 0) return { name, children, text };
+  if (children.length === 0) return new XmlElement(name, children, text);
   if (text.trim() !== "") throw malformed(`${name} must not mix text and elements.`);
-  return { name, children, text: "" };
+  return new XmlElement(name, children, "");
 }
 
 /**

@@ -8,10 +8,12 @@ import { accessKeyIdOf, type Caller, type PrincipalIds, type Role } from "../aut
 import { ignoreCodes, S3Error } from "../../base/errors.ts";
 import { findQuery, type IncomingRequest } from "../../base/http/incoming_request.ts";
 import { findObject } from "../../store/find_object.ts";
+import { followsMinio } from "../../store/minio_origin.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
 import type { BucketInfo, ObjectStore, UploadInfo } from "../../store/object_store.ts";
 import { allowsObjectOwners } from "../../store/rules/object_owner.ts";
 import { isAllowedByAcl, isObjectAclAction } from "./acl/acl_rights.ts";
+import { isKnownToFollowMinio } from "./acl/minio_access.ts";
 import { findPublicAccess } from "./buckets/public_access.ts";
 import type { Services } from "./call.ts";
 import { encryptionHeaders } from "../protocol/headers/encryption_headers.ts";
@@ -44,7 +46,7 @@ const INITIATOR_ACTIONS = ["AbortMultipartUpload", "ListMultipartUploadParts"];
 export interface AuthorizationContext {
   readonly caller: Caller;
   readonly request: IncomingRequest;
-  readonly services: Pick<Services, "store" | "clock" | "keyring" | "region">;
+  readonly services: Pick<Services, "store" | "clock" | "keyring" | "region" | "replacesMinio">;
   /** Set by callers that authorize many keys concurrently, to yield to the event loop. */
   readonly turn?: TimeSlice;
   /** A bucket that was looked up for this same decision, and so needs no second lookup. */
@@ -98,7 +100,12 @@ export async function decideAccess(
   const bucket = foundBucket?.name === access.bucket
     ? foundBucket
     : await store.findBucket(access.bucket);
-  if (bucket === undefined) throw new S3Error("NoSuchBucket");
+  if (bucket === undefined) {
+    // MinIO reveals that a bucket is missing only to a caller who could use it.
+    const isLimited = caller.kind === "anonymous" || (hasPolicies(caller) && own !== "allow");
+    if (isLimited && asking.services.replacesMinio) return false;
+    throw new S3Error("NoSuchBucket");
+  }
   // Requester Pays needs an identified requester.
   if (caller.kind === "anonymous" && bucket.settings?.requestPayment === "Requester") return false;
   const isOwned = isOwner(caller, bucket);
@@ -118,6 +125,8 @@ export async function decideAccess(
   if (verdict === "allow" && !hasOtherOwner) {
     return await mayRevealExistence(asking, access, bucket);
   }
+  // In MinIO, creating a bucket or an upload gives a user no rights over it.
+  if (hasPolicies(caller) && followsMinio(settings, asking.services.replacesMinio)) return false;
   return access.actions.every((action) => INITIATOR_ACTIONS.includes(action))
     ? await isInitiator(asking, access)
     : await isAllowedByAcls(asking, access, bucket);
@@ -235,7 +244,8 @@ async function evaluateAccess(
     uploadHeaders,
     written,
     isCreation: actions[0] === "PutObject" && findQuery(request, "partNumber") === undefined &&
-      findQuery(request, "uploads") === undefined,
+      (findQuery(request, "uploads") === undefined ||
+        isKnownToFollowMinio(asking.services, bucket)),
   });
   const resource = isPerKey
     ? undefined
@@ -264,7 +274,7 @@ function isRestricted(bucket: BucketInfo): boolean {
 /**
  * Refuses the access if the key is missing and the caller may not list the bucket, so that the response
  * does not reveal whether the key exists. Tokens are exempt, because build tools stop using a cache
- * that answers a miss with 403.
+ * that answers a miss with 403. MinIO also reveals a missing key to every caller who could read it.
  */
 async function mayRevealExistence(
   asking: AuthorizationContext,
@@ -274,6 +284,7 @@ async function mayRevealExistence(
   const { need, bucket, key, versionId } = access;
   if (need === "write" || need === "own" || key === undefined) return true;
   if (asking.caller.kind === "signed" && asking.caller.usesToken) return true;
+  if (isKnownToFollowMinio(asking.services, bucket)) return true;
   return await mayList(asking, bucket, foundBucket) ||
     await findObject(asking.services.store, { bucket, key, versionId }) !== undefined ||
     "the key is missing, and the caller lacks s3:ListBucket";

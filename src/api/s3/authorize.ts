@@ -15,6 +15,7 @@ import { TimeSlice } from "../../base/async/concurrency.ts";
 import { ACCOUNT, type Caller } from "../auth/keyring.ts";
 import { S3Error } from "../../base/errors.ts";
 import type { IncomingRequest } from "../../base/http/incoming_request.ts";
+import { followsMinio } from "../../store/minio_origin.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
 import type {
   BucketInfo,
@@ -23,10 +24,12 @@ import type {
   VersionAddress,
 } from "../../store/object_store.ts";
 import { requireAccepted } from "./acl/accept_acl.ts";
+import { isKnownToFollowMinio } from "./acl/minio_access.ts";
 import { requireCopySource } from "../protocol/headers/copy_source.ts";
 import type { Need, Operation } from "../protocol/operation.ts";
 import { actionsOf, nameFor } from "../access/policy/actions.ts";
 import { UNKNOWN, type Written } from "../access/policy/facts.ts";
+import { accessDenied, invalidRequest } from "../protocol/invalid_argument.ts";
 
 /**
  * The operations whose bodies contain condition keys, with the permission that each requires.
@@ -109,12 +112,17 @@ async function authorizeCaller(
     const isGranted = need === "signed"
       ? caller.kind === "signed"
       : await mayCreate(asking, operation, written);
-    if (!isGranted) throw caller.kind === "anonymous" ? notSigned() : accessDenied();
+    if (!isGranted) throw caller.kind === "anonymous" ? notSigned() : new S3Error("AccessDenied");
     return;
   }
-  if (operation.kind === "service") throw accessDenied(); // Service operations never need this.
+  if (operation.kind === "service") throw new S3Error("AccessDenied"); // Service operations never need this.
   refuseOverrides(caller, request);
   const { name, ...target } = operation;
+  const setsAcl = name === "PutObjectAcl" || name === "PutBucketAcl";
+  if (setsAcl && hasPolicies(caller) && isKnownToFollowMinio(asking.services, target.bucket)) {
+    // MinIO has no actions for ACLs, and asks for this one instead.
+    return await require(asking, { bucket: target.bucket, need, actions: ["PutBucketPolicy"] });
+  }
   const isPerKey = name === "DeleteObjects";
   const actions = isPerKey
     ? ["DeleteObject", "DeleteObjectVersion"]
@@ -153,7 +161,7 @@ async function checkExpectedOwners(
 async function checkOwner(name: string, expected: string, store: ObjectStore): Promise<void> {
   if (expected === ACCOUNT) return;
   const bucket = await store.findBucket(name);
-  if (bucket !== undefined && (bucket.owner ?? "") !== expected) throw accessDenied();
+  if (bucket !== undefined && (bucket.owner ?? "") !== expected) throw new S3Error("AccessDenied");
 }
 
 /**
@@ -222,13 +230,14 @@ export function mayReadTags(
 /**
  * Returns the buckets that ListBuckets shows to the caller. Admins, writers and readers see all
  * buckets, and users see their own. A caller with identity policies sees all buckets if
- * `s3:ListAllMyBuckets` is allowed, and otherwise the buckets that it may list.
+ * `s3:ListAllMyBuckets` is allowed, and otherwise the buckets that it may list. MinIO's rules also
+ * show a bucket whose location it may read.
  */
 export async function filterVisibleBuckets(
   asking: AuthorizationContext,
   buckets: readonly BucketInfo[],
 ): Promise<readonly BucketInfo[]> {
-  const { caller } = asking;
+  const { caller, services } = asking;
   const listAll = { need: "own", actions: ["ListAllMyBuckets"], bucket: "*" } as const;
   const verdict = await evaluateIdentityPolicies(asking, listAll);
   if (verdict === "allow") return buckets;
@@ -236,15 +245,14 @@ export async function filterVisibleBuckets(
   const turn = new TimeSlice();
   for (const bucket of buckets) {
     if (turn.isOver) await turn.rest();
-    const isShown = hasPolicies(caller)
-      ? await evaluateIdentityPolicies(asking, {
-        need: "list",
-        actions: ["ListBucket"],
-        bucket: bucket.name,
-      })
-      : "silent";
+    const ask = (action: string) =>
+      evaluateIdentityPolicies(asking, { need: "list", actions: [action], bucket: bucket.name });
+    const listing = await ask("ListBucket");
     const isOwn = grantsByRole(caller, "list") || isOwner(caller, bucket);
-    if (isShown === "allow" || (isShown === "silent" && isOwn)) listed.push(bucket);
+    const isShown = listing === "allow" || (listing === "silent" && isOwn) ||
+      (followsMinio(bucket.settings, services.replacesMinio) &&
+        await ask("GetBucketLocation") === "allow");
+    if (isShown) listed.push(bucket);
   }
   return listed;
 }
@@ -275,7 +283,7 @@ async function mayCreate(
 async function require(asking: AuthorizationContext, access: Access): Promise<void> {
   const decision = await decideAccess(asking, access);
   if (decision === true) return;
-  if (decision === false && asking.caller.kind === "anonymous") throw accessDenied();
+  if (decision === false && asking.caller.kind === "anonymous") throw new S3Error("AccessDenied");
   const actions = access.actions.map((name) => `s3:${name}`).join(", ");
   // Only the log shows the cause, because it describes the policies.
   throw new S3Error("AccessDenied", { cause: `${actions}: ${decision || "not granted"}` });
@@ -288,18 +296,14 @@ async function require(asking: AuthorizationContext, access: Access): Promise<vo
 function refuseOverrides(caller: Caller, request: IncomingRequest): void {
   if (caller.kind === "signed") return;
   if (!request.query.some(({ name }) => name.startsWith("response-"))) return;
-  throw new S3Error("InvalidRequest", {
-    message: "Request specific response headers cannot be used for anonymous GET requests.",
-  });
+  throw invalidRequest(
+    "Request specific response headers cannot be used for anonymous GET requests.",
+  );
 }
 
 /** Returns the error that people see when they open the server's address in a browser. */
 function notSigned(): S3Error {
-  return new S3Error("AccessDenied", {
-    message: "The request isn't signed. This address is for S3 clients, and has no web page.",
-  });
-}
-
-function accessDenied(): S3Error {
-  return new S3Error("AccessDenied");
+  return accessDenied(
+    "The request isn't signed. This address is for S3 clients, and has no web page.",
+  );
 }

@@ -14,10 +14,25 @@ import type { Staging } from "../../store/staging.ts";
 import type { AccessLogs } from "./access_log/access_logs.ts";
 import type { EventSource } from "../../store/listeners.ts";
 import type { Expirations } from "./expirations.ts";
-import type { Operation, ServiceOperation } from "../protocol/operation.ts";
+import type {
+  BucketOperation,
+  ObjectOperation,
+  Operation,
+  ServiceOperation,
+} from "../protocol/operation.ts";
 import type { Reply } from "../protocol/reply.ts";
-import type { ObjectStatuses } from "../../jobs/replication/object_status.ts";
+import type { ObjectStatuses } from "../../jobs/replication/sync/object_status.ts";
 import type { Replication } from "../../jobs/replication/replication.ts";
+
+/** The part of the configuration that handlers read. The server passes it on as a whole. */
+export interface RequestSettings {
+  /** Whether other machines may send SSE-C keys without TLS. */
+  readonly allowsKeysOverHttp: boolean;
+  /** Whether uploads are encrypted even if neither the request nor the bucket asks for it. */
+  readonly autoEncrypts: boolean;
+  /** The only origins that may send cross-origin requests, apart from the console. */
+  readonly corsOrigins: readonly string[] | undefined;
+}
 
 /** The dependencies available to handlers. */
 export interface Services {
@@ -33,14 +48,11 @@ export interface Services {
    * remote web pages are refused by default, because such pages could sign requests too.
    */
   readonly usesDefaultKeys: boolean;
+  /** Whether the server stands in for MinIO, so that all buckets follow its access rules. */
+  readonly replacesMinio?: boolean;
   /** Whether objects have the origin in which the console stores single sign-on sessions. */
   readonly sharesConsoleOrigin?: boolean;
-  /** Whether other machines may send SSE-C keys without TLS. */
-  readonly allowsKeysOverHttp: boolean;
-  /** Whether uploads are encrypted even if neither the request nor the bucket asks for it. */
-  readonly autoEncrypts?: boolean;
-  /** The only origins that may send cross-origin requests, apart from the console. */
-  readonly corsOrigins?: readonly string[] | undefined;
+  readonly settings: RequestSettings;
   /**
    * The console's address. Browsers are redirected to it, and its origin is allowed regardless of a
    * bucket's CORS rules.
@@ -89,6 +101,17 @@ export interface Call<O extends Operation = Operation> {
  * error_reply.ts converts thrown errors to responses.
  */
 export type Handler<O extends Operation = Operation> = (call: Call<O>) => Promise<Reply>;
+
+export type BucketCall = Call<BucketOperation>;
+export type ObjectCall = Call<ObjectOperation>;
+export type BucketHandler = Handler<BucketOperation>;
+export type ObjectHandler = Handler<ObjectOperation>;
+
+/** The handlers that read, replace and delete a bucket's or object's setting, by their S3 names. */
+export type Setting<O extends Operation = BucketOperation> = Readonly<
+  Record<`${"Get" | "Put" | "Delete"}${string}`, Handler<O>>
+>;
+export type ObjectSetting = Setting<ObjectOperation>;
 
 /** Returns the originator of a change, which event notifications report. */
 export function causeOf({ caller, request }: Pick<Call, "caller" | "request">): Cause {

@@ -1,4 +1,4 @@
-/** CORS: a bucket's configuration, preflights, and the headers for requests with an Origin. */
+/** Applies a bucket's CORS rules to preflights and to requests with an Origin. */
 
 import { S3Error } from "../../base/errors.ts";
 import { type IncomingRequest, splitUrl } from "../../base/http/incoming_request.ts";
@@ -6,26 +6,20 @@ import { LIMITS } from "../../base/limits.ts";
 import { isLocalPage } from "../../base/http/this_machine.ts";
 import type { Handler, Services } from "./call.ts";
 import {
-  corsDocument,
   type CorsRequest,
   type CorsRule,
   findRule,
-  formatStoredRules,
   OPEN_RULES,
-  parseCorsXml,
   parseStoredRules,
 } from "./buckets/cors_rules.ts";
-import type { BucketOperation, Operation } from "../protocol/operation.ts";
+import type { Operation } from "../protocol/operation.ts";
 import { Reply, type ReplyHeaders } from "../protocol/reply.ts";
-import { readSmallBody } from "../auth/body/payload.ts";
-import { deleteWith, notConfigured, requireBucket } from "./buckets/bucket.ts";
-import { xmlReply } from "../protocol/xml.ts";
 
 /** The methods that a preflight may name. A bucket's rules can allow only the first five. */
 const PREFLIGHT_METHODS = ["GET", "HEAD", "POST", "PUT", "DELETE", "PATCH", "OPTIONS"];
 const VARY = "Origin, Access-Control-Request-Headers, Access-Control-Request-Method";
 
-type CorsServices = Pick<Services, "store" | "usesDefaultKeys" | "console" | "corsOrigins">;
+type CorsServices = Pick<Services, "store" | "usesDefaultKeys" | "console" | "settings">;
 
 /**
  * The CORS decision for a request with an Origin. Without a matching rule, the response has no CORS
@@ -143,7 +137,7 @@ function readQuestion(request: IncomingRequest): CorsRequest {
  */
 async function findRules(
   operation: Operation,
-  { store, usesDefaultKeys, console, corsOrigins }: CorsServices,
+  { store, usesDefaultKeys, console, settings: { corsOrigins } }: CorsServices,
   { headers }: IncomingRequest,
   origin: string,
 ): Promise<readonly CorsRule[]> {
@@ -166,23 +160,3 @@ function rulesFor(origin: string): readonly CorsRule[] {
 function badPreflight(message: string): S3Error {
   return new S3Error("BadRequest", { message });
 }
-
-/** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetBucketCors.html */
-export const getBucketCors: Handler<BucketOperation> = async ({ operation, services }) => {
-  const { cors } = await requireBucket(services.store, operation.bucket);
-  if (cors === undefined) {
-    throw notConfigured("NoSuchCORSConfiguration", operation.bucket);
-  }
-  return xmlReply(corsDocument(parseStoredRules(cors)));
-};
-
-/** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketCors.html */
-export const putBucketCors: Handler<BucketOperation> = async ({ operation, payload, services }) => {
-  const body = await readSmallBody(payload, LIMITS.corsConfigurationBytesMax);
-  const rules = parseCorsXml(body);
-  await services.store.updateBucket(operation.bucket, { cors: formatStoredRules(rules) });
-  return new Reply(null);
-};
-
-/** https://docs.aws.amazon.com/AmazonS3/latest/API/API_DeleteBucketCors.html */
-export const deleteBucketCors = deleteWith({ cors: null });

@@ -3,8 +3,15 @@
 import { checkMd5, type Payload, type PayloadChecksum } from "../auth/body/payload.ts";
 import { openDigest } from "../../base/hashes/checksum.ts";
 import { S3Error } from "../../base/errors.ts";
-import type { Body, BodyDigest, ChecksumAlgorithm } from "../../store/object_store.ts";
+import type {
+  Body,
+  BodyDigest,
+  ChecksumAlgorithm,
+  ObjectMeta,
+  PutRequest,
+} from "../../store/object_store.ts";
 import { digested } from "../../store/rules/copy_plan.ts";
+import { DEFAULT_ALGORITHM } from "../protocol/checksums.ts";
 
 /** A request body and its integrity check. */
 export interface IncomingBody {
@@ -39,24 +46,28 @@ export function openIncomingBody(
     sizeHint: payload.length,
     check: ({ md5 }) => {
       checkMd5(payload.contentMd5, md5);
-      return verifiedChecksum(payload);
+      // A fully read payload always has a sent or a computed checksum.
+      const checksum = payload.checksum();
+      if (checksum === undefined) throw new Error("the payload ended without its checksum");
+      return checksum;
     },
   };
 }
 
-/** A body whose checksum is available once the body has been read. */
-interface ChecksummedBody {
-  readonly body: Body;
-  readonly checksum: () => PayloadChecksum;
+/** Wraps a body so that its checksum is computed as it is read. Call `checksum` after its end. */
+export function computeChecksum(body: Body, algorithm: ChecksumAlgorithm) {
+  const digest = openDigest(algorithm);
+  const checksum = (): PayloadChecksum => ({ algorithm, value: digest.base64() });
+  return { body: digested(body, digest), checksum };
 }
 
-/** Wraps a body so that its checksum is computed as it is read. */
-export function computeChecksum(body: Body, algorithm: ChecksumAlgorithm): ChecksummedBody {
-  const digest = openDigest(algorithm);
-  return {
-    body: digested(body, digest),
-    checksum: () => ({ algorithm, value: digest.base64() }),
-  };
+/** Returns the fields of a write that stores `file` with `meta` and with the default checksum. */
+export function withDefaultChecksum(
+  file: Body,
+  meta: Omit<ObjectMeta, "checksum">,
+): Pick<PutRequest, "body" | "seal"> {
+  const { body, checksum } = computeChecksum(file, DEFAULT_ALGORITHM);
+  return { body, seal: () => ({ ...meta, checksum: { ...checksum(), type: "FULL_OBJECT" } }) };
 }
 
 /** Yields the body's chunks, but throws EntityTooLarge at the chunk that exceeds `bytesMax`. */
@@ -67,13 +78,6 @@ export async function* limitBody(body: Body, bytesMax: number): AsyncGenerator<U
     if (bytes > bytesMax) throw tooLarge(bytes, bytesMax);
     yield chunk;
   }
-}
-
-/** Returns the checksum of a fully read payload, which always has a sent or computed one. */
-function verifiedChecksum(payload: Payload): PayloadChecksum {
-  const checksum = payload.checksum();
-  if (checksum === undefined) throw new Error("the payload ended without its checksum");
-  return checksum;
 }
 
 /** Returns EntityTooLarge. `bytes` is the declared size, or the size received so far. */

@@ -3,8 +3,8 @@
  * means, so that a client would otherwise get a different result than it asked for.
  */
 
-import { S3Error } from "../../base/errors.ts";
 import { isMinioHeader } from "../../base/http/incoming_request.ts";
+import { notImplemented } from "../protocol/invalid_argument.ts";
 
 const FORCE_DELETE = "x-minio-force-delete";
 
@@ -26,9 +26,8 @@ export function refuseMinioHeaders(headers: ReadonlyMap<string, string>, operati
     if (name === FORCE_DELETE && operation === "DeleteBucket") continue;
     const [, alternative = "Omit it."] = ALTERNATIVES.find(([start]) => name.startsWith(start)) ??
       [];
-    throw new S3Error("NotImplemented", {
-      message: `MinIO's extension ${name} is not implemented. ${alternative}`,
-      details: { Header: name },
+    throw notImplemented(`MinIO's extension ${name} is not implemented. ${alternative}`, {
+      Header: name,
     });
   }
 }

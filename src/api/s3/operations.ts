@@ -11,62 +11,28 @@
 
 import { S3Error } from "../../base/errors.ts";
 import { abortMultipartUpload, createMultipartUpload } from "./uploads/create_upload.ts";
-import { getBucketAcl, getObjectAcl, putBucketAcl, putObjectAcl } from "./acl/acl.ts";
-import { deleteBucketCors, getBucketCors, preflight, putBucketCors } from "./cors.ts";
-import {
-  deleteBucketEncryption,
-  getBucketEncryption,
-  putBucketEncryption,
-} from "./buckets/bucket_encryption.ts";
-import {
-  deleteBucketLifecycle,
-  getBucketLifecycle,
-  putBucketLifecycle,
-} from "./buckets/bucket_lifecycle.ts";
-import {
-  getBucketNotification,
-  putBucketNotification,
-} from "./notification/bucket_notification.ts";
-import {
-  deleteBucketPolicy,
-  getBucketPolicy,
-  getBucketPolicyStatus,
-  putBucketPolicy,
-} from "./buckets/bucket_policy.ts";
-import { getBucketQuota, putBucketQuota } from "./buckets/bucket_quota.ts";
+import { BUCKET_ACL, OBJECT_ACL } from "./acl/acl.ts";
+import { preflight } from "./cors.ts";
+import { getBucketPolicyStatus, POLICY } from "./buckets/bucket_policy.ts";
 import { deleteBucket, getBucketLocation, headBucket } from "./buckets/bucket_settings.ts";
 import {
-  deleteBucketTagging,
-  getBucketTagging,
   listTagsForResource,
-  putBucketTagging,
+  TAGGING,
   tagResource,
   untagResource,
 } from "./buckets/bucket_tagging.ts";
-import { getBucketVersioning, putBucketVersioning } from "./buckets/bucket_versioning.ts";
 import {
-  deleteBucketOwnershipControls,
-  deletePublicAccessBlock,
-  getBucketOwnershipControls,
-  getPublicAccessBlock,
-  putBucketOwnershipControls,
-  putPublicAccessBlock,
-} from "./buckets/public_access.ts";
-import {
+  ACCELERATE,
   answerList,
   answerWith,
-  getBucketAccelerate,
-  getBucketRequestPayment,
-  putBucketAccelerate,
-  putBucketRequestPayment,
   refuseWith,
+  REQUEST_PAYMENT,
 } from "./buckets/idle_settings.ts";
-import type { Call, Handler } from "./call.ts";
+import type { BucketHandler, Call, Handler, Setting } from "./call.ts";
 import { completeMultipartUpload } from "./uploads/complete_upload.ts";
 import { copyObject } from "./objects/copy_object.ts";
 import { createBucket } from "./buckets/create_bucket.ts";
-import { deleteObjects } from "./objects/delete_objects.ts";
-import { deleteObject } from "./objects/delete_object.ts";
+import { deleteObject, deleteObjects } from "./objects/delete_objects.ts";
 import { getObject, headObject, OVERRIDE_PARAMETERS } from "./objects/get_object.ts";
 import { listBuckets } from "./buckets/list_buckets.ts";
 import { listenBucketNotification, listenNotification } from "./notification/listen.ts";
@@ -75,19 +41,6 @@ import { listObjects, listObjectsV2 } from "./listing/list_objects.ts";
 import { listParts } from "./uploads/list_parts.ts";
 import { listMultipartUploads } from "./uploads/list_uploads.ts";
 import { getObjectAttributes } from "./objects/object_attributes.ts";
-import { getObjectLockConfiguration, putObjectLockConfiguration } from "./lock/bucket_lock.ts";
-import {
-  getObjectLegalHold,
-  getObjectRetention,
-  putObjectLegalHold,
-  putObjectRetention,
-} from "./lock/object_lock.ts";
-import {
-  deleteObjectTagging,
-  getObjectTagging,
-  putObjectTagging,
-} from "./objects/object_tagging.ts";
-import { getBucketLogging, putBucketLogging } from "./access_log/bucket_logging.ts";
 import type {
   BucketOperation,
   Need,
@@ -99,19 +52,20 @@ import { postObject } from "./forms/post_object.ts";
 import type { Reply } from "../protocol/reply.ts";
 import { putObject } from "./objects/put_object.ts";
 import { uploadPart, uploadPartCopy } from "./uploads/upload_part.ts";
-import {
-  deleteBucketWebsite,
-  getBucketWebsite,
-  putBucketWebsite,
-} from "./website/bucket_website.ts";
 import type { RefusedResource } from "./refusals.ts";
-import { leaf } from "../protocol/xml.ts";
-import {
-  deleteBucketReplication,
-  getBucketReplication,
-  getReplicationMetrics,
-  putBucketReplication,
-} from "./replication/bucket_replication.ts";
+import { getReplicationMetrics, REPLICATION } from "./replication/bucket_replication.ts";
+import { CORS } from "./buckets/cors_rules.ts";
+import { ENCRYPTION } from "./buckets/bucket_encryption.ts";
+import { LIFECYCLE } from "./buckets/bucket_lifecycle.ts";
+import { LOGGING } from "./access_log/bucket_logging.ts";
+import { NOTIFICATION } from "./notification/notification_rules.ts";
+import { OBJECT_LOCK } from "./lock/bucket_lock.ts";
+import { OWNERSHIP, PUBLIC_ACCESS } from "./buckets/public_access.ts";
+import { QUOTA } from "./buckets/bucket_quota.ts";
+import { VERSIONING } from "./buckets/bucket_versioning.ts";
+import { WEBSITE } from "./website/website_document.ts";
+import { LEGAL_HOLD, RETENTION } from "./lock/object_lock.ts";
+import { OBJECT_TAGGING } from "./objects/object_tagging.ts";
 
 export type Method = "GET" | "HEAD" | "PUT" | "POST" | "DELETE" | "OPTIONS";
 
@@ -144,6 +98,13 @@ const STS_PARAMETERS = [
   ...["Version", "DurationSeconds", "Policy", "RoleArn", "RoleSessionName", "WebIdentityToken"],
 ];
 const ONE_OBJECT = ["versionId", "partNumber", ...OVERRIDE_PARAMETERS];
+
+const METHODS = { Create: "POST", Put: "PUT", Delete: "DELETE" } as const;
+
+const refuseMetadata = refuseWith("MetadataConfigurationNotFound");
+const answerStandardClass = answerWith("DefaultStorageClassConfiguration", {
+  DefaultStorageClass: "STANDARD",
+});
 
 export const SERVICE_OPERATIONS: readonly Entry<ServiceOperation>[] = [
   row("GET", "", "ListBuckets", "signed", listBuckets, [
@@ -190,124 +151,40 @@ export const BUCKET_OPERATIONS: readonly Entry<BucketOperation>[] = [
   ]),
 
   row("GET", "location", "GetBucketLocation", "list", getBucketLocation),
-  row("GET", "acl", "GetBucketAcl", "inspect", getBucketAcl),
-  row("PUT", "acl", "PutBucketAcl", "own", putBucketAcl),
-  row("GET", "cors", "GetBucketCors", "inspect", getBucketCors),
-  row("PUT", "cors", "PutBucketCors", "own", putBucketCors),
-  row("DELETE", "cors", "DeleteBucketCors", "own", deleteBucketCors),
-  row("GET", "tagging", "GetBucketTagging", "inspect", getBucketTagging),
-  row("PUT", "tagging", "PutBucketTagging", "own", putBucketTagging),
-  row("DELETE", "tagging", "DeleteBucketTagging", "own", deleteBucketTagging),
-  row("GET", "policy", "GetBucketPolicy", "inspect", getBucketPolicy),
-  row("DELETE", "policy", "DeleteBucketPolicy", "own", deleteBucketPolicy),
-  row("PUT", "policy", "PutBucketPolicy", "own", putBucketPolicy),
+  ...setting("acl", BUCKET_ACL),
+  ...setting("cors", CORS),
+  ...setting("tagging", TAGGING),
+  ...setting("policy", POLICY),
   row("GET", "policyStatus", "GetBucketPolicyStatus", "inspect", getBucketPolicyStatus),
-
-  row("GET", "lifecycle", "GetBucketLifecycleConfiguration", "inspect", getBucketLifecycle),
-  row("PUT", "lifecycle", "PutBucketLifecycleConfiguration", "own", putBucketLifecycle),
-  row("DELETE", "lifecycle", "DeleteBucketLifecycle", "own", deleteBucketLifecycle),
-
-  row(
-    "GET",
-    "ownershipControls",
-    "GetBucketOwnershipControls",
-    "inspect",
-    getBucketOwnershipControls,
-  ),
-  row("PUT", "ownershipControls", "PutBucketOwnershipControls", "own", putBucketOwnershipControls),
-  row(
-    "DELETE",
-    "ownershipControls",
-    "DeleteBucketOwnershipControls",
-    "own",
-    deleteBucketOwnershipControls,
-  ),
-  row("GET", "publicAccessBlock", "GetPublicAccessBlock", "inspect", getPublicAccessBlock),
-  row("PUT", "publicAccessBlock", "PutPublicAccessBlock", "own", putPublicAccessBlock),
-  row("DELETE", "publicAccessBlock", "DeletePublicAccessBlock", "own", deletePublicAccessBlock),
-
-  row("GET", "object-lock", "GetObjectLockConfiguration", "inspect", getObjectLockConfiguration),
-  row("PUT", "object-lock", "PutObjectLockConfiguration", "own", putObjectLockConfiguration),
-
-  row("GET", "logging", "GetBucketLogging", "inspect", getBucketLogging),
-  row("PUT", "logging", "PutBucketLogging", "own", putBucketLogging),
-  row("GET", "website", "GetBucketWebsite", "inspect", getBucketWebsite),
-  row("PUT", "website", "PutBucketWebsite", "own", putBucketWebsite),
-  row("DELETE", "website", "DeleteBucketWebsite", "own", deleteBucketWebsite),
-  row(
-    "GET",
-    "notification",
-    "GetBucketNotificationConfiguration",
-    "inspect",
-    getBucketNotification,
-  ),
-  row("PUT", "notification", "PutBucketNotificationConfiguration", "own", putBucketNotification),
-
-  row("GET", "accelerate", "GetBucketAccelerateConfiguration", "inspect", getBucketAccelerate),
-  row("PUT", "accelerate", "PutBucketAccelerateConfiguration", "own", putBucketAccelerate),
-  row("GET", "requestPayment", "GetBucketRequestPayment", "inspect", getBucketRequestPayment),
-  row("PUT", "requestPayment", "PutBucketRequestPayment", "own", putBucketRequestPayment),
-
-  // Extensions that AWS S3 does not have.
-  row("GET", "quota", "GetBucketQuota", "inspect", getBucketQuota),
-  row("PUT", "quota", "PutBucketQuota", "own", putBucketQuota),
+  ...setting("lifecycle", LIFECYCLE),
+  ...setting("ownershipControls", OWNERSHIP),
+  ...setting("publicAccessBlock", PUBLIC_ACCESS),
+  ...setting("object-lock", OBJECT_LOCK),
+  ...setting("logging", LOGGING),
+  ...setting("website", WEBSITE),
+  ...setting("notification", NOTIFICATION),
+  ...setting("accelerate", ACCELERATE),
+  ...setting("requestPayment", REQUEST_PAYMENT),
+  ...setting("quota", QUOTA), // An extension that AWS S3 does not have.
 
   // AWS's S3 Control API. buckets/bucket_tagging.ts rewrites its requests to this form.
   row("GET", "resource-tags", "ListTagsForResource", "inspect", listTagsForResource),
   row("POST", "resource-tags", "TagResource", "own", tagResource),
   row("DELETE", "resource-tags", "UntagResource", "own", untagResource),
 
-  // `unset` rows read unimplemented settings, and respond as if these were never configured.
-  unset("abac", "GetBucketAbac", answerWith("AbacStatus", leaf("Status", "Disabled"))),
-  missing("PUT", "abac", "PutBucketAbac"),
-  ...unsetNoun(
-    "analytics",
-    "BucketAnalyticsConfiguration",
-    answerList("ListBucketAnalyticsConfigurationsResult"),
-  ),
-  unset(
-    "default-storage-class",
-    "GetBucketDefaultStorageClass",
-    answerWith("DefaultStorageClassConfiguration", leaf("DefaultStorageClass", "STANDARD")),
-  ),
-  missing("PUT", "default-storage-class", "PutBucketDefaultStorageClass"),
-  row("GET", "encryption", "GetBucketEncryption", "inspect", getBucketEncryption),
-  row("PUT", "encryption", "PutBucketEncryption", "own", putBucketEncryption),
-  row("DELETE", "encryption", "DeleteBucketEncryption", "own", deleteBucketEncryption),
-  ...unsetNoun(
-    "intelligent-tiering",
-    "BucketIntelligentTieringConfiguration",
-    answerList("ListIntelligentTieringConfigurationsResult"),
-  ),
-  ...unsetNoun(
-    "inventory",
-    "BucketInventoryConfiguration",
-    answerList("ListInventoryConfigurationsResult"),
-  ),
-  unset(
-    "metadataConfiguration",
-    "GetBucketMetadataConfiguration",
-    refuseWith("MetadataConfigurationNotFound"),
-  ),
-  missing("POST", "metadataConfiguration", "CreateBucketMetadataConfiguration"),
-  missing("DELETE", "metadataConfiguration", "DeleteBucketMetadataConfiguration"),
-  unset(
-    "metadataTable",
-    "GetBucketMetadataTableConfiguration",
-    refuseWith("MetadataConfigurationNotFound"),
-  ),
-  missing("POST", "metadataTable", "CreateBucketMetadataTableConfiguration"),
-  missing("DELETE", "metadataTable", "DeleteBucketMetadataTableConfiguration"),
-  ...unsetNoun(
-    "metrics",
-    "BucketMetricsConfiguration",
-    answerList("ListMetricsConfigurationsResult"),
-  ),
-  row("GET", "replication", "GetBucketReplication", "inspect", getBucketReplication),
-  row("PUT", "replication", "PutBucketReplication", "own", putBucketReplication),
-  row("DELETE", "replication", "DeleteBucketReplication", "own", deleteBucketReplication),
-  row("GET", "versioning", "GetBucketVersioning", "inspect", getBucketVersioning),
-  row("PUT", "versioning", "PutBucketVersioning", "own", putBucketVersioning),
+  ...setting("encryption", ENCRYPTION),
+  ...setting("replication", REPLICATION),
+  ...setting("versioning", VERSIONING),
+
+  // Unimplemented settings, which read as if they were never configured.
+  ...unset("abac", "Abac", answerWith("AbacStatus", { Status: "Disabled" }), ["Put"]),
+  ...unsetList("analytics", "Analytics", "ListBucketAnalyticsConfigurationsResult"),
+  ...unset("default-storage-class", "DefaultStorageClass", answerStandardClass, ["Put"]),
+  ...unsetList("intelligent-tiering", "IntelligentTiering"),
+  ...unsetList("inventory", "Inventory"),
+  ...unset("metadataConfiguration", "MetadataConfiguration", refuseMetadata, ["Create", "Delete"]),
+  ...unset("metadataTable", "MetadataTableConfiguration", refuseMetadata, ["Create", "Delete"]),
+  ...unsetList("metrics", "Metrics"),
 
   row("GET", "events", "ListenBucketNotification", "listAll", listenBucketNotification, LISTENING),
   missing("PUT", "metadataAnnotationTable", "UpdateBucketMetadataAnnotationTableConfiguration"),
@@ -326,15 +203,10 @@ export const OBJECT_OPERATIONS: readonly Entry<ObjectOperation>[] = [
   row("OPTIONS", "", "PreflightObject", "open", preflight),
   row("GET", "attributes", "GetObjectAttributes", "read", getObjectAttributes, ["versionId"]),
 
-  row("GET", "acl", "GetObjectAcl", "inspect", getObjectAcl, ["versionId"]),
-  row("PUT", "acl", "PutObjectAcl", "write", putObjectAcl, ["versionId"]),
-  row("GET", "tagging", "GetObjectTagging", "inspect", getObjectTagging, ["versionId"]),
-  row("PUT", "tagging", "PutObjectTagging", "write", putObjectTagging, ["versionId"]),
-  row("DELETE", "tagging", "DeleteObjectTagging", "write", deleteObjectTagging, ["versionId"]),
-  row("GET", "legal-hold", "GetObjectLegalHold", "inspect", getObjectLegalHold, ["versionId"]),
-  row("PUT", "legal-hold", "PutObjectLegalHold", "own", putObjectLegalHold, ["versionId"]),
-  row("GET", "retention", "GetObjectRetention", "inspect", getObjectRetention, ["versionId"]),
-  row("PUT", "retention", "PutObjectRetention", "write", putObjectRetention, ["versionId"]),
+  ...setting("acl", OBJECT_ACL, "write", ["versionId"]),
+  ...setting("tagging", OBJECT_TAGGING, "write", ["versionId"]),
+  ...setting("legal-hold", LEGAL_HOLD, "own", ["versionId"]),
+  ...setting("retention", RETENTION, "write", ["versionId"]),
 
   row("POST", "uploads", "CreateMultipartUpload", "write", createMultipartUpload),
   row("PUT", "uploadId", "UploadPart", "write", uploadPart, ["partNumber"]),
@@ -365,6 +237,13 @@ export const COPIES: readonly Entry<ObjectOperation>[] = [
   row("PUT", "uploadId", "UploadPartCopy", "write", uploadPartCopy, ["partNumber"]),
 ];
 
+export const ALL_OPERATIONS: readonly Entry<never>[] = [
+  ...SERVICE_OPERATIONS,
+  ...BUCKET_OPERATIONS,
+  ...OBJECT_OPERATIONS,
+  ...COPIES,
+];
+
 function answerAction(call: Call<ServiceOperation>): Promise<Reply> {
   const { services } = call;
   if (services.answerAction === undefined) throw new S3Error("NotImplemented");
@@ -387,23 +266,38 @@ function missing(method: Method, subResource: RefusedResource, name: string): Mi
   return { method, subResource, name };
 }
 
-function unset(
+/** Returns the rows of a setting. Reading it needs `inspect`, and any change needs `need`. */
+function setting<O extends Operation>(
   subResource: string,
-  name: string,
-  handler: Handler<BucketOperation>,
-): Entry<BucketOperation> {
-  return row("GET", subResource, name, "inspect", handler, ["id", "continuation-token"]);
+  handlers: Setting<O>,
+  need: Need = "own",
+  parameters?: readonly string[],
+): Entry<O>[] {
+  return Object.entries(handlers).map(([name, handler]) =>
+    name.startsWith("Get")
+      ? row("GET", subResource, name, "inspect", handler, parameters)
+      : row(name.startsWith("Put") ? "PUT" : "DELETE", subResource, name, need, handler, parameters)
+  );
 }
 
-/** Returns the Get, Put and Delete rows of an unimplemented bucket setting. */
-function unsetNoun(
+/** Returns the rows of an unimplemented bucket setting. `read` answers its Get operation. */
+function unset(
   subResource: RefusedResource,
   noun: string,
-  handler: Handler<BucketOperation>,
+  read: BucketHandler,
+  verbs: readonly (keyof typeof METHODS)[],
 ): Entry<BucketOperation>[] {
   return [
-    unset(subResource, `Get${noun}`, handler),
-    missing("PUT", subResource, `Put${noun}`),
-    missing("DELETE", subResource, `Delete${noun}`),
+    row("GET", subResource, `GetBucket${noun}`, "inspect", read, ["id", "continuation-token"]),
+    ...verbs.map((verb) => missing(METHODS[verb], subResource, `${verb}Bucket${noun}`)),
   ];
+}
+
+/** Works like `unset`, for a setting of which a bucket can have several. */
+function unsetList(
+  subResource: RefusedResource,
+  noun: string,
+  root = `List${noun}ConfigurationsResult`,
+) {
+  return unset(subResource, `${noun}Configuration`, answerList(root), ["Put", "Delete"]);
 }

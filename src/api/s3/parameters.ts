@@ -5,27 +5,17 @@ import { signatureOfQuery } from "../auth/presigned_query.ts";
 import { SIGNED_PARAMETERS } from "../auth/signature_v2.ts";
 import { S3Error } from "../../base/errors.ts";
 import type { IncomingRequest, QueryParameter } from "../../base/http/incoming_request.ts";
-import { invalidArgument } from "../protocol/invalid_argument.ts";
+import { invalidArgument, notImplemented } from "../protocol/invalid_argument.ts";
 import { isHoisted, repeatedParameter } from "./hoisted_headers.ts";
-import {
-  BUCKET_OPERATIONS,
-  COPIES,
-  type Entry,
-  OBJECT_OPERATIONS,
-  SERVICE_OPERATIONS,
-} from "./operations.ts";
+import { ALL_OPERATIONS } from "./operations.ts";
 
-const ALL: readonly Entry<never>[] = [
-  ...SERVICE_OPERATIONS,
-  ...BUCKET_OPERATIONS,
-  ...OBJECT_OPERATIONS,
-  ...COPIES,
-];
 /** The sub-resource names of all operations. */
-export const SUB_RESOURCES: ReadonlySet<string> = new Set(ALL.map((entry) => entry.subResource));
+export const SUB_RESOURCES: ReadonlySet<string> = new Set(
+  ALL_OPERATIONS.map((entry) => entry.subResource),
+);
 /** The other query parameters of all operations. */
 const KNOWN: ReadonlySet<string> = new Set(
-  ALL.flatMap(({ implementation }) => implementation?.parameters ?? []),
+  ALL_OPERATIONS.flatMap(({ implementation }) => implementation?.parameters ?? []),
 );
 
 const RESERVED: ReadonlySet<string> = new Set(
@@ -119,8 +109,8 @@ function unexpectedParameter(parameter: string, operation: string): S3Error {
       parameter,
     );
   }
-  return new S3Error("NotImplemented", {
-    message: `The query parameter ${parameter} is not known for ${operation}.`,
-    details: { Operation: operation, ArgumentName: parameter },
+  return notImplemented(`The query parameter ${parameter} is not known for ${operation}.`, {
+    Operation: operation,
+    ArgumentName: parameter,
   });
 }

@@ -16,13 +16,13 @@ import {
   COPIES,
   type Entry,
   type ImplementedEntry,
-  type MissingEntry,
   OBJECT_OPERATIONS,
   SERVICE_OPERATIONS,
 } from "./operations.ts";
 import { REFUSALS } from "./refusals.ts";
 import type { Reply } from "../protocol/reply.ts";
 import { findVersionId } from "../protocol/headers/version_id.ts";
+import { invalidRequest, notImplemented } from "../protocol/invalid_argument.ts";
 
 // The characters of reg-names and IP literals (RFC 3986 §3.2). A "/" or "?" in the host would shift
 // the start of the path.
@@ -65,7 +65,7 @@ export function findHostBucket(
 ): string | undefined {
   const host = request.headers.get("host") ?? "";
   if (!isHost(host)) {
-    throw new S3Error("InvalidRequest", { message: "The Host header is not valid." });
+    throw invalidRequest("The Host header is not valid.");
   }
   return bucketOfHost(host, domains);
 }
@@ -145,9 +145,17 @@ function findEntry<O extends Operation>(
   const subResource = isPlain ? NO_SUB_RESOURCE : findSubResource(request, table);
   const entry = table.get(subResource)?.get(method);
   if (entry === undefined) {
-    throw methodNotAllowed(method, subResource, [...table.get(subResource)?.keys() ?? []]);
+    throw new S3Error("MethodNotAllowed", {
+      details: { Method: method, ...(subResource && { ResourceType: subResource }) },
+      headers: { allow: [...table.get(subResource)?.keys() ?? []].join(", ") },
+    });
   }
-  if (entry.implementation === undefined) throw notImplemented(entry);
+  if (entry.implementation === undefined) {
+    const message = `The operation ${entry.name} is not implemented. ${
+      REFUSALS[entry.subResource]
+    }`;
+    throw notImplemented(message, { Operation: entry.name });
+  }
   if (request.hasMinioHeaders) refuseMinioHeaders(request.headers, entry.name);
   if (!isPlain) {
     const { name, implementation: { parameters } } = entry;
@@ -170,27 +178,6 @@ function findSubResource(request: IncomingRequest, table: Table<never>): string 
   }
   const [subResource = NO_SUB_RESOURCE] = found;
   return subResource;
-}
-
-function methodNotAllowed(
-  method: string,
-  subResource: string,
-  allowed: readonly string[],
-): S3Error {
-  return new S3Error("MethodNotAllowed", {
-    details: {
-      Method: method,
-      ...(subResource !== NO_SUB_RESOURCE && { ResourceType: subResource }),
-    },
-    headers: { allow: allowed.join(", ") },
-  });
-}
-
-function notImplemented({ name, subResource }: MissingEntry): S3Error {
-  return new S3Error("NotImplemented", {
-    message: `The operation ${name} is not implemented. ${REFUSALS[subResource]}`,
-    details: { Operation: name },
-  });
 }
 
 /** Returns the bucket if the request's host is `bucket.domain` for one of the website domains. */

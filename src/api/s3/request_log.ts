@@ -53,7 +53,9 @@ export function describeRequest(
   const signer = caller?.kind === "signed" ? caller : undefined;
   return {
     ...measured,
-    receivedBytes: measured.receivedBytes ?? findDecodedLength(headers),
+    // SDKs declare this length for a chunked upload, which has no Content-Length.
+    receivedBytes: measured.receivedBytes ??
+      findLength(headers?.get("x-amz-decoded-content-length")),
     clientAddress: sender.address,
     operation: operation ?? error?.details["Operation"],
     bucket: address === undefined || address.kind === "service" ? undefined : address.bucket,
@@ -65,7 +67,7 @@ export function describeRequest(
     ...(isCacheRefusal && { isCacheRefusal }),
     status: reply.status,
     errorCode: error?.code,
-    reason: error && findReason(error, caller),
+    reason: error && findReason(error, caller, headers),
     sentBytes: reply.size,
     isLaterRange: reply.status === 206 && !reply.headers["content-range"]?.startsWith("bytes 0-"),
   };
@@ -80,10 +82,9 @@ function findKeyGroup({ identity, role }: SignedCaller): RequestRecord["keyGroup
   return identity === undefined && role === "admin" ? ADMINISTRATOR : undefined;
 }
 
-/** Returns the length that SDKs declare for a chunked upload, which has no Content-Length. */
-function findDecodedLength(headers: Progress["headers"]): number | undefined {
-  const length = headers?.get("x-amz-decoded-content-length");
-  return length !== undefined && /^\d{1,15}$/.test(length) ? Number(length) : undefined;
+/** Parses a header with a number of bytes. Returns undefined if it is absent or malformed. */
+export function findLength(text: string | null | undefined): number | undefined {
+  return text && /^\d{1,15}$/.test(text) ? Number(text) : undefined;
 }
 
 /**
@@ -94,9 +95,13 @@ const FEATURE_NAME = /^[A-Za-z-]{1,50}$/;
 
 /**
  * Returns a reason that helps an operator understand an error code. The reason never includes a
- * value that the client sent.
+ * value that the client sent, other than those of `describeSigned`.
  */
-function findReason(error: S3Error, caller: Caller | undefined): string | undefined {
+function findReason(
+  error: S3Error,
+  caller: Caller | undefined,
+  headers: Progress["headers"],
+): string | undefined {
   switch (error.code) {
     case "NotImplemented":
     case "MethodNotAllowed":
@@ -113,11 +118,28 @@ function findReason(error: S3Error, caller: Caller | undefined): string | undefi
     case "SignatureDoesNotMatch": {
       // This access key id is safe to log. An unknown one would be InvalidAccessKeyId.
       const accessKeyId = error.details["AWSAccessKeyId"];
-      return accessKeyId && `wrong signature for access key ${accessKeyId}`;
+      return accessKeyId &&
+        `wrong signature for access key ${accessKeyId}${describeSigned(error, headers)}`;
     }
     default:
       return undefined;
   }
+}
+
+/** The most characters of one value that a reason quotes. */
+const QUOTED_CHARS_MAX = 200;
+
+/** Names the signed headers, and the two values that browsers and proxies most often change. */
+function describeSigned({ details }: S3Error, headers: Progress["headers"]): string {
+  const canonical = details["CanonicalRequest"];
+  // Tokens and forms sign no headers. A form's string to sign is one line.
+  if (!details["StringToSign"]?.includes("\n")) return "";
+  const quote = (value: string | undefined): string =>
+    value === undefined ? "(none)" : value.slice(0, QUOTED_CHARS_MAX).replace(/[^ -~]/g, "?");
+  // Signature Version 2 has no canonical request, and always covers the same headers.
+  const names = canonical?.split("\n").at(-2) ?? "content-md5;content-type;x-amz-*";
+  return `: it signs the headers ${quote(names)}, and the request has host ` +
+    `${quote(headers?.get("host"))} and content-type ${quote(headers?.get("content-type"))}`;
 }
 
 /** Returns the name of the header, parameter or sub-resource that caused a 501 or 405. */

@@ -5,13 +5,13 @@
  * other objects.
  */
 
-import { S3Error } from "../../base/errors.ts";
 import { type IncomingRequest, splitUrl } from "../../base/http/incoming_request.ts";
 import { hostOf, isLocalPage, isPublicName } from "../../base/http/this_machine.ts";
 import { OPEN_RULES } from "./buckets/cors_rules.ts";
 import type { CorsDecision } from "./cors.ts";
 import { bucketOfHost } from "./recognize.ts";
 import type { ReplyHeaders } from "../protocol/reply.ts";
+import { accessDenied } from "../protocol/invalid_argument.ts";
 
 /** Hosts that cannot be used for DNS rebinding, because no third party controls them. */
 const USUAL_HOST = /^(?:localhost|\d+\.\d+\.\d+\.\d+)(?::\d+)?$/;
@@ -37,11 +37,10 @@ export function refuseForeignPage(
   if (isLocalPage(page) && bucketOfHost(splitUrl(page).authority, websiteDomains) === undefined) {
     return;
   }
-  throw new S3Error("AccessDenied", {
-    message:
-      "While the default credentials are in use, only web pages from this machine may use this server. " +
+  throw accessDenied(
+    "While the default credentials are in use, only web pages from this machine may use this server. " +
       "Set --access-key and --secret-key, or add a CORS rule to the bucket.",
-  });
+  );
 }
 
 /**
@@ -52,11 +51,10 @@ function refuseForeignHost(authority: string, domains: readonly string[]): void 
   const host = hostOf(authority).toLowerCase();
   if (!isPublicName(host)) return;
   if (domains.some((domain) => host === domain || host.endsWith(`.${domain}`))) return;
-  throw new S3Error("AccessDenied", {
-    message:
-      "While the default credentials are in use, this server accepts only local host names and IP addresses. " +
+  throw accessDenied(
+    "While the default credentials are in use, this server accepts only local host names and IP addresses. " +
       "Set --access-key and --secret-key, or allow this host name with --domain.",
-  });
+  );
 }
 
 /**
@@ -67,10 +65,9 @@ function refuseForeignHost(authority: string, domains: readonly string[]): void 
  */
 export function refuseServiceWorker({ headers }: IncomingRequest): void {
   if (!headers.has("service-worker")) return;
-  throw new S3Error("AccessDenied", {
-    message:
-      "A service worker script must be public, because it can intercept requests for other objects.",
-  });
+  throw accessDenied(
+    "A service worker script must be public, because it can intercept requests for other objects.",
+  );
 }
 
 /** Content types that cannot run scripts. Browsers do not display some of them in a sandbox. */

@@ -4,13 +4,8 @@ import { LIMITS } from "../../base/limits.ts";
 import { isOperatorBucketName } from "../../store/names.ts";
 import { invalidArgument } from "../protocol/invalid_argument.ts";
 import { findStatus } from "../protocol/error_reply.ts";
-import {
-  BUCKET_OPERATIONS,
-  COPIES,
-  OBJECT_OPERATIONS,
-  SERVICE_OPERATIONS,
-} from "../s3/operations.ts";
 import { Fields } from "../protocol/json_fields.ts";
+import { ALL_OPERATIONS } from "../s3/operations.ts";
 
 export type Fault =
   | {
@@ -41,7 +36,7 @@ export const EARLY_STATUS_OPERATIONS: readonly string[] = [
 ];
 
 /** "Action" stands for all of IAM and STS, whose operation is unknown until its handler runs. */
-const OPERATIONS = [...SERVICE_OPERATIONS, ...BUCKET_OPERATIONS, ...OBJECT_OPERATIONS, ...COPIES]
+const OPERATIONS = ALL_OPERATIONS
   .filter(({ name, implementation }) => implementation !== undefined && name !== "Action")
   .map(({ name }) => name);
 

@@ -17,7 +17,7 @@ export class ReadRateLimiter {
    * does not accumulate.
    */
   async spend(bytes: number, stop: AbortSignal): Promise<void> {
-    const now = this.#timers.now();
+    const now = this.#timers.elapsed();
     this.#freeAtMs = Math.max(now, this.#freeAtMs) + (1000 * bytes) / this.#bytesPerSecondMax;
     const ms = this.#freeAtMs - now;
     // Timers fire about 1 ms late, so short waits are combined into a longer one.

@@ -4,6 +4,7 @@ import { systemReason } from "../start_error.ts";
 import { type Files, isDiskFull } from "./files.ts";
 import { modifyDirectory } from "./folder_syncs.ts";
 import { DISK_FULL } from "./outages.ts";
+import { DiskStalled } from "./disk_channel.ts";
 
 export class DirectoryProbe {
   readonly #files: Files;
@@ -38,6 +39,7 @@ export class DirectoryProbe {
       this.#writableState = state;
       return undefined;
     } catch (error) {
+      if (error instanceof DiskStalled) throw error;
       if (isDiskFull(error)) return DISK_FULL;
       return `${this.#name} in the data directory is not writable: ${systemReason(error)}`;
     }

@@ -6,6 +6,7 @@
  */
 
 import type { Files } from "./files.ts";
+import { DiskStalled } from "./disk_channel.ts";
 
 /**
  * The ways in which a file system can treat names:
@@ -59,7 +60,8 @@ export function probeDiskNames(files: Files, folder: string): DiskNames {
       for (const { name } of files.readDirectorySync(folder)) files.remove(`${folder}/${name}`);
       files.removeDirectory(folder);
     }
-  } catch {
+  } catch (error) {
+    if (error instanceof DiskStalled) throw error;
     return "folding";
   }
 }

@@ -7,6 +7,7 @@
 import { S3Error } from "../errors.ts";
 import { LIMITS, MiB } from "../limits.ts";
 import type { DiskSpace, Files } from "./files.ts";
+import { unlessStalled } from "./disk_channel.ts";
 
 const DISK_RESERVE_BYTES_MIN = 1 * MiB; // the reserve is 1/32 of the disk, within these bounds
 const DISK_RESERVE_BYTES_MAX = 64 * MiB;
@@ -93,7 +94,11 @@ export class DiskReserve {
     const isOld = performance.now() - this.#measuredAt > DISK_RESERVE_RECHECK_MS ||
       this.#grantedBytes > this.#reserve.freeBytes / 2;
     if (!isOld && this.#fits(2 * bytes, 2)) return;
-    const { freeBytes, freeFiles } = this.#files.space(this.#path);
+    const measure = (): DiskSpace => this.#files.space(this.#path);
+    // An upload in progress relies on the last measurement while its disk stalls.
+    const space = this.#fits(2 * bytes, 2) ? unlessStalled(measure) : measure();
+    if (space === undefined) return;
+    const { freeBytes, freeFiles } = space;
     this.#freeBytes = freeBytes - this.#findExtraBytes();
     this.#freeFiles = freeFiles;
     this.#measuredAt = performance.now();

@@ -3,6 +3,7 @@
 import { findSpaceProblem } from "./disk_usage.ts";
 import type { Problem } from "../problem.ts";
 import type { DiskSpace } from "./files.ts";
+import { NO_RESPONSE } from "./disk.ts";
 
 // An interface would not be assignable to JSON.
 export type DiskStatus = Partial<DiskSpace> & {
@@ -36,7 +37,7 @@ export function findDiskProblems(
     if (disk.state === "online") return findSpaceProblem(name, disk, alertPercent) ?? [];
     if (disk.state !== "failed") return [];
     return {
-      kind: "disk-failed",
+      kind: disk.outage?.endsWith(NO_RESPONSE) ? "disk-hanging" : "disk-failed",
       subject: name,
       message: `${name} is out of service, because ${disk.outage}`,
       remedy: "Mount it again, replace it, or remove it from --block-dirs (see zs3 help disks)",

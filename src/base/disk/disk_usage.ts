@@ -1,8 +1,9 @@
 /** Measures the disks under a data directory, and decides when one needs attention. */
 
 import { formatBytes } from "../quantities.ts";
-import { diskFiles, type DiskSpace } from "./files.ts";
+import { diskFiles, type DiskSpace, unlessUnreadable } from "./files.ts";
 import type { Problem } from "../problem.ts";
+import { callsFor } from "./disk.ts";
 
 /** Returns the capacity of the file system at `path`, or undefined if it cannot be measured. */
 export function findSpace(path: string): DiskSpace | undefined {
@@ -15,7 +16,9 @@ export function findSpace(path: string): DiskSpace | undefined {
 }
 
 /** Measures each subdirectory of `dataDir` that is on another file system, by its name. */
-export function measureMounts(dataDir: string): Map<string, DiskSpace | undefined> {
+export function measureMounts(path: string): Map<string, DiskSpace | undefined> {
+  // Disks are known by their real paths, and a call through another path could hang.
+  const dataDir = unlessUnreadable(() => diskFiles.realPath(path)) ?? path;
   const own = findDevice(dataDir);
   if (own === undefined) return new Map();
   const mounted = diskFiles.readDirectorySync(dataDir).filter(({ name, kind }) =>
@@ -70,7 +73,7 @@ function usedPercent(free: number, total: number): number {
 
 export function findDevice(path: string): number | undefined {
   try {
-    return Deno.statSync(path).dev;
+    return callsFor(path).deviceSync(path);
   } catch {
     return undefined; // The store reports a directory that is missing or unreadable.
   }

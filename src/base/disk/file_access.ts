@@ -5,6 +5,7 @@
 
 import process from "node:process";
 import type { FileAccess, Files } from "./files.ts";
+import { DiskStalled } from "./disk_channel.ts";
 
 /** The mode of a directory that holds object data outside the permissions of its bucket. */
 export const PRIVATE_FOLDER = 0o700;
@@ -40,14 +41,44 @@ export function applyAccess(files: Files, path: string, wanted: FileAccess | und
   let mode = wanted.mode & 0o777 | 0o400; // The server must be able to read what it stores.
   if (found.mode === mode && found.gid === wanted.gid && found.uid === wanted.uid) return false;
   if (found.gid !== wanted.gid && !succeeds(() => files.setOwner(path, null, wanted.gid))) {
-    // Users move between the classes "group" and "other", so both get only what both had.
-    const common = mode >> 3 & mode & 0o7;
-    mode = mode & 0o700 | common << 3 | common;
+    mode = forOtherGroup(mode);
   }
   if ((found.mode & ~mode) !== 0) files.setMode(path, mode);
   else if (found.mode !== mode) succeeds(() => files.setMode(path, mode));
   if (found.uid !== wanted.uid) succeeds(() => files.setOwner(path, wanted.uid, null));
   return true;
+}
+
+/**
+ * Gives a new file or folder the mode and group that a copy has recorded. A file gets no setuid or
+ * setgid bit, and the owner keeps the rights that the server needs. Returns what differs afterwards.
+ */
+export function restoreAccess(
+  files: Files,
+  path: string,
+  { mode, gid }: { readonly mode: number | undefined; readonly gid?: number | undefined },
+): string | undefined {
+  const found = mode === undefined ? undefined : files.findAccess(path);
+  if (mode === undefined || found === undefined) return undefined;
+  if (gid !== undefined && gid !== found.gid) succeeds(() => files.setOwner(path, null, gid));
+  // Some file systems accept a change and ignore it, so both results are read back.
+  const hasGroup = gid === undefined || files.findAccess(path)?.gid === gid;
+  const isFolder = files.statExpected(path)?.kind === "directory";
+  const allowed = isFolder ? mode & 0o3777 | 0o700 : mode & 0o777 | 0o400;
+  succeeds(() => files.setMode(path, hasGroup ? allowed : forOtherGroup(allowed)));
+  const now = files.findAccess(path) ?? found;
+  const differences = [
+    ...hasGroup ? [] : [`its group was ${gid} but is ${now.gid}`],
+    ...now.mode === mode ? [] : [`its mode was ${mode.toString(8)} but is ${now.mode.toString(8)}`],
+  ];
+  if (differences.length === 0) return undefined;
+  return `${differences.join(", and ")}: use ${hasGroup ? "chmod" : "chgrp and chmod"}`;
+}
+
+/** Gives "group" and "other" only the rights that both had, because users move between them. */
+function forOtherGroup(mode: number): number {
+  const common = mode >> 3 & mode & 0o7;
+  return mode & 0o1700 | common << 3 | common;
 }
 
 /**
@@ -65,7 +96,8 @@ function succeeds(change: () => void): boolean {
   try {
     change();
     return true;
-  } catch {
+  } catch (error) {
+    if (error instanceof DiskStalled) throw error;
     return false;
   }
 }

@@ -3,10 +3,12 @@
  * faults.
  */
 
-import { existsSync, rmdirSync, statfsSync } from "node:fs";
 import { S3Error } from "../errors.ts";
-import { KiB } from "../limits.ts";
+import { KiB, MiB } from "../limits.ts";
 import { withSlashes } from "./system_paths.ts";
+import { callsFor } from "./disk.ts";
+import type { SystemFile } from "./system_calls.ts";
+import { DiskStalled, unlessStalled } from "./disk_channel.ts";
 
 export const WRITE_BUFFER_BYTES = 512 * KiB; // the buffer size for copying files
 export const READ_BUFFER_BYTES = 256 * KiB;
@@ -20,6 +22,8 @@ export interface FileStat {
   readonly mtimeMs: number;
   /** The time of the last change to the content or the attributes, which programs cannot set. */
   readonly ctimeMs?: number;
+  /** The time of creation, if the file system records it. */
+  readonly bornMs?: number | undefined;
   /**
    * The device and inode, which together distinguish an entry from a replacement with the same
    * name. The inode may be unknown, or rounded (see `identityOf`).
@@ -34,6 +38,17 @@ export interface FileAccess {
   readonly mode: number;
   readonly uid: number;
   readonly gid: number;
+}
+
+/** The properties of an entry that an object does not have. */
+export interface EntryDetails extends FileAccess {
+  /** The content of a symbolic link. */
+  readonly target: string | undefined;
+  /** The result of `identityOf`, if the entry has several hard links. */
+  readonly sharedId: string | undefined;
+  /** The difference between the size and the allocated space. */
+  readonly holeBytes: number;
+  readonly size: number;
 }
 
 export interface DirectoryEntry {
@@ -71,16 +86,19 @@ export interface OpenFile extends Disposable {
 
 /**
  * All paths are absolute, and separated by "/" on every system. A path is "missing" if it does not
- * exist or if one of its parents is not a directory.
+ * exist or if one of its parents is not a directory. Any operation can throw DiskStalled, and may
+ * then still take effect (see disk_channel.ts).
  */
 export interface Files {
   /** The length of the longest path, on a system where the path of a valid key can exceed it. */
   readonly pathBytesMax?: number | undefined;
   /**
-   * Returns the entry's status without following a symlink, or undefined if the path is missing.
+   * Returns the entry's status without following a symlink. Returns undefined if the path is
+   * missing, invalid, forbidden or a broken link, and throws if the disk fails. With `isHint`, a
+   * miss takes 5 µs instead of 28, but proves nothing, because it also hides a failure.
    */
-  stat(path: string): FileStat | undefined;
-  /** Works like `stat`, but is faster for an existing path and much slower for a missing one. */
+  stat(path: string, isHint?: boolean): FileStat | undefined;
+  /** Works like `stat`, but returns undefined only if the path is missing. */
   statExpected(path: string): FileStat | undefined;
   /** Resolves all symlinks. Returns undefined if the path is missing. */
   realPath(path: string): string | undefined;
@@ -119,6 +137,10 @@ export interface Files {
   makeDirectory(path: string, mode?: number): boolean;
   /** Returns the permissions of an existing entry, or undefined on Windows. */
   findAccess(path: string): FileAccess | undefined;
+  /** Describes an entry without following a symlink. Returns undefined if it is missing. */
+  findDetails(path: string): EntryDetails | undefined;
+  /** Creates a symbolic link at `path`. Throws if the path exists. */
+  symlink(target: string, path: string): void;
   setMode(path: string, mode: number): void;
   /** Changes the owner and the group. Null leaves one as it is. */
   setOwner(path: string, uid: number | null, gid: number | null): void;
@@ -147,45 +169,47 @@ export interface Files {
 
 export const diskFiles: Files = {
   pathBytesMax: Deno.build.os === "darwin" ? 1023 : undefined, // PATH_MAX counts the final NUL.
-  stat(path) {
-    // Detecting a missing entry costs 1.4 µs with this check, and 15 µs with an exception.
-    return existsSync(path) ? ifPresent(() => toStat(Deno.lstatSync(path))) : undefined;
+  stat(path, isHint = false) {
+    try {
+      const stat = callsFor(path).statSync(path, !isHint);
+      return stat?.kind === "symlink" && !callsFor(path).existsSync(path) ? undefined : stat;
+    } catch (error) {
+      if (error instanceof DiskStalled || FAILURE_CODES.has(errorCodeOf(error))) throw error;
+      return undefined;
+    }
   },
-  statExpected: (path) => ifPresent(() => toStat(Deno.lstatSync(path))),
-  realPath: (path) => ifPresent(() => withSlashes(Deno.realPathSync(path))),
+  statExpected: (path) => ifPresent(() => callsFor(path).statSync(path, true)),
+  realPath: (path) => ifPresent(() => withSlashes(callsFor(path).realPathSync(path))),
   open(path, toSync = false) {
     // Windows can only flush files that are open for writing.
-    const file = ifPresent(() => Deno.openSync(path, { read: true, write: toSync }));
+    const file = ifPresent(() => callsFor(path).openSync(path, { read: true, write: toSync }));
     return file === undefined ? undefined : new DiskFile(file);
   },
   create: (path, mode) => {
     const options = { read: true, write: true, createNew: true, ...(mode && { mode }) };
-    return new DiskFile(guard(() => Deno.openSync(path, options)));
+    return new DiskFile(guard(() => callsFor(path).openSync(path, options)));
   },
   openWritable: async (path) =>
-    new DiskFile(await guardAsync(Deno.open(path, { read: true, write: true, create: true }))),
+    new DiskFile(
+      await guardAsync(callsFor(path).open(path, { read: true, write: true, create: true })),
+    ),
   link(path, name) {
     try {
-      Deno.linkSync(path, name);
+      callsFor(name, path).linkSync(path, name);
       return true;
-    } catch {
+    } catch (error) {
+      if (error instanceof DiskStalled) throw error; // A copy onto a late link would truncate both.
       // The caller falls back to copying, which either works or reports the cause.
       return false;
     }
   },
-  rename: (from, to) => guard(() => Deno.renameSync(from, to)),
-  remove: (path) => ifPresent(() => (Deno.removeSync(path), true)) ?? false,
-  async discard(path) {
-    try {
-      await Deno.remove(path);
-    } catch (error) {
-      if (!isMissing(error)) throw error;
-    }
-  },
+  rename: (from, to) => guard(() => callsFor(to, from).renameSync(from, to)),
+  remove: (path) => ifPresent(() => (callsFor(path).removeSync(path), true)) ?? false,
+  discard: (path) => callsFor(path).remove(path).catch(ignoreMissing),
   removeDirectory(path) {
     try {
       // Deno.removeSync would also remove a symlink to a directory.
-      rmdirSync(path);
+      callsFor(path).rmdirSync(path);
       return true;
     } catch (error) {
       if (["ENOENT", "ENOTDIR", "ENOTEMPTY"].includes(String(errorCodeOf(error)))) return false;
@@ -194,55 +218,64 @@ export const diskFiles: Files = {
   },
   makeDirectory(path, mode = 0o777) {
     try {
-      guard(() => Deno.mkdirSync(path, { mode }));
+      guard(() => callsFor(path).mkdirSync(path, { mode }));
       return true;
     } catch (error) {
-      if (error instanceof Deno.errors.AlreadyExists && Deno.lstatSync(path).isDirectory) {
+      if (
+        error instanceof Deno.errors.AlreadyExists && diskFiles.stat(path)?.kind === "directory"
+      ) {
         return false;
       }
       throw error;
     }
   },
   findAccess(path) {
-    const info = Deno.build.os === "windows" ? undefined : ifPresent(() => Deno.lstatSync(path));
-    return info && { mode: (info.mode ?? 0) & 0o7777, uid: info.uid ?? 0, gid: info.gid ?? 0 };
+    const info = Deno.build.os === "windows"
+      ? undefined
+      : ifPresent(() => callsFor(path).inodeSync(path));
+    return info && toAccess(info);
   },
-  setMode: (path, mode) => Deno.chmodSync(path, mode),
-  setOwner: (path, uid, gid) => Deno.chownSync(path, uid, gid),
-  setMtime: (path, mtimeMs) => Deno.utimeSync(path, mtimeMs / 1000, mtimeMs / 1000),
+  findDetails: (path) =>
+    ifPresent(() => {
+      const info = callsFor(path).inodeSync(path);
+      return {
+        ...toAccess(info),
+        target: info.isSymlink ? callsFor(path).readLinkSync(path) : undefined,
+        sharedId: (info.nlink ?? 1) > 1 ? identityOf(info) : undefined,
+        size: info.size,
+        holeBytes: info.blocks === null ? 0 : info.size - 512 * info.blocks,
+      };
+    }),
+  symlink: (target, path) => guard(() => callsFor(path).symlinkSync(target, path)),
+  setMode: (path, mode) => callsFor(path).chmodSync(path, mode),
+  setOwner: (path, uid, gid) => callsFor(path).chownSync(path, uid, gid),
+  setMtime: (path, mtimeMs) => callsFor(path).utimeSync(path, mtimeMs),
   async *readDirectory(path) {
     try {
-      for await (const entry of Deno.readDir(path)) yield { name: entry.name, kind: kindOf(entry) };
+      yield* callsFor(path).readDir(path);
     } catch (error) {
       if (!isMissing(error)) throw error;
     }
   },
-  readDirectorySync: (path) =>
-    ifPresent(() =>
-      Array.from(Deno.readDirSync(path), (entry) => ({ name: entry.name, kind: kindOf(entry) }))
-    ) ?? [],
-  copy: (from, to) => guardAsync(copyFile(from, to)),
-  copySync: (from, to) =>
-    guard(() => {
-      Deno.copyFileSync(from, to);
-      using file = Deno.openSync(to, { read: true, write: true }); // Windows needs write access.
-      file.syncDataSync();
-    }),
+  readDirectorySync: (path) => ifPresent(() => callsFor(path).readDirSync(path)) ?? [],
+  copy: (from, to) => guardAsync(callsFor(to, from).copyFile(from, to)),
+  copySync: (from, to) => guard(() => callsFor(to, from).copyFileSync(from, to)),
   async sync(path) {
     const isWindows = Deno.build.os === "windows";
     // Windows documents no way to flush a directory. NTFS journals its changes.
     if (isWindows && diskFiles.stat(path)?.kind !== "file") return;
-    // The entry was modified recently, so opening it does not wait for the disk.
-    using file = ifPresent(() => Deno.openSync(path, { read: true, write: isWindows }));
-    if (file !== undefined) await guardAsync(file.sync());
+    await guardAsync(callsFor(path).fsync(path).catch(ignoreMissing));
   },
-  space: (path) => toDiskSpace(statfsSync(path)),
+  space: (path) => toDiskSpace(callsFor(path).statfsSync(path)),
   lock(path) {
-    const file = Deno.openSync(path, { create: true, write: true, read: true });
-    if (!file.tryLockSync(true)) {
-      file.close();
-      return undefined;
+    const file = callsFor(path).openSync(path, { create: true, write: true, read: true });
+    let isLocked = false;
+    try {
+      isLocked = file.tryLockSync(true);
+    } finally {
+      if (!isLocked) file.close();
     }
+    if (!isLocked) return undefined;
     return {
       [Symbol.dispose]() {
         try {
@@ -262,7 +295,7 @@ export const diskFiles: Files = {
  * Returns a string that is equal for all paths to one entry, or undefined if there is none. An
  * inode number above 2^53, as on NTFS, has been rounded and may equal that of another entry.
  */
-export function identityOf(stat: FileStat | undefined): string | undefined {
+export function identityOf(stat: Pick<FileStat, "dev" | "ino"> | undefined): string | undefined {
   return stat?.ino && Number.isSafeInteger(stat.ino) ? `${stat.dev}:${stat.ino}` : undefined;
 }
 
@@ -280,19 +313,9 @@ export function ifOwner(change: () => void): boolean {
   }
 }
 
-async function copyFile(from: string, to: string): Promise<void> {
-  try {
-    await Deno.copyFile(from, to);
-  } catch (error) {
-    // Deno also copies the mode, which only the owner of the copy may set.
-    if (errorCodeOf(error) !== "EPERM") throw error;
-    using source = await Deno.open(from);
-    await Deno.writeFile(to, source.readable, { create: false });
-  }
-}
-
 /** The fields of statfs(2) that describe capacity. */
 interface FileSystemStat {
+  readonly type?: number;
   readonly bsize: number;
   readonly frsize?: number;
   readonly blocks: number;
@@ -302,28 +325,40 @@ interface FileSystemStat {
   readonly ffree: number;
 }
 
-/**
- * Converts block counts to bytes. Their unit is `frsize`. `bsize` is the preferred transfer size,
- * which is 256 times larger on the shared folders of Docker Desktop.
- */
+/** The types in statfs(2) of FUSE, which includes virtiofs, and of Docker Desktop's fakeowner. */
+const HOST_SHARE_TYPES: readonly unknown[] = [0x65735546, 0x6a656a63];
+
+/** Converts block counts to bytes. */
 export function toDiskSpace(stat: FileSystemStat): DiskSpace {
   const { blocks, bavail, bfree = bavail, files, ffree } = stat;
-  const blockBytes = stat.frsize || stat.bsize;
+  const blockBytes = blockBytesOf(stat);
+  // btrfs and others allocate inodes on demand and report 0. exFAT on macOS reports 1.
+  const hasInodeLimit = files > 1 && Deno.build.os !== "darwin";
   return {
     totalBytes: blocks * blockBytes,
     freeBytes: bavail * blockBytes,
     ...(bfree > bavail && { reservedBytes: (bfree - bavail) * blockBytes }),
-    // btrfs and others allocate inodes on demand and report 0.
-    totalFiles: files === 0 ? Infinity : files,
-    freeFiles: files === 0 ? Infinity : ffree,
+    totalFiles: hasInodeLimit ? files : Infinity,
+    freeFiles: hasInodeLimit ? ffree : Infinity,
   };
 }
 
+/**
+ * Returns the unit of the block counts. That is `frsize`, but Deno 2.9 sets it to the transfer size
+ * `bsize`. The two differ on a folder that a Mac shares with a container: 4 KiB and 1 MiB. A FUSE
+ * pool on ZFS can have real blocks of 1 MiB, and ZFS reports one free inode per 512 free bytes.
+ */
+function blockBytesOf({ type, bsize, frsize, bavail, ffree }: FileSystemStat): number {
+  const bytes = frsize || bsize;
+  const isZfs = Math.abs(512 * ffree - bavail * bytes) <= bavail * bytes / 100 + bytes;
+  return bytes === MiB && HOST_SHARE_TYPES.includes(type) && !isZfs ? 4 * KiB : bytes;
+}
+
 class DiskFile implements OpenFile {
-  readonly #file: Deno.FsFile;
+  readonly #file: SystemFile;
   #isOpen = true;
 
-  constructor(file: Deno.FsFile) {
+  constructor(file: SystemFile) {
     this.#file = file;
   }
 
@@ -390,21 +425,20 @@ function guard<T>(operation: () => T): T {
   }
 }
 
-async function guardAsync<T>(operation: Promise<T>): Promise<T> {
-  try {
-    return await operation;
-  } catch (error) {
-    throw asStorageError(error);
-  }
+function guardAsync<T>(operation: Promise<T>): Promise<T> {
+  return operation.catch((error) => Promise.reject(asStorageError(error)));
 }
 
 function ifPresent<T>(operation: () => T): T | undefined {
   try {
     return operation();
   } catch (error) {
-    if (isMissing(error)) return undefined;
-    throw error;
+    return ignoreMissing(error);
   }
+}
+
+function ignoreMissing(error: unknown): undefined {
+  if (!isMissing(error)) throw error;
 }
 
 /** Returns whether the error means that a path does not exist. */
@@ -413,13 +447,19 @@ export function isMissing(error: unknown): boolean {
     errorCodeOf(error) === "ENOENT"; // A name that Windows forbids has only this code.
 }
 
+/** The error codes of a disk or a file server that has failed. */
+const FAILURE_CODES: ReadonlySet<unknown> = new Set([
+  ...["EIO", "ENXIO", "ENODEV", "ENOMEDIUM", "EUCLEAN", "EBADMSG", "EREMOTEIO", "ESHUTDOWN"],
+  ...["ESTALE", "ENOTCONN", "ECONNABORTED", "ECONNRESET", "EHOSTDOWN", "EHOSTUNREACH", "ETIMEDOUT"],
+]);
+
 /**
  * Error codes that concern a single entry. Process-wide errors such as EMFILE are excluded, because
  * they must not cause an entry to be skipped.
  */
 const UNREADABLE_CODES: ReadonlySet<unknown> = new Set([
-  ...["EACCES", "EPERM", "EIO", "EISDIR", "ELOOP", "ENAMETOOLONG", "EBUSY"],
-  ...["ESTALE", "ENOTCONN", "EHOSTDOWN", "ENXIO", "ENODEV", "ENOKEY", "EUCLEAN", "EBADMSG"],
+  ...["EACCES", "EPERM", "EISDIR", "ELOOP", "ENAMETOOLONG", "EBUSY", "ENOKEY"],
+  ...FAILURE_CODES,
 ]);
 
 /** Whether the error means that one file or directory cannot be read, although others may be. */
@@ -441,6 +481,14 @@ export function unlessUnreadable<T>(read: () => T): T | undefined {
   }
 }
 
+/**
+ * Returns the result of `work`, or undefined if its disk stalls, fails or has gone. Work that serves
+ * several disks, such as a health check, must use this for each of them.
+ */
+export function unlessUnavailable<T>(work: () => T): T | undefined {
+  return unlessStalled(() => unlessUnreadable(() => ifPresent(work)));
+}
+
 /** Returns whether a rename failed because the target is on another file system or mount. */
 export function isOtherFileSystem(error: unknown): boolean {
   return errorCodeOf(error) === "EXDEV";
@@ -451,16 +499,6 @@ export function errorCodeOf(error: unknown): unknown {
   return typeof error === "object" && error !== null && "code" in error ? error.code : undefined;
 }
 
-function toStat(info: Deno.FileInfo): FileStat {
-  const { size, mtime, ctime, dev, ino } = info;
-  const mtimeMs = Math.floor(mtime?.getTime() ?? 0);
-  return { kind: kindOf(info), size, mtimeMs, ctimeMs: ctime?.getTime() ?? 0, dev, ino };
-}
-
-function kindOf(
-  entry: { isFile: boolean; isDirectory: boolean; isSymlink: boolean },
-): FileStat["kind"] {
-  if (entry.isFile) return "file";
-  if (entry.isDirectory) return "directory";
-  return entry.isSymlink ? "symlink" : "other";
+function toAccess({ mode, uid, gid }: Pick<Deno.FileInfo, "mode" | "uid" | "gid">): FileAccess {
+  return { mode: (mode ?? 0) & 0o7777, uid: uid ?? 0, gid: gid ?? 0 };
 }

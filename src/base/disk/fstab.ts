@@ -5,6 +5,7 @@ import { findDevice } from "./disk_usage.ts";
 import { diskFiles, isUnreadable } from "./files.ts";
 import { isWithin } from "./paths.ts";
 import { resolveAbsolute } from "./system_paths.ts";
+import { unlessStalled } from "./disk_channel.ts";
 
 export const FSTAB_PATH = "/etc/fstab";
 
@@ -33,7 +34,9 @@ export function findUnmountedReason(path: string, fstabPath = FSTAB_PATH): strin
 /** Resolves the symbolic links in the part of an absolute path that exists. */
 export function resolveLinks(path: string): string {
   const parent = dirname(path);
-  return diskFiles.realPath(path) ??
+  const real = unlessStalled(() => diskFiles.realPath(path) ?? null);
+  if (real === undefined) return path; // Its parents may be on the same disk.
+  return real ??
     (parent === path ? path : resolveAbsolute(resolveLinks(parent), basename(path)));
 }
 

@@ -21,6 +21,7 @@ import {
 } from "./database.ts";
 import { asStorageError, type Files, isDiskFull, type OpenFile } from "./files.ts";
 import { Statements } from "./statements.ts";
+import { DiskStalled } from "./disk_channel.ts";
 
 const COMMIT_GATHER_MS_MAX = 10; // the longest delay for collecting a group commit
 
@@ -58,7 +59,7 @@ const TIME_BOUNDS = [0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025,
 export type CommitMetrics = GroupCommit["commits"];
 
 interface Waiter {
-  resolve(): void;
+  resolve(outcome: "repeat" | void): void;
   reject(error: unknown): void;
 }
 
@@ -119,7 +120,8 @@ export class GroupCommit {
    *
    * If `change` throws, the error is rethrown once the state that it read is durable. Throws
    * StorageFull if the disk is full. In both cases the change has no effect. A change must validate
-   * before it writes, because throwing after the first write fails the whole group.
+   * before it writes, because throwing after the first write fails the whole group. If the cause is
+   * a stalled disk, the group's other changes run again instead.
    */
   async transact<T>(change: () => T): Promise<T> {
     this.#assertNoFault();
@@ -130,7 +132,7 @@ export class GroupCommit {
     } catch (error) {
       outcome = { error: asStorageError(error) };
     }
-    await this.#groupEnd();
+    if (await this.#groupEnd() === "repeat") return await this.transact(change);
     if ("error" in outcome) throw outcome.error;
     return outcome.value;
   }
@@ -219,9 +221,9 @@ export class GroupCommit {
   }
 
   /** Resolves when the open group is durable, or immediately if the group was rolled back. */
-  #groupEnd(): Promise<void> {
+  #groupEnd(): Promise<"repeat" | void> {
     if (this.#waiters === undefined) return Promise.resolve();
-    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    const { promise, resolve, reject } = Promise.withResolvers<"repeat" | void>();
     this.#waiters.push({ resolve, reject });
     this.#committing ??= this.#commitGroups();
     return promise;
@@ -238,7 +240,9 @@ export class GroupCommit {
       return change();
     } catch (error) {
       this.#onCommit.length = mark;
-      if (this.statements.writes !== writes) this.#abandonGroup(error);
+      if (this.statements.writes === writes) throw error;
+      if (error instanceof DiskStalled) this.#waiters?.forEach(({ resolve }) => resolve("repeat"));
+      this.#abandonGroup(error);
       throw error;
     }
   }

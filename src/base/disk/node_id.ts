@@ -34,3 +34,12 @@ export async function openNodeId(options: NodeIdOptions): Promise<string> {
     `${path} does not contain a valid node id (40 hex digits): restore it, or remove it to join the cluster as a new node`,
   );
 }
+
+/**
+ * Returns a value that differs in a copy of the data directory. It prefers the creation time to the
+ * inode number, which some file systems change at every mount.
+ */
+export async function fingerprintDataDir(dataDir: string): Promise<string> {
+  const { birthtime, ino } = await Deno.stat(`${dataDir}/.node_id`);
+  return String(birthtime?.getTime() || ino);
+}

@@ -13,9 +13,10 @@ export function readOnlyFiles(
   };
   return {
     pathBytesMax: files.pathBytesMax,
-    stat: (path) => files.stat(path),
+    stat: (path, isHint) => files.stat(path, isHint),
     statExpected: (path) => files.statExpected(path),
     findAccess: (path) => files.findAccess(path),
+    findDetails: (path) => files.findDetails(path),
     realPath: (path) => files.realPath(path),
     open: (path, toSync) => files.open(path, toSync && !isProtected(path)),
     readDirectory: (path) => files.readDirectory(path),
@@ -32,6 +33,7 @@ export function readOnlyFiles(
     rename: (from, to) => files.rename(writable(from), writable(to)),
     remove: (path) => files.remove(writable(path)),
     removeDirectory: (path) => files.removeDirectory(writable(path)),
+    symlink: (target, path) => files.symlink(target, writable(path)),
     setMode: (path, mode) => files.setMode(writable(path), mode),
     setOwner: (path, uid, gid) => files.setOwner(writable(path), uid, gid),
     setMtime: (path, mtimeMs) => files.setMtime(writable(path), mtimeMs),

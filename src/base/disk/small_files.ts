@@ -3,6 +3,7 @@
 import { Buffer } from "node:buffer";
 import { dirname } from "node:path";
 import { type Files, isMissing, type OpenFile } from "./files.ts";
+import { callsFor } from "./disk.ts";
 
 const FILE_BYTES_MAX = 64 * 1024;
 
@@ -28,7 +29,7 @@ export function readSmallFile(
 /** Parses a state file. Returns undefined if it is missing or is not JSON. */
 export function readJsonFile<State>(path: string): State | undefined {
   try {
-    return JSON.parse(Deno.readTextFileSync(path));
+    return JSON.parse(callsFor(path).readTextFileSync(path));
   } catch (error) {
     if (isMissing(error) || error instanceof SyntaxError) return undefined;
     throw error;

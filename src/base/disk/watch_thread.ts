@@ -3,8 +3,7 @@
  * the disk and for a native thread that can block indefinitely, so the main thread does neither.
  */
 
-import { statfsSync } from "node:fs";
-import { startWorker } from "../start_worker.ts";
+import { startProgram } from "../start_worker.ts";
 import {
   runWatchProgram,
   type WatchEvent,
@@ -14,8 +13,6 @@ import {
 
 const PING_INTERVAL_MS = 10_000;
 const PING_TIMEOUT_MS = 20_000;
-/** The types in statfs(2) of NFS, SMB, CIFS, SMB2, 9P, Ceph and AFS. */
-const NETWORK_TYPES = [0x6969, 0x517b, 0xff534d42, 0xfe534d42, 0x1021997, 0xc36400, 0x5346414f];
 
 export class WatchThread implements Disposable {
   readonly #listeners = new Map<number, (event: WatchEvent) => void>();
@@ -32,9 +29,6 @@ export class WatchThread implements Disposable {
     folders: readonly string[],
     listener: (event: WatchEvent) => void,
   ): Disposable {
-    if (Deno.build.os === "linux" && NETWORK_TYPES.includes(statfsSync(root).type)) {
-      throw new Error("a network file system does not report the changes of other machines");
-    }
     const id = ++this.#lastId;
     this.#worker ??= this.#start();
     this.#listeners.set(id, listener);
@@ -65,21 +59,17 @@ export class WatchThread implements Disposable {
   }
 
   #start(): Worker {
-    const program = `const handle = (${runWatchProgram})((reply) => postMessage(reply));
+    const program = `const { statfsSync } = process.getBuiltinModule("node:fs");
+      const handle = (${runWatchProgram})((reply) => postMessage(reply), statfsSync);
       onmessage = ({ data }) => handle(data);`;
-    const url = URL.createObjectURL(new Blob([program], { type: "text/javascript" }));
-    try {
-      const worker = startWorker(url, "watch");
-      worker.onmessage = ({ data }: MessageEvent<WatchReply>) => this.#receive(data);
-      worker.onerror = (event) => {
-        event.preventDefault();
-        this.#notifyAll({ kind: "failed", reason: event.message });
-        this[Symbol.dispose]();
-      };
-      return worker;
-    } finally {
-      URL.revokeObjectURL(url);
-    }
+    const worker = startProgram(program, "watch");
+    worker.onmessage = ({ data }: MessageEvent<WatchReply>) => this.#receive(data);
+    worker.onerror = (event) => {
+      event.preventDefault();
+      this.#notifyAll({ kind: "failed", reason: event.message });
+      this[Symbol.dispose]();
+    };
+    return worker;
   }
 
   #receive(reply: WatchReply): void {

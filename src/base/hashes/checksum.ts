@@ -6,15 +6,7 @@
 import { Buffer } from "node:buffer";
 import { combineCrcs, type CrcKind } from "./crc_combine.ts";
 import type { Digest } from "./digest.ts";
-import {
-  openCrc32,
-  openCrc32c,
-  openCrc64Nvme,
-  openHash,
-  openXxhash128,
-  openXxhash3,
-  openXxhash64,
-} from "./digests.ts";
+import * as digests from "./digests.ts";
 import { S3Error } from "../errors.ts";
 
 export type { Digest };
@@ -45,27 +37,27 @@ const ALGORITHMS = {
     sizeBytes: 4,
     types: ["COMPOSITE", "FULL_OBJECT"],
     crc: { widthBits: 32, polynomial: 0xedb88320n },
-    open: openCrc32,
+    open: digests.openCrc32,
   },
   CRC32C: {
     sizeBytes: 4,
     types: ["COMPOSITE", "FULL_OBJECT"],
     crc: { widthBits: 32, polynomial: 0x82f63b78n },
-    open: openCrc32c,
+    open: digests.openCrc32c,
   },
   CRC64NVME: {
     sizeBytes: 8,
     types: ["FULL_OBJECT"],
     crc: { widthBits: 64, polynomial: 0x9a6c9329ac4bc9b5n },
-    open: openCrc64Nvme,
+    open: digests.openCrc64Nvme,
   },
-  MD5: { sizeBytes: 16, types: ["COMPOSITE"], open: () => openHash("md5") },
-  SHA1: { sizeBytes: 20, types: ["COMPOSITE"], open: () => openHash("sha1") },
-  SHA256: { sizeBytes: 32, types: ["COMPOSITE"], open: () => openHash("sha256") },
-  SHA512: { sizeBytes: 64, types: ["COMPOSITE"], open: () => openHash("sha512") },
-  XXHASH128: { sizeBytes: 16, types: ["COMPOSITE"], open: openXxhash128 },
-  XXHASH3: { sizeBytes: 8, types: ["COMPOSITE"], open: openXxhash3 },
-  XXHASH64: { sizeBytes: 8, types: ["COMPOSITE"], open: openXxhash64 },
+  MD5: { sizeBytes: 16, types: ["COMPOSITE"], open: () => digests.openHash("md5") },
+  SHA1: { sizeBytes: 20, types: ["COMPOSITE"], open: () => digests.openHash("sha1") },
+  SHA256: { sizeBytes: 32, types: ["COMPOSITE"], open: () => digests.openHash("sha256") },
+  SHA512: { sizeBytes: 64, types: ["COMPOSITE"], open: () => digests.openHash("sha512") },
+  XXHASH128: { sizeBytes: 16, types: ["COMPOSITE"], open: digests.openXxhash128 },
+  XXHASH3: { sizeBytes: 8, types: ["COMPOSITE"], open: digests.openXxhash3 },
+  XXHASH64: { sizeBytes: 8, types: ["COMPOSITE"], open: digests.openXxhash64 },
 } as const satisfies Record<string, AlgorithmFacts>;
 
 export type ChecksumAlgorithm = keyof typeof ALGORITHMS;

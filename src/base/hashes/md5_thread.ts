@@ -9,7 +9,7 @@
 import { isShortage } from "../http/descriptor_shortage.ts";
 import { KiB } from "../limits.ts";
 import { isMemoryTight } from "../memory.ts";
-import { startWorker } from "../start_worker.ts";
+import { startProgram } from "../start_worker.ts";
 import { MD5_LAYOUT, md5Kernels } from "./md5_kernel.ts";
 import { markStopped, MD5_PAGES, MD5_WORDS, SLOT_WORDS, wakeWorker } from "./md5_memory.ts";
 import { type Md5Start, runMd5Program } from "./md5_program.ts";
@@ -86,19 +86,14 @@ export class Md5Thread implements Disposable {
 /** Starts the program, and returns a function that releases its resources. */
 function runInWorker(start: Start, onFailure: () => void): () => void {
   const program = `onmessage = ({ data }) => (${runMd5Program})(data);`;
-  const url = URL.createObjectURL(new Blob([program], { type: "text/javascript" }));
-  try {
-    const worker = startWorker(url, "md5");
-    worker.onerror = (event) => {
-      event.preventDefault();
-      onFailure();
-    };
-    const kernels = md5Kernels(MD5_PAGES);
-    worker.postMessage({ ...start, kernels, blockingMs: WORKER_BLOCKING_MS } satisfies Md5Start);
-    return () => worker.terminate();
-  } finally {
-    URL.revokeObjectURL(url);
-  }
+  const worker = startProgram(program, "md5");
+  worker.onerror = (event) => {
+    event.preventDefault();
+    onFailure();
+  };
+  const kernels = md5Kernels(MD5_PAGES);
+  worker.postMessage({ ...start, kernels, blockingMs: WORKER_BLOCKING_MS } satisfies Md5Start);
+  return () => worker.terminate();
 }
 
 /** Works like `runInWorker`, but the program hashes during turns of this thread's event loop. */

@@ -57,6 +57,8 @@ export interface IncomingRequest {
    * bytes as Latin-1 code units.
    */
   readonly headers: ReadonlyMap<string, string>;
+  /** The canned ACL that the bucket ignores. It is absent from `headers`, but policies see it. */
+  readonly ignoredAcl?: string | undefined;
   /** Whether any header satisfies `isMinioHeader`. It saves ordinary requests a second scan. */
   readonly hasMinioHeaders?: boolean;
   readonly content: RequestContent;

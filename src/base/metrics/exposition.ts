@@ -15,7 +15,7 @@ export type Labels = Readonly<Record<string, string>>;
 export type Sample = readonly [labels: Labels, value: number];
 
 /** Labeled samples, or one unlabeled value. An unknown value is omitted, so it never reads as 0. */
-type Samples = Iterable<Sample> | number | undefined;
+export type Samples = Iterable<Sample> | number | undefined;
 
 /** Builds a metrics exposition, one metric family at a time. */
 export class Exposition {
@@ -79,6 +79,11 @@ export class Exposition {
     const all = pairs.length === 0 ? "" : `{${pairs.join(",")}}`;
     this.#text += `${name}${all} ${formatValue(value)}\n`;
   }
+}
+
+/** Returns one sample for each entry, whose key becomes the value of `label`. */
+export function byLabel(label: string, values: Iterable<readonly [string, number]>): Sample[] {
+  return Array.from(values, ([key, value]) => [{ [label]: key }, value]);
 }
 
 function escapeLabel(text: string): string {

@@ -48,8 +48,9 @@ export function postCommand<T = JsonObject>(
   config: Config,
   name: string,
   fields?: object,
+  timeoutMs?: number,
 ): Promise<T> {
-  return callAdminEndpoint<T>(config, "POST", `/_zs3/${name}`, JSON.stringify(fields));
+  return callAdminEndpoint<T>(config, "POST", `/_zs3/${name}`, JSON.stringify(fields), timeoutMs);
 }
 
 /** Yields the JSON lines of a response as they arrive. Throws StartError. */
@@ -98,12 +99,12 @@ async function ask(
     };
     return { ...request, url, headers };
   });
-  const base = baseUrl(config, config.port);
+  const base = config.endpoint ?? baseUrl(config, config.port);
   const { status, text } = response;
   if (status === 200) return response;
   const [, message = `status ${status}`] =
     /<Message>([^<]*)|"error":"((?:[^"\\]|\\.)*)"/.exec(text)?.filter((part) => part) ?? [];
-  const advice = status === 403
+  const advice = status === 403 && config.endpoint === undefined
     ? " Set the administrator's credentials in ZS3_ACCESS_KEY and ZS3_SECRET_KEY"
     : "";
   throw new StartError(`the server at ${base} rejected the request: ${message}${advice}`);
@@ -119,7 +120,7 @@ export async function sendToServer(
   sign: (url: URL) => Promise<ServerRequest>,
 ): Promise<ServerResponse> {
   const { host, port } = config;
-  const base = baseUrl(config, port);
+  const base = config.endpoint ?? baseUrl(config, port);
   // Falls back to HTTPS, so that client commands do not need the server's TLS flags.
   const bases = config.tls === undefined ? [base, base.replace("http:", "https:")] : [base];
   let failure: unknown;
@@ -139,7 +140,9 @@ export async function sendToServer(
       failure ??= cause;
     }
   }
-  const advice = "pass the --host and --port that it was started with";
+  const advice = config.endpoint
+    ? "check AWS_ENDPOINT_URL"
+    : "pass the --host and --port that it was started with";
   const message = `no server answers at ${base} (${systemReason(failure)}): ${advice}`;
   throw new StartError(message, { cause: failure });
 }

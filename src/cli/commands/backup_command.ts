@@ -110,11 +110,8 @@ function carryDamage({ source, target }: BackupCommandOptions["damaged"], accoun
 function summaryText(summary: BackupSummary): string {
   const { linked, copied } = summary;
   const files = ` (${count(copied, "file")} copied, ${linked} shared)`;
-  switch (summary.kind) {
-    case "files":
-      return `${count(summary.objects, "object")} of ${count(summary.bytes, "byte")} in ` +
-        count(summary.buckets, "bucket") + files;
-    case "content":
-      return `${count(summary.blocks, "block")} of ${count(summary.bytes, "byte")}${files}`;
-  }
+  const bytes = count(summary.bytes, "byte");
+  if (summary.kind === "content") return `${count(summary.blocks, "block")} of ${bytes}${files}`;
+  const buckets = count(summary.buckets, "bucket");
+  return `${count(summary.objects, "object")} of ${bytes} in ${buckets}${files}`;
 }

@@ -6,6 +6,7 @@ import type {
   CreatedCache,
   RemovedBatch,
 } from "../../api/admin/caches/cache_types.ts";
+import { toolNameOf } from "../../api/admin/caches/tool_settings.ts";
 import { count, formatBytes } from "../../base/quantities.ts";
 import type { Config } from "../../server/config/config.ts";
 import type { Print } from "../print.ts";
@@ -19,7 +20,12 @@ export async function runCacheCommand(config: Config, print: Print, warn: Print)
     print(config.check.isJson ? JSON.stringify(json) : lines.join("\n"));
   if (action === "create") {
     const request = { ...config.cacheRequest, origin: config.serverUrl };
-    const cache = await postCommand<CreatedCache>(config, "caches/create", request);
+    const created = await postCommand<CreatedCache>(config, "caches/create", request);
+    const { cacheTool } = config;
+    const settings = created.settings.filter((each) =>
+      !cacheTool || toolNameOf(each) === cacheTool
+    );
+    const cache = { ...created, settings };
     const isRotated = config.cacheRequest?.rotates === true && cache.outcome !== "created";
     show(cache, createdLines(cache, isRotated));
     cache.warnings.forEach(warn);

@@ -2,6 +2,7 @@
 
 import type { AccessKeyStats, CacheStats, CacheStatsReport } from "../../api/admin/cache_stats.ts";
 import type { CreatedCache } from "../../api/admin/caches/cache_types.ts";
+import { toolNameOf } from "../../api/admin/caches/tool_settings.ts";
 import { alignColumns, oneLine } from "../../base/one_line.ts";
 import { count, formatBytes, formatDuration } from "../../base/quantities.ts";
 
@@ -27,6 +28,9 @@ export function createdLines(cache: CreatedCache, isRotated: boolean): string[] 
     `read token   ${readToken}   (for pull requests)`,
     "",
     "The settings below contain the write token. Do not commit them.",
+    ...(new Set(settings.map(toolNameOf)).size > 1
+      ? ["Add --tool=NAME, such as --tool=gradle, to see only one tool."]
+      : []),
     ...settings.flatMap(({ tool, place, text }) => ["", `## ${tool}, ${place}`, text]),
   ];
 }
@@ -62,16 +66,10 @@ function cacheLines(cache: CacheStats): string[] {
     ["evicted age", age === null ? "none yet" : `${formatDuration(age * 1000)} since last use`],
     ...(unusedSeconds === null ? [] : [["expired", count(cache.expirations, "entry", "entries")]]),
   ];
-  const keys = accessKeys.length === 0 ? [] : alignColumns([
-    ["access key", "requests", "received", "sent"],
-    ...accessKeys.map(accessKeyRow),
-  ]);
-  const indent = (lines: readonly string[]) => lines.map((line) => `  ${line}`);
-  return [
-    `cache ${cache.bucket}`,
-    ...indent(alignColumns(figures)),
-    ...(keys.length === 0 ? [] : ["", ...indent(keys)]),
-  ];
+  const keys = [["access key", "requests", "received", "sent"], ...accessKeys.map(accessKeyRow)];
+  const table = (rows: string[][]) => alignColumns(rows).map((line) => `  ${line}`);
+  const keyLines = accessKeys.length === 0 ? [] : ["", ...table(keys)];
+  return [`cache ${cache.bucket}`, ...table(figures), ...keyLines];
 }
 
 function accessKeyRow(stats: AccessKeyStats): string[] {

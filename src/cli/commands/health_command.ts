@@ -13,7 +13,7 @@ export async function checkHealth(text: string, print: Print): Promise<void> {
   }
   const url = new URL(text);
   const isLocal = isThisMachine(url.hostname);
-  const response = await send({ url, method: "GET", headers: {}, isLocal, body: undefined })
+  const response = await send({ url, method: "GET", headers: {}, isLocal })
     .catch((cause) => {
       throw new StartError(`no server answers at ${url.origin}: ${systemReason(cause)}`, { cause });
     });

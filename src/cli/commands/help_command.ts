@@ -8,6 +8,8 @@ import { manualPages } from "../manual_pages.ts";
 
 /** The topics of earlier releases, and the pages that now have their contents. */
 const ALIASES: ReadonlyMap<string, readonly string[]> = new Map([
+  ["completeness", ["replication_reference"]],
+  ["copies", ["replication"]],
   ["deduplication", ["cluster_reference"]],
   ["minio_data", ["import"]],
   ["operations", ["configuration", "monitoring"]],

@@ -1,4 +1,4 @@
-/** `zs3 nodes`: removes a node from its cluster, or checks whether it may be stopped. */
+/** `zs3 nodes`: removes a node, checks whether it may be stopped, or confirms a cluster. */
 
 import { oneLine } from "../../base/one_line.ts";
 import { StartError } from "../../base/start_error.ts";
@@ -14,10 +14,24 @@ const NO_EVIDENCE =
 export async function runNodesCommand(config: Config, print: Print): Promise<number> {
   const { operands: [action, node = ""], isForced } = config;
   if (action === "safe-to-stop") return await checkStop(config, node, print);
+  if (action === "confirm") return await confirm(config, print);
   const query = new URLSearchParams({ node, ...(isForced && { force: "1" }) });
   const { removed, warning } = await postCommand(config, `nodes/remove?${query}`);
   print(`${removed} is being removed: zs3 status shows when its data has been re-replicated`);
   if (typeof warning === "string") print(`! ${warning}`);
+  return 0;
+}
+
+async function confirm(config: Config, print: Print): Promise<number> {
+  const { confirmed } = await postCommand(
+    config,
+    `nodes/confirm${config.isForced ? "?force" : ""}`,
+  );
+  const conditions = Array.isArray(confirmed) ? confirmed : [];
+  for (const text of conditions) print(oneLine(`accepted: ${text}`));
+  if (conditions.length === 0) {
+    print("nothing was accepted: zs3 status names what awaits confirmation");
+  }
   return 0;
 }
 

@@ -5,23 +5,34 @@
 import { count } from "../../base/quantities.ts";
 import { oneLine } from "../../base/one_line.ts";
 import type { Config } from "../../server/config/config.ts";
-import type { RemoteConfig, WholeServerConfig } from "../../server/config/remote.ts";
+import type { RemoteConfig } from "../../server/config/remote.ts";
 import { StartError } from "../../base/start_error.ts";
-import { idOfName } from "../../jobs/replication/target_store.ts";
+import { idOfName } from "../../jobs/replication/targets/target_store.ts";
 import { Account } from "../../jobs/account.ts";
-import type { VerifiedBatch } from "../../jobs/replication/verify_batch.ts";
-import { type Capabilities, describeFallbacks } from "../../jobs/remote/capabilities.ts";
+import type { VerifiedBatch } from "../../jobs/replication/verify/verify_batch.ts";
+import {
+  type Capabilities,
+  describeFallbacks,
+  PROVIDER_CAN_READ,
+} from "../../jobs/remote/capabilities.ts";
 import type { ReplicationOverview } from "../../jobs/replication/reports.ts";
 import type { ServerTargetReport } from "../../jobs/replication/server/server_report.ts";
-import type { TargetReport } from "../../jobs/replication/target_report.ts";
+import type { TargetReport } from "../../jobs/replication/sync/target_report.ts";
 import { diskFiles } from "../../base/disk/files.ts";
+import { type Omission, UNSEEN_ATTRIBUTES } from "../../store/folder_tree.ts";
 import { findLocalPath } from "../../store/rules/replication_targets.ts";
 import type { Print, Transfer } from "../print.ts";
 import { callAdminEndpoint } from "./admin_client.ts";
 import { openMirrorRequest } from "./mirror_command.ts";
-import { describeKeep, listLines, resetLines, statusLines } from "./replication_lines.ts";
+import {
+  describeKeep,
+  describeShortening,
+  listLines,
+  omissionLines,
+  statusLines,
+} from "./replication_lines.ts";
 import { ProgressBar } from "../../base/progress_bar.ts";
-import type { DeletedBucket } from "../../jobs/replication/past/verify_deleted.ts";
+import type { DeletedBucket } from "../../jobs/replication/verify/verify_deleted.ts";
 
 /** The fields that the response of release 0.3.0 lacks. */
 type NewFields = "verified" | "unverified";
@@ -43,13 +54,22 @@ const KEEP_ELSEWHERE = [
 const DEFAULT_KEYS = "this server has the default credentials, so anyone who can read the target " +
   "can decrypt its users and settings: set ZS3_ACCESS_KEY and ZS3_SECRET_KEY";
 
-interface AddedServerTarget {
-  readonly target: ServerTargetReport;
+/** The field of each action's response, and the line for each of its items. */
+const CHANGES = {
+  remove: ["removed", (url: string) => `removed ${url}; the objects there were not deleted`],
+  accept: ["accepted", (problem: string) => `accepted, so the past expires again: ${problem}`],
+  expire: ["expiring", (url: string) => `removed objects and buckets now expire from ${url}`],
+} as const;
+
+/** The response to an addition. Only a target of the whole server has the last three fields. */
+interface AddedTarget {
+  readonly target: TargetReport | ServerTargetReport;
   readonly capabilities: Capabilities;
-  readonly fallbacks: readonly string[];
+  readonly omissions?: readonly Omission[];
+  readonly fallbacks?: readonly string[];
   /** The buckets whose objects this target does not receive. */
-  readonly skipped: readonly string[];
-  readonly usesDefaultKeys: boolean;
+  readonly skipped?: readonly string[];
+  readonly usesDefaultKeys?: boolean;
 }
 
 /** One bucket on one target. `origin` selects a deleted bucket. */
@@ -69,7 +89,9 @@ export async function runReplicationCommand(transfer: Transfer): Promise<number>
   }
   if (remote !== undefined) return await addOrReplace(config, remote, print);
   if (action === "verify") return await verify(config, print);
-  if (action === "remove") return await remove(config, print);
+  if (action === "remove" || action === "accept" || action === "expire") {
+    return await change(config, action, print);
+  }
   const overview = await readOverview(config);
   const { targets, serverTargets, problems } = overview;
   if (config.check.isJson) print(JSON.stringify(targets));
@@ -78,105 +100,97 @@ export async function runReplicationCommand(transfer: Transfer): Promise<number>
   return action === "status" && problems.length > 0 ? 1 : 0;
 }
 
-/** Adds a target, and names the options that an earlier `add` had set and this one has not. */
 async function addOrReplace(config: Config, remote: RemoteConfig, print: Print): Promise<number> {
-  const { wholeServer, check: { isJson } } = config;
-  const path = findLocalPath(remote.target);
+  const { target, ...rule } = remote;
+  const { excluded, included, takesOver } = config.wholeServer ?? {};
+  await confirmShortening(config, remote, print);
+  const path = findLocalPath(target);
   using _request = path === undefined ? undefined : openMirrorRequest(path);
-  const readTargets = async () =>
-    isJson ? [] : (await readOverview(config))[wholeServer ? "serverTargets" : "targets"];
-  const before = await readTargets();
-  const code = path !== undefined
-    ? await addMirror(config, remote, print)
-    : wholeServer
-    ? await addAll(config, remote, wholeServer, print)
-    : await add(config, remote, print);
-  if (before.length > 0) resetLines(before, await readTargets()).forEach((line) => print(line));
-  return code;
+  const access = path === undefined ? { ...target, takesOver } : { url: path };
+  const body = JSON.stringify({ ...access, ...rule, excluded, included });
+  const added = await call<AddedTarget>(config, "POST", "/add", {}, body);
+  const isDown = !path && config.wholeServer !== undefined && added.target.state === "down";
+  const lines = path === undefined ? remoteLines(added, remote) : mirrorLines(added, path, config);
+  if (isDown) lines.push(...added.target.problems.map((problem) => `! ${problem}`));
+  if (config.check.isJson) print(JSON.stringify(added));
+  else for (const line of lines) if (line) print(line);
+  return isDown ? 1 : 0;
 }
 
-async function addMirror(config: Config, { target, ...rule }: RemoteConfig, print: Print) {
-  const { operands: [, bucket = "the server"], wholeServer, dataDir } = config;
-  const { excluded, included } = wholeServer ?? {};
-  const body = JSON.stringify({ url: target.url, ...rule, excluded, included });
-  const added = await call<Partial<AddedServerTarget>>(config, "POST", "/add", {}, body);
-  const { url } = target;
+/** Shows what a shorter --keep deletes, and asks on a terminal. */
+async function confirmShortening(
+  config: Config,
+  { target, keepMs }: RemoteConfig,
+  print: Print,
+): Promise<void> {
+  if (keepMs === undefined || config.check.isJson) return;
+  const { targets, serverTargets, problemDetails } = await readOverview(config);
+  const old = [...serverTargets, ...targets].find(({ id }) => id === idOfName(target.url));
+  if (old?.past === undefined || keepMs >= (old.keepMs ?? 0)) return;
+  const { reachesBackTo, deletedBuckets = [] } = old.past;
+  const isYounger = Date.parse(reachesBackTo ?? "") > Date.now() - keepMs;
+  if (isYounger && deletedBuckets.length === 0) return;
+  print(describeShortening(old.past, keepMs));
+  for (const { message, remedy } of problemDetails) {
+    if (remedy.includes("replication accept")) print(`! ${message}. ${remedy}`);
+  }
+  if (config.isConfirmed || !Deno.stdin.isTerminal() || confirm("Delete that?")) return;
+  throw new StartError("nothing was changed");
+}
+
+function mirrorLines(added: AddedTarget, url: string, config: Config): (string | false)[] {
+  const { operands: [, bucket = "the server"], dataDir } = config;
   const { skipped = [] } = added;
-  const lines = [
+  return [
     `${bucket} is being mirrored to ${url}: zs3 replication status shows the progress`,
     skipped.length > 0 &&
     `these buckets are not mirrored: ${skipped.join(", ")}. --include adds one`,
     describeKeep(added.target?.keepMs),
+    ...omissionLines(added.omissions),
+    UNSEEN_ATTRIBUTES,
     diskFiles.stat(url)?.dev === diskFiles.stat(`${dataDir}/.index`)?.dev &&
     `${url} is on the same file system as ${dataDir}: check that its disk is mounted`,
-    `if the data directory is lost, start zs3 with --data-dir=${url} and the same credentials ` +
-    "and ZS3_ENCRYPTION_KEYS",
+    `if the data directory is lost, run zs3 restore --all --from=${url} with the same ` +
+    "credentials and ZS3_ENCRYPTION_KEYS",
   ];
-  if (config.check.isJson) print(JSON.stringify(added));
-  else for (const line of lines) if (line) print(line);
-  return 0;
 }
 
-async function add(config: Config, { target, ...rule }: RemoteConfig, print: Print) {
-  const added = await call<{ target: TargetReport; capabilities: Capabilities }>(
-    config,
-    "POST",
-    "/add",
-    {},
-    JSON.stringify({ ...target, ...rule }),
-  );
-  if (config.check.isJson) {
-    print(JSON.stringify(added));
-    return 0;
-  }
-  const { bucket, url } = added.target;
-  print(`${bucket} is being copied to ${url}: zs3 replication status shows the progress`);
-  print(
-    rule.copiesDeletions
+function remoteLines(added: AddedTarget, remote: RemoteConfig): (string | false)[] {
+  const { target, capabilities, skipped = [], fallbacks = describeFallbacks(capabilities) } = added;
+  const started = `is being copied to ${target.url}: zs3 replication status shows the progress`;
+  const notes = [PROVIDER_CAN_READ, ...fallbacks, ...omissionLines(added.omissions)];
+  if (remote.target.sessionToken !== undefined) notes.push(TEMPORARY);
+  if ("rules" in target) {
+    const deletions = target.rules.some(({ copiesDeletions }) => copiesDeletions)
       ? "deletions are copied, so evicted and expired objects are deleted on the target too"
-      : "deletions are not copied: add --deletions to copy them",
-  );
-  for (const line of describeFallbacks(added.capabilities)) print(line);
-  if (target.sessionToken !== undefined) print(TEMPORARY);
-  return 0;
-}
-
-async function addAll(
-  config: Config,
-  { target, ...rule }: RemoteConfig,
-  { excluded, included, takesOver }: WholeServerConfig,
-  print: Print,
-): Promise<number> {
-  const body = JSON.stringify({ ...target, ...rule, excluded, included, takesOver });
-  const added = await call<AddedServerTarget>(config, "POST", "/add", {}, body);
-  const { url, state, problems, copiesDeletions } = added.target;
-  const lines = [
-    `the server is being copied to ${url}: zs3 replication status shows the progress`,
-    added.skipped.length > 0 &&
-    `the objects of these buckets are not copied: ${added.skipped.join(", ")}. --include adds one`,
-    !added.target.keepMs &&
-    (copiesDeletions
+      : "deletions are not copied: add --deletions to copy them";
+    return [`${target.bucket} ${started}`, deletions, ...notes];
+  }
+  return [
+    `the server ${started}`,
+    skipped.length > 0 &&
+    `the objects of these buckets are not copied: ${skipped.join(", ")}. --include adds one`,
+    !target.keepMs &&
+    (target.copiesDeletions
       ? "deletions are copied, so an object that is deleted here cannot be restored"
       : "deleted objects stay on the target, and a restore with --before brings them back"),
-    describeKeep(added.target.keepMs),
-    !added.capabilities.hasEncryption &&
+    describeKeep(target.keepMs),
+    capabilities.hasEncryption === false &&
     "the target does not support SSE-S3, so only zs3 can read the copies of encrypted objects",
-    ...added.fallbacks,
-    target.sessionToken !== undefined && TEMPORARY,
+    ...notes,
+    UNSEEN_ATTRIBUTES,
     ...KEEP_ELSEWHERE,
-    added.usesDefaultKeys && DEFAULT_KEYS,
-    ...(state === "down" ? problems.map((problem) => `! ${problem}`) : []),
+    added.usesDefaultKeys === true && DEFAULT_KEYS,
   ];
-  if (config.check.isJson) print(JSON.stringify(added));
-  else for (const line of lines) if (line) print(line);
-  return state === "down" ? 1 : 0;
 }
 
-async function remove(config: Config, print: Print): Promise<number> {
+async function change(config: Config, action: keyof typeof CHANGES, print: Print): Promise<number> {
+  const [field, lineOf] = CHANGES[action];
   const query = { id: config.replicationTarget };
-  const { removed } = await call<{ removed: string[] }>(config, "POST", "/remove", query);
-  if (config.check.isJson) print(JSON.stringify({ removed }));
-  else for (const url of removed) print(`removed ${url}; the objects there were not deleted`);
+  const response = await call<Record<typeof field, string[]>>(config, "POST", `/${action}`, query);
+  if (config.check.isJson) print(JSON.stringify(response));
+  else if (response[field].length === 0) print(`there is nothing to ${action}`);
+  else for (const item of response[field]) print(lineOf(item));
   return 0;
 }
 
@@ -229,7 +243,7 @@ async function verify(config: Config, print: Print): Promise<number> {
   let label = "";
   const account = new Account((line) => isJson || print(label + line));
   const read = config.readsCopies ? "true" : undefined;
-  let [total, totalStates] = [0, 0];
+  let [total, totalStates, hasFolder] = [0, 0, false];
   if (wholeServer !== undefined) {
     places.push(...await verifyState(config, account, config.replicationTarget));
   } else {
@@ -269,6 +283,7 @@ async function verify(config: Config, print: Print): Promise<number> {
       for (const { key, reason } of batch.unverified ?? []) {
         account.add("notVerified", subjectOf(key), reason);
       }
+      for (const it of batch.omissions ?? []) account.add(it.outcome, subjectOf(it.key), it.reason);
       account.addVerified(batch.verified ?? 0);
       compared += batch.compared;
       differences += batch.differences.length;
@@ -278,6 +293,7 @@ async function verify(config: Config, print: Print): Promise<number> {
     } while (after !== undefined);
     bar.erase();
     if (batch.verified === undefined) account.add("leftOut", subjectOf(bucket ?? ""), OLD_SERVER);
+    hasFolder ||= batch.omissions !== undefined;
     total += compared;
     totalStates += pastStates;
     const counts = { compared, differences, ...(pastStates > 0 && { pastStates }) };
@@ -288,6 +304,7 @@ async function verify(config: Config, print: Print): Promise<number> {
   const where = places.length === 1 ? places[0]?.url : count(targets.size, "target");
   const what = read ? "content" : "recorded hashes";
   const work = `compared the ${what} and metadata of ${count(total, "key")} with ${where}`;
+  if (!isJson && hasFolder) print(UNSEEN_ATTRIBUTES);
   if (!isJson && totalStates > 0) print(`read ${count(totalStates, "earlier state")} back intact`);
   if (!isJson) print(account.summarize(work));
   return account.exitCode;

@@ -1,10 +1,14 @@
 /** Formats the reports of replication for `zs3 replication list` and the two status commands. */
 
+import { LIMITS } from "../../base/limits.ts";
+import type { Omission } from "../../store/folder_tree.ts";
 import { alignColumns } from "../../base/one_line.ts";
 import { count, formatBytes, formatDuration } from "../../base/quantities.ts";
 import type { ReplicationOverview } from "../../jobs/replication/reports.ts";
 import type { ServerTargetReport } from "../../jobs/replication/server/server_report.ts";
-import { describeProof, type TargetReport } from "../../jobs/replication/target_report.ts";
+import { describeProof, type TargetReport } from "../../jobs/replication/sync/target_report.ts";
+import { FOREVER_MS } from "../../jobs/replication/past/retention.ts";
+import type { PastReport } from "../../jobs/replication/sync/past_report.ts";
 
 /** The number of buckets without a target that are named. `zs3 status --json` names all. */
 const UNCOPIED_NAMED_MAX = 50;
@@ -63,26 +67,25 @@ export function describeServerTarget(server: ServerTargetReport): string {
 
 export function describeKeep(keepMs: number | undefined): string {
   return keepMs
-    ? `replaced and deleted content is kept for ${formatDuration(keepMs)}`
+    ? `replaced and deleted content is kept ${formatKeep(keepMs)}`
     : "this copy keeps no past: add the target again with --keep=30d to change that";
 }
 
-/** Names the options that adding a target again has turned off. */
-export function resetLines(
-  before: readonly (TargetReport | ServerTargetReport)[],
-  after: typeof before,
-): string[] {
-  const countDeleting = (target: typeof before[number]): number =>
-    ("rules" in target ? target.rules : [target]).filter((rule) => rule.copiesDeletions).length;
-  return before.flatMap((old) => {
-    const now = after.find(({ id }) => id === old.id) ?? old;
-    return [
-      countDeleting(now) < countDeleting(old) && "--deletions",
-      old.bytesPerSecond && !now.bytesPerSecond && `--bandwidth=${old.bytesPerSecond}`,
-    ].filter(Boolean).map((flag) =>
-      `changed: ${flag} is now off. To keep it, repeat the command with it`
-    );
-  });
+export function describeShortening(past: PastReport, keepMs: number): string {
+  const time = new Date(Date.now() - keepMs).toISOString();
+  const names = past.deletedBuckets?.map(({ name }) => `, and the deleted bucket ${name}`) ?? [];
+  return `keeping ${
+    keepMs ? `the past ${formatKeep(keepMs)}` : "no past"
+  } deletes what was replaced or ` +
+    `removed before ${time}: up to ${describeEarlier(past)}${names.join("")}`;
+}
+
+function formatKeep(keepMs: number): string {
+  return keepMs >= FOREVER_MS ? "forever" : `for ${formatDuration(keepMs)}`;
+}
+
+function describeEarlier({ objects, bytes }: PastReport): string {
+  return `${count(objects, "earlier object")} of ${formatBytes(bytes)}`;
 }
 
 /** Says for each copy how far back it reaches, and what that takes. */
@@ -91,13 +94,28 @@ export function pastLines(
   servers: readonly ServerTargetReport[],
 ): string[] {
   const own = targets.filter((it) => !servers.some(({ id }) => id === it.serverTargetId));
-  return [...servers, ...own].map((copy) => {
+  return [...servers, ...own].flatMap((copy) => {
     const { url, keepMs, past } = copy;
     const name = `the copy of ${"bucket" in copy ? copy.bucket : "the server"} in ${url}`;
-    if (!keepMs || past === undefined) return `${name} keeps no past`;
+    const left = past?.bytes ? `, but still has ${describeEarlier(past)}` : "";
+    if (!keepMs || past === undefined) return `${name} keeps no past${left}`;
     const reach = past.reachesBackTo === null ? "" : `, and reaches back to ${past.reachesBackTo}`;
-    return `${name} keeps the past for ${formatDuration(keepMs)}${reach}: ` +
-      `${count(past.objects, "earlier object")} of ${formatBytes(past.bytes)}`;
+    const { storedBytes, removedBytes, deletedBuckets = [], otherBytes = 0 } = past;
+    const keptBytes = deletedBuckets.reduce((sum, { bytes }) => sum + bytes, removedBytes);
+    const scope = "bucket" in copy ? copy.bucket : "--all";
+    return [
+      `${name} keeps the past ${formatKeep(keepMs)}${reach}: ${describeEarlier(past)}`,
+      ...deletedBuckets.map((it) =>
+        `  the deleted bucket ${it.name} takes ${formatBytes(it.bytes)}`
+      ),
+      otherBytes > 0 &&
+      `  excluded and unknown buckets take ${formatBytes(otherBytes)}, which never expires`,
+      storedBytes > 0 &&
+      `  the whole copy takes about ${formatBytes(storedBytes)}`,
+      !copy.expiresRemovals && keptBytes > 0 &&
+      `  removed objects never expire there: to free up to ${formatBytes(keptBytes)}, run ` +
+        `zs3 replication expire ${scope} --to=${url}`,
+    ].filter((line) => line !== false);
   });
 }
 
@@ -123,7 +141,7 @@ export function uncopiedLines(buckets: readonly string[]): string[] {
 
 function listRow(
   bucket: string,
-  { url, bytesPerSecond, isDeclared }: TargetReport | ServerTargetReport,
+  { url, bytesPerSecond, isDeclared, keepMs, expiresRemovals }: TargetReport | ServerTargetReport,
   { prefix, copiesDeletions, isEnabled }: Omit<TargetReport["rules"][number], "id" | "priority">,
   remarks: readonly (string | false)[],
 ): string[] {
@@ -131,9 +149,24 @@ function listRow(
     bucket,
     url,
     prefix || "(all)",
-    copiesDeletions ? "copied" : "not copied",
+    keepMs && expiresRemovals
+      ? `kept ${formatKeep(keepMs)}`
+      : copiesDeletions
+      ? "copied"
+      : "not copied",
     bytesPerSecond ? `${formatBytes(bytesPerSecond)}/s` : "unlimited",
     [isDeclared && "from the configuration", !isEnabled && "disabled", ...remarks].filter(Boolean)
       .join(", "),
+  ];
+}
+
+/** Counts what a new copy will not hold, and names the first entries. */
+export function omissionLines(omissions: readonly Omission[] = []): string[] {
+  if (omissions.length === 0) return [];
+  const named = omissions.slice(0, LIMITS.unverifiedPrintedMax);
+  return [
+    `the copy will have ${count(omissions.length, "omission")}:`,
+    ...named.map(({ key, reason }) => `  ${key}: ${reason}`),
+    ...(named.length < omissions.length ? ["  --json names the others"] : []),
   ];
 }

@@ -1,29 +1,44 @@
 /** `zs3 restore`: gets back a file, a folder, a disk or the whole server. */
 
+import { resolveLinks } from "../../base/disk/fstab.ts";
+import { resolveAbsolute } from "../../base/disk/system_paths.ts";
 import { oneLine } from "../../base/one_line.ts";
 import { ProgressBar } from "../../base/progress_bar.ts";
 import { count } from "../../base/quantities.ts";
 import { StartError } from "../../base/start_error.ts";
 import { Account } from "../../jobs/account.ts";
-import type { TargetReport } from "../../jobs/replication/target_report.ts";
-import { idOfName } from "../../jobs/replication/target_store.ts";
-import type {
-  Emit,
-  FolderRequest,
-  RestoreEvent,
-  RestoreReport,
-} from "../../jobs/restore/restore_contract.ts";
+import type { TargetReport } from "../../jobs/replication/sync/target_report.ts";
+import { idOfName } from "../../jobs/replication/targets/target_store.ts";
+import {
+  describeOlder,
+  type Emit,
+  type FolderRequest,
+  type RestoreEvent,
+  type RestoreReport,
+  timeOf,
+} from "../../jobs/restore/plan/restore_contract.ts";
 import type { Config } from "../../server/config/config.ts";
 import type { RestoreConfig } from "../../server/config/restore.ts";
+import { pathToKey } from "../../standalone/files/key_path.ts";
 import type { Transfer } from "../print.ts";
 import { callAdminEndpoint, streamAdminEndpoint } from "./admin_client.ts";
+import { listStates } from "./restore_list.ts";
 
 /** The number of changes that are listed before the question. `--dry-run` lists all. */
 const PREVIEW_LINES_MAX = 20;
+const VERBS = { added: "add", replaced: "replace", removed: "remove", unchanged: "keep" };
 
 /** Returns the exit code. */
 export async function runRestoreCommand(transfer: Transfer): Promise<number> {
-  const { config, config: { restore, wholeServer } } = transfer;
+  const { config, config: { wholeServer } } = transfer;
+  const restore = config.restore && await locate(config, config.restore);
+  if (restore?.isListing) return await listStates(transfer, restore);
+  const { atMs } = restore ?? wholeServer ?? {};
+  if (atMs !== undefined && !config.check.isJson) {
+    const text = Temporal.Instant.fromEpochMilliseconds(atMs)
+      .toString({ timeZone: Temporal.Now.timeZoneId() });
+    transfer.print(`--at means ${text} in local time, which is ${timeOf(atMs)}`);
+  }
   if (restore === undefined) {
     const { isDetached, isDryRun, isConfirmed } = wholeServer ?? {};
     // A copy cannot show whether its server is alive, because an idle server writes nothing.
@@ -47,6 +62,22 @@ export async function runRestoreCommand(transfer: Transfer): Promise<number> {
   return view.printReport(report, restore.isDryRun);
 }
 
+/** Converts a path on disk to its bucket and key. The file need not exist. */
+async function locate(config: Config, restore: RestoreConfig): Promise<RestoreConfig> {
+  if (restore.file === undefined) return restore;
+  const file = resolveAbsolute(restore.file);
+  const directories = await callAdminEndpoint(config, "GET", "/_zs3/restore/directories");
+  for (const resolve of [resolveAbsolute, resolveLinks]) {
+    for (const [bucket, directory] of Object.entries(directories)) {
+      const [inner, root] = [resolve(file), resolve(String(directory))];
+      if (!`${inner}/`.startsWith(`${root}/`)) continue;
+      const path = inner === root ? "" : pathToKey(inner.slice(root.length + 1))?.key;
+      if (path !== undefined) return { ...restore, bucket, path };
+    }
+  }
+  throw new StartError(`the server does not serve ${file}: name it as BUCKET/PATH`);
+}
+
 /** Asks on a terminal. Throws StartError with the remedy unless the user agrees. */
 function requireConsent({ check: { isJson } }: Config, question: string, remedy: string): void {
   if (!isJson && Deno.stdin.isTerminal() && confirm(question)) return;
@@ -54,8 +85,8 @@ function requireConsent({ check: { isJson } }: Config, question: string, remedy:
 }
 
 async function run(config: Config, restore: RestoreConfig, emit: Emit): Promise<RestoreReport> {
-  const { bucket, path, atMs, isDryRun, from, to } = restore;
-  const request = { bucket, path, atMs, isDryRun, targetId: from && idOfName(from) };
+  const { bucket, path, atMs, isDryRun, removes, from, to } = restore;
+  const request = { bucket, path, atMs, isDryRun, removes, targetId: from && idOfName(from) };
   if (to === undefined) return await askServer(config, request, emit);
   if (config.remote !== undefined) {
     const { isInUse, requireSeparate, restoreFiles } = await import(
@@ -92,11 +123,13 @@ async function askServer(
   emit: Emit,
 ): Promise<RestoreReport> {
   const body = JSON.stringify(request);
+  let report: RestoreReport | undefined;
   for await (const event of streamAdminEndpoint<RestoreEvent>(config, "/_zs3/restore", body)) {
-    if (event.kind === "done") return event.report;
+    if (event.kind === "done") report = event.report;
     if (event.kind === "error") throw new StartError(oneLine(event.message));
     await emit(event);
   }
+  if (report !== undefined) return report;
   throw new StartError("the server stopped during the restore: run the command again to resume");
 }
 
@@ -124,8 +157,7 @@ class RestoreView implements Disposable {
       if (event.kind === "remark") this.#print(event.message);
       if (event.kind === "progress") done = event.bytes;
       if (event.kind === "change" && files++ < linesMax) {
-        const verb = event.action === "added" ? "add" : "replace";
-        this.#print(`${verb} ${this.#restore.bucket}/${event.key}`);
+        this.#print(`${VERBS[event.action]} ${this.#restore.bucket}/${event.key}`);
       }
       const note = `${count(files, "file")}, ${count(done, "byte")}`;
       if (this.#totalBytes === undefined) this.#bar.showText(note);
@@ -136,7 +168,7 @@ class RestoreView implements Disposable {
 
   /** Returns the exit code. */
   printReport(report: RestoreReport, isDryRun: boolean): number {
-    const { added, replaced, unchanged, newer, bytes, sources } = report;
+    const { added, replaced, removed, unchanged, newer, bytes, sources } = report;
     const { atMs } = this.#restore;
     const at = atMs === undefined ? undefined : new Date(atMs).toISOString();
     const account = new Account(undefined, report.account);
@@ -149,9 +181,9 @@ class RestoreView implements Disposable {
     const printer = new Account((line) => this.#print(line));
     for (const item of report.account.items) printer.add(item.outcome, item.subject, item.reason);
     for (const [url, files] of Object.entries(sources)) {
-      this.#print(`${count(files, "file")} from ${url}`);
+      this.#print(`${isDryRun ? "would read" : "read"} ${count(files, "file")} from ${url}`);
     }
-    if (at === undefined && added === 0) {
+    if (at === undefined && added + replaced === 0) {
       this.#print(
         "to get back files that were deleted or overwritten, add --at with an earlier time",
       );
@@ -162,7 +194,8 @@ class RestoreView implements Disposable {
         `${count(bytes, "byte")}${
           at ? ` as of ${at}` : ""
         } (${added} added, ${replaced} replaced, ` +
-        `${unchanged} unchanged, ${newer} newer left alone)`,
+        (removed ? `${removed} removed, ` : "") +
+        `${unchanged} unchanged, ${newer} newer left alone${describeOlder(report)})`,
     ));
     return account.exitCode;
   }

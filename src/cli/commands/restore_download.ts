@@ -3,22 +3,29 @@
 import { diskFiles } from "../../base/disk/files.ts";
 import { resolveAbsolute } from "../../base/disk/system_paths.ts";
 import { systemReason } from "../../base/start_error.ts";
-import { Account } from "../../jobs/account.ts";
+import { Account, type AccountItem } from "../../jobs/account.ts";
 import type {
   Emit,
   FolderRequest,
   PlainFile,
   RestoreReport,
-} from "../../jobs/restore/restore_contract.ts";
-import { makePlainFolders, planPlainFile } from "../../server/restore/plain_files.ts";
+} from "../../jobs/restore/plan/restore_contract.ts";
 import { compareUtf8 } from "../../store/names.ts";
+import { planPlace } from "../../jobs/restore/plan/task.ts";
+import { PLAIN_FILES } from "../../jobs/restore/writers/plain_writer.ts";
+import {
+  makePlainEntries,
+  measurePlainFile,
+  placePlainFile,
+} from "../../server/restore/plain_files.ts";
+import { requireSpace } from "../../jobs/restore/writers/require_space.ts";
 
 type AskServer = (request: FolderRequest, emit: Emit) => Promise<RestoreReport>;
 
 interface Arrival {
   readonly writer: WritableStreamDefaultWriter<Uint8Array>;
-  /** The reason why the file was not written, or undefined if it was. */
-  readonly failure: Promise<string | undefined>;
+  /** The problem with the file, or undefined if it was written as recorded. */
+  readonly failure: Promise<Omit<AccountItem, "subject"> | undefined>;
 }
 
 export async function download(
@@ -28,13 +35,18 @@ export async function download(
   ask: AskServer,
 ): Promise<RestoreReport> {
   const request = { ...selection, isDownload: true };
-  const resumeAt = await findResumeKey(to, request, ask);
+  const resumeAt = await planDownload(to, request, ask);
   if (request.isDryRun) return await ask({ ...request, resumeAt }, emit);
   const arrivals = new Map<string, Arrival>();
   const local = new Account();
   try {
     const report = await ask({ ...request, resumeAt }, async (event) => {
-      if (event.kind === "folders") return await makePlainFolders(to, event.folders);
+      if (event.kind === "folders") {
+        for (const it of await makePlainEntries(to, [...event.folders, ...event.links ?? []])) {
+          local.add(it.outcome, `${request.bucket}/${it.key}`, it.reason);
+        }
+        return;
+      }
       if (event.kind === "file") return void arrivals.set(event.file.key, receive(to, event.file));
       if (event.kind !== "bytes" && event.kind !== "end") return await emit(event);
       const arrival = arrivals.get(event.key);
@@ -43,7 +55,9 @@ export async function download(
       }
       arrivals.delete(event.key);
       const failure = arrival && await end(arrival, event.isIntact);
-      if (failure && event.isIntact) local.add("failed", `${request.bucket}/${event.key}`, failure);
+      if (failure && event.isIntact) {
+        local.add(failure.outcome, `${request.bucket}/${event.key}`, failure.reason);
+      }
     });
     return withFailures(report, local);
   } finally {
@@ -51,48 +65,58 @@ export async function download(
   }
 }
 
-/** Verifies the files of an earlier run, and returns the key from which files are needed. */
-async function findResumeKey(to: string, request: FolderRequest, ask: AskServer): Promise<string> {
-  if (diskFiles.stat(resolveAbsolute(to)) === undefined) return "";
+/** Checks the space and the files of an earlier run. Returns the first key that is needed. */
+async function planDownload(to: string, request: FolderRequest, ask: AskServer): Promise<string> {
   let lacking: string | undefined;
-  let last = "";
+  let [last, bytes] = ["", 0];
   const { account } = await ask({ ...request, isDryRun: true }, async (event) => {
     if (event.kind !== "file") return;
     const { key } = event.file;
+    bytes += measurePlainFile(to, event.file);
     if (compareUtf8(key, last) > 0) last = key;
     if (lacking !== undefined && compareUtf8(key, lacking) > 0) return;
-    if ((await planPlainFile(to, event.file).catch(ignore))?.action !== "unchanged") lacking = key;
+    if (!(await placePlainFile(to, event.file).catch(ignore))?.present?.hasContent) lacking = key;
   });
+  requireSpace([[to, bytes]], "or use another --to");
   // A key that this run has missed could otherwise pass for a file that is present.
-  if (account.failed + account.leftOut > 0) return "";
+  if (account.failed + account.leftOut > 0 || !diskFiles.stat(resolveAbsolute(to))) return "";
   return lacking ?? `${last}\0`;
 }
 
 function receive(to: string, file: PlainFile): Arrival {
   const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
-  const failure = planPlainFile(to, file)
-    .then((step) => "write" in step ? step.write(readable) : undefined)
-    .then(ignore, systemReason)
+  const failure = placePlainFile(to, file)
+    .then(async (place) => {
+      const step = planPlace(
+        { kind: "object", info: { modifiedMs: file.mtimeMs } },
+        place,
+        PLAIN_FILES,
+      );
+      const reason = "saves" in step && await place.apply?.(step, readable);
+      return reason ? { outcome: "notVerified", reason } as const : undefined;
+    })
+    .catch((error) => ({ outcome: "failed", reason: systemReason(error) } as const))
     .finally(() => readable.cancel().catch(ignore));
   return { writer: writable.getWriter(), failure };
 }
 
-async function end({ writer, failure }: Arrival, isIntact: boolean): Promise<string | undefined> {
+async function end({ writer, failure }: Arrival, isIntact: boolean): Arrival["failure"] {
   await (isIntact ? writer.close() : writer.abort(new Error("the transfer failed"))).catch(ignore);
   return await failure;
 }
 
 /** Corrects the server's report, which counts every file that it has sent. */
 function withFailures(report: RestoreReport, local: Account): RestoreReport {
-  const { failed, items } = local.toJSON();
+  const { failed, leftOut, notVerified, items } = local.toJSON();
   const { account } = report;
   return {
     ...report,
     added: report.added - failed,
-    completeAsOf: failed === 0 ? report.completeAsOf : undefined,
+    completeAsOf: local.exitCode === 0 ? report.completeAsOf : undefined,
     account: {
-      ...account,
-      verified: Math.max(0, account.verified - failed),
+      leftOut: account.leftOut + leftOut,
+      notVerified: account.notVerified + notVerified,
+      verified: Math.max(0, account.verified - failed - notVerified),
       failed: account.failed + failed,
       items: [...account.items, ...items],
     },

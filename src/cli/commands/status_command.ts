@@ -7,7 +7,7 @@ import type { RunStatus } from "../../base/async/run_record.ts";
 import type { JobStatus } from "../../jobs/scheduler.ts";
 import { describeCounts } from "../../jobs/account.ts";
 import type { PassStatus, ScrubStatus } from "../../jobs/maintenance/integrity.ts";
-import { describeProof, type TargetReport } from "../../jobs/replication/target_report.ts";
+import { describeProof, type TargetReport } from "../../jobs/replication/sync/target_report.ts";
 import type { Print } from "../print.ts";
 import {
   describeServerTarget,
@@ -31,12 +31,13 @@ export function showStatus(status: Partial<Status>, isJson: boolean, print: Prin
 function statusLines(status: Partial<Status>, problems: readonly string[]): string[] {
   const { version = "of an unknown version", nodes, members = [], jobs = [] } = status;
   const { replication = [], serverTargets = [] } = status;
-  const { failuresSurvived } = status;
+  const { failuresSurvived, zonesSurvived } = status;
   const nodeRows = nodes?.map(nodeRow) ?? members.map(({ address, state }) => [address, state]);
   const details = [
     ...usageLines(status),
     ...(status.scrub === undefined ? [] : scrubLines(status.scrub)),
     ...(failuresSurvived === undefined ? [] : [describeSurvival(failuresSurvived)]),
+    ...(zonesSurvived === undefined ? [] : [describeZones(zonesSurvived)]),
     ...alignColumns(nodeRows),
     ...alignColumns(nodes?.flatMap(diskRows) ?? []),
     ...alignColumns(jobs.map(jobRow)),
@@ -58,6 +59,12 @@ function describeSurvival(failures: number): string {
   return failures === 0
     ? "the failure of any node would interrupt requests"
     : `the cluster survives the failure of any ${count(failures, "node")}`;
+}
+
+function describeZones(zones: readonly string[]): string {
+  return zones.length === 0
+    ? "the failure of any zone could interrupt requests"
+    : `the cluster survives the failure of any one of these zones: ${zones.join(", ")}`;
 }
 
 function* usageLines(status: Partial<Status>): Generator<string> {

@@ -3,7 +3,7 @@
  */
 
 import type { Config } from "../../server/config/config.ts";
-import { findText, parseXml, type XmlElement } from "../../api/protocol/xml_reader.ts";
+import { parseXml, type XmlElement } from "../../api/protocol/xml_reader.ts";
 import { alignColumns, oneLine } from "../../base/one_line.ts";
 import { StartError, systemReason } from "../../base/start_error.ts";
 import { CANNED_POLICIES, fromMinio } from "../../api/access/named_policies.ts";
@@ -18,12 +18,7 @@ type Ask = (
   action: string,
   parameters?: Readonly<Record<string, string>>,
 ) => Promise<XmlElement>;
-type Command = (
-  ask: Ask,
-  first: string,
-  second: string,
-  third: string,
-) => Promise<readonly Row[] | string>;
+type Command = (ask: Ask, ...operands: string[]) => Promise<readonly Row[] | string>;
 
 const CANNED_DESCRIPTION = "Canned policy of MinIO";
 
@@ -277,7 +272,7 @@ function itemsOf(element: XmlElement, name: string): readonly XmlElement[] {
 
 /** Returns the text of the named descendant, or "" if there is none. */
 function textOf(element: XmlElement, name: string): string {
-  return findText(element, name) ?? findElement(element, name)?.text ?? "";
+  return element.findText(name) ?? findElement(element, name)?.text ?? "";
 }
 
 function findElement(element: XmlElement, name: string): XmlElement | undefined {

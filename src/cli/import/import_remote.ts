@@ -1,15 +1,15 @@
 /** `zs3 import --from=URL`: copies from a running S3 server. */
 
 import { StartError } from "../../base/start_error.ts";
+import { MINIO_ACCESS } from "../../store/minio_origin.ts";
 import { isOperatorBucketName } from "../../store/names.ts";
-import type { ObjectStore } from "../../store/object_store.ts";
 import { RemoteBucket, type RemoteTarget } from "../../jobs/remote/remote_bucket.ts";
 import { childrenOf, textOf } from "../../jobs/remote/response_xml.ts";
 import { S3Client } from "../../jobs/remote/s3_client.ts";
 import { findTargetParts } from "../../jobs/remote/target_url.ts";
-import type { ImportRun, ImportTotals } from "../../jobs/import/import_store.ts";
+import type { ImportRun, ImportTotals } from "../../jobs/import/import_report.ts";
 import {
-  type ImportSink,
+  type ImportDestination,
   type OpenDestination,
   UNFINISHED_UPLOAD,
 } from "../../jobs/import/import_contract.ts";
@@ -17,7 +17,10 @@ import type { Account } from "../../jobs/account.ts";
 import { listEntries } from "../../jobs/import/remote_versions.ts";
 import { isServerDown, RemoteError } from "../../jobs/remote/remote_error.ts";
 import { findDocument, readAllSettings } from "../../server/restore/remote_settings.ts";
-import { importBuckets, type SourceBucket, sourceBucket } from "../../jobs/import/remote_source.ts";
+import { RemoteSource, type SourceBucket, sourceBucket } from "../../jobs/import/remote_source.ts";
+import { importStore } from "../../jobs/restore/import_store.ts";
+import { matchBucket } from "../../jobs/restore/writers/open_bucket.ts";
+import type { BucketInfo } from "../../store/object_store.ts";
 
 const HIDDEN_KEYS = "MinIO does not list a key a/b if it also has a key a, so such objects are " +
   "neither copied nor counted: if you have any, copy them by name";
@@ -55,20 +58,22 @@ export async function importRemote(
     const { found, denied, hasAcls } = await readAllSettings(remote, run.account);
     await leaveOutUploads(remote, run.account);
     deniedSettings.set(name, denied);
-    buckets.push(sourceBucket(name, remote, found, hasAcls));
+    const access = isMinio && { settings: { ...found.settings, ...MINIO_ACCESS } };
+    buckets.push(sourceBucket(name, remote, { ...found, ...access }, hasAcls));
   }
-  const { store, sink } = await open();
+  const destination = await open();
   if (findTargetParts(target.url) === undefined) {
     run.print(
       "users, their policies, quotas, and buckets that are hidden from this access key are not imported",
     );
   }
   if (isMinio) run.print(HIDDEN_KEYS);
-  return await importBuckets(
-    buckets,
-    { store, sink: keepingSink(sink, store, deniedSettings) },
-    run,
-  );
+  const totals = await importStore(new RemoteSource(buckets, destination.store), destination, run, {
+    existing: "match",
+    makeBucket: (to, info) => matchExcept(to, info, [...deniedSettings.get(info.name) ?? []]),
+  });
+  for (const { info, attributes } of buckets) attributes.enterOmissions(run.account, info.name);
+  return totals;
 }
 
 async function leaveOutUploads(remote: RemoteBucket, account: Account): Promise<void> {
@@ -96,26 +101,20 @@ async function listBucketUrls(target: RemoteTarget): Promise<string[]> {
 }
 
 /** Keeps the destination's value of each setting that may not be read in the source. */
-function keepingSink(
-  sink: ImportSink,
-  store: ObjectStore,
-  deniedSettings: ReadonlyMap<string, ReadonlySet<string>>,
-): ImportSink {
-  return {
-    ...sink,
-    async createBucket(info) {
-      const { policy, cors, tags, settings } = await store.findBucket(info.name) ?? {};
-      const denied = [...deniedSettings.get(info.name) ?? []];
-      // A prefix also matches companions such as `lifecycleDocument` and `policyPrincipals`.
-      const pick = (fields: object = {}) =>
-        Object.fromEntries(
-          Object.entries(fields).filter(([name]) => denied.some((start) => name.startsWith(start))),
-        );
-      const kept = {
-        ...pick({ policy, cors, tags }),
-        settings: { ...info.settings, ...pick(settings) },
-      };
-      return await sink.createBucket({ ...info, ...kept });
-    },
+async function matchExcept(
+  { store }: ImportDestination,
+  info: BucketInfo,
+  denied: readonly string[],
+): Promise<void> {
+  const { policy, cors, tags, settings } = await store.findBucket(info.name) ?? {};
+  // A prefix also matches companions such as `lifecycleDocument` and `policyPrincipals`.
+  const pick = (fields: object = {}) =>
+    Object.fromEntries(
+      Object.entries(fields).filter(([name]) => denied.some((start) => name.startsWith(start))),
+    );
+  const kept = {
+    ...pick({ policy, cors, tags }),
+    settings: { ...info.settings, ...pick(settings) },
   };
+  await matchBucket({ store }, { ...info, ...kept });
 }

@@ -1,15 +1,17 @@
 /** Gives every kind of import one account, and prints the last line or the JSON report. */
 
 import { ProgressBar } from "../../base/progress_bar.ts";
+import { resolveAbsolute } from "../../base/disk/system_paths.ts";
+import { StartError } from "../../base/start_error.ts";
 import { Account } from "../../jobs/account.ts";
-import type { ImportDestination, OpenDestination } from "../../jobs/import/import_contract.ts";
+import type { ImportDestination } from "../../jobs/import/import_contract.ts";
 import {
   describeImport,
   type ImportRun,
   type ImportTotals,
-} from "../../jobs/import/import_store.ts";
-import { recordDetachment } from "../../jobs/replication/past/removed_targets.ts";
-import type { DeploymentKind } from "../../server/deployments/deployment.ts";
+} from "../../jobs/import/import_report.ts";
+import { recordDetachment } from "../../jobs/replication/targets/removed_targets.ts";
+import type { DeploymentKind, OfflineStore } from "../../server/deployments/deployment.ts";
 import { findDeploymentKind } from "../../server/deployments/deployment_kinds.ts";
 import {
   closeToOthers,
@@ -18,6 +20,11 @@ import {
   refuseForeignFolders,
   withFillableFolders,
 } from "../../server/restore/destination.ts";
+import type { Config } from "../../server/config/config.ts";
+import {
+  type UnfinishedImports,
+  unfinishedImportsOf,
+} from "../../server/deployments/unfinished_imports.ts";
 import type { Transfer } from "../print.ts";
 
 /** Restores one bucket, or the whole server, from the copy that `--from` names. */
@@ -36,6 +43,7 @@ export async function restoreInto(transfer: Transfer, bucket: string | undefined
     );
     const isDetached = config.wholeServer?.isDetached || run.account.exitCode !== 0;
     if (opened && bucket === undefined && isDetached) await recordDetachment(opened.store);
+    if (run.account.exitCode !== 0) totals.completeAsOf = undefined;
     if (totals.completeAsOf) run.print(`complete as of ${totals.completeAsOf}`);
     return totals;
   });
@@ -44,7 +52,10 @@ export async function restoreInto(transfer: Transfer, bucket: string | undefined
 /** Runs an import or a restore into the store that the settings name. Returns the exit code. */
 export function importInto(
   transfer: Transfer,
-  work: (open: OpenDestination, run: ImportRun) => Promise<ImportTotals>,
+  work: (
+    open: () => Promise<ImportDestination & { readonly isResumed: boolean }>,
+    run: ImportRun,
+  ) => Promise<ImportTotals>,
   kind?: DeploymentKind,
 ): Promise<number> {
   const { config, log } = transfer;
@@ -52,17 +63,23 @@ export function importInto(
   // A copy records no owners, so its files may have been private.
   const isPrivate = ["replication", "restore"].includes(config.command) &&
     isEmptyFolder(config.dataDir);
-  return runImport(transfer, describeImport, async (run) => {
-    await using opened = new AsyncDisposableStack();
+  const describe = (totals: ImportTotals) => describeImport(totals, config.command === "restore");
+  return runImport(transfer, describe, async (run, begin) => {
     return await work(async () => {
       const deployment = kind ?? await findDeploymentKind(config);
       const offline = await deployment.openOffline(withFillableFolders(config), log);
-      opened.use(offline);
+      const isResumed = await begin(offline, config.dataDir);
       if (isPrivate) closeToOthers(config.dataDir, log);
-      return destinationOf(offline.store, config.dataDir);
+      return { ...destinationOf(offline.store, config.dataDir), isResumed };
     }, run);
   });
 }
+
+/**
+ * Takes ownership of the open destination, and records there that the command is unfinished.
+ * Returns whether an earlier run had left it so.
+ */
+type Begin = (destination: OfflineStore, dataDir: string) => Promise<boolean>;
 
 /**
  * Runs `work`, which returns the fields of the JSON report, and returns the exit code. With
@@ -71,7 +88,7 @@ export function importInto(
 export async function runImport<Totals extends object>(
   { config, log, print: printResult }: Transfer,
   describe: (totals: Totals) => string,
-  work: (run: ImportRun) => Promise<Totals>,
+  work: (run: ImportRun, begin: Begin) => Promise<Totals>,
 ): Promise<number> {
   const { isJson } = config.check;
   using bar = new ProgressBar(isJson ? Deno.stderr : Deno.stdout);
@@ -81,10 +98,46 @@ export async function runImport<Totals extends object>(
     else printResult(line);
   };
   const account = new Account(isJson ? undefined : print);
-  const totals = await work({ account, bar, print, deletes: config.importDeletes });
+  const run: ImportRun = { account, bar, print, deletes: config.importDeletes };
+  const totals = await whileUnfinished(config, account, (begin) => work(run, begin));
   bar.erase();
   printResult(
     isJson ? JSON.stringify({ ...totals, account }) : account.summarize(describe(totals)),
   );
   return account.exitCode;
+}
+
+/** A run that names its problems has finished. One that throws has not, unless it was refused. */
+async function whileUnfinished<Totals extends object>(
+  config: Config,
+  account: Account,
+  work: (begin: Begin) => Promise<Totals>,
+): Promise<Totals> {
+  await using opened = new AsyncDisposableStack();
+  const command = describeCommand(config);
+  let imports: UnfinishedImports | undefined;
+  let isResumed = false;
+  const totals = await work(async (destination, dataDir) => {
+    opened.use(destination);
+    if (config.wholeServer?.isDryRun) return false;
+    imports = destination.imports ?? unfinishedImportsOf(dataDir);
+    isResumed = (await imports.list()).includes(command);
+    await imports.add(command);
+    return isResumed;
+  }).catch(async (error) => {
+    const isRefused = error instanceof StartError && account.counts.verified === 0;
+    if (isRefused && !isResumed) await imports?.remove(command);
+    throw error;
+  });
+  if (!("needsLastPass" in totals)) await imports?.remove(command);
+  return totals;
+}
+
+/** Returns the words that identify the command. The URL of a source never has credentials. */
+function describeCommand({ command, operands, wholeServer, remote, importFrom }: Config): string {
+  const sources = remote
+    ? [remote.target.url]
+    : importFrom?.split(",").map((path) => resolveAbsolute(path)).sort();
+  const from = sources && `--from=${sources.map((source) => source.replace(/\/+$/, ""))}`;
+  return ["zs3", command, ...operands, wholeServer && "--all", from].filter(Boolean).join(" ");
 }

@@ -53,12 +53,11 @@ export async function importNodes(
 ): Promise<number> {
   using opened = new DisposableStack();
   const views = dataDirs.map((dataDir) => opened.use(ContentView.open(dataDir, diskFiles)));
-  await using node = await openOfflineNode(transfer.config, transfer.log);
   const { dataDir, encryptionKeys } = transfer.config;
   const checkKey = createKeyCheck(dataDir, encryptionKeys, diskFiles);
-  return await runImport(
-    transfer,
-    describeRescue,
-    (run) => rescueNodes(views, node.content, { ...run, checkKey }),
-  );
+  return await runImport(transfer, describeRescue, async (run, begin) => {
+    const node = await openOfflineNode(transfer.config, transfer.log);
+    await begin(node, dataDir);
+    return await rescueNodes(views, node.content, { ...run, checkKey });
+  });
 }

@@ -4,14 +4,14 @@
  */
 
 import { realPath } from "../../base/disk/system_paths.ts";
-import type { ImportSink, ImportSource } from "../../jobs/import/import_contract.ts";
+import type { ImportDestination, ImportSource } from "../../jobs/import/import_contract.ts";
 import {
   describeImport,
   type ImportRun,
-  importStore,
   type ImportTotals,
-} from "../../jobs/import/import_store.ts";
-import { enterUnfinished, storeSink, storeSource } from "../../jobs/import/store_sink.ts";
+} from "../../jobs/import/import_report.ts";
+import { importStore } from "../../jobs/restore/import_store.ts";
+import { enterUnfinished, storeSource } from "../../jobs/import/store_source.ts";
 import {
   findImportSource,
   findMinioFormat,
@@ -21,12 +21,13 @@ import {
 } from "../../server/deployments/data_dir.ts";
 import type { Config } from "../../server/config/config.ts";
 import type { DeploymentKind } from "../../server/deployments/deployment.ts";
-import { findClusterKind, findDeploymentKind } from "../../server/deployments/deployment_kinds.ts";
-import { openSnapshot, STANDALONE } from "../../server/deployments/standalone.ts";
+import { findDeploymentKind } from "../../server/deployments/deployment_kinds.ts";
+import { STANDALONE } from "../../server/deployments/standalone.ts";
+import { requireCompleteSource } from "../../server/deployments/unfinished_imports.ts";
 import { diskFiles } from "../../base/disk/files.ts";
-import { createKeyCheck, keyFilePath } from "../../store/encryption/key_file.ts";
+import { createKeyCheck } from "../../store/encryption/key_file.ts";
 import { closeToOthers } from "../../server/restore/destination.ts";
-import { openStandaloneSource } from "../../server/restore/standalone_source.ts";
+import { importServer } from "./server_import.ts";
 import { importInto, runImport } from "./import_run.ts";
 import type { Transfer } from "../print.ts";
 
@@ -34,14 +35,15 @@ import type { Transfer } from "../print.ts";
 export async function exportStore(kind: DeploymentKind, transfer: Transfer): Promise<number> {
   const { config, log } = transfer;
   await using source = await kind.openOffline(config, log);
+  await requireCompleteSource("the cluster", config, source.imports);
   const backup = { ...config, dataDir: config.backupTo ?? "" };
-  return await runImport(transfer, describeImport, async (run) => {
+  return await runImport(transfer, describeImport, async (run, begin) => {
     // A running cluster always has work in progress, which must not fail its backup.
     await enterUnfinished(source.store, run.account, "notVerified");
-    await using target = await STANDALONE.openOffline(backup, log);
+    const target = await STANDALONE.openOffline(backup, log);
+    await begin(target, backup.dataDir);
     closeToOthers(backup.dataDir, log);
-    const sink = storeSink(target.store);
-    return await copy(storeSource(source.store), sink, backup, { ...run, isBackup: true });
+    return await copy(storeSource(source.store), target, backup, { ...run, isBackup: true });
   });
 }
 
@@ -67,43 +69,30 @@ export async function importData(transfer: Transfer): Promise<number> {
     return await importMinio(drives, transfer);
   }
   const sources = await Promise.all(paths.map((from) => findImportSource(from, target)));
+  for (const source of sources) await requireCompleteSource(source, config);
   const [dataDir = ""] = sources;
   if (target === undefined && await isPeerDataDir(dataDir)) {
     const { openNodesSource } = await import("./nodes_source.ts");
     await using nodes = await openNodesSource(sources, config, log);
     return await importInto(transfer, async (open, run) => {
       await enterUnfinished(nodes.store, run.account, "leftOut");
-      return await copy(storeSource(nodes.store), (await open()).sink, config, run);
+      return await copy(storeSource(nodes.store), await open(), config, run);
     });
   }
   if (target !== undefined && (sources.length > 1 || await isPeerDataDir(dataDir))) {
     const { importNodes } = await import("./nodes_source.ts");
     return await importNodes(sources, transfer);
   }
-  await using snapshot = await openSnapshot({ ...config, dataDir });
-  // A standalone data directory is always imported into a cluster, even without --distributed.
-  const cluster = await findClusterKind(config);
-  return await importInto(transfer, async (open, run) => {
-    const source = await openStandaloneSource(snapshot.store, dataDir, run.account);
-    await enterUnfinished(snapshot.store, run.account, "leftOut");
-    const totals = await copy(source, (await open()).sink, { ...config, dataDir }, run);
-    const keyFile = keyFilePath(dataDir);
-    if (diskFiles.stat(keyFile) !== undefined) {
-      run.print(
-        `some objects may be encrypted: start all nodes with ZS3_ENCRYPTION_KEYS_FILE=${keyFile}, or a copy of it`,
-      );
-    }
-    return totals;
-  }, cluster);
+  return await importServer(dataDir, transfer);
 }
 
 /** Copies between stores. The key file of `dataDir` supplements the configured master keys. */
 function copy(
   source: ImportSource,
-  sink: ImportSink,
+  destination: ImportDestination,
   { dataDir, encryptionKeys }: Config,
   run: ImportRun,
 ): Promise<ImportTotals> {
   const checkKey = createKeyCheck(dataDir, encryptionKeys, diskFiles);
-  return importStore(source, sink, { ...run, rereads: true, checkKey });
+  return importStore(source, destination, { ...run, rereads: true, checkKey });
 }

@@ -105,10 +105,6 @@ export function hashToBytes(hash: string): Uint8Array {
   return Buffer.from(hash, "hex");
 }
 
-export function bytesToHash(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("hex");
-}
-
 /** Packs each block as a 32-byte hash and a 4-byte big-endian size. Returns null for no blocks. */
 export function packBlocks(blocks: readonly BlockRef[]): Buffer | null {
   if (blocks.length === 0) return null;

@@ -26,15 +26,16 @@ export function isIndexShared(references: References): boolean {
 
 /** Iterates over an ascending list of hashes in batches, yielding to the event loop. */
 export async function* hashBatches(
-  list: (after: string, limit: number) => readonly string[],
+  list: (after: string, limit: number) => readonly string[] | Promise<readonly string[]>,
   timers: Timers,
+  size = BATCH_BLOCKS,
 ): AsyncGenerator<readonly string[]> {
   for (let after = "";;) {
-    const batch = list(after, BATCH_BLOCKS);
+    const batch = await list(after, size);
     const last = batch.at(-1);
     if (last === undefined) return;
     yield batch;
-    if (batch.length < BATCH_BLOCKS) return;
+    if (batch.length < size) return;
     after = last;
     await sleep(timers, 0);
   }

@@ -277,8 +277,10 @@ export class Kademlia implements Dht, AsyncDisposable {
     const { self, k } = this.#options;
     this.#table.markLookup(key);
     const lookup = new Lookup(key, { self: self.id, k, alpha: DHT_LOOKUP_CONCURRENCY });
-    // Seeds more than k contacts, because the closest ones may have failed undetected.
+    // Seeds more than k contacts, because the closest ones may have failed undetected. Buckets keep
+    // their oldest contacts, so the same failed nodes can fill the key's bucket on every neighbor.
     lookup.offer(this.#table.closest(key, 3 * k));
+    lookup.offer(this.#table.replacementsFor(key));
     lookup.offer(others);
     return lookup;
   }

@@ -1,12 +1,12 @@
 /** Builds and parses the DHT's messages. Parsing is strict, because a peer may send anything. */
 
-import { type Contact, type Message, PeerFault, type Reply } from "../transport/transport.ts";
+import type { Contact, Message, Reply } from "../transport/transport.ts";
 import type { Json, JsonObject } from "../../base/json.ts";
 import type { DhtKey } from "./dht.ts";
 import { isId } from "./distance.ts";
 import { DHT_ANSWER_CONTACTS_MAX } from "./lookup.ts";
 import { DHT_ANNOUNCED_KEYS_MAX } from "./announcer.ts";
-import { isArray } from "../transport/message_fields.ts";
+import { list, malformed } from "../transport/message_fields.ts";
 
 const DHT_ADDRESS_CHARS_MAX = 262;
 
@@ -50,8 +50,8 @@ export function parseKey(data: JsonObject): DhtKey {
 
 /** Parses a list of 1 to `DHT_ANNOUNCED_KEYS_MAX` keys. */
 export function parseKeys(data: JsonObject): readonly DhtKey[] {
-  const keys = parseList(data["keys"], DHT_ANNOUNCED_KEYS_MAX);
-  if (keys.length === 0) throw malformed("no keys");
+  const keys = list(data["keys"], DHT_ANNOUNCED_KEYS_MAX, "keys");
+  if (keys.length === 0) throw malformed("keys");
   return keys.map(parseId);
 }
 
@@ -61,10 +61,7 @@ export function parseNodes(reply: Reply): readonly Contact[] {
 }
 
 export function parseProviders(reply: Reply): ProvidersAnswer {
-  return {
-    providers: parseContacts(reply.data["providers"]),
-    contacts: parseContacts(reply.data["contacts"]),
-  };
+  return { providers: parseContacts(reply.data["providers"]), contacts: parseNodes(reply) };
 }
 
 function pairOf({ id, address }: Contact): Json {
@@ -72,21 +69,15 @@ function pairOf({ id, address }: Contact): Json {
 }
 
 function parseContacts(value: Json | undefined): readonly Contact[] {
-  return parseList(value, DHT_ANSWER_CONTACTS_MAX).map((element) => {
-    const [id, address] = parseList(element, 2);
-    if (!isAddress(address)) throw malformed("not a contact");
+  return list(value, DHT_ANSWER_CONTACTS_MAX, "contacts").map((element) => {
+    const [id, address] = list(element, 2, "a contact");
+    if (!isAddress(address)) throw malformed("a contact");
     return { id: parseId(id), address };
   });
 }
 
-function parseList(value: Json | undefined, lengthMax: number): readonly Json[] {
-  if (!isArray(value)) throw malformed("not a list");
-  if (value.length > lengthMax) throw malformed(`more than ${lengthMax} in a list`);
-  return value;
-}
-
 function parseId(value: Json | undefined): DhtKey {
-  if (!isId(value)) throw malformed("not an id");
+  if (!isId(value)) throw malformed("an id");
   return value;
 }
 
@@ -96,8 +87,4 @@ const ADDRESS = /^(?:[0-9A-Za-z._-]+|\[[0-9A-Fa-f:.]+(?:%[0-9A-Za-z._-]+)?\]):[1
 function isAddress(value: Json | undefined): value is string {
   if (typeof value !== "string" || value.length > DHT_ADDRESS_CHARS_MAX) return false;
   return ADDRESS.test(value) && Number(value.slice(value.lastIndexOf(":") + 1)) <= 65_535;
-}
-
-function malformed(what: string): PeerFault {
-  return new PeerFault("malformed", `Malformed DHT message: ${what}.`);
 }

@@ -139,15 +139,17 @@ export class RoutingTable {
     return nearest(key, found, limit);
   }
 
+  /** Returns the contacts that did not fit into the key's bucket. */
+  replacementsFor(key: DhtKey): Contact[] {
+    return this.#bucketOf(key).replacements.map(({ contact }) => contact);
+  }
+
   /** Returns the contacts that failed their last call or have not been seen for `unseenMs`. */
   contactsToPing(unseenMs: number): Contact[] {
     const seenUntil = this.#timers.elapsed() - unseenMs;
-    return this.#buckets.flatMap(({ entries }) =>
-      entries.filter(({ failingSince, seenAt }) =>
-        failingSince !== undefined || seenAt <= seenUntil
-      )
-        .map((entry) => entry.contact)
-    );
+    return this.#buckets.flatMap(({ entries }) => entries)
+      .filter(({ failingSince, seenAt }) => failingSince !== undefined || seenAt <= seenUntil)
+      .map((entry) => entry.contact);
   }
 
   /** Records a lookup of the key, which postpones the refresh of its bucket. */
@@ -158,9 +160,7 @@ export class RoutingTable {
   /** Returns the buckets that have had no lookup for `idleMs`, farthest first. */
   idleBuckets(idleMs: number): number[] {
     const until = this.#timers.elapsed() - idleMs;
-    return [...this.#buckets.keys()].filter((index) =>
-      (this.#buckets[index]?.lookedUpAt ?? Infinity) <= until
-    );
+    return this.#buckets.flatMap(({ lookedUpAt }, index) => lookedUpAt <= until ? index : []);
   }
 
   /** Returns a random id in the bucket's range. Looking it up refreshes the bucket. */

@@ -25,6 +25,8 @@ export interface PeersOptions {
 }
 
 export class Peers {
+  /** Called before each call. The returned check may reject the reply with a PeerError. */
+  expectReply?: (member: MemberKey) => (reply: JsonObject) => void;
   readonly #options: PeersOptions;
   readonly #waiting = new Map<MemberKey, number>();
   readonly #messagesWithSender = new WeakMap<Message, Message>();
@@ -49,10 +51,12 @@ export class Peers {
     counters.add("peer_calls");
     const { self } = membership;
     try {
+      const check = this.expectReply?.(member);
       const reply = await transport.call(contact, this.#withSender(message), timeoutMs);
       if (reply.data["as"] !== member) {
         throw new PeerError("otherNode", "another incarnation of the member responded");
       }
+      check?.(reply.data);
       membership.recordContact(contact);
       this.#suspectUntil.delete(member);
       onOutcome?.(member, true);

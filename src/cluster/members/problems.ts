@@ -1,5 +1,6 @@
 /** Turns the members' reports into messages for the operator. All functions are pure. */
 
+import type { QuorumTerms } from "./quorum_terms.ts";
 import { type DiskStatus, findDiskProblems } from "../../base/disk/disk_status.ts";
 import { findSpaceProblem } from "../../base/disk/disk_usage.ts";
 import { count, formatDuration } from "../../base/quantities.ts";
@@ -135,6 +136,27 @@ export function findFailuresLeft(
     report?.isScanning || report?.underReplicatedBlocks || report?.lostBlocks
   );
   return lacksCopies ? undefined : tolerated - failed;
+}
+
+/**
+ * Returns the zones of which any one may fail now, given that the metadata can spare `spareVoters`
+ * of the members. A member without a zone counts as a zone of its own, which is not listed.
+ */
+export function findZonesSurvived(
+  members: readonly (MemberView & { readonly zone: string })[],
+  spareVoters: number,
+  { replicas, writeQuorum }: QuorumTerms,
+): string[] {
+  const zones = Map.groupBy(members, (member) => member.zone || member);
+  return [...zones].flatMap(([zone, inside]) => {
+    if (typeof zone !== "string" || !inside.some(({ report }) => report)) return [];
+    const outside = members.filter((member) => !inside.includes(member));
+    const failed = outside.filter(({ report }) => !report || report.outage || report.isFull).length;
+    // The replicas of a block share a zone only if there are too few zones.
+    const copies = Math.min(inside.length, Math.max(1, replicas - zones.size + 1));
+    const isSpared = inside.length + failed <= spareVoters && copies + failed < writeQuorum;
+    return isSpared && findFailuresLeft(outside, Infinity) !== undefined ? [zone] : [];
+  }).sort();
 }
 
 export function findProblems(members: readonly MemberView[], terms: ClusterTerms): Problem[] {

@@ -12,8 +12,8 @@ export interface QuorumTerms {
 const RECORD_REPLICAS_MIN = 3;
 
 /**
- * Returns the number of peers that form a record's quorums. Two of two nodes would allow no
- * failure, so such a cluster uses two of three. Every peer stores every record anyway.
+ * Returns the number of peers that form a record's quorums before 0.6.0. Two of two nodes would
+ * allow no failure, so such a cluster uses two of three.
  */
 export function recordReplicas({ replicas, writeQuorum }: QuorumTerms): number {
   return writeQuorum < 2 ? replicas : Math.max(replicas, RECORD_REPLICAS_MIN);
@@ -29,10 +29,7 @@ export function failuresSurvived(
   metadata: "peers" | "database",
 ): number {
   const written = writesNeeded(terms, nodes);
-  const voters = Math.min(nodes, recordReplicas(terms));
-  const spare = metadata === "peers"
-    ? voters - Math.max(written, terms.readQuorum)
-    : nodes - written;
+  const spare = nodes - (metadata === "peers" ? Math.max(written, terms.readQuorum) : written);
   return Math.max(0, Math.min(written - 1, spare));
 }
 

@@ -37,6 +37,7 @@ import { type PeerRequests, peerRequests } from "./peer_requests.ts";
 import { placeOf } from "./placement.ts";
 import { bucketName, type ClusterRecord, type RecordName } from "./records/record.ts";
 import { JOB_HANDOVER_MS } from "./replacement.ts";
+import type { Standing } from "./standing.ts";
 
 export class ClusterNode implements AsyncDisposable {
   readonly store: Store<BlockBlob, PeersIndex>;
@@ -45,6 +46,8 @@ export class ClusterNode implements AsyncDisposable {
   readonly reads: PeerReads;
   readonly usage: PeerUsage;
   readonly dht: Kademlia;
+  readonly standing: Pick<Standing, "isClone" | "isCopy" | "noteDuplicate">;
+  readonly imageWait: Pick<Standing["imageWait"], "isActive">;
   readonly #parts: NodeParts;
   readonly #requests: PeerRequests;
   #wakeTasks = () => {};
@@ -56,6 +59,8 @@ export class ClusterNode implements AsyncDisposable {
     this.reads = parts.reads;
     this.usage = parts.usage;
     this.dht = parts.dht;
+    this.standing = parts.standing;
+    this.imageWait = parts.standing.imageWait;
     this.#requests = peerRequests(parts);
   }
 
@@ -72,6 +77,7 @@ export class ClusterNode implements AsyncDisposable {
   /** Starts joining the cluster. `options.self.address` is not read before this call. */
   async start(): Promise<void> {
     await this.#parts.membership.open();
+    await this.#parts.standing.open();
     this.#wakeTasks = startTasks(this.#parts);
   }
 
@@ -125,8 +131,8 @@ export class ClusterNode implements AsyncDisposable {
     return this.#parts.core.upkeep.knownMissing;
   }
 
-  /** The number of members that may be unreachable while every request still succeeds. */
-  get failuresSurvived(): number {
+  /** The number of members that may be unreachable while the metadata stays available. */
+  get spareVoters(): number {
     const { members, needed } = this.#parts.placement.quorum("writes");
     return members.length - needed;
   }
@@ -147,6 +153,13 @@ export class ClusterNode implements AsyncDisposable {
   /** See `removeMember`. */
   remove(name: string, isForced: boolean): Promise<NodeId> {
     return removeMember(this.#parts, name, isForced);
+  }
+
+  /** Declares that this cluster is or replaces the original, and notifies the other members. */
+  async confirm(): Promise<void> {
+    this.#parts.standing.imageWait.end();
+    await this.#parts.standing.confirm();
+    await this.#parts.discovery.gossip();
   }
 
   /** Checks whether the member may be stopped. */
@@ -183,9 +196,7 @@ export class ClusterNode implements AsyncDisposable {
 
   /** Returns whether this node is responsible for the bucket's background jobs. */
   isNearestTo(bucket: string): boolean {
-    const { membership, placement } = this.#parts;
-    const [nearest] = placement.owners(placeOf(bucketName(bucket)));
-    return this.isReady && nearest === membership.self;
+    return this.#isNearestOf(bucket, () => true);
   }
 
   /**
@@ -193,14 +204,15 @@ export class ClusterNode implements AsyncDisposable {
    * nodes may both consider themselves responsible.
    */
   isNearestReachableTo(bucket: string): boolean {
-    const { membership, placement } = this.#parts;
-    const { self } = membership;
-    const reachable = this.members().filter(({ heardAgoMs = Infinity }) =>
-      heardAgoMs < JOB_HANDOVER_MS
-    ).map(({ member }) => member);
+    const { liveness } = this.#parts.membership;
+    return this.#isNearestOf(bucket, (id) => (liveness.silentMs(id) ?? Infinity) < JOB_HANDOVER_MS);
+  }
+
+  #isNearestOf(bucket: string, isEligible: (id: NodeId) => boolean): boolean {
+    const { membership: { self }, placement } = this.#parts;
     const nearest = placement.owners(placeOf(bucketName(bucket)))
-      .find((member) => member === self || reachable.includes(member));
-    return this.isReady && nearest === self;
+      .find((member) => member === self || isEligible(nodeOf(member)));
+    return this.isReady && !this.standing.isClone && nearest === self;
   }
 
   /** The reason why this node has not joined, or undefined if it has. */
@@ -210,16 +222,17 @@ export class ClusterNode implements AsyncDisposable {
 
   /** Stops serving and joining. The caller remains responsible for closing the content store. */
   async [Symbol.asyncDispose](): Promise<void> {
-    const { core, sync, joining } = this.#parts;
+    const { core, sync, joining, standing } = this.#parts;
     const stopping = core.background[Symbol.asyncDispose]();
     joining.stop();
     await stopping;
     await this.dht.stop();
+    await standing.close();
     await sync.save();
   }
 
   async #answer(from: Contact, message: Message): Promise<Reply> {
-    const { membership, dht, core, discovery, joining } = this.#parts;
+    const { membership, dht, core, discovery, joining, standing } = this.#parts;
     dht.seen(from);
     if (message.kind.startsWith("dht.")) return await dht.handle(from, message);
     if (message.kind === "cluster.view") {
@@ -229,8 +242,12 @@ export class ClusterNode implements AsyncDisposable {
     }
     const as = message.data["as"];
     if (!isMemberKey(as) || nodeOf(as) !== from.id) throw malformed("the member that sends it");
-    membership.recordContact(from);
+    // A lone node that is called as a member may have been rolled back to before the others joined.
+    if (membership.hasOthers) membership.recordContact(from);
+    else this.discovered(from.address);
     const handler = findHandler(this.#requests, message.kind);
-    return await answerPeer(() => handler(message, as), () => membership.self);
+    const reply = await answerPeer(() => handler(message, as), () => membership.self);
+    if (!message.kind.startsWith("record.")) return reply;
+    return { data: { ...reply.data, counts: standing.marks.countsFor(as) } };
   }
 }

@@ -11,9 +11,11 @@ import { findRejection, isOtherNode } from "../transport/rejection.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import type { Membership } from "./membership.ts";
 import { findTakenAddresses } from "./replacement.ts";
+import type { QuorumUpgrade } from "./quorum_upgrade.ts";
+import type { Standing } from "./standing.ts";
 import { VIEW_CALL_MS } from "../members/peers.ts";
 import type { Relay } from "../members/relay.ts";
-import { incarnationOf, isMemberKey } from "../members/member.ts";
+import { incarnationOf, isMemberKey, nodeOf } from "../members/member.ts";
 import type { JsonObject } from "../../base/json.ts";
 import { malformed } from "../transport/message_fields.ts";
 
@@ -25,11 +27,14 @@ export interface DiscoveryOptions {
   readonly transport: Pick<Relay, "identify" | "call" | "reaches">;
   readonly timers: Timers;
   readonly membership: Membership;
+  readonly upgrade: QuorumUpgrade;
+  readonly standing: Standing;
   readonly dht: Pick<Dht, "seen" | "failed">;
-  /** The addresses of nodes to join. */
+  /** The addresses of nodes to join. If none is named or discovered, this node founds a cluster. */
   readonly bootstrap: readonly string[];
   /** The time to wait for discovery before founding a new cluster. */
   readonly discoveryMs: number;
+  /** Called when a node rejects this one, because of a duplicate id or other quorum settings. */
   readonly onRefused?: ((address: string, error: PeerError) => void) | undefined;
   readonly onFault: (what: string, error: unknown) => void;
 }
@@ -109,20 +114,21 @@ export class Discovery {
     const known = new Set(membership.addresses());
     const isKnown = (address: string) => isMet(address) || known.has(address);
     if (!bootstrap.every(isMet) || !Array.from(this.#discovered).every(isKnown)) return false;
-    if (membership.hasOthers) return true;
-    return membership.formerAddresses().length === 0 &&
-      timers.elapsed() - this.#startedAt >= discoveryMs;
+    if (membership.hasForeignRecords) return false;
+    return membership.hasOthers || timers.elapsed() - this.#startedAt >= discoveryMs;
   }
 
   /** Exchanges views with every other member. */
   async gossip(): Promise<void> {
-    const { membership } = this.#options;
+    const { membership, standing } = this.#options;
     const contacts = new Map<string, Contact>();
     for (const member of membership.others()) {
       const contact = membership.contactOf(member);
       if (contact !== undefined) contacts.set(contact.id, contact);
+      else if (nodeOf(member) !== this.#options.self.id) membership.missed(nodeOf(member));
     }
     await Promise.all(Array.from(contacts.values(), (contact) => this.#exchangeViews(contact)));
+    standing.noteAllAsked();
   }
 
   /**
@@ -131,7 +137,7 @@ export class Discovery {
    * every membership change until its next eviction. Throws PeerFault.
    */
   async answerView(from: Contact, data: JsonObject): Promise<JsonObject> {
-    const { transport, membership } = this.#options;
+    const { transport, membership, standing } = this.#options;
     const { as } = data;
     if (!isMemberKey(as)) throw malformed("a view");
     const isRejoining = incarnationOf(as) > 1 && membership.stageOf(as) === undefined;
@@ -144,17 +150,17 @@ export class Discovery {
         );
       }
     }
-    await membership.take(from, data);
-    return membership.view(as);
+    await this.#options.upgrade.note(from.id, data);
+    await standing.take(from, data);
+    return { ...membership.view(as), ...standing.describeFor(from.id) };
   }
 
   #unmet(): string[] {
     const { bootstrap, membership } = this.#options;
-    const former = membership.formerAddresses();
     const met = new Set([...membership.addresses(), ...this.#ownAddresses]);
     const named = [...bootstrap, ...this.#discovered];
     const taken = findTakenAddresses(membership.list());
-    return [...former, ...taken, ...named.filter((address) => !met.has(address))];
+    return [...taken, ...named.filter((address) => !met.has(address))];
   }
 
   async #identify(address: string): Promise<Contact | undefined> {
@@ -192,17 +198,20 @@ export class Discovery {
   }
 
   async #exchangeViews(contact: Contact): Promise<void> {
-    const { transport, membership, dht } = this.#options;
-    const message = { kind: "cluster.view", data: membership.view() };
+    const { transport, membership, standing, dht } = this.#options;
+    const view = { ...membership.view(), ...standing.describeFor(contact.id) };
+    const message = { kind: "cluster.view", data: view };
     try {
       const { data } = await transport.call(contact, message, VIEW_CALL_MS);
       dht.seen(contact);
       membership.liveness.recordAnswer(contact.id, data);
-      await membership.take(contact, data);
+      await this.#options.upgrade.note(contact.id, data);
+      await standing.take(contact, data);
       if (this.#met.size < LIMITS.membersMax) this.#met.add(contact.address);
     } catch (error) {
       if (!(error instanceof PeerError || error instanceof PeerFault)) throw error;
       this.#noteRefusal(contact.address, error);
+      if (error.code === "diverged") standing.divergence = error.message;
       membership.missed(contact.id, findRejection(error));
       if (isOtherNode(error)) membership.displaced(contact.id);
       dht.failed(contact.id);

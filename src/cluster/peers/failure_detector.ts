@@ -13,6 +13,8 @@ import { type MemberKey, nodeOf } from "../members/member.ts";
 import { ignoreUnavailable } from "../members/unavailable.ts";
 import { WATCH_INTERVAL_MS } from "./replacement.ts";
 
+export const RECALL_INTERVAL_MS = 1_000;
+
 /** The liveness probe, which is the smallest request that is served only to members. */
 export const LIVENESS_PROBE: Message = { kind: "record.read", data: { names: [] } };
 
@@ -48,6 +50,14 @@ export class FailureDetector {
       });
     }));
     for (const info of membership.list()) if (staying.has(info.member)) this.#note(info);
+  }
+
+  /** Calls the unreachable members, because one that was rolled back may not know this node. */
+  async recall(): Promise<void> {
+    const { kind, data } = LIVENESS_PROBE;
+    await Promise.all(
+      [...this.#unreachable].map((one) => this.#options.peers.ask(one, kind, data)),
+    );
   }
 
   #note(info: MemberInfo): void {

@@ -1,15 +1,21 @@
 /** Joins the cluster, advances the membership stages, and rejoins after an eviction. */
 
 import type { Background } from "../../base/async/background.ts";
-import type { Timers } from "../../base/async/timers.ts";
+import { sleep, type Timers } from "../../base/async/timers.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Discovery } from "./discovery.ts";
 import type { Membership } from "./membership.ts";
+import type { QuorumUpgrade } from "./quorum_upgrade.ts";
+import type { Standing } from "./standing.ts";
 import { versionAt } from "./consensus/hybrid_clock.ts";
-import type { RangeSync } from "./consensus/range_sync.ts";
+import type { Quorum } from "./consensus/quorum.ts";
+import type { RangeSync, Returning } from "./consensus/range_sync.ts";
 import type { Sync } from "./consensus/sync.ts";
+import type { ParkedVersions } from "./index/parked_versions.ts";
+import type { MemberKey } from "../members/member.ts";
 import type { QuorumTerms } from "../members/quorum_terms.ts";
 import type { RecordStore } from "./records/content_store.ts";
+import type { Timestamp } from "./records/record.ts";
 import { succeeds } from "../members/unavailable.ts";
 
 const JOIN_RETRY_MS = 1_000;
@@ -17,12 +23,16 @@ const QUORUMS = "cluster.quorums";
 
 export interface JoiningOptions {
   readonly membership: Membership;
+  readonly upgrade: QuorumUpgrade;
+  readonly standing: Standing;
   readonly discovery: Discovery;
+  readonly quorum: Pick<Quorum, "findOutage">;
   readonly sync: Sync;
   readonly rangeSync: RangeSync;
+  readonly parked: ParkedVersions;
   readonly background: Background;
   readonly timers: Timers;
-  readonly records: Pick<RecordStore, "getValue" | "setValue">;
+  readonly records: Pick<RecordStore, "getValue" | "setValue" | "listBuckets">;
   readonly terms: QuorumTerms;
   readonly tombstoneAgeMs: number;
   /** Called when the membership changes and when this node becomes ready. */
@@ -34,6 +44,7 @@ export class Joining {
   readonly #ready = Promise.withResolvers<void>();
   #isReady = false;
   #isRetired = false;
+  #hasPulled: boolean;
   /**
    * Whether this node is rejoining. It must not serve its records until it has reconciled them with
    * a member.
@@ -41,10 +52,11 @@ export class Joining {
   #isReturning = false;
   #advancing: Promise<void> | undefined;
   #mustAdvanceAgain = false;
-  #wake = () => {};
+  #waking = new AbortController();
 
   constructor(options: JoiningOptions) {
     this.#options = options;
+    this.#hasPulled = !options.membership.isSettled || !options.membership.hasOthers;
   }
 
   /** Resolves when this node has joined and caught up. Rejects if the node is stopped first. */
@@ -67,8 +79,19 @@ export class Joining {
     return saved !== undefined && saved !== describeQuorums(this.#options.terms);
   }
 
-  get mustCompare(): boolean {
-    return this.#isReturning || this.#options.membership.hasForeignRecords;
+  /** Whether other nodes may rely on this node's records. */
+  get isTrusted(): boolean {
+    return this.#options.standing.isBelieved && !this.#isReturning;
+  }
+
+  /** Whether this node is believed, and has pulled from the others since it restarted. */
+  get mayVote(): boolean {
+    return this.#hasPulled && this.#options.standing.isBelieved;
+  }
+
+  get #mustCompare(): boolean {
+    const { isEvicted, hasForeignRecords } = this.#options.membership;
+    return this.#isReturning || isEvicted || hasForeignRecords;
   }
 
   start(): void {
@@ -77,7 +100,7 @@ export class Joining {
 
   /** Starts the next join attempt immediately. */
   wake(): void {
-    this.#wake();
+    this.#waking.abort();
   }
 
   retire(): void {
@@ -85,7 +108,7 @@ export class Joining {
   }
 
   stop(): void {
-    this.#wake();
+    this.wake();
     this.#ready.promise.catch(() => {});
     this.#ready.reject(new Error("the node was stopped before it had joined"));
   }
@@ -101,7 +124,8 @@ export class Joining {
 
   /** Retries until this node is ready, stopped or removed. */
   async #join(): Promise<void> {
-    const { background } = this.#options;
+    const { background, standing: { listeningMs } } = this.#options;
+    if (listeningMs > 0) await this.#pause(listeningMs);
     while (!background.isStopping && !this.#isRetired) {
       await background.attempt("joining", () => this.#tryToJoin());
       if (this.#isReady) return;
@@ -115,12 +139,29 @@ export class Joining {
     await discovery.contactUnknown();
     if (discovery.mayFound()) membership.found();
     await discovery.gossip();
+    await this.#recoverVotes();
     await this.advance();
-    if (!membership.isSettled || this.mustCompare || !await succeeds(sync.catchUp())) return;
+    if (!membership.isSettled || !this.isTrusted || !this.#hasPulled) return;
+    // A snapshot from before the cluster grew knows its members only from --bootstrap.
+    if (membership.stages.size === 1 && discovery.unanswered.length > 0) return;
+    if (!await succeeds(sync.catchUp())) return;
     if (!await this.#adoptQuorums()) return;
+    // Restarted members serve their feeds before they vote.
+    if (await this.#options.quorum.findOutage("reads") !== undefined) return;
+    // A node that cannot write still serves reads, and a background task retries the merge.
+    await succeeds(this.#options.parked.merge());
+    if (!membership.isSettled || !this.isTrusted) return;
     this.#isReady = true;
     this.#ready.resolve();
     onChange();
+  }
+
+  /** Fetches the writes that a rollback may have lost since the last mark that the others saw. */
+  async #recoverVotes(): Promise<void> {
+    const { standing, sync } = this.#options;
+    if (this.#hasPulled || !standing.isChecked) return;
+    await Promise.all(standing.witnesses.map((member) => succeeds(sync.pull(member))));
+    this.#hasPulled = true;
   }
 
   /**
@@ -139,15 +180,8 @@ export class Joining {
 
   #pause(ms: number): Promise<void> {
     const { timers, background } = this.#options;
-    return new Promise((resolve) => {
-      const end = () => {
-        cancel();
-        resolve();
-      };
-      const cancel = timers.after(ms, end);
-      this.#wake = end;
-      if (background.isStopping) end();
-    });
+    this.#waking = new AbortController();
+    return background.isStopping ? Promise.resolve() : sleep(timers, ms, this.#waking.signal);
   }
 
   async #advanceAll(): Promise<void> {
@@ -158,23 +192,25 @@ export class Joining {
         this.#isReady &&= !membership.isEvicted;
         return;
       }
-      if (membership.isEvicted || this.mustCompare) await this.#reconcileAndRejoin();
+      if (this.#mustCompare) await this.#reconcileAndRejoin();
+      if (!this.isTrusted) continue;
       const isChanged = await membership.advance((members) => sync.pullAll(members));
+      if (this.#isReady) await this.#options.upgrade.advance((members) => sync.pullAll(members));
       if (!isChanged) continue;
       await discovery.gossip();
       this.#mustAdvanceAgain = true;
-      this.#wake();
+      this.wake();
       onChange();
     }
   }
 
   /**
    * Reconciles the local records with a member before they are served. This is needed after an
-   * eviction, or if the data directory belonged to another node. An evicted node rejoins as a new
-   * member.
+   * eviction or a rollback, upon which the node rejoins as a new member, and if the data directory
+   * belonged to another node.
    */
   async #reconcileAndRejoin(): Promise<void> {
-    const { membership, rangeSync, timers, tombstoneAgeMs } = this.#options;
+    const { membership, timers, tombstoneAgeMs } = this.#options;
     if (!this.#isReturning) {
       this.#isReturning = true;
       if (this.#isReady) {
@@ -185,14 +221,25 @@ export class Joining {
     if (membership.diskFailure !== undefined) return;
     // The node that purged a tombstone may have a clock that is ahead of this one.
     const marginMs = Math.min(2 * LIMITS.clockAheadMsMax, tombstoneAgeMs / 4);
-    const dropBefore = versionAt(timers.now() - tombstoneAgeMs + marginMs);
+    const purgedBefore = versionAt(timers.now() - tombstoneAgeMs + marginMs);
     for (const member of membership.complete()) {
-      if (!await succeeds(rangeSync.compare(member, dropBefore))) continue;
-      if (membership.isEvicted) await membership.rejoin();
-      else await membership.compared();
+      const isUnshared = (version: Timestamp) => membership.isUnshared(version, member);
+      if (!await succeeds(this.#reconcile(member, { purgedBefore, isUnshared }))) continue;
+      await membership.reconciled(member);
       this.#isReturning = false;
       return;
     }
+  }
+
+  async #reconcile(member: MemberKey, returning: Returning): Promise<void> {
+    const { membership, records, rangeSync, parked } = this.#options;
+    const lastBucket = membership.mayHaveUnshared ? records.listBuckets().at(-1) : undefined;
+    if (lastBucket !== undefined) {
+      // Buckets sort first. They show where the cluster has enabled versioning in the meantime.
+      await rangeSync.compare(member, returning, lastBucket);
+      await parked.park(returning.isUnshared);
+    }
+    await rangeSync.compare(member, returning);
   }
 }
 

@@ -9,9 +9,12 @@ import { type MemberInfo, parseView } from "./membership_view.ts";
 import type { RecordStore } from "./records/content_store.ts";
 import { isJsonObject, type JsonObject } from "../../base/json.ts";
 import type { Timers } from "../../base/async/timers.ts";
-import { malformed } from "../transport/message_fields.ts";
+import { isArray, malformed } from "../transport/message_fields.ts";
 import { type NodeStorage, steadyCapacity } from "../blocks/placement/layout.ts";
 import { encodeStorage, MemberStorage, parseStorage } from "./member_storage.ts";
+import { isStorageFull } from "../members/unavailable.ts";
+import { versionMs, versionNode } from "./consensus/hybrid_clock.ts";
+import type { Timestamp } from "./records/record.ts";
 import { FailedDisks } from "./failed_disks.ts";
 import { Liveness } from "./liveness.ts";
 import { CLUSTER_RULES, type ClusterRules } from "./rules.ts";
@@ -43,6 +46,8 @@ export interface MembershipOptions {
   readonly rules?: Pick<ClusterRules, "isLossAgreed">;
   /** Measures this node's storage. Without it, the node places data as 0.3.0 does. */
   readonly describeStorage?: (() => NodeStorage) | undefined;
+  /** Frees some disk space, after the view could not be saved. */
+  readonly makeRoom?: (() => Promise<void>) | undefined;
   /** Returns a failure of the data directory for which this node should be evicted. */
   readonly findDiskFailure?: () => string | undefined;
 }
@@ -64,7 +69,15 @@ export class Membership implements Members {
   #self: MemberKey;
   #mayFound = false;
   #isEvicted = false;
-  #hasForeignRecords = false;
+  /** The highest incarnation that this node had before it was rolled back. */
+  #lostIncarnation = 0;
+  /** The nodes of the cluster in which the records were written, if that was under another id. */
+  #formerNodes: readonly NodeId[] = [];
+  /**
+   * The time from which each node's writes may exist only here, because they were made apart from
+   * the cluster. It is cleared once a member has pulled this node's records.
+   */
+  #unsharedSinceMs: Record<NodeId, number> = {};
   #saving: Promise<void> = Promise.resolve();
   #epoch = 0;
   /** The last epoch that `advance` returned to its caller for gossiping. */
@@ -133,12 +146,30 @@ export class Membership implements Members {
     return this.#isEvicted;
   }
 
+  get isRolledBack(): boolean {
+    return this.#lostIncarnation >= incarnationOf(this.#self);
+  }
+
   /**
    * Whether the local records were written under another node id, and may be arbitrarily stale.
    * They must be reconciled with a member before they are served.
    */
   get hasForeignRecords(): boolean {
-    return this.#hasForeignRecords;
+    return this.#formerNodes.length > 0;
+  }
+
+  /** Whether `isUnshared` can hold for any version. */
+  get mayHaveUnshared(): boolean {
+    return this.hasForeignRecords || Object.keys(this.#unsharedSinceMs).length > 0;
+  }
+
+  /**
+   * Returns whether a local version may never have reached the member's cluster. That the cluster
+   * lacks such a record is no evidence of its deletion.
+   */
+  isUnshared(version: Timestamp, member: MemberKey): boolean {
+    const sinceMs = this.#unsharedSinceMs[versionNode(version)] ?? Infinity;
+    return versionMs(version) >= sinceMs || this.#isStranger(member);
   }
 
   /** The failure of this node's data directory that makes it unfit to be a member, if any. */
@@ -193,13 +224,10 @@ export class Membership implements Members {
     );
   }
 
-  /**
-   * Returns the addresses that the data directory recorded under another node id, and whose nodes
-   * are not in the current view.
-   */
-  formerAddresses(): string[] {
-    const known = new Set(Array.from(this.#stages.keys(), nodeOf));
-    return Array.from(this.#addresses).flatMap(([id, address]) => known.has(id) ? [] : [address]);
+  /** Forgets where the other nodes are, so that a clone does not call the original cluster. */
+  async forgetAddresses(): Promise<void> {
+    this.#addresses.clear();
+    await this.#save();
   }
 
   /** Records an authenticated message from a node. */
@@ -240,6 +268,7 @@ export class Membership implements Members {
       );
     return {
       as: this.#self,
+      usesMajorities: true,
       stages: this.#savedStages,
       addresses: Object.fromEntries(this.#addresses),
       storage: encodeStorage(this.storage.find(this.#options.self.id) ?? "legacy"),
@@ -258,6 +287,7 @@ export class Membership implements Members {
     const storage = parseStorage(data["storage"]);
     if (nodeOf(as) !== from.id) throw malformed("its sender's own view");
     this.recordContact(from);
+    const wasAlone = this.#stages.size === 1 && this.isSettled;
     let isNew = this.#admit(as, STAGE.known);
     for (const [member, stage] of stages) isNew = this.#admit(member, stage) || isNew;
     if (this.#stages.has(as)) isNew = this.storage.set(from.id, storage) || isNew;
@@ -271,6 +301,7 @@ export class Membership implements Members {
     this.#peerViews.set(as, reported);
     if ((reported.get(this.#self) ?? 0) >= STAGE.leaving) this.#isEvicted = true;
     if (expelled !== undefined) this.expelled(expelled);
+    isNew = this.#noteSharing(as, stages, wasAlone) || isNew;
     if (isNew) await this.#save();
   }
 
@@ -279,20 +310,34 @@ export class Membership implements Members {
     if (member === this.#self) this.#isEvicted = true;
   }
 
-  /** Rejoins under a new incarnation number, while the old member is being evicted. */
-  async rejoin(): Promise<void> {
-    this.#setStage(this.#self, STAGE.unvoted);
+  /** Gives up this node's membership after a rollback, because it has forgotten its votes. */
+  resign(lost: { readonly incarnation: number; readonly atMs: number }): void {
     const { id } = this.#options.self;
-    this.#self = memberKey(id, this.#lastIncarnation(id) + 1);
-    this.#setStage(this.#self, STAGE.known);
-    this.#isEvicted = false;
-    await this.compared();
+    this.#isEvicted = true;
+    this.#lostIncarnation = Math.max(this.#lostIncarnation, lost.incarnation);
+    // Every lost mark is later than the snapshot, whose records the cluster had.
+    this.#unsharedSinceMs[id] = Math.min(this.#unsharedSinceMs[id] || Infinity, lost.atMs);
   }
 
-  /** Records that the local records have been reconciled with a member. */
-  async compared(): Promise<void> {
-    this.#hasForeignRecords = false;
+  /** Rejoins under a new incarnation number, while the old member is being evicted. */
+  async rejoin(): Promise<void> {
+    const { id } = this.#options.self;
+    for (const [member, stage] of this.#stages) {
+      if (nodeOf(member) === id && isStaying(stage)) this.#setStage(member, STAGE.unvoted);
+    }
+    this.#self = memberKey(id, Math.max(this.#lastIncarnation(id), this.#lostIncarnation) + 1);
+    this.#setStage(this.#self, STAGE.known);
+    this.#isEvicted = false;
     await this.#save();
+  }
+
+  /** Records that the local records have been reconciled with a member, and rejoins if evicted. */
+  reconciled(member: MemberKey): Promise<void> {
+    for (const id of this.#isStranger(member) ? this.#formerNodes : []) {
+      this.#unsharedSinceMs[id] = 0;
+    }
+    this.#formerNodes = [];
+    return this.#isEvicted ? this.rejoin() : this.#save();
   }
 
   /**
@@ -351,6 +396,24 @@ export class Membership implements Members {
     const isDue = this.#dueMoves().some((move) => move.member === member);
     if (!isDue) this.#removed.delete(member);
     return isDue;
+  }
+
+  /** Returns whether the local records were written in another cluster than the member's. */
+  #isStranger(member: MemberKey): boolean {
+    const known = Array.from(this.#peerViews.get(member)?.keys() ?? [], nodeOf);
+    return this.hasForeignRecords && !known.some((id) => this.#formerNodes.includes(id));
+  }
+
+  /** Updates the unshared writes from a member's view. Returns true if they were cleared. */
+  #noteSharing(sender: MemberKey, reported: Stages, wasAlone: boolean): boolean {
+    const stage = reported.get(this.#self) ?? STAGE.known;
+    if (wasAlone && stage < STAGE.synced) this.#unsharedSinceMs[this.#options.self.id] ??= 0;
+    const hasPulled = stage >= STAGE.synced && reported.get(sender) === STAGE.settled;
+    if (!hasPulled || this.#isEvicted || Object.keys(this.#unsharedSinceMs).length === 0) {
+      return false;
+    }
+    this.#unsharedSinceMs = {};
+    return true;
   }
 
   /** Returns whether a cluster exists, meaning that some member is or was settled. */
@@ -442,24 +505,33 @@ export class Membership implements Members {
         stages,
         addresses,
         storage: this.storage.encode(),
-        ...(this.#hasForeignRecords && { isOfAnotherLife: true }),
+        unsharedSinceMs: { ...this.#unsharedSinceMs },
+        ...(this.hasForeignRecords && { isOfAnotherLife: true, formerNodes: this.#formerNodes }),
       });
       this.#savedStages = stages;
     };
-    return this.#saving = this.#saving.then(save, save);
+    return this.#saving = this.#saving.then(save, save).catch(async (error) => {
+      if (!isStorageFull(error) || this.#options.makeRoom === undefined) throw error;
+      await this.#options.makeRoom();
+      await save();
+    });
   }
 
   #load(): void {
     const saved = this.#options.values.getValue(VIEW);
     if (!isJsonObject(saved)) return;
     const { as, stages, addresses } = parseView({ ...saved, as: saved["self"] ?? null });
-    if (nodeOf(as) === this.#options.self.id) {
-      this.#self = as;
-      for (const [member, stage] of stages) this.#setStage(member, stage);
-      this.storage.load(saved["storage"], stages.keys().map(nodeOf));
-      this.#hasForeignRecords = saved["isOfAnotherLife"] === true;
-    } else {
-      this.#hasForeignRecords = addresses.size > 0;
+    if (nodeOf(as) !== this.#options.self.id) {
+      if (addresses.size > 0 || stages.size > 1) this.#formerNodes = [...stages.keys()].map(nodeOf);
+      return;
+    }
+    this.#self = as;
+    for (const [member, stage] of stages) this.#setStage(member, stage);
+    this.storage.load(saved["storage"], stages.keys().map(nodeOf));
+    this.#unsharedSinceMs = { ...saved["unsharedSinceMs"] as Record<NodeId, number> | undefined };
+    const { isOfAnotherLife, formerNodes = [...addresses.keys()] } = saved;
+    if (isOfAnotherLife === true && isArray(formerNodes)) {
+      this.#formerNodes = formerNodes.map(String);
     }
     for (const [id, address] of addresses) this.#addresses.set(id, address);
   }

@@ -5,13 +5,12 @@ import { DISK_FULL } from "../../base/disk/outages.ts";
 import type { Store } from "../../store/store.ts";
 import type { BlockBlob } from "../blocks/blobs/block_blobs.ts";
 import { NodeCore, type NodeOptions } from "../blocks/node/node_core.ts";
-import type { NodeStorage } from "../blocks/placement/layout.ts";
 import { Kademlia } from "../dht/kademlia.ts";
 import type { EventSubscriptions } from "../members/event_subscriptions.ts";
 import { PeerReads } from "../members/peer_reads.ts";
 import { PeerUsage } from "../members/peer_usage.ts";
 import { notReady, removed } from "../members/unavailable.ts";
-import type { Contact, PeerError, Transport } from "../transport/transport.ts";
+import type { Transport } from "../transport/transport.ts";
 import { announcingMisplaced } from "./announcing.ts";
 import { HybridClock, type VersionClock } from "./consensus/hybrid_clock.ts";
 import { Promises } from "./consensus/promises.ts";
@@ -20,43 +19,39 @@ import { RangeSync } from "./consensus/range_sync.ts";
 import { Registers } from "./consensus/registers.ts";
 import { Replica } from "./consensus/replica.ts";
 import { Sync } from "./consensus/sync.ts";
-import { Discovery } from "./discovery.ts";
+import { Discovery, type DiscoveryOptions } from "./discovery.ts";
 import { FailureDetector } from "./failure_detector.ts";
+import type { ListingsOptions } from "./index/listings.ts";
+import { ParkedVersions } from "./index/parked_versions.ts";
 import { PeerBuckets } from "./index/peer_buckets.ts";
 import { PeerEvents } from "./index/peer_events.ts";
 import { PeersIndex } from "./index/peers_index.ts";
 import { Joining } from "./joining.ts";
 import { repairReceived } from "./maintenance/inline_repair.ts";
-import { Membership } from "./membership.ts";
+import { Membership, type MembershipOptions } from "./membership.ts";
 import { Placement } from "./placement.ts";
+import { QuorumUpgrade } from "./quorum_upgrade.ts";
 import { Reaper } from "./reaper.ts";
 import { type ContentStore, recordReferences } from "./records/content_store.ts";
 import { bucketName, type ClusterRecord, type RecordName } from "./records/record.ts";
 import { CLUSTER_RULES, type ClusterRules } from "./rules.ts";
+import { type Origin, Standing } from "./standing.ts";
 
 const TOMBSTONE_AGE_MS_MIN = 24 * 3_600_000; // the age before a tombstone may be purged
 const REPAIR_EVERY_ROUNDS = 10; // gossip intervals between the checks of a surplus block
 
-export interface ClusterNodeOptions extends NodeOptions {
-  readonly self: Contact;
+export interface ClusterNodeOptions
+  extends
+    NodeOptions,
+    Pick<DiscoveryOptions, "self" | "bootstrap" | "discoveryMs" | "onRefused">,
+    Pick<MembershipOptions, "makeRoom" | "describeStorage"> {
   readonly content: Pick<ContentStore, "records" | "blocks">;
-  /**
-   * The addresses of nodes to join. If the list names no other node and discovery finds none, this
-   * node founds a new cluster.
-   */
-  readonly bootstrap: readonly string[];
-  /** The time to wait for discovery before founding a new cluster. */
-  readonly discoveryMs: number;
   readonly gossipIntervalMs: number;
+  readonly origin?: Origin;
   readonly tombstoneAgeMs?: number;
   readonly rules?: ClusterRules;
   /** A replacement for the hybrid logical clock. */
   readonly versions?: VersionClock;
-  /**
-   * Called when an authenticated node rejects this one, because of a duplicate id or different
-   * quorum settings.
-   */
-  readonly onRefused?: (address: string, error: PeerError) => void;
   /**
    * Called with a message for the operator, for example when a node becomes unreachable or
    * recovers.
@@ -64,13 +59,12 @@ export interface ClusterNodeOptions extends NodeOptions {
   readonly onNotice?: (text: string) => void;
   /** Returns the details of this machine to include in the node's status report. */
   readonly describe?: () => JsonObject;
-  /** Measures this node's storage. Without it, the node places data as 0.3.0 does. */
-  readonly describeStorage?: () => NodeStorage;
 }
 
 export interface NodeParts {
   readonly options: ClusterNodeOptions;
   readonly membership: Membership;
+  readonly standing: Standing;
   readonly placement: Placement;
   readonly dht: Kademlia;
   readonly core: NodeCore;
@@ -79,8 +73,10 @@ export interface NodeParts {
   readonly replica: Replica;
   readonly sync: Sync;
   readonly rangeSync: RangeSync;
+  readonly parked: ParkedVersions;
   readonly joining: Joining;
   readonly reaper: Reaper;
+  readonly listings: ListingsOptions;
   readonly reads: PeerReads;
   readonly usage: PeerUsage;
   readonly store: Store<BlockBlob, PeersIndex>;
@@ -93,19 +89,16 @@ export function assembleNode(options: ClusterNodeOptions, onChange: () => void):
   const { records, blocks } = content;
   const clock = options.versions ?? new HybridClock(timers, self.id, records);
   const membership = new Membership({
-    self,
+    ...options,
     values: records,
-    timers,
-    goneAfterMs: options.goneAfterMs,
-    rules,
-    describeStorage: options.describeStorage,
     findDiskFailure() {
       // A node stays if its disk is merely full, or may hold the only copy of a write.
       const outage = terms.writeQuorum > 1 ? records.findOutage("writes") : undefined;
       return outage === DISK_FULL ? undefined : outage;
     },
   });
-  const placement = new Placement({ membership, terms, rules });
+  const upgrade = new QuorumUpgrade(membership, records);
+  const placement = new Placement({ membership, upgrade, terms, rules });
   const relayed: Transport = {
     identify: (...query) => transport.identify(...query),
     call: (...call) => core.relay.call(...call),
@@ -131,7 +124,16 @@ export function assembleNode(options: ClusterNodeOptions, onChange: () => void):
   const usage = new PeerUsage(peers, () => membership.others());
   const { goneAfterMs, tombstoneAgeMs = TOMBSTONE_AGE_MS_MIN, onNotice = () => {} } = options;
   const detector = new FailureDetector({ membership, peers, timers, goneAfterMs, onNotice });
-  const discovery = new Discovery({ ...options, membership, dht, transport: core.relay });
+  const standing = new Standing({ ...common, random, origin: options.origin, onNotice });
+  peers.expectReply = (member) => standing.marks.expectReply(member, !membership.isEvicted);
+  const discovery = new Discovery({
+    ...options,
+    membership,
+    standing,
+    upgrade,
+    dht,
+    transport: core.relay,
+  });
   const onRecords = (taken: readonly ClusterRecord[]): void => {
     for (const { isDeleted, blocks } of taken) {
       if (!isDeleted) blocks.forEach(({ hash }) => core.upkeep.noteChange(hash));
@@ -148,38 +150,31 @@ export function assembleNode(options: ClusterNodeOptions, onChange: () => void):
   const renew = (name: RecordName) => quorum.renew(name);
   const sync: Sync = new Sync({ ...common, replica, renew });
   const rangeSync = new RangeSync({ ...common, sync });
+  const shared = { ...common, quorum, sync, random };
+  const registers = new Registers(shared);
+  const buckets = new PeerBuckets({ ...shared, registers });
+  const parked = new ParkedVersions({ ...shared, registers, buckets });
   const joining = new Joining({
     ...common,
+    standing,
+    upgrade,
+    quorum,
     discovery,
     sync,
     rangeSync,
+    parked,
     background,
     terms,
     tombstoneAgeMs,
     onChange,
   });
-  const shared = { ...common, quorum, sync, random };
-  const registers = new Registers(shared);
-  const buckets = new PeerBuckets({ ...shared, registers });
   const events = new PeerEvents({ ...shared, registers });
   const requireReady = () => {
     if (!joining.isReady) throw joining.isRetired ? removed() : notReady();
   };
-  const reaper = new Reaper({
-    ...shared,
-    buckets,
-    tombstoneAgeMs,
-  });
-  const index = new PeersIndex({
-    ...shared,
-    registers,
-    buckets,
-    events,
-    blocks,
-    intake,
-    isReady: () => joining.isReady,
-    requireReady,
-  });
+  const reaper = new Reaper({ ...shared, buckets, tombstoneAgeMs });
+  const listings = { ...shared, registers, buckets, events, requireReady };
+  const index = new PeersIndex({ ...listings, blocks, intake, isReady: () => joining.isReady });
   const { store, listening } = core.createStore(index, async ({ bucket }) => {
     requireReady();
     const name = bucketName(bucket);
@@ -190,6 +185,7 @@ export function assembleNode(options: ClusterNodeOptions, onChange: () => void):
   return {
     options,
     membership,
+    standing,
     placement,
     dht,
     core,
@@ -198,8 +194,10 @@ export function assembleNode(options: ClusterNodeOptions, onChange: () => void):
     replica,
     sync,
     rangeSync,
+    parked,
     joining,
     reaper,
+    listings,
     reads,
     usage,
     store,

@@ -33,10 +33,14 @@ export async function removeMember(
   }));
   const { member, id } = requireNamed(others, name);
   if (!isForced && await fetchReport(parts, member, true)) throw stillReachable();
-  if (!joining.isReady || !membership.remove(member)) {
+  // Readiness is not required, because the lost member may be what prevents it.
+  if (
+    !joining.isTrusted || !membership.isSettled || membership.isEvicted ||
+    !membership.remove(member)
+  ) {
     throw new S3Error("InvalidRequest", {
       message:
-        "A majority of the nodes must remain, and this node must be ready. If the other nodes are permanently lost, use `zs3 import` to start a new cluster from the remaining data.",
+        "A majority of the nodes must remain, and this node must have joined them. If the other nodes are permanently lost, use `zs3 import` to start a new cluster from the remaining data.",
     });
   }
   await core.peers.ask(member, "node.retire");

@@ -96,9 +96,23 @@ export function findJoinObstacle(parts: NodeParts): string | undefined {
   if (joining.isReady) return undefined;
   const { diskFailure } = membership;
   if (diskFailure !== undefined) return `cannot join its cluster, because ${diskFailure}`;
+  const { divergence, isChecked } = parts.standing;
+  if (divergence !== undefined && !isChecked) return `cannot join its cluster: ${divergence}`;
   const staying = new Set(membership.staying());
   const joined = new Set(membership.complete());
   const others = membership.list().filter(({ member }) => staying.has(member));
+  if (membership.hasForeignRecords && joined.size === 0) {
+    return "has the records of another node. Put that node's .node_id file back, or name a " +
+      "running cluster in --bootstrap to join it as a new node";
+  }
+  if (parts.standing.isClone && others.some(({ address }) => address === "")) {
+    return "runs on a copy of a data directory at a new address, so it calls only the nodes in " +
+      "--bootstrap. Name the other nodes there, and start them. If the original is gone for " +
+      "good, zs3 nodes confirm also resumes LAN discovery";
+  }
+  // A settled node can itself remove a lost member, if a majority remains.
+  const mayRemove = membership.isSettled && 2 * others.filter(isQuiet).length <= others.length;
+  const self = { address: membership.contact.address, isSilent: false, isJoined: true };
   return findObstacle({
     rejections: [
       ...others.flatMap(({ rejection }) => rejection ?? []),
@@ -111,6 +125,6 @@ export function findJoinObstacle(parts: NodeParts): string | undefined {
       address: info.address,
       isSilent: isQuiet(info),
       isJoined: joined.has(info.member),
-    })),
+    })).concat(mayRemove ? [self] : []),
   });
 }

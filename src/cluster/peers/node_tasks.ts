@@ -1,12 +1,17 @@
 /** The background tasks of a peer node. */
 
 import { UPLOAD_SWEEP_INTERVAL_MS } from "../../jobs/upload_expiry.ts";
+import { VIEW_CALL_MS } from "../members/peers.ts";
+import { succeeds } from "../members/unavailable.ts";
 import { announceAll } from "./announcing.ts";
+import { LIVENESS_PROBE, RECALL_INTERVAL_MS } from "./failure_detector.ts";
 import type { NodeParts } from "./node_parts.ts";
 import { WATCH_INTERVAL_MS } from "./replacement.ts";
+import { STAGE } from "./stages.ts";
 
 const DHT_MAINTAIN_INTERVAL_MS = 60_000;
 const ANNOUNCE_INTERVAL_MS = 8 * 3_600_000;
+const RECALLED_MAX = 12; // evicted nodes that are still called
 const MEET_INTERVAL_MS = 5_000; // the interval for contacting discovered nodes
 
 /** Starts the tasks, and returns a function that runs the gossip and the upkeep immediately. */
@@ -17,52 +22,49 @@ export function startTasks(parts: NodeParts): () => void {
   const whenReady = (work: () => Promise<void>) => async () => {
     if (joining.isReady) await work();
   };
+  const onceReady = (work: () => Promise<void>) => () => joining.ready.then(work);
+  const announcing = { ...parts, blocks: options.content.blocks, timers: options.timers };
+  const announce = () => announceAll(announcing, () => core.background.isStopping);
   joining.start();
-  every(
-    "contacting new nodes",
-    MEET_INTERVAL_MS,
-    whenReady(() => discovery.contactUnknown()),
-  );
+  every("contacting new nodes", MEET_INTERVAL_MS, whenReady(() => discovery.contactUnknown()));
   const wakers = [
     every("gossip", gossipIntervalMs, () => gossipRound(parts)),
     core.startUpkeep(() => joining.isReady),
   ];
   every("probing members", WATCH_INTERVAL_MS, whenReady(() => detector.round()));
+  every("calling unreachable members", RECALL_INTERVAL_MS, whenReady(() => detector.recall()));
+  every("calling evicted nodes", WATCH_INTERVAL_MS, whenReady(() => recallEvicted(parts)));
   every("reaping", gossipIntervalMs, whenReady(() => reaper.round()));
-  every(
-    "sweeping",
-    UPLOAD_SWEEP_INTERVAL_MS,
-    () => onceReady(parts, () => reaper.sweep()),
-  );
+  every("sweeping", UPLOAD_SWEEP_INTERVAL_MS, onceReady(() => reaper.sweep()));
   every("DHT maintenance", DHT_MAINTAIN_INTERVAL_MS, () => dht.maintain());
-  every(
-    "announcing",
-    ANNOUNCE_INTERVAL_MS,
-    () => onceReady(parts, () => announce(parts)),
-  );
+  every("announcing", ANNOUNCE_INTERVAL_MS, onceReady(announce));
   return () => wakers.forEach((wake) => wake());
 }
 
-async function onceReady({ joining }: NodeParts, work: () => Promise<void>): Promise<void> {
-  await joining.ready;
-  await work();
-}
-
 async function gossipRound(parts: NodeParts): Promise<void> {
-  const { membership, core, discovery, sync, rangeSync, joining } = parts;
+  const { membership, core, discovery, sync, rangeSync, joining, standing } = parts;
   await core.background.attempt(
     "measuring the capacity",
     () => Promise.try(() => membership.measureStorage()),
   );
+  if (joining.isReady) await standing.advance();
   await discovery.gossip();
   await joining.advance();
   if (!joining.isReady) return;
   await sync.pullAll(membership.staying());
   await sync.save();
   await rangeSync.round();
+  await succeeds(parts.parked.merge());
 }
 
-async function announce(parts: NodeParts): Promise<void> {
-  const { options: { content: { blocks }, timers }, core } = parts;
-  await announceAll({ ...parts, blocks, timers }, () => core.background.isStopping);
+/** Calls the evicted nodes, because a snapshot of one may not know that it ever had peers. */
+async function recallEvicted({ membership, options: { transport } }: NodeParts): Promise<void> {
+  const members = membership.list();
+  const used = new Set(
+    members.flatMap(({ stage, address }) => stage < STAGE.gone ? [address] : []),
+  );
+  const message = { ...LIVENESS_PROBE, data: { ...LIVENESS_PROBE.data, as: membership.self } };
+  const evicted = members.filter(({ address }) => !used.has(address))
+    .flatMap(({ member }) => membership.contactOf(member) ?? []).slice(-RECALLED_MAX);
+  await Promise.all(evicted.map((node) => succeeds(transport.call(node, message, VIEW_CALL_MS))));
 }

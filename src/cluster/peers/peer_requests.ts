@@ -7,12 +7,12 @@ import { STAGE } from "./stages.ts";
 import type { MemberKey } from "../members/member.ts";
 import { type Message, PeerFault } from "../transport/transport.ts";
 import type { ContentStore } from "./records/content_store.ts";
-import type { JsonObject } from "../../base/json.ts";
 import type { PeerAnswer } from "../members/answer_peer.ts";
+import { answerListing } from "./index/listings.ts";
 import type { NodeParts } from "./node_parts.ts";
 import { reportSelf } from "./node_reports.ts";
 
-type Handler = (message: Message, as: MemberKey) => Promise<PeerAnswer> | JsonObject;
+type Handler = (message: Message, as: MemberKey) => Promise<PeerAnswer> | PeerAnswer;
 
 /** The request handlers, by message kind. */
 export type PeerRequests = Readonly<Record<string, Handler>>;
@@ -33,12 +33,13 @@ export function peerRequests(parts: NodeParts): PeerRequests {
     if (stage >= STAGE.leaving) throw new PeerFault("expelled", "the member was evicted");
     return handler(message, as);
   };
-  const onceCompared = (handler: Handler): Handler => (message, as) => {
-    if (joining.mustCompare) {
-      throw new PeerFault("returning", "the node is reconciling its records");
-    }
+  const once = (isMet: () => boolean) => (handler: Handler): Handler => (message, as) => {
+    if (!isMet()) throw new PeerFault("returning", "the node is reconciling its records");
     return handler(message, as);
   };
+  const onceBelieved = once(() => parts.standing.isBelieved);
+  const onceVoting = once(() => joining.mayVote);
+  const onceTrusted = once(() => joining.isTrusted);
   return {
     "node.report": forMembers(({ data }) => reportSelf(parts, data["isProbe"] === true)),
     "node.usage": forMembers(({ data }) => usage.answer(data)),
@@ -46,14 +47,15 @@ export function peerRequests(parts: NodeParts): PeerRequests {
       joining.retire();
       await records.setValue(RETIRED, true);
     }),
-    "record.read": forMembers(({ data }) => replica.answerRead(data)),
-    "record.write": forMembers(({ data }) => replica.answerWrite(data)),
-    "record.changes": forMembers(onceCompared(({ data }, as) => sync.answerChanges(as, data))),
-    "record.fetch": onceCompared(({ data }) => sync.answerFetch(data)),
-    "record.digest": onceCompared(({ data }) => rangeSync.answerDigest(data)),
-    "record.names": onceCompared(({ data }) => rangeSync.answerNames(data)),
-    "bucket.reads": forMembers(({ data }) => Promise.resolve(reads.answer(data))),
-    "cache.changed": forMembers(({ data }) => Promise.resolve(reads.answerChanges(data))),
+    "record.read": forMembers(onceVoting(({ data }) => replica.answerRead(data))),
+    "record.write": forMembers(onceBelieved(({ data }) => replica.answerWrite(data))),
+    "record.changes": forMembers(onceTrusted(({ data }, as) => sync.answerChanges(as, data))),
+    "record.list": forMembers(({ data }) => answerListing(parts.listings, data)),
+    "record.fetch": onceTrusted(({ data }) => sync.answerFetch(data)),
+    "record.digest": onceTrusted(({ data }) => rangeSync.answerDigest(data)),
+    "record.names": onceTrusted(({ data }) => rangeSync.answerNames(data)),
+    "bucket.reads": forMembers(({ data }) => reads.answer(data)),
+    "cache.changed": forMembers(({ data }) => reads.answerChanges(data)),
     "events.listen": forMembers((_, as) => listening.answer(as)),
     ...exchange.local.handlers,
     "block.put": forMembers(async (message) => {

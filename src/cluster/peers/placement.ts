@@ -1,7 +1,7 @@
 /**
- * Placement of records and blocks among peers. A record has a position in the id space of the
- * nodes, and the nearest members form its quorums. A member's stage determines whether it is
- * eligible. stages.ts explains why the quorums of any two nodes intersect.
+ * The quorums of records and the placement of blocks among peers. A write needs half of the members
+ * and a read a majority. A member's stage determines whether it is eligible. stages.ts explains why
+ * the quorums of any two nodes intersect.
  *
  * Blocks follow the `Layout`. While any member runs 0.3.0 or earlier, they go to the nearest
  * members instead, because that member looks for them there.
@@ -11,37 +11,25 @@ import { Layout, type StorageNode } from "../blocks/placement/layout.ts";
 import type { BlockPlacement } from "../blocks/placement/placement.ts";
 import { keyOfHash, nearest } from "../dht/distance.ts";
 import { blake3Hex } from "../../base/hashes/blake3.ts";
-import type { NodeId } from "../transport/transport.ts";
-import type { RecordName } from "./records/record.ts";
+import { bucketName, type RecordName } from "./records/record.ts";
 import type { Membership } from "./membership.ts";
+import type { QuorumUpgrade } from "./quorum_upgrade.ts";
 import type { ClusterRules } from "./rules.ts";
 import { type QuorumTerms, recordReplicas } from "../members/quorum_terms.ts";
-import { isAsked, isVoter, STAGE, type Stage } from "./stages.ts";
+import { isAsked, isStaying, isVoter, STAGE, type Stage } from "./stages.ts";
 import { incarnationOf, type MemberKey, nodeOf } from "../members/member.ts";
-
-const PLACES_CACHED_MAX = 4096; // cached placement hashes of keys
-
-/**
- * A cache of recent positions, because each write looks up its bucket and key five times in total.
- */
-const places = new Map<string, string>();
 
 /**
  * Returns a record's position as 40 hex digits. All records of a key share one position, including
  * its uploads and parts.
  */
 export function placeOf({ bucket, key }: RecordName): string {
-  const path = `${bucket}/${key}`;
-  const known = places.get(path);
-  if (known !== undefined) return known;
-  const place = keyOfHash(blake3Hex(path));
-  if (places.size >= PLACES_CACHED_MAX) places.clear();
-  places.set(path, place);
-  return place;
+  return keyOfHash(blake3Hex(`${bucket}/${key}`));
 }
 
 export interface PlacementOptions {
-  readonly membership: Pick<Membership, "contact" | "stages" | "storage" | "epoch" | "isSettled">;
+  readonly membership: Pick<Membership, "stages" | "storage" | "epoch" | "isSettled">;
+  readonly upgrade: Pick<QuorumUpgrade, "isComplete">;
   readonly terms: QuorumTerms;
   readonly rules: Pick<ClusterRules, "readsNeeded" | "writesNeeded">;
 }
@@ -59,11 +47,6 @@ export function countIn({ members }: CountedMembers, set: Pick<Set<MemberKey>, "
 
 type StageTest = (stage: Stage) => boolean;
 
-interface RankedMember {
-  readonly id: NodeId;
-  readonly member: MemberKey;
-}
-
 /** The part of the placement that depends on what the members have reported about themselves. */
 interface Arrangement {
   /** The sum of the membership's epoch and the storage's revision, both of which only increase. */
@@ -71,7 +54,7 @@ interface Arrangement {
   /** The layout, or undefined while a member has yet to be upgraded. */
   readonly layout: Layout | undefined;
   readonly epoch: string;
-  /** The number of nearest voters whose acknowledgements count for a write. */
+  /** The number of nearest voters whose acknowledgements count for a write before 0.6.0. */
   readonly writers: number;
 }
 
@@ -81,7 +64,7 @@ export class Placement implements BlockPlacement {
    * A cache of the members that match each stage test, valid for `#epoch`. Later incarnations come
    * first.
    */
-  readonly #ranks = new Map<StageTest, readonly RankedMember[]>();
+  readonly #ranks = new Map<StageTest, readonly MemberKey[]>();
   #epoch = -1;
   #arrangement: Arrangement | undefined;
 
@@ -89,62 +72,50 @@ export class Placement implements BlockPlacement {
     this.#options = options;
   }
 
-  /** Returns the members whose acknowledgements count for a write at `place`, nearest first. */
-  writers(place: string): CountedMembers {
-    const { terms, rules } = this.#options;
-    const members = this.#nearest(place, isVoter, this.#arrange().writers);
-    return { members, needed: rules.writesNeeded(terms, members.length) };
+  /** Returns the quorums that a write of the record needs. */
+  writeQuorums(name: RecordName): CountedMembers[] {
+    const nearest = this.#options.upgrade.isComplete ? [] : [this.#nearestWriters(placeOf(name))];
+    return [this.writers(), this.#half(), ...nearest];
   }
 
-  /**
-   * Returns the members to query for a record at `place`. They include the write set of every
-   * node's view.
-   */
-  readers(place: string): CountedMembers {
-    const { membership, terms } = this.#options;
-    const members: MemberKey[] = [];
-    let settled = 0;
-    for (const member of this.#nearest(place, isAsked, Infinity)) {
-      if (settled === recordReplicas(terms)) break;
-      members.push(member);
-      if (membership.stages.get(member) === STAGE.settled) settled++;
-    }
-    return { members, needed: this.#readsNeeded(members.length) };
+  /** Returns the quorums that a read of the record needs. */
+  readQuorums(name: RecordName): CountedMembers[] {
+    const nearest = this.#options.upgrade.isComplete ? [] : [this.#nearestReaders(placeOf(name))];
+    return [...nearest, this.#half(), this.#readers()];
   }
 
-  /**
-   * Returns a second quorum that every read and write needs: half of the established members. It
-   * intersects any majority that evicts the other members, which a record's own quorum does not in
-   * a large cluster. It is empty if a write quorum is already that large.
-   */
-  half(): CountedMembers {
-    const established = this.#matching(isEstablishedVoter);
-    const needed = Math.ceil(established.length / 2);
-    if (needed <= this.#options.terms.writeQuorum) return { members: [], needed: 0 };
-    return { members: established.map(({ member }) => member), needed };
+  /** Returns the voters, of which a write needs half, and at least the write quorum. */
+  writers(): CountedMembers {
+    const members = this.#members(isVoter);
+    const terms = this.#termsAmong(members.length);
+    return { members, needed: this.#options.rules.writesNeeded(terms, members.length) };
   }
 
-  /** Returns all members, and the number of responses needed to see every acknowledged record. */
+  /** The number of nodes that must have room for a block. */
+  get roomNeeded(): number {
+    return this.#options.rules.writesNeeded(this.#options.terms, this.#members(isVoter).length);
+  }
+
+  /** Returns a quorum that has every acknowledged record. */
   allReaders(): CountedMembers {
-    const members = this.#matching(isAsked).map(({ member }) => member);
+    if (this.#options.upgrade.isComplete) return this.#readers();
+    const members = this.#members(isAsked);
     return { members, needed: this.#readsNeeded(members.length) };
   }
 
-  /**
-   * Returns all members, and the number that must be reachable for reads or writes to succeed at
-   * every position.
-   */
+  /** Returns the members, and the number that must be reachable for all reads or writes. */
   quorum(of: "reads" | "writes"): CountedMembers {
     const { members, needed } = this.allReaders();
-    const place = this.#options.membership.contact.id;
-    const each = [this.readers(place), ...(of === "writes" ? [this.writers(place)] : [])];
-    const spare = each.map((some) => some.members.length - some.needed);
-    return { members, needed: Math.max(needed, members.length - Math.min(...spare)) };
+    const name = bucketName("");
+    const each = [...this.readQuorums(name), ...(of === "writes" ? this.writeQuorums(name) : [])];
+    const neededEach = each.filter((one) => one.needed > 0)
+      .map((one) => one.needed + members.filter((member) => !one.members.includes(member)).length);
+    return { members, needed: Math.max(needed, ...neededEach) };
   }
 
   /** Returns the members that may run the jobs of the record at `place`, nearest first. */
   owners(place: string): MemberKey[] {
-    return this.#nearest(place, isHolder, recordReplicas(this.#options.terms));
+    return this.#nearest(place, isHolder, Infinity);
   }
 
   holders(place: string): MemberKey[] {
@@ -178,11 +149,11 @@ export class Placement implements BlockPlacement {
     if (previous?.revision === revision) return previous;
     const next = this.#findLayout();
     const layout = next?.key === previous?.layout?.key ? previous?.layout : next;
-    const key = layout?.key ?? this.#matching(isHolder).map(({ member }) => member).sort().join();
+    const key = layout?.key ?? this.#members(isHolder).toSorted().join();
     // A legacy node reads from the `replicas` nearest members only, so writes must stay among
     // those. Such a write is also a quorum of the wider set, from which this node always reads.
-    const isUpgraded = this.#matching(isVoter).every(({ id }) =>
-      typeof storage.find(id) === "object"
+    const isUpgraded = this.#members(isVoter).every((member) =>
+      typeof storage.find(nodeOf(member)) === "object"
     );
     const writers = isUpgraded ? recordReplicas(terms) : terms.replicas;
     return this.#arrangement = { revision, layout, writers, epoch: `${isSettled} ${key}` };
@@ -192,17 +163,71 @@ export class Placement implements BlockPlacement {
   #findLayout(): Layout | undefined {
     const { membership, terms } = this.#options;
     const nodes: StorageNode[] = [];
-    for (const { id, member } of this.#matching(isHolder)) {
-      const reported = membership.storage.find(id);
+    for (const member of this.#members(isHolder)) {
+      const reported = membership.storage.find(nodeOf(member));
       if (reported === "legacy") return undefined;
       if (reported !== undefined) nodes.push({ ...reported, member });
     }
     return new Layout(nodes, terms.replicas);
   }
 
-  #readsNeeded(asked: number): number {
+  /**
+   * Returns a quorum that intersects the writers of every view. Those include the settled members.
+   * A writer that also counts the members under eviction needs more votes, so a reader that ignores
+   * those members needs fewer. That keeps a majority serving while it evicts the rest.
+   */
+  #readers(): CountedMembers {
+    const [members, staying] = [this.#members(isAsked), this.#members(isStaying)];
+    const settled = this.#members(isSettled).length;
+    const needed = this.#readsNeeded(members.length, this.#termsAmong(settled));
+    const withEvicted = this.#termsAmong(settled + members.length - staying.length);
+    const fewer = this.#readsNeeded(members.length, withEvicted);
+    return fewer < needed && fewer <= staying.length
+      ? { members: staying, needed: fewer }
+      : { members, needed };
+  }
+
+  /**
+   * Returns half of the established members, which intersects any majority that evicts the others.
+   * It adds a condition only while nodes join, and is empty if a write quorum is already that
+   * large.
+   */
+  #half(): CountedMembers {
+    const members = this.#members(isEstablishedVoter);
+    const needed = Math.ceil(members.length / 2);
+    return needed > this.#options.terms.writeQuorum
+      ? { members, needed }
+      : { members: [], needed: 0 };
+  }
+
+  #nearestWriters(place: string): CountedMembers {
     const { terms, rules } = this.#options;
-    const settled = this.#matching(isSettled).length;
+    const members = this.#nearest(place, isVoter, this.#arrange().writers);
+    return { members, needed: rules.writesNeeded(terms, members.length) };
+  }
+
+  /** Returns the nearest members, which include the nearest writers of every node's view. */
+  #nearestReaders(place: string): CountedMembers {
+    const { membership, terms } = this.#options;
+    const members: MemberKey[] = [];
+    let settled = 0;
+    for (const member of this.#nearest(place, isAsked, Infinity)) {
+      if (settled === recordReplicas(terms)) break;
+      members.push(member);
+      if (membership.stages.get(member) === STAGE.settled) settled++;
+    }
+    return { members, needed: this.#readsNeeded(members.length) };
+  }
+
+  /** Raises the write quorum to half of the voters. */
+  #termsAmong(voters: number): QuorumTerms {
+    const { terms } = this.#options;
+    return { ...terms, writeQuorum: Math.max(terms.writeQuorum, Math.ceil(voters / 2)) };
+  }
+
+  #readsNeeded(asked: number, terms = this.#options.terms): number {
+    const { rules } = this.#options;
+    const settled = this.#members(isSettled).length;
     return Math.max(1, Math.min(asked, rules.readsNeeded(terms, asked, settled)));
   }
 
@@ -211,22 +236,20 @@ export class Placement implements BlockPlacement {
    * incarnations come first.
    */
   #nearest(place: string, isWanted: StageTest, limit: number): MemberKey[] {
-    return nearest(place, this.#matching(isWanted), limit).map(({ member }) => member);
+    const nodes = this.#members(isWanted).map((member) => ({ id: nodeOf(member), member }));
+    return nearest(place, nodes, limit).map(({ member }) => member);
   }
 
-  #matching(isWanted: StageTest): readonly RankedMember[] {
+  #members(isWanted: StageTest): readonly MemberKey[] {
     const { epoch, stages } = this.#options.membership;
     if (epoch !== this.#epoch) this.#ranks.clear();
     this.#epoch = epoch;
-    const known = this.#ranks.get(isWanted);
-    if (known !== undefined) return known;
-    const ranked: RankedMember[] = [];
-    for (const [member, stage] of stages) {
-      if (isWanted(stage)) ranked.push({ id: nodeOf(member), member });
-    }
-    ranked.sort((a, b) => incarnationOf(b.member) - incarnationOf(a.member));
-    this.#ranks.set(isWanted, ranked);
-    return ranked;
+    return this.#ranks.getOrInsertComputed(
+      isWanted,
+      () =>
+        [...stages].flatMap(([member, stage]) => isWanted(stage) ? [member] : [])
+          .sort((a, b) => incarnationOf(b) - incarnationOf(a)),
+    );
   }
 }
 

@@ -14,7 +14,7 @@ import {
   type Timestamp,
   uploadName,
 } from "./records/record.ts";
-import { namePages, versionRange } from "./records/record_ranges.ts";
+import { namePages, partRange, versionRange } from "./records/record_ranges.ts";
 import { versionAt, versionMs } from "./consensus/hybrid_clock.ts";
 import { currentVersion, isClosing, tombstone, versionOf } from "./index/object_record.ts";
 import { hasEvents } from "./index/record_events.ts";
@@ -74,12 +74,7 @@ export class Reaper {
    */
   async #removeParts(upload: ClusterRecord): Promise<void> {
     const { bucket, key, sub, version } = upload;
-    const range = {
-      kind: "part",
-      bucket,
-      from: { kind: "after", key, sub: `${sub}/` },
-      before: key + "\0",
-    } as const;
+    const range = partRange({ bucket, key, uploadId: sub });
     for (;;) {
       const parts = this.#options.records.scan(range, RECORD_SCAN_BATCH)
         .filter((part) => part.sub.startsWith(`${sub}/`));
@@ -99,11 +94,13 @@ export class Reaper {
   }
 
   async #sweepPart(name: RecordName): Promise<void> {
-    const { records } = this.#options;
+    const { records, quorum } = this.#options;
     const part = records.find(name);
     if (part === undefined || part.isDeleted) return;
     const uploadId = name.sub.slice(0, name.sub.indexOf("/"));
-    const upload = records.find(uploadName(name.bucket, name.key, uploadId));
+    const owner = uploadName(name.bucket, name.key, uploadId);
+    // An upload is on a quorum before its first part, so a quorum lacks it only after a purge.
+    const upload = records.find(owner) ?? await quorum.find(owner);
     if (upload?.isDeleted) await this.#deleteParts([part], upload.version);
     else if (upload === undefined && this.#isOld(part.version)) {
       await this.#deleteParts([part], part.version);

@@ -18,38 +18,26 @@ export function surveyRecords(
   records: RecordStore & { readonly revision: string },
   onFault: (error: unknown) => void,
 ): StaleWhileRevalidate<BucketTotals> {
-  return new StaleWhileRevalidate(
-    async () => {
-      const value = new Map<string, BucketTotal>();
-      const tookMs: number[] = [];
-      const turn = new TimeSlice();
-      const count = async (
-        kind: "object" | "version",
-        bucket: string,
-        add: (record: RecordHead) => void,
-      ) => {
-        const scan: RecordStore["scanHeads"] = (range, limit) => records.scanHeads(range, limit);
-        const pages = recordPages(scan, kind, bucket, SURVEY_PAGE);
-        tookMs.push(await forEachBatch(pages, (page) => page.forEach(add), turn));
-      };
-      for (const { bucket } of records.listBuckets()) {
-        if (bucket === SYSTEM_BUCKET) continue;
-        const total = { ...EMPTY_TOTAL };
-        await count("object", bucket, (record) => {
-          total.objects++;
-          total.bytes += objectInfo(record).size;
-        });
-        await count("version", bucket, (record) => {
-          const version = versionOf(record);
-          if (version.kind === "marker") return;
-          total.olderVersions++;
-          total.olderBytes += version.info.size;
-        });
-        value.set(bucket, total);
-      }
-      return { value, tookMs: tookMs.reduce((sum, ms) => sum + ms, 0) };
-    },
-    onFault,
-    () => records.revision,
-  );
+  return new StaleWhileRevalidate(() => sumBuckets(records), onFault, () => records.revision);
+}
+
+async function sumBuckets(records: RecordStore): Promise<{ value: BucketTotals; tookMs: number }> {
+  const value = new Map<string, BucketTotal>();
+  const turn = new TimeSlice();
+  let tookMs = 0;
+  for (const { bucket } of records.listBuckets()) {
+    if (bucket === SYSTEM_BUCKET) continue;
+    const total = value.getOrInsert(bucket, { ...EMPTY_TOTAL });
+    for (const kind of ["object", "version"] as const) {
+      const pages = recordPages(records.scanHeads.bind(records), kind, bucket, SURVEY_PAGE);
+      tookMs += await forEachBatch(pages, (page) => page.forEach((one) => add(total, one)), turn);
+    }
+  }
+  return { value, tookMs };
+}
+
+function add(total: BucketTotal, record: RecordHead): void {
+  if (record.kind === "version" && versionOf(record).kind === "marker") return;
+  total[record.kind === "object" ? "objects" : "olderVersions"]++;
+  total[record.kind === "object" ? "bytes" : "olderBytes"] += objectInfo(record).size;
 }

@@ -6,6 +6,7 @@
 
 import { isGarbage } from "../blocks/upkeep/block_visit.ts";
 import { type QuorumTerms, writesNeeded } from "../members/quorum_terms.ts";
+import { isClosing } from "./index/object_record.ts";
 import { type ClusterRecord, mergeRecords, type Timestamp } from "./records/record.ts";
 
 export interface ClusterRules {
@@ -37,6 +38,10 @@ export interface ClusterRules {
   readonly isGarbage: typeof isGarbage;
   /** Decides whether a member may be evicted when `agreeing` of all `nodes` cannot reach it. */
   isLossAgreed(agreeing: number, nodes: number): boolean;
+  /** Returns whether a bucket's record proves its deletion. A missing record proves nothing. */
+  isBucketDeleted(bucket: ClusterRecord | undefined): boolean;
+  /** Whether nodes compare marks, which reveal a rolled-back data directory. */
+  readonly comparesMarks: boolean;
 }
 
 export const CLUSTER_RULES: ClusterRules = {
@@ -57,4 +62,6 @@ export const CLUSTER_RULES: ClusterRules = {
   isGarbage,
   // Otherwise the two ends of a broken link would evict each other.
   isLossAgreed: (agreeing, nodes) => 2 * agreeing > nodes,
+  isBucketDeleted: (bucket) => bucket?.isDeleted === true && !isClosing(bucket),
+  comparesMarks: true,
 };

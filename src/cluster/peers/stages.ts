@@ -9,22 +9,22 @@
  *     joining:   known → voting → synced → settled
  *     eviction:  leaving → unvoted → cleared → gone   (a known member skips leaving)
  *
- * - A writer counts acknowledgements from the R nearest members in the stages voting to leaving.
- * - A reader queries the nearest members that are not gone, until R of them are settled. It needs
- *   responses from all but W - 1 of them.
+ * - A writer needs half of the members in the stages voting to leaving, and at least W.
+ * - A reader queries the members that are not gone. Fewer may be missing than a write among the
+ *   settled members needs.
  *
  * These quorums intersect for three reasons:
  *
- * - A member that is settled in any view is a voter in every view. The R nearest voters of any
- *   writer are therefore among the members that a reader queries.
+ * - A member that is settled in any view is a voter in every view. The voters of any writer
+ *   therefore include the settled members, and are among those that a reader queries.
  * - A member becomes settled only after it has pulled from every other node, at a time when that
  *   node already counted it. It thus has every write that was acknowledged without it, because the
  *   coordinator of a write also stores it. Two clusters merge in the same way.
  * - All nodes stop relying on an evicted member before any stops counting it. It is forgotten only
  *   after the remaining members have pulled from each other.
  *
- * A majority may evict all holders of a record's quorum. Every read and write therefore also needs
- * half of the members (`Placement.half`), of which at least one remains.
+ * A majority of the established members may evict the others. Every read and write therefore also
+ * needs half of the established members, of which at least one remains.
  *
  * An eviction spreads to every node that learns of it, and is final. Requests from the evicted
  * member are rejected, and its node rejoins as a new member with the next incarnation number.

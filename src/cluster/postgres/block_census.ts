@@ -4,7 +4,7 @@
  *
  * One node compares all references with the nodes' copies, after every event in which a node may
  * have lost blocks in bulk. Single lost copies are looked up individually. A cluster without such
- * events does no work.
+ * events does no work, and a clean result holds for as long as no node's inventory id changes.
  */
 
 import type { Timers } from "../../base/async/timers.ts";
@@ -12,8 +12,12 @@ import { LIMITS } from "../../base/limits.ts";
 import type { BlockStore } from "../blocks/block.ts";
 import type { BlockExchange } from "../blocks/exchange/block_exchange.ts";
 import { placeOfBlock } from "../blocks/placement/placement.ts";
+import { hashBatches } from "../blocks/references.ts";
 import { type MemberKey, nodeOf } from "../members/member.ts";
 import type { Peers } from "../members/peers.ts";
+import type { Database } from "./index/database.ts";
+import { CENSUS, insertState } from "./index/state_rows.ts";
+import { bindQuery, statement } from "./index/statement.ts";
 import type { PostgresReferences } from "./references.ts";
 import type { Registry } from "./registry.ts";
 
@@ -22,10 +26,16 @@ const CENSUS_BATCH_BLOCKS = 2_000;
 export const CENSUS_LOST_MAX = 20_000;
 const SUSPECTS_MAX = 100_000; // the number of single losses that a complete census replaces
 
+const FIND_CLEAN = statement(`SELECT 1 FROM objects WHERE bucket = ${CENSUS} AND etag = $1`);
+const SAVE_CLEAN = statement(`${insertState(CENSUS)} DO UPDATE SET etag = $3`);
+
 export interface BlockCensusOptions {
+  readonly database: Pick<Database, "read">;
+  /** Returns this node's answer to `node.inventory`, which is null while it starts. */
+  readonly findInventory: () => string | null;
   readonly registry: Registry;
   readonly references: Pick<PostgresReferences, "find" | "read">;
-  readonly exchange: Pick<BlockExchange, "missingOn">;
+  readonly exchange: Pick<BlockExchange, "missingOn" | "probe">;
   readonly peers: Pick<Peers, "ask">;
   readonly blocks: Pick<BlockStore, "generation" | "isReconciling" | "has">;
   readonly timers: Timers;
@@ -89,8 +99,23 @@ export class BlockCensus {
     await this.#recheck([...this.#lost.values().take(CENSUS_BATCH_BLOCKS)], members);
     if (this.#isWaiting || !this.#isResponsible) return;
     await this.#checkSuspects(members);
-    if (state !== this.#countedState || this.#hasRoomAgain) await this.#countAll(members);
-    this.#countedState = state;
+    if (state === this.#countedState && !this.#hasRoomAgain) return;
+    if (await this.#countUnlessClean(members)) this.#countedState = state;
+  }
+
+  /** Returns false if a node is still starting. Nodes before 0.6.0 have no inventory id. */
+  async #countUnlessClean(members: readonly MemberKey[]): Promise<boolean> {
+    const { database, peers, registry, findInventory } = this.#options;
+    const replies = await Promise.all(members.map((one) => peers.ask(one, "node.inventory")));
+    const ids = [findInventory(), ...replies.map((reply) => reply?.data["inventory"])];
+    if (ids.includes(null)) return false;
+    const key = ids.includes(undefined)
+      ? undefined
+      : `${ids.sort()} ${registry.nodes.map(({ id }) => id)}`;
+    if (key && (await database.read(bindQuery(FIND_CLEAN, key))).length > 0) return true;
+    await this.#countAll(members);
+    if (key && this.#lost.size === 0) await database.read(bindQuery(SAVE_CLEAN, "", 0, key));
+    return true;
   }
 
   /**
@@ -136,11 +161,9 @@ export class BlockCensus {
 
   /** Returns the other members that answer, or undefined while a node is listing its files. */
   async #findWitnesses(): Promise<MemberKey[] | undefined> {
-    const { registry, peers, blocks, timers } = this.#options;
+    const { registry, exchange, blocks, timers } = this.#options;
     const asked = [...new Set([...registry.registeredOthers(), ...registry.liveOthers()])];
-    const replies = await Promise.all(
-      asked.map((member) => peers.ask(member, "block.renew", { hashes: [], isProbe: true })),
-    );
+    const replies = await Promise.all(asked.map((member) => exchange.probe(member)));
     this.#unansweredSince = new Map(
       asked.filter((_, index) => replies[index] === undefined)
         .map((member) => [member, this.#unansweredSince.get(member) ?? timers.elapsed()]),
@@ -172,16 +195,12 @@ export class BlockCensus {
   }
 
   async #countAll(members: readonly MemberKey[]): Promise<void> {
-    const { references, signal } = this.#options;
+    const { references, timers, signal } = this.#options;
     const lost: string[] = [];
-    for (
-      let after: string | undefined = "";
-      after !== undefined && lost.length < CENSUS_LOST_MAX;
-    ) {
+    const list = references.read.bind(references);
+    for await (const hashes of hashBatches(list, timers, CENSUS_BATCH_BLOCKS)) {
       signal.throwIfAborted();
-      const hashes: string[] = await references.read(after, CENSUS_BATCH_BLOCKS);
-      lost.push(...await this.#findLost(hashes, members));
-      after = hashes[CENSUS_BATCH_BLOCKS - 1];
+      if (lost.push(...await this.#findLost(hashes, members)) >= CENSUS_LOST_MAX) break;
     }
     this.#lost = new Set(lost.slice(0, CENSUS_LOST_MAX));
     this.#isTruncated = lost.length >= CENSUS_LOST_MAX;

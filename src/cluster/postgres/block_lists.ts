@@ -3,9 +3,9 @@
 import { Buffer } from "node:buffer";
 import type { VersionAddress } from "../../store/object_store.ts";
 import { NULL_VERSION } from "../../store/version_id.ts";
-import { type BlockRef, unpackBlocks } from "../blocks/block.ts";
+import type { BlockRef } from "../blocks/block.ts";
 import type { Database } from "./index/database.ts";
-import { decodeKey } from "./index/rows.ts";
+import { blocksOf, decodeKey } from "./index/rows.ts";
 import { bindQuery, type Row, type Statement, statement } from "./index/statement.ts";
 
 const PAGE_ROWS = 1000;
@@ -40,7 +40,7 @@ export async function* readBlockLists(database: Database): AsyncGenerator<BlockL
       const last = rows.at(-1);
       if (last === undefined) break;
       after = columns.map((column) => last[column]);
-      yield rows.map((row) => ({ row, blocks: unpackBlocks(row["blocks"] as Uint8Array | null) }));
+      yield rows.map((row) => ({ row, blocks: blocksOf(row) }));
     }
   }
 }

@@ -1,16 +1,16 @@
 /**
  * Counts the bytes that deduplication saves. The database keeps no totals, because all writes would
  * contend for their row. A small index is counted when the totals are asked for. A large one is
- * counted in the background, at most once a day and only after changes, so that neither monitoring
- * nor an idle cluster reads it.
+ * counted by one node, at most once a day and only after changes, so that neither monitoring nor
+ * an idle cluster reads it.
  */
 
 import { Buffer } from "node:buffer";
 import { StaleWhileRevalidate } from "../../base/async/stale_while_revalidate.ts";
 import { S3Error } from "../../base/errors.ts";
-import { CHECK_FORMAT, CheckStateFile } from "../../jobs/maintenance/check_state.ts";
 import { type BlockList, readBlockLists } from "./block_lists.ts";
 import type { Database } from "./index/database.ts";
+import { insertState, TOTALS } from "./index/state_rows.ts";
 import { bindQuery, statement } from "./index/statement.ts";
 
 const BLOCKS_PER_QUERY = 5000;
@@ -30,20 +30,10 @@ export interface BlockTotals {
 export interface DatedTotals extends BlockTotals {
   /** The time at which the count began. */
   readonly countedMs: number;
-  /** The changes that the statistics showed at that time, if this was a background count. */
-  readonly changes?: unknown;
-}
-
-export interface BlockSurveyOptions {
-  readonly database: Database;
-  /** The file that retains the background count across restarts. */
-  readonly path: string;
-  readonly onFault: (error: unknown) => void;
-}
-
-interface Count extends DatedTotals {
   /** The number of rows and blocks that were read. */
   readonly items: number;
+  /** The changes that the statistics showed at that time, if this was a background count. */
+  readonly changes?: unknown;
 }
 
 /**
@@ -58,6 +48,8 @@ const FIND_STATISTICS = statement(
     FROM pg_stat_user_tables JOIN pg_class c ON c.oid = relid
     WHERE relid = ANY('{objects,versions,parts,refs,forgotten}'::regclass[])`,
 );
+const FIND_TOTALS = statement(`SELECT etag FROM objects WHERE bucket = ${TOTALS}`);
+const SAVE_TOTALS = statement(`${insertState(TOTALS)} DO UPDATE SET etag = $3`);
 /** Sums the blocks that no live body with a lower id has, so that each block counts once. */
 const SUM_FIRST = statement(
   `SELECT coalesce(sum(size), 0)::text AS bytes
@@ -71,7 +63,6 @@ const SUM_FIRST = statement(
 /** The latest totals. A count is exact only if no references change while it runs. */
 export class BlockSurvey implements AsyncDisposable {
   readonly #database: Database;
-  readonly #file: CheckStateFile<DatedTotals & { readonly format: typeof CHECK_FORMAT }>;
   readonly #refreshes: StaleWhileRevalidate<void>;
   #totals: DatedTotals | undefined;
   /** The changes that the statistics showed before the last costly count on demand. */
@@ -80,10 +71,8 @@ export class BlockSurvey implements AsyncDisposable {
   #isUnderestimated = false;
   #isClosed = false;
 
-  constructor({ database, path, onFault }: BlockSurveyOptions) {
+  constructor(database: Database, onFault: (error: unknown) => void) {
     this.#database = database;
-    this.#file = new CheckStateFile(path);
-    this.#totals = this.#file.find();
     this.#refreshes = new StaleWhileRevalidate(async () => {
       const startMs = performance.now();
       return { value: await this.#countIfSmall(), tookMs: performance.now() - startMs };
@@ -99,8 +88,19 @@ export class BlockSurvey implements AsyncDisposable {
     return this.#totals;
   }
 
-  /** Counts a large index if its totals are absent or outdated. Calls `pause` after each query. */
-  async countIfDue(nowMs: number, pause: () => Promise<void> | void): Promise<void> {
+  /**
+   * Loads the totals of a large index. The responsible node also counts them if they are absent or
+   * outdated, and calls `pause` after each query.
+   */
+  async update(
+    isResponsible: boolean,
+    nowMs: number,
+    pause: () => Promise<void> | void,
+  ): Promise<void> {
+    const [row] = await this.#database.read(bindQuery(FIND_TOTALS));
+    const saved: DatedTotals | undefined = row && JSON.parse(String(row["etag"]));
+    if (saved && saved.countedMs > (this.#totals?.countedMs ?? -Infinity)) this.#totals = saved;
+    if (!isResponsible) return;
     if (Math.abs(nowMs - (this.#totals?.countedMs ?? -Infinity)) < RECOUNT_MS) return;
     const [{ items, changes } = {}] = await this.#database.read(bindQuery(FIND_STATISTICS));
     if (Number(items) <= ON_DEMAND_ITEMS_MAX && !this.#isUnderestimated) return;
@@ -108,7 +108,7 @@ export class BlockSurvey implements AsyncDisposable {
     const totals = await count(this.#database, async () => (await pause(), !this.#isClosed));
     if (totals === undefined) return;
     this.#totals = { ...totals, changes };
-    this.#file.save({ format: CHECK_FORMAT, ...this.#totals });
+    await this.#database.read(bindQuery(SAVE_TOTALS, "", 0, JSON.stringify(this.#totals)));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -135,7 +135,7 @@ export class BlockSurvey implements AsyncDisposable {
 async function count(
   database: Database,
   mayContinue: (items: number) => Promise<boolean> | boolean,
-): Promise<Count | undefined> {
+): Promise<DatedTotals | undefined> {
   const totals = { referencedBytes: 0, distinctBytes: 0, items: 0, countedMs: Date.now() };
   for await (const lists of readBlockLists(database)) {
     for (const { blocks } of lists) {

@@ -4,6 +4,7 @@
  */
 
 import { sleep } from "../../base/async/timers.ts";
+import { LIMITS } from "../../base/limits.ts";
 import type { Counters } from "../members/counters.ts";
 import type { EventSubscriptions } from "../members/event_subscriptions.ts";
 import { PeerReads } from "../members/peer_reads.ts";
@@ -11,14 +12,17 @@ import { PeerUsage } from "../members/peer_usage.ts";
 import { BlockCensus } from "./block_census.ts";
 import { findVersionsWith } from "./block_lists.ts";
 import type { LostBlockSource } from "../blocks/node/object_search.ts";
-import { followingTransport } from "./following_transport.ts";
 import { PostgresReferences } from "./references.ts";
-import { Registry, type RegistryOptions } from "./registry.ts";
+import { registryTransport } from "./registry_transport.ts";
+import { type Hold, removeHold, ROLLED_BACK } from "./index/holds.ts";
+import { Restarts } from "./restarts.ts";
+import { Marks, type SavedMark } from "./marks.ts";
+import { HEARTBEAT_MISSED_MS, HEARTBEAT_MS, Registry, type RegistryOptions } from "./registry.ts";
 import { isGarbage } from "../blocks/upkeep/block_visit.ts";
 import { ChangeNotices } from "../blocks/upkeep/change_notices.ts";
 import type { Upkeep } from "../blocks/upkeep/upkeep.ts";
 import { malformed } from "../transport/message_fields.ts";
-import { isMemberKey, memberKey, nodeOf } from "../members/member.ts";
+import { isMemberKey, type MemberKey, memberKey, nodeOf } from "../members/member.ts";
 import type { MemberView } from "../members/problems.ts";
 import { probeQuorum, tooFewWritable } from "../members/quorum_probe.ts";
 import { writesNeeded } from "../members/quorum_terms.ts";
@@ -39,16 +43,18 @@ import type { Store } from "../../store/store.ts";
 import { answerPeer, findHandler, type PeerAnswer } from "../members/answer_peer.ts";
 import { UPLOAD_SWEEP_INTERVAL_MS } from "../../jobs/upload_expiry.ts";
 
-const HEARTBEAT_MS = 5_000;
 const CENSUS_POLL_MS = 2_000;
 const CENSUS_WAIT_MS = 500;
-const REPLACED_AFTER_MS = 1.5 * HEARTBEAT_MS; // the silence after which an empty node takes over
 
 export interface DatabaseNodeOptions extends Omit<NodeOptions, "md5Thread"> {
   readonly database: Database;
   readonly blocks: BlockStore;
   readonly id: NodeId;
   readonly describe: RegistryOptions["describe"];
+  readonly threads?: number | undefined;
+  readonly savedMark?: SavedMark;
+  /** Receives each hold once, when this node learns of it. */
+  readonly onHold?: (hold: Hold) => void;
   /** Returns the names of damaged objects, for the status of other nodes. */
   readonly listDamaged?: () => string[];
   /** Returns the details of this machine to include in the node's status report. */
@@ -62,6 +68,7 @@ export type NodeReport = NonNullable<MemberView["report"]>;
 export class DatabaseNode implements AsyncDisposable {
   readonly store: Store<BlockBlob, PostgresIndex>;
   readonly registry: Registry;
+  readonly marks: Marks;
   readonly counters: Counters;
   readonly upkeep: Upkeep;
   readonly #md5Thread = new Md5Thread();
@@ -76,23 +83,29 @@ export class DatabaseNode implements AsyncDisposable {
   readonly #references: PostgresReferences;
   readonly #notices: ChangeNotices;
   readonly #census: BlockCensus;
+  readonly #restarts: Restarts;
   #wakeCensus = () => {};
   #isReady = false;
+  #isRegistered = false;
+  #holdKinds: ReadonlySet<Hold["kind"]> = new Set();
   /** Whether this node started with an empty disk, and so replaces any node at its address. */
   #isReplacement = false;
   #announcedAddress: string | undefined;
+  /** The monotonic time since which no running node of another zone has answered a probe. */
+  #cutOffSinceMs = Infinity;
 
   constructor(options: DatabaseNodeOptions) {
-    const { database, transport, timers, random } = options;
+    const { database, transport, timers } = options;
     this.#options = options;
     const registry = this.registry = new Registry(options);
-    this.#references = new PostgresReferences(database, registry);
+    this.marks = new Marks(options);
+    this.#references = new PostgresReferences(database, this.marks);
     this.#core = new NodeCore({
       ...options,
       membership: registry,
       placement: registry,
       references: this.#references,
-      transport: followingTransport(transport, registry),
+      transport: registryTransport(transport, registry, timers),
       rules: { writesNeeded, isGarbage },
       dht: NO_HASH_TABLE,
       md5Thread: this.#md5Thread,
@@ -106,9 +119,11 @@ export class DatabaseNode implements AsyncDisposable {
       references: this.#references,
       exchange,
       peers,
+      findInventory: () => this.#findInventory(),
       signal: this.#core.background.signal,
     });
     this.#notices = new ChangeNotices({ ...options, membership: registry, peers, upkeep, census });
+    this.#restarts = new Restarts({ ...options, upkeep, notices: this.#notices });
     this.reads = new PeerReads(
       peers,
       () => registry.liveOthers(),
@@ -122,17 +137,11 @@ export class DatabaseNode implements AsyncDisposable {
       findRefusal(options.blocks) ?? await this.#findQuorumOutage();
     const findNodeOutage = () => {
       if (registry.isRemoved) return "this node was removed from its cluster";
-      return this.isReady ? undefined : "this node is joining its cluster";
+      if (!this.isReady) return "this node is joining its cluster";
+      return this.awaitsImport ? "an import or restore has not finished" : undefined;
     };
-    const index = new PostgresIndex({
-      database,
-      buckets,
-      intake,
-      timers,
-      random,
-      findNodeOutage,
-      findBlockOutage,
-    });
+    const outages = { findNodeOutage, findBlockOutage };
+    const index = new PostgresIndex({ ...options, ...outages, buckets, intake });
     const { store, listening } = this.#core.createStore(index, async ({ bucket }) => {
       this.requireReady();
       await buckets.current(bucket);
@@ -145,6 +154,8 @@ export class DatabaseNode implements AsyncDisposable {
   async start(): Promise<void> {
     // A node with blocks may only have been given the address of another one that is restarting.
     this.#isReplacement = this.#options.blocks.stats().blocks === 0;
+    const checkpoint = await this.marks.open();
+    if (checkpoint !== undefined) this.#restarts.resume(checkpoint);
     await this.#report();
     await this.#buckets.refresh();
     this.#isReady = true;
@@ -209,21 +220,41 @@ export class DatabaseNode implements AsyncDisposable {
     return reports;
   }
 
+  /** Makes the running nodes check the database, and read its members and holds. */
+  async requestHeartbeats(): Promise<void> {
+    await this.#askOthers("node.moved");
+  }
+
+  /** Accepts the database as it is. Returns the holds, which end after `prepare` has succeeded. */
+  async confirm(acceptsImports: boolean, prepare: () => Promise<void>): Promise<readonly Hold[]> {
+    // A node that noticed the same rollback later would report it again. Its heartbeat may be old.
+    const ask = (other: MemberKey) => this.#core.peers.ask(other, "node.moved");
+    await Promise.all(this.registry.registeredOthers().map(ask));
+    await this.#report();
+    const holds = this.marks.holds.filter(({ kind }) =>
+      acceptsImports || kind !== "import-unfinished"
+    );
+    if (holds.length > 0) await prepare();
+    for (const hold of holds) await removeHold(this.#options.database, hold);
+    await this.marks.advance({ isConfirmed: true });
+    await this.requestHeartbeats();
+    return holds;
+  }
+
   /** Checks whether the node may be stopped. The caller must have refreshed the registry. */
   checkStop(id: NodeId): Promise<StopVerdict> {
     const { registry } = this;
     const others = registry.nodes.filter((node) => node.id !== id && !node.isRemoved)
       .map(({ id, address }) => ({ member: memberKey(id, 1), address }));
-    const probe = { hashes: [], isProbe: true };
     return this.#core.checkStop({
       stopping: memberKey(id, 1),
       others,
       runningNeeded: 1,
       inspect: async (member) => {
-        if (member === registry.self) return this.exchange.local.answerRenew(probe);
-        const reply = await this.#core.peers.ask(member, "block.renew", probe);
+        const reply = await this.exchange.probe(member);
         // A node without a recent heartbeat cannot reach the database.
-        return reply && { ...reply.data, isReady: registry.liveOthers().includes(member) };
+        const isReady = member === registry.self || registry.liveOthers().includes(member);
+        return reply && { ...reply.data, isReady };
       },
       list: (after, limit) => this.#references.read(after, limit),
     });
@@ -243,6 +274,11 @@ export class DatabaseNode implements AsyncDisposable {
     return this.#isReady && !this.registry.isRemoved;
   }
 
+  /** Whether the node stores the blocks of an unfinished import, and must not serve clients. */
+  get awaitsImport(): boolean {
+    return this.marks.holds.some(({ refusesClients }) => refusesClients);
+  }
+
   /** Throws ServiceUnavailable unless the node is ready. */
   requireReady(): void {
     if (!this.isReady) throw this.registry.isRemoved ? removed() : notReady();
@@ -260,7 +296,7 @@ export class DatabaseNode implements AsyncDisposable {
   /** Returns whether this node is responsible for the bucket's background jobs. */
   isNearestTo(bucket: string): boolean {
     const [nearest] = this.registry.holders(blake3Hex(bucket));
-    return this.isReady && nearest === this.registry.self;
+    return this.isReady && this.marks.isTrusted && nearest === this.registry.self;
   }
 
   /** Returns the nodes that report having the block. */
@@ -279,6 +315,8 @@ export class DatabaseNode implements AsyncDisposable {
     this.#isReady = false;
     await this.#core.background[Symbol.asyncDispose]();
     this.#md5Thread[Symbol.dispose]();
+    const close = async () => await this.marks.close(this.#restarts.suspend());
+    await close().catch((error) => this.#options.onFault("saving the checkpoint", error));
   }
 
   /**
@@ -287,12 +325,36 @@ export class DatabaseNode implements AsyncDisposable {
    * address for this node, so the heartbeat is then repeated.
    */
   async #report(): Promise<void> {
-    const address = await this.registry.report();
-    if (this.#isReplacement) await this.registry.forgetPredecessors(address, REPLACED_AFTER_MS);
-    if (address === this.#announcedAddress) return;
-    await this.#askOthers("node.moved");
+    const address = await this.#beat();
+    if (this.#isReplacement) await this.registry.forgetPredecessors(address, HEARTBEAT_MISSED_MS);
+    if (address === this.#announcedAddress) return this.#noteHolds();
+    await this.requestHeartbeats();
     this.#announcedAddress = address;
     await this.#report();
+  }
+
+  /** Advances the mark, writes a heartbeat, and returns the address that was written. */
+  async #beat(): Promise<string> {
+    await this.marks.advance();
+    this.#isRegistered = true;
+    await this.#options.database.shareConnections(this.#options.threads);
+    return await this.registry.report();
+  }
+
+  /** Returns a value that changes when this node may have lost a block, or has seen a rollback. */
+  #findInventory(): string | null {
+    return this.#isRegistered ? `${this.marks.timeline} ${this.#restarts.inventory}` : null;
+  }
+
+  /** Reports new holds. A rollback changes references without any notice, so it needs a scan. */
+  #noteHolds(): void {
+    const { holds } = this.marks;
+    const before = this.#holdKinds;
+    this.#holdKinds = new Set(holds.map(({ kind }) => kind));
+    for (const hold of holds) if (!before.has(hold.kind)) this.#options.onHold?.(hold);
+    if (before.has(ROLLED_BACK.kind) === this.#holdKinds.has(ROLLED_BACK.kind)) return;
+    this.upkeep.requestRoutineScan();
+    this.#census.requestFor(this.registry.self);
   }
 
   /**
@@ -306,15 +368,21 @@ export class DatabaseNode implements AsyncDisposable {
 
   /** Returns a reason if too few nodes can store a block to form a write quorum. */
   async #findQuorumOutage(): Promise<string | undefined> {
-    const { members, needed } = this.registry.writeCandidates();
-    const { responded, working } = await probeQuorum(
-      members,
-      needed,
-      (member) =>
-        member === this.registry.self
-          ? Promise.resolve({ data: {} })
-          : this.#core.peers.ask(member, "block.renew", { hashes: [], isProbe: true }),
-    );
+    const { registry, registry: { self } } = this;
+    const { members, needed } = registry.writeCandidates();
+    const probe = (member: MemberKey) => this.exchange.probe(member);
+    const outside = registry.outsideOf([self], nodeOf(self));
+    const [{ responded, working }, others] = await Promise.all([
+      probeQuorum(members, needed, probe),
+      probeQuorum(outside, 1, probe),
+    ]);
+    const nowMs = this.#options.timers.elapsed();
+    const isCutOff = outside.length > 0 && others.responded === 0;
+    this.#cutOffSinceMs = isCutOff ? Math.min(this.#cutOffSinceMs, nowMs) : Infinity;
+    // Nodes that have crashed leave `outside` within this time, and writes wait for that.
+    if (nowMs - this.#cutOffSinceMs > LIMITS.nodeUnreachableMs) {
+      return "this node's zone is cut off from the other zones, which are still running";
+    }
     if (working >= needed) return undefined;
     if (working < responded) return tooFewWritable(working, members.length, needed);
     return `${responded} of ${members.length} nodes responded, but ${needed} are needed`;
@@ -368,7 +436,13 @@ export class DatabaseNode implements AsyncDisposable {
     "bucket.changed": async ({ data }) => {
       await this.#buckets.find(String(data["name"]));
     },
-    "node.moved": () => this.registry.refresh(),
+    "node.moved": async () => {
+      const hasReported = this.#isRegistered;
+      await (hasReported ? this.#beat() : this.registry.refresh());
+      if (this.#isReady) this.#noteHolds();
+      return { hasReported };
+    },
+    "node.inventory": () => ({ inventory: this.#findInventory() }),
     "node.usage": ({ data }) => this.usage.answer(data),
     "bucket.reads": ({ data }) => this.reads.answer(data),
     "cache.changed": ({ data }) => this.reads.answerChanges(data),

@@ -1,12 +1,12 @@
 /** Tracks which blocks the index references. */
 
 import { Buffer } from "node:buffer";
+import { S3Error } from "../../base/errors.ts";
+import type { Marks } from "./marks.ts";
 import type { References } from "../blocks/references.ts";
 import { type Database, retryConflicts } from "./index/database.ts";
 import { bindQuery, statement } from "./index/statement.ts";
-import { hashesOf } from "./index/rows.ts";
-import type { Registry } from "./registry.ts";
-import { unpackBlocks } from "../blocks/block.ts";
+import { blocksOf, hashesOf } from "./index/rows.ts";
 
 const BODY_PURGE_BATCH = 100; // rows of unreferenced bodies deleted per statement
 
@@ -28,16 +28,18 @@ const REMOVE_FORGOTTEN = statement("DELETE FROM forgotten WHERE body = $1");
 
 export class PostgresReferences implements References {
   readonly #database: Database;
-  readonly #registry: Pick<Registry, "report">;
+  readonly #marks: Marks;
 
-  constructor(database: Database, registry: Pick<Registry, "report">) {
+  constructor(database: Database, marks: Marks) {
     this.#database = database;
-    this.#registry = registry;
+    this.#marks = marks;
   }
 
-  /** Writes a heartbeat to prove that the database is the primary, since a standby may be stale. */
+  /** Proves that the database is the primary, and has every change that this node has seen. */
   async catchUp(): Promise<void> {
-    await this.#registry.report();
+    await this.#marks.advance();
+    if (this.#marks.mayCollect) return;
+    throw new S3Error("ServiceUnavailable", { message: "The database awaits confirmation." });
   }
 
   async find(hashes: readonly string[]): Promise<ReadonlySet<string>> {
@@ -63,12 +65,8 @@ export class PostgresReferences implements References {
   ): Promise<void> {
     for (let count = Infinity; count >= BODY_PURGE_BATCH;) {
       const bodies = await retryConflicts(() =>
-        this.#database.transact([bindQuery(FORGOTTEN, BODY_PURGE_BATCH)], ([found]) => {
-          const rows = (found?.rows ?? [])
-            .map(({ body, blocks }) => ({
-              body,
-              blocks: unpackBlocks(blocks as Uint8Array | null),
-            }));
+        this.#database.transact([bindQuery(FORGOTTEN, BODY_PURGE_BATCH)], ([found = []]) => {
+          const rows = found.map((row) => ({ body: row["body"], blocks: blocksOf(row) }));
           const writes = rows.flatMap(({ body, blocks }) => [
             bindQuery(REMOVE_REFS, hashesOf(blocks), body),
             bindQuery(REMOVE_FORGOTTEN, body),

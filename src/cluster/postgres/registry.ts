@@ -13,6 +13,8 @@ import { type MemberKey, memberKey, type Members, nodeOf } from "../members/memb
 import type { BlockPlacement } from "../blocks/placement/placement.ts";
 import { Layout, type NodeStorage, steadyCapacity } from "../blocks/placement/layout.ts";
 
+export const HEARTBEAT_MS = 5_000;
+export const HEARTBEAT_MISSED_MS = 1.5 * HEARTBEAT_MS;
 const NODE_FULL_SHARE = 0.05; // a node is full when only this fraction of its disk is free
 /**
  * The suffix of `nodes.version` by which a node declares that it knows fair weights. A new column
@@ -48,7 +50,7 @@ const REPORT = statement(
       total_bytes = excluded.total_bytes, free_bytes = excluded.free_bytes, seen = excluded.seen`,
 );
 const LIST = statement(
-  `SELECT id, address, zone, version, total_bytes, free_bytes, is_removed, ${NOW} - seen AS silent FROM nodes ORDER BY id`,
+  `SELECT id, address, zone, version, total_bytes, free_bytes, is_removed, seen, ${NOW} - seen AS silent FROM nodes ORDER BY id`,
 );
 const REMOVE = statement("UPDATE nodes SET is_removed = true WHERE id = $1");
 const FORGET = statement(
@@ -64,6 +66,8 @@ export class Registry implements Members, BlockPlacement {
   /** The layout of the nodes that are neither removed nor silent for `goneAfterMs`. */
   #layout: Layout;
   #writable: ReadonlySet<MemberKey> = new Set();
+  /** The heartbeats at the first refresh, of the nodes that have not written one since. */
+  #unchanged: Map<unknown, unknown> | undefined;
 
   constructor(options: RegistryOptions) {
     this.#options = options;
@@ -99,9 +103,17 @@ export class Registry implements Members, BlockPlacement {
     return address;
   }
 
+  /** Returns whether a listed node has written a heartbeat since this process started. */
+  hasReported(id: NodeId): boolean {
+    return this.#unchanged?.has(id) === false;
+  }
+
   async refresh(): Promise<void> {
     const { database, terms, goneAfterMs } = this.#options;
-    this.#nodes = (await database.read(bindQuery(LIST))).map(registeredNode);
+    const rows = await database.read(bindQuery(LIST));
+    const unchanged = this.#unchanged ??= new Map(rows.map(({ id, seen }) => [id, seen]));
+    for (const { id, seen } of rows) if (unchanged.get(id) !== seen) unchanged.delete(id);
+    this.#nodes = rows.map(registeredNode);
     // A shorter limit would evict a running node between two of its heartbeats.
     const limitMs = Math.max(goneAfterMs, LIMITS.nodeUnreachableMs);
     const staying = this.#nodes.filter((node) => !node.isRemoved && node.silentMs < limitMs);
@@ -173,6 +185,20 @@ export class Registry implements Members, BlockPlacement {
     return this.#rankWritable(hash).slice(this.#options.terms.replicas);
   }
 
+  /**
+   * Implements `BlockPlacement.outsideOf`. A zone that is cut off from the others can still commit
+   * to the database, and must not acknowledge blocks that only it has. A missed heartbeat is the
+   * only evidence that the other zones have failed instead.
+   */
+  outsideOf(holders: readonly MemberKey[], hash: string): MemberKey[] {
+    const [zone, ...otherZones] = new Set(holders.map((member) => this.contactOf(member)?.zone));
+    if (!zone || otherZones.length > 0 || this.#options.terms.writeQuorum < 2) return [];
+    return this.#rankWritable(hash).filter((member) => {
+      const node = this.contactOf(member);
+      return node !== undefined && node.zone !== zone && node.silentMs < HEARTBEAT_MISSED_MS;
+    });
+  }
+
   /** Returns all other nodes, including removed ones, because any of them may have a block. */
   others(): MemberKey[] {
     const { self } = this;
@@ -191,7 +217,7 @@ export class Registry implements Members, BlockPlacement {
       .filter((member) => member !== this.self);
   }
 
-  contactOf(member: MemberKey): Contact | undefined {
+  contactOf(member: MemberKey): RegisteredNode | undefined {
     return this.#nodes.find(({ id }) => id === nodeOf(member));
   }
 

@@ -9,7 +9,7 @@ import { sleep, type Timers } from "../../base/async/timers.ts";
 import { joinAddress } from "./address.ts";
 import { encodeBeacon, findBeacon } from "./beacon_packet.ts";
 import type { SelfNode } from "./hello.ts";
-import { Multicast, type MulticastGroup } from "./multicast.ts";
+import { joinMulticast, type Multicast, type MulticastGroup } from "./multicast.ts";
 import type { ProofKey } from "./proof_key.ts";
 import type { LoopRecords } from "../../base/async/run_record.ts";
 
@@ -33,6 +33,8 @@ export interface BeaconOptions {
   readonly found: (address: string) => void;
   /** Receives each distinct send or receive error once. The beacon retries at every interval. */
   readonly onFault: (what: string, cause: unknown) => void;
+  /** Returns whether this node must neither announce itself nor find others. */
+  readonly isPaused?: () => boolean;
   readonly loops?: LoopRecords | undefined;
   /** The IPv4 multicast address. The port defaults to `BEACON_PORT`. */
   readonly group?: string | undefined;
@@ -98,7 +100,9 @@ export class Beacon implements AsyncDisposable {
     if (!this.#hasFailed) this.#reported.clear();
     this.#hasFailed = false;
     try {
-      this.#sockets = await Multicast.open(this.#group, this.#interfaces(), {
+      const only = this.#options.interfaceAddress;
+      const interfaces = only === undefined ? chooseInterfaces(Deno.networkInterfaces()) : [only];
+      this.#sockets = await joinMulticast(this.#group, interfaces, {
         onMessage: (bytes, source) => this.#receive(bytes, source),
         failed: (cause) => this.#report(cause),
       });
@@ -109,13 +113,8 @@ export class Beacon implements AsyncDisposable {
     await former?.[Symbol.asyncDispose]();
   }
 
-  #interfaces(): readonly string[] {
-    const { interfaceAddress } = this.#options;
-    if (interfaceAddress !== undefined) return [interfaceAddress];
-    return chooseInterfaces(Deno.networkInterfaces());
-  }
-
   #send(): void {
+    if (this.#options.isPaused?.()) return;
     const { self: { id, bootId, port }, key, timers } = this.#options;
     this.#sentMs = timers.elapsed();
     this.#sockets?.send((host) => encodeBeacon(key, { id, bootId, host, port }));
@@ -124,7 +123,7 @@ export class Beacon implements AsyncDisposable {
   #receive(bytes: Uint8Array, source: string): void {
     const { self, key, timers, found } = this.#options;
     const packet = findBeacon(key, bytes, source);
-    if (packet === undefined || this.#stop.signal.aborted) return;
+    if (packet === undefined || this.#stop.signal.aborted || this.#options.isPaused?.()) return;
     if (packet.id === self.id && packet.bootId === self.bootId) return;
     const address = joinAddress(packet.host, packet.port);
     const name = `${address} ${packet.bootId}`;

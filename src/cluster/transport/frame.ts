@@ -72,17 +72,13 @@ export function decodeFrame(bytes: Uint8Array<ArrayBuffer>): Frame {
 
 /** Throws PeerFault "malformed" unless the bytes are a JSON object in UTF-8. */
 export function decodeJson(bytes: Uint8Array): JsonObject {
-  const value = parse(bytes);
-  if (!isJsonObject(value)) throw malformed();
-  return value;
-}
-
-function parse(bytes: Uint8Array): unknown {
   try {
-    return JSON.parse(decoder.decode(bytes));
+    const value: unknown = JSON.parse(decoder.decode(bytes));
+    if (isJsonObject(value)) return value;
   } catch {
-    throw malformed();
+    // Reported below.
   }
+  throw malformed();
 }
 
 function malformed(): PeerFault {

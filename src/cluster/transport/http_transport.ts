@@ -18,7 +18,7 @@ import type { JsonObject } from "../../base/json.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import { CALL_PATH, HELLO_PATH, isAddress } from "./address.ts";
 import { abortable } from "@std/async/abortable";
-import { BlockClient } from "./block_client.ts";
+import { BlockClient, type BlockClientOptions } from "./block_client.ts";
 import { Deadline } from "./deadline.ts";
 import { openDirectClient } from "./direct_client.ts";
 import { decodeFrame, decodeJson, FRAME_BYTES_MAX, type SplitFrame } from "./frame.ts";
@@ -48,16 +48,13 @@ const PEER_HELLO_MS_MAX = 5_000;
 export const PEER_CALLS_IN_FLIGHT_MAX = 256;
 const PEER_CALLS_WAITING_MAX = 4096;
 
-export interface HttpTransportOptions {
+export interface HttpTransportOptions extends BlockClientOptions {
   readonly self: SelfNode;
   readonly key: ProofKey;
   readonly timers: Timers;
   readonly random: Random;
   /** The settings that must be equal on all nodes of the cluster. */
   readonly config: JsonObject;
-  readonly scheme: "http" | "https";
-  /** The PEM certificates to trust in addition to the default roots. */
-  readonly caCerts?: readonly string[] | undefined;
   /** Throws PeerError for an address that must not be contacted. */
   readonly checkAddress?: ((address: string) => void) | undefined;
 }
@@ -146,7 +143,7 @@ export class HttpTransport implements Transport, AsyncDisposable {
         if (reply !== "unknownSession") {
           return bodyHash === undefined ? reply : { ...reply, bodyHash };
         }
-        this.#forget(address, session);
+        if (this.#sessions.peek(address) === session) this.#sessions.delete(address);
         if (tries === TRIES) {
           throw new PeerError("failed", `${address} rejected a new session as unknown`);
         }
@@ -230,16 +227,10 @@ export class HttpTransport implements Transport, AsyncDisposable {
 
   /** Performs a handshake. Concurrent callers for the same address share one handshake. */
   #handshake(address: string): Promise<Session> {
-    const started = this.#hellos.get(address);
-    if (started !== undefined) return started;
-    const hello = this.#within(
-      address,
-      PEER_HELLO_MS_MAX,
-      (signal) => this.#hello(address, signal),
-    )
-      .finally(() => this.#hellos.delete(address));
-    this.#hellos.set(address, hello);
-    return hello;
+    const hello = (signal: AbortSignal) => this.#hello(address, signal);
+    const start = () =>
+      this.#within(address, PEER_HELLO_MS_MAX, hello).finally(() => this.#hellos.delete(address));
+    return this.#hellos.getOrInsertComputed(address, start);
   }
 
   async #hello(address: string, signal: AbortSignal): Promise<Session> {
@@ -259,10 +250,6 @@ export class HttpTransport implements Transport, AsyncDisposable {
     const session = { peer, bootId, token, endsMs: startedMs + tokenMs * 3 / 4, calls: 0 };
     this.#sessions.set(address, session);
     return session;
-  }
-
-  #forget(address: string, session: Session): void {
-    if (this.#sessions.peek(address) === session) this.#sessions.delete(address);
   }
 
   /** Sends a request and returns the authenticated response body. Throws PeerError. */

@@ -22,52 +22,36 @@ export interface MulticastListener {
  * A membership in a multicast group on several interfaces. Any number of processes on one machine
  * can join, and they receive each other's datagrams.
  */
-export class Multicast implements AsyncDisposable {
-  readonly #group: MulticastGroup;
-  readonly #receiver: Socket;
-  /**
-   * One socket per interface address, because a socket's interface must not change during a send.
-   */
-  readonly #senders: ReadonlyMap<string, Socket>;
-
-  private constructor(
-    group: MulticastGroup,
-    receiver: Socket,
-    senders: ReadonlyMap<string, Socket>,
-  ) {
-    this.#group = group;
-    this.#receiver = receiver;
-    this.#senders = senders;
-  }
-
-  /** Joins the group on each interface that allows it. Rejects if the port cannot be bound. */
-  static async open(
-    group: MulticastGroup,
-    interfaceAddresses: readonly string[],
-    listener: MulticastListener,
-  ): Promise<Multicast> {
-    const receiver = await openReceiver(group, listener);
-    const senders = new Map<string, Socket>();
-    for (const address of interfaceAddresses) {
-      try {
-        receiver.addMembership(group.address, address);
-        senders.set(address, await openSender(address, listener));
-      } catch (error) {
-        listener.failed(error);
-      }
-    }
-    return new Multicast(group, receiver, senders);
-  }
-
+export interface Multicast extends AsyncDisposable {
   /** Sends the datagram that `write` returns for each interface. Delivery is not guaranteed. */
-  send(write: (interfaceAddress: string) => Uint8Array): void {
-    const { address, port } = this.#group;
-    for (const [from, sender] of this.#senders) sender.send(write(from), port, address);
-  }
+  send(write: (interfaceAddress: string) => Uint8Array): void;
+}
 
-  async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all([this.#receiver, ...this.#senders.values()].map(close));
+/** Joins the group on each interface that allows it. Rejects if the port cannot be bound. */
+export async function joinMulticast(
+  group: MulticastGroup,
+  interfaceAddresses: readonly string[],
+  listener: MulticastListener,
+): Promise<Multicast> {
+  const receiver = await openReceiver(group, listener);
+  // Each interface has its own socket, because a socket's interface must not change during a send.
+  const senders = new Map<string, Socket>();
+  for (const address of interfaceAddresses) {
+    try {
+      receiver.addMembership(group.address, address);
+      senders.set(address, await openSender(address, listener));
+    } catch (error) {
+      listener.failed(error);
+    }
   }
+  return {
+    send(write) {
+      for (const [from, sender] of senders) sender.send(write(from), group.port, group.address);
+    },
+    async [Symbol.asyncDispose]() {
+      await Promise.all([receiver, ...senders.values()].map(close));
+    },
+  };
 }
 
 async function openReceiver(

@@ -29,7 +29,6 @@ import {
   type SelfNode,
   type Welcome,
 } from "./hello.ts";
-import { refusal } from "./outcome.ts";
 import type { ProofKey } from "./proof_key.ts";
 import { findBytes, type Incoming, PEER_READ_WHOLE_BYTES_MAX } from "./receive.ts";
 import { ReceiveMemory } from "./receive_memory.ts";
@@ -177,7 +176,8 @@ export class PeerEndpoint {
       undefined
     );
     if (reservation === undefined) {
-      return encodeOutcome(refusal(new PeerFault("busy", "too much data is being received")));
+      const message = "too much data is being received";
+      return encodeOutcome({ outcome: "refused", code: "busy", message });
     }
     using _reservation = reservation;
     const bytes = await findBytes(request, head.bodyBytes, deadline.signal);

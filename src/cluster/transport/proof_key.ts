@@ -17,6 +17,7 @@ export type ProofPurpose =
   | "token"
   | "link"
   | "linkKey"
+  | "fingerprint"
   | "beacon";
 
 // This label changes with the authenticated format, so that incompatible nodes fail authentication

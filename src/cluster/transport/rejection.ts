@@ -1,6 +1,6 @@
 /** Explains why a running peer rejects this node. Such a peer must not be treated as lost. */
 
-import { PeerError } from "./transport.ts";
+import { PeerError, PeerFault } from "./transport.ts";
 
 /**
  * A route that identifies nodes of protocol 1, because only they answer a GET of it with 404. They
@@ -14,6 +14,7 @@ const REJECTIONS: ReadonlySet<string | undefined> = new Set([
   "protocol",
   "config",
   "oneWay",
+  "diverged",
 ]);
 
 /** Returns the error for a node of protocol 1. */
@@ -33,5 +34,6 @@ export function isOtherNode(error: unknown): boolean {
 
 /** Returns the error's message if it shows that a running peer rejects this node. */
 export function findRejection(error: unknown): string | undefined {
-  return error instanceof PeerError && REJECTIONS.has(error.code) ? error.message : undefined;
+  const hasCode = error instanceof PeerError || error instanceof PeerFault;
+  return hasCode && REJECTIONS.has(error.code) ? error.message : undefined;
 }

@@ -10,6 +10,8 @@ export const RESOLUTION_MS = 45_000;
 const RESOLUTION_MS_MAX = 4 * 3_600_000;
 /** The kinds of past events. The status lists them for a while, and their end resolves nothing. */
 const EVENT_KINDS = ["mass-change"];
+/** The kinds that appear only after a wait of their own, and are announced immediately. */
+const CONFIRMED_KINDS = ["disk-hanging"];
 
 /** A problem that is present or was resolved recently. It is stored as JSON. */
 export interface TrackedProblem {
@@ -38,7 +40,8 @@ export function trackProblems(
   nowMs: number,
   isComplete: boolean,
 ): ProblemChanges {
-  const present = new Map(problems.map((one) => [identify(one), describeProblem(one)]));
+  const unexpected = problems.filter(({ isExpected }) => !isExpected);
+  const present = new Map(unexpected.map((one) => [identify(one), describeProblem(one)]));
   for (const { id, text, isPresent } of isComplete ? [] : tracked) {
     if (isPresent) present.set(id, text);
   }
@@ -60,7 +63,9 @@ export function trackProblems(
     if (isPresent !== problem.isPresent || nowMs < problem.sinceMs) problem.sinceMs = nowMs;
     problem.isPresent = isPresent;
     const lastedMs = nowMs - problem.sinceMs;
-    if (isPresent && !problem.isAnnounced && lastedMs >= APPEARANCE_MS) {
+    const isLasting = lastedMs >= APPEARANCE_MS ||
+      CONFIRMED_KINDS.includes(JSON.parse(problem.id)[0]);
+    if (isPresent && !problem.isAnnounced && isLasting) {
       Object.assign(problem, { text, isAnnounced: true, announcements: problem.announcements + 1 });
       appeared.push(text);
     } else if (!isPresent && problem.isAnnounced && lastedMs >= resolutionMsOf(problem)) {

@@ -1,8 +1,8 @@
 /** The interfaces that the source and the destination of an import implement. */
 
+import type { FolderEntry, Omission } from "../../store/folder_tree.ts";
 import type {
   Body,
-  BucketInfo,
   Checksum,
   DeleteMarker,
   KeyAddress,
@@ -10,7 +10,6 @@ import type {
   ObjectInfo,
   ObjectPart,
   ObjectStore,
-  OpenObject,
   VersionAddress,
 } from "../../store/object_store.ts";
 import type { Store } from "../../store/store.ts";
@@ -19,75 +18,15 @@ export const IMPORT_CONCURRENCY = 16;
 export const UNFINISHED_UPLOAD = "its unfinished multipart upload is not copied";
 
 /**
- * The destination of an import. Its errors abort the import, except for AccessDenied and errors
- * from reading a body, which affect only one version.
+ * Saves the content that writing or deleting this version would destroy, and returns its path.
+ * Throws ObjectProblem if the version must stay.
  */
-export interface ImportSink extends Pick<ObjectStore, "listBuckets" | "listVersions"> {
-  /** Creates the bucket, or updates an existing bucket to match `info`. Returns it as stored. */
-  createBucket(info: BucketInfo): Promise<BucketInfo | undefined>;
-  /**
-   * Compares a source version with the destination. An object is "missing" unless its ETag, size
-   * and timestamp match, and "changed" if only its tags, ACL or lock differ. A version is
-   * "outdated" if the destination keeps a newer object instead, "readOnly" if it is missing from a
-   * folder that only its owner changes, and "removed" if its file was deleted or renamed by hand.
-   */
-  compare(
-    version: ListedVersionEntry,
-  ): Promise<"missing" | "changed" | "same" | "outdated" | "readOnly" | "removed">;
-  /** Opens the copy of `info`, which yields ciphertext if the source does. */
-  open(info: ObjectInfo): Promise<OpenObject>;
-  /** Describes the existing copy of `info`. */
-  inspect(info: ObjectInfo): Promise<{
-    /** The result of `hashStateOf`, or NOT_HASHED if only reading the copy can confirm it. */
-    readonly hash: string;
-    readonly isCurrent: boolean;
-    /** Whether the stored headers and the user metadata equal those of `info`. */
-    readonly hasSameMetadata: boolean;
-  }>;
-  /**
-   * Applies the tags, ACL and lock of `info` to an existing object. Throws S3Error if the existing
-   * lock cannot be weakened.
-   */
-  updateObject(info: ObjectInfo): Promise<void>;
-  /** Deletes a version. Throws S3Error if the version is locked. */
-  delete(version: ListedVersionEntry): Promise<void>;
-  /**
-   * Stores an object with the ETag and timestamp of `info`. `parts` is set for a multipart object.
-   * The object becomes the current version, and replaces any version with its id.
-   * If reading the body fails, stores nothing and rethrows the error.
-   */
-  importObject(
-    info: ObjectInfo,
-    parts: readonly ObjectPart[] | undefined,
-    body: Body,
-    file?: FileAttributes,
-  ): Promise<void>;
-  /** Receives the versions of a key, oldest first, as described and as listed. */
-  prepareKey?(
-    versions: readonly ListedVersionEntry[],
-    listed: readonly ListedVersionEntry[],
-    source: ImportSource,
-  ): Promise<void>;
-  importMarker(marker: DeleteMarker): Promise<void>;
-  /**
-   * Saves the content that writing or deleting this version would destroy, and returns its path.
-   * Throws ObjectProblem if the version must stay. A destination that only ever holds a copy of
-   * the source, such as a backup, does not need this.
-   */
-  preserve?(target: VersionAddress, successor?: Successor): Promise<string | undefined>;
-}
+export type Preserve = (target: VersionAddress, next?: Successor) => Promise<string | undefined>;
 
 /** A verified object that is about to replace another one. */
 export interface Successor {
   readonly info: ObjectInfo;
   hasContentOf(old: ObjectInfo): Promise<boolean>;
-}
-
-/** A folder that is empty, or has its own permissions. */
-export interface Folder {
-  /** The prefix of its keys, which ends in a slash. */
-  readonly prefix: string;
-  readonly mode: number | undefined;
 }
 
 export type CopiedVersion =
@@ -99,18 +38,26 @@ export interface BucketFiles<Blob = unknown> {
   /** Returns the folder that is served as the bucket, if it has one. */
   findServed(bucket: string): { readonly isReadOnly: boolean; readonly path: string } | undefined;
   /** Returns the blob in a form that gives the key's file these attributes when it is committed. */
-  withAttributes(blob: Blob, target: KeyAddress, file: FileAttributes): Promise<Blob>;
+  withAttributes(
+    blob: Blob,
+    target: KeyAddress,
+    file: FileAttributes,
+    onUnset?: (reason: string) => void,
+  ): Promise<Blob>;
   /** Creates the folders that are missing. */
-  makeFolders(bucket: string, folders: readonly Folder[]): Promise<void>;
+  makeFolders(bucket: string, entries: readonly FolderEntry[]): Promise<Omission[]>;
   /** Gives the surviving files of one key their records, oldest first, unless they have any. */
   adopt(versions: readonly CopiedVersion[]): Promise<void>;
 }
 
 export interface ImportDestination {
   readonly store: Store<unknown>;
-  readonly sink: ImportSink;
+  /** Absent if the destination only ever holds a copy of the source, as a backup does. */
+  readonly preserve?: Preserve | undefined;
   /** The access to the files of a single server. Absent in a cluster. */
   readonly files?: BucketFiles | undefined;
+  /** Throws ObjectProblem if the key's file belongs in a directory that may not be changed. */
+  readonly requireWritable?: ((target: KeyAddress) => void) | undefined;
 }
 
 /** Opens the destination. A job checks its source first, so that a mistake creates nothing. */
@@ -156,6 +103,7 @@ export type Evidence =
 export interface FileAttributes {
   readonly mtimeMs: number;
   readonly mode: number | undefined;
+  readonly gid?: number | undefined;
 }
 
 export interface SourceObject extends Disposable {
@@ -175,9 +123,11 @@ export interface SourceObject extends Disposable {
 export interface ImportSource extends Pick<ObjectStore, "listBuckets"> {
   /** Yields all versions of each key, newest first. The keys may come in any order. */
   listKeys(bucket: string): AsyncIterable<readonly ListedVersionEntry[]>;
-  /** Completes a listed object, if listings lack metadata. `open` then receives the result. */
+  /** Completes a listed object, if listings lack metadata. */
   describe?(listed: ObjectInfo): Promise<ObjectInfo>;
-  /** Opens an object. Should be cheap, because the body of a present object may not be read. */
+  /**
+   * Opens a listed object, with its full metadata. The body of a present object may not be read.
+   */
   open(target: VersionAddress): Promise<SourceObject>;
   /**
    * Looks up a version or delete marker without relying on `listKeys`. The import deletes only what

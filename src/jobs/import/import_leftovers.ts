@@ -8,17 +8,18 @@ import { versionIdOf } from "../../store/version_id.ts";
 type Listing = AsyncIterable<readonly ListedVersionEntry[]>;
 
 /**
- * Yields every version of `sink`, and whether one pass over both listings matched it in `source`.
- * A version that only `sink` has is never matched. If `source` is unordered or incomplete, other
- * versions are unmatched too, so the caller must confirm each one with the source.
+ * Yields every version of `destination`, and whether one pass over both listings matched it in
+ * `source`. A version that only `destination` has is never matched. If `source` is unordered or
+ * incomplete, other versions are unmatched too, so the caller must confirm each one with the
+ * source.
  */
 export async function* matchListings(
   source: Listing,
-  sink: Listing,
+  destination: Listing,
 ): AsyncGenerator<{ version: ListedVersionEntry; isMatched: boolean }> {
   const wanted = source[Symbol.asyncIterator]();
   let next = await wanted.next();
-  for await (const versions of sink) {
+  for await (const versions of destination) {
     const key = keyOf(versions);
     while (!next.done && compareUtf8(keyOf(next.value), key) < 0) next = await wanted.next();
     const inSource = next.done || keyOf(next.value) !== key ? [] : next.value;

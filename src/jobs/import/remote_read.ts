@@ -74,10 +74,17 @@ export async function* download(
     using response = await unlessStatus([404, 412], remote.client.open(request));
     if (response === undefined) throw new Error("it changed during the import");
     const before = offset;
+    // A server may ignore the range and send the whole object (RFC 9110, section 14.2).
+    const isRange = response.status === 206 ||
+      Number(response.headers["content-length"]) === end - offset;
+    let position = isRange ? offset : 0;
     try {
       for await (const chunk of response.body) {
-        offset += chunk.length;
-        yield chunk;
+        const wanted = chunk.subarray(offset - position, end < size ? end - position : undefined);
+        position += chunk.length;
+        offset += wanted.length;
+        if (wanted.length > 0) yield wanted;
+        if (position > end) return;
       }
       return;
     } catch (error) {

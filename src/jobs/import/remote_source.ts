@@ -2,20 +2,13 @@
 
 import { UNPROVEN } from "../../store/etag_hash.ts";
 import { checkKey } from "../../store/names.ts";
-import type * as api from "../../store/object_store.ts";
 import { NULL_VERSION } from "../../store/version_id.ts";
 import { ARCHIVED, isOffline } from "../remote/archived.ts";
 import { HASH_HEADER } from "../remote/marker.ts";
 import { DESCRIBE_HEADERS, type RemoteBucket } from "../remote/remote_bucket.ts";
 import { findTransportError, unlessStatus } from "../remote/remote_error.ts";
 import { ENCRYPTION_HEADER, parseRemoteObject } from "../remote/remote_object.ts";
-import {
-  type ImportDestination,
-  type ImportSource,
-  type SourceObject,
-  Unsupported,
-} from "./import_contract.ts";
-import { type ImportRun, importStore, type ImportTotals } from "./import_store.ts";
+import { type ImportSource, type SourceObject, Unsupported } from "./import_contract.ts";
 import { RemoteAttributes } from "./remote_attributes.ts";
 import {
   evidenceOf,
@@ -32,6 +25,8 @@ import {
   listVersioned,
   type RemoteVersion,
 } from "./remote_versions.ts";
+import type { Store } from "../../store/store.ts";
+import type * as api from "../../store/object_store.ts";
 
 export type RemoteSettings = Pick<
   api.BucketInfo,
@@ -44,9 +39,6 @@ export interface SourceBucket {
   readonly remote: RemoteBucket;
   readonly attributes: RemoteAttributes;
 }
-
-/** Returns the metadata of a version in the destination, if it is there. */
-export type FindCopy = (target: api.VersionAddress) => Promise<api.ObjectMeta | undefined>;
 
 export const NO_META: api.ObjectMeta = { headers: {}, user: {}, tags: {}, acl: "private" };
 
@@ -62,34 +54,18 @@ export function sourceBucket(
   return { remote, attributes, info: { ...fresh, acl: "private", ...found } };
 }
 
-/** Imports the buckets, and enters the attributes that could not be read in the account. */
-export async function importBuckets(
-  buckets: readonly SourceBucket[],
-  { store, sink }: ImportDestination,
-  run: ImportRun,
-): Promise<ImportTotals> {
-  const source = new RemoteSource(buckets, async (version) => {
-    const copy = await store.index.find(version);
-    return copy?.kind === "object" ? copy.info.meta : undefined;
-  });
-  const totals = await importStore(source, sink, run);
-  for (const { info, attributes } of buckets) attributes.enterOmissions(run.account, info.name);
-  return totals;
-}
-
-class RemoteSource implements ImportSource {
+export class RemoteSource implements ImportSource {
   readonly #buckets: ReadonlyMap<string, SourceBucket>;
-  readonly #findCopy: FindCopy;
+  readonly #store: Store<unknown> | undefined;
   /** Whether each versioned bucket is listed in key order. */
   readonly #isOrdered = new Map<string, boolean>();
-  /** The server's side of the objects that `listKeys` has returned. */
-  readonly #places = new WeakMap<api.VersionAddress, RemotePlace>();
-  /** The objects that `describe` has returned. */
-  readonly #objects = new WeakMap<api.VersionAddress, SourceObject>();
+  /** The functions that describe the listed objects. Each sends its requests only once. */
+  readonly #openers = new WeakMap<api.VersionAddress, () => Promise<SourceObject>>();
 
-  constructor(buckets: readonly SourceBucket[], findCopy: FindCopy) {
+  /** `store` is the destination, which keeps the attributes that may not be read. */
+  constructor(buckets: readonly SourceBucket[], store?: Store<unknown>) {
     this.#buckets = new Map(buckets.map((bucket) => [bucket.info.name, bucket]));
-    this.#findCopy = findCopy;
+    this.#store = store;
   }
 
   listBuckets(): Promise<readonly api.BucketInfo[]> {
@@ -106,7 +82,7 @@ class RemoteSource implements ImportSource {
       keys = listVersioned(remote, isOrdered);
     }
     for await (const versions of keys) {
-      yield versions.map((version) => this.#entryOf(bucket, remote, version));
+      yield versions.map((version) => this.#entryOf(bucket, version));
     }
   }
 
@@ -117,19 +93,14 @@ class RemoteSource implements ImportSource {
   }
 
   async describe(listed: api.ObjectInfo): Promise<api.ObjectInfo> {
-    const place = required(this.#places.get(listed));
-    const { attributes } = required(this.#buckets.get(listed.bucket));
-    const object = await describeRemote(place, listed, attributes, () => this.#findCopy(listed));
-    this.#objects.set(object.info, object);
-    return object.info;
+    return (await this.open(listed)).info;
   }
 
-  /** Opens an object that `describe` has returned. The request is sent when the body is read. */
-  open(target: api.VersionAddress): Promise<SourceObject> {
-    return Promise.resolve(required(this.#objects.get(target)));
+  open(listed: api.VersionAddress): Promise<SourceObject> {
+    return required(this.#openers.get(listed))();
   }
 
-  #entryOf(bucket: string, remote: RemoteBucket, version: RemoteVersion): api.ListedVersionEntry {
+  #entryOf(bucket: string, version: RemoteVersion): api.ListedVersionEntry {
     const { key, size, isLatest, modifiedMs, versionId, remoteId } = version;
     const common = { bucket, key, modifiedMs };
     if (version.isMarker) {
@@ -140,7 +111,17 @@ class RemoteSource implements ImportSource {
       };
     }
     const object = { ...common, versionId, size, etag: "", meta: NO_META, partCount: undefined };
-    this.#places.set(object, { remote, key, versionId: remoteId });
+    const { remote, attributes } = required(this.#buckets.get(bucket));
+    const findCopy = async (): Promise<api.ObjectMeta | undefined> => {
+      const copy = await this.#store?.index.find(object);
+      return copy?.kind === "object" ? copy.info.meta : undefined;
+    };
+    const place = { remote, key, versionId: remoteId };
+    let opening: Promise<SourceObject> | undefined;
+    this.#openers.set(
+      object,
+      () => opening ??= describeRemote(place, object, attributes, findCopy),
+    );
     return { kind: "object", isLatest, object };
   }
 }
@@ -198,7 +179,7 @@ export async function describeRemote(
   return { info, parts, evidence, body, [Symbol.dispose]() {} };
 }
 
-export function required<T>(found: T | undefined): T {
+function required<T>(found: T | undefined): T {
   if (found === undefined) throw new TypeError("the item is not from this source");
   return found;
 }

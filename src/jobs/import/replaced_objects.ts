@@ -28,11 +28,10 @@ export class ReplacedObjects {
   constructor(store: Store<unknown>, dataDir: string, files?: Pick<Integrity, "keepAside">) {
     this.#store = store;
     this.#files = files;
-    const time = new Date().toISOString().replaceAll(":", "");
-    this.#folder = `${dataDir}/.replaced/${time}-${crypto.randomUUID().slice(0, 8)}`;
+    this.#folder = `${dataDir}/.replaced/${stampOf(Date.now())}-${crypto.randomUUID().slice(0, 8)}`;
   }
 
-  /** Implements `ImportSink.preserve`. */
+  /** Implements `Preserve`. */
   async preserve(target: VersionAddress, successor?: Successor): Promise<string | undefined> {
     const old = await this.#findReplaced(target);
     if (old === undefined) return undefined;
@@ -62,8 +61,7 @@ export class ReplacedObjects {
   /** Durably saves the stored bytes, and the record with the key and the metadata next to them. */
   async #save(object: StoredObject<unknown>): Promise<string> {
     const { info } = object;
-    const name = `${info.bucket}/${info.key}`.replace(/[^\w.-]/g, "_").slice(-NAME_LENGTH_MAX);
-    const path = `${this.#folder}/${++this.#count}-${name}`;
+    const path = `${this.#folder}/${++this.#count}-${fileNameOf(`${info.bucket}/${info.key}`)}`;
     await Deno.mkdir(this.#folder, { recursive: true, mode: PRIVATE_FOLDER });
     try {
       await (this.#files?.keepAside(object, () => path) ?? this.#download(info, path));
@@ -85,6 +83,26 @@ export class ReplacedObjects {
     using file = diskFiles.create(path);
     for await (const chunk of digested(object.body(), undefined)) await file.write(chunk);
   }
+}
+
+/** Returns a lookup of the first content that was saved for a `BUCKET/KEY` after that time. */
+export function indexReplaced(dataDir: string, atMs: number): (name: string) => string | undefined {
+  const list = (path: string) => diskFiles.readDirectorySync(path).map(({ name }) => name).sort();
+  const [root, paths] = [`${dataDir}/.replaced`, new Map<string, string>()];
+  for (const run of list(root).filter((it) => /^\d.*Z-\w{8}$/.test(it) && it > stampOf(atMs))) {
+    for (const file of list(`${root}/${run}`)) {
+      paths.getOrInsert(file.replace(/^\d+-/, ""), `${root}/${run}/${file}`);
+    }
+  }
+  return (name) => paths.get(fileNameOf(name));
+}
+
+function fileNameOf(name: string): string {
+  return name.replace(/[^\w.-]/g, "_").slice(-NAME_LENGTH_MAX);
+}
+
+function stampOf(ms: number): string {
+  return new Date(ms).toISOString().replaceAll(":", "");
 }
 
 /**

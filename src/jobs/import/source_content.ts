@@ -54,6 +54,23 @@ export class ContentCheck {
     if (!isIntact) throw new ObjectProblem("its content is corrupt");
   }
 
+  /** The reason why the bytes that were read are not verified. */
+  get doubt(): string | undefined {
+    const { evidence } = this.#object;
+    if (evidence.kind !== "none" || this.hash === undefined) return undefined;
+    return this.hash === evidence.candidate?.hash ? undefined : evidence.reason;
+  }
+
+  /** Passes the source's own bytes. Without evidence, a second transfer may have to agree. */
+  async *transfer(): Body {
+    const object = this.#object;
+    yield* this.pass(() => object.body());
+    const readAgain = this.doubt && object.evidence.kind === "none" && object.evidence.readAgain;
+    if (readAgain && this.hash !== await new ContentCheck(object).drain(readAgain)) {
+      throw new ObjectProblem("two transfers of its content differ: run the command again");
+    }
+  }
+
   /** Works like `pass`, but discards the bytes and returns their hash. */
   async drain(open: () => Body | Uint8Array): Promise<string | undefined> {
     for await (const _chunk of this.pass(open));
@@ -71,6 +88,12 @@ export function findExpected({ evidence }: SourceObject): ExpectedHash | undefin
  */
 export function fileOf({ file, info }: SourceObject): FileAttributes {
   return file ?? { mtimeMs: info.modifiedMs, mode: undefined };
+}
+
+/** Returns whether the work on other versions can continue. A lock causes AccessDenied. */
+export function concernsOneVersion(error: unknown): error is Error {
+  return error instanceof ObjectProblem || error instanceof Unsupported ||
+    (error instanceof S3Error && error.code === "AccessDenied");
 }
 
 /** Converts a failure to read from the source into an ObjectProblem. */

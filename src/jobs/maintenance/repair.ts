@@ -17,10 +17,10 @@ import { dropEntry } from "../../store/cache_entries.ts";
 import type { Pass } from "../scheduler.ts";
 import type { StoredObject } from "../../store/model.ts";
 import type { KeyAddress, ObjectInfo } from "../../store/object_store.ts";
-import type { Sites } from "../replication/sites.ts";
 import type { Store } from "../../store/store.ts";
 import type { CheckWatch } from "./check.ts";
 import {
+  BLOCK_UNREACHABLE,
   DAMAGED_OBJECTS_NAMED_MAX,
   type DamagedObject,
   describeObject,
@@ -37,7 +37,12 @@ const UNDECIDED = "its file is in a served folder, and only zs3 repair replaces 
 export interface RepairOptions {
   readonly store: Store<unknown>;
   readonly integrity: Integrity;
-  readonly sites: Pick<Sites, "openCopies">;
+  /** Replaces the bytes from the nearest intact copy, and returns its URL. Throws if none is. */
+  readonly repairFromCopies: (
+    damaged: ObjectInfo,
+    keepAside: () => Promise<void>,
+    signal?: AbortSignal,
+  ) => Promise<string>;
   readonly dataDir: string;
   readonly createPace: (signal: AbortSignal) => CheckWatch["pace"];
   readonly timers: Timers;
@@ -147,9 +152,12 @@ export class Repair {
       const file = this.#options.integrity.servedFiles?.find(entry);
       if (file !== undefined) return undecidedFile(entry, file);
       const failure = this.#failures.get(entry)?.message;
+      const advice = entry.reason === BLOCK_UNREACHABLE
+        ? "Bring back every disk and node that is out of service. If they are lost, upload it again"
+        : "Upload it again from a backup, or delete it";
       const remedy = failure === undefined
         ? "A repair is pending"
-        : `It cannot be repaired, because ${failure}. Upload it again from a backup, or delete it`;
+        : `It cannot be repaired, because ${failure}. ${advice}`;
       const subject = describeObject(entry);
       return {
         kind: "object-damaged",
@@ -222,39 +230,15 @@ export class Repair {
     }
   }
 
-  /**
-   * Returns the address of the target whose copy had the recorded hash. Throws if there is none.
-   */
   async #repairFromCopy(object: StoredObject<unknown>, signal?: AbortSignal): Promise<string> {
-    const { store, integrity, sites } = this.#options;
+    const { store, integrity, repairFromCopies } = this.#options;
     const { info } = object;
-    const copies = await sites.openCopies(info, signal);
-    if (copies.length === 0) throw new Error("it has no replication target");
-    using cleanup = new DisposableStack();
-    for (const copy of copies) cleanup.use(copy);
-    await this.#requireCurrent(info);
-    const keepAside = () => integrity.keepAside(object, () => this.#createAsidePath(info));
-    const failures: string[] = [];
-    for (const copy of copies) {
-      try {
-        await copy.read(
-          info,
-          (body, isStored) => store.replaceBytes(info, body, keepAside, isStored),
-        );
-        return copy.url;
-      } catch (error) {
-        failures.push(`the copy at ${copy.url} cannot be used (${messageOf(error)})`);
-      }
-    }
-    throw new Error(failures.join(", and "));
-  }
-
-  async #requireCurrent(info: ObjectInfo): Promise<void> {
-    const { bucket, key } = info;
-    const current = await this.#options.store.index.find({ bucket, key });
+    const current = await store.index.find({ bucket: info.bucket, key: info.key });
     if (current?.kind !== "object" || identify(current.info) !== identify(info)) {
       throw new Error("only the current version is read from a replication target");
     }
+    const keepAside = () => integrity.keepAside(object, () => this.#createAsidePath(info));
+    return await repairFromCopies(info, keepAside, signal);
   }
 
   /** Returns the damaged version, or undefined if it no longer exists. */

@@ -16,6 +16,7 @@ import type { CacheState } from "./cache_state.ts";
 import type { Evictable } from "./disk_room.ts";
 import { Eviction, type EvictionOptions, type Goal, type Skipped } from "./eviction.ts";
 import { loadReadTimes } from "./read_times.ts";
+import type { Listing } from "./saved_listings.ts";
 import { UseTable } from "./use_table.ts";
 
 /** The share of the quota that eviction keeps free, rounded down to whole mebibytes. */
@@ -61,7 +62,7 @@ export class Cache implements Evictable, Disposable {
   #revision = 0;
   #scan: CacheScan | undefined;
   #scanning: Promise<void> | undefined;
-  #scanDueMs = -Infinity;
+  #lastScan = { endedMs: -Infinity, tookMs: 0 };
   #firstScan: Promise<unknown> | undefined;
   /** The batch that makes room. It resolves to its revision if it found nothing to evict. */
   #batch: Promise<number | undefined> | undefined;
@@ -91,6 +92,19 @@ export class Cache implements Evictable, Disposable {
   /** The reason why writes are refused until objects are replicated. */
   get refusal(): string | undefined {
     return this.#refused?.reason;
+  }
+
+  get listing(): Listing {
+    // A table that has lost changes must not be resumed.
+    const tookMs = this.table.totals.isCounted ? this.#lastScan.tookMs : 0;
+    return { ...this.#lastScan, tookMs, bytes: this.bytes };
+  }
+
+  /** Lists the bucket, unless the listing from before a restart still applies. */
+  start(resumed: Listing | undefined): Promise<void> {
+    if (resumed === undefined || !this.table.totals.isCounted) return this.scan();
+    this.#lastScan = resumed;
+    return this.#countUploads();
   }
 
   describe(): CacheState {
@@ -123,7 +137,11 @@ export class Cache implements Evictable, Disposable {
   }
 
   async reserve(bytes: number): Promise<Reservation> {
-    if (!this.table.totals.isCounted) await (this.#firstScan ??= this.#awaitFirstScan());
+    if (!this.table.totals.isCounted) {
+      // The job repeats a listing that has failed, and reports the error.
+      const scan = () => this.scan().catch(() => {});
+      await (this.#firstScan ??= waitAtMost(this.#options.timers, FIRST_SCAN_WAIT_MS, scan()));
+    }
     // In a cache that is above its quota, a write waits only until it has made room for itself.
     await this.#take(bytes, Math.max(this.quota.bytes, this.bytes));
     if (this.#needsTrim()) this.#options.runInBackground(() => this.#trim());
@@ -155,8 +173,9 @@ export class Cache implements Evictable, Disposable {
   /** Lists the bucket if that is due, and retries a refused write, which may end the refusal. */
   async refresh(): Promise<void> {
     const { timers, search } = this.#options;
+    const dueMs = this.#lastScan.endedMs + SCAN_SHARE * this.#lastScan.tookMs;
     if (!this.table.totals.isCounted) await this.scan();
-    else if (this.#scanDueMs < timers.elapsed()) await search(() => this.scan());
+    else if (dueMs < timers.elapsed()) await search(() => this.scan());
     else if (this.#uploads.size > 0) await this.#countUploads(); // Another node may end an upload.
     if (this.#refused === undefined) return;
     const bytes = Math.min(this.#refused.bytes, this.quota.bytes);
@@ -205,12 +224,7 @@ export class Cache implements Evictable, Disposable {
     this.#scan = new CacheScan({ ...this.#options, table: this.table, savedReads, signal });
     await this.#scan.run();
     if (savedReads !== undefined) await Deno.remove(savedReadsPath);
-    this.#scanDueMs = startMs + SCAN_SHARE * (timers.elapsed() - startMs);
-  }
-
-  async #awaitFirstScan(): Promise<void> {
-    // The job repeats a listing that has failed, and reports the error.
-    await waitAtMost(this.#options.timers, FIRST_SCAN_WAIT_MS, this.scan().catch(() => {}));
+    this.#lastScan = { endedMs: timers.elapsed(), tookMs: timers.elapsed() - startMs };
   }
 
   async #countUploads(): Promise<void> {
@@ -269,7 +283,7 @@ export class Cache implements Evictable, Disposable {
       (skipped === undefined && this.table.totals.bytes > 0);
     if (mayWait && (isCopying || (isStale && dueInMs <= SKIPPED_WAIT_MS))) {
       await sleep(timers, isCopying ? ROOM_POLL_MS : Math.max(0, dueInMs));
-      if (this.#eviction.skipped === skipped) this.#eviction.retrySkipped();
+      if (this.#eviction.skipped === skipped) this.#eviction.skipped = undefined;
     } else if (mayWait && isBusy) await sleep(timers, ROOM_POLL_MS);
     else {
       this.#refused = skipped?.held ? { bytes, reason: explainHold(skipped) } : undefined;

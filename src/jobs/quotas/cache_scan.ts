@@ -77,9 +77,6 @@ export class CacheScan {
   }
 
   #correct(key: string, found: Use | undefined): void {
-    const { table } = this.#options;
-    if (this.#changed.some((keys) => keys.has(key))) return;
-    const usedMs = table.find(key)?.usedMs ?? -Infinity;
-    table.set(key, found && { ...found, usedMs: Math.max(found.usedMs, usedMs) });
+    if (!this.#changed.some((keys) => keys.has(key))) this.#options.table.set(key, found);
   }
 }

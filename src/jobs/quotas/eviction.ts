@@ -14,7 +14,11 @@ import { findObject } from "../../store/find_object.ts";
 import type { ListedVersionEntry, ObjectStore } from "../../store/object_store.ts";
 import { findQuota, type Quota } from "../../store/quota.ts";
 import { NULL_VERSION } from "../../store/version_id.ts";
-import { BEING_COPIED, COPY_CHECK_BATCH, type CopyGuard } from "../replication/copy_guard.ts";
+import {
+  BEING_COPIED,
+  COPY_CHECK_BATCH,
+  type CopyGuard,
+} from "../replication/verify/copy_guard.ts";
 import { sizeOf } from "./bucket_size.ts";
 import type { PeerUses } from "./cache_peers.ts";
 import type { Use } from "./use_file.ts";
@@ -92,30 +96,22 @@ export class Eviction {
   };
   /** Whether a node did not report its reads for the latest batch. */
   lacksPeerUses = false;
+  /** The skipped keys. Clearing this makes the next batch begin with them. */
+  skipped: Skipped | undefined;
   readonly #options: EvictionOptions;
   readonly #turn = new Semaphore(1);
-  #skipped: Skipped | undefined;
 
   constructor(options: EvictionOptions) {
     this.#options = options;
-  }
-
-  get skipped(): Readonly<Skipped> | undefined {
-    return this.#skipped;
-  }
-
-  /** Makes the next batch begin with the skipped keys. */
-  retrySkipped(): void {
-    this.#skipped = undefined;
   }
 
   /** Runs one batch. Returns false if the goal is not reached and no key is left to examine. */
   async runBatch(goal: Goal): Promise<boolean> {
     using _turn = await this.#turn.acquire(1);
     const { table, timers } = this.#options;
-    const { retryAtMs = 0, startMs = 0 } = this.#skipped ?? {};
+    const { retryAtMs = 0, startMs = 0 } = this.skipped ?? {};
     if (timers.elapsed() >= Math.max(retryAtMs, startMs + (goal.retryMs ?? SKIPPED_RETRY_MS_MIN))) {
-      this.retrySkipped();
+      this.skipped = undefined;
     }
     for (let examined = 0; examined < EVICTION_BATCH && goal.findBytes() > 0;) {
       await table.flush();
@@ -129,10 +125,10 @@ export class Eviction {
 
   /** Lists the oldest keys that reach the goal, and as many more as have been skipped. */
   #select({ findBytes, expiresBeforeMs = Infinity }: Goal): Use[] {
-    let [bytes, spare] = [findBytes(), this.#skipped?.keys ?? 0];
+    let [bytes, spare] = [findBytes(), this.skipped?.keys ?? 0];
     const limit = Math.min(EVICTION_BATCH + spare, COPY_CHECK_BATCH);
     const selected: Use[] = [];
-    for (const use of this.#options.table.oldest(this.#skipped?.last).take(limit)) {
+    for (const use of this.#options.table.oldest(this.skipped?.last).take(limit)) {
       if (use.usedMs >= expiresBeforeMs || (bytes <= 0 && spare-- <= 0)) break;
       selected.push(use);
       bytes -= use.bytes;
@@ -262,7 +258,7 @@ export class Eviction {
   #skip(kept: readonly Kept[], startMs: number): void {
     const last = kept.at(-1)?.use;
     if (last === undefined) return;
-    const skipped = this.#skipped ??= { last, startMs, retryAtMs: startMs, keys: 0, held: 0 };
+    const skipped = this.skipped ??= { last, startMs, retryAtMs: startMs, keys: 0, held: 0 };
     skipped.last = last;
     skipped.keys += kept.length;
     skipped.retryAtMs += SKIPPED_RETRY_SHARE * (this.#options.timers.elapsed() - startMs);

@@ -13,6 +13,7 @@ import type { FileSearch } from "../../store/key_index.ts";
 import type { ObjectStore } from "../../store/object_store.ts";
 import type { Quota, Reservation } from "../../store/quota.ts";
 import { measureUploads, quotaExceeded, sizeOf } from "./bucket_size.ts";
+import type { Listing } from "./saved_listings.ts";
 
 /** The minimum interval between counts, as a multiple of their duration. */
 const QUOTA_COUNT_SHARE = 20;
@@ -30,19 +31,27 @@ export interface HardQuotaOptions {
 export class HardQuota {
   readonly #options: HardQuotaOptions;
   /** The bytes found by the last count, less those freed since. */
-  #counted = 0;
+  #counted: number;
   /** The bytes written since the last count began. */
   #written = 0;
   /** The bytes reserved by writes in flight. */
   #reserved = 0;
   #isCounting = false;
-  #countedAt = -Infinity;
-  #tookMs = 0;
+  #countedAt: number;
+  #tookMs: number;
   /** The count that a writer has started. Other writers that need space wait for it. */
   #working: Promise<unknown> | undefined;
 
-  constructor(options: HardQuotaOptions) {
+  constructor(options: HardQuotaOptions, resumed: Listing | undefined) {
     this.#options = options;
+    this.#counted = resumed?.bytes ?? 0;
+    this.#countedAt = resumed?.endedMs ?? -Infinity;
+    this.#tookMs = resumed?.tookMs ?? 0;
+  }
+
+  get listing(): Listing {
+    const bytes = this.#counted + this.#written + this.#reserved;
+    return { endedMs: this.#countedAt, tookMs: this.#tookMs, bytes };
   }
 
   async reserve(quota: Quota, bytes: number): Promise<Reservation> {

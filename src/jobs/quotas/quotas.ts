@@ -3,6 +3,7 @@
 import { type Background, storeBackground } from "../../base/async/background.ts";
 import { allSettled } from "../../base/async/concurrency.ts";
 import { diskFiles } from "../../base/disk/files.ts";
+import { removeDatabase } from "../../base/disk/rebuildable_database.ts";
 import type { Log } from "../../base/log.ts";
 import { formatBytes } from "../../base/quantities.ts";
 import type { Problem } from "../../base/problem.ts";
@@ -22,7 +23,7 @@ import { CachePeers, type CachePeersOptions, encodeUses } from "./cache_peers.ts
 import type { CacheState } from "./cache_state.ts";
 import type { DiskRoom } from "./disk_room.ts";
 import { HardQuota } from "./hard_quota.ts";
-import { removeUseFile } from "./use_file.ts";
+import { type Listing, saveListings, takeListings } from "./saved_listings.ts";
 
 /** Ends the file name of a cache's table. No bucket name contains an at sign. */
 const TABLE_SUFFIX = "@uses.db";
@@ -34,6 +35,8 @@ export interface QuotasOptions
   /** The directory of the caches' tables. It is created on demand. */
   readonly folder: string;
   readonly room?: DiskRoom | undefined;
+  /** Whether listings outlast a restart. The files of a single server can change meanwhile. */
+  readonly isCluster?: boolean;
 }
 
 export class Quotas implements QuotaTracker, AsyncDisposable {
@@ -44,10 +47,13 @@ export class Quotas implements QuotaTracker, AsyncDisposable {
   readonly #caches = new Map<string, Cache>();
   /** The state of each cache at the last run, so that only changes are logged. */
   readonly #logged = new WeakMap<Cache, CacheState & { readonly quota: Quota }>();
+  /** The listings from before the restart, until the first run has ended. */
+  readonly #resumed: Map<string, Listing>;
   #isFirstRun = true;
 
   constructor(options: QuotasOptions) {
     this.#options = options;
+    this.#resumed = options.isCluster ? takeListings(options.folder, options.timers) : new Map();
     this.#background = storeBackground(options.timers, options.log);
     this.#peers = new CachePeers(options, (what, work) => this.#background.run(what, work));
     if (options.room !== undefined) options.room.listCaches = () => [...this.#caches.values()];
@@ -107,6 +113,7 @@ export class Quotas implements QuotaTracker, AsyncDisposable {
       if (quotas.get(name)?.whenFull === "refuse") await this.#openHardQuota(name).refresh();
       else await this.#caches.get(name)?.refresh();
     });
+    this.#resumed.clear();
   }
 
   /** Saves the last uses, expires unused objects, and applies lowered quotas. */
@@ -121,6 +128,14 @@ export class Quotas implements QuotaTracker, AsyncDisposable {
     this.#closeCaches();
     await this.#background[Symbol.asyncDispose]();
     this.#peers[Symbol.dispose](); // The last evictions may have started its timer.
+    const { isCluster, folder, timers, log } = this.#options;
+    const listings = [...this.#hardQuotas, ...this.#caches]
+      .map(([bucket, { listing }]) => [bucket, listing] as const);
+    try {
+      if (isCluster) saveListings(folder, timers, listings);
+    } catch (error) {
+      log.notice(`the buckets with a quota will be listed again at the next start: ${error}`);
+    }
   }
 
   async reserve(bucket: string, quota: Quota, bytes: number): Promise<Reservation> {
@@ -150,6 +165,7 @@ export class Quotas implements QuotaTracker, AsyncDisposable {
   }
 
   noteBucketDeleted(bucket: string): void {
+    this.#resumed.delete(bucket);
     this.#hardQuotas.delete(bucket);
     if (this.#caches.has(bucket)) this.#drop(bucket);
   }
@@ -178,7 +194,7 @@ export class Quotas implements QuotaTracker, AsyncDisposable {
     cache.noteQuota(quota);
     if (known !== undefined) return cache;
     this.#caches.set(bucket, cache);
-    this.#background.run("listing a cache", () => cache.scan());
+    this.#background.run("listing a cache", () => cache.start(this.#resumed.get(bucket)));
     return cache;
   }
 
@@ -201,7 +217,11 @@ export class Quotas implements QuotaTracker, AsyncDisposable {
   #openHardQuota(bucket: string): HardQuota {
     return this.#hardQuotas.getOrInsertComputed(
       bucket,
-      () => new HardQuota({ ...this.#options, bucket, search: this.#openSearch(bucket) }),
+      () =>
+        new HardQuota(
+          { ...this.#options, bucket, search: this.#openSearch(bucket) },
+          this.#resumed.get(bucket),
+        ),
     );
   }
 
@@ -221,7 +241,7 @@ export class Quotas implements QuotaTracker, AsyncDisposable {
   #drop(bucket: string): void {
     this.#caches.get(bucket)?.[Symbol.dispose]();
     this.#caches.delete(bucket);
-    removeUseFile(`${this.#options.folder}/${bucket}${TABLE_SUFFIX}`);
+    removeDatabase(`${this.#options.folder}/${bucket}${TABLE_SUFFIX}`);
   }
 
   /** Ends the listings and evictions of a job at shutdown, which would otherwise wait for them. */

@@ -10,6 +10,7 @@ import { type Database, migrate, openDatabase } from "../../base/disk/database.t
 import { isDamage } from "../../base/disk/database_failure.ts";
 import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
 import { diskFiles } from "../../base/disk/files.ts";
+import { openRebuildable, removeDatabase } from "../../base/disk/rebuildable_database.ts";
 import { Statements } from "../../base/disk/statements.ts";
 
 export interface Use {
@@ -94,12 +95,8 @@ export class UseFile implements Disposable {
   /** Lists the entries whose keys follow `after`, up to and including `last` if it is given. */
   listRange(after: string, last: string | undefined, limit: number): Use[] {
     const end = last === undefined ? Uint8Array.of(0xff) : Buffer.from(last);
-    return this.#list(
-      "WHERE key > ? AND key <= ? ORDER BY key LIMIT ?",
-      keyBound(after),
-      end,
-      limit,
-    );
+    const clause = "WHERE key > ? AND key <= ? ORDER BY key LIMIT ?";
+    return this.#list(clause, keyBound(after), end, limit);
   }
 
   /** Stores entries, or removes those that are undefined. Returns whether it succeeded. */
@@ -163,19 +160,14 @@ export class UseFile implements Disposable {
     const { path, onFault } = this.#options;
     try {
       diskFiles.makeDirectory(dirname(path), PRIVATE_FOLDER);
-      if (isDamaged) removeUseFile(path);
-      this.#database = openPrepared(path);
+      if (isDamaged) removeDatabase(path);
+      this.#database = openRebuildable({ path, onDamage: onFault }, prepare);
     } catch (error) {
       onFault(error);
-      if (isDamage(error) && !isDamaged) return this.#open(true);
-      this.#database = openPrepared(":memory:");
+      this.#database = prepare(openDatabase(":memory:"));
     }
     return new Statements(this.#database);
   }
-}
-
-export function removeUseFile(path: string): void {
-  for (const suffix of ["-wal", ""]) diskFiles.remove(path + suffix);
 }
 
 const KEYS = new TextDecoder("utf-8", { ignoreBOM: true });
@@ -185,19 +177,13 @@ function keyBound(key: string): Uint8Array | string {
   return key === "" ? "" : Buffer.from(key);
 }
 
-function openPrepared(path: string): Database {
-  const database = openDatabase(path);
-  try {
-    // A checkpoint blocks the event loop, so the log is kept short.
-    database.exec(
-      `PRAGMA locking_mode = EXCLUSIVE; PRAGMA synchronous = OFF; PRAGMA journal_mode = WAL;
+function prepare(database: Database): Database {
+  // A checkpoint blocks the event loop, so the log is kept short.
+  database.exec(
+    `PRAGMA locking_mode = EXCLUSIVE; PRAGMA synchronous = OFF; PRAGMA journal_mode = WAL;
       PRAGMA wal_autocheckpoint = 100; PRAGMA journal_size_limit = 1048576;
       PRAGMA temp_store = MEMORY`,
-    );
-    migrate(database, MIGRATIONS, "the table of last uses");
-    return database;
-  } catch (error) {
-    database.close();
-    throw error;
-  }
+  );
+  migrate(database, MIGRATIONS, "the table of last uses");
+  return database;
 }

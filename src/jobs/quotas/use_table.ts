@@ -66,9 +66,14 @@ export class UseTable implements Disposable {
     }
   }
 
-  /** Replaces the key's entry, or removes it. */
+  /** Replaces the key's entry, or removes it. A later time of use is retained. */
   set(key: string, use: Use | undefined): void {
-    this.#replace(key, this.find(key), use);
+    const old = this.find(key);
+    this.#replace(
+      key,
+      old,
+      use && old && old.usedMs > use.usedMs ? { ...old, bytes: use.bytes } : use,
+    );
   }
 
   markCounted(): void {

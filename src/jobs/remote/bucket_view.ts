@@ -17,7 +17,7 @@ export interface PageQuery extends Pick<RemoteRequest, "isSingleAttempt"> {
   readonly after?: string | undefined;
   /** The token of the previous page. */
   readonly token?: string | undefined;
-  readonly keysMax?: number;
+  readonly keysMax?: number | undefined;
 }
 
 export interface ListPage {

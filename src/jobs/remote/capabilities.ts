@@ -42,3 +42,7 @@ export function describeFallbacks(capabilities: Capabilities): string[] {
   return Object.entries(texts)
     .flatMap(([name, text]) => capabilities[name as Capability] === false ? text : []);
 }
+
+export const PROVIDER_CAN_READ =
+  "the target's provider can read the names and the content of your files: " +
+  "to prevent that, encrypt them before you store them";

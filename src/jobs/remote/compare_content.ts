@@ -3,17 +3,11 @@
 import { EtagHash, explainMissingHash, hashStateOf, UNPROVEN } from "../../store/etag_hash.ts";
 import type { ObjectInfo } from "../../store/object_store.ts";
 import { type Finding, VERIFIED } from "../finding.ts";
-import { openCopy } from "./read_copy.ts";
+import { download } from "../import/remote_read.ts";
 import type { RemoteBucket } from "./remote_bucket.ts";
 import { RemoteError } from "./remote_error.ts";
 import type { RemoteObject } from "./remote_object.ts";
-import {
-  findPlainHash,
-  readSource,
-  type SourceBytes,
-  sourceChanged,
-  type SourceStore,
-} from "./source_bytes.ts";
+import { findPlainHash, readSource, sourceChanged, type SourceStore } from "./source_bytes.ts";
 
 /**
  * Compares the copy's ETag with the recorded hash. If they differ, as they do when the copy was
@@ -41,7 +35,11 @@ export async function compareContent(
   if (object.info.etag !== info.etag) throw sourceChanged();
   try {
     const bytes = await readSource(store, object, remote.signal);
-    if (bytes.etag === copy.etag || await isDownloadEqual(remote, key, bytes)) return VERIFIED;
+    if (bytes.etag === copy.etag) return VERIFIED;
+    const hash = new EtagHash(bytes.isMultipart ? bytes.parts.map(({ size }) => size) : undefined);
+    const place = { remote, key, versionId: undefined };
+    for await (const chunk of download(place, copy)) hash.update(chunk);
+    if (hash.digest() === bytes.etag) return VERIFIED;
   } catch (error) {
     if (!(error instanceof RemoteError && error.code === "SourceDamaged")) throw error;
     return { kind: "different", reason: "the object is damaged here: run zs3 check" };
@@ -49,17 +47,4 @@ export async function compareContent(
   const reason = "the content differs, although both sides record the same write: " +
     "find out which side is damaged, and upload the object again";
   return { kind: "different", reason };
-}
-
-async function isDownloadEqual(
-  remote: RemoteBucket,
-  key: string,
-  { isMultipart, parts, etag }: SourceBytes,
-): Promise<boolean> {
-  const sizes = parts.map(({ body }) => body instanceof Uint8Array ? body.length : body.size);
-  const hash = new EtagHash(isMultipart ? sizes : undefined);
-  using opened = await openCopy(remote, key);
-  if (opened === undefined) throw sourceChanged();
-  for await (const chunk of opened.body) hash.update(chunk);
-  return hash.digest() === etag;
 }

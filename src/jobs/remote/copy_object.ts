@@ -10,15 +10,21 @@ import { S3Error } from "../../base/errors.ts";
 import { KiB } from "../../base/limits.ts";
 import { hashStateOf, UNPROVEN } from "../../store/etag_hash.ts";
 import { findObject } from "../../store/find_object.ts";
-import type { KeyAddress, ObjectInfo, VersionAddress } from "../../store/object_store.ts";
+import type {
+  BucketInfo,
+  KeyAddress,
+  ObjectInfo,
+  VersionAddress,
+} from "../../store/object_store.ts";
 import { findChange, findNewRetention, type Updatable } from "./find_change.ts";
 import { findMarker, isReplica, type Marker, originalOf, originOf } from "./marker.ts";
+import { findMovedCopy } from "./moved_copy.ts";
 import { needsOf } from "./object_names.ts";
 import { BYPASS_HEADER, LOCK_PERMISSION } from "./permissions.ts";
 import { findTransportError, RemoteError, unlessStatus } from "./remote_error.ts";
 import type { RemoteBucket } from "./remote_bucket.ts";
 import { activeLock, type RemoteObject } from "./remote_object.ts";
-import { textElement } from "./response_xml.ts";
+import { textElement, xmlDocument } from "./response_xml.ts";
 import {
   isBuffered,
   readSource,
@@ -136,11 +142,8 @@ export async function cameFrom(remote: RemoteBucket, info: ObjectInfo): Promise<
   return marker !== undefined && marker.origin === (await remote.features()).origin;
 }
 
-/** Returns the identity of a local bucket in markers. Throws NoSuchBucket. */
-export async function findOrigin(store: SourceStore, bucket: string): Promise<string> {
-  const info = await store.findBucket(bucket);
-  if (info === undefined) throw new S3Error("NoSuchBucket");
-  return originOf(info);
+export async function requireBucket(store: SourceStore, name: string): Promise<BucketInfo> {
+  return await store.findBucket(name) ?? Promise.reject(new S3Error("NoSuchBucket"));
 }
 
 async function attemptCopy(
@@ -152,7 +155,7 @@ async function attemptCopy(
   beforeReplace: BeforeReplace | undefined,
 ): Promise<CopyResult> {
   await remote.features();
-  const origin = await findOrigin(store, address.bucket);
+  const origin = originOf(await requireBucket(store, address.bucket));
   const first = await store.head(address);
   if (isProbeKey(address.key) || await cameFrom(remote, first)) return result("replica");
   const obstacle = await findObstacle(first, remote);
@@ -192,8 +195,9 @@ async function attemptCopy(
   const earlier = copy?.marker?.etag === marker.etag ? copy.marker.hash : undefined;
   if (earlier !== undefined && earlier !== (marker.hash ?? earlier)) throw sourceDamaged();
   if (copy !== undefined) await beforeReplace?.(info);
-  await uploadObject(remote, { info, bytes, marker, replaces: copy?.etag });
-  return { outcome: "copied", bytes: info.size };
+  const moved = isResend || isRetry ? undefined : await findMovedCopy(store, remote, info, bytes);
+  const sent = await uploadObject(remote, { info, bytes, marker, replaces: copy?.etag, moved });
+  return { outcome: "copied", bytes: sent };
 }
 
 /** Adds the hash and the parts, unless the object is a replica or its bytes were never verified. */
@@ -219,15 +223,15 @@ async function update(
       .map(([key, value]) => `<Tag>${textElement("Key", key)}${textElement("Value", value)}</Tag>`);
     if (list.length === 0) {
       await remote.call(info.key, { method: "DELETE", query: { tagging: "" } });
-    } else await put("tagging", `<Tagging><TagSet>${list.join("")}</TagSet></Tagging>`);
+    } else await put("tagging", xmlDocument("Tagging", `<TagSet>${list.join("")}</TagSet>`));
   } else if (part === "legal hold") {
     await put(
       "legal-hold",
-      `<LegalHold>${textElement("Status", lock?.isHeld ? "ON" : "OFF")}</LegalHold>`,
+      xmlDocument("LegalHold", textElement("Status", lock?.isHeld ? "ON" : "OFF")),
     );
   } else if (retention !== undefined) {
     const until = textElement("RetainUntilDate", new Date(retention.untilMs).toISOString());
-    const body = `<Retention>${textElement("Mode", retention.mode)}${until}</Retention>`;
+    const body = xmlDocument("Retention", textElement("Mode", retention.mode) + until);
     // MinIO requires the bypass for any change of the mode, even to the stricter one.
     const { mode = retention.mode } = activeLock(copy.meta.lock).retention ?? {};
     await put("retention", body, mode === retention.mode ? {} : { [BYPASS_HEADER]: "true" });

@@ -5,39 +5,58 @@ import { hash } from "node:crypto";
 import { MiB } from "../../base/limits.ts";
 import type { KeyAddress } from "../../store/object_store.ts";
 import { download, type RemotePlace } from "../import/remote_read.ts";
+import { sendMultipart, type SendPart } from "./multipart.ts";
 import type { RemoteRequest } from "./permissions.ts";
 import { RemoteError, unlessStatus } from "./remote_error.ts";
-import { ENCRYPTION_HEADER, type RemoteObject } from "./remote_object.ts";
-import { textElement, textOf } from "./response_xml.ts";
+import { ENCRYPTION_HEADER, type RemoteObject, unquote } from "./remote_object.ts";
+import { textOf } from "./response_xml.ts";
 import { encodeComponent } from "./sign_request.ts";
 
-/** The most that one request copies, so that it ends within the client's timeout. */
+/** The limit of CopyObject. */
+const COPIED_BYTES_MAX = 5_000_000_000;
+/** The size that any server copies within the client's timeout. */
 const COPIED_PART_BYTES = 256 * MiB;
 const RELAYED_PART_BYTES = 8 * MiB;
 /** The lowest limit among the supported providers. */
 const PARTS_MAX = 1000;
 /** The statuses with which a server declines to copy. */
-const REFUSALS = [400, 403, 404, 405, 412, 501];
+export const REFUSALS = [400, 403, 404, 405, 412, 501];
 
-/** Sends one range, or without a range the whole object. Returns the ETag of the result. */
-type Send = (request: RemoteRequest, range?: readonly [number, number]) => Promise<string>;
+/** The offset of the first byte, and the offset after the last one. */
+type Range = readonly [number, number];
 
-/** Copies only the content and its encryption. Throws RemoteError. */
+/**
+ * Copies only the content and its encryption. Tries CopyObject, then UploadPartCopy, and then
+ * relays the bytes through this server. Throws RemoteError.
+ */
 export async function copyWithin(
   from: RemotePlace,
   object: RemoteObject,
   to: KeyAddress,
   partBytes = COPIED_PART_BYTES,
 ): Promise<void> {
-  const { client } = from.remote;
-  const relay: Send = async (request, [start, end] = [0, object.size]) => {
-    const body = Buffer.concat(await Array.fromAsync(download(from, object, start, end)));
+  const { remote, remote: { client } } = from;
+  const whole = { method: "PUT", ...to, headers: headersOf(object) } as const;
+  if (await tryCopyObject(from, object, whole) !== undefined) return;
+  const sendRanges = async (
+    bytes: number,
+    send: (request: RemoteRequest, range: Range) => Promise<string>,
+  ) => {
+    const parts = divide(object.size, bytes)
+      .map((range): SendPart => async (request) => ({ ETag: await send(request, range) }));
+    await sendMultipart(client, to, parts, { create: whole.headers, complete: {} });
+    return true;
+  };
+  const isCopied = object.size > RELAYED_PART_BYTES &&
+    await unlessStatus(REFUSALS, sendRanges(partBytes, (it, range) => copyPart(from, it, range)));
+  if (isCopied && (await remote.head(from.key))?.etag === object.etag) return;
+  const relay = async (request: RemoteRequest, range: Range): Promise<string> => {
+    const body = Buffer.concat(await Array.fromAsync(download(from, object, ...range)));
     const headers = { ...request.headers, "content-md5": hash("md5", body, "base64") };
     return (await client.call({ ...request, headers, body })).headers.etag ?? "";
   };
-  const copied = assemble(from, object, to, partBytes, copierOf(from, object)).then(() => true);
-  if (await unlessStatus(REFUSALS, copied)) return;
-  await assemble(from, object, to, RELAYED_PART_BYTES, relay);
+  if (object.size > RELAYED_PART_BYTES) await sendRanges(RELAYED_PART_BYTES, relay);
+  else await relay(whole, [0, object.size]);
 }
 
 /**
@@ -51,68 +70,79 @@ export async function copyRange(
   start: number,
   bytes: Uint8Array,
 ): Promise<boolean> {
-  const copy = copierOf(from, object);
-  const size = bytes.length;
-  const range = size < object.size ? [start, start + size] as const : undefined;
-  let etag = "";
-  const send: Send = async (request) => etag = await copy(request, range);
+  const headers = headersOf(object);
+  let etag: string | undefined;
+  const part: SendPart = async (request) => ({
+    ETag: etag = await copyPart(from, request, [start, start + bytes.length]),
+  });
   try {
     // S3 copies a range only into a part.
-    await assemble(from, { ...object, size }, to, size, send, range !== undefined);
+    if (bytes.length < object.size) {
+      await sendMultipart(from.remote.client, to, [part], { create: headers, complete: {} });
+    } else etag = await tryCopyObject(from, object, { method: "PUT", ...to, headers });
   } catch (error) {
     if (error instanceof RemoteError) return false;
     throw error;
   }
-  return etag.includes(hash("md5", bytes));
+  return unquote(etag) === hash("md5", bytes);
 }
 
-function copierOf(from: RemotePlace, object: RemoteObject): Send {
+/** Sends a PUT as CopyObject. Returns the new ETag, or undefined if the server declines. */
+export async function tryCopyObject(
+  from: RemotePlace,
+  { size, etag }: RemoteObject,
+  request: RemoteRequest,
+): Promise<string | undefined> {
+  if (size > COPIED_BYTES_MAX) return undefined;
   const { client } = from.remote;
-  const { bucket, key } = from.remote.locate(from.key);
-  return async (request, range) => {
-    const headers = {
-      ...request.headers,
-      "x-amz-copy-source": `/${bucket}/${key.split("/").map(encodeComponent).join("/")}`,
-      "x-amz-copy-source-if-match": `"${object.etag}"`,
-      ...(range
-        ? { "x-amz-copy-source-range": `bytes=${range[0]}-${range[1] - 1}` }
-        : { "x-amz-metadata-directive": "REPLACE" }),
-    };
-    const root = range ? "CopyPartResult" : "CopyObjectResult";
-    return textOf(await client.callXml({ ...request, headers }, root), "ETag") ?? "";
+  const expected = client.dialect.hasUppercaseEtags ? etag.toUpperCase() : etag;
+  const headers = {
+    ...request.headers,
+    "x-amz-copy-source": sourceOf(from),
+    "x-amz-copy-source-if-match": `"${expected}"`,
+    "x-amz-metadata-directive": "REPLACE",
   };
+  // A slow server can time out on a large object, and still copy it in parts.
+  const isSingleAttempt = size > COPIED_PART_BYTES;
+  const copying = client.callXml({ ...request, headers, isSingleAttempt }, "CopyObjectResult");
+  const result = await unlessStatus(REFUSALS, copying).catch((error) => {
+    if (isSingleAttempt && error instanceof RemoteError && error.isRetryable) return undefined;
+    throw error;
+  });
+  return result && unquote(textOf(result, "ETag"));
 }
 
-async function assemble(
-  { remote: { client } }: RemotePlace,
-  { size, marker, isEncrypted }: RemoteObject,
-  to: KeyAddress,
-  partBytesMin: number,
-  send: Send,
-  isMultipart = size > partBytesMin,
-): Promise<void> {
+/**
+ * Sends an UploadPart as UploadPartCopy, and returns the ETag. Some servers refuse a condition on
+ * the source, so the caller must check the result.
+ */
+export async function copyPart(
+  from: RemotePlace,
+  request: RemoteRequest,
+  [start, end]: Range,
+): Promise<string> {
   const headers = {
+    "x-amz-copy-source": sourceOf(from),
+    "x-amz-copy-source-range": `bytes=${start}-${end - 1}`,
+  };
+  const result = await from.remote.client.callXml({ ...request, headers }, "CopyPartResult");
+  return textOf(result, "ETag") ?? "";
+}
+
+function sourceOf(from: RemotePlace): string {
+  const { bucket, key } = from.remote.locate(from.key);
+  return `/${bucket}/${key.split("/").map(encodeComponent).join("/")}`;
+}
+
+function headersOf({ marker, isEncrypted }: RemoteObject): Record<string, string> {
+  return {
     "content-type": "application/octet-stream",
     ...((marker?.isEncrypted ?? isEncrypted) && { [ENCRYPTION_HEADER]: "AES256" }),
   };
-  if (!isMultipart) return void await send({ method: "PUT", ...to, headers });
-  const partBytes = Math.max(partBytesMin, Math.ceil(size / PARTS_MAX));
-  const create = { method: "POST", ...to, query: { uploads: "" }, headers } as const;
-  const created = await client.callXml(create, "InitiateMultipartUploadResult");
-  const upload = { ...to, query: { uploadId: textOf(created, "UploadId") ?? "" } };
-  try {
-    let list = "";
-    for (let number = 1, start = 0; start < size; number++, start += partBytes) {
-      const query = { ...upload.query, partNumber: String(number) };
-      const end = Math.min(size, start + partBytes);
-      const etag = await send({ method: "PUT", ...to, query }, [start, end]);
-      list += `<Part>${textElement("PartNumber", number)}${textElement("ETag", etag)}</Part>`;
-    }
-    const body = `<CompleteMultipartUpload>${list}</CompleteMultipartUpload>`;
-    await client.callXml({ method: "POST", ...upload, body }, "CompleteMultipartUploadResult");
-  } catch (error) {
-    // The first error is the one to report. The abort fails too if the target is down.
-    await client.call({ method: "DELETE", ...upload }).catch(() => {});
-    throw error;
-  }
+}
+
+function divide(size: number, partBytesMin: number): Range[] {
+  const step = Math.max(partBytesMin, Math.ceil(size / PARTS_MAX));
+  const length = Math.ceil(size / step);
+  return Array.from({ length }, (_, at) => [at * step, Math.min(size, (at + 1) * step)]);
 }

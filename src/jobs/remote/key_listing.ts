@@ -87,12 +87,13 @@ export class KeyListing {
     prefix: string,
     after: string | undefined,
     escaped: readonly ListedObject[],
+    keysMax?: number,
   ): AsyncGenerator<ListedObject> {
     const descending = escaped.filter(({ key }) => compareUtf8(key, after ?? "") > 0)
       .sort((a, b) => compareUtf8(b.key, a.key));
     let token: string | undefined;
     do {
-      const page = await this.readPlain({ prefix, after, token });
+      const page = await this.readPlain({ prefix, after, token, keysMax });
       for (const object of page.objects) {
         const lastLater = descending.findLastIndex(({ key }) => compareUtf8(key, object.key) > 0);
         yield* descending.splice(lastLater + 1).reverse();

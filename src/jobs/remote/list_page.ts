@@ -18,6 +18,16 @@ export async function readListPage(client: S3Client, query: PageQuery): Promise<
   return page;
 }
 
+/** Yields the full names on all pages. Any page may be short or empty, and still not be the last. */
+export async function* listNames(client: S3Client, query: PageQuery): AsyncGenerator<string> {
+  let token: string | undefined;
+  do {
+    const page = await readListPage(client, { ...query, token });
+    for (const { name } of page.entries) yield name;
+    token = page.token;
+  } while (token !== undefined);
+}
+
 async function readCurrent(client: S3Client, query: PageQuery): Promise<ListPage> {
   const page = await requestPage(client, query);
   const decode = listedKey(page);

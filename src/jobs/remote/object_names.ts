@@ -6,6 +6,7 @@
 
 import { Buffer } from "node:buffer";
 import { LRUCache } from "lru-cache";
+import { parentOf } from "../../base/disk/paths.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { RemoteError } from "./remote_error.ts";
 import { isProbeKey, type ProbedCapability } from "./round_trip.ts";
@@ -16,6 +17,7 @@ const RESERVED = /^\.zs3-(?:keys|probe)(?:\/|$)/;
 const CONTINUED = "~/";
 const SEGMENT_BYTES_MAX = 250; // the limit of B2, which is below MinIO's 255
 const PLAIN_NAMES_CACHED_MAX = 10_000;
+const NEW_FOLDER_IDLE_MS = 5_000;
 
 /** The keys that need each capability. MinIO stores the key `a/` as `a__XLDIR__`. */
 const AWKWARD_KEYS: readonly (readonly [ProbedCapability, (key: string) => boolean])[] = [
@@ -41,6 +43,15 @@ export class ObjectNames {
    * uploads in progress, which the target does not show yet.
    */
   readonly #isObject = new LRUCache<string, Promise<boolean>>({ max: PLAIN_NAMES_CACHED_MAX });
+  /** The folders that are being filled. One listing of an empty folder spares one for each key. */
+  readonly #folders = new LRUCache<string, { wasEmpty: Promise<boolean>; subfolders: Set<string> }>(
+    {
+      max: PLAIN_NAMES_CACHED_MAX,
+      ttl: NEW_FOLDER_IDLE_MS,
+      ttlResolution: 0,
+      updateAgeOnGet: true,
+    },
+  );
 
   constructor(target: NameTarget) {
     this.#target = target;
@@ -88,10 +99,23 @@ export class ObjectNames {
     if (await this.#target.can("hasNestedKeys")) return true;
     const target = this.#target;
     for (const { index } of key.matchAll(/(?<=[^/])\/(?!$)/g)) {
-      if (await this.#ask(key.slice(0, index), (name) => target.exists(name))) return false;
+      const folder = key.slice(0, index);
+      this.#folders.peek(parentOf(folder))?.subfolders.add(folder);
+      if (await this.#ask(folder, (name) => target.exists(name))) return false;
     }
     return key.endsWith("/") ||
-      await this.#ask(key, async (name) => !await target.hasChildren(name) || target.exists(name));
+      await this.#ask(key, async (name) => !await this.#hasChildren(name) || target.exists(name));
+  }
+
+  async #hasChildren(name: string): Promise<boolean> {
+    const parent = parentOf(name);
+    let folder = this.#folders.get(parent);
+    if (folder === undefined && parent !== "") {
+      const wasEmpty = this.#target.hasChildren(parent).then((has) => !has, () => false);
+      this.#folders.set(parent, folder = { wasEmpty, subfolders: new Set() });
+    }
+    if (await folder?.wasEmpty && !folder?.subfolders.has(name)) return false;
+    return await this.#target.hasChildren(name);
   }
 
   #ask(name: string, isObject: (name: string) => Promise<boolean>): Promise<boolean> {

@@ -36,7 +36,12 @@ export async function probeFeatures(client: S3Client, root: KeyAddress): Promise
     unlessStatus([404, ...UNSUPPORTED], lockRequest).then((response) => response?.text ?? ""),
   );
   const key = root.key + PROBE_KEY;
-  const tagging = client.call({ method: "GET", bucket, key, query: { tagging: "" } });
+  const request = { method: "GET", bucket, key, query: { tagging: "" } } as const;
+  // SeaweedFS answers 500 for the tags of a missing object. The round trip then decides.
+  const tagging = client.call({ ...request, isSingleAttempt: true }).catch((error) => {
+    if (!(error instanceof RemoteError && error.isRetryable)) throw error;
+    return error.status === 500 ? undefined : client.call(request);
+  });
   return {
     hasTags: await unlessStatus(UNSUPPORTED, unlessStatus([403, 404], tagging).then(() => true)) ??
       false,
@@ -52,12 +57,25 @@ export async function probeFeatures(client: S3Client, root: KeyAddress): Promise
  * if the bucket is not writable.
  */
 export async function probeEncryption(client: S3Client, root: KeyAddress): Promise<boolean> {
+  const encrypted = probeUpload(client, root, { [ENCRYPTION_HEADER]: "AES256" });
+  // A server without a master key may answer 500. A plain upload tells that from an outage.
+  return await unlessStatus([403, ...UNSUPPORTED], encrypted)
+    .catch((error) => error?.status === 500 ? undefined : Promise.reject(error)) ??
+    await probeUpload(client, root, {});
+}
+
+async function probeUpload(
+  client: S3Client,
+  root: KeyAddress,
+  sent: Record<string, string>,
+): Promise<boolean> {
   const address = { bucket: root.bucket, key: root.key + PROBE_KEY };
-  const begin = (headers: Record<string, string>) =>
-    client.call({ method: "POST", ...address, query: { uploads: "" }, headers });
-  const { headers, text } =
-    await unlessStatus([403, ...UNSUPPORTED], begin({ [ENCRYPTION_HEADER]: "AES256" })) ??
-      await begin({});
+  const { headers, text } = await client.call({
+    method: "POST",
+    ...address,
+    query: { uploads: "" },
+    headers: sent,
+  });
   const uploadId = textOf(findRoot(text), "UploadId");
   if (!uploadId) {
     const message = `${client.origin} did not start a multipart upload: check the URL`;

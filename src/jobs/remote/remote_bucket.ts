@@ -1,12 +1,11 @@
 /** A bucket on another S3 server, or a prefix in it. Keys are relative to that prefix. */
 
-import { ReadRateLimiter } from "../../base/async/read_rate_limiter.ts";
 import { Semaphore } from "../../base/async/semaphore.ts";
 import { systemTimers, type Timers } from "../../base/async/timers.ts";
-import { KiB } from "../../base/limits.ts";
-import type { Body, KeyAddress, Tags } from "../../store/object_store.ts";
+import type { KeyAddress, Tags } from "../../store/object_store.ts";
 import type { Capabilities } from "./capabilities.ts";
 import { KeyListing, type ListedObject, type ObjectPage } from "./key_listing.ts";
+import { listNames } from "./list_page.ts";
 import { REPLICATION_HEADER } from "./marker.ts";
 import { aliasOf, needsOf, ObjectNames } from "./object_names.ts";
 import type { Features } from "./probe_target.ts";
@@ -19,9 +18,9 @@ import type { Credentials } from "./sign_request.ts";
 import type { ProbedCapability } from "./round_trip.ts";
 import { TargetKnowledge } from "./target_knowledge.ts";
 import { findTargetParts, type TargetParts } from "./target_url.ts";
+import { Throttle } from "./throttle.ts";
 
 const REMOTE_STREAM_CONCURRENCY = 4; // objects per target that are too large to buffer
-const REMOTE_SLICE_BYTES = 16 * KiB; // the unit in which a bandwidth limit is applied
 
 export interface RemoteTarget extends Credentials {
   /** `https://host/bucket`, optionally followed by `/prefix`. */
@@ -40,11 +39,6 @@ export interface RemoteOptions {
   readonly signal?: AbortSignal | undefined;
   /** Another prefix of the same bucket, whose limits and probe results this one shares. */
   readonly sharesWith?: RemoteBucket | undefined;
-}
-
-interface Throttle {
-  readonly rate: ReadRateLimiter;
-  readonly slots: Semaphore;
 }
 
 /** The request headers that make a HEAD or GET return everything in a `RemoteObject`. */
@@ -70,7 +64,6 @@ export class RemoteBucket implements Disposable {
   readonly streams: Semaphore;
   readonly knowledge: TargetKnowledge;
   readonly #stop = new AbortController();
-  readonly #throttle: Throttle | undefined;
   readonly #names: ObjectNames = new ObjectNames({
     can: (capability) => this.can(capability),
     exists: async (name) => {
@@ -78,8 +71,11 @@ export class RemoteBucket implements Disposable {
       return await unlessStatus([400, 404], this.client.call(request)) !== undefined;
     },
     hasChildren: async (name) => {
-      const { entries } = await this.#listing.readNames({ prefix: `${name}/`, keysMax: 2 });
-      return entries.some((each) => each.name !== `${name}/`);
+      const query = { bucket: this.bucket, prefix: `${this.prefix}${name}/`, keysMax: 2 };
+      for await (const child of listNames(this.client, query)) {
+        if (child !== query.prefix) return true;
+      }
+      return false;
     },
   });
   readonly #listing: KeyListing;
@@ -87,13 +83,14 @@ export class RemoteBucket implements Disposable {
   constructor(target: RemoteTarget, options: RemoteOptions = {}) {
     const { bytesPerSecond, timers = systemTimers, signal, sharesWith: other } = options;
     const { origin, bucket, prefix } = parseTargetUrl(target.url);
-    this.client = new S3Client({ ...target, origin }, undefined, other?.client.dialect);
+    const own = bytesPerSecond === undefined ? undefined : new Throttle(bytesPerSecond, timers);
+    const throttle = other === undefined ? own : other.client.throttle;
+    this.client = new S3Client({ ...target, origin, throttle }, undefined, other?.client.dialect);
     this.bucket = bucket;
     this.prefix = prefix;
     this.streams = other?.streams ?? new Semaphore(REMOTE_STREAM_CONCURRENCY);
     this.knowledge = other?.knowledge ?? new TargetKnowledge(target.capabilities);
     this.#listing = new KeyListing(this.client, { bucket, key: prefix }, this.#names);
-    this.#throttle = other === undefined ? throttleOf(bytesPerSecond, timers) : other.#throttle;
     signal?.addEventListener("abort", () => this[Symbol.dispose](), { signal: this.signal });
     if (signal?.aborted) this[Symbol.dispose]();
   }
@@ -169,22 +166,12 @@ export class RemoteBucket implements Disposable {
     return this.knowledge.hasEncryption(this);
   }
 
-  /** Sends a request for an object. Bytes in its body count towards the bandwidth limit. */
+  /** Sends a request for an object. */
   async call(key: string, request: RemoteRequest): Promise<RemoteResponse> {
     // The response to a HEAD has no body that could correct the region.
     await this.features();
-    const { body } = request;
-    const isLimited = this.#throttle !== undefined && typeof body === "object";
-    using _slot = isLimited ? await this.#throttle.slots.acquire(1, this.signal) : undefined;
-    const size = body instanceof Uint8Array ? body.length : isLimited ? body.size : 0;
-    const limited = isLimited &&
-      { size, open: () => this.#throttled(body instanceof Uint8Array ? [body] : body.open()) };
     try {
-      return await this.client.call({
-        ...request,
-        ...this.locate(key),
-        ...(limited && { body: limited }),
-      });
+      return await this.client.call({ ...request, ...this.locate(key) });
     } catch (error) {
       // Revoked credentials and a policy that denies one key have the same status.
       if (error instanceof RemoteError && error.status === 403) await this.ping();
@@ -221,8 +208,8 @@ export class RemoteBucket implements Disposable {
    * Yields the objects after the key `after`, holding one list page in memory. Some servers list in
    * another order than S3, or omit keys, so confirm any conclusion with `head`.
    */
-  async *list(prefix: string, after?: string): AsyncGenerator<ListedObject> {
-    yield* this.#listing.merge(prefix, after, await this.#findEscaped(prefix));
+  async *list(prefix: string, after?: string, keysMax?: number): AsyncGenerator<ListedObject> {
+    yield* this.#listing.merge(prefix, after, await this.#findEscaped(prefix), keysMax);
   }
 
   /**
@@ -240,25 +227,6 @@ export class RemoteBucket implements Disposable {
     if ((await this.knowledge.features(this)).origin !== undefined) return [];
     return (await this.#listing.readEscaped(true)).filter(({ key }) => key.startsWith(prefix));
   }
-
-  async *#throttled(body: Body | Iterable<Uint8Array>): Body {
-    for await (const chunk of body) {
-      for (let at = 0; at < chunk.length; at += REMOTE_SLICE_BYTES) {
-        const slice = chunk.subarray(at, at + REMOTE_SLICE_BYTES);
-        await this.#throttle?.rate.spend(slice.length, this.signal);
-        this.signal.throwIfAborted();
-        yield slice;
-      }
-    }
-  }
-}
-
-function throttleOf(bytesPerSecond: number | undefined, timers: Timers): Throttle | undefined {
-  return bytesPerSecond === undefined ? undefined : {
-    rate: new ReadRateLimiter(bytesPerSecond, timers),
-    // Each running upload sends a slice per second, so that the server does not time it out.
-    slots: new Semaphore(Math.ceil(bytesPerSecond / REMOTE_SLICE_BYTES)),
-  };
 }
 
 /** Parses a Tagging document. */

@@ -35,3 +35,8 @@ export function textElement(name: string, text: string | number): string {
   const escaped = String(text).replace(/[<>&\r\n]/g, (unit) => `&#${unit.charCodeAt(0)};`);
   return `<${name}>${escaped}</${name}>`;
 }
+
+/** Returns a request's document, in the namespace that the schema of S3 requires. */
+export function xmlDocument(root: string, content: string): string {
+  return `<${root} xmlns="http://s3.amazonaws.com/doc/2006-03-01/">${content}</${root}>`;
+}

@@ -10,11 +10,11 @@ import { checksumOf } from "../../base/hashes/checksum.ts";
 import { MiB } from "../../base/limits.ts";
 import type { KeyAddress } from "../../store/object_store.ts";
 import type { Capability } from "./capabilities.ts";
-import { readListPage } from "./list_page.ts";
+import { listNames } from "./list_page.ts";
 import type { RemoteRequest } from "./permissions.ts";
 import { isBucketLocked, RemoteError, unlessStatus } from "./remote_error.ts";
 import { ENCRYPTION_HEADER, REDIRECT_HEADER, unquote, USER_PREFIX } from "./remote_object.ts";
-import { findRoot, textElement, textOf } from "./response_xml.ts";
+import { findRoot, textElement, textOf, xmlDocument } from "./response_xml.ts";
 import type { ResponseHeaders, S3Client } from "./s3_client.ts";
 
 export type ProbedCapability = Exclude<Capability, "hasLock" | "hasEncryption">;
@@ -82,7 +82,9 @@ export async function probeCapability(
     if (!(error instanceof RemoteError)) throw error;
     // A listing with a raw control character is not XML.
     if (error.code === "NotS3" && name === "hasControlKeys") return false;
-    if (error.isRetryable) throw error;
+    // SeaweedFS answers 500 to what it cannot store. A plain write tells that from an outage.
+    if (error.status === 500) await trip.put("plain");
+    else if (error.isRetryable) throw error;
     return error.status === 403 && error.code !== "SignatureDoesNotMatch" ? undefined : false;
   }
 }
@@ -165,8 +167,8 @@ class RoundTrip implements AsyncDisposable {
 
   async lists(names: readonly string[]): Promise<boolean> {
     const { bucket, key: prefix } = this.#locate(names[0]?.startsWith("/") ? "/" : "");
-    const { entries } = await readListPage(this.#client, { bucket, prefix });
-    return names.every((name) => entries.some((each) => each.name === this.#locate(name).key));
+    const listed = await Array.fromAsync(listNames(this.#client, { bucket, prefix }));
+    return names.every((name) => listed.includes(this.#locate(name).key));
   }
 
   /** Uploads parts, which are given by number and size. Throws if the target refuses them. */
@@ -186,7 +188,7 @@ class RoundTrip implements AsyncDisposable {
         list += `<Part>${textElement("PartNumber", number)}${textElement("ETag", etag)}</Part>`;
       }
       if (!completes) return true;
-      const body = `<CompleteMultipartUpload>${list}</CompleteMultipartUpload>`;
+      const body = xmlDocument("CompleteMultipartUpload", list);
       const { headers, text } = await this.call("a", { method: "POST", query, body });
       this.#written.push({ name: "a", versionId: headers["x-amz-version-id"] });
       if (findRoot(text)?.name !== "Error") return true;

@@ -21,6 +21,7 @@ import { BUCKET_LOCKED, isRetryableResponse, RemoteError, unlessStatus } from ".
 import { findRoot, textOf, type XmlElement } from "./response_xml.ts";
 import { addressOf, findRegionalRoute, findVirtualRoute, firstRoute, type Route } from "./route.ts";
 import { type Credentials, encodeQuery, RequestSigner } from "./sign_request.ts";
+import type { Throttle } from "./throttle.ts";
 
 const REMOTE_IDLE_MS = 60_000; // a connection without any traffic for this long has failed
 /** The largest XML response. A list page of 1,000 percent-encoded keys takes up to 4 MiB. */
@@ -36,6 +37,10 @@ export interface Endpoint extends Credentials {
   readonly origin: string;
   /** The region to try first. The server's error response corrects it. */
   readonly region?: string | undefined;
+  /** Whether any certificate is accepted. Only `mc --insecure` sets this. */
+  readonly isInsecure?: boolean;
+  /** The limit on streamed responses, and on all request bodies except XML documents. */
+  readonly throttle?: Throttle | undefined;
 }
 
 /** The deviations of a server that a client has learned from its responses. */
@@ -92,8 +97,10 @@ export class S3Client implements Disposable {
   readonly origin: string;
   readonly #signer: RequestSigner;
   readonly dialect: Dialect;
+  readonly throttle: Throttle | undefined;
   readonly #url: URL;
   readonly #idleMs: number;
+  readonly #isInsecure: boolean;
   #agent: http.Agent | undefined;
   /** Aborts each running request. In Deno 2.9, destroying the agent misses reused connections. */
   readonly #running = new Set<(reason: Error) => void>();
@@ -105,13 +112,15 @@ export class S3Client implements Disposable {
     this.origin = endpoint.origin;
     this.#signer = new RequestSigner(endpoint);
     this.#url = new URL(this.origin);
+    this.throttle = endpoint.throttle;
     this.#idleMs = idleMs;
+    this.#isInsecure = endpoint.isInsecure === true;
     this.dialect = dialect ?? { route: firstRoute(this.#url.host, endpoint.region) };
   }
 
   /** Aborts the running requests and refuses further ones. */
   [Symbol.dispose](): void {
-    this.#closing.abort();
+    this.#closing.abort(this.#unreachable(new Error("the client was closed")));
     for (const abort of this.#running) abort(new Error("the client was closed"));
     this.#agent?.destroy();
   }
@@ -141,8 +150,11 @@ export class S3Client implements Disposable {
   }
 
   /** Returns a successful response. The body of an object is never decompressed. */
-  open(request: RemoteRequest): Promise<StreamedResponse> {
-    return this.#retry(request, () => this.#open(request));
+  async open(request: RemoteRequest): Promise<StreamedResponse> {
+    const response = await this.#retry(request, () => this.#open(request));
+    return this.throttle
+      ? { ...response, body: this.throttle.pace(response.body, this.#closing.signal) }
+      : response;
   }
 
   /** Adopts virtual-host addressing if that lists the bucket. Returns whether it did. */
@@ -288,8 +300,13 @@ export class S3Client implements Disposable {
     // Not every resolver knows the names below localhost (RFC 6761, section 6.3).
     const hostname = hostOf(host).replace(/^\[|\]$|^.*\.(?=localhost$)/g, "");
     const options = { method, protocol, hostname, port, path: path + search, headers };
+    const { signal } = this.#closing;
+    const throttle = typeof request.body === "object" ? this.throttle : undefined;
+    using _slot = throttle && await throttle.slots.acquire(1, signal);
+    const paced = throttle && body &&
+      { open: () => throttle.pace(body instanceof Uint8Array ? [body] : body.open(), signal) };
     for (;;) {
-      const response = await this.#exchange(options, body);
+      const response = await this.#exchange(options, paced ?? body);
       if (response === "stale") continue;
       this.#hasResponded = true;
       return response;
@@ -299,11 +316,11 @@ export class S3Client implements Disposable {
   /** Resolves to "stale" if the server had closed the pooled connection, which is then dropped. */
   #exchange(
     options: http.RequestOptions,
-    body: Exclude<RemoteRequest["body"], string>,
+    body: Uint8Array | { open(): Body } | undefined,
   ): Promise<StreamedResponse | "stale"> {
     if (this.#closing.signal.aborted) throw this.#unreachable(new Error("the client was closed"));
     const { promise, resolve, reject } = Promise.withResolvers<StreamedResponse | "stale">();
-    const agent = this.#agent ??= openAgent(this.#url);
+    const agent = this.#agent ??= openAgent(this.#url, this.#isInsecure);
     const { request: send } = this.#url.protocol === "http:" ? loadHttp() : loadHttps();
     const request = send({ ...options, agent, timeout: this.#idleMs });
     const abort = (reason: Error) => {
@@ -373,12 +390,12 @@ async function inView(view: BucketView, request: RemoteRequest): Promise<RemoteR
   return { ...request, query: { ...query, versionId: await view.findVersionId(key) } };
 }
 
-function openAgent(server: URL): http.Agent {
+function openAgent(server: URL, isInsecure: boolean): http.Agent {
   const options = { keepAlive: true, proxyEnv: findProxyEnv(server) };
   return server.protocol === "http:" ? new (loadHttp().Agent)(options) : new (loadHttps().Agent)({
     ...options,
     ca: listPublicRoots().map(String),
-    rejectUnauthorized: true,
+    rejectUnauthorized: !isInsecure,
     checkServerIdentity: checkPublicServer,
   });
 }
@@ -419,15 +436,19 @@ async function* reportTo(report: (error: unknown) => void, body: Body): Body {
   }
 }
 
-async function readText({ body }: StreamedResponse): Promise<string> {
+/** Reads a whole response. Returns undefined if it exceeds the limit. */
+export async function readBytes(body: Body, bytesMax: number): Promise<Buffer | undefined> {
   const chunks: Uint8Array[] = [];
   let size = 0;
   for await (const chunk of body) {
-    size += chunk.length;
-    if (size > REMOTE_RESPONSE_BYTES_MAX) {
-      throw new RemoteError("NotS3", "the server's response is too large", { isRetryable: true });
-    }
+    if ((size += chunk.length) > bytesMax) return undefined;
     chunks.push(chunk);
   }
-  return size === 0 ? "" : Buffer.concat(chunks).toString();
+  return Buffer.concat(chunks);
+}
+
+async function readText({ body }: StreamedResponse): Promise<string> {
+  const bytes = await readBytes(body, REMOTE_RESPONSE_BYTES_MAX);
+  if (bytes !== undefined) return bytes.toString();
+  throw new RemoteError("NotS3", "the server's response is too large", { isRetryable: true });
 }

@@ -25,8 +25,11 @@ export interface UnsignedRequest {
   readonly headers: Readonly<Record<string, string>>;
 }
 
-/** The headers that must be signed. The others may contain bytes that the signer would alter. */
-const SIGNED = /^(?:x-amz-|content-md5$)/;
+/**
+ * Matches the header lines that must be signed. A content type is exempt if it has whitespace runs or
+ * bytes outside ASCII, because servers disagree about their canonical form.
+ */
+const SIGNED = /^(?:x-amz-|content-md5:|content-type:[!-~]+(?: [!-~]+)*$)/;
 
 /** Signs with aws4fetch, and caches the signing key of the current day and region. */
 export class RequestSigner {
@@ -46,7 +49,8 @@ export class RequestSigner {
     const signer = new AwsV4Signer({
       method: request.method,
       url: `${request.origin}/${request.search}`,
-      headers: Object.entries(headers).filter(([name]) => SIGNED.test(name)),
+      headers: Object.entries(headers).filter((header) => SIGNED.test(header.join(":"))),
+      allHeaders: true,
       service: "s3",
       accessKeyId,
       secretAccessKey,

@@ -8,6 +8,7 @@ import { createHash, hash } from "node:crypto";
 import { isChecksumTypeAllowed, openDigest } from "../../base/hashes/checksum.ts";
 import { MiB } from "../../base/limits.ts";
 import { EtagHash, findContentHash } from "../../store/etag_hash.ts";
+import type { FileMoves } from "../../store/key_index.ts";
 import type {
   Body,
   Checksum,
@@ -25,9 +26,13 @@ const REMOTE_BUFFERED_BYTES_MAX = 1 * MiB;
 export const REMOTE_PART_BYTES = 16 * MiB;
 const REMOTE_PUT_BYTES_MAX = 5_000_000_000; // the largest single PUT that other servers accept
 
-export type SourceStore = Pick<ObjectStore, "findBucket" | "findParts" | "head" | "list" | "open">;
+export type SourceStore =
+  & Pick<ObjectStore, "findBucket" | "findParts" | "head" | "list" | "open">
+  & { readonly index?: { readonly moves?: FileMoves } };
 
 export interface SourcePart {
+  readonly start: number;
+  readonly size: number;
   readonly body: Uint8Array | { readonly size: number; open(): Body };
   /** The MD5, in base64. */
   readonly md5: string;
@@ -95,7 +100,12 @@ export async function readSource(
   let end = 0;
   const parts = hashes.map(({ size, ...hashes }) => {
     const start = (end += size) - size;
-    return { ...hashes, body: { size, open: () => readRange(store, info, start, size) } };
+    return {
+      ...hashes,
+      start,
+      size,
+      body: { size, open: () => readRange(store, info, start, size) },
+    };
   });
   const isRedivided = ownSizes !== undefined && !isKept;
   return { isMultipart, isRedivided, parts, hash: actual, partSizes, etag };
@@ -109,7 +119,13 @@ async function readBuffered(object: OpenObject): Promise<SourceBytes> {
   const md5 = hash("md5", body, "buffer");
   const etag = md5.toString("hex");
   if (body.length !== size || (expected !== undefined && etag !== expected)) throw sourceDamaged();
-  const part = { body, md5: md5.toString("base64"), checksum: meta.checksum?.value };
+  const part = {
+    start: 0,
+    size,
+    body,
+    md5: md5.toString("base64"),
+    checksum: meta.checksum?.value,
+  };
   return { isMultipart: false, parts: [part], hash: etag, etag };
 }
 

@@ -4,6 +4,8 @@ import { mapValues } from "../../base/json.ts";
 import { checksumHeaderName, isChecksumTypeAllowed } from "../../base/hashes/checksum.ts";
 import type { Checksum, ObjectInfo } from "../../store/object_store.ts";
 import { formatMarker, type Marker, MARKER_NAME } from "./marker.ts";
+import { copyMovedObject, copyMovedPart, type MovedCopy } from "./moved_copy.ts";
+import { sendMultipart, type SendPart } from "./multipart.ts";
 import type { RemoteBucket } from "./remote_bucket.ts";
 import { RemoteError } from "./remote_error.ts";
 import {
@@ -15,7 +17,6 @@ import {
   REDIRECT_HEADER,
   USER_PREFIX,
 } from "./remote_object.ts";
-import { findRoot, textElement, textOf } from "./response_xml.ts";
 import { FEW_PARTS_MAX } from "./round_trip.ts";
 import { formatSaved, SAVED_NAME, type SavedMetadata } from "./saved_metadata.ts";
 import { encodeQuery } from "./sign_request.ts";
@@ -27,6 +28,7 @@ export interface Upload {
   readonly marker: Marker;
   /** The ETag of the object to replace, or undefined if the key must not exist. */
   readonly replaces: string | undefined;
+  readonly moved?: MovedCopy | undefined;
 }
 
 type Headers = Record<string, string>;
@@ -36,9 +38,9 @@ interface AdaptedUpload extends Upload {
   readonly saved: SavedMetadata;
 }
 
-/** Uploads the object. What the target cannot store is saved in the copy's metadata. */
-export async function uploadObject(remote: RemoteBucket, upload: Upload): Promise<void> {
-  await sendSimplifying(remote, await adapt(remote, upload));
+/** Returns the number of bytes sent. What the target cannot store is saved in the copy's metadata. */
+export async function uploadObject(remote: RemoteBucket, upload: Upload): Promise<number> {
+  return await sendSimplifying(remote, await adapt(remote, upload));
 }
 
 /** Returns whether the target accepts a multipart upload with these part sizes. */
@@ -86,18 +88,19 @@ async function adapt(remote: RemoteBucket, upload: Upload): Promise<AdaptedUploa
 }
 
 /** If the target refuses an optional feature after all, retries without that feature. */
-async function sendSimplifying(remote: RemoteBucket, upload: AdaptedUpload): Promise<void> {
+async function sendSimplifying(remote: RemoteBucket, upload: AdaptedUpload): Promise<number> {
   const isConditional = await remote.can("hasConditions");
   try {
-    await send(remote, upload, isConditional);
+    return await send(remote, upload, isConditional);
   } catch (error) {
     if (!(error instanceof RemoteError) || error.isRetryable) throw error;
     if (error.code === "MetadataTooLarge") throw metadataTooLarge(error);
     const simpler = findSimpler(upload, error);
     if (simpler !== undefined) return await sendSimplifying(remote, simpler);
     if (error.status !== 501 || !isConditional) throw error;
-    await send(remote, upload, false);
+    const sent = await send(remote, upload, false);
     remote.knowledge.learn("hasConditions", false);
+    return sent;
   }
 }
 
@@ -139,13 +142,21 @@ async function send(
   remote: RemoteBucket,
   upload: AdaptedUpload,
   isConditional: boolean,
-): Promise<void> {
+): Promise<number> {
   const { info: { key, meta: { checksum } }, bytes: { isMultipart, parts }, replaces } = upload;
   const headers = await objectHeaders(remote, upload);
   const wanted: Headers = replaces === undefined
     ? { "if-none-match": "*" }
     : { "if-match": `"${replaces}"` };
   const condition = isConditional ? wanted : {};
+  const { moved, bytes } = upload;
+  const copied = moved && await copyMovedObject(moved, key, { ...headers, ...condition });
+  if (moved && copied !== undefined) {
+    // Servers either hash the copy or keep the ETag. Any other result is overwritten.
+    const { etag, hasOpaqueEtag } = moved.object;
+    if (hasOpaqueEtag || [bytes.hash, etag].includes(copied)) return 0;
+    return await send(remote, { ...upload, replaces: copied, moved: undefined }, isConditional);
+  }
   const [first] = parts;
   if (isMultipart || first === undefined) {
     return await sendParts(remote, upload, headers, condition);
@@ -155,6 +166,7 @@ async function send(
     headers: { ...headers, ...condition, ...integrityHeaders(first, checksum) },
     body: first.body,
   });
+  return first.size;
 }
 
 async function objectHeaders(
@@ -184,46 +196,31 @@ function integrityHeaders(part: SourcePart, checksum: Checksum | undefined): Hea
 
 async function sendParts(
   remote: RemoteBucket,
-  { info: { key, meta }, bytes }: Upload,
+  { info: { key, meta }, bytes, moved }: Upload,
   headers: Headers,
   condition: Headers,
-): Promise<void> {
+): Promise<number> {
   const checksum =
     meta.checksum && isChecksumTypeAllowed(meta.checksum.algorithm, meta.checksum.type)
       ? meta.checksum
       : undefined;
   const type = checksum && { "x-amz-checksum-type": checksum.type };
   const algorithm = checksum && { "x-amz-checksum-algorithm": checksum.algorithm };
-  const { text } = await remote.call(key, {
-    method: "POST",
-    query: { uploads: "" },
-    headers: { ...headers, ...algorithm, ...type },
+  let sent = 0;
+  const parts = bytes.parts.map((part): SendPart => async (request) => {
+    const copied = moved && await copyMovedPart(moved, request, part);
+    if (copied) return { ETag: copied };
+    sent += part.size;
+    const headers = integrityHeaders(part, checksum);
+    const response = await remote.call(key, { ...request, headers, body: part.body });
+    const sum = checksum && { [`Checksum${checksum.algorithm}`]: part.checksum ?? "" };
+    return { ETag: response.headers.etag ?? "", ...sum };
   });
-  const uploadId = textOf(findRoot(text), "UploadId") ?? "";
-  try {
-    let list = "";
-    for (const [index, part] of bytes.parts.entries()) {
-      const query = { partNumber: String(index + 1), uploadId };
-      const headers = integrityHeaders(part, checksum);
-      const response = await remote.call(key, { method: "PUT", query, headers, body: part.body });
-      const { etag = "" } = response.headers;
-      const sum = checksum ? textElement(`Checksum${checksum.algorithm}`, part.checksum ?? "") : "";
-      list += `<Part>${textElement("PartNumber", index + 1)}${
-        textElement("ETag", etag)
-      }${sum}</Part>`;
-    }
-    const whole = checksum?.type === "FULL_OBJECT" &&
-      { ...type, [checksumHeaderName(checksum.algorithm)]: checksum.value };
-    await remote.client.callXml({
-      method: "POST",
-      ...remote.locate(key),
-      query: { uploadId },
-      headers: { ...condition, ...whole },
-      body: `<CompleteMultipartUpload>${list}</CompleteMultipartUpload>`,
-    }, "CompleteMultipartUploadResult");
-  } catch (error) {
-    // The first error is the one to report. The abort fails too if the target is down.
-    await remote.call(key, { method: "DELETE", query: { uploadId } }).catch(() => {});
-    throw error;
-  }
+  const whole = checksum?.type === "FULL_OBJECT" &&
+    { ...type, [checksumHeaderName(checksum.algorithm)]: checksum.value };
+  await sendMultipart(remote.client, remote.locate(key), parts, {
+    create: { ...headers, ...algorithm, ...type },
+    complete: { ...condition, ...whole },
+  });
+  return sent;
 }

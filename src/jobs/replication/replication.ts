@@ -10,11 +10,11 @@ import type { BucketInfo } from "../../store/object_store.ts";
 import { isActive, targetsOf } from "../../store/rules/replication_targets.ts";
 import type { DailyWindow } from "../daily_window.ts";
 import type { Pass } from "../scheduler.ts";
-import { CopyGuard } from "./copy_guard.ts";
-import type { BucketTarget } from "./destination.ts";
-import { Drills, type DrillSettings } from "./drills.ts";
-import { reasonOf } from "./key_copier.ts";
-import { listProgress } from "./progress.ts";
+import { CopyGuard } from "./verify/copy_guard.ts";
+import type { BucketTarget } from "./targets/destination.ts";
+import { Drills, type DrillSettings } from "./verify/drills.ts";
+import { reasonOf } from "./sync/key_copier.ts";
+import { listProgress } from "./targets/progress.ts";
 import { limitQueues } from "./queue_limits.ts";
 import { Replicators } from "./replicators.ts";
 import {
@@ -23,13 +23,20 @@ import {
   type ReportSources,
   reportTargets,
 } from "./reports.ts";
-import { ALL_BUCKETS } from "./server/server_target.ts";
-import { ServerTargetStore } from "./server/server_target_store.ts";
+import { ALL_BUCKETS } from "./targets/server_target.ts";
+import { ServerTargetStore } from "./targets/server_target_store.ts";
 import { Sites, type SitesOptions } from "./sites.ts";
-import { type TargetReport, UNKNOWN_REMEDY } from "./target_report.ts";
+import { type TargetReport, unknownState } from "./sync/target_report.ts";
 import { TargetSettings } from "./target_settings.ts";
-import { TargetStore } from "./target_store.ts";
-import { type VerifiedBatch, verifyBatch, type VerifyQuery } from "./verify_batch.ts";
+import { TargetStore } from "./targets/target_store.ts";
+import type { Omission } from "../../store/folder_tree.ts";
+import { hasLink } from "./past/bucket_past.ts";
+import { findBucketPast } from "./past/past_storage.ts";
+import { listOmissions, UNFINISHED } from "./verify/omissions.ts";
+import { type VerifiedBatch, verifyBatch, type VerifyQuery } from "./verify/verify_batch.ts";
+import { Holds } from "./targets/holds.ts";
+import { DeletedBuckets } from "./deleted_buckets.ts";
+import { requireBucket } from "../remote/copy_object.ts";
 
 /**
  * A cluster without targets looks for new ones one interval later for each this many buckets,
@@ -38,9 +45,11 @@ import { type VerifiedBatch, verifyBatch, type VerifyQuery } from "./verify_batc
 export const REPLICATION_POLLED_BUCKETS = 1000;
 /** The time for which a restore waits for its copies. The work continues in the background. */
 const RECORD_WAIT_MS_MAX = 10_000;
+/** The time for which `add` searches for what the copy will omit. */
+const PREVIEW_MS_MAX = 15_000;
 
 export interface ReplicationOptions
-  extends Omit<SitesOptions, "targets" | "serverTargets" | "onChange"> {
+  extends Omit<SitesOptions, "targets" | "serverTargets" | "onChange" | "holds"> {
   readonly drill?: DrillSettings;
   /** The time of day for drills and routine comparisons. */
   readonly window?: DailyWindow | undefined;
@@ -60,6 +69,8 @@ export class Replication implements AsyncDisposable {
   readonly serverTargets: ServerTargetStore;
   readonly sites: Sites;
   readonly copies: CopyGuard;
+  readonly holds: Holds;
+  readonly #deletedBuckets: DeletedBuckets;
   readonly #options: ReplicationOptions;
   readonly #settings: TargetSettings;
   readonly #drills: Drills;
@@ -83,13 +94,20 @@ export class Replication implements AsyncDisposable {
     const targets = this.targets = new TargetStore(options.store, options.cipher);
     const serverTargets = this.serverTargets = new ServerTargetStore(options.store, options.cipher);
     const onChange = () => this.refresh();
-    this.sites = new Sites({ ...options, targets, serverTargets, onChange });
-    const context = { ...options, targets, serverTargets, sites: this.sites };
+    const holds = this.holds = new Holds(options);
+    this.sites = new Sites({ ...options, holds, targets, serverTargets, onChange });
+    const context = { ...options, targets, serverTargets, holds, sites: this.sites };
+    const deletedBuckets = this.#deletedBuckets = new DeletedBuckets(context);
     this.copies = new CopyGuard(context);
     this.#settings = new TargetSettings(context);
     this.#replicators = new Replicators(context);
     this.#drills = new Drills(context);
-    this.#reportSources = { ...context, replicators: this.#replicators, drills: this.#drills };
+    this.#reportSources = {
+      ...context,
+      replicators: this.#replicators,
+      drills: this.#drills,
+      deletedBuckets,
+    };
   }
 
   /** The total length of the queues that this node is responsible for, as of the last `refresh`. */
@@ -131,6 +149,9 @@ export class Replication implements AsyncDisposable {
         declared.every(({ bucket }) => bucket === ALL_BUCKETS) &&
         all.every(({ target }) => target.serverTargetId !== undefined);
       const active = all.filter(({ target }) => isActive(target));
+      if ([...servers, ...all.map((it) => it.target)].some((it) => it.keepMs !== undefined)) {
+        await this.holds.update();
+      }
       const writable = new Set<string>();
       for (const server of servers) {
         if ((await this.sites.ofServer(server).findHealth(server)).mayWrite) {
@@ -147,13 +168,16 @@ export class Replication implements AsyncDisposable {
         isStopping: () => this.#isDisposed,
       }, own);
       void this.#drills.update(active);
+      this.#deletedBuckets.update(servers.filter(({ id }) => writable.has(id)), buckets);
     });
   }
 
   /** Reports the targets of one bucket or of all buckets. Any node can answer. */
   async report(bucket?: string): Promise<TargetReport[]> {
     const { store } = this.#options;
-    const buckets = bucket === undefined ? await store.listBuckets() : [await this.#find(bucket)];
+    const buckets = bucket === undefined
+      ? await store.listBuckets()
+      : [await requireBucket(store, bucket)];
     return await reportTargets(
       this.#reportSources,
       buckets,
@@ -170,9 +194,37 @@ export class Replication implements AsyncDisposable {
   /** Runs one step of `zs3 replication verify`, and has the lost copies sent again. */
   async verify(place: BucketTarget, query: VerifyQuery): Promise<VerifiedBatch> {
     using destination = await this.sites.open(place);
-    const batch = await verifyBatch({ ...place, store: this.#options.store, destination }, query);
-    await this.#replicators.adoptFailures(place);
-    return batch;
+    const adoptFailures = () => this.#replicators.adoptFailures(place);
+    const batch = await verifyBatch(
+      { ...this.#options, ...place, destination, adoptFailures },
+      query,
+    );
+    const { tree } = this.#options.store.index;
+    if (batch.next !== undefined || tree === undefined) return batch;
+    const record = await destination.usePast?.(findBucketPast);
+    const folders = record === "damaged" ? undefined : record?.folders;
+    const omissions = await listOmissions(tree, place, (link) => hasLink(folders, link));
+    return omissions.length > 0 || tree.findServedFolder(place.bucket)
+      ? { ...batch, omissions }
+      : batch;
+  }
+
+  /** Returns what a new target will not hold. Each key begins with the name of its bucket. */
+  async previewOmissions(id: string, bucket?: string): Promise<Omission[]> {
+    const { store, store: { index: { tree } } } = this.#options;
+    if (tree === undefined) return [];
+    const buckets = (await store.listBuckets())
+      .filter(({ name, isMissing }) => name === (bucket ?? name) && !isMissing);
+    const endMs = Date.now() + PREVIEW_MS_MAX;
+    const omissions: Omission[] = [];
+    for (const place of listTargets(buckets)) {
+      const { target } = place;
+      if ((bucket === undefined ? target.serverTargetId : target.id) !== id) continue;
+      const found = await listOmissions(tree, place, () => target.keepMs !== undefined, endMs)
+        .catch(() => [UNFINISHED]); // The target has been added, and the status names the fault.
+      omissions.push(...found.map((it) => ({ ...it, key: `${place.bucket}/${it.key}` })));
+    }
+    return omissions;
   }
 
   /** Sends the times and modes of a bucket's files to its copies, which objects do not carry. */
@@ -200,29 +252,19 @@ export class Replication implements AsyncDisposable {
       };
     } catch (error) {
       if (!(error instanceof S3Error)) throw error;
-      const message = `the state of replication is unknown: ${reasonOf(error)}`;
-      return reportProblems([{
-        kind: "target-unknown",
-        subject: "",
-        message,
-        remedy: UNKNOWN_REMEDY,
-      }]);
+      return reportProblems([unknownState("", "replication", reasonOf(error))]);
     }
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isDisposed = true;
     await this.#updates.run("", async () => {
-      await Promise.all([this.#drills, this.#replicators].map((it) => it[Symbol.asyncDispose]()));
+      const parts = [this.#drills, this.#replicators, this.#deletedBuckets];
+      await Promise.all(parts.map((it) => it[Symbol.asyncDispose]()));
+      if (this.#options.isAlone) await this.holds.storeClock();
     });
     // A check that has just succeeded calls `refresh`, so it must end outside the queue.
     await this.sites[Symbol.asyncDispose]();
-  }
-
-  async #find(bucket: string): Promise<BucketInfo> {
-    const found = await this.#options.store.findBucket(bucket);
-    if (found === undefined) throw new S3Error("NoSuchBucket");
-    return found;
   }
 }
 

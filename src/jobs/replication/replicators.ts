@@ -12,23 +12,23 @@ import type { EventQueue } from "../../store/model.ts";
 import { parseEntry, queueOf } from "../../store/rules/replication_queue.ts";
 import type { ReplicationTarget } from "../../store/rules/replication_targets.ts";
 import type { DailyWindow } from "../daily_window.ts";
-import { isRoutineDue } from "./catch_up.ts";
-import type { BucketTarget } from "./destination.ts";
-import { FileScan } from "./file_scan.ts";
-import { reasonOf } from "./key_copier.ts";
-import { isUpkeepDue } from "./past/past_upkeep.ts";
-import { openGap } from "./past/queue_gaps.ts";
+import { isRoutineDue } from "./sync/catch_up.ts";
+import type { BucketTarget } from "./targets/destination.ts";
+import { FileScan } from "./sync/file_scan.ts";
+import { isRetryDue, reasonOf } from "./sync/key_copier.ts";
+import { isUpkeepDue } from "./sync/past_upkeep.ts";
+import { openGap } from "./sync/queue_gaps.ts";
 import {
   deleteProgress,
   listProgress,
   loadProgress,
   type Progress,
   ProgressWriter,
-} from "./progress.ts";
-import { REPLICATION_BATCH_MAX } from "./queue_drain.ts";
-import { REPLICATION_POLL_MS, Replicator, type ReplicatorOptions } from "./replicator.ts";
+} from "./targets/progress.ts";
+import { REPLICATION_BATCH_MAX } from "./sync/queue_drain.ts";
+import { REPLICATION_POLL_MS, Replicator, type ReplicatorOptions } from "./sync/replicator.ts";
 import type { Sites } from "./sites.ts";
-import { isManifestDue } from "./update_manifest.ts";
+import { isManifestDue } from "./sync/update_manifest.ts";
 
 /**
  * The number of derived targets that run concurrently. One more starts each second if others wait.
@@ -46,7 +46,7 @@ const POLL_SHARE = 20;
 const RECORD_POLL_MS = 20;
 
 export interface ReplicatorsOptions
-  extends Pick<ReplicatorOptions, "store" | "timers" | "log" | "isAlone"> {
+  extends Pick<ReplicatorOptions, "store" | "timers" | "log" | "isAlone" | "holds" | "isOwn"> {
   readonly sites: Pick<Sites, "open">;
   readonly window?: DailyWindow | undefined;
 }
@@ -240,7 +240,7 @@ export class Replicators implements AsyncDisposable {
     if (this.#writable.size === 0) return;
     const { store, timers } = this.#options;
     const startedMs = timers.elapsed();
-    const queued = new Set((await store.index.listEventQueues()).map(nameOfQueue));
+    const queued = new Set((await store.index.listEventQueues(1)).map(nameOfQueue));
     const restMs = (timers.elapsed() - startedMs) * POLL_SHARE - REPLICATION_POLL_MS;
     await this.#updates.run("", async () => {
       await this.#reloadProgress();
@@ -274,7 +274,7 @@ export class Replicators implements AsyncDisposable {
       queued.size > 0 && queued.has(queueNameOf(replica));
     for (const replica of this.#replicas.values()) {
       if (!this.#writable.has(replica.target.serverTargetId ?? "")) continue;
-      const isBusy = isQueued(replica) || hasWork(replica.progress, this.#options.window, nowMs);
+      const isBusy = isQueued(replica) || hasWork(replica.progress, this.#options, nowMs);
       if (isBusy) replica.busyMs = elapsedMs;
       if (replica.replicator !== undefined) awake.push(replica);
       else if (isBusy && replica.startError === undefined) waiting.push(replica);
@@ -326,7 +326,7 @@ export function queueNameOf({ bucket, target }: BucketTarget): string {
 /** Returns whether a replicator has anything to do besides draining its queue. */
 function hasWork(
   progress: Progress | undefined,
-  window: DailyWindow | undefined,
+  { window, holds }: ReplicatorsOptions,
   nowMs: number,
 ): boolean {
   if (progress === undefined) return false;
@@ -334,6 +334,6 @@ function hasWork(
   return isBehind || hasFoundFiles || hasBacklog === true || unlistedFailures > 0 ||
     comparison !== undefined || outage !== undefined || progress.hasGap === true ||
     isRoutineDue(progress, window, nowMs) || isManifestDue(progress, window, nowMs) ||
-    isUpkeepDue(progress, window, nowMs) ||
-    progress.failures.some(({ retryAtMs }) => retryAtMs <= nowMs);
+    isUpkeepDue(progress, window, holds) ||
+    progress.failures.some((failure) => isRetryDue(failure, nowMs));
 }

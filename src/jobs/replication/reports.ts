@@ -1,15 +1,15 @@
 /** Collects the reports of all targets. Any node can answer. */
 
-import { type Problem, type ProblemReport, reportProblems } from "../../base/problem.ts";
+import { LIMITS } from "../../base/limits.ts";
+import { type ProblemReport, reportProblems } from "../../base/problem.ts";
 import type { EventQueue } from "../../store/model.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
 import { parseEntry } from "../../store/rules/replication_queue.ts";
 import { targetsOf } from "../../store/rules/replication_targets.ts";
-import type { BucketTarget } from "./destination.ts";
-import type { Drills } from "./drills.ts";
-import { findMassChange } from "./mass_change.ts";
-import { loadProgress, type Progress } from "./progress.ts";
+import type { BucketTarget } from "./targets/destination.ts";
+import type { Drills } from "./verify/drills.ts";
+import { loadProgress, type Progress } from "./targets/progress.ts";
 import { nameOf, nameOfQueue, queueNameOf, type Replicators } from "./replicators.ts";
 import { reportServerTarget, type ServerTargetReport } from "./server/server_report.ts";
 import {
@@ -18,8 +18,9 @@ import {
   listServerTargets,
   listUnapplied,
   type ServerTarget,
-} from "./server/server_target.ts";
-import type { ServerHealth } from "./site.ts";
+} from "./targets/server_target.ts";
+import type { ServerHealth } from "./targets/site.ts";
+import { longestPauseMs } from "./sync/edit_backoff.ts";
 import type { Sites, SitesOptions } from "./sites.ts";
 import {
   type Backlog,
@@ -27,8 +28,10 @@ import {
   reportTarget,
   type TargetReport,
   UNKNOWN_REMEDY,
-} from "./target_report.ts";
-import type { DeclaredTarget } from "./target_store.ts";
+} from "./sync/target_report.ts";
+import type { DeclaredTarget } from "./targets/target_store.ts";
+import { findUnaccepted, type Hold, type Holds } from "./targets/holds.ts";
+import type { DeletedBuckets } from "./deleted_buckets.ts";
 
 const NOT_PROBED = "the target has not been probed recently";
 const NOT_SCANNED = "the bucket has not been searched for files that were changed by hand yet";
@@ -46,6 +49,8 @@ export interface ReportSources
   readonly sites: Sites;
   readonly replicators: Replicators;
   readonly drills: Drills;
+  readonly holds: Holds;
+  readonly deletedBuckets: DeletedBuckets;
 }
 
 export async function describeReplication(sources: ReportSources): Promise<ReplicationOverview> {
@@ -53,15 +58,18 @@ export async function describeReplication(sources: ReportSources): Promise<Repli
   const buckets = await store.listBuckets();
   const servers = await listServerTargets(store);
   // Each target of a bucket notices a mass change, but it is one problem.
-  const massChanges = new Map<string, Problem>();
+  const massChanges = new Map<string, Hold>();
   const targets = await reportTargets(sources, buckets, servers, undefined, (bucket, progress) => {
-    const problem = findMassChange(bucket, progress.changes, sources.timers.now());
-    if (problem !== undefined) massChanges.set(bucket, problem);
+    const change = findUnaccepted(sources.holds, bucket, progress, sources.timers.now());
+    if (change !== undefined) massChanges.set(bucket, change);
   });
+  const deleted = servers.length > 0 ? await sources.deletedBuckets.list() : [];
   const serverTargets: ServerTargetReport[] = [];
   for (const server of servers) {
     const health = await sites.ofServer(server).findHealth(server, buckets);
-    serverTargets.push(reportServerTarget(server, health, targets));
+    serverTargets.push(
+      reportServerTarget(server, health, targets, deleted.filter(({ url }) => url === server.url)),
+    );
   }
   const copied = new Set(targets.filter((it) => it.state !== "off").map(({ bucket }) => bucket));
   const names = targets.length + servers.length === 0 ? [] : buckets.map(({ name }) => name);
@@ -86,7 +94,7 @@ export async function describeReplication(sources: ReportSources): Promise<Repli
     ...reportProblems([
       ...reporters.flatMap((one) => one.problemDetails),
       ...unapplied,
-      ...massChanges.values(),
+      ...sources.holds.listProblems([...massChanges.values()]),
     ]),
   };
 }
@@ -147,8 +155,15 @@ async function measure(
   queue: EventQueue | undefined,
 ): Promise<Backlog> {
   const [oldest] = queue === undefined ? [] : await store.index.listEvents(queue, 1);
-  if (queue === undefined || oldest === undefined) return { waiting: 0, lagMs: 0 };
-  return { waiting: queue.waiting, lagMs: Math.max(0, timers.now() - parseEntry(oldest).timeMs) };
+  if (queue === undefined || oldest === undefined) {
+    return { waiting: 0, lagMs: 0, isOverdue: false };
+  }
+  const lagMs = Math.max(0, timers.now() - parseEntry(oldest).timeMs);
+  const dueMs = timers.now() - LIMITS.replicationLagMsMax;
+  const isOverdue = lagMs > LIMITS.replicationLagMsMax &&
+    (await store.index.listEvents(queue, LIMITS.listKeysMax)).map(parseEntry)
+      .some((entry) => entry.timeMs + longestPauseMs(entry) < dueMs);
+  return { waiting: queue.waiting, lagMs, isOverdue };
 }
 
 /** Lists the targets as they will be once the server-wide targets have reached all buckets. */

@@ -1,10 +1,9 @@
 /** Holds the site of each target URL. Only this file chooses between the kinds of target. */
 
 import { storeBackground } from "../../base/async/background.ts";
-import type { BucketInfo, KeyAddress } from "../../store/object_store.ts";
+import type { BucketInfo } from "../../store/object_store.ts";
 import {
   findLocalPath,
-  findRule,
   holdsVersions,
   isDirectory,
   type ReplicationTarget,
@@ -12,12 +11,12 @@ import {
 import { BucketSite } from "./bucket/bucket_site.ts";
 import { HostProbes } from "./bucket/host_probes.ts";
 import type { Finding } from "../finding.ts";
-import type { BucketTarget, Destination } from "./destination.ts";
+import type { BucketTarget, Destination } from "./targets/destination.ts";
 import { type Mirroring, MirrorSite, UNSUPPORTED_MIRROR } from "./mirror/mirror_site.ts";
 import { HistorySite } from "./server/history_site.ts";
-import { type ServerTarget, serverUrlOf } from "./server/server_target.ts";
-import type { ServerSite, Site, SiteContext } from "./site.ts";
-import { type DeclaredTarget, idOfName } from "./target_store.ts";
+import { type ServerTarget, serverUrlOf } from "./targets/server_target.ts";
+import type { ServerSite, Site, SiteContext } from "./targets/site.ts";
+import { type DeclaredTarget, idOfName } from "./targets/target_store.ts";
 
 export interface SitesOptions extends Omit<SiteContext, "background"> {
   readonly declared: readonly DeclaredTarget[];
@@ -72,17 +71,6 @@ export class Sites implements AsyncDisposable {
 
   open(place: BucketTarget, signal?: AbortSignal): Promise<Destination> {
     return this.of(place.target).open(place, signal);
-  }
-
-  /** Opens the usable targets that may have a copy of the object. The caller disposes of them. */
-  async openCopies({ bucket, key }: KeyAddress, signal?: AbortSignal): Promise<Destination[]> {
-    const targets = (await this.#context.targets.list(bucket)).filter((it) => findRule(it, key));
-    // A copy on this machine comes first, because reading it costs nothing.
-    targets.sort((a, b) => Number(!findLocalPath(a)) - Number(!findLocalPath(b)));
-    const opened = await Promise.allSettled(
-      targets.map((target) => this.open({ bucket, target }, signal)),
-    );
-    return opened.flatMap((result) => result.status === "fulfilled" ? [result.value] : []);
   }
 
   /** Passes each site its targets. Call it before the queues of deleted buckets are discarded. */

@@ -5,7 +5,7 @@ import { S3Error } from "../../base/errors.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
 import { ownTargets, targetsOf } from "../../store/rules/replication_targets.ts";
-import { ALL_BUCKETS, isApplied, type ServerTarget } from "./server/server_target.ts";
+import { ALL_BUCKETS, isApplied, type ServerTarget } from "./targets/server_target.ts";
 import type { SitesOptions } from "./sites.ts";
 
 /** The buckets whose settings are changed concurrently, so that they share commits. */

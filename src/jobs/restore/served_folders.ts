@@ -2,18 +2,11 @@
 
 import { SYSTEM_FOLDERS } from "../../base/disk/disk_names.ts";
 import { diskFiles } from "../../base/disk/files.ts";
-import { allVersions, infoOf } from "../../store/all_versions.ts";
-import { findObject } from "../../store/find_object.ts";
+import { allVersions } from "../../store/all_versions.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
-import type { BucketInfo, ListedVersionEntry } from "../../store/object_store.ts";
+import type { BucketInfo } from "../../store/object_store.ts";
 import type { Store } from "../../store/store.ts";
-import type {
-  CopiedVersion,
-  ImportDestination,
-  ImportSink,
-  ImportSource,
-} from "../import/import_contract.ts";
-import { fileOf } from "../import/source_content.ts";
+import type { ImportDestination } from "../import/import_contract.ts";
 
 /** The file that distinguishes a partly restored folder from a surviving one. No key maps to it. */
 const FILLING = "%~restoring";
@@ -35,48 +28,12 @@ export async function inheritBucket(
   await store.index.changeBucket(name, () => ({ ...info, versioning }));
 }
 
-/**
- * Gives the files in served folders their records back instead of writing them again. A file that
- * was edited stays, whatever its time, because a copy can only trail the folder.
- */
-export function keepSurvivors(sink: ImportSink, destination: ImportDestination): ImportSink {
-  const { store, files } = destination;
-  if (files === undefined) return sink;
-  const survivors = new Set<string>();
-  return {
-    ...sink,
-    async createBucket(info) {
-      const folder = files.findServed(info.name);
-      if (hasSurvived(destination, info.name)) survivors.add(info.name);
-      else if (folder?.isReadOnly === false) await beginFilling(folder.path);
-      return await sink.createBucket(info);
-    },
-    async prepareKey(versions, listed, source) {
-      if (!versions.some((version) => files.findServed(infoOf(version).bucket))) return;
-      // The import reports a version that cannot be opened.
-      await files.adopt(await describeStored(versions, listed, source).catch(() => []));
-    },
-    async compare(version) {
-      const state = await sink.compare(version);
-      const { bucket, key } = infoOf(version);
-      const folder = files.findServed(bucket);
-      if (state !== "missing" || folder === undefined || !version.isLatest) return state;
-      const current = await findObject(store, { bucket, key });
-      // An empty folder is a new disk, and failing to fill it must be an error.
-      if (current === undefined) {
-        return folder.isReadOnly && survivors.has(bucket) ? "readOnly" : state;
-      }
-      const isEqual = version.kind === "object" && version.object.etag === current.etag;
-      const isVersioned = (await store.findBucket(bucket))?.versioning === "Enabled";
-      return !folder.isReadOnly && (isEqual || isVersioned) ? state : "outdated";
-    },
-  };
-}
-
-/** Returns whether the bucket's folder has its own files. Call it before the bucket is restored. */
-export function hasSurvived({ files }: ImportDestination, bucket: string): boolean {
+/** Returns whether the bucket's folder has its own files. An empty one is marked as being filled. */
+export async function claimFolder({ files }: ImportDestination, bucket: string): Promise<boolean> {
   const folder = files?.findServed(bucket);
-  return folder !== undefined && !needsFilling(folder.path);
+  if (folder !== undefined && !needsFilling(folder.path)) return true;
+  if (folder?.isReadOnly === false) await beginFilling(folder.path);
+  return false;
 }
 
 export async function isEmpty(store: Store<unknown>, bucket: string): Promise<boolean> {
@@ -107,30 +64,4 @@ function hasFiles(path: string): boolean {
   return diskFiles.readDirectorySync(path).some(({ name }) =>
     !SYSTEM_FOLDERS.has(name) && !name.startsWith("%~")
   );
-}
-
-/** Describes the files of the versions. Returns nothing if the copy does not know all of them. */
-async function describeStored(
-  versions: readonly ListedVersionEntry[],
-  listed: readonly ListedVersionEntry[],
-  source: ImportSource,
-): Promise<CopiedVersion[]> {
-  const copied: CopiedVersion[] = [];
-  if (versions.length !== listed.length) return [];
-  for (const [index, version] of versions.entries()) {
-    if (version.kind === "marker") copied.push({ kind: "marker", info: version.marker });
-    else {
-      using object = await source.open(version.object);
-      const { parts } = object;
-      // The copy of an encrypted object may be plaintext, but its record describes the ciphertext.
-      const record = listed[index];
-      const info = record?.kind === "object" && record.object.meta.encryption
-        ? record.object
-        : object.info;
-      const { encryption } = info.meta;
-      if (encryption !== undefined && encryption.bytes === undefined) return [];
-      copied.push({ kind: "object", info, parts, mtimeMs: fileOf(object).mtimeMs });
-    }
-  }
-  return copied;
 }

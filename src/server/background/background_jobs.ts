@@ -2,10 +2,11 @@
 
 import type { SharedLoad } from "../../api/admission/shared_load.ts";
 import { AccessLogs } from "../../api/s3/access_log/access_logs.ts";
+import { PublicAclSurvey } from "../../api/s3/acl/public_acl_survey.ts";
 import { type Clock, systemClock, systemRandom } from "../../base/async/clock.ts";
 import { systemTimers } from "../../base/async/timers.ts";
 import type { Log } from "../../base/log.ts";
-import type { Exposition } from "../../base/metrics/exposition.ts";
+import { byLabel, type Exposition } from "../../base/metrics/exposition.ts";
 import { EventDelivery } from "../../jobs/events/delivery.ts";
 import { Lifecycle } from "../../jobs/lifecycle.ts";
 import { Quotas } from "../../jobs/quotas/quotas.ts";
@@ -13,9 +14,11 @@ import { type Job, Scheduler } from "../../jobs/scheduler.ts";
 import { expireUploads, UPLOAD_SWEEP_INTERVAL_MS } from "../../jobs/upload_expiry.ts";
 import { type Config, DEFAULT_REGION } from "../config/config.ts";
 import type { Deployment } from "../deployments/deployment.ts";
-import { createIntegrityJobs, type IntegrityJobs } from "./integrity_jobs.ts";
-import { mirrorSettings } from "./mirror_settings.ts";
-import { exposeEvents, exposeEvictions, exposeRemovals } from "../metrics/store_metrics.ts";
+import { replacesMinio } from "../deployments/minio_volume.ts";
+import { createIntegrityJobs } from "./integrity_jobs.ts";
+import { locateMirrors } from "./mirror_settings.ts";
+import { exposeValues } from "../metrics/descriptions.ts";
+import { exposeEvents } from "../metrics/store_metrics.ts";
 import { ConfiguredSecrets } from "../../api/access/identities/configured_secrets.ts";
 import { SecretCipher } from "../../api/access/identities/secret_cipher.ts";
 import type { KeyPair } from "../../api/auth/keyring.ts";
@@ -28,37 +31,27 @@ const ACCESS_LOG_INTERVAL_MS = 60_000;
 const EVENTS_POLL_MS = 500; // the polling interval of the event queues
 const READ_NOTIFICATIONS_MS = 30_000; // the interval for reloading notification rules
 const REPLICATION_INTERVAL_MS = 5_000; // the interval for noticing handovers and full queues
+const ACL_SURVEY_INTERVAL_MS = 86_400_000;
 const QUOTA_INTERVAL_MS = 60_000;
 const CACHE_INTERVAL_MS = 5_000; // the interval for saving uses, and for noticing a full disk
 
-export interface BackgroundJobs extends AsyncDisposable {
-  readonly scheduler: Scheduler;
-  readonly events: EventDelivery;
-  readonly accessLogs: AccessLogs;
-  readonly replication: Replication;
-  /** The cipher of the targets' credentials, which follows `replaceKeys`. */
-  readonly cipher: SecretCipher;
-  readonly quotas: Quotas;
-  /** Passes reloaded credentials to the jobs whose stored secrets are encrypted with them. */
-  replaceKeys(pairs: readonly KeyPair[]): void;
-  readonly integrity: IntegrityJobs;
-  exposeMetrics(metrics: Exposition): void;
-}
+export type BackgroundJobs = Readonly<Awaited<ReturnType<typeof openJobs>>>;
 
 /** Also makes the store enforce quotas. Nothing runs until the scheduler is started. */
-export function openJobs(
+export async function openJobs(
   config: Config,
   deployment: Deployment,
   log: Log,
   load: SharedLoad,
   clock: Clock = systemClock,
-): BackgroundJobs {
+) {
   const { webhooks, region = DEFAULT_REGION, lifecycleDayMs: dayMs } = config;
   const { store, cooperation: { ownsLifecycle, ownsEvents, reads } } = deployment;
   const { index, listeners } = store;
   const { fileChanges } = index;
-  const common = { store, clock, timers: systemTimers, log, region };
-  const mirroring = mirrorSettings(config, log);
+  const isCluster = deployment.cluster !== undefined;
+  const common = { store, clock, timers: systemTimers, log, region, isCluster };
+  const mirroring = await locateMirrors(config, log);
   const opened = new AsyncDisposableStack();
 
   const events = opened.use(
@@ -76,10 +69,11 @@ export function openJobs(
       drill: config.drill,
       window: config.maintenanceWindow,
       isOwn: ownsEvents,
-      isAlone: deployment.cluster === undefined,
+      isAlone: !isCluster,
+      mayBeImage: deployment.cooperation.mayBeImage,
     }),
   );
-  const { sites, copies } = replication;
+  const { copies } = replication;
   const folder = `${config.dataDir}/.index/reads`;
   const quotas = opened.use(
     new Quotas({
@@ -107,7 +101,17 @@ export function openJobs(
     fileChanges,
     isOwn: ownsLifecycle,
   });
-  const integrity = createIntegrityJobs({ config, deployment, load, log, sites });
+  const integrity = createIntegrityJobs({
+    config,
+    deployment,
+    load,
+    log,
+    async repairFromCopies(...repair) {
+      const { repairFromCopies } = await import("../restore/restore_online.ts");
+      return await repairFromCopies({ config, store, cipher, replication }, ...repair);
+    },
+  });
+  const publicAcls = new PublicAclSurvey(store, replacesMinio(config));
 
   const jobs: Job[] = [
     {
@@ -148,6 +152,11 @@ export function openJobs(
       run: (pass) => events.run(pass),
       backlog: () => events.counts.waiting.reduce((sum, { waiting }) => sum + waiting, 0),
     },
+    {
+      name: "public ACLs",
+      intervalMs: ACL_SURVEY_INTERVAL_MS,
+      run: (pass) => publicAcls.run(pass),
+    },
     ...integrity.jobs,
     ...deployment.jobs ?? [],
   ];
@@ -161,18 +170,21 @@ export function openJobs(
     events,
     accessLogs,
     replication,
+    /** The cipher of the targets' credentials, which follows `replaceKeys`. */
     cipher,
     quotas,
-    replaceKeys(pairs) {
+    publicAcls,
+    /** Passes reloaded credentials to the jobs whose stored secrets are encrypted with them. */
+    replaceKeys(pairs: readonly KeyPair[]) {
       cipher.replace(pairs);
       secrets.replace(pairs);
     },
     integrity,
-    exposeMetrics(metrics) {
+    exposeMetrics(metrics: Exposition) {
       integrity.exposeMetrics(metrics);
-      exposeRemovals(metrics, lifecycle.removed);
+      exposeValues(metrics, { zs3_lifecycle_removed_total: byLabel("bucket", lifecycle.removed) });
       exposeEvents(metrics, events.counts);
-      exposeEvictions(metrics, quotas.evicted);
+      exposeValues(metrics, { zs3_evicted_total: byLabel("bucket", quotas.evicted) });
     },
     [Symbol.asyncDispose]: () => opened.disposeAsync(),
   };

@@ -5,10 +5,8 @@ import { systemTimers as timers } from "../../base/async/timers.ts";
 import type { Log } from "../../base/log.ts";
 import type { Exposition } from "../../base/metrics/exposition.ts";
 import type { Job, Pass } from "../../jobs/scheduler.ts";
-import type { ScrubStatus } from "../../jobs/maintenance/integrity.ts";
 import { Repair, type RepairOptions } from "../../jobs/maintenance/repair.ts";
 import { diskFiles } from "../../base/disk/files.ts";
-import type { Problem } from "../../base/problem.ts";
 import { createKeyCheck } from "../../store/encryption/key_file.ts";
 import { Scrub } from "../../jobs/maintenance/scrub.ts";
 import { createPace, REPAIR_BUSY_SHARE } from "../../jobs/maintenance/scrub_pace.ts";
@@ -20,26 +18,16 @@ import { windowFor } from "../../jobs/daily_window.ts";
 const SCRUB_POLL_MS = 1_000; // how soon a requested pass or a repair starts
 
 export interface IntegrityJobsOptions {
-  readonly sites: RepairOptions["sites"];
+  readonly repairFromCopies: RepairOptions["repairFromCopies"];
   readonly config: Config;
   readonly deployment: Deployment;
   readonly load: SharedLoad;
   readonly log: Log;
 }
 
-export interface IntegrityJobs {
-  readonly jobs: readonly Job[];
-  /** Starts a pass and retries the failed repairs. Returns false if a pass was already running. */
-  startScrub(): boolean;
-  readonly resolveDamage: Repair["resolve"];
-  status(): ScrubStatus;
-  listProblems(): Problem[];
-  exposeMetrics(metrics: Exposition): void;
-}
-
 export function createIntegrityJobs(
-  { config, deployment: { store, integrity }, load, log, sites }: IntegrityJobsOptions,
-): IntegrityJobs {
+  { config, deployment: { store, integrity }, load, log, repairFromCopies }: IntegrityJobsOptions,
+) {
   const { dataDir, scrub: { intervalMs, bytesPerSecondMax } } = config;
   const pacing = { timers, bytesPerSecondMax, wasBusy: () => takeActivity(load) };
   const common = { integrity, dataDir, timers, log, createPace: createPace.bind(null, pacing) };
@@ -53,7 +41,7 @@ export function createIntegrityJobs(
   const repair = new Repair({
     ...common,
     store,
-    sites,
+    repairFromCopies,
     createPace: (signal) => createPace({ ...pacing, busyShare: REPAIR_BUSY_SHARE }, signal),
   });
   const status = () => ({ ...scrub.status(), ...repair.status() });
@@ -73,14 +61,15 @@ export function createIntegrityJobs(
         run: ({ signal }: Pass) => hashing.run(createPace(pacing, signal)),
         backlog: () => hashing.backlog,
       }]),
-    ],
+    ] satisfies Job[],
+    /** Starts a pass and retries the failed repairs. Returns false if one was already running. */
     startScrub() {
       repair.retryNow();
       return scrub.start();
     },
-    resolveDamage: (target, keep) => repair.resolve(target, keep),
+    resolveDamage: repair.resolve.bind(repair),
     status,
     listProblems: () => [...repair.listProblems(), ...scrub.listProblems()],
-    exposeMetrics: (metrics) => exposeScrub(metrics, status()),
+    exposeMetrics: (metrics: Exposition) => exposeScrub(metrics, status()),
   };
 }

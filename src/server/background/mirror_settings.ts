@@ -14,6 +14,23 @@ import { makePrivate, PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
 import type { Files } from "../../base/disk/files.ts";
 import { parentOf } from "../../base/disk/paths.ts";
 import { SYSTEM_FOLDERS } from "../../base/disk/disk_names.ts";
+import { locateDisks } from "../../base/disk/disk.ts";
+
+/** Runs `mirrorSettings` without blocking on a disk that hangs. */
+export async function locateMirrors(
+  config: Config,
+  log: Log,
+): Promise<ReturnType<typeof mirrorSettings>> {
+  const mirrors = config.replicate.flatMap((target) => findLocalPath(target) ?? []);
+  const folders = config.buckets.flatMap(({ folder }) =>
+    folder ? resolveAbsolute(folder.path) : []
+  );
+  using _disks = await locateDisks(
+    mirrors.length > 0 ? [...mirrors, ...folders] : [],
+    config.dataDir,
+  );
+  return mirrorSettings(config, log);
+}
 
 /** Throws StartError if a configured directory cannot be a mirror of this server. */
 export function mirrorSettings(

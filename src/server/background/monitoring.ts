@@ -4,21 +4,15 @@ import { StaleWhileRevalidate } from "../../base/async/stale_while_revalidate.ts
 import { systemTimers as timers } from "../../base/async/timers.ts";
 import type { Log } from "../../base/log.ts";
 import type { Exposition } from "../../base/metrics/exposition.ts";
-import type { Problem } from "../../base/problem.ts";
 import { Alerts } from "../../jobs/alerts/alerts.ts";
 import type { Config } from "../config/config.ts";
 import { observeProblems, type StatusSources } from "../server_status.ts";
-import { exposeProblems } from "../metrics/process_metrics.ts";
+import { exposeValues } from "../metrics/descriptions.ts";
 
 /** The cost that is assumed for a count of the problems, which is then reused for five seconds. */
 const COUNT_MS = 50;
 /** An older count has no sample, because its refresh is failing. */
 const COUNT_AGE_MS_MAX = 600_000;
-
-export interface Monitoring extends AsyncDisposable {
-  listProblems(): Problem[];
-  exposeMetrics(metrics: Exposition): Promise<void>;
-}
 
 /** Starts immediately, because a node that cannot join its cluster needs attention too. */
 export function openMonitoring(
@@ -26,7 +20,7 @@ export function openMonitoring(
   port: number,
   findSources: () => StatusSources,
   log: Log,
-): Monitoring {
+) {
   const observe = async () => await observeProblems(findSources());
   const name = `${Deno.hostname()}:${port}`;
   const alerts = new Alerts({ alertUrl, heartbeatUrl, dataDir, name, observe, timers, log });
@@ -37,9 +31,10 @@ export function openMonitoring(
   alerts.start();
   return {
     listProblems: () => alerts.listProblems(),
-    async exposeMetrics(metrics) {
+    async exposeMetrics(metrics: Exposition) {
       const count = await counted.latest();
-      exposeProblems(metrics, count && count.ageMs < COUNT_AGE_MS_MAX ? count.value : undefined);
+      const isFresh = count !== undefined && count.ageMs < COUNT_AGE_MS_MAX;
+      exposeValues(metrics, { zs3_problems: isFresh ? count.value : undefined });
     },
     async [Symbol.asyncDispose]() {
       await alerts[Symbol.asyncDispose]();

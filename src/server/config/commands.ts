@@ -63,10 +63,13 @@ export const COMMAND_TABLE = {
   },
   nodes: {
     group: "Server",
-    summary: "Evict a node that `zs3 status` lists, or check that it can be stopped.",
+    summary: "Evict a node, check that it can be stopped, or confirm a restored cluster.",
     example: "zs3 nodes remove 10.0.0.7:9000",
     flags: CLIENT,
-    actions: [{ usage: "remove ADDRESS", flags: ["force"] }, { usage: "safe-to-stop ADDRESS" }],
+    actions: [{ usage: "remove ADDRESS", flags: ["force"] }, { usage: "safe-to-stop ADDRESS" }, {
+      usage: "confirm",
+      flags: ["force"],
+    }],
   },
   cache: {
     group: "Server",
@@ -75,7 +78,7 @@ export const COMMAND_TABLE = {
     flags: ["server-url", ...CLIENT, "json"],
     flagHelp: { force: "Turn a bucket into a cache even if it has objects." },
     actions: [
-      { usage: "create NAME", flags: ["size", "unused", "rotate", "force"] },
+      { usage: "create NAME", flags: ["size", "unused", "tool", "rotate", "force"] },
       { usage: "list" },
       { usage: "stats [NAME]" },
       { usage: "clear NAME" },
@@ -134,7 +137,7 @@ export const COMMAND_TABLE = {
     actions: [
       {
         usage: "add BUCKET --to=TARGET",
-        flags: ["to", "prefix", "take-over", "deletions", "keep", "bandwidth", ...REMOTE],
+        flags: ["to", "prefix", "take-over", "deletions", "keep", "yes", "bandwidth", ...REMOTE],
       },
       {
         usage: "add --all --to=TARGET",
@@ -146,6 +149,7 @@ export const COMMAND_TABLE = {
           "take-over",
           "deletions",
           "keep",
+          "yes",
           "bandwidth",
           ...REMOTE,
         ],
@@ -164,6 +168,9 @@ export const COMMAND_TABLE = {
         flags: ["all", "from", "detached", "before", ...DATA, ...PEERS, ...REMOTE],
         dataDir: "creates",
       },
+      { usage: "accept [BUCKET]" },
+      { usage: "expire BUCKET", flags: ["to"] },
+      { usage: "expire --all", flags: ["all", "to"] },
       { usage: "remove BUCKET", flags: ["to"] },
       { usage: "remove --all", flags: ["all", "to"] },
     ],
@@ -176,11 +183,12 @@ export const COMMAND_TABLE = {
     flagHelp: {
       "all": "Restore the whole server. Pass the lost server's settings, such as its --config.",
       "from": "The copy to read, as https://HOST/BUCKET[/PREFIX] or the directory of a mirror.",
+      "delete": "Also remove the files that did not exist at that time. They stay restorable.",
       "to": "Write plain files below this directory. With --from, no server is needed.",
       "data-dir": "Directory that --all restores into. Its server must not be running.",
     },
     actions: [
-      { usage: "BUCKET[/PATH]", flags: ["at", "to", "dry-run", "yes"] },
+      { usage: "BUCKET[/PATH]", flags: ["at", "list", "delete", "to", "dry-run", "yes"] },
       {
         usage: "--all --from=SOURCE",
         flags: ["all", "at", "detached", "dry-run", "yes", "buckets", ...DATA, ...PEERS],
@@ -213,6 +221,13 @@ export const COMMAND_TABLE = {
     example: "zs3 scrub --port=9000",
     flags: CLIENT,
     actions: [{ usage: "" }],
+  },
+  rekey: {
+    group: "Data",
+    summary: "Move all encrypted versions from an old master key to the newest.",
+    example: "zs3 rekey key-1",
+    flags: CLIENT,
+    actions: [{ usage: "KEY_NAME" }],
   },
   repair: {
     group: "Data",

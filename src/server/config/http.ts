@@ -3,16 +3,6 @@
 import type { Settings } from "./settings.ts";
 import { UsageError } from "./usage_error.ts";
 
-export type HttpConfig =
-  | { readonly listener: "deno" }
-  | {
-    readonly listener: "node";
-    readonly connectionsMax: number;
-    readonly headMsMax: number;
-    readonly idleMsMax: number;
-    readonly replyMsMax: number;
-  };
-
 /** `Deno.serve` has no API for connections, so only the node listener can enforce these flags. */
 const CONNECTION_FLAGS = [
   "max-connections",
@@ -22,7 +12,7 @@ const CONNECTION_FLAGS = [
 ] as const;
 
 /** Throws UsageError if a connection limit is combined with a listener that cannot enforce it. */
-export function parseHttp(settings: Settings, isMinioCommand: boolean): HttpConfig {
+export function parseHttp(settings: Settings, isMinioCommand: boolean) {
   const [limit] = CONNECTION_FLAGS.flatMap((name) => settings.findOrigin(name) ?? []);
   // The fault `cut` of `--testing` closes single connections.
   const needsConnections = limit !== undefined || settings.value("testing") === true;

@@ -3,17 +3,10 @@
 import { getNodeValue, parseTree } from "jsonc-parser";
 import { checkJsonSyntax, JsonError, lineAt } from "../../base/json_syntax.ts";
 
-export interface JsonEntry {
-  readonly name: string;
-  readonly value: unknown;
-  /** The line of the name, counting from 1. */
-  readonly line: number;
-}
-
 const DIALECT = { allowTrailingComma: true };
 
 /** Returns the entries of one object in order, including repeated names. Throws JsonError. */
-export function parseEntries(file: string): JsonEntry[] {
+export function parseEntries(file: string): { name: string; value: unknown; line: number }[] {
   const text = file.replace(/^\uFEFF/, "");
   checkJsonSyntax(text, { ...DIALECT, allowEmptyContent: true });
   const root = parseTree(text, [], DIALECT);
@@ -21,6 +14,6 @@ export function parseEntries(file: string): JsonEntry[] {
   return (root.children ?? []).map(({ offset, children: [name, value] = [] }) => ({
     name: name?.value,
     value: value && getNodeValue(value),
-    line: lineAt(text, offset),
+    line: lineAt(text, offset), // The line of the name, counting from 1.
   }));
 }

@@ -8,7 +8,7 @@ import type { Command } from "./arguments.ts";
 import { parseKeep } from "./replication.ts";
 import type { Settings } from "./settings.ts";
 import { parsePastTime } from "./past_time.ts";
-import { UsageError, ValueError } from "./usage_error.ts";
+import { parseSetting, UsageError } from "./usage_error.ts";
 
 export interface RemoteConfig {
   /**
@@ -16,7 +16,7 @@ export interface RemoteConfig {
    */
   readonly target: RemoteTarget;
   readonly prefix: string | undefined;
-  readonly copiesDeletions: boolean;
+  readonly copiesDeletions: boolean | undefined;
   readonly keepMs?: number;
   /** Whether a mirror may start again on an empty disk. */
   readonly takesOver?: boolean | undefined;
@@ -150,7 +150,7 @@ export function parseRemote(
   return {
     target: { url, accessKeyId, secretKey, sessionToken, region: settings.value("remote-region") },
     prefix: settings.value("prefix"),
-    copiesDeletions: settings.value("deletions") ?? false,
+    copiesDeletions: settings.value("deletions"),
     ...parseKeepFlag(settings),
     bytesPerSecond: settings.value("bandwidth"),
   };
@@ -158,9 +158,5 @@ export function parseRemote(
 
 function parseKeepFlag(settings: Settings): Pick<RemoteConfig, "keepMs"> {
   const text = settings.find("keep")?.text;
-  try {
-    return text === undefined ? {} : { keepMs: parseKeep(text) };
-  } catch (error) {
-    throw error instanceof ValueError ? new UsageError(`--keep ${error.message}, or off`) : error;
-  }
+  return text === undefined ? {} : { keepMs: parseSetting("--keep", () => parseKeep(text)) };
 }

@@ -2,17 +2,18 @@
 
 import { S3Error } from "../../base/errors.ts";
 import { isOperatorBucketName } from "../../store/names.ts";
-import { ALL_BUCKETS } from "../../jobs/replication/server/server_target.ts";
-import { type DeclaredTarget, normalizeUrl } from "../../jobs/replication/target_store.ts";
+import { ALL_BUCKETS } from "../../jobs/replication/targets/server_target.ts";
+import { type DeclaredTarget, normalizeUrl } from "../../jobs/replication/targets/target_store.ts";
 import {
   list,
   parseBandwidth,
-  parseDurationMs,
+  parseDurationUpTo,
   type Parser,
   parseRemoteRegion,
   splitList,
 } from "./flags/values.ts";
 import { parsePart, ValueError } from "./usage_error.ts";
+import { FOREVER_MS } from "../../jobs/replication/past/retention.ts";
 
 /** A secret key may contain `/` and `@` without escaping, so the last `@` ends it. */
 const ENTRY = /^([^=]+)=(https?:\/\/)([^:;]+):([^;]+)@([^;@]+)((?:;[^;]*)*)$/;
@@ -32,7 +33,17 @@ export const parseReplicate: Parser<readonly DeclaredTarget[]> = list((text: str
 
 /** Parses the time for which a copy keeps the past. Throws ValueError. */
 export function parseKeep(text: string): number {
-  return text === "off" ? 0 : parseDurationMs(text);
+  if (text === "off" || text === "forever") return text === "off" ? 0 : FOREVER_MS;
+  // Months and years have their greatest length, so that nothing expires early.
+  const inDays = text.replace(
+    /(\d+(?:\.\d+)?) *(?:(y|years?)|mo|months?)(?![a-z])/gi,
+    (_, number: string, year?: string) => `${Number(number) * (year ? 366 : 31)}d`,
+  );
+  try {
+    return parseDurationUpTo(inDays, FOREVER_MS);
+  } catch {
+    throw new ValueError('must be a duration such as 12h, 30d, "6 months" or 1y, forever, or off');
+  }
 }
 
 /** Merges the entries that differ only in their rule. */

@@ -1,13 +1,18 @@
 /** Parses the operand and the flags of `zs3 restore`. */
 
+import { isAbsolute } from "node:path";
 import { isKey, isOperatorBucketName } from "../../store/names.ts";
-import type { Selection } from "../../jobs/restore/restore_contract.ts";
+import type { Selection } from "../../jobs/restore/plan/restore_contract.ts";
 import { parsePastTime } from "./past_time.ts";
 import { isUrl, parseTargetName } from "./remote.ts";
 import type { Settings } from "./settings.ts";
 import { UsageError } from "./usage_error.ts";
 
 export interface RestoreConfig extends Selection {
+  /** The operand, if it is a path on disk. Only the server can map it to a bucket and a key. */
+  readonly file: string | undefined;
+  readonly isListing: boolean;
+  readonly removes: boolean | undefined;
   /** The URL or absolute path of the only copy to read. */
   readonly from: string | undefined;
   /** The directory for plain files, or undefined to restore in place. */
@@ -24,17 +29,23 @@ export function parseRestore(
   if (operand === undefined) return undefined;
   const [bucket = "", ...names] = operand.replace(/^s3:\/\//, "").split("/");
   const path = names.join("/");
-  if (!isOperatorBucketName(bucket) || (path !== "" && !isKey(path))) {
+  const file = isAbsolute(operand) || /^\.\.?(?:[\\/]|$)/.test(operand) ? operand : undefined;
+  if (!file && (!isOperatorBucketName(bucket) || (path !== "" && !isKey(path)))) {
     throw new UsageError("restore needs a bucket, a folder or a file, such as photos/2023");
   }
   if (isUrl(settings.find("to")?.text)) throw new UsageError("--to must be a directory");
-  const at = settings.value("at");
+  const [at, to] = [settings.value("at"), settings.value("to")];
+  const [isListing = false, removes] = [settings.value("list"), settings.value("delete")];
+  if (isListing && (at ?? to) !== undefined) {
+    throw new UsageError("--list cannot be combined with --at or --to");
+  }
+  if (removes && (at === undefined || to !== undefined)) {
+    throw new UsageError("--delete needs --at, and cannot be combined with --to");
+  }
   return {
-    bucket,
-    path,
+    ...{ bucket, path, file, to, isListing, removes },
     atMs: at === undefined ? undefined : parsePastTime(at, Date.now()),
     from: parseTargetName(settings, "from"),
-    to: settings.value("to"),
     isDryRun: settings.value("dry-run") ?? false,
     isConfirmed: settings.value("yes") ?? false,
   };

@@ -60,10 +60,10 @@ export async function findMinioFormat(dataDir: string): Promise<"xl" | "fs" | un
 }
 
 /** Returns the absolute path of an existing zs3 data directory, or throws StartError. */
-export async function findDataDir(dataDir: string): Promise<string> {
+export async function findDataDir(dataDir: string, flag = "--data-dir"): Promise<string> {
   const path = await resolveDataDir(dataDir);
   if (await isDataDir(path)) return path;
-  throw new StartError(`${dataDir} is not a zs3 data directory: check --data-dir`);
+  throw new StartError(`${dataDir} is not a zs3 data directory: check ${flag}`);
 }
 
 /** Returns whether a store of any deployment has been created in the directory. */

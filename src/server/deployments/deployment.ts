@@ -19,6 +19,7 @@ import type { Integrity } from "../../jobs/maintenance/integrity.ts";
 import type { ObjectInfo, ObjectStore } from "../../store/object_store.ts";
 import type { Store } from "../../store/store.ts";
 import type { Config } from "../config/config.ts";
+import type { UnfinishedImports } from "./unfinished_imports.ts";
 import type { SharedStore } from "../../standalone/workers/shared_store.ts";
 
 /** The ways to open one kind of deployment. Each throws StartError for an unusable store. */
@@ -76,6 +77,8 @@ export interface Deployment extends AsyncDisposable {
 export interface Cooperation {
   ownsLifecycle(bucket: string): boolean;
   ownsEvents(bucket: string): boolean;
+  /** See `SiteContext.mayBeImage`. */
+  readonly mayBeImage?: () => boolean;
   /** Exchanges the uses of caches with the other nodes, for eviction. */
   readonly reads?: Pick<PeerReads, "own" | "ask" | "onChanges" | "announce">;
   /** Exchanges request counts with the other nodes, for the cache statistics. */
@@ -86,6 +89,8 @@ export interface Cooperation {
 
 export interface OfflineStore extends AsyncDisposable {
   readonly store: Store<unknown>;
+  /** The record of unfinished imports, unless it is in the data directory. */
+  readonly imports?: UnfinishedImports;
 }
 
 export interface Listing extends AsyncDisposable {

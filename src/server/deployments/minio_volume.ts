@@ -1,10 +1,16 @@
 /** Recognizes a volume that MinIO has used. zs3 keeps its own data in one folder of that volume. */
 
 import { catalogPath } from "../../base/disk/data_dir.ts";
+import type { Config } from "../config/config.ts";
 import { exists } from "./data_dir.ts";
 
 /** MinIO ignores this folder, because a bucket name cannot begin with a dot. */
 export const MINIO_VOLUME_FOLDER = ".zs3-data";
+
+/** Returns whether the server was started with MinIO's command, or on MinIO's volume. */
+export function replacesMinio({ minio, dataDir }: Pick<Config, "minio" | "dataDir">): boolean {
+  return minio !== undefined || dataDir.endsWith(MINIO_VOLUME_FOLDER);
+}
 
 /**
  * Returns whether the directory holds MinIO's data, or zs3's copy of that data. MinIO's files need

@@ -36,12 +36,6 @@ export function removedNodeError(dataDir: string): StartError {
   );
 }
 
-/** Returns the message for a node that was rejected because another node has the same id. */
-export function duplicateIdMessage({ message }: Error): string {
-  return `another running node has the same id as this data directory (${message}). If this directory is a copy, ` +
-    "delete its .node_id file to start it as a separate node";
-}
-
 /**
  * Logs a fault. A PeerError is logged without a stack trace, because it is not a bug in this
  * process.

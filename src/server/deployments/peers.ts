@@ -1,22 +1,28 @@
 /** The deployment of a peer cluster, whose nodes replicate the metadata among themselves. */
 
 import { systemClock } from "../../base/async/clock.ts";
-import { systemTimers } from "../../base/async/timers.ts";
-import { openNodeId } from "../../base/disk/node_id.ts";
+import { sleep, systemTimers } from "../../base/async/timers.ts";
+import { fingerprintDataDir, openNodeId } from "../../base/disk/node_id.ts";
+import { S3Error } from "../../base/errors.ts";
 import { Md5Thread } from "../../base/hashes/md5_thread.ts";
 import type { Log } from "../../base/log.ts";
 import type { Exposition } from "../../base/metrics/exposition.ts";
 import { StartError } from "../../base/start_error.ts";
-import { outageProblem, type Problem } from "../../base/problem.ts";
+import { describeProblem, outageProblem, type Problem } from "../../base/problem.ts";
 import { openLedgerFile } from "../../cluster/blocks/ledger/ledger.ts";
 import { NodeRoom } from "../../cluster/blocks/node/node_room.ts";
 import { nodeOf } from "../../cluster/members/member.ts";
 import { requireNamed } from "../../cluster/members/named_node.ts";
-import { findFailuresLeft, findProblems } from "../../cluster/members/problems.ts";
+import {
+  findFailuresLeft,
+  findProblems,
+  findZonesSurvived,
+} from "../../cluster/members/problems.ts";
 import { ClusterNode } from "../../cluster/peers/cluster_node.ts";
 import { repairInline } from "../../cluster/peers/maintenance/inline_repair.ts";
 import { isRetired } from "../../cluster/peers/peer_requests.ts";
 import { surveyRecords } from "../../cluster/peers/record_survey.ts";
+import { dropBallast, holdBallast } from "../../cluster/peers/records/ballast.ts";
 import type { DiskContent } from "../../cluster/peers/records/disk_content.ts";
 import { isStaying, STAGE, type Stage } from "../../cluster/peers/stages.ts";
 import { Beacon } from "../../cluster/transport/beacon.ts";
@@ -30,13 +36,7 @@ import { exposeBuckets } from "../metrics/store_metrics.ts";
 import type { Deployment, DeploymentKind, DeploymentStatus } from "./deployment.ts";
 import { nodeIntegrity } from "./node_integrity.ts";
 import { backup, openCheck } from "./node_maintenance.ts";
-import {
-  duplicateIdMessage,
-  logFault,
-  nodeSettings,
-  removedNodeError,
-  requireCluster,
-} from "./node_settings.ts";
+import { logFault, nodeSettings, removedNodeError, requireCluster } from "./node_settings.ts";
 import { openContent, openListing, openOfflineNode } from "./peer_data_dir.ts";
 import { ownAddress, PeerPort, rejectRemoteBootstrap } from "./peer_port.ts";
 import {
@@ -47,7 +47,17 @@ import {
   measureUsableSpace,
 } from "./status_parts.ts";
 
+const BUCKET_ATTEMPTS_MAX = 60;
+const BUCKET_RETRY_MS = 1_000;
 const DISCOVERY_MS = 2_000; // how long a starting node looks for others on the LAN
+
+const UNCONFIRMED: Problem = {
+  kind: "cluster-unconfirmed",
+  subject: "",
+  message: "this cluster has copied data directories or new addresses, so replication, event " +
+    "delivery and lifecycle rules are paused",
+  remedy: "If it is the original cluster or replaces it, run: zs3 nodes confirm",
+};
 
 export const PEERS: DeploymentKind = {
   isOfflineLocal: true,
@@ -66,6 +76,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
   const content = opened.use(await openContent(config, log));
   if (isRetired(content)) throw removedNodeError(dataDir);
   const id = await openNodeId({ dataDir });
+  await holdBallast(dataDir);
   let isStarted = false;
   const port = new PeerPort({
     config,
@@ -87,6 +98,12 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       self,
       content,
       ledgerDatabase,
+      makeRoom: () => dropBallast(dataDir),
+      origin: {
+        directory: await fingerprintDataDir(dataDir),
+        settings: port.key.prove("fingerprint", [id, dataDir]),
+        createdMs: (await Deno.stat(`${dataDir}/.node_id`)).birthtime?.getTime() ?? 0,
+      },
       transport: port.transport,
       bootstrap: cluster.bootstrap,
       discoveryMs: cluster.discovery === "lan" ? DISCOVERY_MS : 0,
@@ -106,8 +123,10 @@ async function open(config: Config, log: Log): Promise<Deployment> {
         const message = error.code === "duplicateId"
           ? duplicateIdMessage(error)
           : `the node at ${address} refuses this one: ${error.message}`;
-        refused.reject(new StartError(message, { cause: error }));
-        if (node.isReady) log.fault("-", new Error(message));
+        if (node.isReady) return log.fault("-", new Error(message));
+        const fail = (): void => refused.reject(new StartError(message, { cause: error }));
+        if (error.code === "duplicateId") node.standing.noteDuplicate().then(fail, fail);
+        else fail();
       },
     }),
   );
@@ -119,6 +138,12 @@ async function open(config: Config, log: Log): Promise<Deployment> {
   opened.defer(() => survey.idle());
   // A node that has not joined lacks records, so its totals would be too low.
   const findTotals = async () => node.isReady ? await survey.latest() : undefined;
+  const listMembers = () =>
+    node.members().map((info) => ({
+      ...info,
+      id: nodeOf(info.member),
+      address: nodeOf(info.member) === id ? port.address : info.address,
+    }));
   const resources = opened.move();
   return {
     store: node.store,
@@ -140,6 +165,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
     cooperation: {
       ownsLifecycle: (bucket) => node.isNearestTo(bucket),
       ownsEvents: (bucket) => node.isNearestReachableTo(bucket),
+      mayBeImage: () => node.imageWait.isActive,
       reads: node.reads,
       usage: node.usage,
       listening: node.listening,
@@ -148,9 +174,9 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       ...port.view(node),
       isDegraded: () => node.knownMissing !== 0,
       peers: () =>
-        node.members().map(({ member, address, stage, heardAgoMs }) => ({
-          id: nodeOf(member),
-          address: nodeOf(member) === id ? port.address : address,
+        listMembers().map(({ id, address, stage, heardAgoMs }) => ({
+          id,
+          address,
           silentMs: heardAgoMs,
           state: stageName(stage),
         })),
@@ -159,13 +185,14 @@ async function open(config: Config, log: Log): Promise<Deployment> {
         ...await node.findProviders(hash),
       ],
       remove: async (name, isForced) => ({ removed: await node.remove(name, isForced) }),
+      async confirm(): Promise<string[]> {
+        if (!node.standing.isClone && !node.imageWait.isActive) return [];
+        await node.confirm();
+        return ["These nodes now count as the original cluster, and use its targets."];
+      },
       checkStop(name) {
-        const members = node.members().filter(({ stage }) => isStaying(stage)).map((info) => ({
-          member: info.member,
-          id: nodeOf(info.member),
-          address: nodeOf(info.member) === id ? port.address : info.address,
-          isSilent: false,
-        }));
+        const members = listMembers().filter(({ stage }) => isStaying(stage))
+          .map((info) => ({ ...info, isSilent: false }));
         return node.checkStop(requireNamed(members, name).member);
       },
     },
@@ -176,7 +203,8 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       isStarted = true;
       if (cluster.discovery === "lan") resources.use(createBeacon(config, port, node, log)).start();
       await Promise.race([node.ready, refused.promise]);
-      await createBuckets(node.store, config);
+      if (node.standing.isClone) log.notice(describeProblem(UNCONFIRMED));
+      await createBucketsWithRetries(node, config);
     },
     findObstacle: () => node.obstacle,
     endStreams() {
@@ -199,6 +227,25 @@ async function open(config: Config, log: Log): Promise<Deployment> {
   };
 }
 
+/** Retries, because the quorum is briefly lost while several restored members rejoin. */
+async function createBucketsWithRetries(node: ClusterNode, config: Config): Promise<void> {
+  for (let attempt = 1;; attempt++) {
+    try {
+      return await createBuckets(node.store, config);
+    } catch (error) {
+      const isTransient = error instanceof S3Error && error.code === "ServiceUnavailable";
+      if (!isTransient || attempt === BUCKET_ATTEMPTS_MAX) throw error;
+      await sleep(systemTimers, BUCKET_RETRY_MS);
+    }
+  }
+}
+
+function duplicateIdMessage({ message }: Error): string {
+  return `another running node has the same id as this data directory (${message}). To try copies ` +
+    "as a separate cluster, start them again with only each other in --bootstrap. To add a node, " +
+    "use an empty --data-dir";
+}
+
 function createBeacon({ host }: Config, port: PeerPort, node: ClusterNode, log: Log): Beacon {
   // A server that listens on a single address must also announce itself from that address.
   const isSingleAddress = /^\d+\.\d+\.\d+\.\d+$/.test(host) && host !== "0.0.0.0";
@@ -206,6 +253,7 @@ function createBeacon({ host }: Config, port: PeerPort, node: ClusterNode, log: 
     self: port.self,
     key: port.key,
     timers: systemTimers,
+    isPaused: () => node.standing.isCopy,
     found: (address) => node.discovered(address),
     onFault: (what, cause) => logFault(log, what, cause),
     loops: log.loops,
@@ -218,7 +266,8 @@ async function describeNode(
   ownAddress: string,
   config: Config,
 ): Promise<DeploymentStatus> {
-  const { replicas, goneAfterMs } = requireCluster(config);
+  const cluster = requireCluster(config);
+  const { replicas, writeQuorum, goneAfterMs } = cluster;
   const [all, outage] = await Promise.all([node.reports(), node.store.findOutage("writes")]);
   const reports = all.filter(({ stage }) => isStaying(stage))
     .map(({ address, isSelf, heardAgoMs = 0, ...info }) => ({
@@ -226,6 +275,7 @@ async function describeNode(
       // The repair job describes this node's own damaged objects in more detail.
       report: isSelf && info.report ? { ...info.report, damagedObjects: [] } : info.report,
       address: isSelf ? ownAddress : address,
+      zone: node.zoneOf(nodeOf(info.member)),
       silentMs: heardAgoMs,
     }));
   const { members, underReplicatedBlocks, recordsBehind, ...status } = node.status();
@@ -235,17 +285,22 @@ async function describeNode(
   // A member that is joining or leaving counts in the quorums, but cannot be relied on.
   const unsettled = all.filter(({ stage }) => stage !== STAGE.settled).length;
   const settled = reports.filter(({ stage }) => stage === STAGE.settled);
-  const failuresSurvived = findFailuresLeft(settled, node.failuresSurvived - unsettled);
+  // Only `writeQuorum` copies of the latest blocks are certain to exist.
+  const tolerated = Math.min(node.spareVoters, writeQuorum - 1);
+  const failuresSurvived = findFailuresLeft(settled, tolerated - unsettled);
+  const zonesSurvived = findZonesSurvived(settled, node.spareVoters - unsettled, cluster);
   // An outage of this node's own disk is already in its report.
   const isReported = all.some(({ isSelf, report }) => isSelf && report?.outage === outage);
   const refusal = outage === undefined || isReported
     ? []
     : [outageProblem("", `this node refuses writes: ${outage}`)];
+  const unconfirmed = node.standing.isClone ? [UNCONFIRMED] : [];
   return {
     ...status,
     ...(node.knownMissing !== undefined && { underReplicatedBlocks }),
     ...(node.isReady && { recordsBehind }),
     ...(node.isReady && failuresSurvived !== undefined && { failuresSurvived }),
+    ...(node.isReady && reports.some(({ zone }) => zone !== "") && { zonesSurvived }),
     members: members.map(({ member, address, stage, heardAgoMs }) => ({
       member,
       address,
@@ -256,12 +311,12 @@ async function describeNode(
     jobs: node.jobs(),
     nodes: reports.map((view) => ({
       id: nodeOf(view.member),
-      zone: node.zoneOf(nodeOf(view.member)),
+      zone: view.zone,
       state: stageName(view.stage),
       ...describeMember(view),
     })),
     problems: node.obstacle === undefined
-      ? [...refusal, ...findProblems(reports, { ...terms, needsMajority: true })]
+      ? [...refusal, ...unconfirmed, ...findProblems(reports, { ...terms, needsMajority: true })]
       : [notReadyProblem(node.obstacle)],
   };
 }

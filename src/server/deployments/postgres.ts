@@ -1,7 +1,10 @@
 /** The deployment of a cluster whose metadata is in PostgreSQL. Its nodes store only blocks. */
 
+import { SecretCipher } from "../../api/access/identities/secret_cipher.ts";
 import { systemClock, systemRandom } from "../../base/async/clock.ts";
 import { systemTimers } from "../../base/async/timers.ts";
+import { databaseIdPath } from "../../base/disk/data_dir.ts";
+import { diskFiles } from "../../base/disk/files.ts";
 import { openNodeId } from "../../base/disk/node_id.ts";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -10,8 +13,9 @@ import { formatDuration } from "../../base/quantities.ts";
 import { StartError } from "../../base/start_error.ts";
 import { VERSION } from "../../base/version.ts";
 import { storeBackground } from "../../base/async/background.ts";
-import { outageProblem } from "../../base/problem.ts";
+import { describeProblem, outageProblem } from "../../base/problem.ts";
 import { createPace, type PaceOptions } from "../../jobs/maintenance/scrub_pace.ts";
+import { markChanged, TargetStore } from "../../jobs/replication/targets/target_store.ts";
 import { NO_BLOCKS } from "../../cluster/blocks/block.ts";
 import { NodeRoom } from "../../cluster/blocks/node/node_room.ts";
 import { openNodeBlocks } from "../../cluster/blocks/node/node_blocks.ts";
@@ -20,15 +24,28 @@ import {
   createLostBlockTracer,
 } from "../../cluster/blocks/node/object_search.ts";
 import { checkLastCopies, requireNamed, stillReachable } from "../../cluster/members/named_node.ts";
-import { findFailuresLeft, findProblems } from "../../cluster/members/problems.ts";
+import {
+  findFailuresLeft,
+  findProblems,
+  findZonesSurvived,
+} from "../../cluster/members/problems.ts";
+import { VIEW_CALL_MS } from "../../cluster/members/peers.ts";
 import { failuresSurvived } from "../../cluster/members/quorum_terms.ts";
 import { BlockSurvey } from "../../cluster/postgres/block_totals.ts";
 import { DatabaseNode, type DatabaseNodeOptions } from "../../cluster/postgres/database_node.ts";
 import type { PostgresAddress } from "../../cluster/postgres/index/address.ts";
 import { Database } from "../../cluster/postgres/index/database.ts";
 import { checkForServing } from "../../cluster/postgres/index/database_check.ts";
-import { findIdentity, prepareSchema } from "../../cluster/postgres/index/schema.ts";
-import { PeerFault } from "../../cluster/transport/transport.ts";
+import {
+  addImportHold,
+  type Hold,
+  holdProblem,
+  listHolds,
+  removeHold,
+} from "../../cluster/postgres/index/holds.ts";
+import { openMarkFile } from "../../cluster/postgres/mark_file.ts";
+import { findIdentity, prepareSchema, requireSchema } from "../../cluster/postgres/index/schema.ts";
+import { PeerError } from "../../cluster/transport/transport.ts";
 import { openLedgerFile } from "../../cluster/blocks/ledger/ledger.ts";
 import { DamagedObjects, WRONG_HASH } from "../../store/damaged_objects.ts";
 import { createBuckets } from "../buckets.ts";
@@ -40,13 +57,7 @@ import { exposeBlockTotals, exposeDatabaseNode } from "../metrics/cluster_metric
 import { openPostgresWorkerStore } from "../workers/postgres_store.ts";
 import type { Deployment, DeploymentKind, OfflineStore } from "./deployment.ts";
 import { nodeIntegrity } from "./node_integrity.ts";
-import {
-  duplicateIdMessage,
-  logFault,
-  nodeSettings,
-  removedNodeError,
-  requireCluster,
-} from "./node_settings.ts";
+import { logFault, nodeSettings, removedNodeError, requireCluster } from "./node_settings.ts";
 import { PeerPort } from "./peer_port.ts";
 import {
   describeMachine,
@@ -78,7 +89,8 @@ async function open(config: Config, log: Log): Promise<Deployment> {
   const { zone, blockDirs, replicas, goneAfterMs } = cluster;
   const dataDir = await prepareDataDir(config.dataDir);
   await using opened = new AsyncDisposableStack();
-  const { database, databaseId } = await connect(config, opened);
+  const isUsed = diskFiles.stat(databaseIdPath(dataDir)) !== undefined;
+  const { database, databaseId } = await connect(config, opened, { mayCreate: !isUsed });
   const warning = await checkForServing(database);
   if (warning !== undefined) log.notice(warning);
   const { blocks } = opened.use(
@@ -98,6 +110,8 @@ async function open(config: Config, log: Log): Promise<Deployment> {
     database,
     blocks,
     ledgerDatabase: opened.use(openLedgerFile(dataDir)),
+    savedMark: await openMarkFile(dataDir, (error) => logFault(log, "saving the mark", error)),
+    onHold: (hold) => log.notice(describeProblem(holdProblem(hold))),
     describe,
     describeMachine: () => describeMachine(dataDir, blocks),
     listDamaged: () => damaged.listNames(),
@@ -110,11 +124,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
     registry.nodes.filter(({ isRemoved }) => !isRemoved)
       .map((member) => ({ ...member, isSilent: member.silentMs >= LIMITS.nodeUnreachableMs }));
   const survey = opened.use(
-    new BlockSurvey({
-      database,
-      path: `${dataDir}/.index/block_totals.json`,
-      onFault: (error) => logFault(log, "counting the blocks", error),
-    }),
+    new BlockSurvey(database, (error) => logFault(log, "counting the blocks", error)),
   );
   const background = opened.use(storeBackground(systemTimers, log));
   const resources = opened.move();
@@ -137,6 +147,13 @@ async function open(config: Config, log: Log): Promise<Deployment> {
     cooperation: { ownsLifecycle: owns, ownsEvents: owns, reads, usage, listening },
     cluster: {
       ...port.view(node),
+      isReady: () => node.isReady && !node.awaitsImport,
+      requireReady() {
+        node.requireReady();
+        if (!node.awaitsImport) return;
+        const message = "An import or restore into this cluster has not finished. See zs3 status.";
+        throw new S3Error("ServiceUnavailable", { message });
+      },
       isDegraded: () => upkeep.knownMissing !== 0,
       peers: () =>
         registry.nodes.map((member) => ({
@@ -162,6 +179,13 @@ async function open(config: Config, log: Log): Promise<Deployment> {
         await registry.remove(member.id);
         return { removed: member.id, warning };
       },
+      async confirm(isForced) {
+        node.requireReady();
+        const holds = await node.confirm(isForced, () => scheduleComparisons(store, config));
+        return holds.map((hold) =>
+          holdProblem({ ...hold, pausesJobs: false, refusesClients: false }).message
+        );
+      },
       async checkStop(name) {
         await registry.refresh();
         // An address must not resolve to a silent predecessor of the node that will be stopped.
@@ -173,13 +197,13 @@ async function open(config: Config, log: Log): Promise<Deployment> {
     async start(portNumber) {
       port.self.port = portNumber;
       await registry.refresh();
-      await requireUniqueId(port);
+      await requireUniqueId(port, registry.contactOf(registry.self)?.address);
       await node.start();
       if (registry.isRemoved) throw removedNodeError(dataDir);
       await createBuckets(store, config);
       background.every("counting deduplicated bytes", SURVEY_POLL_MS, () => {
         const pace = createPace(SURVEY_PACE, background.signal);
-        return survey.countIfDue(systemClock.now(), () => pace(0));
+        return survey.update(owns(""), systemClock.now(), () => pace(0));
       });
     },
     endStreams() {
@@ -208,6 +232,8 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       const ownFailure = blocks.findOutage() === undefined ? 0 : 1;
       const tolerated = failuresSurvived(cluster, views.length, "database") - ownFailure;
       const failuresLeft = findFailuresLeft(views, tolerated);
+      const spareNodes = outage === undefined ? views.length - cluster.writeQuorum : 0;
+      const zonesSurvived = findZonesSurvived(views, spareNodes, cluster);
       const totals = await counting;
       return {
         isReady: node.isReady,
@@ -217,6 +243,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
             dedupCounted: new Date(totals.countedMs).toISOString(),
           }),
         ...(failuresLeft !== undefined && { failuresSurvived: failuresLeft }),
+        ...(views.some(({ zone }) => zone !== "") && { zonesSurvived }),
         ...(underReplicatedBlocks !== undefined && { underReplicatedBlocks }),
         jobs: upkeep.jobs(),
         nodes: views.map((view) => ({
@@ -226,7 +253,8 @@ async function open(config: Config, log: Log): Promise<Deployment> {
           ...describeMember(view),
         })),
         problems: [
-          ...(outage === undefined ? [] : [outageProblem("", outage)]),
+          ...(outage === undefined || node.awaitsImport ? [] : [outageProblem("", outage)]),
+          ...(node.isReady ? node.marks.holds.map(holdProblem) : []),
           ...findProblems(views, terms),
         ],
       };
@@ -263,18 +291,40 @@ async function openOffline(config: Config, log: Log): Promise<OfflineStore> {
       "--index: no node of the cluster is running: start the nodes, because they store the object data",
     );
   }
+  // Only the data of a whole server comes with targets and queues.
+  const pausesJobs = config.remote === undefined || config.wholeServer !== undefined;
+  const holdOf = (subject: string): Hold => ({ kind: "import-unfinished", subject, pausesJobs });
+  const imports: OfflineStore["imports"] = {
+    list: async () => (await listHolds(database)).flatMap(({ subject }) => subject || []),
+    add: (command) => addImportHold(database, holdOf(command)).then(() => node.requestHeartbeats()),
+    remove: (command) => removeHold(database, holdOf(command)).then(() => node.requestHeartbeats()),
+  };
   const resources = opened.move();
-  return { store: node.store, [Symbol.asyncDispose]: () => resources.disposeAsync() };
+  return { store: node.store, imports, [Symbol.asyncDispose]: () => resources.disposeAsync() };
+}
+
+/** Has all targets compared again, because a restored database does not know what they hold. */
+async function scheduleComparisons(store: Deployment["store"], config: Config): Promise<void> {
+  const targets = new TargetStore(
+    store,
+    new SecretCipher(config.keyPairs, config.cluster?.clusterSecret),
+  );
+  for (const { name, settings } of await store.listBuckets()) {
+    if (settings?.replication === undefined) continue;
+    await targets.change(name, (all, nowMs) => all.map((target) => markChanged(target, nowMs)));
+  }
 }
 
 /** Connects to the database and prepares its schema. Throws StartError. */
 async function connect(
   config: Config,
   opened: AsyncDisposableStack,
+  { mayCreate = true } = {},
 ): Promise<{ readonly database: Database; readonly databaseId: string }> {
   const address = requireIndex(config);
   const database = opened.use(new Database({ address, timers: systemTimers }));
   try {
+    if (!mayCreate) await requireSchema(database);
     await prepareSchema(database);
     return { database, databaseId: await findIdentity(database) };
   } catch (error) {
@@ -284,17 +334,9 @@ async function connect(
   }
 }
 
-interface NodeParts extends
-  Pick<
-    DatabaseNodeOptions,
-    | "id"
-    | "database"
-    | "blocks"
-    | "ledgerDatabase"
-    | "onDamaged"
-    | "listDamaged"
-    | "describeMachine"
-  > {
+type SharedPart = keyof ReturnType<typeof nodeSettings> | "transport" | "describe";
+
+interface NodeParts extends Omit<DatabaseNodeOptions, SharedPart> {
   readonly describe: () => Omit<ReturnType<DatabaseNodeOptions["describe"]>, "address">;
 }
 
@@ -317,6 +359,7 @@ function openNode(
     new DatabaseNode({
       ...nodeSettings(config, log),
       ...parts,
+      threads: config.threads,
       transport: port.transport,
       describe: () => ({ address: port.address, ...parts.describe() }),
     }),
@@ -329,13 +372,18 @@ function openNode(
  * Throws StartError if another process uses this node's id. Two processes with copies of one data
  * directory would each delete blocks that the other needs.
  */
-async function requireUniqueId(port: PeerPort): Promise<void> {
-  const { id, bootId } = port.self;
+async function requireUniqueId(port: PeerPort, lastAddress: string | undefined): Promise<void> {
+  if (lastAddress === undefined || lastAddress === port.address) return;
   try {
-    await port.rejectDuplicateId({ contact: { id, address: port.address }, bootId });
+    await port.transport.identify(lastAddress, VIEW_CALL_MS);
   } catch (error) {
-    if (!(error instanceof PeerFault)) throw error;
-    throw new StartError(duplicateIdMessage(error), { cause: error });
+    if (!(error instanceof PeerError)) throw error;
+    if (error.code !== "duplicateId") return;
+    throw new StartError(
+      `another running node has the same id as this data directory (${error.message}). If this directory ` +
+        "is a copy, delete its .node_id file: it then starts as a new node of the database in --index",
+      { cause: error },
+    );
   }
 }
 

@@ -1,7 +1,7 @@
 /** Validates the folders that `--buckets` names, before the store is opened. */
 
 import { dirname } from "node:path";
-import { diskFiles, identityOf, unlessUnreadable } from "../../base/disk/files.ts";
+import { diskFiles, identityOf, unlessUnavailable } from "../../base/disk/files.ts";
 import { findUnmountedReason, FSTAB_PATH } from "../../base/disk/fstab.ts";
 import { resolveAbsolute } from "../../base/disk/system_paths.ts";
 import { StartError } from "../../base/start_error.ts";
@@ -12,6 +12,20 @@ import {
 } from "../../standalone/files/bucket_places.ts";
 import type { BucketSpec } from "../config/flags/bucket_specs.ts";
 import { refuseOverlap } from "./data_dir.ts";
+import { findDisk, locateDisks } from "../../base/disk/disk.ts";
+
+/** Runs `resolveFolders` without blocking. Only the disk of a new path gets time to spin up. */
+export async function locateFolders(
+  buckets: readonly BucketSpec[],
+  dataDir: string,
+): Promise<ServedFolders> {
+  const known = [...new BucketPlaces(diskFiles, dataDir).folders.values()].map(({ path }) => path);
+  const paths = buckets.flatMap(({ folder }) => folder ? resolveAbsolute(folder.path) : []);
+  using _disks = await locateDisks([...paths, ...known], dataDir);
+  const added = paths.filter((path) => !known.includes(path));
+  await Promise.all(added.map((path) => findDisk(path)?.prefetch(path, path)));
+  return resolveFolders(buckets, dataDir);
+}
 
 /**
  * Resolves the folders. Throws StartError if one overlaps another or the data directory, or if it
@@ -31,7 +45,7 @@ export function resolveFolders(
     const knownPath = known.get(name)?.path;
     const isUnplugged = knownPath !== undefined && findDirectory(knownPath) === undefined;
     const path = findDirectory(folder.path) ??
-      (isUnplugged ? resolveAbsolute(folder.path) : undefined);
+      (isUnplugged ? guessPath(resolveAbsolute(folder.path), knownPath) : undefined);
     if (path === undefined) {
       throw new StartError(
         `${folder.path}, the dir of the bucket ${name}, is not a directory that can be read: ` +
@@ -60,10 +74,15 @@ export function resolveFolders(
   return folders;
 }
 
+/** Two paths that both stall are taken for one folder, because their links cannot be resolved. */
+function guessPath(path: string, knownPath: string): string {
+  return [path, knownPath].every((one) => findDisk(one)?.channel.isStalled) ? knownPath : path;
+}
+
 /** Returns whether `path` or one of its parents is the directory `folder`, as by a bind mount. */
 function isMountedWithin(folder: string, path: string): boolean {
   const identity = findIdentity(folder);
-  if (identity === undefined) return false;
+  if (identity === undefined || findDisk(path)?.channel.isStalled) return false;
   for (let at = path; findIdentity(at) !== identity; at = dirname(at)) {
     if (at === dirname(at)) return false;
   }
@@ -75,7 +94,7 @@ function findIdentity(path: string): string | undefined {
 }
 
 function findDirectory(path: string): string | undefined {
-  return unlessUnreadable(() => {
+  return unlessUnavailable(() => {
     const real = diskFiles.realPath(resolveAbsolute(path));
     return real !== undefined && diskFiles.stat(real)?.kind === "directory" ? real : undefined;
   });

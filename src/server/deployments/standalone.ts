@@ -3,7 +3,7 @@
 import type { BucketDisk } from "../../api/admin/status.ts";
 import type { Clock } from "../../base/async/clock.ts";
 import { findSpace, findSpaceProblem, measureMounts } from "../../base/disk/disk_usage.ts";
-import { diskFiles, type DiskSpace } from "../../base/disk/files.ts";
+import { diskFiles, type DiskSpace, unlessUnavailable } from "../../base/disk/files.ts";
 import { realPath, resolveAbsolute } from "../../base/disk/system_paths.ts";
 import type { Log } from "../../base/log.ts";
 import { StartError } from "../../base/start_error.ts";
@@ -21,21 +21,17 @@ import { createBuckets } from "../buckets.ts";
 import type { Config } from "../config/config.ts";
 import { findDataDir, prepareDataDir } from "./data_dir.ts";
 import { outageLog } from "../log/log.ts";
-import {
-  exposeBucketDisks,
-  exposeCommits,
-  exposeIndexing,
-  exposeJournal,
-  exposeSurvey,
-} from "../metrics/store_metrics.ts";
+import { exposeBucketDisks, exposeCommits, exposeSurvey } from "../metrics/store_metrics.ts";
+import { exposeValues } from "../metrics/descriptions.ts";
 import { countThreads } from "../workers/thread_count.ts";
 import type { Deployment, DeploymentKind, DeploymentStatus, OfflineStore } from "./deployment.ts";
 import { describeTotals } from "./status_parts.ts";
 import { INCOMPLETE, listIncomplete } from "../../jobs/replication/mirror/incomplete_buckets.ts";
 import { endMirror } from "../../jobs/replication/mirror/mirror_identity.ts";
 import { UPLOAD_SWEEP_INTERVAL_MS } from "../../jobs/upload_expiry.ts";
-import { resolveFolders } from "./served_folders.ts";
+import { locateFolders } from "./served_folders.ts";
 import { findLocalPath, targetsOf } from "../../store/rules/replication_targets.ts";
+import { findDisk, locateDisks } from "../../base/disk/disk.ts";
 
 export const STANDALONE: DeploymentKind = {
   isOfflineLocal: true,
@@ -65,7 +61,12 @@ async function open(config: Config, log: Log, objectClock?: Clock): Promise<Depl
   await using opened = new AsyncDisposableStack();
   const changes = countThreads(config) > 1 ? new Changes() : undefined;
   const store = opened.use(
-    await openStore(config, log, { changes, objectClock, window: config.maintenanceWindow }),
+    await openStore(config, log, {
+      changes,
+      objectClock,
+      window: config.maintenanceWindow,
+      separatesDisks: true,
+    }),
   );
   await createBuckets(store, config);
   const { index, listeners } = store;
@@ -94,9 +95,10 @@ async function open(config: Config, log: Log, objectClock?: Clock): Promise<Depl
     status: (isRoutine) => readStatus(store, config, isRoutine),
     async exposeMetrics(metrics) {
       exposeCommits(metrics, index.commits);
-      exposeJournal(metrics, index.journalLoad);
+      const { entries, bytes } = index.journalLoad;
+      exposeValues(metrics, { zs3_journal_entries: entries, zs3_journal_bytes: bytes });
       exposeBucketDisks(metrics, toBucketDisks(await measureDisks(store, config.dataDir)));
-      exposeIndexing(metrics, index.indexer.backlog());
+      exposeValues(metrics, { zs3_indexing_folders: index.indexer.backlog() });
       const survey = await index.survey();
       if (survey !== undefined) exposeSurvey(metrics, survey);
     },
@@ -117,17 +119,18 @@ async function readStatus(
     if (message !== undefined) outages.set(message, outageProblem(subject, message));
   }
   const [space, mounts] = [findSpace(dataDir), await measureDisks(store, dataDir)];
+  const named = await index.listProblems(isRoutine);
+  // The outage of the buckets would only repeat that problem, without the name of the disk.
+  const isHanging = named.some(({ kind }) => kind === "disk-hanging");
   const problems = [
-    ...outages.values(),
-    ...await index.listProblems(isRoutine),
+    ...outages.values().filter(({ subject }) => !isHanging || subject !== "buckets"),
+    ...named,
     findSpaceProblem("the disk", space, diskAlertPercent),
     ...Array.from(
       mounts,
       ([name, own]) => findSpaceProblem(describeMount(name), own, diskAlertPercent),
     ),
-    ...(await listMirrors(store)).map((path) =>
-      findSpaceProblem(`the disk of the mirror ${path}`, findSpace(path), diskAlertPercent)
-    ),
+    ...await findMirrorProblems(await listMirrors(store), dataDir, diskAlertPercent),
   ];
   const { progress: indexing } = index.indexer;
   const bucketDisks = toBucketDisks(mounts);
@@ -148,17 +151,32 @@ async function measureDisks(
   const disks = measureMounts(dataDir);
   for (const [bucket, { path, isReadOnly }] of store.index.places.folders) {
     const isWritten = !isReadOnly && !(await store.findBucket(bucket))?.isMissing;
-    if (isWritten) disks.set(bucket, findSpace(path));
+    const space = isWritten ? findSpace(path) : undefined;
+    if (isWritten && (space || !findDisk(path)?.channel.isStalled)) disks.set(bucket, space);
   }
   return disks;
 }
 
-/** Lists the mirrors that are present. Replication reports the others. */
+/** Replication reports a mirror that is absent. */
+async function findMirrorProblems(
+  paths: readonly string[],
+  dataDir: string,
+  alertPercent: number,
+): Promise<(Problem | undefined)[]> {
+  using _disks = await locateDisks(paths, dataDir); // Replication may not have started yet.
+  return paths.map((path) => {
+    const [name, space] = [`the disk of the mirror ${path}`, findSpace(path)];
+    const isPresent = unlessUnavailable(() => diskFiles.stat(`${path}/.index`, true)) !== undefined;
+    return isPresent
+      ? findSpaceProblem(name, space, alertPercent)
+      : findDisk(path)?.findProblem(name);
+  });
+}
+
 async function listMirrors(store: FileStore): Promise<string[]> {
   const buckets = await store.listBuckets().catch(() => []); // The status names that outage.
   const targets = buckets.flatMap(({ settings }) => targetsOf(settings));
-  return [...new Set(targets.flatMap((target) => findLocalPath(target) ?? []))]
-    .filter((path) => diskFiles.stat(`${path}/.index`) !== undefined);
+  return [...new Set(targets.flatMap((target) => findLocalPath(target) ?? []))];
 }
 
 function describeMount(name: string): string {
@@ -177,10 +195,10 @@ function toBucketDisks(mounts: ReadonlyMap<string, DiskSpace | undefined>): Buck
 async function openStore(
   config: Config,
   log: Log,
-  options: Pick<FileStoreOptions, "changes" | "objectClock" | "window"> = {},
+  options: Pick<FileStoreOptions, "changes" | "objectClock" | "window" | "separatesDisks"> = {},
 ): Promise<FileStore> {
   const dataDir = await prepareDataDir(config.dataDir);
-  const folders = resolveFolders(config.buckets, dataDir);
+  const folders = await locateFolders(config.buckets, dataDir);
   const store = await openFileStore({
     dataDir,
     // A command that runs without the server's configuration leaves the folders as they are.
@@ -206,11 +224,17 @@ async function openStore(
 }
 
 /** Opens an existing data directory for a command that must not change it. Throws StartError. */
-export async function openSnapshot(config: Config): Promise<OfflineStore & { store: FileStore }> {
+export async function openSnapshot(
+  config: Config,
+  isRunning = false,
+): Promise<OfflineStore & { store: FileStore }> {
   const { openStoreSnapshot } = await import("../../standalone/store_snapshot.ts");
   const dataDir = await realPath(config.dataDir);
-  const snapshot = await openStoreSnapshot({ dataDir, encryptionKeys: config.encryptionKeys });
-  return await requireTimes(snapshot.store, snapshot, config);
+  const snapshot = await openStoreSnapshot(
+    { dataDir, encryptionKeys: config.encryptionKeys },
+    isRunning,
+  );
+  return isRunning ? snapshot : await requireTimes(snapshot.store, snapshot, config);
 }
 
 /** Returns `opened`, or closes it and throws if the files have lost their modification times. */

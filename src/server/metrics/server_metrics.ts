@@ -5,9 +5,10 @@
 import { type Log, POLLED_ENDPOINTS, type RequestRecord } from "../../base/log.ts";
 import type { Exposition, Sample } from "../../base/metrics/exposition.ts";
 import { Histogram } from "../../base/metrics/histogram.ts";
-import { exposeProcess } from "./process_metrics.ts";
+import { VERSION } from "../../base/version.ts";
 import { LineBuffer, type RecentLine } from "../../api/admin/recent_log.ts";
 import { type UsageBatch, UsageCounter } from "./usage_counter.ts";
+import { exposeHistogram, exposeValues } from "./descriptions.ts";
 
 /** The measurements of one thread, which the main thread collects. */
 export interface WorkerMeasurements {
@@ -67,12 +68,15 @@ export class ServerMetrics {
     inFlight: number,
     threads: readonly RequestCounts[] = [this.#requests.counts],
   ): void {
-    exposeProcess(metrics, this.#startedMs);
-    metrics.gauge(
-      "zs3_requests_in_flight",
-      "Number of requests whose response has not been sent completely.",
-      inFlight,
-    );
+    const { rss, heapUsed, external } = Deno.memoryUsage();
+    exposeValues(metrics, {
+      zs3_info: [[{ version: VERSION }, 1]],
+      process_start_time_seconds: this.#startedMs / 1000,
+      process_resident_memory_bytes: rss,
+      zs3_heap_bytes: heapUsed,
+      zs3_buffer_bytes: external,
+      zs3_requests_in_flight: inFlight,
+    });
     const all = new RequestMetrics();
     for (const counts of [...threads, this.#polls.counts]) all.add(counts);
     all.expose(metrics);
@@ -148,34 +152,23 @@ class RequestMetrics {
   }
 
   expose(metrics: Exposition): void {
-    metrics.counter(
-      "zs3_requests_total",
-      "Number of requests handled, by operation and HTTP status.",
-      this.#requests(),
-    );
-    metrics.histogram(
+    exposeValues(metrics, {
+      zs3_requests_total: [...this.#operations].flatMap(([operation, { statuses }]) =>
+        Array.from(
+          statuses,
+          ([status, count]): Sample => [{ operation, status: `${status}` }, count],
+        )
+      ),
+    });
+    exposeHistogram(
+      metrics,
       "zs3_request_seconds",
-      "Request latency in seconds until the response headers were ready, by operation.",
       Array.from(this.#operations, ([operation, { seconds }]) => [{ operation }, seconds] as const),
     );
-    metrics.counter(
-      "zs3_received_bytes_total",
-      "Total size in bytes of request bodies, according to their Content-Length.",
-      this.#receivedBytes,
-    );
-    metrics.counter(
-      "zs3_sent_bytes_total",
-      "Total size in bytes of response bodies, according to their Content-Length.",
-      this.#sentBytes,
-    );
-  }
-
-  *#requests(): Iterable<Sample> {
-    for (const [operation, { statuses }] of this.#operations) {
-      for (const [status, count] of statuses) {
-        yield [{ operation, status: String(status) }, count];
-      }
-    }
+    exposeValues(metrics, {
+      zs3_received_bytes_total: this.#receivedBytes,
+      zs3_sent_bytes_total: this.#sentBytes,
+    });
   }
 }
 

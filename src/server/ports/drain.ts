@@ -19,9 +19,5 @@ export async function drain(
   const cancel = afterExcludingPauses(systemTimers, drainMsMax, () => late.resolve(false));
   const ended = Promise.all([gate.close().then(() => server.shutdown()), others?.stop()])
     .then(() => true);
-  try {
-    return await Promise.race([ended, late.promise]);
-  } finally {
-    cancel();
-  }
+  return await Promise.race([ended, late.promise]).finally(cancel);
 }

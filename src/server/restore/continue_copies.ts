@@ -2,16 +2,16 @@
 
 import { SecretCipher } from "../../api/access/identities/secret_cipher.ts";
 import { messageOf } from "../../base/errors.ts";
-import type { ImportRun } from "../../jobs/import/import_store.ts";
+import type { ImportRun } from "../../jobs/import/import_report.ts";
 import { SiteClients } from "../../jobs/replication/bucket/site_clients.ts";
 import { statMark } from "../../jobs/replication/mirror/mirror_identity.ts";
 import { listMirrorTargets } from "../../jobs/replication/mirror/server_files.ts";
-import { allowOwner, findOwner } from "../../jobs/replication/server/ownership.ts";
+import { allowOwner, findOwner } from "../../jobs/replication/targets/ownership.ts";
 import {
   listServerTargets,
   type ServerTarget,
-} from "../../jobs/replication/server/server_target.ts";
-import { ServerTargetStore } from "../../jobs/replication/server/server_target_store.ts";
+} from "../../jobs/replication/targets/server_target.ts";
+import { ServerTargetStore } from "../../jobs/replication/targets/server_target_store.ts";
 import type { Store } from "../../store/store.ts";
 import type { Config } from "../config/config.ts";
 

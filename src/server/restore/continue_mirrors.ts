@@ -2,8 +2,8 @@
 
 import { messageOf } from "../../base/errors.ts";
 import { count } from "../../base/quantities.ts";
-import type { ImportRun } from "../../jobs/import/import_store.ts";
-import { listVersionedKeys } from "../../jobs/replication/local_keys.ts";
+import type { ImportRun } from "../../jobs/import/import_report.ts";
+import { listVersionedKeys } from "../../jobs/replication/format/local_keys.ts";
 import { inheritMirror, statMark } from "../../jobs/replication/mirror/mirror_identity.ts";
 import { listMirrorTargets, mirrorPathsOf } from "../../jobs/replication/mirror/server_files.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";

@@ -7,16 +7,18 @@ import { needsFilling } from "../../jobs/restore/served_folders.ts";
 import { makePrivate } from "../../base/disk/file_access.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import { resolveAbsolute } from "../../base/disk/system_paths.ts";
+import { parentsOf } from "../../base/disk/paths.ts";
+import { ObjectProblem } from "../../jobs/import/source_content.ts";
+import { keyToPath } from "../../standalone/files/key_path.ts";
 import type { Log } from "../../base/log.ts";
 import { StartError } from "../../base/start_error.ts";
 import { BUCKET_TEMP } from "../../standalone/files/temp_files.ts";
 import { DiskRecovery } from "../../standalone/maintenance/disk_recovery.ts";
 import type { ImportDestination } from "../../jobs/import/import_contract.ts";
 import { ReplacedObjects } from "../../jobs/import/replaced_objects.ts";
-import { storeSink } from "../../jobs/import/store_sink.ts";
 import type { RemoteTarget } from "../../jobs/remote/remote_bucket.ts";
 import type { Replication } from "../../jobs/replication/replication.ts";
-import type { ServerSelection } from "../../jobs/restore/restore_contract.ts";
+import type { ServerSelection } from "../../jobs/restore/plan/restore_contract.ts";
 import { FileIndex } from "../../standalone/catalog/file_index.ts";
 import { BucketPlaces, type ServedFolder } from "../../standalone/files/bucket_places.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
@@ -44,16 +46,24 @@ export interface OwnCopy {
   readonly target: ReplicationTarget;
   /** The time up to which the target has received all selected changes. */
   readonly sentMs: number;
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** Returns the destination for one run. It saves whatever it replaces in the data directory. */
 export function destinationOf(store: Store<unknown>, dataDir: string): ImportDestination {
   const files = store.index instanceof FileIndex ? store.index.integrity : undefined;
   const replaced = new ReplacedObjects(store, resolveAbsolute(dataDir), files);
+  const recovery = findRecovery(store);
   return {
-    store,
-    files: findRecovery(store),
-    sink: { ...storeSink(store), preserve: replaced.preserve.bind(replaced) },
+    ...{ store, files: recovery, preserve: replaced.preserve.bind(replaced) },
+    // The store would accept the write, and then fail to complete it.
+    requireWritable({ bucket, key }) {
+      const root = recovery?.findServed(bucket)?.path;
+      const folders = root ? [root, ...parentsOf(keyToPath(key)).map((it) => `${root}/${it}`)] : [];
+      const folder = folders.findLast((it) => diskFiles.stat(it)?.kind === "directory");
+      if (folder === undefined || isWritable(folder)) return;
+      throw new ObjectProblem(`${folder} is not writable: use chmod, and run the command again`);
+    },
   };
 }
 
@@ -124,14 +134,18 @@ export function withFillableFolders(config: Config): Config {
   return { ...config, buckets };
 }
 
+/** If the folder is not writable, the restore reports each file that it cannot write. */
 function mayFill(path: string): boolean {
+  return isWritable(path) && needsFilling(path) && findUnmountedReason(path) === undefined;
+}
+
+function isWritable(path: string): boolean {
   try {
     accessSync(path, constants.W_OK);
+    return true;
   } catch {
-    // The restore reports each file that it cannot write.
     return false;
   }
-  return needsFilling(path) && findUnmountedReason(path) === undefined;
 }
 
 function isMarked(path: string, bucket: string): boolean {

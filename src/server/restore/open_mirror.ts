@@ -6,6 +6,7 @@ import { StartError } from "../../base/start_error.ts";
 import { MIRROR_IDLE_MS } from "../../jobs/replication/mirror/mirror_store.ts";
 import type { Config } from "../config/config.ts";
 import { openSnapshot } from "../deployments/standalone.ts";
+import { requireCompleteSource } from "../deployments/unfinished_imports.ts";
 
 /** Covers the delay until a server records its last change, its idle time, and the closing. */
 const WAIT_MS = MIRROR_IDLE_MS + 5_000;
@@ -13,6 +14,7 @@ const POLL_MS = 100;
 
 /** Waits for the lock, which a running server holds for a few seconds after each use. */
 export async function openMirror(config: Config, path: string): ReturnType<typeof openSnapshot> {
+  await requireCompleteSource(path, config);
   const endMs = performance.now() + WAIT_MS;
   do {
     try {

@@ -2,24 +2,28 @@
 
 import { createHash, hash } from "node:crypto";
 import { dirname } from "node:path";
-import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
-import { diskFiles, ifOwner } from "../../base/disk/files.ts";
+import { PRIVATE_FOLDER, restoreAccess } from "../../base/disk/file_access.ts";
+import { diskFiles, type Files, ifOwner } from "../../base/disk/files.ts";
 import { isWithin, parentsOf } from "../../base/disk/paths.ts";
 import { resolveAbsolute } from "../../base/disk/system_paths.ts";
 import { FolderSyncs } from "../../base/disk/folder_syncs.ts";
-import type { Folder } from "../../jobs/import/import_contract.ts";
-import { makeFolders } from "../../standalone/files/restored_folders.ts";
 import { ObjectProblem } from "../../jobs/import/source_content.ts";
-import type { PlainFile, Step } from "../../jobs/restore/restore_contract.ts";
+import type { PlainFile } from "../../jobs/restore/plan/restore_contract.ts";
 import { hashFile } from "../../standalone/files/file_hash.ts";
 import { keyToPath } from "../../standalone/files/key_path.ts";
 import { INLINE_BODY_BYTES_MAX } from "../../store/hashed_body.ts";
 import type { Body } from "../../store/object_store.ts";
+import type { Place } from "../../jobs/restore/plan/task.ts";
+import { restoreEntries } from "../../standalone/files/restored_folders.ts";
+import type { FolderEntry, Omission } from "../../store/folder_tree.ts";
+import { findDevice } from "../../base/disk/disk_usage.ts";
 
 const folderSyncs = new FolderSyncs(diskFiles);
+/** The owner of the files that this process creates. */
+let ownUid: number | undefined;
 
-/** Plans one file. Throws ObjectProblem if a different file is in the way. */
-export async function planPlainFile(directory: string, file: PlainFile): Promise<Step> {
+/** Describes the place of one file. Throws ObjectProblem if its folder cannot be created. */
+export async function placePlainFile(directory: string, file: PlainFile): Promise<Place> {
   const { key, size, expected } = file;
   const root = resolveAbsolute(directory);
   const isFolder = key.endsWith("/") && size === 0;
@@ -29,52 +33,88 @@ export async function planPlainFile(directory: string, file: PlainFile): Promise
   if (!isWithin(root, path)) throw new ObjectProblem(`its name leads out of ${root}`);
   // A symbolic link could lead out of the directory too.
   for (const parent of parentsOf(relative).map((it) => resolveAbsolute(root, it))) {
-    if ((diskFiles.stat(parent)?.kind ?? "directory") !== "directory") throw inTheWay(parent);
+    if ((diskFiles.statExpected(parent)?.kind ?? "directory") !== "directory") {
+      throw inTheWay(parent);
+    }
   }
-  const stat = diskFiles.stat(path);
+  // A hint is five times as fast. `writeFile` checks again before it gives the file its name.
+  const stat = diskFiles.stat(path, !isFolder);
   if (stat === undefined) {
-    return {
-      action: "added",
-      async write(body) {
-        const folder = isFolder ? path : dirname(path);
-        if (diskFiles.stat(folder) === undefined) {
-          await Deno.mkdir(root, { recursive: true, mode: PRIVATE_FOLDER });
-          await Deno.mkdir(folder, { recursive: true });
-        }
-        await (isFolder ? Array.fromAsync(body) : writeFile(path, file, body));
-      },
+    const apply: Place["apply"] = async (_change, body) => {
+      makeFolders(root, [...parentsOf(relative), ...isFolder ? [relative] : []]);
+      return isFolder ? void await Array.fromAsync(body) : await writeFile(root, path, file, body);
     };
+    return { apply };
   }
-  if (isFolder && stat.kind === "directory") return { action: "unchanged" };
-  if (isFolder || stat.kind !== "file" || stat.size !== size) throw inTheWay(path);
-  if (expected === undefined) {
-    return {
-      action: "added",
-      write: (body) => compare(path, size, body),
-    };
+  const mayBeEqual = !isFolder && stat.kind === "file" && stat.size === size;
+  // The hash of an encrypted object's plaintext is known only after its transfer.
+  if (mayBeEqual && expected === undefined) {
+    return { apply: (_, body) => compare(path, size, body) };
   }
-  const partSizes = expected.partSizes?.length ? expected.partSizes : undefined;
-  if (await hashFile(diskFiles, path, size, { partSizes }) !== expected.hash) throw inTheWay(path);
-  return { action: "unchanged" };
+  const partSizes = expected?.partSizes?.length ? expected.partSizes : undefined;
+  const hasContent = mayBeEqual
+    ? await hashFile(diskFiles, path, size, { partSizes }) === expected?.hash
+    : isFolder && stat.kind === "directory";
+  return { path, present: { size: stat.size, modifiedMs: stat.mtimeMs, hasContent } };
 }
 
-export async function makePlainFolders(
+/** Returns the space that the file needs. An existing file is never replaced. */
+export function measurePlainFile(
   directory: string,
-  folders: readonly Folder[],
-): Promise<void> {
-  if (folders.length === 0) return;
-  await Deno.mkdir(directory, { recursive: true, mode: PRIVATE_FOLDER });
-  await makeFolders(diskFiles, resolveAbsolute(directory), folders);
+  { key, size }: Pick<PlainFile, "key" | "size">,
+): number {
+  return findDevice(resolveAbsolute(directory, keyToPath(key))) === undefined ? size : 0;
 }
 
+export async function makePlainEntries(
+  directory: string,
+  entries: readonly FolderEntry[],
+): Promise<Omission[]> {
+  const root = resolveAbsolute(directory);
+  makeFolders(root, []);
+  return await restoreEntries(owningFiles(root), root, entries);
+}
+
+function makeFolders(root: string, folders: readonly string[]): void {
+  if (diskFiles.stat(root) === undefined) {
+    Deno.mkdirSync(root, { recursive: true, mode: PRIVATE_FOLDER });
+  }
+  for (const path of folders.map((it) => resolveAbsolute(root, it))) {
+    if (diskFiles.stat(path) === undefined) owningFiles(root).makeDirectory(path);
+  }
+}
+
+/** Returns file operations whose new folders belong to the owner of `root`. */
+function owningFiles(root: string): Files {
+  return {
+    ...diskFiles,
+    makeDirectory(path, mode) {
+      const result = diskFiles.makeDirectory(path, mode);
+      giveToOwner(root, path);
+      return result;
+    },
+  };
+}
+
+/** Lets an administrator fill another user's folder. Other users may not give files away. */
+function giveToOwner(root: string, path: string): void {
+  const owner = diskFiles.findAccess(root);
+  if (owner === undefined || owner.uid === (ownUid ??= diskFiles.findAccess(path)?.uid)) return;
+  // A shared folder such as /tmp does not say whose files it holds.
+  if ((owner.mode & 0o002) === 0) ifOwner(() => diskFiles.setOwner(path, owner.uid, owner.gid));
+}
+
+/** Returns a description of the attributes that could not be set. */
 async function writeFile(
+  root: string,
   path: string,
-  { size, mtimeMs, mode }: PlainFile,
+  { size, mtimeMs, mode, gid }: PlainFile,
   body: Body,
-): Promise<void> {
+): Promise<string | undefined> {
+  let unset: string | undefined;
   // The name is repeatable, so that a resumed restore removes what a killed one has left.
   const temp = `${dirname(path)}/%~restore-${hash("md5", path)}`;
-  if (diskFiles.stat(temp) !== undefined) diskFiles.remove(temp);
+  if (diskFiles.stat(temp, true) !== undefined) diskFiles.remove(temp);
   try {
     using file = diskFiles.create(temp, mode === undefined ? undefined : 0o600);
     for await (const chunk of body) {
@@ -83,18 +123,18 @@ async function writeFile(
       else await file.write(chunk);
     }
     ifOwner(() => file.setMtime(mtimeMs));
-    if (mode !== undefined && diskFiles.findAccess(temp) !== undefined) {
-      ifOwner(() => diskFiles.setMode(temp, mode & 0o777));
-    }
+    giveToOwner(root, temp);
+    unset = restoreAccess(diskFiles, temp, { mode, gid });
     await file.sync();
     file.close();
-    if (diskFiles.stat(path) !== undefined) throw inTheWay(path);
+    if (diskFiles.statExpected(path) !== undefined) throw inTheWay(path);
     diskFiles.rename(temp, path);
   } catch (error) {
     diskFiles.remove(temp);
     throw error;
   }
   await folderSyncs.sync(dirname(path));
+  return unset;
 }
 
 async function compare(path: string, size: number, body: Body): Promise<void> {

@@ -1,29 +1,27 @@
 /** Refills the replaced disk of a bucket with the files that the catalog expects. */
 
-import { StartError } from "../../base/start_error.ts";
+import { StartError, systemReason } from "../../base/start_error.ts";
 import { ObjectProblem } from "../../jobs/import/source_content.ts";
-import { FolderRestore, subjectOfVersion } from "../../jobs/restore/folder_restore.ts";
-import type {
-  Copy,
-  Emit,
-  FolderRequest,
-  RestoreOutput,
-  RestoreReport,
-} from "../../jobs/restore/restore_contract.ts";
-import type { DiskRecovery } from "../../standalone/maintenance/disk_recovery.ts";
-import type { VersionAddress } from "../../store/object_store.ts";
+import type { RestoreReport } from "../../jobs/restore/plan/restore_contract.ts";
+import type { DiskRecovery, LackingVersion } from "../../standalone/maintenance/disk_recovery.ts";
+import { nameOfVersion } from "../../jobs/import/import_report.ts";
+import { Restore, visitKeys } from "../../jobs/restore/restore.ts";
+import { extrasAt, type Folders, foldersAt } from "../../jobs/replication/past/bucket_past.ts";
+import type { Policy } from "../../jobs/restore/plan/plan_step.ts";
+import { EMPTY_DESTINATION, type Offer, type Writer } from "../../jobs/restore/plan/task.ts";
+import type { PathRestore } from "../../jobs/restore/restore_path.ts";
+import type { Sources } from "../../jobs/restore/sources/sources.ts";
+import type { ObjectInfo } from "../../store/object_store.ts";
+import { UNSEEN_ATTRIBUTES } from "../../store/folder_tree.ts";
 
-export interface Refill {
-  readonly recovery: DiskRecovery;
-  readonly copies: readonly Copy[];
-  /** The output for the objects that can be written only when the bucket is back. */
-  readonly inPlace: RestoreOutput;
-}
+const PREVIOUS = "its last change had not been copied, so it has its previous content";
+const LOST: Offer = { kind: "missing", outcome: "failed", reason: "no copy has its content" };
+const policy: Policy = { existing: "keep" };
 
+/** `writer` receives the objects that can be written only when the bucket is back. */
 export async function refill(
-  { recovery, copies, inPlace }: Refill,
-  request: FolderRequest,
-  emit: Emit,
+  recovery: DiskRecovery,
+  { request, sources, writer, emit }: PathRestore,
 ): Promise<RestoreReport> {
   const { bucket, path, atMs, isDryRun } = request;
   if (path !== "" || atMs !== undefined) {
@@ -32,52 +30,96 @@ export async function refill(
     );
   }
   recovery.requireNewDisk(bucket);
-  const remark = (message: string): Promise<void> => emit({ kind: "remark", message });
-  await remark(`${bucket} is missing its files, so the empty disk in its place becomes its disk`);
+  const message = `${bucket} is missing its files, so the empty disk in its place becomes its disk`;
+  await emit?.({ kind: "remark", message });
   if (!isDryRun) await recovery.beginRefill(bucket);
-  /** The encrypted objects whose copies are plaintext, from which no equal file can be made. */
-  const postponed = new Map<string, VersionAddress>();
-  let isBack = false;
-  let hasWriteFailed = false;
-  const output: RestoreOutput = {
-    makeFolders: (folders) => recovery.makeFolders(bucket, folders),
-    async plan(object) {
-      const { info, info: { key, versionId, meta: { encryption } }, file } = object;
-      if (isBack) return await inPlace.plan(object);
-      if (encryption !== undefined && encryption.bytes === undefined) {
-        if (isDryRun) return { action: "added", write: () => Promise.resolve() };
-        return void postponed.set(subjectOfVersion(info), { bucket, key, versionId });
-      }
-      const write = recovery.findWriter(info, file?.mode);
-      const noteFailure = (error: unknown): never => {
-        hasWriteFailed ||= !(error instanceof ObjectProblem);
-        throw error;
-      };
-      return write && { action: "added", write: (body) => write(body).catch(noteFailure) };
+  const restore = new Restore({ bucket, isDryRun, emit });
+  await emit?.({ kind: "remark", message: UNSEEN_ATTRIBUTES });
+  const folders = await findFolders(sources);
+  /** The current versions from whose copies no file can be made that matches the catalog. */
+  const postponed: LackingVersion[] = [];
+  async function* offersOf(version: LackingVersion): AsyncGenerator<Offer> {
+    const fits = (copy: ObjectInfo): boolean => recovery.findWriter(version, copy) !== undefined;
+    let isOffered = false;
+    for await (const offer of sources.offerVersion(version, fits)) {
+      isOffered ||= offer.kind === "object";
+      if (offer.kind === "object" || !version.isCurrent) yield offer;
+    }
+    if (version.isCurrent && !isOffered) postponed.push(version);
+    else yield LOST;
+  }
+  const disk: Writer = {
+    makeEntries: writer.makeEntries,
+    inspect(wanted, { key, versionId }) {
+      if (wanted.kind !== "object") return {};
+      const write = recovery.findWriter({ bucket, key, versionId }, wanted.info, wanted.file);
+      if (write === undefined) throw new ObjectProblem("it changed during the restore");
+      return { apply: (_change, body) => write(body) };
     },
   };
-  const listWanted = () => isBack ? postponed.values() : recovery.listLacking(bucket);
-  using restore = new FolderRestore({ request, output, emit, listWanted });
-  const isExhausted = await restore.readCopies(copies) && !hasWriteFailed;
-  let isComplete = true;
-  for (const version of recovery.listLacking(bucket)) {
-    const subject = subjectOfVersion(version);
-    isComplete &&= postponed.has(subject);
-    restore.ledger.defer({
-      outcome: "failed",
-      subject,
-      reason: "no copy supplied its last content",
-    });
-  }
-  if (isDryRun) return restore.finish();
-  if (isComplete || isExhausted) {
-    await recovery.endRefill(bucket);
-    isBack = true;
-    if (postponed.size > 0) await restore.readCopies(copies);
+  await restore.makeEntries(disk, foldersAt(folders, "", Infinity));
+  await restore.run(
+    disk,
+    recovery.listLacking(bucket),
+    (it) => [{ ...it, subject: nameOfVersion(it), policy, offers: offersOf(it) }],
+  );
+  const isComplete = postponed.length + restore.account.counts.failed === 0;
+  if (!isComplete && (restore.hasWriteFailed || sources.all.some(({ outage }) => outage))) {
+    const reason = "it stays unavailable: run the command again, with --from if a copy is gone";
+    restore.account.add("failed", bucket, reason);
   } else {
-    await remark(
-      `${bucket} stays unavailable: run the command again, with --from if a copy is gone`,
+    await restore.makeEntries(disk, extrasAt(folders, "", Infinity));
+    const removed = await listRemoved(recovery, bucket, sources, restore);
+    if (!isDryRun) await recovery.endRefill(bucket);
+    await restore.run(
+      isDryRun ? EMPTY_DESTINATION : writer,
+      postponed,
+      (it) => [{ key: it.key, policy, offers: offerLatest(sources, it) }],
     );
+    await restore.finishFolders(disk);
+    // These come last, because only the first items are printed, and lost changes matter more.
+    for (const name of removed) {
+      const reason = `it was removed earlier, so it stays out: zs3 restore ${name} recovers it`;
+      restore.account.add("notVerified", name, reason);
+    }
   }
-  return restore.finish();
+  return restore.report(sources.finish(restore.account, true));
+}
+
+/** Returns the files that the nearest copy still offers, but the catalog no longer expects. */
+async function listRemoved(
+  recovery: DiskRecovery,
+  bucket: string,
+  { all }: Sources,
+  { account }: Restore,
+): Promise<string[]> {
+  const removed: string[] = [];
+  const reader = all.find((it) => it.reader && it.outage === undefined)?.reader;
+  const onError = (error: unknown): void =>
+    account.add("notVerified", bucket, `removed files may be unreported: ${systemReason(error)}`);
+  const keys = reader?.listKeys("", (name) => onError(new Error(`${name} is damaged`)));
+  await visitKeys(keys ?? [], async ({ key, at }) => {
+    if (recovery.isInCatalog(bucket, key) || (await at(Infinity)).kind !== "object") return;
+    removed.push(`${bucket}/${key}`);
+  }).catch(onError);
+  return removed;
+}
+
+async function findFolders({ all }: Sources): Promise<Folders> {
+  for (const source of all) {
+    const folders = (await source.open())?.record?.folders;
+    if (folders !== undefined) return folders;
+  }
+  return {};
+}
+
+/** Offers the plaintext of an encrypted object, or the content from before an unsent change. */
+async function* offerLatest(
+  sources: Sources,
+  { key, modifiedMs }: LackingVersion,
+): AsyncGenerator<Offer> {
+  for await (const offer of sources.taskOf({ key, readers: new Map() }, policy).offers) {
+    if (offer.kind !== "object") yield offer.kind === "missing" ? offer : LOST;
+    else yield offer.info.modifiedMs === modifiedMs ? offer : { ...offer, doubt: PREVIOUS };
+  }
 }

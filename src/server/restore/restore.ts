@@ -4,15 +4,22 @@ import { isDataDirLocked } from "../../base/disk/data_dir.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import { StartError } from "../../base/start_error.ts";
 import { overlaps } from "../../jobs/replication/mirror/mirror_identity.ts";
-import { FolderRestore } from "../../jobs/restore/folder_restore.ts";
-import { plainOutput } from "../../jobs/restore/plain_output.ts";
-import type { Emit, FolderRequest, RestoreReport } from "../../jobs/restore/restore_contract.ts";
+import type {
+  Emit,
+  FolderRequest,
+  RestoreReport,
+} from "../../jobs/restore/plan/restore_contract.ts";
 import { openMasterKeys } from "../../store/encryption/key_file.ts";
 import { isDirectory } from "../../store/rules/replication_targets.ts";
 import type { NamedCopy } from "./destination.ts";
-import { makePlainFolders, planPlainFile } from "./plain_files.ts";
 import { readMirror, readOwnMirror, restoreMirror } from "./restore_mirror.ts";
 import { readOwnRemote, readRemote, restoreRemote } from "./restore_remote.ts";
+import { restorePath } from "../../jobs/restore/restore_path.ts";
+import { Sources } from "../../jobs/restore/sources/sources.ts";
+import { plainWriter } from "../../jobs/restore/writers/plain_writer.ts";
+import { makePlainEntries, measurePlainFile, placePlainFile } from "./plain_files.ts";
+import { findShortage, requireSpace } from "../../jobs/restore/writers/require_space.ts";
+import type { Writer } from "../../jobs/restore/plan/task.ts";
 
 /** The functions throw if the copy cannot be used. */
 interface CopyKind {
@@ -52,11 +59,20 @@ export async function restoreFiles(
 ): Promise<RestoreReport> {
   const { config: { dataDir, encryptionKeys }, target: { url } } = copy;
   const { read, isLocal } = kindOf({ url });
-  const output = plainOutput({
-    planFile: (file) => planPlainFile(to, file),
-    makeFolders: (folders) => makePlainFolders(to, folders),
+  const writer = plainWriter({
+    placeFile: (file) => placePlainFile(to, file),
+    makeEntries: (entries) => makePlainEntries(to, entries),
   }, openMasterKeys(isLocal ? url : dataDir, encryptionKeys, diskFiles));
-  using restore = new FolderRestore({ request, output, emit });
-  await restore.readCopies([{ url, read: (use) => read(copy, request, use) }]);
-  return restore.finish();
+  await using sources = new Sources([{ url, open: (it) => read(copy, request, it) }], request);
+  if (findShortage([[to, await sources.measure()]])) {
+    let bytes = 0;
+    const inspect: Writer["inspect"] = (wanted) => {
+      if (wanted.kind === "object") bytes += measurePlainFile(to, wanted.info);
+      return {};
+    };
+    const plan = { ...request, isDownload: true, isDryRun: true };
+    await restorePath({ request: plan, sources, writer: { ...writer, inspect } });
+    requireSpace([[to, bytes]], "or use another --to");
+  }
+  return await restorePath({ request: { ...request, isDownload: true }, sources, writer, emit });
 }

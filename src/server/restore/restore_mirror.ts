@@ -3,12 +3,8 @@
 import { diskFiles } from "../../base/disk/files.ts";
 import { StartError } from "../../base/start_error.ts";
 import type { Account } from "../../jobs/account.ts";
-import type { ImportSource, OpenDestination } from "../../jobs/import/import_contract.ts";
-import {
-  type ImportRun,
-  type ImportTotals,
-  previewImport,
-} from "../../jobs/import/import_store.ts";
+import type { OpenDestination } from "../../jobs/import/import_contract.ts";
+import type { ImportRun, ImportTotals } from "../../jobs/import/import_report.ts";
 import { findCompleteMs } from "../../jobs/replication/mirror/complete_times.ts";
 import { INCOMPLETE, listIncomplete } from "../../jobs/replication/mirror/incomplete_buckets.ts";
 import {
@@ -16,10 +12,7 @@ import {
   overlaps,
   statMark,
 } from "../../jobs/replication/mirror/mirror_identity.ts";
-import { restoreSink } from "../../jobs/restore/restore_sink.ts";
-import { importCopy } from "../../jobs/restore/import_copy.ts";
-import type { Selection, UseCopy } from "../../jobs/restore/restore_contract.ts";
-import { withReplication } from "../../jobs/restore/restore_server.ts";
+import { type Selection, timeOf } from "../../jobs/restore/plan/restore_contract.ts";
 import { findDataDir } from "../deployments/data_dir.ts";
 import type { FileStore } from "../../standalone/file_store.ts";
 import {
@@ -32,12 +25,16 @@ import { findObject } from "../../store/find_object.ts";
 import { IDENTITIES_KEY, SYSTEM_BUCKET } from "../../store/names.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
 import type { Store } from "../../store/store.ts";
-import { openMirrorPast } from "../../jobs/replication/mirror/mirror_past.ts";
+import {
+  DELETED,
+  type DeletedBucketRecord,
+  listDeletedBuckets,
+  MirrorPast,
+  openMirrorPast,
+} from "../../jobs/replication/mirror/mirror_past.ts";
 import { MIRROR_TARGETS_KEY } from "../../jobs/replication/mirror/server_files.ts";
-import type { PastSource } from "../../jobs/replication/past/past_source.ts";
-import { SERVER_TARGETS_KEY } from "../../jobs/replication/server/server_target.ts";
+import { SERVER_TARGETS_KEY } from "../../jobs/replication/targets/server_target.ts";
 import { endFilling, inheritBucket } from "../../jobs/restore/served_folders.ts";
-import { infoOf } from "../../store/all_versions.ts";
 import { continueCopies } from "./continue_copies.ts";
 import {
   isSuccession,
@@ -48,17 +45,31 @@ import {
 } from "./destination.ts";
 import { openMirror } from "./open_mirror.ts";
 import { openStandaloneSource } from "./standalone_source.ts";
+import type { CopyReader } from "../../jobs/replication/past/copy_reader.ts";
+import {
+  type CopiedBucket,
+  restoreBuckets,
+  withLaterBuckets,
+} from "../../jobs/restore/restore_buckets.ts";
+import type { CheckedReader } from "../../jobs/restore/sources/source.ts";
+import { decodeDocument } from "../../jobs/replication/format/reserved_objects.ts";
+import { requireServerSpace } from "./server_space.ts";
+import { withReplication } from "./restore_server.ts";
 
 const UNDATED = "the mirror has not recorded that it caught up, so completeness is not verified";
+const NO_SETTINGS = {
+  ...{ acl: "private", owner: undefined, region: undefined, policy: undefined },
+  ...{ cors: undefined, tags: undefined, versioning: undefined },
+} as const;
 
-/** Imports the mirror, or one of its buckets, without changing it. */
+/** Restores the mirror, or one of its buckets, without changing it. */
 export async function restoreMirror(
   { config, target: { url: from } }: NamedCopy,
   bucket: string | undefined,
   open: OpenDestination,
   run: ImportRun,
 ): Promise<ImportTotals> {
-  const path = await findDataDir(from);
+  const path = await findDataDir(from, "--from");
   if (overlaps(path, config.dataDir)) {
     throw new StartError("--from and --data-dir must be separate directories");
   }
@@ -66,18 +77,21 @@ export async function restoreMirror(
   if (bucket !== undefined && await mirror.store.findBucket(bucket) === undefined) {
     throw new StartError(`${from} has no bucket named ${bucket}`);
   }
-  const pasts = new Map<string, PastSource | undefined>();
-  for (const { name, isMissing } of await mirror.store.listBuckets()) {
-    if (name === SYSTEM_BUCKET || isMissing || name !== (bucket ?? name)) continue;
-    pasts.set(name, await openMirrorPast(mirror.store, path, name, Infinity));
-    requireServedAgain(config, name, pasts.get(name)?.servedFolder);
+  const { atMs, isDetached = false, isDryRun } = config.wholeServer ?? {};
+  const buckets: CopiedBucket[] = [];
+  for (const info of await listBuckets(mirror.store, path, run.account, bucket, atMs)) {
+    const open = async (): Promise<CheckedReader> => {
+      const reader = await openBucket(mirror.store, path, info.name, info.createdMs);
+      return info.name === SYSTEM_BUCKET ? withoutTargets(reader, isDetached) : reader;
+    };
+    requireServedAgain(config, info.name, (await open()).record?.servedFolder);
+    buckets.push({ info: isDetached ? withReplication(info) : info, copy: { url: from, open } });
   }
-  const buckets = await reportLosses(mirror.store, path, run.account, bucket);
-  const completeAsOf = checkCompleteTime(path, [...pasts.keys()], run.account);
-  const stored = await openStandaloneSource(mirror.store, path, run.account, bucket);
-  if (config.wholeServer?.isDryRun) {
-    return await previewImport({ ...stored, listBuckets: () => Promise.resolve(buckets) }, run);
-  }
+  // This names the entries of the directory that are not objects.
+  await openStandaloneSource(mirror.store, path, run.account, bucket);
+  const request = { buckets, atMs, beforeMs: atMs, ...modeOf(config) };
+  await requireServerSpace(config, request);
+  if (isDryRun) return await restoreBuckets({ ...request, destination: undefined }, run);
   const destination = await open();
   if (bucket === undefined) await refuseOtherUsers(mirror.store, destination.store);
   const isStandalone = config.cluster === undefined;
@@ -86,39 +100,13 @@ export async function restoreMirror(
   else if (keys.length > 0) {
     run.print(`start all nodes with a copy of ${keyFilePath(path)} as ZS3_ENCRYPTION_KEYS_FILE`);
   }
-  const isDetached = config.wholeServer?.isDetached === true;
-  const source: ImportSource = {
-    ...stored,
-    async open(target) {
-      const object = await stored.open(target);
-      return { ...object, file: pasts.get(target.bucket)?.attributesOf(object.info) };
-    },
-    listBuckets: () =>
-      Promise.resolve(isDetached ? buckets.map((it) => withReplication(it)) : buckets),
-    async *listKeys(name) {
-      for await (const versions of stored.listKeys(name)) {
-        const isOmitted = name === SYSTEM_BUCKET &&
-          versions.map(infoOf).some(({ key }) =>
-            key === MIRROR_TARGETS_KEY || (isDetached && key === SERVER_TARGETS_KEY)
-          );
-        if (!isOmitted) yield versions;
-      }
-    },
-  };
-  for (const info of bucket === undefined ? await source.listBuckets() : []) {
+  for (const { info } of bucket === undefined ? buckets : []) {
     await inheritBucket(destination, info, isSuccession(config));
   }
   const checkKey = createKeyCheck(path, config.encryptionKeys, diskFiles);
-  const atMs = config.wholeServer?.atMs;
-  if (atMs !== undefined) {
-    run.print("a mirror has only the latest buckets, settings and users, so those are restored");
-  }
-  const sink = restoreSink(destination);
-  const copy = { url: from, source, sink, pasts, atMs, ...modeOf(config) };
-  const totals = await importCopy(copy, destination, { ...run, rereads: true, checkKey });
-  if (run.account.exitCode === 0) {
-    totals.completeAsOf = completeAsOf;
-  } else if (isSuccession(config)) {
+  if (atMs !== undefined) run.print("a mirror has only the latest settings and users");
+  const totals = await restoreBuckets({ ...request, destination }, { ...run, checkKey });
+  if (run.account.exitCode !== 0 && isSuccession(config)) {
     run.print(
       "the copies are not continued, so that an incomplete server does not change them: " +
         "restore the rest with --from set to another copy, or start the server and add new targets",
@@ -136,72 +124,99 @@ export async function restoreMirror(
 export async function readMirror(
   { config, target }: NamedCopy,
   { bucket, atMs = Infinity }: Selection,
-  use: UseCopy,
-): Promise<void> {
-  const dataDir = await findDataDir(target.url);
-  await using mirror = await openMirror(config, dataDir);
-  const { store } = mirror;
-  const source = await openMirrorPast(store, dataDir, bucket, atMs);
-  if (source === undefined) throw new StartError(`it has no bucket named ${bucket}`);
-  // A deleted bucket leaves the mirror only after all of its changes have arrived.
-  const buckets = await store.findBucket(bucket) === undefined ? [] : [bucket];
-  await use(source, (account) => Promise.resolve(checkCompleteTime(dataDir, buckets, account)));
+  cleanup: AsyncDisposableStack,
+): Promise<CheckedReader> {
+  const path = await findDataDir(target.url, "--from");
+  return await openBucket(cleanup.use(await openMirror(config, path)).store, path, bucket, atMs);
 }
 
 /** A mirror's catalog is its manifest, and has all changes until `sentMs`. */
 export async function readOwnMirror(
-  { server: { replication }, target, sentMs }: OwnCopy,
+  { server: { replication }, target, sentMs, signal }: OwnCopy,
   { bucket, atMs = Infinity }: Selection,
-  use: UseCopy,
-): Promise<void> {
-  const check = (): Promise<string> => Promise.resolve(new Date(sentMs).toISOString());
-  using mirror = await replication.sites.open({ bucket, target });
-  await mirror.readPast?.(atMs, (source) => use(source, check));
+  cleanup: AsyncDisposableStack,
+): Promise<CheckedReader> {
+  const mirror = cleanup.use(await replication.sites.open({ bucket, target }, signal));
+  const [opened, closed] = [Promise.withResolvers<CopyReader>(), Promise.withResolvers<void>()];
+  // The mirror stays open until the callback's promise resolves.
+  const reading = mirror.readPast?.(atMs, (reader) => {
+    opened.resolve(reader);
+    return closed.promise;
+  }).catch(opened.reject);
+  cleanup.defer(() => reading);
+  cleanup.defer(closed.resolve);
+  return { ...await opened.promise, check: () => Promise.resolve(timeOf(sentMs)) };
 }
 
-/**
- * Returns the time up to which all of the buckets had received every change. Enters those that have
- * recorded no time in the account. A backup or a former mirror trails no server, and has no time.
- */
-function checkCompleteTime(
+/** Opens the bucket that had this name at `atMs`. */
+async function openBucket(
+  store: FileStore,
   path: string,
-  buckets: readonly string[],
-  account: Account,
-): string | undefined {
-  if (statMark(path) === undefined) return undefined;
-  const incomplete = listIncomplete(path);
-  let oldestMs = Infinity;
-  for (const name of buckets) {
-    const timeMs = findCompleteMs(path, name);
-    oldestMs = Math.min(oldestMs, timeMs ?? -Infinity);
-    // The caller reports an unfinished first copy.
-    if (timeMs === undefined && !incomplete.includes(name)) {
-      account.add("notVerified", name, UNDATED);
-    }
+  name: string,
+  atMs: number,
+): Promise<CheckedReader> {
+  const reader = await openMirrorPast(store, path, name, atMs);
+  if (reader === undefined) throw new StartError(`it has no bucket named ${name}`);
+  // A backup or a former mirror trails no server.
+  if (statMark(path) === undefined || name === SYSTEM_BUCKET) {
+    return { ...reader, isComplete: true };
   }
-  return Number.isFinite(oldestMs) ? new Date(oldestMs).toISOString() : undefined;
+  const check: CheckedReader["check"] = async (account) => {
+    // A deleted bucket leaves the mirror only after all of its changes have arrived.
+    if (!reader.isComplete || await store.findBucket(name) === undefined) return undefined;
+    const timeMs = findCompleteMs(path, name);
+    return timeMs === undefined ? void account.add("notVerified", name, UNDATED) : timeOf(timeMs);
+  };
+  return { ...reader, check };
 }
 
-/**
- * Enters what the mirror lacks in the account, and returns the buckets that can be read. An import
- * alone would take a missing or modified file for a deliberate change.
- */
-async function reportLosses(
-  mirror: FileStore,
+/** Returns the buckets that can be read, with the deleted ones that existed at `atMs`. */
+async function listBuckets(
+  store: FileStore,
   path: string,
   account: Account,
   only: string | undefined,
+  atMs: number | undefined,
 ): Promise<BucketInfo[]> {
   const incomplete = statMark(path) === undefined ? [] : listIncomplete(path);
-  const buckets = (await mirror.listBuckets()).filter(({ name }) => name === (only ?? name));
+  const buckets = (await store.listBuckets()).filter(({ name }) => name === (only ?? name));
   for (const { name, isMissing } of buckets) {
     if (incomplete.includes(name)) account.add("leftOut", name, INCOMPLETE);
     if (isMissing) account.add("failed", name, "its directory is missing from the mirror");
-    for await (const key of isMissing ? [] : mirror.index.listStaleKeys(name)) {
-      account.add("failed", `${name}/${key}`, "its file in the mirror is missing or was modified");
-    }
   }
-  return buckets.filter(({ isMissing }) => !isMissing);
+  const deleted: { info: BucketInfo }[] = [];
+  for (const { name, createdMs } of await listDeletedBuckets(store, diskFiles, path)) {
+    if (atMs === undefined || createdMs > atMs) continue;
+    const past = new MirrorPast({ store, files: diskFiles }, path, { name, createdMs });
+    const record = decodeDocument<DeletedBucketRecord>(
+      await past.read(DELETED) ?? new Uint8Array(),
+    );
+    if (record && record.deletedMs > atMs) deleted.push(record);
+    // Release 0.5.0 recorded only the objects.
+    if (record || !await hadObjects(await openBucket(store, path, name, createdMs), atMs)) continue;
+    account.add("notVerified", name, "it was deleted since, so it returns without its settings");
+    deleted.push({ info: { ...NO_SETTINGS, name, createdMs } });
+  }
+  const latest = buckets.filter(({ isMissing }) => !isMissing).map((info) => ({ info }));
+  return withLaterBuckets(deleted, latest, account).map(({ info }) => info);
+}
+
+async function hadObjects(reader: CopyReader, atMs: number): Promise<boolean> {
+  for await (const found of reader.listKeys("", () => {})) {
+    if ((await found.at(atMs).catch(() => undefined))?.kind !== "absent") return true;
+  }
+  return false;
+}
+
+/** Omits the records of the targets that the restored server must not continue by itself. */
+function withoutTargets(reader: CopyReader, isDetached: boolean): CopyReader {
+  const omitted = isDetached ? [MIRROR_TARGETS_KEY, SERVER_TARGETS_KEY] : [MIRROR_TARGETS_KEY];
+  return {
+    ...reader,
+    async *listKeys(...query) {
+      for await (const it of reader.listKeys(...query)) if (!omitted.includes(it.key)) yield it;
+    },
+  };
 }
 
 /** Throws StartError if the restore would have to choose between two sets of users. */

@@ -3,24 +3,35 @@
 import { dirname } from "node:path";
 import { diskFiles } from "../../base/disk/files.ts";
 import { StartError } from "../../base/start_error.ts";
-import { FolderRestore } from "../../jobs/restore/folder_restore.ts";
-import { InPlace } from "../../jobs/restore/in_place.ts";
-import { plainOutput, sendFiles } from "../../jobs/restore/plain_output.ts";
 import type {
-  Copy,
   Emit,
   FolderRequest,
   RestoreReport,
-} from "../../jobs/restore/restore_contract.ts";
-import { findUnsentChanges } from "../../jobs/restore/unsent_changes.ts";
+  Selection,
+} from "../../jobs/restore/plan/restore_contract.ts";
+import { indexReplaced } from "../../jobs/import/replaced_objects.ts";
 import { keyToAliasPath, keyToPath } from "../../standalone/files/key_path.ts";
 import { allVersions } from "../../store/all_versions.ts";
-import { openMasterKeys } from "../../store/encryption/key_file.ts";
-import type { BucketInfo } from "../../store/object_store.ts";
-import { type ReplicationTarget, targetsOf } from "../../store/rules/replication_targets.ts";
-import { destinationOf, findRecovery, type RunningServer } from "./destination.ts";
+import { createKeyCheck, openMasterKeys } from "../../store/encryption/key_file.ts";
+import type { BucketInfo, ObjectInfo } from "../../store/object_store.ts";
+import {
+  findRule,
+  type ReplicationTarget,
+  targetsOf,
+} from "../../store/rules/replication_targets.ts";
+import { destinationOf, findRecovery, type OwnCopy, type RunningServer } from "./destination.ts";
 import { refill } from "./refill.ts";
 import { kindOf } from "./restore.ts";
+import { Restore } from "../../jobs/restore/restore.ts";
+import { type PathRestore, restorePath } from "../../jobs/restore/restore_path.ts";
+import type { Copy } from "../../jobs/restore/sources/source.ts";
+import { Sources } from "../../jobs/restore/sources/sources.ts";
+import { findUnsentChanges } from "../../jobs/restore/sources/unsent_changes.ts";
+import { plainWriter, sendFiles } from "../../jobs/restore/writers/plain_writer.ts";
+import { requireSpace } from "../../jobs/restore/writers/require_space.ts";
+import { canRepair } from "../../jobs/restore/writers/compare_records.ts";
+import { StoreWriter, type StoreWriterOptions } from "../../jobs/restore/writers/store_writer.ts";
+import { formatBytes } from "../../base/quantities.ts";
 
 /** Throws StartError, before any change, if the request cannot be served. */
 export async function restoreOnline(
@@ -53,49 +64,130 @@ export async function restoreOnline(
   if (copies.length === 0 && !hasVersions) {
     throw new StartError(`${name} has no mirror, replication target or versions to restore from`);
   }
-  const inPlace = new InPlace(destinationOf(store, dataDir), request);
-  if (bucket.isMissing && recovery !== undefined && !isDownload) {
-    return await refill({ recovery, copies, inPlace }, request, emit);
+  await using sources = new Sources(copies, request, hasVersions ? store : undefined);
+  const restore = { request, sources, emit, store: bucket.isMissing ? undefined : store };
+  if (isDownload) {
+    const masterKeys = openMasterKeys(dataDir, encryptionKeys, diskFiles);
+    return await restorePath({
+      ...restore,
+      writer: plainWriter(sendFiles(request, emit), masterKeys),
+    });
   }
-  const output = isDownload
-    ? plainOutput(sendFiles(request, emit), openMasterKeys(dataDir, encryptionKeys, diskFiles))
-    : inPlace;
-  const versions = hasVersions ? store : undefined;
-  const folder = served?.path ?? `${dataDir}/${name}`;
-  const report = recovery === undefined || isDownload ? emit : withAliasRemarks(emit, folder);
-  using restore = new FolderRestore({ request, output, emit: report, versions });
-  await restore.readCopies(copies);
-  if (!bucket.isMissing) await restore.readLocalKeys(store);
-  if (inPlace.savedPath !== undefined) {
-    const message = `the replaced content is saved in ${dirname(inPlace.savedPath)} on the server`;
-    await emit({ kind: "remark", message });
-  }
-  const result = restore.finish();
-  const hasWritten = !isDownload && !request.isDryRun && result.added + result.replaced > 0;
-  if (hasWritten) await server.replication.recordFolders(name);
-  return result;
+  return await restoreInPlace(server, bucket, restore);
 }
 
-/** Adds a remark for each file that gets another name, because a directory has taken its own. */
-function withAliasRemarks(emit: Emit, folder: string): Emit {
-  return async (event) => {
-    await emit(event);
-    if (event.kind !== "change") return;
-    const { key } = event;
-    const stat = await Deno.lstat(`${folder}/${keyToPath(key)}`).catch(() => undefined);
-    if (!stat?.isDirectory) return;
-    const message = `${key} is now a directory, so the file is named ${
-      keyToAliasPath(key)
-    } on disk`;
-    await emit({ kind: "remark", message });
+async function restoreInPlace(
+  server: RunningServer,
+  bucket: BucketInfo,
+  restore: Omit<PathRestore, "writer"> & { readonly emit: Emit },
+): Promise<RestoreReport> {
+  const { store, config: { dataDir, encryptionKeys } } = server;
+  const [{ request, sources, emit }, { name }, recovery] = [restore, bucket, findRecovery(store)];
+  const { preserve, ...destination } = destinationOf(store, dataDir);
+  let savedPath: string | undefined;
+  const options: StoreWriterOptions = {
+    ...{ ...destination, bucket, checkKey: createKeyCheck(dataDir, encryptionKeys, diskFiles) },
+    preserve: async (...change) => savedPath = await preserve?.(...change) ?? savedPath,
   };
+  const writer = new StoreWriter(options);
+  const folder = recovery && (recovery.findServed(name)?.path ?? `${dataDir}/${name}`);
+  const run = bucket.isMissing && recovery ? refill.bind(null, recovery) : restorePath;
+  const requireRoom = (
+    { space: { addedBytes, savedBytes, largestBytes } }: RestoreReport,
+  ): void => {
+    const saving = `wait until the copies have the ${
+      formatBytes(savedBytes)
+    } that it must otherwise save, `;
+    requireSpace(
+      [[dataDir, savedBytes], [folder ?? dataDir, folder ? addedBytes + largestBytes : 0]],
+      `${savedBytes > 0 ? saving : ""}or use --to with another disk`,
+    );
+  };
+  if (!request.isDryRun) {
+    const writer = new StoreWriter({ ...options, trustsRecords: true });
+    requireRoom(await run({ request: { ...request, isDryRun: true }, sources, store, writer }));
+  }
+  const report = await run({
+    ...restore,
+    writer,
+    findAlias: folder ? (key) => findAlias(folder, key) : undefined,
+  });
+  if (request.isDryRun) requireRoom(report);
+  else if (report.added + report.replaced > 0 && !bucket.isMissing) {
+    await server.replication.recordFolders(name);
+  }
+  if (savedPath !== undefined) {
+    const message = `the replaced content is saved in ${dirname(savedPath)} on the server`;
+    await emit({ kind: "remark", message });
+  }
+  if (request.atMs === undefined || report.account.failed === 0) return report;
+  const findSaved = indexReplaced(dataDir, request.atMs);
+  const items = report.account.items.map((it) => {
+    const path = it.outcome === "failed" && findSaved(it.subject);
+    return path
+      ? { ...it, reason: `${it.reason}; a later restore may have saved it as ${path}` }
+      : it;
+  });
+  return { ...report, account: { ...report.account, items } };
 }
 
-/** Returns the copies in the order of their use, with those last that lack selected changes. */
-async function listCopies(
+/** Replaces the bytes of a damaged version. Returns the URL of their source, or throws. */
+export async function repairFromCopies(
+  server: RunningServer,
+  damaged: ObjectInfo,
+  keepAside: () => Promise<void>,
+  signal?: AbortSignal,
+): Promise<string> {
+  const [{ store }, { bucket, key }] = [server, damaged];
+  const info = await store.findBucket(bucket);
+  const targets = info ? chooseTargets(info, undefined).filter((it) => findRule(it, key)) : [];
+  if (info === undefined || targets.length === 0) throw new Error("it has no replication target");
+  const selection = { bucket, path: key };
+  const copies = targets.map((target) =>
+    copyOf({ server, info, target, sentMs: 0, signal }, selection)
+  );
+  await using sources = new Sources(copies, selection);
+  const preserve = async (): Promise<undefined> => void await keepAside();
+  const options = {
+    store,
+    files: findRecovery(store),
+    bucket: info,
+    preserve,
+    trustsRecords: true,
+  };
+  const offers = sources.offerVersion(damaged, (copy) => canRepair(damaged, copy));
+  const restore = new Restore({ bucket });
+  await restore.run(
+    new StoreWriter(options),
+    [key],
+    () => [{ key, policy: { existing: "repair" }, offers }],
+  );
+  const [url] = Object.keys(restore.sources);
+  if (url !== undefined) return url;
+  sources.finish(restore.account, true);
+  const reasons = restore.account.toJSON().items.map(({ reason }) => reason).join(", and ");
+  const urls = targets.map((target) => target.url).join(" or ");
+  throw new Error(
+    `the copy at ${urls} cannot be used (${reasons || "it does not have the recorded hash"})`,
+  );
+}
+
+function copyOf(own: OwnCopy, selection: Selection): Copy {
+  return { url: own.target.url, open: (it) => kindOf(own.target).readOwn(own, selection, it) };
+}
+
+function findAlias(folder: string, key: string): string | undefined {
+  // A hint suffices, because the write reports a failure of the disk.
+  const isTaken = !key.endsWith("/") &&
+    diskFiles.stat(`${folder}/${keyToPath(key)}`, true)?.kind === "directory";
+  return isTaken ? keyToAliasPath(key) : undefined;
+}
+
+/** Returns the copies in the order of their use, with those last that lack unknown changes. */
+export async function listCopies(
   server: RunningServer,
   info: BucketInfo,
-  request: FolderRequest,
+  request: Omit<FolderRequest, "isDryRun">,
 ): Promise<Copy[]> {
   const { bucket, path, targetId, atMs = Infinity } = request;
   const askedMs = Math.min(Date.now(), atMs);
@@ -104,11 +196,9 @@ async function listCopies(
   for (const target of chooseTargets(info, targetId)) {
     const report = reports.find(({ id }) => id === target.id);
     const unsent = await findUnsentChanges(server.store, { bucket, target, report }, path, atMs);
-    const isBehind = unsent.hasOthers || unsent.keys.values().some((it) => !it.isDeleted);
     const sentMs = unsent.keys.values().reduce((ms, it) => Math.min(ms, it.firstMs - 1), askedMs);
-    const read: Copy["read"] = (use) =>
-      kindOf(target).readOwn({ server, info, target, sentMs }, request, use);
-    (isBehind ? behind : current).push({ url: target.url, unsent, read });
+    const copy = copyOf({ server, info, target, sentMs }, request);
+    (unsent.hasOthers ? behind : current).push({ ...copy, unsent });
   }
   return [...current, ...behind];
 }

@@ -69,9 +69,7 @@ export class Channel<Remote extends Methods<keyof Remote>> {
     this.#post({ id: 0, name, args });
   }
 
-  /**
-   * Rejects all pending and future `ask` calls. Must be called when the other thread has exited.
-   */
+  /** Rejects all pending and future calls. Must be called when the other thread has exited. */
   close(reason: Error): void {
     this.#closeReason = reason;
     for (const { reject } of this.#waiting.values()) reject(reason);

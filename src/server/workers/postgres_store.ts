@@ -12,8 +12,10 @@ import type { Config } from "../config/config.ts";
 import { type BlockBlob, BlockBlobs } from "../../cluster/blocks/blobs/block_blobs.ts";
 import { MasterKeys } from "../../store/encryption/master_keys.ts";
 import type { PostgresAddress } from "../../cluster/postgres/index/address.ts";
+import { CommitWatch } from "../../cluster/postgres/index/commit_watch.ts";
 import { Database } from "../../cluster/postgres/index/database.ts";
 import { BUCKETS_POLL_MS, PostgresBuckets } from "../../cluster/postgres/index/postgres_buckets.ts";
+import { listHolds } from "../../cluster/postgres/index/holds.ts";
 import { PostgresIndex } from "../../cluster/postgres/index/postgres_index.ts";
 import { findIdentity } from "../../cluster/postgres/index/schema.ts";
 import type { Blobs } from "../../store/blobs.ts";
@@ -40,8 +42,16 @@ export async function openPostgresWorkerStore(
   const buckets = new PostgresBuckets({ ...common, database });
   // Requests report a database outage themselves.
   const background = new Background(systemTimers, () => {}, loops);
-  await background.attempt(POLL_NAME, () => buckets.refresh());
-  background.every(POLL_NAME, BUCKETS_POLL_MS, () => buckets.refresh());
+  const commits = new CommitWatch(database);
+  let awaitsImport = false;
+  const poll = async (): Promise<void> => {
+    awaitsImport = (await listHolds(database)).some(({ refusesClients }) => refusesClients);
+    await commits.verify();
+    await database.shareConnections(threads);
+    await buckets.refresh();
+  };
+  await background.attempt(POLL_NAME, poll);
+  background.every(POLL_NAME, BUCKETS_POLL_MS, poll);
   const intake = {
     exchange: { store: needMainThread, renew: needMainThread },
     memory: new Semaphore(0), // A worker stores no blocks.
@@ -66,11 +76,18 @@ export async function openPostgresWorkerStore(
   };
   const index = new PostgresIndex({ ...common, database, buckets, intake });
   const store = new Store(index, blobs, new MasterKeys(encryptionKeys));
-  return workerStore(store, {
+  const served = workerStore(store, {
     put(request) {
       const bytesMax = (request.sizeHint ?? Infinity) + TRAILER_BYTES_MAX;
       return bytesMax < RECORD_INLINE_BYTES_MAX ? store.put(request) : needMainThread();
     },
     delete: store.delete.bind(store),
+  });
+  // During an import, the main thread refuses the requests.
+  return new Proxy(served, {
+    get: (target, name) => {
+      const member = Reflect.get(target, name);
+      return awaitsImport && member && name !== Symbol.asyncDispose ? needMainThread : member;
+    },
   });
 }

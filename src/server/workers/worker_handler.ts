@@ -50,6 +50,7 @@ const SETTINGS: ReadonlySet<string> = new Set<BucketSetting>([
   "lifecycleDocument",
   "lifecycleUpdated",
   "lock",
+  "minioAccess",
   "notification",
   "ownership",
   "policyPrincipals",

@@ -6,8 +6,9 @@
 
 import { S3Error } from "../../base/errors.ts";
 import type { Catalog } from "./catalog.ts";
+import { identityPath } from "../files/bucket_disks.ts";
 import type { FileTree } from "../files/file_tree.ts";
-import type { Files, FileStat } from "../../base/disk/files.ts";
+import { type Files, type FileStat, unlessUnavailable } from "../../base/disk/files.ts";
 import type { Journal } from "../journal/journal.ts";
 import { missingBucket } from "../../store/find_object.ts";
 import type { Outages } from "../../base/disk/outages.ts";
@@ -27,8 +28,6 @@ export interface BucketFoldersOptions {
   readonly reserve: DiskReserve;
   readonly outages: Outages;
   readonly watches: FolderWatches;
-  /** Whether this is a worker, which learns from the catalog which buckets are mount points. */
-  readonly isWorker?: boolean;
 }
 
 export class BucketFolders {
@@ -47,15 +46,16 @@ export class BucketFolders {
 
   /** Returns whether the bucket's directory exists, taking pending journal entries into account. */
   exists(bucket: string): boolean {
-    const { journal, tree, isWorker } = this.#options;
+    const { catalog, journal, tree } = this.#options;
     const pending = journal.findPending(bucket, "");
     if (pending !== undefined) return pending.action === "makeBucket";
     const stat = tree.findBucket(bucket);
     const isReplaced = stat !== undefined && this.#compare(bucket, stat);
-    if (!isWorker) {
+    if (catalog.isWriter) {
       if (isReplaced) tree.detectMount(bucket);
     } else if (isReplaced || stat === undefined) {
-      if (this.#options.catalog.read.listMounted().includes(bucket)) tree.temps.mounts.add(bucket);
+      // A worker learns from the catalog which buckets are mount points.
+      if (catalog.read.listMounted().includes(bucket)) tree.temps.mounts.add(bucket);
       else if (!tree.places.folders.has(bucket)) tree.temps.mounts.delete(bucket);
       return tree.findBucket(bucket) !== undefined;
     }
@@ -68,6 +68,15 @@ export class BucketFolders {
    */
   require(bucket: string): void {
     if (!this.exists(bucket)) throw missingBucket();
+  }
+
+  /**
+   * Returns whether a file that was found in the bucket's directory is on the bucket's disk.
+   * Another disk at the same mount point may have a file with the same name, size and times.
+   */
+  holds(bucket: string, { dev }: FileStat): boolean {
+    const isPlain = !this.isMountPoint(bucket) && this.#found.get(bucket)?.dev === dev;
+    return isPlain || this.exists(bucket);
   }
 
   /** Records that the directory exists, which ends its outage. */
@@ -95,14 +104,17 @@ export class BucketFolders {
           "mount it back"
         : "";
       const remedy = tree.places.isReadOnly(bucket)
-        ? ""
+        ? `. If you have replaced that folder with another, remove ${
+          identityPath(tree.dataDir, bucket)
+        }`
         : `${hidden}. Only if that path already holds the complete folder, create the directory ${marker}`;
       return [
         `is missing: its requests get 503 until its disk is back at ${path}${remedy}`,
-        `To fill a new disk from a copy, run zs3 restore ${bucket}`,
+        `To fill a new disk from a copy, run zs3 restore ${bucket}` +
+        (tree.places.isReadOnly(bucket) ? ` --to=${path} as the folder's owner` : ""),
       ];
     }
-    return this.isMountPoint(bucket) && files.stat(path) !== undefined
+    return this.isMountPoint(bucket) && unlessUnavailable(() => files.stat(path, true))
       ? [
         "isn't mounted: its requests get 503 until it is",
         `If you have moved its files into the mount point, create the directory ${marker}. ` +
@@ -141,7 +153,7 @@ export class BucketFolders {
 
   /** Returns whether the catalog is out of date about whether the bucket is a mount point. */
   hasUnrecordedMount(bucket: string): boolean {
-    return !this.#options.isWorker &&
+    return this.#options.catalog.isWriter &&
       this.isMountPoint(bucket) !== this.#recordedMounts.has(bucket);
   }
 
@@ -190,11 +202,12 @@ export class BucketFolders {
    */
   findOutage(): string | undefined {
     const { faults, tree } = this.#options;
+    if (tree.disks.listProblems().length > 0) return "the disk of a bucket does not respond";
     if ([...tree.temps.mounts].some((bucket) => this.#isMissing(bucket))) {
       return "the disk of a bucket isn't mounted";
     }
     const isBlocked = faults.listBlocked().some((bucket) => {
-      if (this.exists(bucket)) faults.try(bucket);
+      unlessUnavailable(() => this.exists(bucket) && faults.try(bucket));
       return faults.isBlocked(bucket);
     });
     if (isBlocked) return "the directory of a bucket is not writable";
@@ -212,7 +225,7 @@ export class BucketFolders {
       message: `the disk of the bucket ${bucket} is full`,
       remedy: "Free some space",
     }));
-    return [...this.#options.outages.list(), ...full];
+    return [...this.#options.outages.list(), ...this.#options.tree.disks.listProblems(), ...full];
   }
 
   /**
@@ -223,17 +236,22 @@ export class BucketFolders {
     const { faults, files, tree } = this.#options;
     const unprobed = faults.listFull();
     // A read-only disk, such as an image, has neither free space nor a temp directory.
-    const mounted = [...tree.temps.mounts]
-      .filter((bucket) => !tree.places.isReadOnly(bucket) && this.exists(bucket))
-      .filter((bucket) => files.stat(tree.temps.folder(bucket)) && this.reserveOf(bucket).isFull);
+    const isFull = (bucket: string) =>
+      !tree.places.isReadOnly(bucket) && this.exists(bucket) &&
+      files.stat(tree.temps.folder(bucket), true) && this.reserveOf(bucket).isFull;
+    const mounted = [...tree.temps.mounts].filter((bucket) =>
+      unlessUnavailable(() => isFull(bucket))
+    );
     return [...new Set([...unprobed, ...mounted])];
   }
 
   /** Returns whether a known bucket's directory is missing, and begins or ends its outage. */
   #isMissing(bucket: string): boolean {
     const { catalog } = this.#options;
-    if (this.exists(bucket)) this.noteFound(bucket);
-    else if (catalog.isInPlace() && catalog.read.findBucket(bucket) !== undefined) {
+    const exists = unlessUnavailable(() => this.exists(bucket));
+    if (exists === undefined) return false;
+    if (exists) this.noteFound(bucket);
+    else if (catalog.file.isInPlace() && catalog.read.findBucket(bucket) !== undefined) {
       this.noteMissing(bucket);
       return true;
     }

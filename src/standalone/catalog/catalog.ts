@@ -13,12 +13,7 @@ import {
 } from "../../base/disk/database.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import { explainDatabaseFailure } from "../../base/disk/database_failure.ts";
-import {
-  type CommitMetrics,
-  GroupCommit,
-  type GroupCommitOptions,
-  watchFile,
-} from "../../base/disk/group_commit.ts";
+import { GroupCommit, type GroupCommitOptions, watchFile } from "../../base/disk/group_commit.ts";
 import { type HotObject, HotObjects } from "./hot_objects.ts";
 import { needMainThread } from "../../base/main_thread_needed.ts";
 import { objectId } from "../../store/names.ts";
@@ -251,12 +246,14 @@ function readOnlyWriter(statements: Statements, isInPlace: () => boolean): Write
 export class Catalog {
   /** A reader that sees only committed changes. */
   readonly read: Reader;
+  /** The state of the database file and its commits. */
+  readonly file: Omit<Writer, "statements" | "transact" | "onCommit" | "close">;
   readonly #group: Writer;
   readonly #connection: Database;
   readonly #change: Change;
 
   private constructor(group: Writer, connection: Database, findRevision: FindRevision) {
-    this.#group = group;
+    this.file = this.#group = group;
     this.#connection = connection;
     this.read = new Reader(new Statements(connection), findRevision);
     this.#change = new Change(group, this.read);
@@ -271,8 +268,12 @@ export class Catalog {
       upgradeRows: upgradeCatalogRows,
       ...(changedKeys && { beforeCommit: () => catalog.#publishChanges(changedKeys) }),
     });
+    using opened = new DisposableStack();
+    opened.defer(() => void group.close().catch(() => {}));
     const reader = (options.openDatabase ?? openDatabase)(options.path);
+    opened.defer(() => reader.close());
     reader.exec(`PRAGMA query_only = ON; ${pageCachePragma()}`);
+    opened.move();
     // This instance is the only writer, and `Change` invalidates its cache, so it needs no
     // revisions.
     const catalog = new Catalog(group, reader, () => 0);
@@ -293,11 +294,6 @@ export class Catalog {
     return () => ids.forEach((id) => changedKeys.end(id));
   }
 
-  /** See `GroupCommit.commits`. */
-  get commits(): CommitMetrics {
-    return this.#group.commits;
-  }
-
   /** See `GroupCommit.transact`. */
   async transact<T>(change: (session: CatalogChange) => T): Promise<T> {
     return await this.#group.transact(() => change(this.#change));
@@ -309,33 +305,16 @@ export class Catalog {
    * transaction, because nothing commits while `read` runs.
    */
   inSnapshot<T>(read: () => T): T {
-    return this.#group instanceof GroupCommit ? read() : readInSnapshot(this.#connection, read);
+    return this.isWriter ? read() : readInSnapshot(this.#connection, read);
+  }
+
+  get isWriter(): boolean {
+    return this.#group instanceof GroupCommit;
   }
 
   /** Throws MainThreadNeeded in a worker. Call this before starting work that ends in a write. */
   requireWriter(): void {
-    if (this.#group instanceof GroupCommit) return;
-    needMainThread();
-  }
-
-  /** See `GroupCommit.isInPlace`. */
-  isInPlace(): boolean {
-    return this.#group.isInPlace();
-  }
-
-  /** See GroupCommit.findWriteOutage. */
-  findWriteOutage(): string | undefined {
-    return this.#group.findWriteOutage();
-  }
-
-  /** See `GroupCommit.wasGone`. */
-  get wasGone(): boolean {
-    return this.#group.wasGone;
-  }
-
-  /** See `GroupCommit.requireInPlace`. */
-  requireInPlace(): void {
-    this.#group.requireInPlace();
+    if (!this.isWriter) needMainThread();
   }
 
   /** Waits for changes in flight and closes the database. */

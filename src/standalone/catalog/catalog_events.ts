@@ -11,10 +11,29 @@ export class CatalogEvents {
     this.#rows = rows;
   }
 
-  listQueues(): EventQueue[] {
-    return this.#rows.all(
-      "SELECT bucket, target, count(*) AS waiting FROM events GROUP BY bucket, target ORDER BY min(seq)",
-    );
+  /** Skips from queue to queue, so that the cost is bounded by `countMax` for each. */
+  listQueues(countMax = -1): EventQueue[] {
+    const first = (where: string, ...values: string[]) =>
+      this.#rows.get<EventRow>(
+        `SELECT bucket, target, seq FROM events WHERE ${where} ORDER BY bucket, target, seq LIMIT 1`,
+        ...values,
+      );
+    const heads: EventRow[] = [];
+    for (let head = first("TRUE"); head !== undefined;) {
+      heads.push(head);
+      head = first("bucket = ? AND target > ?", head.bucket, head.target) ??
+        first("bucket > ?", head.bucket);
+    }
+    const sql = "SELECT ?1 AS bucket, ?2 AS target, count(*) AS waiting " +
+      "FROM (SELECT 1 FROM events WHERE bucket = ?1 AND target = ?2 LIMIT ?3)";
+    return heads.sort((a, b) => a.seq - b.seq)
+      .flatMap(({ bucket, target }) => this.#rows.all<EventQueue>(sql, bucket, target, countMax));
+  }
+
+  /** Returns the sequence number of the latest event, even if that has been deleted. */
+  lastSeq(): number {
+    const sql = "SELECT seq FROM sqlite_sequence WHERE name = 'events'";
+    return this.#rows.get<{ seq: number }>(sql)?.seq ?? 0;
   }
 
   /** Returns a queue's events, oldest first. */

@@ -18,6 +18,7 @@ import { publicPolicy } from "../../store/rules/public_policy.ts";
  *   matched the rows, or NULL if it needs a scan. `ino` is REAL, because Deno rounds large inodes.
  * - missing: the rows of objects whose files disappeared recently. A row is restored if the same
  *   file returns.
+ * - arrived: the new files that may be missing ones under another name (see catalog_moves.ts).
  * - mounted: the buckets whose directories are mount points.
  * - searched: the time up to which all changes to a bucket's files are known (see
  *   search_times.ts).
@@ -97,6 +98,11 @@ export const CATALOG_MIGRATIONS: readonly string[] = [
   `,
   `
   CREATE TABLE searched(bucket TEXT PRIMARY KEY, time INTEGER NOT NULL) WITHOUT ROWID;
+  `,
+  `
+  CREATE TABLE arrived(bucket TEXT NOT NULL, key TEXT NOT NULL, seq INTEGER NOT NULL, PRIMARY KEY(bucket, key)) WITHOUT ROWID;
+  ALTER TABLE missing ADD COLUMN moved_to TEXT;
+  CREATE INDEX missing_by_move ON missing(bucket, moved_to, size, mtime, etag);
   `,
 ];
 

@@ -10,7 +10,8 @@ import type {
   VersionRow,
 } from "../../store/rows/catalog_rows.ts";
 import { CatalogEvents } from "./catalog_events.ts";
-import { CatalogStatements, rangeSql, rangeValues } from "./catalog_statements.ts";
+import { CatalogMoves } from "./catalog_moves.ts";
+import { CatalogStatements, rangeSql, rangeValues, tableOf } from "./catalog_statements.ts";
 import { CatalogUploads } from "./catalog_uploads.ts";
 import type { SqlValue } from "../../base/disk/database.ts";
 import { type Fold, skipScanSql, skipScanValues } from "./skip_scan.ts";
@@ -31,14 +32,32 @@ const OBJECT_COLUMNS = "bucket, key, etag, size, modified, mtime, part_count, me
 const DIRECTORY_COLUMNS = "prefix, path, mtime, ino";
 const VERSION_COLUMNS = "bucket, key, id, is_null, etag, size, modified, mtime, part_count, meta";
 
+type WithParts<Row> = Row & { readonly parts: string | null };
+type NewJournalRow = Omit<JournalRow, "seq" | "size"> & { readonly body: Uint8Array | null };
+
+const BUCKETS = tableOf<BucketRow>(
+  "buckets",
+  "name, created, owner, acl, cors, tags, region, policy, versioning, settings",
+);
+const OBJECTS = tableOf<WithParts<ObjectRow>>("objects", `${OBJECT_COLUMNS}, ctime, parts`);
+const VERSIONS = tableOf<WithParts<VersionRow>>("versions", `${VERSION_COLUMNS}, parts`);
+const DIRECTORIES = tableOf<DirectoryRow>("directories", "bucket, prefix, path, mtime");
+const JOURNAL = tableOf<NewJournalRow>(
+  "journal",
+  "bucket, key, action, body, temp, mtime, baseline",
+);
+const VERSIONS_OF_KEY = `SELECT ${VERSION_COLUMNS} FROM versions WHERE bucket = ? AND key = ?`;
+
 export class CatalogSession {
   readonly uploads: CatalogUploads;
   readonly events: CatalogEvents;
+  readonly moves: CatalogMoves;
   readonly #rows: CatalogStatements;
 
   constructor(statements: Statements) {
     this.#rows = new CatalogStatements(statements);
     this.uploads = new CatalogUploads(this.#rows);
+    this.moves = new CatalogMoves(this.#rows);
     this.events = new CatalogEvents(this.#rows);
   }
 
@@ -67,35 +86,22 @@ export class CatalogSession {
   }
 
   countBuckets(): number {
-    return this.#rows.get<{ count: number }>("SELECT count(*) AS count FROM buckets")?.count ?? 0;
+    return this.#rows.value<number>("SELECT count(*) FROM buckets") ?? 0;
   }
 
   putBucket(row: BucketRow): void {
-    this.#rows.run(
-      "REPLACE INTO buckets(name, created, owner, acl, cors, tags, region, policy, versioning, settings) " +
-        "VALUES(?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
-      row.name,
-      row.created,
-      row.owner,
-      row.acl,
-      row.cors,
-      row.tags,
-      row.region,
-      row.policy,
-      row.versioning,
-      row.settings,
-    );
+    this.#rows.put(BUCKETS, row);
   }
 
   /** Deletes only the bucket's own rows. See `deleteBucketContents` for the rest. */
   deleteBucket(name: string): void {
     this.#rows.run("DELETE FROM buckets WHERE name = ?", name);
+    this.#rows.run("DELETE FROM arrived WHERE bucket = ?", name);
     this.#rows.run("DELETE FROM searched WHERE bucket = ?", name);
   }
 
   findSearchedMs(bucket: string): number | undefined {
-    return this.#rows.get<{ time: number }>("SELECT time FROM searched WHERE bucket = ?", bucket)
-      ?.time;
+    return this.#rows.value("SELECT time FROM searched WHERE bucket = ?", bucket);
   }
 
   /** Does nothing if the bucket has been deleted. */
@@ -135,36 +141,23 @@ export class CatalogSession {
 
   /** Returns the object's parts as JSON (see object_row.ts). */
   findObjectParts(bucket: string, key: string): string | undefined {
-    const row = this.#rows.get<{ parts: string | null }>(
-      "SELECT parts FROM objects WHERE bucket = ? AND key = ?",
-      bucket,
-      key,
-    );
-    return row?.parts ?? undefined;
+    return this.#rows.value("SELECT parts FROM objects WHERE bucket = ? AND key = ?", bucket, key);
   }
 
   /** Returns objects in the order of their keys' UTF-8 bytes. */
   scanObjects(bucket: string, range: TextRange, limit: number): ObjectRow[] {
-    return this.#rows.all(
-      `SELECT ${OBJECT_COLUMNS} FROM objects WHERE bucket = ? AND ${
-        rangeSql("key", range)
-      } ORDER BY key LIMIT ?`,
-      bucket,
-      ...rangeValues(range),
-      limit,
-    );
+    const sql = scanSql("objects", "key", OBJECT_COLUMNS, range);
+    return this.#rows.all(sql, bucket, ...rangeValues(range), limit);
+  }
+
+  firstObjects(bucket: string, limit: number): ObjectRow[] {
+    return this.scanObjects(bucket, { from: "", isFromIncluded: true, before: undefined }, limit);
   }
 
   /** Works like `scanObjects`, but returns compact tuples. */
   scanListed(bucket: string, range: TextRange, limit: number): ListedRow[] {
-    return this.#rows.tuples(
-      `SELECT ${LISTED_COLUMNS} FROM objects WHERE bucket = ? AND ${
-        rangeSql("key", range)
-      } ORDER BY key LIMIT ?`,
-      bucket,
-      ...rangeValues(range),
-      limit,
-    );
+    const sql = scanSql("objects", "key", LISTED_COLUMNS, range);
+    return this.#rows.tuples(sql, bucket, ...rangeValues(range), limit);
   }
 
   /** Works like `scanListed`, but returns only the first key of each common prefix. */
@@ -206,20 +199,12 @@ export class CatalogSession {
   }
 
   putObject(row: ObjectRow, parts: string | null): void {
-    this.#rows.run(
-      `REPLACE INTO objects(${OBJECT_COLUMNS}, ctime, parts) VALUES(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
-      row.bucket,
-      row.key,
-      row.etag,
-      row.size,
-      row.modified,
-      row.mtime,
-      row.part_count,
-      row.meta,
-      row.version,
-      row.ctime ?? null,
-      parts,
-    );
+    this.#rows.put(OBJECTS, { ...row, parts });
+  }
+
+  /** Replaces an object's row, and keeps its parts. */
+  updateObject(row: ObjectRow): void {
+    this.putObject(row, this.findObjectParts(row.bucket, row.key) ?? null);
   }
 
   /** Updates an object's metadata without changing its content. */
@@ -241,39 +226,24 @@ export class CatalogSession {
 
   /** Returns a noncurrent version or a delete marker by its S3 version id. */
   findVersion(bucket: string, key: string, versionId: string): VersionRow | undefined {
-    const select = `SELECT ${VERSION_COLUMNS} FROM versions WHERE bucket = ? AND key = ?`;
     return versionId === NULL_VERSION
-      ? this.#rows.get(`${select} AND is_null = 1`, bucket, key)
-      : this.#rows.get(`${select} AND is_null = 0 AND id = ?`, bucket, key, versionId);
+      ? this.#rows.get(`${VERSIONS_OF_KEY} AND is_null = 1`, bucket, key)
+      : this.#rows.get(`${VERSIONS_OF_KEY} AND is_null = 0 AND id = ?`, bucket, key, versionId);
   }
 
   /** Returns a version by its internal id, which the version "null" also has. */
   findVersionAt(bucket: string, key: string, id: string): VersionRow | undefined {
-    return this.#rows.get(
-      `SELECT ${VERSION_COLUMNS} FROM versions WHERE bucket = ? AND key = ? AND id = ?`,
-      bucket,
-      key,
-      id,
-    );
+    return this.#rows.get(`${VERSIONS_OF_KEY} AND id = ?`, bucket, key, id);
   }
 
   /** Returns the newest of the key's noncurrent versions and delete markers. */
   findLastVersion(bucket: string, key: string): VersionRow | undefined {
-    return this.#rows.get(
-      `SELECT ${VERSION_COLUMNS} FROM versions WHERE bucket = ? AND key = ? ORDER BY id DESC LIMIT 1`,
-      bucket,
-      key,
-    );
+    return this.#rows.get(`${VERSIONS_OF_KEY} ORDER BY id DESC LIMIT 1`, bucket, key);
   }
 
   findVersionParts(bucket: string, key: string, id: string): string | undefined {
-    const row = this.#rows.get<{ parts: string | null }>(
-      "SELECT parts FROM versions WHERE bucket = ? AND key = ? AND id = ?",
-      bucket,
-      key,
-      id,
-    );
-    return row?.parts ?? undefined;
+    const sql = "SELECT parts FROM versions WHERE bucket = ? AND key = ? AND id = ?";
+    return this.#rows.value(sql, bucket, key, id);
   }
 
   /**
@@ -332,20 +302,7 @@ export class CatalogSession {
   }
 
   putVersion(row: VersionRow, parts: string | null): void {
-    this.#rows.run(
-      `REPLACE INTO versions(${VERSION_COLUMNS}, parts) VALUES(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
-      row.bucket,
-      row.key,
-      row.id,
-      row.is_null,
-      row.etag,
-      row.size,
-      row.modified,
-      row.mtime,
-      row.part_count,
-      row.meta,
-      parts,
-    );
+    this.#rows.put(VERSIONS, { ...row, parts });
   }
 
   deleteVersion(bucket: string, key: string, id: string): void {
@@ -411,8 +368,7 @@ export class CatalogSession {
 
   /** Returns the first keys of a bucket, whose files identify its disk. */
   sampleKeys(bucket: string): string[] {
-    const everything = { from: "", isFromIncluded: true, before: undefined };
-    return this.scanObjects(bucket, everything, 100).map(({ key }) => key);
+    return this.firstObjects(bucket, 100).map(({ key }) => key);
   }
 
   listMounted(): string[] {
@@ -438,11 +394,7 @@ export class CatalogSession {
 
   /** Returns the body of a `write` entry. */
   findJournalBody(seq: number): Uint8Array<ArrayBuffer> | undefined {
-    const row = this.#rows.get<{ body: Uint8Array<ArrayBuffer> | null }>(
-      "SELECT body FROM journal WHERE seq = ?",
-      seq,
-    );
-    return row?.body ?? undefined;
+    return this.#rows.value("SELECT body FROM journal WHERE seq = ?", seq);
   }
 
   /** Returns the key's journal entry. A transaction also sees its own uncommitted entry. */
@@ -457,22 +409,14 @@ export class CatalogSession {
     );
   }
 
+  findJournalKeyAfter(bucket: string, key: string): string | undefined {
+    const sql = "SELECT key FROM journal WHERE bucket = ? AND key > ? ORDER BY key LIMIT 1";
+    return this.#rows.get<{ key: string }>(sql, bucket, key)?.key;
+  }
+
   /** Replaces the key's journal entry and returns the new sequence number. */
-  putJournal(
-    entry: Omit<JournalRow, "seq" | "size"> & { readonly body: Uint8Array | null },
-  ): number {
-    const { lastInsertRowid } = this.#rows.write(
-      `REPLACE INTO journal(bucket, key, action, body, temp, mtime, baseline)
-       VALUES(?, ?, ?, ?, ?, ?, ?)`,
-      entry.bucket,
-      entry.key,
-      entry.action,
-      entry.body,
-      entry.temp,
-      entry.mtime,
-      entry.baseline,
-    );
-    return Number(lastInsertRowid);
+  putJournal(entry: NewJournalRow): number {
+    return this.#rows.put(JOURNAL, entry);
   }
 
   deleteJournal(seq: number): void {
@@ -482,11 +426,8 @@ export class CatalogSession {
   // Totals.
 
   sumSizes(bucket: string): number {
-    const row = this.#rows.get<{ bytes: number }>(
-      "SELECT total(size) AS bytes FROM objects WHERE bucket = ?",
-      bucket,
-    );
-    return row?.bytes ?? 0;
+    const sql = "SELECT total(size) FROM objects WHERE bucket = ?";
+    return this.#rows.value<number>(sql, bucket) ?? 0;
   }
 
   /**
@@ -543,13 +484,7 @@ export class CatalogSession {
   }
 
   putDirectory(row: DirectoryRow): void {
-    this.#rows.run(
-      "REPLACE INTO directories(bucket, prefix, path, mtime) VALUES(?, ?, ?, ?)",
-      row.bucket,
-      row.prefix,
-      row.path,
-      row.mtime,
-    );
+    this.#rows.put(DIRECTORIES, row);
   }
 
   setDirectoryMtime(
@@ -572,13 +507,8 @@ export class CatalogSession {
   }
 
   scanDirectories(bucket: string, range: TextRange, limit: number): DirectoryRow[] {
-    return this.#directories(
-      bucket,
-      `SELECT ${DIRECTORY_COLUMNS} FROM directories WHERE bucket = ? AND ${
-        rangeSql("prefix", range)
-      } ORDER BY prefix LIMIT ?`,
-      [bucket, ...rangeValues(range), limit],
-    );
+    const sql = scanSql("directories", "prefix", DIRECTORY_COLUMNS, range);
+    return this.#directories(bucket, sql, [bucket, ...rangeValues(range), limit]);
   }
 
   /** Returns the directories that need a scan, starting at the prefix `from`. */
@@ -591,13 +521,12 @@ export class CatalogSession {
   }
 
   countUnscanned(): number {
-    const sql = "SELECT count(*) AS count FROM directories WHERE mtime IS NULL";
-    return this.#rows.get<{ count: number }>(sql)?.count ?? 0;
+    return this.#rows.value<number>("SELECT count(*) FROM directories WHERE mtime IS NULL") ?? 0;
   }
 
   countDirectories(bucket: string): number {
-    const sql = "SELECT count(*) AS count FROM directories WHERE bucket = ?";
-    return this.#rows.get<{ count: number }>(sql, bucket)?.count ?? 0;
+    const sql = "SELECT count(*) FROM directories WHERE bucket = ?";
+    return this.#rows.value<number>(sql, bucket) ?? 0;
   }
 
   /** Works like `scanDirectories`, but returns only the first directory of each common prefix. */
@@ -614,4 +543,9 @@ export class CatalogSession {
     return this.#rows.tuples<Columns>(sql, ...values)
       .map(([prefix, path, mtime, ino]) => ({ bucket, prefix, path, mtime, ino }));
   }
+}
+
+function scanSql(table: string, order: string, columns: string, range: TextRange): string {
+  const within = rangeSql(order, range);
+  return `SELECT ${columns} FROM ${table} WHERE bucket = ? AND ${within} ORDER BY ${order} LIMIT ?`;
 }

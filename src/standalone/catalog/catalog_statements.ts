@@ -1,8 +1,19 @@
 /** Runs statements on the catalog, escaping strings so that keys may contain any character. */
 
-import type { SqlValue, Statement } from "../../base/disk/database.ts";
+import type { SqlValue } from "../../base/disk/database.ts";
 import type { Statements } from "../../base/disk/statements.ts";
 import type { TextRange } from "../../store/rows/catalog_rows.ts";
+
+interface Table<Row> {
+  readonly sql: string;
+  readonly columns: readonly (keyof Row)[];
+}
+
+/** Describes the columns that `CatalogStatements.put` writes. `list` separates them with ", ". */
+export function tableOf<Row>(name: string, list: string): Table<Row> {
+  const columns = list.split(", ") as (keyof Row)[];
+  return { sql: `REPLACE INTO ${name}(${list}) VALUES(${columns.map(() => "?")})`, columns };
+}
 
 export class CatalogStatements {
   readonly #statements: Statements;
@@ -27,11 +38,18 @@ export class CatalogStatements {
   }
 
   run(sql: string, ...values: SqlValue[]): number {
-    return Number(this.write(sql, ...values).changes);
+    return Number(this.#statements.run(sql, ...values.map(storable)).changes);
   }
 
-  write(sql: string, ...values: SqlValue[]): ReturnType<Statement["run"]> {
-    return this.#statements.run(sql, ...values.map(storable));
+  /** Returns the first column of the first row, or undefined if there is no row or it is null. */
+  value<T extends SqlValue>(sql: string, ...values: SqlValue[]): T | undefined {
+    return this.#statements.tuples<[T]>(sql, ...values.map(storable))[0]?.[0] ?? undefined;
+  }
+
+  /** Inserts or replaces a row, and returns its rowid. An absent field is stored as null. */
+  put<Row>({ sql, columns }: Table<Row>, row: Row): number {
+    const values = columns.map((name) => storable((row[name] ?? null) as SqlValue));
+    return Number(this.#statements.run(sql, ...values).lastInsertRowid);
   }
 }
 

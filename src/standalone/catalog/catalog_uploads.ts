@@ -1,7 +1,14 @@
 /** The catalog's queries for multipart uploads, their parts, and completed uploads. */
 
 import type { CompletedRow, PartRow, TextRange, UploadRow } from "../../store/rows/catalog_rows.ts";
-import { type CatalogStatements, rangeSql, rangeValues } from "./catalog_statements.ts";
+import { type CatalogStatements, rangeSql, rangeValues, tableOf } from "./catalog_statements.ts";
+
+const UPLOADS = tableOf<UploadRow>(
+  "uploads",
+  "id, bucket, key, initiated, initiator, meta, checksum",
+);
+const PARTS = tableOf<PartRow>("parts", "upload, number, size, etag, modified, checksum, temp");
+const COMPLETED = tableOf<CompletedRow>("completed", "id, bucket, key, completed, object");
 
 export class CatalogUploads {
   readonly #rows: CatalogStatements;
@@ -19,17 +26,9 @@ export class CatalogUploads {
    * `afterId`.
    */
   scan(bucket: string, range: TextRange, afterId: string, limit: number): UploadRow[] {
-    return this.#rows.all(
-      `SELECT * FROM uploads WHERE bucket = ? AND ${
-        rangeSql("key", range)
-      } AND (key <> ? OR id > ?) ` +
-        `ORDER BY key, id LIMIT ?`,
-      bucket,
-      ...rangeValues(range),
-      range.from,
-      afterId,
-      limit,
-    );
+    const sql = `SELECT * FROM uploads WHERE bucket = ? AND ${rangeSql("key", range)} ` +
+      "AND (key <> ? OR id > ?) ORDER BY key, id LIMIT ?";
+    return this.#rows.all(sql, bucket, ...rangeValues(range), range.from, afterId, limit);
   }
 
   listOfBucket(bucket: string): UploadRow[] {
@@ -37,16 +36,7 @@ export class CatalogUploads {
   }
 
   put(row: UploadRow): void {
-    this.#rows.run(
-      "INSERT INTO uploads(id, bucket, key, initiated, initiator, meta, checksum) VALUES(?, ?, ?, ?, ?, ?, ?)",
-      row.id,
-      row.bucket,
-      row.key,
-      row.initiated,
-      row.initiator,
-      row.meta,
-      row.checksum,
-    );
+    this.#rows.put(UPLOADS, row);
   }
 
   /** Deletes the rows of the upload and its parts. The caller removes the parts' files. */
@@ -75,16 +65,7 @@ export class CatalogUploads {
   }
 
   putPart(row: PartRow): void {
-    this.#rows.run(
-      "REPLACE INTO parts(upload, number, size, etag, modified, checksum, temp) VALUES(?, ?, ?, ?, ?, ?, ?)",
-      row.upload,
-      row.number,
-      row.size,
-      row.etag,
-      row.modified,
-      row.checksum,
-      row.temp,
-    );
+    this.#rows.put(PARTS, row);
   }
 
   findCompleted(id: string): CompletedRow | undefined {
@@ -92,14 +73,7 @@ export class CatalogUploads {
   }
 
   putCompleted(row: CompletedRow): void {
-    this.#rows.run(
-      "REPLACE INTO completed(id, bucket, key, completed, object) VALUES(?, ?, ?, ?, ?)",
-      row.id,
-      row.bucket,
-      row.key,
-      row.completed,
-      row.object,
-    );
+    this.#rows.put(COMPLETED, row);
   }
 
   forgetCompletedBefore(time: number): void {
@@ -107,7 +81,6 @@ export class CatalogUploads {
   }
 
   count(): number {
-    return this.#rows.get<{ uploads: number }>("SELECT count(*) AS uploads FROM uploads")
-      ?.uploads ?? 0;
+    return this.#rows.value<number>("SELECT count(*) FROM uploads") ?? 0;
   }
 }

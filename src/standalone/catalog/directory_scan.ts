@@ -4,7 +4,8 @@
  * first reads or lists the object.
  *
  * A large directory is scanned one window of keys at a time, so that a listing waits only for the
- * keys of its page. The catalog records the directory's mtime once all windows are done.
+ * keys of its page. The catalog records the directory's stamp in the column `mtime` once all windows
+ * are done.
  */
 
 import { Semaphore } from "../../base/async/semaphore.ts";
@@ -38,7 +39,7 @@ const SCANNED_RANGES_MAX = 1000; // windows remembered per directory
 
 /** The state of a directory whose scan has begun and is not complete. */
 interface Progress {
-  /** The directory's mtime when the scan began. A different mtime makes the progress obsolete. */
+  /** The directory's stamp when the scan began. A different stamp makes the progress obsolete. */
   readonly mtime: number | null;
   readonly ino: number | null;
   /** The ranges in which the rows match the directory. */
@@ -53,7 +54,7 @@ export class DirectoryScan {
   readonly #reconciler: FileReconciler;
   readonly #progress = new Map<string, Progress>();
   /** The scans in flight for listings, by directory and first key. */
-  readonly #scanning = new Map<string, Promise<boolean>>();
+  readonly #scanning = new Map<string, Promise<KeyRange | undefined>>();
   /** Admits one large window at a time, because each takes up to 30 MB. */
   readonly #largeWindows = new Semaphore(1);
 
@@ -73,16 +74,17 @@ export class DirectoryScan {
 
   /**
    * Updates the rows of the directory's next unscanned window at or after the key `from`. Returns
-   * false, and keeps the directory's objects, if it is unreadable.
+   * the keys that are current as of this call, or undefined if the directory is unreadable.
    */
-  async scan(directory: DirectoryRow, from: string): Promise<boolean> {
+  async scan(directory: DirectoryRow, from: string): Promise<KeyRange | undefined> {
     this.#context.catalog.requireWriter();
     const query = {
       from: this.#findUnscanned(directory, from) ?? from,
       size: SCAN_WINDOWS.listing,
     };
     const id = `${idOf(directory)}\n${query.from}`;
-    return await this.#scanning.getOrInsertComputed(
+    const isJoined = this.#scanning.has(id);
+    const range = await this.#scanning.getOrInsertComputed(
       id,
       () =>
         this.#tryScan(directory, query).finally(() => {
@@ -90,6 +92,7 @@ export class DirectoryScan {
           this.hasLeftWork = true;
         }),
     );
+    return range && { from, to: isJoined ? from : range.to };
   }
 
   /** Scans a whole directory. Returns false if it is unreadable or changes in the meantime. */
@@ -98,16 +101,14 @@ export class DirectoryScan {
     const isUnscanned = () =>
       read.findDirectory(directory.bucket, directory.prefix)?.mtime === null;
     const next = () => this.#findUnscanned(directory, "") ?? "";
-    let isReadable = await this.#tryScan(directory, {
-      from: next(),
-      size: SCAN_WINDOWS.listing,
-      signal,
-    });
-    for (let last = ""; isReadable && isUnscanned();) {
+    const scanWindow = (from: string, size: number) =>
+      this.#tryScan(directory, { from, size, signal });
+    let scanned = await scanWindow(next(), SCAN_WINDOWS.listing);
+    for (let last = ""; scanned && isUnscanned();) {
       using _turn = await this.#largeWindows.acquire(1);
       const from = next();
       if (compareUtf8(from, last) <= 0) break;
-      isReadable = await this.#tryScan(directory, { from, size: SCAN_WINDOWS.indexing, signal });
+      scanned = await scanWindow(from, SCAN_WINDOWS.indexing);
       last = from;
     }
     return !isUnscanned();
@@ -140,8 +141,7 @@ export class DirectoryScan {
    * Returns undefined if all directories above the key are the known ones.
    */
   invalidateMoved(bucket: string, key: string): Promise<void> | undefined {
-    const { catalog, tree } = this.#context;
-    if (!tree.places.folders.has(bucket)) return undefined;
+    const { catalog } = this.#context;
     const moved = parentsOf(keyToPath(key)).flatMap((path) => {
       const prefix = directoryToPrefix(path);
       if (prefix === undefined) return [];
@@ -168,11 +168,11 @@ export class DirectoryScan {
   /** Returns the least key from `from` onwards whose row may differ from the directory, if any. */
   #findUnscanned(directory: DirectoryRow, from: string): string | undefined {
     const start = compareUtf8(from, directory.prefix) <= 0 ? "" : from;
-    const stat = this.#context.files.stat(this.#absolute(directory));
+    const stat = unlessUnreadable(() => this.#context.files.stat(this.#absolute(directory)));
     if (stat?.kind !== "directory") return start;
     const progress = this.#progress.size === 0 ? undefined : this.#progress.get(idOf(directory));
     if (progress === undefined) return this.#isScanned(directory, stat) ? undefined : start;
-    return isSameDirectory(progress, stat) ? findGap(progress.scanned, start) : start;
+    return this.#isSame(directory, progress, stat) ? findGap(progress.scanned, start) : start;
   }
 
   /**
@@ -181,14 +181,31 @@ export class DirectoryScan {
   #isScanned(directory: DirectoryRow, stat: FileStat): boolean {
     return directory.ino === null && !this.#context.tree.places.folders.has(directory.bucket)
       ? directory.mtime === stat.mtimeMs
-      : isSameDirectory(directory, stat);
+      : this.#isSame(directory, directory, stat);
   }
 
-  async #tryScan(directory: DirectoryRow, query: WindowQuery): Promise<boolean> {
+  #isSame(
+    directory: DirectoryRow,
+    known: Pick<DirectoryRow, "mtime" | "ino">,
+    stat: FileStat,
+  ): boolean {
+    return known.ino === stat.ino && known.mtime === stat.mtimeMs + this.#ctimeOf(directory, stat);
+  }
+
+  /**
+   * Returns the part of a directory's stamp that is added to its mtime. A served folder keeps its
+   * own mtimes, which `rsync -a` sets again after adding files, so the change time counts too.
+   */
+  #ctimeOf(directory: DirectoryRow, stat: FileStat): number {
+    const { places, names } = this.#context.tree;
+    const isServed = places.folders.has(directory.bucket);
+    return isServed ? names.foreignCtimeOf(this.#absolute(directory), stat) : 0;
+  }
+
+  async #tryScan(directory: DirectoryRow, query: WindowQuery): Promise<KeyRange | undefined> {
     const { bucket, prefix, path, mtime } = directory;
     try {
-      await this.#scan(directory, query);
-      return true;
+      return await this.#scan(directory, query);
     } catch (error) {
       if (!isUnreadable(error)) throw error;
       const { catalog, tree } = this.#context;
@@ -198,21 +215,23 @@ export class DirectoryScan {
         await catalog.transact((change) => change.setDirectoryMtime(bucket, prefix, null));
       }
       this.#progress.delete(idOf(directory));
-      return false;
+      return undefined;
     }
   }
 
-  async #scan(directory: DirectoryRow, query: WindowQuery): Promise<void> {
+  async #scan(directory: DirectoryRow, query: WindowQuery): Promise<KeyRange> {
     const { catalog, tree } = this.#context;
     const { bucket, prefix, path } = directory;
     const id = idOf(directory);
     const stat = tree.findFolder(bucket, path);
-    if (stat === undefined) return await this.#forget(directory);
+    if (stat === undefined) {
+      return this.#forget(directory).then(() => ({ from: "", to: undefined }));
+    }
     removeNewFile(tree, this.#context.files, bucket, path);
     const known = this.#progress.get(id);
-    const progress = known !== undefined && isSameDirectory(known, stat)
+    const progress = known !== undefined && this.#isSame(directory, known, stat)
       ? known
-      : { mtime: this.#mark(this.#absolute(directory), stat.mtimeMs), ino: stat.ino, scanned: [] };
+      : { mtime: this.#stamp(directory, stat), ino: stat.ino, scanned: [] };
     this.#progress.set(id, progress);
     const window = await readWindow(tree, directory, query);
     await this.#removeMissing(bucket, prefix, "/", window);
@@ -228,20 +247,27 @@ export class DirectoryScan {
         if (isComplete && this.#progress.get(id) === progress) this.#progress.delete(id);
       });
     });
+    return window.range;
   }
 
   /**
-   * Backdates the directory so that any later external change alters its mtime, and returns the
-   * mtime to record. Returns null, which forces another scan, if the directory cannot be backdated
-   * and changed so recently that a further change might leave its mtime the same.
+   * Returns a number that any later external change of the directory alters. A directory outside a
+   * served folder is backdated for that purpose. Otherwise the result is null, which forces another
+   * scan, if the directory changed so recently that a further change might leave its times the
+   * same.
    */
-  #mark(path: string, mtimeMs: number): number | null {
-    const { tree, clock } = this.#context;
+  #stamp(directory: DirectoryRow, stat: FileStat): number | null {
+    const { places, names } = this.#context.tree;
     try {
-      return tree.names.mark(path);
+      if (!places.folders.has(directory.bucket)) return names.mark(this.#absolute(directory));
     } catch {
-      return clock.now() - mtimeMs > COARSEST_DISK_CLOCK_MS ? mtimeMs : null;
+      // Only the directory's owner may set its time.
     }
+    const ctimeMs = this.#ctimeOf(directory, stat);
+    const isRecent = (ms: number): boolean => Math.abs(Date.now() - ms) <= COARSEST_DISK_CLOCK_MS;
+    if (!isRecent(stat.mtimeMs) && !isRecent(ctimeMs)) return stat.mtimeMs + ctimeMs;
+    this.hasLeftWork = true;
+    return null;
   }
 
   /**
@@ -292,9 +318,10 @@ export class DirectoryScan {
     const add = async <T>(items: Iterable<T>, each: (change: CatalogChange, item: T) => void) => {
       for (const batch of batches(items)) {
         signal?.throwIfAborted();
-        await this.#context.catalog.transact((change) =>
-          batch.forEach((item) => each(change, item))
-        );
+        await this.#context.catalog.transact((change) => {
+          this.#context.folders.require(bucket);
+          for (const item of batch) each(change, item);
+        });
         if (batch.length === RESCAN_BATCH) await yieldToEventLoop();
       }
     };
@@ -344,24 +371,11 @@ export function textRange({ from, to }: ScanRange<KeyPlace>): TextRange {
     : { from: from.place.key, isFromIncluded: false, before: to };
 }
 
-function isSameDirectory(
-  { mtime, ino }: Pick<DirectoryRow, "mtime" | "ino">,
-  stat: FileStat,
-): boolean {
-  return mtime === stat.mtimeMs && ino === stat.ino;
-}
-
 function idOf({ bucket, prefix }: DirectoryRow): string {
   return `${bucket}/${prefix}`;
 }
 
 function* batches<T>(items: Iterable<T>): Generator<T[]> {
-  let batch: T[] = [];
-  for (const item of items) {
-    batch.push(item);
-    if (batch.length < RESCAN_BATCH) continue;
-    yield batch;
-    batch = [];
-  }
-  if (batch.length > 0) yield batch;
+  const all = [...items];
+  for (let at = 0; at < all.length; at += RESCAN_BATCH) yield all.slice(at, at + RESCAN_BATCH);
 }

@@ -14,6 +14,8 @@ import { bucketInfo, bucketRow } from "../../store/rows/object_row.ts";
 import { createBucket } from "../../store/rules/changes.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
 import { RESCAN_BATCH } from "./catalog_session.ts";
+import { isUnreadable } from "../../base/disk/files.ts";
+import { ignoreStalled } from "../../base/disk/disk_channel.ts";
 
 export class FileBuckets {
   readonly #context: FileStoreContext;
@@ -24,7 +26,7 @@ export class FileBuckets {
 
   async list(): Promise<BucketInfo[]> {
     const { catalog, tree } = this.#context;
-    catalog.requireInPlace();
+    catalog.file.requireInPlace();
     const names = new Set([
       ...tree.places.list(),
       ...catalog.read.listBucketNames(),
@@ -39,11 +41,24 @@ export class FileBuckets {
     return buckets;
   }
 
+  /** Neither waits for a disk nor fails with it. A bucket whose disk hangs counts as missing. */
   async find(name: string): Promise<BucketInfo | undefined> {
+    try {
+      return await this.#find(name);
+    } catch (error) {
+      const { catalog, tree } = this.#context;
+      const row = catalog.read.findBucket(name);
+      if (row === undefined || !isUnreadable(error)) ignoreStalled(error);
+      const isMissing = tree.disks.of(name).state === "hanging";
+      return row && { ...bucketInfo(row), ...(isMissing && { isMissing }) };
+    }
+  }
+
+  async #find(name: string): Promise<BucketInfo | undefined> {
     const { catalog, folders, tree } = this.#context;
     const row = catalog.read.findBucket(name);
     const isThere = folders.exists(name);
-    if (!isThere || catalog.wasGone) catalog.requireInPlace();
+    if (!isThere || catalog.file.wasGone) catalog.file.requireInPlace();
     if (isThere) {
       folders.noteFound(name);
       // A read must not fail because the catalog's disk is full. The next call tries again.
@@ -59,7 +74,7 @@ export class FileBuckets {
    * Returns the bucket. Throws NoSuchBucket, or ServiceUnavailable while its directory is missing.
    */
   async get(name: string): Promise<BucketInfo> {
-    const bucket = await this.find(name);
+    const bucket = await this.#context.tree.disks.of(name).run(() => this.#find(name));
     if (bucket === undefined) throw new S3Error("NoSuchBucket");
     if (bucket.isMissing) throw missingBucket();
     return bucket;
@@ -97,8 +112,7 @@ export class FileBuckets {
    */
   planDeletion(change: CatalogChange, name: string): JournalEntry {
     if (change.findBucket(name) === undefined) throw new S3Error("NoSuchBucket");
-    const everything = { from: "", isFromIncluded: true, before: undefined };
-    if (change.scanObjects(name, everything, 1).length > 0 || change.hasVersions(name)) {
+    if (change.firstObjects(name, 1).length > 0 || change.hasVersions(name)) {
       throw new S3Error("BucketNotEmpty");
     }
     change.deleteBucket(name);

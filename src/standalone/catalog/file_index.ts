@@ -3,6 +3,8 @@
  * compares the key's file with its row and records external changes in the catalog.
  */
 
+import { KeyedQueue } from "../../base/async/keyed_queue.ts";
+import { listConflictProblems } from "../journal/replaced_content.ts";
 import type { Aged } from "../../base/async/stale_while_revalidate.ts";
 import { isUnreadable } from "../../base/disk/files.ts";
 import { S3Error } from "../../base/errors.ts";
@@ -17,18 +19,20 @@ import { DirectoryScan } from "./directory_scan.ts";
 import { Indexer } from "./indexer.ts";
 import { WriteEvents } from "./write_events.ts";
 import { pathToKey } from "../files/key_path.ts";
+import { fileMovesOf } from "./file_moves.ts";
 import { FileListing } from "./file_listing.ts";
 import type { VersionFiles } from "../files/version_files.ts";
 import type { FileStoreContext } from "../files/file_store_context.ts";
 import type { CommitMetrics } from "../../base/disk/group_commit.ts";
 import {
+  type ChangeContext,
   changeKey,
   type ChangeTarget,
   deleteUpload,
   findUploadState,
   versionFileMissing,
 } from "./key_changes.ts";
-import type { FileChanges, KeyIndex } from "../../store/key_index.ts";
+import type { FileChanges, FileMoves, KeyIndex } from "../../store/key_index.ts";
 import { listUploads, type ScanRange, type UploadPlace } from "../../store/listing.ts";
 import type {
   EventQueue,
@@ -65,6 +69,9 @@ import type { BucketPlaces } from "../files/bucket_places.ts";
 import { SKIPPED_ENTRIES_NAMED_MAX } from "../files/skipped_files.ts";
 import type { FolderTree } from "../../store/folder_tree.ts";
 import { folderTreeOf } from "../files/folder_tree.ts";
+import type { Disk } from "../../base/disk/disk.ts";
+import { READ_WHOLE_BYTES_MAX } from "../../store/hashed_body.ts";
+import { DiskStalled } from "../../base/disk/disk_channel.ts";
 
 /** Files that one status request opens to find unreadable ones, at about 20 µs each. */
 const STATUS_WALK_ENTRIES_MAX = 1_000;
@@ -75,21 +82,18 @@ const STATUS_WALK_ENTRIES_MAX = 1_000;
  */
 const MISSING_MS_MAX = 30 * 24 * 3_600_000;
 
-export interface FileIndexOptions {
-  readonly context: FileStoreContext;
-  readonly buckets: FileBuckets;
-  /** The lock on the data directory. */
-  readonly lock: Disposable;
-}
-
 export class FileIndex implements KeyIndex<FileBlob> {
   readonly indexer: Indexer;
   readonly tree: FolderTree;
-  readonly #options: FileIndexOptions;
+  /** The lock on the data directory, which a worker does not hold. */
+  readonly #lock: Disposable | undefined;
   readonly #context: FileStoreContext;
   readonly #buckets: FileBuckets;
   readonly #reconciler: FileReconciler;
+  readonly #changing: ChangeContext;
   readonly #hasher: FileHasher;
+  /** Serializes the changes of each key in served folders, so that none is superseded. */
+  readonly #servedChanges = new KeyedQueue();
   readonly #scan: DirectoryScan;
   readonly #listing: FileListing;
   readonly #survey: StoreSurvey;
@@ -98,12 +102,12 @@ export class FileIndex implements KeyIndex<FileBlob> {
   /** The links and special files in served folders that have been logged. */
   readonly #logged = new Set<string>();
 
-  constructor(options: FileIndexOptions) {
-    const { context, buckets } = options;
-    this.#options = options;
+  constructor(context: FileStoreContext, buckets: FileBuckets, lock?: Disposable) {
+    this.#lock = lock;
     this.#context = context;
     this.#buckets = buckets;
     this.#reconciler = new FileReconciler(context);
+    this.#changing = { ...context, buckets, reconciler: this.#reconciler };
     this.#hasher = new FileHasher(context, this.#reconciler);
     const scan = this.#scan = new DirectoryScan(context, this.#reconciler);
     this.#listing = new FileListing(context, this.#reconciler, scan);
@@ -122,6 +126,8 @@ export class FileIndex implements KeyIndex<FileBlob> {
 
   /** Waits for background work, flushes the journal, and closes the catalog. */
   async [Symbol.asyncDispose](): Promise<void> {
+    using disks = this.#context.tree.disks;
+    disks.giveUp();
     this.#context.watches[Symbol.dispose]();
     this.#reconciler[Symbol.dispose]();
     await this.#survey.idle();
@@ -131,7 +137,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
     } finally {
       this.#context.md5Thread[Symbol.dispose]();
       await this.#context.catalog.close();
-      this.#options.lock[Symbol.dispose]();
+      this.#lock?.[Symbol.dispose]();
     }
   }
 
@@ -139,7 +145,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
   async findOutage(of: "reads" | "writes" | "buckets"): Promise<string | undefined> {
     const { catalog, folders, journal, probe, reserve } = this.#context;
     if (of === "buckets") return folders.findOutage() ?? journal.findOutage();
-    const outage = findDiskOutage(of, catalog, reserve);
+    const outage = findDiskOutage(of, catalog.file, reserve);
     if (outage !== undefined || of === "reads") return outage;
     return probe.findOutage() ??
       (journal.isFull ? journal.findOutage() : undefined);
@@ -151,10 +157,10 @@ export class FileIndex implements KeyIndex<FileBlob> {
    * It does not wake a bucket's disk, and a routine call walks no bucket that is unchanged.
    */
   async listProblems(isRoutine = false): Promise<Problem[]> {
-    const { folders, tree, waker, watches } = this.#context;
+    const { folders, tree, watches } = this.#context;
     const isWalked = (bucket: string): boolean => {
       const [last, revision] = [this.#walks.get(bucket), watches.revisionOf(bucket)];
-      if (!waker.mayLook(bucket, last?.ms) || (isRoutine && last?.revision === revision)) {
+      if (!tree.disks.mayLook(bucket, last?.ms) || (isRoutine && last?.revision === revision)) {
         return false;
       }
       this.#walks.set(bucket, { ms: performance.now(), revision });
@@ -167,8 +173,13 @@ export class FileIndex implements KeyIndex<FileBlob> {
     };
     return [
       ...folders.listProblems(),
+      ...listConflictProblems(this.#context.files, tree.dataDir),
       ...await tree.skipped.list(STATUS_WALK_ENTRIES_MAX, isWalked, logOnce),
     ];
+  }
+
+  get moves(): FileMoves {
+    return fileMovesOf(this.#context.catalog);
   }
 
   get fileChanges(): FileChanges {
@@ -227,13 +238,25 @@ export class FileIndex implements KeyIndex<FileBlob> {
     await partFiles.discardAll(temps);
   }
 
-  async find(target: api.VersionAddress): Promise<StoredVersion<FileBlob> | undefined> {
+  find(target: api.VersionAddress): Promise<StoredVersion<FileBlob> | undefined> {
+    const disk = this.#context.tree.disks.of(target.bucket);
+    return disk.run(() => this.#find(target, disk));
+  }
+
+  async #find(
+    target: api.VersionAddress,
+    disk: Disk,
+  ): Promise<StoredVersion<FileBlob> | undefined> {
     const { bucket, key, versionId } = target;
-    const { catalog: { read }, waker } = this.#context;
-    const waking = waker.forRead(bucket, key);
-    if (waking !== undefined) await waking;
+    const { catalog: { read }, tree } = this.#context;
+    // The kernel still has the inode of a cached object, which must not queue behind cold reads.
+    if (!disk.isReady && read.hot.find(bucket, key)?.bytes === undefined) {
+      // A restore looks up many keys that have no file yet.
+      const isUseful = tree.disks.isServing || read.findObject(bucket, key) !== undefined;
+      if (isUseful) await tree.disks.prefetchFile(bucket, key, READ_WHOLE_BYTES_MAX);
+    }
     const revision = read.revisionOf(bucket, key);
-    let located = this.#reconciler.locate(bucket, key);
+    let located = disk.measure(0, () => this.#reconciler.locate(bucket, key));
     if (located.kind === "stale") located = await this.#reconciler.find(bucket, key, true);
     if (located.kind !== "absent") {
       const { info } = located.hot;
@@ -251,10 +274,10 @@ export class FileIndex implements KeyIndex<FileBlob> {
     return row && noncurrentVersion(row, file);
   }
 
-  #findVersionFile(row: VersionRow): ReturnType<VersionFiles["find"]> {
-    const { tree, versions } = this.#context;
+  #findVersionFile(row: VersionRow): ReturnType<VersionFiles["findExpected"]> {
+    const { catalog, tree, versions } = this.#context;
     try {
-      return versions.findExpected(row.bucket, row.key, row.id);
+      return versions.findExpected(catalog.read, row);
     } catch (error) {
       throw tree.explainReadError(row, error);
     }
@@ -274,17 +297,27 @@ export class FileIndex implements KeyIndex<FileBlob> {
   }
 
   change<Answer>(target: ChangeTarget, rule: Rule<FileBlob, Answer>): Promise<Answer> {
-    const { waker, watches } = this.#context;
+    const { catalog, tree, watches } = this.#context;
     watches.noteChange(target.bucket);
-    const apply = () => changeKey(this.#context, this.#reconciler, this.#buckets, target, rule);
+    const { bucket, key } = target;
+    const commit = () => changeKey(this.#changing, target, rule);
+    const isCold = () =>
+      tree.disks.of(bucket).state === "slow" && catalog.read.findObject(bucket, key) !== undefined;
+    const apply = () => isCold() ? tree.disks.prefetchFile(bucket, key, 0).then(commit) : commit();
+    if (!tree.temps.mounts.has(bucket)) return apply();
     const change = () =>
-      this.#scan.invalidateMoved(target.bucket, target.key)?.then(apply) ?? apply();
-    return waker.forWrite(target.bucket)?.then(change) ?? change();
+      tree.disks.of(bucket).run(async () => {
+        await tree.disks.wake(bucket);
+        await this.#scan.invalidateMoved(bucket, key);
+      }).then(apply);
+    return tree.places.folders.has(bucket)
+      ? this.#servedChanges.run(`${bucket}/${key}`, change)
+      : change();
   }
 
   // deno-lint-ignore require-await -- as above
-  async listEventQueues(): Promise<readonly EventQueue[]> {
-    return this.#context.catalog.read.events.listQueues();
+  async listEventQueues(countMax?: number): Promise<readonly EventQueue[]> {
+    return this.#context.catalog.read.events.listQueues(countMax);
   }
 
   // deno-lint-ignore require-await -- as above
@@ -305,21 +338,25 @@ export class FileIndex implements KeyIndex<FileBlob> {
   }
 
   async list(bucket: string, query: api.ListQuery): Promise<api.ListPage> {
-    await this.#context.waker.forListing(bucket, query.prefix);
+    const { disks } = this.#context.tree;
+    await disks.prefetchFolder(bucket, query.prefix);
     await this.#buckets.get(bucket);
-    return await this.#listing.list(bucket, query);
+    return await disks.of(bucket).run(() => this.#listing.list(bucket, query));
   }
 
   async listVersions(bucket: string, query: api.VersionQuery): Promise<api.VersionPage> {
-    await this.#context.waker.forListing(bucket, query.prefix);
+    const { disks } = this.#context.tree;
+    await disks.prefetchFolder(bucket, query.prefix);
     const { versioning } = await this.#buckets.get(bucket);
-    return await this.#listing.listVersions(bucket, query, versioning ?? null);
+    return await disks.of(bucket).run(() =>
+      this.#listing.listVersions(bucket, query, versioning ?? null)
+    );
   }
 
   async createUpload(init: api.UploadInit): Promise<api.UploadInfo> {
     const { catalog, objectClock, folders, random, reserve } = this.#context;
     await this.#buckets.get(init.bucket);
-    await this.#context.waker.forWrite(init.bucket);
+    await this.#context.tree.disks.wake(init.bucket);
     await this.#context.room.admit(init.bucket);
     await folders.prepareWrite(init.bucket, init.key);
     reserve.require(0);
@@ -405,7 +442,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
 
   /** The catalog's commit metrics. */
   get commits(): CommitMetrics {
-    return this.#context.catalog.commits;
+    return this.#context.catalog.file.commits;
   }
 
   get journalLoad(): { readonly entries: number; readonly bytes: number } {
@@ -439,6 +476,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
           const isStale = this.#reconciler.locate(bucket, key).kind === "stale";
           if (isStale && !await this.#reconciler.hasEqualBytes(bucket, key)) yield key;
         } catch (error) {
+          if (error instanceof DiskStalled) throw error;
           if (!(error instanceof S3Error || isUnreadable(error))) throw error;
         }
       }
@@ -455,12 +493,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
   ): Promise<CheckSummary> {
     const { catalog, tree, files, journal } = this.#context;
     await journal.flush();
-    const repair = createStoreRepair({
-      context: this.#context,
-      reconciler: this.#reconciler,
-      store: this,
-      ...options,
-    });
+    const repair = createStoreRepair(this.#context, this.#reconciler, this, options);
     const inSnapshot = <T>(read: () => T) => catalog.inSnapshot(read);
     const checked = { read: catalog.read, inSnapshot, tree, files, repair, hasher: this.#hasher };
     return await new StoreCheck(checked, watch).run(from);
@@ -478,7 +511,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
 
 function noncurrentVersion(
   row: VersionRow,
-  file: ReturnType<VersionFiles["find"]>,
+  file: ReturnType<VersionFiles["findExpected"]>,
 ): StoredVersion<FileBlob> {
   const version = versionOf(row);
   if (version.kind === "marker") return version;

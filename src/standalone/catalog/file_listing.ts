@@ -46,7 +46,9 @@ import type {
 import { ListedObject, versionOf } from "../../store/rows/object_row.ts";
 import type { FileReconciler } from "./file_reconciler.ts";
 import { NULL_VERSION } from "../../store/version_id.ts";
-import { eachLimited } from "../../base/async/concurrency.ts";
+import { eachLimited, TimeSlice } from "../../base/async/concurrency.ts";
+import { systemTimers } from "../../base/async/timers.ts";
+import { pollSockets } from "../../base/disk/disk_channel.ts";
 import { FILE_RECHECK_MS } from "../files/folder_names.ts";
 
 const PAGE_HASH_BYTES_MAX = 256 * MiB; // bytes of found files hashed for one list page
@@ -220,14 +222,17 @@ export class FileListing {
     { unreadable, recorded, deferred }: PageProgress,
     directories: PageDirectories,
   ): Promise<boolean> {
-    const missing = found.witnesses.filter((witness) => !isProven(() => this.#exists(witness)));
+    const missing = await filterInTurns(
+      found.witnesses,
+      (witness) => !isProven(() => this.#exists(witness)),
+    );
     const page = { bucket, query, range: pageRange(query, found.page), prefixes: found.prefixes };
     if (!await directories.reconcile(page, missing.map(({ key }) => key))) {
       // The scan may have restored the row of a missing file for another file of the same size.
       this.#checkedAt.clear();
       return false;
     }
-    const changed = [...this.#changedFiles(bucket, found, query), ...missing]
+    const changed = [...await this.#changedFiles(bucket, found, query), ...missing]
       .filter(({ key, etag }) => !unreadable.has(key) && !(recorded.get(key) === 2 && etag !== ""));
     let unread = PAGE_HASH_BYTES_MAX;
     await eachLimited(changed, REFRESH_CONCURRENCY, async ({ key, size }) => {
@@ -277,16 +282,22 @@ export class FileListing {
   }
 
   /** Returns the page's objects whose files were modified in place or have not been hashed yet. */
-  #changedFiles(bucket: string, { objects }: CatalogPage, query: ListQuery): ListedObject[] {
+  async #changedFiles(
+    bucket: string,
+    { objects }: CatalogPage,
+    query: ListQuery,
+  ): Promise<ListedObject[]> {
     const id = [bucket, objects.at(0)?.key, objects.at(-1)?.key, objects.length].join("\n");
     const now = this.#context.clock.now();
     const age = now - (this.#checkedAt.peek(id) ?? -Infinity);
     const isFresh = age >= 0 && age < FILE_RECHECK_MS;
-    const changed = objects.filter((object) =>
-      (object.etag === "" && !query.skipsHashing) ||
-      (!isFresh && !isProven(() => this.#isUnchanged(object)))
+    const isUnhashed = ({ etag }: ListedObject): boolean => etag === "" && !query.skipsHashing;
+    if (isFresh) return objects.filter(isUnhashed);
+    const changed = await filterInTurns(
+      objects,
+      (object) => isUnhashed(object) || !isProven(() => this.#isUnchanged(object)),
     );
-    if (changed.length === 0 && !isFresh) this.#checkedAt.set(id, now);
+    if (changed.length === 0) this.#checkedAt.set(id, now);
     return changed;
   }
 
@@ -353,4 +364,14 @@ function lowerKey({ after, prefix }: ListQuery): string {
 
 function endOf(entry: ListPage["entries"][number]): string | undefined {
   return entry.kind === "object" ? `${entry.object.key}\0` : prefixEnd(entry.prefix);
+}
+
+/** Yields to other requests in between, because each test may wait for a cold disk. */
+async function filterInTurns<T>(items: readonly T[], test: (item: T) => boolean): Promise<T[]> {
+  const [kept, turn]: [T[], TimeSlice] = [[], new TimeSlice()];
+  for (const item of items) {
+    if (test(item)) kept.push(item);
+    if (turn.isOver) await pollSockets(systemTimers).then(() => turn.rest());
+  }
+  return kept;
 }

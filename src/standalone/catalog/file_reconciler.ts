@@ -32,6 +32,7 @@ import {
 } from "../../store/rows/object_row.ts";
 import { newStamp } from "../../store/version_id.ts";
 import { externalChange } from "../../store/rules/changes.ts";
+import { REUSED_BYTES_MIN } from "../../store/rules/replication_queue.ts";
 import { RESCAN_BATCH } from "./catalog_session.ts";
 import { WRONG_HASH } from "../../store/damaged_objects.ts";
 import { ctimeToRecord, hasNewCtime, isEdited, isJustChanged } from "./file_evidence.ts";
@@ -104,14 +105,12 @@ export class FileReconciler implements Disposable {
       return catalog.read.isCurrent(hot) ? { kind: "bytes", hot, bytes } : STALE;
     }
     const temp = pending?.temp === undefined ? undefined : tree.temps.path(pending.temp);
-    // A move that failed halfway may already have renamed the temp file.
-    if (temp !== undefined && hot !== undefined && this.#context.files.stat(temp) !== undefined) {
-      return { kind: "file", hot, path: temp };
-    }
     let found: FoundFile | undefined;
     try {
+      // A move that failed halfway may already have renamed the temp file.
+      if (temp && hot && this.#context.files.stat(temp)) return { kind: "file", hot, path: temp };
       found = hot === undefined
-        ? tree.findFile(bucket, key)
+        ? tree.findUnrecorded(bucket, key)
         : tree.findRecorded(bucket, key, hot.path);
     } catch (error) {
       throw tree.explainReadError({ bucket, key }, error);
@@ -119,6 +118,7 @@ export class FileReconciler implements Disposable {
     if (found === undefined) return hot === undefined ? ABSENT : STALE;
     if (hot === undefined) return STALE;
     const { row, bytes } = hot;
+    if (bytes === undefined && !this.#context.folders.holds(bucket, found.stat)) return STALE;
     if (row.etag === null || hot.isSuspect) return STALE;
     if (
       !this.isUnchanged(bucket, row, found.stat) && !(mayHaveGrown && found.stat.size > row.size)
@@ -144,7 +144,7 @@ export class FileReconciler implements Disposable {
     const row = change.findObject(bucket, key);
     if (action !== undefined) return row;
     const found = row === undefined
-      ? tree.findFile(bucket, key)
+      ? tree.findUnrecorded(bucket, key)
       : tree.findRecorded(bucket, key, undefined);
     if (found === undefined) return row === undefined ? undefined : "stale";
     return row !== undefined && row.etag !== null && describesFile(row, found.stat) ? row : "stale";
@@ -202,6 +202,7 @@ export class FileReconciler implements Disposable {
     const facts = isNew ? await this.#describe(bucket, key, found, mayRead) : undefined;
     return await catalog.transact((change) => {
       if (this.locateIn(change, bucket, key) !== "stale") return false;
+      this.#context.folders.require(bucket);
       const now = tree.findFile(bucket, key);
       if (now === undefined) this.noteMissing(change, bucket, key);
       else if (!isNew) this.noteFound(change, bucket, key, now.stat);
@@ -230,8 +231,10 @@ export class FileReconciler implements Disposable {
     const expected = findContentHash(info);
     const isEqual = await this.#hasRecordedHash(row, found, pace);
     // Known damage stays damage. Otherwise `touch` would send the damaged bytes to the replicas.
-    if (!isEqual && isEdited(row, found.stat) && !damaged.has(info)) {
-      await this.#recordEdit(row, expected === undefined);
+    // A read-only folder is exempt, because zs3 could never repair the file there.
+    const isDamaged = damaged.has(info);
+    if (!isEqual && isEdited(row, found.stat) && (!isDamaged || tree.places.isReadOnly(bucket))) {
+      if (await this.#recordEdit(row, expected === undefined) && isDamaged) damaged.remove(info);
       return true;
     }
     const isDamage = !isEqual && expected !== undefined && !damaged.has(info);
@@ -242,7 +245,7 @@ export class FileReconciler implements Disposable {
       if (isDamage) damaged.add(info, WRONG_HASH);
       else if (isEqual && damaged.has(info)) damaged.remove(info);
       const ctime = ctimeToRecord(found.stat, readMs);
-      updateRow(change, { ...current, mtime: found.stat.mtimeMs, ctime });
+      change.updateObject({ ...current, mtime: found.stat.mtimeMs, ctime });
     });
     return true;
   }
@@ -260,7 +263,7 @@ export class FileReconciler implements Disposable {
     await catalog.transact((change) => {
       const row = change.findObject(bucket, key);
       if (row === undefined || journal.findPendingAction(change, bucket, key) !== undefined) return;
-      updateRow(change, { ...row, ctime: Math.min(row.ctime ?? 0, 0) - 1 });
+      change.updateObject({ ...row, ctime: Math.min(row.ctime ?? 0, 0) - 1 });
       change.onCommit(() => this.#defer(row));
     });
   }
@@ -285,9 +288,10 @@ export class FileReconciler implements Disposable {
     const hot = read.findHotObject(bucket, key);
     if (hot === undefined || journal.findPending(bucket, key) !== undefined) return undefined;
     const { row, isSuspect } = hot;
-    const found = tree.findFile(bucket, key);
+    const found = row.etag === null ? undefined : tree.findFile(bucket, key);
     if (found === undefined || !isComparable(row, found.stat)) return undefined;
     if (!isSuspect && this.isUnchanged(bucket, row, found.stat)) return undefined;
+    if (!this.#context.folders.holds(bucket, found.stat)) return undefined;
     return read.isReturned(bucket, key, found.stat) ? undefined : { row, found };
   }
 
@@ -334,9 +338,10 @@ export class FileReconciler implements Disposable {
     row: ObjectRow,
     apply: (change: CatalogChange, current: ObjectRow) => T,
   ): Promise<T | undefined> {
-    const { catalog, journal } = this.#context;
+    const { catalog, folders, journal } = this.#context;
     this.#closing.signal.throwIfAborted();
     return catalog.transact((change) => {
+      if (!folders.exists(row.bucket)) return undefined;
       const current = change.findObject(row.bucket, row.key);
       const isSame = current !== undefined &&
         STATE_COLUMNS.every((name) => current[name] === row[name]) &&
@@ -415,7 +420,13 @@ export class FileReconciler implements Disposable {
     const unseenMs = this.#context.watches.times.findUnseenMs(bucket, stat?.ctimeMs);
     const times = { replacedMs, unseenMs, writtenMs };
     const { versionId, events } = externalChange(bucketInfo(row), key, stamp, stat?.size, times);
+    // The discovery has queued the file, and a copy waits for its hash.
+    if (stat && old?.etag === null && describesFile(old, stat)) return versionId ?? null;
     for (const event of events) change.events.add({ bucket, key, ...event }, stamp.timeMs);
+    // The move of a small file matters only to a copy that dates its changes.
+    const mayBeMoved = stat && bucketInfo(row).settings?.replication !== undefined &&
+      (stat.size > REUSED_BYTES_MIN || change.findSearchedMs(bucket) !== undefined);
+    if (mayBeMoved) change.moves.noteArrival(bucket, key, change.events.lastSeq());
     return versionId ?? null;
   }
 
@@ -453,10 +464,6 @@ function withinWaitLimit<T>(work: Promise<T>): Promise<T> {
 
 function isComparable(row: ObjectRow | undefined, stat: FileStat): boolean {
   return row?.size === stat.size && row.etag !== null;
-}
-
-function updateRow(change: CatalogChange, row: ObjectRow): void {
-  change.putObject(row, change.findObjectParts(row.bucket, row.key) ?? null);
 }
 
 /** Returns whether `now` is the file `before`, either unchanged or with more bytes. */

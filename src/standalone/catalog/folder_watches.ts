@@ -27,6 +27,7 @@ const BUSY_MS = 10_000;
 export const BUSY_OPENS = 1_000;
 /** An older watch is renewed, because an unmount ends it without an event. */
 const WATCH_MS_MAX = 12 * 3_600_000;
+const INCOMPLETE = "a network share or a pool of disks does not report every change";
 const STALLED =
   "the watcher does not respond, which a named pipe can cause; restart zs3 if it lasts";
 
@@ -165,7 +166,8 @@ export class FolderWatches implements FileChanges, Disposable {
     watched.revision++; // At the start, a file may have changed since the search passed it.
     if (event.kind === "started") {
       watched.startedMs = performance.now();
-      watched.gap = undefined;
+      // An incomplete watch stays, because its events still distinguish edits from damage.
+      watched.gap = event.isComplete ? undefined : { kind: "failed", reason: INCOMPLETE };
     } else {
       watched.foldersHash = undefined;
       for (const path of event.paths) this.onFileEvent(bucket, withSlashes(path), event.how);

@@ -15,8 +15,9 @@ import {
 import type { FileBlob } from "../files/file_blobs.ts";
 import type { FileBuckets } from "./file_buckets.ts";
 import type { FileStoreContext } from "../files/file_store_context.ts";
+import { toTempFile } from "../files/restored_blob.ts";
 import { backdatedMtime } from "../files/temp_files.ts";
-import type { JournalEntry } from "../journal/journal_entry.ts";
+import type { FileAction, JournalEntry } from "../journal/journal_entry.ts";
 import type {
   Change,
   KeyState,
@@ -46,6 +47,7 @@ import {
 import { newVersionId, NULL_VERSION, placeOfNull, versionIdOf } from "../../store/version_id.ts";
 import { versionPlace } from "../files/version_files.ts";
 
+export type ChangeContext = FileStoreContext & { reconciler: FileReconciler; buckets: FileBuckets };
 export type ChangeTarget = VersionAddress & { readonly uploadId?: string };
 
 /**
@@ -65,41 +67,52 @@ interface Prepared {
    * `.versions`.
    */
   readonly kept: Map<string, string>;
-  /** Maps the id of a noncurrent version to the temp file from which it can be promoted. */
+  /** Maps the id and ETag of a noncurrent version to the temp file for its promotion. */
   readonly restored: Map<string, string>;
+  /** The temp file of a small body in a served folder, or of a noncurrent version. */
+  spilled?: Extract<FileBlob, { kind: "temp" }>;
 }
 
 export async function changeKey<Answer>(
-  context: FileStoreContext,
-  reconciler: FileReconciler,
-  buckets: FileBuckets,
+  context: ChangeContext,
   target: ChangeTarget,
   rule: Rule<FileBlob, Answer>,
 ): Promise<Answer> {
-  const { catalog, journal, partFiles, temps } = context;
+  const { catalog, journal, partFiles } = context;
   const prepared: Prepared = { kept: new Map(), restored: new Map() };
+  const disk = context.tree.disks.of(target.bucket);
   for (;;) {
     try {
-      const { answer, attempt } = await catalog.transact((change) => {
-        const attempt = new Attempt(context, reconciler, buckets, change, target, prepared);
-        const decision = rule(attempt, attempt);
-        attempt.apply(decision.change);
-        return { answer: decision.answer, attempt };
-      });
+      const { answer, attempt } = await disk.run(() =>
+        catalog.transact((change) => {
+          const attempt = new Attempt(context, change, target, prepared);
+          const decision = rule(attempt, attempt);
+          attempt.apply(decision.change);
+          return { answer: decision.answer, attempt };
+        })
+      );
       for (const entry of attempt.entries) journal.scheduleFileChange(entry);
       if (attempt.partTemps.length > 0) await partFiles.discardAll(attempt.partTemps);
-      if (prepared.restored.size > 0) {
-        const used = journal.temps();
-        await temps.discard(
-          [...prepared.restored.values()].filter((temp) => !used.includes(temp)),
-        );
-      }
+      if (prepared.restored.size > 0 || prepared.spilled) await discardUnused(context, prepared);
+      for (const entry of attempt.entries) if (entry.baseline) await journal.settle(entry);
       return answer;
     } catch (error) {
-      if (!(error instanceof PreparationNeeded)) throw error;
-      await error.prepare();
+      const preparing = error instanceof PreparationNeeded
+        ? disk.run(error.prepare)
+        : Promise.reject(error);
+      await preparing.catch(async (cause) => {
+        if (prepared.restored.size > 0 || prepared.spilled) await discardUnused(context, prepared);
+        throw cause;
+      });
     }
   }
+}
+
+/** Removes the prepared temp files that no journal entry refers to. */
+function discardUnused({ journal, temps }: FileStoreContext, prepared: Prepared): Promise<void> {
+  const used = journal.temps();
+  const own = [...prepared.restored.values()].concat(prepared.spilled?.temp ?? []);
+  return temps.discard(own.filter((temp) => !used.includes(temp)));
 }
 
 /** One attempt to apply a rule within a transaction. */
@@ -108,9 +121,7 @@ class Attempt implements KeyState, Stamp, VersionChain<VersionRow> {
   /** The part files of the multipart upload that this change completed. */
   partTemps: readonly string[] = [];
   readonly timeMs: number;
-  readonly #context: FileStoreContext;
-  readonly #reconciler: FileReconciler;
-  readonly #buckets: FileBuckets;
+  readonly #context: ChangeContext;
   readonly #change: CatalogChange;
   readonly #target: ChangeTarget;
   readonly #prepared: Prepared;
@@ -120,22 +131,18 @@ class Attempt implements KeyState, Stamp, VersionChain<VersionRow> {
   #versionId: string | undefined;
 
   constructor(
-    context: FileStoreContext,
-    reconciler: FileReconciler,
-    buckets: FileBuckets,
+    context: ChangeContext,
     change: CatalogChange,
     target: ChangeTarget,
     prepared: Prepared,
   ) {
     this.#context = context;
-    this.#reconciler = reconciler;
-    this.#buckets = buckets;
     this.#change = change;
     this.#target = target;
     this.#prepared = prepared;
     this.timeMs = context.objectClock.now();
     const bucket = change.findBucket(target.bucket);
-    if (bucket === undefined) throw new PreparationNeeded(() => buckets.get(target.bucket));
+    if (bucket === undefined) throw new PreparationNeeded(() => context.buckets.get(target.bucket));
     this.#bucket = bucket;
   }
 
@@ -203,19 +210,23 @@ class Attempt implements KeyState, Stamp, VersionChain<VersionRow> {
   }
 
   apply(change: Change<FileBlob>): void {
-    const { add, remove, endsUpload, events = [] } = change;
+    const { add, content, remove, endsUpload, events = [] } = change;
     const { bucket, key } = this.#target;
     // For a new object, the bucket's directory was checked before the body was received.
     if (add?.kind === "object") this.#requireSpace(add.blob);
     else if (!this.#context.folders.exists(bucket)) {
-      throw new PreparationNeeded(() => this.#buckets.get(bucket));
+      throw new PreparationNeeded(() => this.#context.buckets.get(bucket));
     }
     if (add?.kind === "marker" || remove !== undefined) {
       this.#context.faults.require(bucket, key, "remove");
     }
     const steps = planVersionSteps(this, change, this);
     // PreparationNeeded must be thrown before the first write.
-    for (const step of steps) if (step.kind === "promote") this.#requireRestored(step.entry.id);
+    const isServed = this.#context.tree.places.folders.has(bucket);
+    // After a power cut, a replay could not tell a torn file in a served folder from an edit.
+    if (add?.kind === "object" && isServed) this.#requireTemp(add.blob);
+    if (content !== undefined) this.#requireTemp(content.blob);
+    for (const step of steps) if (step.kind === "promote") this.#requireRestored(step.entry);
     for (const step of steps) this.#execute(step);
     for (const event of events) this.#change.events.add({ bucket, key, ...event }, this.timeMs);
     if (endsUpload !== true || add?.kind !== "object") return;
@@ -232,8 +243,8 @@ class Attempt implements KeyState, Stamp, VersionChain<VersionRow> {
     const located = this.#locate();
     if (located === "stale") {
       throw new PreparationNeeded(async () => {
-        await this.#reconciler.find(bucket, key);
-        await this.#buckets.get(bucket);
+        await this.#context.reconciler.find(bucket, key);
+        await this.#context.buckets.get(bucket);
       });
     }
     this.#row = located;
@@ -267,6 +278,8 @@ class Attempt implements KeyState, Stamp, VersionChain<VersionRow> {
       }
       case "drop":
         return this.#drop(step.entry);
+      case "replace":
+        return this.#replace(step.object, step.entry);
       case "update":
         return this.#update(step.info, step.entry);
     }
@@ -280,9 +293,24 @@ class Attempt implements KeyState, Stamp, VersionChain<VersionRow> {
     }
   }
 
-  #put({ info, parts, blob }: NewObject<FileBlob>): void {
-    // Bytes have a time of their own only if they are restored.
-    const mtime = "mtime" in blob ? blob.mtime : backdatedMtime(this.#context.clock);
+  /** Returns the blob as a synced file, to which a small body is written first. */
+  #requireTemp(received: FileBlob): Extract<FileBlob, { kind: "temp" }> {
+    const blob = this.#prepared.spilled ?? received;
+    if (blob.kind === "temp") return blob;
+    const mtime = this.#mtimeOf(blob);
+    throw new PreparationNeeded(async () =>
+      this.#prepared.spilled = await toTempFile(this.#context, blob, this.#target, mtime)
+    );
+  }
+
+  /** Returns the time for a blob's file. Bytes have one of their own only if they are restored. */
+  #mtimeOf(blob: FileBlob): number {
+    return "mtime" in blob ? blob.mtime : backdatedMtime(this.#context.clock);
+  }
+
+  #put({ info, parts, blob: received }: NewObject<FileBlob>): void {
+    const blob = this.#prepared.spilled ?? received;
+    const mtime = this.#mtimeOf(blob);
     this.#change.putObject(objectRow(info, mtime), parts === undefined ? null : encodeParts(parts));
     if (blob.kind === "bytes") this.#plan({ action: "write", body: blob.bytes, mtime });
     else if (blob.kind === "temp") this.#plan({ action: "move", temp: blob.temp, mtime });
@@ -291,7 +319,11 @@ class Attempt implements KeyState, Stamp, VersionChain<VersionRow> {
 
   #locate(): ReturnType<FileReconciler["locateIn"]> {
     try {
-      return this.#reconciler.locateIn(this.#change, this.#target.bucket, this.#target.key);
+      const { bucket, key } = this.#target;
+      return this.#context.tree.disks.of(bucket).measure(
+        0,
+        () => this.#context.reconciler.locateIn(this.#change, bucket, key),
+      );
     } catch (error) {
       throw this.#context.tree.explainReadError(this.#target, error);
     }
@@ -351,25 +383,37 @@ class Attempt implements KeyState, Stamp, VersionChain<VersionRow> {
     this.#change.putVersion({ ...entry, meta }, parts);
   }
 
-  #promote({ id, is_null, meta, ...facts }: VersionRow): void {
+  #replace({ info, parts, blob }: NewObject<FileBlob>, { id, is_null }: VersionRow): void {
+    const { temp, mtime } = this.#requireTemp(blob);
+    const { version: _, ...facts } = objectRow(info, mtime);
+    this.#change.putVersion({ ...facts, id, is_null }, parts ? encodeParts(parts) : null);
+    this.#plan({ action: "moveVersion", temp }, versionPlace(info.key, id));
+  }
+
+  #promote(entry: VersionRow): void {
+    const { id, is_null, meta, ...facts } = entry;
     if (meta === null) throw new TypeError("a delete marker cannot be promoted");
     const { bucket, key, mtime } = facts;
     const parts = this.#change.findVersionParts(bucket, key, id) ?? null;
     this.#change.putObject({ ...facts, meta, version: is_null === 1 ? null : id }, parts);
-    this.#plan({ action: "move", temp: this.#requireRestored(id), mtime });
+    this.#plan({ action: "move", temp: this.#requireRestored(entry), mtime });
     // The version's file stays, because it is needed again when the version is replaced.
     this.#change.deleteVersion(bucket, key, id);
   }
 
   /** Returns the temp file that holds a copy of a noncurrent version. */
-  #requireRestored(id: string): string {
-    const restored = this.#prepared.restored.get(id);
+  #requireRestored({ bucket, key, id, etag }: VersionRow): string {
+    const restored = this.#prepared.restored.get(`${id} ${etag}`);
     if (restored !== undefined) return restored;
+    const { catalog, journal, versions } = this.#context;
+    const place = versionPlace(key, id);
+    const isMoving = this.#change.findJournal(bucket, place)?.action === "moveVersion";
     throw new PreparationNeeded(async () => {
-      const { bucket, key } = this.#target;
-      const temp = await this.#context.versions.copyToTemp(bucket, key, id);
+      if (isMoving) await catalog.transact(() => {}); // Waits until the entry is durable.
+      if (isMoving) journal.materializeKey(bucket, place);
+      const temp = await versions.copyToTemp(bucket, key, id);
       if (temp === undefined) throw versionFileMissing();
-      this.#prepared.restored.set(id, temp);
+      this.#prepared.restored.set(`${id} ${etag}`, temp);
     });
   }
 
@@ -379,28 +423,20 @@ class Attempt implements KeyState, Stamp, VersionChain<VersionRow> {
     if (row === undefined) return;
     const { bucket, key } = row;
     const id = row.version ?? placeOfNull(row, this.#last?.id);
-    if (this.#context.versions.find(bucket, key, id)) this.#dropFile(bucket, key, id);
+    if (this.#context.versions.find(bucket, key, id)) this.#dropFile(id);
   }
 
   #drop({ bucket, key, id, meta }: VersionRow): void {
     this.#change.deleteVersion(bucket, key, id);
-    if (meta !== null) this.#dropFile(bucket, key, id);
+    if (meta !== null) this.#dropFile(id);
   }
 
-  #dropFile(bucket: string, key: string, id: string): void {
-    const place = { bucket, key: versionPlace(key, id) };
-    this.entries.push(
-      this.#context.journal.plan(this.#change, { ...place, action: "dropVersion" }),
-    );
+  #dropFile(id: string): void {
+    this.#plan({ action: "dropVersion" }, versionPlace(this.#target.key, id));
   }
 
-  #plan(
-    action:
-      | { action: "write"; body: Uint8Array<ArrayBuffer>; mtime: number }
-      | { action: "move"; temp: string; mtime: number }
-      | { action: "remove" },
-  ): void {
-    const { bucket, key } = this.#target;
+  #plan(action: FileAction, key = this.#target.key): void {
+    const { bucket } = this.#target;
     this.entries.push(this.#context.journal.plan(this.#change, { bucket, key, ...action }));
   }
 }

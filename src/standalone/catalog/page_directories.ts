@@ -12,12 +12,13 @@ import {
   type RowSource,
   type ScanRange,
 } from "../../store/listing.ts";
+import { compareUtf8 } from "../../store/names.ts";
 import type { ListQuery } from "../../store/object_store.ts";
 import type { DirectoryRow } from "../../store/rows/catalog_rows.ts";
 import { directoryToPrefix, keyToPath, keyToPortablePath } from "../files/key_path.ts";
 import { type CatalogSession, RESCAN_BATCH } from "./catalog_session.ts";
 import { type DirectoryScan, textRange } from "./directory_scan.ts";
-import { earlier, type KeyRange } from "./key_ranges.ts";
+import { earlier, findGap, type KeyRange } from "./key_ranges.ts";
 import { findFold } from "./skip_scan.ts";
 
 const RESCAN_CONCURRENCY = 8;
@@ -49,8 +50,11 @@ interface Candidate {
 export class PageDirectories {
   readonly #read: CatalogSession;
   readonly #scan: DirectoryScan;
-  /** The prefixes of the directories that could not be read. Their rows are listed unverified. */
-  readonly #unreadable = new Set<string>();
+  /**
+   * The keys that this request has scanned, by directory. A directory that keeps changing is thus
+   * read only once. An unreadable one counts as scanned, so its rows are listed unverified.
+   */
+  readonly #scanned = new Map<string, KeyRange[]>();
   /** The common prefixes under which a file has been sought without a scan. */
   readonly #sampled = new Set<string>();
 
@@ -70,11 +74,15 @@ export class PageDirectories {
     const turn = new TimeSlice();
     for (const candidate of this.#candidates(page, missing)) {
       if (turn.isOver) await turn.rest();
-      const { directory, range, commonPrefix } = candidate;
+      const { directory, range: { to }, commonPrefix } = candidate;
       if (commonPrefix !== undefined && toSample.has(commonPrefix)) continue;
-      if (this.#unreadable.has(directory.prefix) || !this.#scan.isStale(directory, range)) continue;
-      if (commonPrefix === undefined || this.#sampled.has(commonPrefix)) toScan.push(candidate);
-      else toSample.set(commonPrefix, directory);
+      const from = findGap(this.#scanned.get(directory.prefix) ?? [], candidate.range.from);
+      if (from === undefined || (to !== undefined && compareUtf8(from, to) >= 0)) continue;
+      const range = { from, to };
+      if (!this.#scan.isStale(directory, range)) continue;
+      if (commonPrefix === undefined || this.#sampled.has(commonPrefix)) {
+        toScan.push({ directory, range });
+      } else toSample.set(commonPrefix, directory);
       if (toScan.length >= RESCAN_CONCURRENCY || toSample.size >= SAMPLE_CONCURRENCY) {
         break;
       }
@@ -83,7 +91,8 @@ export class PageDirectories {
     await allSettled([
       ...toSample.values().map((directory) => this.#scan.addAnyFile(directory)),
       ...toScan.map(async ({ directory, range }) => {
-        if (!await this.#scan.scan(directory, range.from)) this.#unreadable.add(directory.prefix);
+        const scanned = await this.#scan.scan(directory, range.from) ?? { from: "", to: undefined };
+        this.#scanned.getOrInsert(directory.prefix, []).push(scanned);
       }),
     ]);
     return toScan.length + toSample.size === 0;

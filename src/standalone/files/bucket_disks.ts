@@ -6,18 +6,26 @@
 import { SYSTEM_FOLDERS } from "../../base/disk/disk_names.ts";
 import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
 import { type FileStat, isMissing, isOtherFileSystem } from "../../base/disk/files.ts";
+import { readSmallFile, replaceFile } from "../../base/disk/small_files.ts";
 import { keyToPath } from "./key_path.ts";
 import { BUCKET_TEMP, type TempFiles, type TempFilesOptions } from "./temp_files.ts";
 
-export interface BucketDisksOptions extends Omit<TempFilesOptions, "random"> {
+export interface BucketDisksOptions extends TempFilesOptions {
   readonly temps: TempFiles;
-  /** Returns some of the bucket's keys from the catalog. */
+  /** Whether a server may be writing to the tree concurrently. */
+  readonly isShared?: boolean;
+  /** Returns some of the bucket's keys from the catalog, to tell its disk from another one. */
   readonly sampleKeys?: (bucket: string) => readonly string[];
+}
+
+/** Returns the path of the file that identifies the directory of a read-only folder. */
+export function identityPath(dataDir: string, bucket: string): string {
+  return `${dataDir}/.index/seen-${bucket}`;
 }
 
 export class BucketDisks {
   readonly #options: BucketDisksOptions;
-  /** The device and inode of each directory that was recognized without a marker. */
+  /** The identity of each directory that was recognized without a marker. */
   readonly #unmarked = new Map<string, string>();
 
   constructor(options: BucketDisksOptions) {
@@ -44,16 +52,17 @@ export class BucketDisks {
    * Once a writable served folder has been marked, only the marker counts. The folder may otherwise
    * be an unfinished copy, whose truncated files would replace the good ones in the mirror.
    */
-  isThere(bucket: string, { dev, ino }: FileStat): boolean {
+  isThere(bucket: string, stat: FileStat): boolean {
     const { files, temps, places } = this.#options;
     if (files.stat(temps.marker(bucket)) !== undefined) return true;
     const isWritten = !places.isReadOnly(bucket);
     if (isWritten && places.folders.has(bucket) && files.stat(this.#claimOf(bucket))) return false;
     const hasTemp = isWritten && files.stat(temps.folder(bucket)) !== undefined;
-    const identity = `${dev} ${ino} ${hasTemp}`;
+    const identity = `${stat.dev} ${stat.ino} ${stat.bornMs} ${hasTemp}`;
     if (this.#unmarked.get(bucket) === identity) return true;
     this.#unmarked.delete(bucket); // The next disk may get the same device number.
     if (hasTemp ? temps.listMarked(bucket).length > 0 : !this.#showsFiles(bucket)) return false;
+    if (!isWritten && !this.#recognize(bucket, stat)) return false;
     this.#unmarked.set(bucket, identity);
     return true;
   }
@@ -80,6 +89,25 @@ export class BucketDisks {
     } catch (error) {
       return isOtherFileSystem(error) || (isMissing(error) ? false : undefined);
     }
+  }
+
+  /**
+   * Returns whether a read-only folder, which cannot be marked, is the directory that was last
+   * served or has some of its files. The creation time identifies a directory, because the roots of
+   * many disks share an inode number.
+   */
+  #recognize(bucket: string, { bornMs, ino }: FileStat): boolean {
+    const { dataDir, files, places, isShared } = this.#options;
+    const [path, record] = [places.pathOf(bucket), identityPath(dataDir, bucket)];
+    const [last, now] = [readSmallFile(files, record)?.toString(), `${path}\n${bornMs || ino}`];
+    if (last === now) return true;
+    if (last?.startsWith(`${path}\n`) && !this.mayHoldFiles(bucket)) return false;
+    try {
+      if (!isShared) replaceFile(files, record, now, { isUnsynced: true });
+    } catch {
+      // Reads must work while the data directory is full, and the next start tries again.
+    }
+    return true;
   }
 
   /** Returns the path of the empty directory which records that a served folder was marked. */

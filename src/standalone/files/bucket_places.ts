@@ -9,6 +9,7 @@ import { isWithin } from "../../base/disk/paths.ts";
 import { replaceFile } from "../../base/disk/small_files.ts";
 import { readOnlyFiles } from "../../base/disk/read_only_files.ts";
 import { isStoredBucketName } from "../../store/names.ts";
+import { callsFor } from "../../base/disk/disk.ts";
 
 /** The directory of a bucket. */
 export interface BucketRoot {
@@ -83,7 +84,7 @@ export function protectFolders(files: Files, folders: ServedFolders): Files {
 function readFolders(dataDir: string): ServedFolders {
   const path = foldersPath(dataDir);
   try {
-    return new Map(Object.entries(JSON.parse(Deno.readTextFileSync(path))));
+    return new Map(Object.entries(JSON.parse(callsFor(path).readTextFileSync(path))));
   } catch (cause) {
     if (isMissing(cause)) return new Map();
     if (!(cause instanceof SyntaxError)) throw cause;

@@ -6,6 +6,7 @@
 
 import type { DiskReserve } from "../../base/disk/disk_reserve.ts";
 import { findDevice, findSpace } from "../../base/disk/disk_usage.ts";
+import { unlessUnavailable } from "../../base/disk/files.ts";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS, MiB } from "../../base/limits.ts";
 import { type DiskRoom, type Evictable, evictOldest } from "../../jobs/quotas/disk_room.ts";
@@ -57,10 +58,10 @@ export class CacheRoom implements DiskRoom {
   }
 
   async maintain(): Promise<void> {
+    const { folders } = this.#options;
     for (const { bucket } of this.listCaches()) {
-      if (!this.#options.folders.exists(bucket)) continue;
-      const reserve = this.#options.folders.reserveOf(bucket);
-      while (isShortOfRoom(reserve, 0) && await this.#runRound(bucket, 0));
+      const isShort = () => folders.exists(bucket) && isShortOfRoom(folders.reserveOf(bucket), 0);
+      while (unlessUnavailable(isShort) && await this.#runRound(bucket, 0));
     }
   }
 
@@ -128,7 +129,7 @@ export class CacheRoom implements DiskRoom {
     return this.listCaches().filter((cache) =>
       // The empty mount point of a missing disk has the device number of the disk below it.
       findDevice(this.#pathOf(cache.bucket)) === device &&
-      this.#options.folders.exists(cache.bucket)
+      unlessUnavailable(() => this.#options.folders.exists(cache.bucket))
     );
   }
 

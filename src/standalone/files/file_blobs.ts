@@ -3,7 +3,6 @@
  * written to a temp file that is later renamed to the key's path.
  */
 
-import { allSettled } from "../../base/async/concurrency.ts";
 import { S3Error } from "../../base/errors.ts";
 import { openBodyMd5 } from "../../base/hashes/body_md5.ts";
 import { applyAccess, findWithheld } from "../../base/disk/file_access.ts";
@@ -39,6 +38,7 @@ import { backdatedMtime } from "./temp_files.ts";
 import { hasTrailer } from "../../store/encryption/found_file.ts";
 import { endsWithTrailer } from "../../store/encryption/trailer.ts";
 import { INLINE_BODY_BYTES_MAX, READ_WHOLE_BYTES_MAX } from "../../store/hashed_body.ts";
+import { type Disk, runOnDisk } from "../../base/disk/disk.ts";
 
 export type FileBlob =
   | { readonly kind: "bytes"; readonly bytes: Uint8Array<ArrayBuffer>; readonly hot?: HotObject }
@@ -118,7 +118,12 @@ export class FileBlobs implements Blobs<FileBlob> {
     const place = part === undefined
       ? { temp: temps.newName(bucket), ...WHOLE_FILE }
       : partFiles.take({ bucket, ...part }, sizeHint);
-    inheritAccess(tree, files, target, place.temp);
+    try {
+      await runOnDisk(temps.path(place.temp), () => inheritAccess(tree, files, target, place.temp));
+    } catch (error) {
+      if (part !== undefined) await partFiles.release({ bucket, ...part }, place);
+      throw error;
+    }
     return { place, mtime: backdatedMtime(clock), md5Memory };
   }
 
@@ -187,17 +192,28 @@ export class FileBlobs implements Blobs<FileBlob> {
     }, link);
   }
 
-  // deno-lint-ignore require-await -- the interface requires a promise
-  async open(info: ObjectInfo, blob: FileBlob, mustVerify = false): Promise<OpenObject> {
-    if (blob.kind === "bytes") return new BytesObject(info, blob.bytes);
+  open(info: ObjectInfo, blob: FileBlob, mustVerify = false): Promise<OpenObject> {
+    if (blob.kind === "bytes") return Promise.resolve(new BytesObject(info, blob.bytes));
+    const disk = this.#context.tree.disks.of(info.bucket);
+    return disk.run(() => Promise.try(() => this.#openFile(info, blob, mustVerify, disk)));
+  }
+
+  #openFile(
+    info: ObjectInfo,
+    blob: Exclude<FileBlob, { kind: "bytes" }>,
+    mustVerify: boolean,
+    disk: Disk,
+  ): OpenObject {
     this.#context.watches.noteOpen(info.bucket);
     if (info.size > READ_WHOLE_BYTES_MAX) {
-      const maySleep = this.#context.waker.maySleep(info.bucket);
       const isVerified = (mustVerify || this.#context.verifiesReads) && blob.kind === "file";
       const verify = isVerified ? findVerifier(this.#context, blob) : undefined;
-      return new FileObject(info, this.#open(blob, info), { verify, maySleep });
+      return new FileObject(info, this.#open(blob, info), { verify, disk });
     }
-    const bytes = this.#readSmall(info, blob, this.#open(blob, info));
+    const bytes = disk.measure(
+      info.size,
+      () => this.#readSmall(info, blob, this.#open(blob, info)),
+    );
     if (blob.kind === "file" && blob.hot) {
       this.#context.catalog.read.hot.cacheBytes(blob.hot, bytes);
     }
@@ -221,10 +237,10 @@ export class FileBlobs implements Blobs<FileBlob> {
     if (this.#context.damaged.has(info)) this.#context.damaged.remove(info);
   }
 
-  looksEncrypted(blob: FileBlob): boolean {
-    return blob.kind === "bytes"
-      ? endsWithTrailer(blob.bytes)
-      : hasTrailer(this.#context.files, this.#pathOf(blob));
+  looksEncrypted(blob: FileBlob): boolean | Promise<boolean> {
+    if (blob.kind === "bytes") return endsWithTrailer(blob.bytes);
+    const path = this.#pathOf(blob);
+    return runOnDisk(path, () => hasTrailer(this.#context.files, path));
   }
 
   async discard(blob: FileBlob): Promise<void> {
@@ -241,10 +257,14 @@ export class FileBlobs implements Blobs<FileBlob> {
    * Fails fast before the body is read, and applies backpressure while the journal is full or disk
    * space is low.
    */
-  async #prepare({ bucket, key, part, sizeHint }: BlobTarget): Promise<void> {
-    const { folders, journal, reserve, room, tree, waker } = this.#context;
+  #prepare(target: BlobTarget): Promise<void> {
+    return this.#context.tree.disks.of(target.bucket).run(() => this.#admit(target));
+  }
+
+  async #admit({ bucket, key, part, sizeHint }: BlobTarget): Promise<void> {
+    const { folders, journal, reserve, room, tree } = this.#context;
     const { versioning } = await this.#buckets.get(bucket);
-    const waking = waker.forWrite(bucket);
+    const waking = tree.disks.wake(bucket);
     if (waking !== undefined) await waking;
     if (room.isUsed) await room.admit(bucket, sizeHint);
     await folders.prepareWrite(bucket, key);
@@ -276,8 +296,7 @@ export class FileBlobs implements Blobs<FileBlob> {
     try {
       const options = { ...this.#receiveOptions(target), bytesMax: -1, place };
       const { digest } = await receiveBody(body, options);
-      const row = { number: part.number, size: digest.size, temp: place.temp };
-      return { blob: { kind: "part", row, held: { name, place } }, digest };
+      return receivedBlob(target, new ReceivedFile(place, options.mtime, digest));
     } catch (error) {
       await partFiles.release(name, place);
       return this.#noteFailure(error);
@@ -313,20 +332,15 @@ export class FileBlobs implements Blobs<FileBlob> {
   ): Promise<FileBlob> {
     const { tree, files, temps, isStrict, clock } = this.#context;
     const temp = temps.newName(to.bucket);
-    const path = temps.path(temp);
     const mtime = backdatedMtime(clock);
-    try {
+    await temps.create(temp, isStrict, async (path) => {
       if (!link?.(path)) {
         inheritAccess(tree, files, to, temp);
         await fill(path);
       }
       ifOwner(() => files.setMtime(path, mtime));
-      if (isStrict) await allSettled([files.sync(path), temps.syncFolder(temp)]);
-      return { kind: "temp", temp, mtime };
-    } catch (error) {
-      await temps.discard([temp]);
-      return this.#noteFailure(error);
-    }
+    }).catch(this.#noteFailure);
+    return { kind: "temp", temp, mtime };
   }
 
   /**
@@ -384,8 +398,11 @@ export class FileBlobs implements Blobs<FileBlob> {
 
   /** Returns whether a file that was just opened still belongs to the blob's version. */
   #isThere(blob: FileBlob): boolean {
-    return blob.kind !== "file" || blob.hot === undefined ||
-      this.#context.catalog.read.isCurrent(blob.hot);
+    if (blob.kind !== "file") return true;
+    const { read } = this.#context.catalog;
+    if (blob.hot !== undefined) return read.isCurrent(blob.hot);
+    const row = blob.noncurrent;
+    return row === undefined || read.findVersionAt(row.bucket, row.key, row.id)?.etag === row.etag;
   }
 
   #pathOf(blob: Exclude<FileBlob, { kind: "bytes" }>): string {

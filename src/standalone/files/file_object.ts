@@ -1,22 +1,20 @@
 /** Open objects of the FileStore, which serve one version from memory or from a file. */
 
-import { systemTimers } from "../../base/async/timers.ts";
-import { CachedReads } from "../../base/disk/cached_reads.ts";
+import type { Disk } from "../../base/disk/disk.ts";
 import type { OpenFile } from "../../base/disk/files.ts";
 import { openChunkStream } from "../../base/http/chunk_stream.ts";
 import type { ByteRange, ObjectInfo, OpenObject } from "../../store/object_store.ts";
 import { READ_WHOLE_BYTES_MAX } from "../../store/hashed_body.ts";
 
-/** One instance per thread, because it limits the time for which the thread blocks. */
-const cachedReads = new CachedReads(systemTimers.elapsed);
+/** The duration of a read from which its file counts as cold, even on a disk that seemed fast. */
+const COLD_READ_MS = 30;
 
 /** Inspects the chunks of a whole object before they are sent. An error fails the stream. */
 export type Verifier = (chunk: Uint8Array, isLast: boolean) => void;
 
 export interface FileReading {
   readonly verify?: Verifier | undefined;
-  /** Whether the disk may be asleep, so that no read may be synchronous. */
-  readonly maySleep?: boolean;
+  readonly disk: Disk;
 }
 
 /**
@@ -53,13 +51,13 @@ export class FileObject implements OpenObject {
   body(range?: ByteRange): ReadableStream<Uint8Array<ArrayBuffer>> | Uint8Array<ArrayBuffer> {
     const start = range?.start ?? 0;
     const size = (range?.end ?? this.info.size - 1) - start + 1;
-    const { maySleep = false } = this.#reading;
-    if (size <= READ_WHOLE_BYTES_MAX && !maySleep) {
-      return readSlice(this.info, this.#file, start, size);
+    const { disk } = this.#reading;
+    if (size <= READ_WHOLE_BYTES_MAX && disk.isDirect) {
+      return disk.measure(size, () => readSlice(this.info, this.#file, start, size));
     }
     if (start > 0) this.#file.seekSync(start);
     const verify = size === this.info.size ? this.#reading.verify : undefined;
-    const stream = readStream(this.#file, size, { verify, maySleep });
+    const stream = readStream(this.#file, start, size, { verify, disk });
     this.#isHandedOver = true;
     return stream;
   }
@@ -98,16 +96,32 @@ export function readSlice(
 
 function readStream(
   file: OpenFile,
+  start: number,
   size: number,
-  { verify, maySleep }: FileReading,
+  { verify, disk }: FileReading,
 ): ReadableStream<Uint8Array<ArrayBuffer>> {
   let left = size;
+  let cachedEnd = 0;
+  let hasWaited = false;
+  const deviceReads = disk.countDeviceReads();
+  // Reading a cached file ahead would copy it twice.
+  const isCold = (): boolean =>
+    (hasWaited || disk.state === "slow") && disk.countDeviceReads() > deviceReads;
   return openChunkStream({
     size,
     async read(buffer, isPaced) {
-      const count =
-        await (isPaced && !maySleep ? cachedReads.read(file, buffer) : file.read(buffer));
+      const offset = start + size - left;
+      const startMs = performance.now();
+      if (offset >= cachedEnd && left > buffer.length && isCold()) {
+        cachedEnd = offset + await disk.readAhead(file, left);
+        await disk.run(() => Promise.try(() => file.seekSync(offset)));
+      }
+      // An asynchronous read switches threads twice, which takes a third of a download's CPU time.
+      const count = isPaced && disk.isDirect
+        ? disk.measure(buffer.length, () => file.readSync(buffer))
+        : await file.read(buffer);
       if (count === 0) throw new Error("the file was truncated while it was being read");
+      hasWaited ||= performance.now() - startMs > COLD_READ_MS;
       left -= count;
       verify?.(buffer.subarray(0, count), left === 0);
       return count;

@@ -3,20 +3,21 @@
 import type { Clock, Random } from "../../base/async/clock.ts";
 import type { Md5Thread } from "../../base/hashes/md5_thread.ts";
 import type { DamagedObjects } from "../../store/damaged_objects.ts";
-import type { BucketFolders } from "../catalog/bucket_folders.ts";
+import { BucketFolders } from "../catalog/bucket_folders.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import type { Files } from "../../base/disk/files.ts";
 import type { FileTree } from "./file_tree.ts";
 import type { Journal } from "../journal/journal.ts";
 import type { DiskReserve } from "../../base/disk/disk_reserve.ts";
-import type { PartFiles } from "./part_files.ts";
+import { PartFiles } from "./part_files.ts";
 import type { TempFiles } from "./temp_files.ts";
 import type { VersionFiles } from "./version_files.ts";
 import type { WriteFaults } from "./write_faults.ts";
-import type { DirectoryProbe } from "../../base/disk/directory_probe.ts";
-import type { FolderWatches } from "../catalog/folder_watches.ts";
-import type { CacheRoom } from "./cache_room.ts";
-import type { DiskWaker } from "./disk_waker.ts";
+import { DirectoryProbe } from "../../base/disk/directory_probe.ts";
+import { FolderWatches } from "../catalog/folder_watches.ts";
+import { CacheRoom } from "./cache_room.ts";
+import type { Outages } from "../../base/disk/outages.ts";
+import type { DailyWindow } from "../../jobs/daily_window.ts";
 
 export interface FileStoreContext {
   readonly catalog: Catalog;
@@ -26,7 +27,6 @@ export interface FileStoreContext {
   readonly tree: FileTree;
   /** A shortcut for `tree.temps`. */
   readonly temps: TempFiles;
-  readonly waker: DiskWaker;
   readonly watches: FolderWatches;
   /** The probe of the main temp directory. */
   readonly probe: DirectoryProbe;
@@ -47,4 +47,20 @@ export interface FileStoreContext {
   /** Whether a change must be able to survive a power cut before it is acknowledged. */
   readonly isStrict: boolean;
   readonly onFault: (what: string, error: unknown) => void;
+}
+
+type Derived = "temps" | "watches" | "folders" | "room" | "partFiles" | "probe";
+
+/** Adds the components that the main thread and the workers build in the same way. */
+export function completeContext(
+  parts: Omit<FileStoreContext, Derived> & { readonly outages: Outages },
+  window?: DailyWindow,
+): FileStoreContext {
+  const { catalog, files, tree, tree: { temps } } = parts;
+  const watches = new FolderWatches(tree, catalog, window);
+  const folders = new BucketFolders({ ...parts, watches });
+  const room = new CacheRoom({ ...parts, folders });
+  const probe = new DirectoryProbe(files, tree.dataDir, ".tmp");
+  const partFiles = new PartFiles(catalog, temps);
+  return { ...parts, temps, watches, folders, room, probe, partFiles };
 }

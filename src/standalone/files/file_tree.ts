@@ -13,19 +13,21 @@ import {
   type FileStat,
   isOtherFileSystem,
   isUnreadable,
+  unlessUnavailable,
 } from "../../base/disk/files.ts";
 import { FolderSyncs } from "../../base/disk/folder_syncs.ts";
 import { join, nameOf, parentOf, parentsOf } from "../../base/disk/paths.ts";
-
+import { missingBucket } from "../../store/find_object.ts";
 import type { KeyAddress } from "../../store/object_store.ts";
-import { BucketDisks } from "./bucket_disks.ts";
+import { BucketDisks, type BucketDisksOptions } from "./bucket_disks.ts";
 import { BucketPlaces } from "./bucket_places.ts";
 import { FolderNames } from "./folder_names.ts";
 import { keyToAliasPath, keyToPath, keyToPortablePath } from "./key_path.ts";
 import { SkippedFiles } from "./skipped_files.ts";
 import { hasInvalidName, isInSystemFolder } from "./tree_walk.ts";
-import { BUCKET_VERSIONS, NEW_FILE, TempFiles, type TempFilesOptions } from "./temp_files.ts";
+import { BUCKET_VERSIONS, NEW_FILE, TempFiles } from "./temp_files.ts";
 import { VerifiedFolders } from "./verified_folders.ts";
+import { StoreDisks } from "./store_disks.ts";
 
 const RECHECKED_DEPTH_MAX = 32;
 const VERSION_ID_BYTES_MAX = 64;
@@ -41,13 +43,9 @@ export interface FoundFile {
   readonly plainPath: string | undefined;
 }
 
-export interface FileTreeOptions extends Omit<TempFilesOptions, "places"> {
+export interface FileTreeOptions extends Omit<BucketDisksOptions, "places" | "temps"> {
   /** How the data directory's file system treats names (see `probeDiskNames`). */
   readonly diskNames: DiskNames;
-  /** Whether a server may be writing to the tree concurrently. */
-  readonly isShared?: boolean;
-  /** Returns some of the bucket's keys from the catalog, to tell its disk from another one. */
-  readonly sampleKeys?: (bucket: string) => readonly string[];
   readonly clock: Clock;
 }
 
@@ -87,10 +85,11 @@ export class FileTree {
   readonly diskNames: DiskNames;
   /** Syncs the directories of buckets and of noncurrent versions. */
   readonly folderSyncs: FolderSyncs;
+  readonly disks: StoreDisks;
   readonly skipped: SkippedFiles;
   readonly #files: Files;
   readonly #isShared: boolean;
-  readonly #disks: BucketDisks;
+  readonly #markers: BucketDisks;
   /** The caches of `#isSymlinkFree` and of `isBehindLink`, which also accepts missing paths. */
   readonly #readable: VerifiedFolders;
   readonly #writable: VerifiedFolders;
@@ -101,7 +100,9 @@ export class FileTree {
     const { dataDir, files, clock, diskNames, isShared = false } = options;
     const places = this.places = new BucketPlaces(files, dataDir);
     this.temps = new TempFiles({ ...options, places });
-    this.names = new FolderNames(files, clock, isShared);
+    this.disks = new StoreDisks(dataDir, places, this.temps);
+    const servedPaths = [...places.folders.values()].map(({ path }) => path);
+    this.names = new FolderNames(files, clock, isShared, servedPaths);
     this.folderSyncs = new FolderSyncs(files);
     this.skipped = new SkippedFiles(files, dataDir, places);
     this.diskNames = diskNames;
@@ -110,7 +111,7 @@ export class FileTree {
     this.#readable = new VerifiedFolders(clock);
     this.#writable = new VerifiedFolders(clock);
     this.#isShared = isShared;
-    this.#disks = new BucketDisks({ ...options, places, temps: this.temps });
+    this.#markers = new BucketDisks({ ...options, places, temps: this.temps });
   }
 
   bucketPath(bucket: string): string {
@@ -122,8 +123,11 @@ export class FileTree {
    * status. A denied access becomes AccessDenied, because a client's retry would not help.
    */
   explainReadError({ bucket, key }: KeyAddress, error: unknown): unknown {
-    if (isUnreadable(error)) this.skipped.note(bucket, keyToPath(key));
-    if (!(error instanceof Deno.errors.PermissionDenied)) return error;
+    if (!isUnreadable(error)) return error;
+    const isDenied = error instanceof Deno.errors.PermissionDenied;
+    if (!isDenied && this.findBucket(bucket) === undefined) return missingBucket();
+    this.skipped.note(bucket, keyToPath(key));
+    if (!isDenied) return error;
     const message = "The server's user is not permitted to read the file of this object.";
     return new S3Error("AccessDenied", { message, cause: error });
   }
@@ -145,7 +149,7 @@ export class FileTree {
       if (!this.places.folders.has(bucket) && this.#renameFromTemp(to)) mounts.delete(bucket);
       else {
         this.#files.makeDirectory(to);
-        this.#disks.mark(bucket);
+        this.#markers.mark(bucket);
         mounts.add(bucket);
       }
       this.#files.removeDirectory(to);
@@ -172,8 +176,8 @@ export class FileTree {
    */
   claimFolder(bucket: string): void {
     try {
-      if (!this.#disks.mayHoldFiles(bucket)) return;
-      this.names.preservingMtime(this.temps.folder(bucket), () => this.#disks.mark(bucket));
+      if (!this.#markers.mayHoldFiles(bucket)) return;
+      this.names.preservingMtime(this.temps.folder(bucket), () => this.#markers.mark(bucket));
     } catch {
       // The first write reports why the folder is not writable.
     }
@@ -215,7 +219,8 @@ export class FileTree {
   findBucket(bucket: string): FileStat | undefined {
     try {
       const found = this.findFolder(bucket, "");
-      return found && this.temps.mounts.has(bucket) && !this.#disks.isThere(bucket, found)
+      if (found !== undefined) this.disks.noteDevice(bucket, found.dev);
+      return found && this.temps.mounts.has(bucket) && !this.#markers.isThere(bucket, found)
         ? undefined
         : found;
     } catch (error) {
@@ -226,7 +231,7 @@ export class FileTree {
 
   /** Adds the bucket to `TempFiles.mounts` if it is a mount point, even if it is never written. */
   detectMount(bucket: string): void {
-    if (this.temps.mounts.has(bucket) || this.#disks.isMountPoint(bucket) !== true) return;
+    if (this.temps.mounts.has(bucket) || this.#markers.isMountPoint(bucket) !== true) return;
     try {
       this.probeBucket(bucket);
     } catch {
@@ -247,12 +252,12 @@ export class FileTree {
 
   /**
    * Finds the key's file. Symlinks to directories are not followed, and a symlink to a file must
-   * resolve inside the bucket's directory.
+   * resolve inside the bucket's directory. See `Files.stat` for `isHint`.
    */
-  findFile(bucket: string, key: string): FoundFile | undefined {
+  findFile(bucket: string, key: string, isHint = false): FoundFile | undefined {
     for (const toPath of this.placesOf(bucket)) {
       const path = toPath(key);
-      const found = this.#findRegular(bucket, path);
+      const found = this.#findRegular(bucket, path, isHint);
       if (found === undefined) continue;
       const isPlain = toPath === keyToPath && found.path === this.absolute(bucket, path);
       return { ...found, plainPath: isPlain ? found.path : undefined };
@@ -271,6 +276,13 @@ export class FileTree {
     return stat?.kind === "file" && this.#isSymlinkFree(bucket, parentOf(path))
       ? { path, stat, plainPath: path }
       : this.findFile(bucket, key);
+  }
+
+  /** Works like `findFile`, but is faster for a key without a row, which rarely has a file. */
+  findUnrecorded(bucket: string, key: string): FoundFile | undefined {
+    const found = this.findFile(bucket, key, true);
+    if (found === undefined) this.findEntry(bucket, keyToPath(key)); // Throws if the disk fails.
+    return found;
   }
 
   /**
@@ -315,7 +327,9 @@ export class FileTree {
    * the bucket's root.
    */
   foldersOf(bucket: string, key: string): string[] {
-    return ["", ...new Set([keyToPath(key), this.fallbackPath(bucket, key)].flatMap(parentsOf))];
+    const fallback = unlessUnavailable(() => this.fallbackPath(bucket, key)) ??
+      keyToPortablePath(key);
+    return ["", ...new Set([keyToPath(key), fallback].flatMap(parentsOf))];
   }
 
   /**
@@ -366,11 +380,11 @@ export class FileTree {
   /**
    * Returns the status of the entry with exactly this relative path, unless a parent is a symlink.
    */
-  findEntry(bucket: string, path: string): FileStat | undefined {
+  findEntry(bucket: string, path: string, isHint = false): FileStat | undefined {
     if (this.isIgnored(bucket, path)) return undefined;
     const absolute = this.absolute(bucket, path);
     if (this.#isExact(bucket)) {
-      const stat = this.#files.stat(absolute);
+      const stat = this.#files.stat(absolute, isHint);
       return stat && this.findFolder(bucket, parentOf(path)) && stat;
     }
     // Checks the listing first, because a name such as `..\\..` has a special meaning on Windows.
@@ -379,8 +393,12 @@ export class FileTree {
     return isThere ? this.#files.stat(absolute) : undefined;
   }
 
-  #findRegular(bucket: string, path: string): Pick<FoundFile, "path" | "stat"> | undefined {
-    const stat = this.findEntry(bucket, path);
+  #findRegular(
+    bucket: string,
+    path: string,
+    isHint: boolean,
+  ): Omit<FoundFile, "plainPath"> | undefined {
+    const stat = this.findEntry(bucket, path, isHint);
     const absolute = this.absolute(bucket, path);
     if (stat?.kind === "file") return { path: absolute, stat };
     if (stat?.kind !== "symlink") return undefined;
@@ -412,7 +430,7 @@ export class FileTree {
   choosePath(bucket: string, key: string): string {
     const plain = keyToPath(key);
     const isFree = this.#isExact(bucket)
-      ? this.#files.stat(this.absolute(bucket, plain))?.kind !== "directory"
+      ? this.#files.stat(this.absolute(bucket, plain), true)?.kind !== "directory"
       : this.#isFree(bucket, plain);
     return isFree ? plain : this.fallbackPath(bucket, key);
   }

@@ -10,6 +10,7 @@ import { join, parentOf, parentsOf } from "../../base/disk/paths.ts";
 import type { KeyAddress } from "../../store/object_store.ts";
 import type { FileTree } from "./file_tree.ts";
 import { NEW_FILE } from "./temp_files.ts";
+import { DiskStalled } from "../../base/disk/disk_channel.ts";
 
 /**
  * Creates an empty temp file with the access of a new file of the key, unless the temp file exists.
@@ -24,11 +25,12 @@ export function inheritAccess(
   const { bucket, key } = target;
   const to = tree.temps.path(temp);
   try {
-    if (files.stat(to) !== undefined) return;
+    if (files.stat(to, true) !== undefined) return;
     const path = newFilePath(tree, files, bucket, tree.choosePath(bucket, key));
     // Unlike a rename, a link cannot replace a file to which another part is being written.
     withEmptyFile(tree, files, path, () => files.link(path, to));
-  } catch {
+  } catch (error) {
+    if (error instanceof DiskStalled) throw error; // A plain file would have the wrong access.
     // Materializing the key reports a folder that is not writable.
   }
 }

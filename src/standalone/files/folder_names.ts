@@ -8,12 +8,14 @@
  * added or removed externally.
  */
 
+import { LRUCache } from "lru-cache";
 import type { Clock } from "../../base/async/clock.ts";
-import type { Files } from "../../base/disk/files.ts";
-import { nameOf, parentOf } from "../../base/disk/paths.ts";
+import type { Files, FileStat } from "../../base/disk/files.ts";
+import { isWithin, nameOf, parentOf } from "../../base/disk/paths.ts";
 
 export const FILE_RECHECK_MS = 5_000; // how long a list page is trusted without checking its files
 const FOLDER_NAMES_MAX = 1_000_000; // cached directory entries
+const OWN_CHANGES_MAX = 10_000; // a directory that is evicted is scanned once more
 /** The coarsest mtime resolution of any file system (FAT). */
 export const COARSEST_DISK_CLOCK_MS = 2_000;
 
@@ -28,12 +30,21 @@ export class FolderNames {
   readonly #files: Files;
   readonly #clock: Clock;
   readonly #isShared: boolean;
-  /** The listings by absolute path, with the most recently read one last. */
-  readonly #listings = new Map<string, Listing>();
-  #count = 0;
+  /** The listings by absolute path. Even one that exceeds the limit is cached. */
+  readonly #listings = new LRUCache<string, Listing>({
+    maxSize: FOLDER_NAMES_MAX,
+    sizeCalculation: ({ names }) => Math.min(names.size + 1, FOLDER_NAMES_MAX),
+  });
+  /** The change times of directories in served folders, before and after zs3's own changes. */
+  readonly #ownChanges = new LRUCache<string, { beforeMs: number; afterMs: number | undefined }>({
+    maxSize: OWN_CHANGES_MAX,
+    sizeCalculation: () => 1,
+  });
+  readonly #servedPaths: readonly string[];
 
   /** `isShared` means that another process modifies the directories and restores their mtimes. */
-  constructor(files: Files, clock: Clock, isShared: boolean) {
+  constructor(files: Files, clock: Clock, isShared: boolean, servedPaths: readonly string[]) {
+    this.#servedPaths = servedPaths;
     this.#files = files;
     this.#clock = clock;
     this.#isShared = isShared;
@@ -64,10 +75,20 @@ export class FolderNames {
     this.#update(folder, path);
     try {
       if (before !== undefined) this.#files.setMtime(folder, before.mtimeMs);
+      if (before !== undefined && this.#servedPaths.some((root) => isWithin(root, folder))) {
+        const afterMs = this.#files.statExpected(folder)?.ctimeMs;
+        this.#ownChanges.set(folder, { beforeMs: this.foreignCtimeOf(folder, before), afterMs });
+      }
     } catch {
       // The change itself succeeded. A different mtime only causes one extra scan.
     }
     return result;
+  }
+
+  /** Returns the change time that the directory would have without zs3's own changes. */
+  foreignCtimeOf(folder: string, { ctimeMs = 0 }: FileStat): number {
+    const own = this.#ownChanges.get(folder);
+    return own?.afterMs === ctimeMs ? own.beforeMs : ctimeMs;
   }
 
   /**
@@ -78,26 +99,20 @@ export class FolderNames {
     const tickMs = COARSEST_DISK_CLOCK_MS;
     const mtime = Math.floor(this.#clock.now() / tickMs - 1) * tickMs;
     this.#files.setMtime(folder, mtime);
-    this.#forget(folder);
+    this.#listings.delete(folder);
     return mtime;
   }
 
   #update(folder: string, path: string): void {
     const listing = this.#listings.get(folder);
     if (listing === undefined) return;
-    this.#count -= listing.names.size;
     if (this.#files.stat(path) !== undefined) listing.names.add(nameOf(path));
     else listing.names.delete(nameOf(path));
-    this.#count += listing.names.size;
-  }
-
-  #forget(folder: string): void {
-    this.#count -= this.#listings.get(folder)?.names.size ?? 0;
-    this.#listings.delete(folder);
+    this.#listings.set(folder, { ...listing }); // Only a new value updates the size.
   }
 
   #read(folder: string, mtimeMs: number | undefined): Set<string> {
-    this.#forget(folder);
+    this.#listings.delete(folder);
     const startMs = this.#clock.now();
     const names = new Set(this.#files.readDirectorySync(folder).map((entry) => entry.name));
     const readAtMs = this.#clock.now();
@@ -108,11 +123,6 @@ export class FolderNames {
     // expire. The interval limits rereading to 1% of the time.
     const completeMs = Math.max(FILE_RECHECK_MS, 100 * (readAtMs - startMs));
     this.#listings.set(folder, { names, mtimeMs, completeUntilMs: readAtMs + completeMs });
-    this.#count += names.size;
-    for (const oldest of this.#listings.keys()) {
-      if (this.#count <= FOLDER_NAMES_MAX || oldest === folder) break;
-      this.#forget(oldest);
-    }
     return names;
   }
 }

@@ -1,32 +1,54 @@
-/** Reads the modes, times and empty folders that copies record. */
+/** Reads the modes, groups, times, links and empty folders that copies record. */
 
 import { TimeSlice } from "../../base/async/concurrency.ts";
+import { type EntryDetails, isMissing, unlessUnreadable } from "../../base/disk/files.ts";
+import { parentOf } from "../../base/disk/paths.ts";
+import { MiB } from "../../base/limits.ts";
+import { count } from "../../base/quantities.ts";
 import {
   type FileAttributes,
   type FolderTree,
+  type Link,
   type ListedFolder,
+  type Omission,
   USUAL_FILE_MODE,
   USUAL_FOLDER_MODE,
 } from "../../store/folder_tree.ts";
 import type { FileStoreContext } from "./file_store_context.ts";
-import { directoryToPrefix } from "./key_path.ts";
-import { absolutePath, readFolder } from "./tree_walk.ts";
+import { linkBlob } from "./restored_blob.ts";
+import { directoryToPrefix, pathToKey } from "./key_path.ts";
+import { absolutePath, readFolder, type SkippedEntry, unreadableEntry } from "./tree_walk.ts";
 
 /** An upload's file is dated shortly before its commit, which is not worth a record. */
 const TIME_TOLERANCE_MS = 2_000;
+/** Smaller holes cost too little space to be worth a report. */
+const HOLE_BYTES_MIN = 64 * MiB;
+/** Bounds the memory of a walk, because a backup on the same disk links to every file. */
+const SHARED_IDS_MAX = 100_000;
+
+/** The state of a walk through one bucket. */
+interface Walk {
+  readonly bucket: string;
+  /** The folders that remain to be read. */
+  readonly paths: string[];
+  readonly turn: TimeSlice;
+  /** The `sharedId` of the files that have been seen. */
+  readonly sharedIds: Set<string>;
+}
 
 export function folderTreeOf(context: FileStoreContext): FolderTree {
   const { tree, journal, folders } = context;
   return {
     findServedFolder: (bucket) => tree.places.folders.get(bucket),
+    link: (from, md5) => linkBlob(context, from, md5),
     flush: () => journal.flush(),
     findPath: ({ bucket, key }) =>
       journal.findPending(bucket, key) ? undefined : tree.findFile(bucket, key)?.path,
     async *listFolders(bucket) {
       const paths = [""];
-      const turn = new TimeSlice();
+      const walk: Walk = { bucket, paths, turn: new TimeSlice(), sharedIds: new Set() };
       for (let path = paths.pop(); path !== undefined; path = paths.pop()) {
-        const folder = await describeFolder(context, bucket, path, paths, turn).catch(ignoreLost);
+        const folder = await describeFolder(context, walk, path);
         if (folder !== undefined) yield folder;
       }
       folders.require(bucket);
@@ -34,45 +56,106 @@ export function folderTreeOf(context: FileStoreContext): FolderTree {
   };
 }
 
-/** Adds the folder's subfolders to `paths`. */
+/** Adds the folder's subfolders to the walk. */
 async function describeFolder(
-  { tree, catalog }: FileStoreContext,
-  bucket: string,
+  context: FileStoreContext,
+  walk: Walk,
   path: string,
-  paths: string[],
-  turn: TimeSlice,
 ): Promise<ListedFolder | undefined> {
-  const root = tree.places.rootOf(bucket);
-  const findMode = (at: string, usual: number): number | undefined => {
-    if (Deno.build.os === "windows") return usual;
-    const own = absolutePath(root, at);
-    const mode = root.files.findAccess(own)?.mode;
-    // A symbolic link has all permissions, and stands for the file that it leads to.
-    return mode === 0o777 ? root.files.findAccess(root.files.realPath(own) ?? own)?.mode : mode;
-  };
+  const root = context.tree.places.rootOf(walk.bucket);
+  const findDetails = (at: string): EntryDetails | undefined =>
+    unlessUnreadable(() => root.files.findDetails(absolutePath(root, at)));
+  const [prefix, folder] = [directoryToPrefix(path), findDetails(path)];
+  if (prefix === undefined || folder === undefined) return undefined;
   const files: FileAttributes[] = [];
+  const extras: (Link | Omission)[] = [];
+  const lost = new Map<string, string[]>();
   let isEmpty = true;
-  for await (const entry of readFolder(root, path)) {
-    if (turn.isOver) await turn.rest();
-    isEmpty &&= entry.kind !== "file" && entry.kind !== "folder";
-    if (entry.kind === "folder") paths.push(entry.path);
-    if (entry.kind !== "file") continue;
-    const { key } = entry;
-    const mode = findMode(entry.path, USUAL_FILE_MODE);
-    const row = catalog.read.findObject(bucket, key);
-    const isRedated = row !== undefined && Math.abs(row.mtime - row.modified) > TIME_TOLERANCE_MS;
-    if (mode === undefined) continue;
-    files.push(isRedated ? { key, mode, times: [row.modified, row.mtime] } : { key, mode });
+  try {
+    for await (const entry of readFolder(root, path)) {
+      if (walk.turn.isOver) await walk.turn.rest();
+      isEmpty &&= entry.kind !== "file" && entry.kind !== "folder";
+      if (entry.kind === "folder") {
+        walk.paths.push(entry.path);
+        continue;
+      }
+      const own = findDetails(entry.path);
+      const link = own && findLink(context, walk, entry.path, own);
+      if (link !== undefined) extras.push(link);
+      else if (entry.kind !== "file") extras.push(omit(entry.path, entry));
+      if (entry.kind !== "file" || own === undefined) continue;
+      // The object of a link has the permissions of the file that the link leads to.
+      const real = own.target && root.files.realPath(absolutePath(root, entry.path));
+      const access = accessOf(real && root.files.findDetails(real) || own, folder, USUAL_FILE_MODE);
+      files.push({ key: entry.key, ...access, ...timesOf(context, walk, entry.key) });
+      for (const what of listLost(walk, own, folder)) lost.getOrInsert(what, []).push(entry.key);
+    }
+  } catch (error) {
+    if (isMissing(error)) return undefined;
+    if (!(error instanceof Deno.errors.PermissionDenied)) throw error;
+    extras.push(omit(prefix, unreadableEntry(root, path, error)));
+    isEmpty = false;
   }
-  const [prefix, mode] = [directoryToPrefix(path), findMode(path, USUAL_FOLDER_MODE)];
   // Other directories only hold the escaped names of keys.
-  const isFolder = prefix !== undefined && (prefix === "" || prefix.endsWith("/"));
-  return isFolder && mode !== undefined ? { prefix, mode, isEmpty, files } : undefined;
+  if (prefix !== "" && !prefix.endsWith("/")) return undefined;
+  for (const [what, keys] of lost) extras.push(summarize(what, keys));
+  const access = accessOf(folder, findDetails(parentOf(path)), USUAL_FOLDER_MODE);
+  return { prefix, ...access, isEmpty, files, extras };
 }
 
-/** Entries can disappear during the walk, and listings already report the unreadable ones. */
-function ignoreLost(error: unknown): undefined {
-  const { NotFound, NotADirectory, PermissionDenied } = Deno.errors;
-  if ([NotFound, NotADirectory, PermissionDenied].some((kind) => error instanceof kind)) return;
-  throw error;
+function accessOf(
+  { mode, gid }: EntryDetails,
+  parent: EntryDetails | undefined,
+  usualMode: number,
+): Pick<FileAttributes, "mode" | "gid"> {
+  if (Deno.build.os === "windows") return { mode: usualMode };
+  return gid === parent?.gid && gid === Deno.gid() ? { mode } : { mode, gid };
+}
+
+function timesOf(
+  { catalog }: FileStoreContext,
+  { bucket }: Walk,
+  key: string,
+): Pick<FileAttributes, "times"> {
+  const row = catalog.read.findObject(bucket, key);
+  const isRedated = row !== undefined && Math.abs(row.mtime - row.modified) > TIME_TOLERANCE_MS;
+  return isRedated ? { times: [row.modified, row.mtime] } : {};
+}
+
+function findLink(
+  { catalog }: FileStoreContext,
+  { bucket }: Walk,
+  path: string,
+  { target }: EntryDetails,
+): Link | undefined {
+  const key = target && pathToKey(path)?.key;
+  if (!key || !target) return undefined;
+  const row = catalog.read.findObject(bucket, key);
+  return { key, target, ...(row && { modifiedMs: row.modified }) };
+}
+
+/** Names the properties of a file that no copy holds. Links from outside the bucket are ignored. */
+function* listLost(
+  { sharedIds }: Walk,
+  file: EntryDetails,
+  folder: EntryDetails,
+): Generator<string> {
+  const { sharedId, holeBytes, uid } = file;
+  if (uid !== folder.uid && uid !== Deno.uid()) yield "owners";
+  if (holeBytes >= HOLE_BYTES_MIN) yield "holes or compression";
+  if (sharedId === undefined) return;
+  if (sharedIds.has(sharedId)) yield "hard links";
+  else if (sharedIds.size < SHARED_IDS_MAX) sharedIds.add(sharedId);
+}
+
+/** Returns one omission for all affected files of a folder, which keeps the record small. */
+function summarize(what: string, keys: string[]): Omission {
+  const others = keys.length > 1 ? ` and of ${count(keys.length - 1, "other")} in its folder` : "";
+  const reason = `a copy holds the content of this file${others}, but no ${what}`;
+  return { key: keys.sort()[0] ?? "", outcome: "notVerified", reason };
+}
+
+function omit(key: string, { what, isForeign }: SkippedEntry): Omission {
+  const outcome = isForeign ? "notVerified" : "leftOut";
+  return { key, outcome, reason: `no copy holds it, because ${what}` };
 }

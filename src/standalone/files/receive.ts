@@ -29,14 +29,26 @@ export async function receiveBody(body: Body, options: ReceiveOptions): Promise<
   if (body instanceof HashedBody && body.bytes.length <= options.bytesMax) {
     return { kind: "bytes", ...body };
   }
-  const receiver = new Receiver(
-    body instanceof HashedChunks ? { ...options, openMd5: () => knownMd5(body.md5) } : options,
-  );
+  if (body instanceof HashedChunks) options = { ...options, openMd5: () => knownMd5(body.md5) };
+  /** The chunks received so far, as long as the body fits in memory. */
+  const held: Uint8Array[] = [];
+  let size = 0;
+  let spool: Spool | undefined;
+  const take = async (chunk: Uint8Array): Promise<void> => {
+    size += chunk.length;
+    held.push(chunk);
+    if (size <= options.bytesMax) return;
+    spool ??= new Spool(options);
+    for (const each of held.splice(0)) await spool.take(each);
+  };
   try {
-    await forEachChunk(body, (chunk) => receiver.take(chunk), () => !receiver.holds);
-    return await receiver.end();
+    // The buffers of the chunks may be reused only after the spool has begun to copy them.
+    await forEachChunk(body, take, () => spool !== undefined);
+    if (size <= options.bytesMax) return { kind: "bytes", ...hashBytes(held) };
+    const { temp, md5 } = await (spool ??= new Spool(options)).end();
+    return { kind: "temp", temp, digest: { md5, size } };
   } catch (error) {
-    await receiver.discard();
+    await spool?.discard();
     throw error;
   }
 }
@@ -47,51 +59,4 @@ function knownMd5(md5: string): BodyMd5 {
     digest: () => Promise.resolve(md5),
     [Symbol.dispose]() {},
   };
-}
-
-class Receiver {
-  readonly #options: ReceiveOptions;
-  #size = 0;
-  /** The chunks received so far, as long as the body fits in memory. */
-  #held: Uint8Array[] = [];
-  #spool: Spool | undefined;
-
-  constructor(options: ReceiveOptions) {
-    this.#options = options;
-  }
-
-  /** Whether the receiver retains the chunks, so that their buffers must not be reused. */
-  get holds(): boolean {
-    return this.#spool === undefined;
-  }
-
-  async take(chunk: Uint8Array): Promise<void> {
-    this.#size += chunk.length;
-    if (this.#spool !== undefined) await this.#spool.take(chunk);
-    else {
-      this.#held.push(chunk);
-      if (this.#size > this.#options.bytesMax) await this.#openSpool();
-    }
-  }
-
-  async end(): Promise<Received> {
-    const size = this.#size;
-    if (size <= this.#options.bytesMax) {
-      return { kind: "bytes", ...hashBytes(this.#held) };
-    }
-    const spool = this.#spool ?? await this.#openSpool();
-    const { temp, md5 } = await spool.end();
-    return { kind: "temp", temp, digest: { md5, size } };
-  }
-
-  async discard(): Promise<void> {
-    await this.#spool?.discard();
-  }
-
-  async #openSpool(): Promise<Spool> {
-    const spool = new Spool(this.#options);
-    this.#spool = spool;
-    for (const chunk of this.#held.splice(0)) await spool.take(chunk);
-    return spool;
-  }
 }

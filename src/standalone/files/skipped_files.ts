@@ -19,6 +19,7 @@ import {
   unreadableEntry,
   walkBucket,
 } from "./tree_walk.ts";
+import { withoutStalling } from "../../base/disk/disk.ts";
 
 /** Unserved files that `status` and `doctor` name. `check` names all of them. */
 export const SKIPPED_ENTRIES_NAMED_MAX = 20;
@@ -62,12 +63,9 @@ export class SkippedFiles {
       if (isForeign && onForeign !== undefined) {
         this.#noted.delete(subject);
         onForeign(sentence);
-      } else {problems.set(subject, {
-          kind: "not-served",
-          subject,
-          message: sentence,
-          remedy: REMEDY,
-        });}
+        continue;
+      }
+      problems.set(subject, { kind: "not-served", subject, message: sentence, remedy: REMEDY });
       if (problems.size < SKIPPED_ENTRIES_NAMED_MAX) continue;
       const message = "more files may be affected";
       const remedy = "Run zs3 check for the complete list";
@@ -82,22 +80,29 @@ export class SkippedFiles {
   ): AsyncGenerator<SkippedEntry> {
     yield* listNonBuckets(this.#files, this.#dataDir);
     for (const [id, { bucket, path }] of this.#noted) {
-      const entry = await inspect(this.#places.rootOf(bucket), path);
-      if (entry === undefined) this.#noted.delete(id);
-      else yield entry;
+      const root = this.#places.rootOf(bucket);
+      yield* await withoutStalling(root.path, async () => {
+        const entry = await inspect(root, path);
+        if (entry === undefined) this.#noted.delete(id);
+        return entry && [entry];
+      }) ?? [];
     }
     const buckets = this.#places.list().slice(0, Math.ceil(entriesMax / FILES_PER_BUCKET));
     for (const bucket of buckets.filter(isWalked)) {
       const root = this.#places.rootOf(bucket);
-      let remaining = entriesMax / buckets.length;
-      for await (const entry of walkBucket(root)) {
-        const skipped = entry.kind === "file" ? findUnreadable(root, entry.path) : entry;
-        if (skipped !== undefined) {
-          this.note(bucket, entry.path);
-          yield skipped;
-        }
-        if (--remaining <= 0) break;
+      const walk = () => Array.fromAsync(this.#walk(root, entriesMax / buckets.length));
+      yield* await withoutStalling(root.path, walk) ?? [];
+    }
+  }
+
+  async *#walk(root: BucketRoot, remaining: number): AsyncGenerator<SkippedEntry> {
+    for await (const entry of walkBucket(root)) {
+      const skipped = entry.kind === "file" ? findUnreadable(root, entry.path) : entry;
+      if (skipped !== undefined) {
+        this.note(root.bucket, entry.path);
+        yield skipped;
       }
+      if (--remaining <= 0) break;
     }
   }
 }

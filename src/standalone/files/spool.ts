@@ -8,6 +8,7 @@ import { type PartPlace, WHOLE_FILE } from "./part_places.ts";
 import type { DiskReserve } from "../../base/disk/disk_reserve.ts";
 import { isShortOfRoom } from "./cache_room.ts";
 import type { TempFiles } from "./temp_files.ts";
+import { runOnDisk } from "../../base/disk/disk.ts";
 
 const SYNC_AHEAD_BYTES = 8 * MiB; // a large write starts an fsync after this many new bytes
 /** The write buffer of a body that has no ring in the MD5 worker. */
@@ -64,8 +65,11 @@ export class Spool {
     this.#place = place;
     this.#md5 = openMd5();
     this.#ring = this.#md5.ring ?? new Uint8Array(SPOOL_BUFFER_BYTES);
-    options.prepare?.(place.temp);
-    this.#opening = openAt(files, temps.path(place.temp), place);
+    const path = temps.path(place.temp);
+    this.#opening = runOnDisk(path, () => {
+      options.prepare?.(place.temp);
+      return openAt(files, path, place);
+    });
     this.#opening.catch(() => {});
   }
 
@@ -88,7 +92,7 @@ export class Spool {
     await this.#write();
     await this.#writing;
     await this.#syncing;
-    ifOwner(() => file.setMtime(mtime));
+    await runOnDisk(temps.path(this.#place.temp), () => ifOwner(() => file.setMtime(mtime)));
     if (isSynced) await Promise.all([file.sync(), temps.syncFolder(this.#place.temp)]);
     const md5 = await this.#md5.digest();
     file.close();
@@ -150,7 +154,7 @@ export class Spool {
 async function openAt(files: Files, path: string, { offset }: PartPlace): Promise<OpenFile> {
   const file = await files.openWritable(path);
   try {
-    file.seekSync(offset);
+    if (offset > 0) file.seekSync(offset);
     return file;
   } catch (error) {
     file.close();

@@ -4,7 +4,7 @@
  * `.tmp`, or in the bucket's own temp directory if it is a mount point or a served folder.
  */
 
-import { eachLimited } from "../../base/async/concurrency.ts";
+import { allSettled, eachLimited } from "../../base/async/concurrency.ts";
 import type { Clock, Random } from "../../base/async/clock.ts";
 import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
 import {
@@ -16,6 +16,7 @@ import {
 import { FolderSyncs } from "../../base/disk/folder_syncs.ts";
 import { parentOf } from "../../base/disk/paths.ts";
 import type { BucketPlaces } from "./bucket_places.ts";
+import { withoutStalling } from "../../base/disk/disk.ts";
 
 const TEMP = ".tmp";
 const MARKER_PREFIX = "bucket-";
@@ -105,7 +106,9 @@ export class TempFiles {
     const names: string[] = [];
     for (const bucket of owners) {
       try {
-        for await (const { name, kind } of this.#options.files.readDirectory(this.folder(bucket))) {
+        const path = this.folder(bucket);
+        const read = () => Array.fromAsync(this.#options.files.readDirectory(path));
+        for (const { name, kind } of await withoutStalling(path, read) ?? []) {
           if (kind === "file") names.push(bucket === undefined ? name : `${bucket}/${name}`);
         }
       } catch (error) {
@@ -114,6 +117,18 @@ export class TempFiles {
       }
     }
     return names;
+  }
+
+  /** Lets `fill` create a temp file, and syncs it on request. Removes the file after a failure. */
+  async create(name: string, isSynced: boolean, fill: (path: string) => unknown): Promise<void> {
+    const path = this.path(name);
+    try {
+      await fill(path);
+      if (isSynced) await allSettled([this.#options.files.sync(path), this.syncFolder(name)]);
+    } catch (error) {
+      await this.discard([name]);
+      throw error;
+    }
   }
 
   /** Syncs the directory that contains the temp file. */
@@ -132,11 +147,10 @@ export class TempFiles {
    */
   async discard(names: readonly string[]): Promise<void> {
     await eachLimited(names, DISCARD_CONCURRENCY, async (name) => {
-      try {
-        await this.#options.files.discard(this.path(name));
-      } catch {
-        // A leftover file only wastes space.
-      }
+      const path = this.path(name);
+      // A leftover file only wastes space.
+      const discarding = Promise.try(() => this.#options.files.discard(path)).catch(() => {});
+      await withoutStalling(path, () => discarding);
     });
   }
 

@@ -175,7 +175,7 @@ function leadsToOwnFile(root: BucketRoot, path: string): boolean {
   const { files } = root;
   // `stat` also returns undefined for a symlink that dangles, loops or passes through a directory
   // without search permission.
-  if (files.stat(absolutePath(root, path)) === undefined) return false;
+  if (files.stat(absolutePath(root, path), true) === undefined) return false;
   const target = files.realPath(absolutePath(root, path));
   return target?.startsWith(`${files.realPath(absolutePath(root, ""))}/`) === true &&
     files.stat(target)?.kind === "file";

@@ -209,7 +209,7 @@ export class TreeWriter {
   /** Returns the key's relative paths, other than `path`, at which an entry exists. */
   #listOthers(bucket: string, key: string, path: string): string[] {
     return this.#tree.placesOf(bucket).map((toPath) => toPath(key))
-      .filter((other) => other !== path && this.#tree.findEntry(bucket, other) !== undefined);
+      .filter((other) => other !== path && this.#tree.findEntry(bucket, other, true) !== undefined);
   }
 
   #removeOthers(bucket: string, path: string, others: readonly string[], change: Changes): void {
@@ -227,7 +227,8 @@ export class TreeWriter {
   ): void {
     const { names } = this.#tree;
     const absolute = this.#tree.absolute(bucket, path);
-    const kind = this.#tree.findEntry(bucket, path)?.kind;
+    // A key rarely has a second file.
+    const kind = this.#tree.findEntry(bucket, path, change.touched.length > 0)?.kind;
     if (kind !== "file" && kind !== "symlink") return;
     names.preservingMtime(absolute, () => this.#moveToTrash(bucket, absolute, change));
     change.touched.push(parentOf(absolute));

@@ -9,12 +9,20 @@
  */
 
 import { applyAccess, makePrivate, PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
-import { type Files, type FileStat, ifOwner, isUnreadable } from "../../base/disk/files.ts";
-import { join, parentsOf } from "../../base/disk/paths.ts";
+import {
+  type Files,
+  type FileStat,
+  ifOwner,
+  isUnreadable,
+  unlessUnavailable,
+} from "../../base/disk/files.ts";
+import { join, parentOf, parentsOf } from "../../base/disk/paths.ts";
 import type { FileTree } from "./file_tree.ts";
 import { keyToAliasPath, keyToPortablePath, pathToKey } from "./key_path.ts";
 import { BUCKET_VERSIONS, RESTORED } from "./temp_files.ts";
 import type { TreeChange } from "./tree_writer.ts";
+import type { VersionRow } from "../../store/rows/catalog_rows.ts";
+import type { CatalogSession } from "../catalog/catalog_session.ts";
 import { isVersionId } from "../../store/version_id.ts";
 
 interface VersionFile {
@@ -30,8 +38,8 @@ export class VersionFiles {
   readonly #isStrict: boolean;
   /** The running calls of `keep`. A file counts as retained only when its call has succeeded. */
   readonly #keeping = new Map<string, Promise<void>>();
-  /** Directories with a new entry that is not known to be durable. */
-  readonly #unsyncedFolders = new Set<string>();
+  /** The version files and directories that are not known to be durable. */
+  readonly #unsynced = new Set<string>();
 
   constructor(tree: FileTree, files: Files, isStrict: boolean) {
     this.#tree = tree;
@@ -53,9 +61,15 @@ export class VersionFiles {
   async #keep(bucket: string, key: string, id: string, isStill: () => boolean): Promise<void> {
     const path = isStill() ? this.#tree.findFile(bucket, key)?.path : undefined;
     if (path === undefined) return;
-    if (this.find(bucket, key, id) !== undefined) return;
+    const kept = this.find(bucket, key, id)?.path;
+    if (kept !== undefined) {
+      // An attempt that stalled may have left the file without making it durable.
+      if (this.#unsynced.has(kept)) await this.#syncOrRemove(kept, [parentOf(kept)]);
+      return;
+    }
     const { name, changed } = this.makePlace(bucket, key, id);
-    if (this.#isStrict) { for (const folder of changed) this.#unsyncedFolders.add(folder); }
+    if (this.#isStrict) { for (const folder of changed) this.#unsynced.add(folder); }
+    if (this.#isStrict) this.#unsynced.add(name);
     if (!this.#files.link(path, name) && !await this.#copy(bucket, path, name, isStill)) return;
     if (this.#isStrict) await this.#syncOrRemove(name, changed);
   }
@@ -63,14 +77,14 @@ export class VersionFiles {
   /** Makes a new version file durable. On failure it is removed, so that a retry recreates it. */
   async #syncOrRemove(name: string, changed: readonly string[]): Promise<void> {
     // An earlier call may have created a parent directory without making it durable.
-    const parents = parentsOf(name).filter((folder) => this.#unsyncedFolders.has(folder));
+    const parents = parentsOf(name).filter((folder) => this.#unsynced.has(folder));
     const folders = new Set([...changed, ...parents]);
     try {
       await this.#files.sync(name);
       for (const folder of folders) await this.#tree.folderSyncs.sync(folder);
-      for (const folder of folders) this.#unsyncedFolders.delete(folder);
+      for (const path of [name, ...folders]) this.#unsynced.delete(path);
     } catch (error) {
-      for (const folder of folders) this.#unsyncedFolders.add(folder);
+      for (const folder of folders) this.#unsynced.add(folder);
       this.#files.remove(name);
       throw error;
     }
@@ -127,9 +141,18 @@ export class VersionFiles {
     return undefined;
   }
 
-  /** Works like `find`, but throws for an inaccessible file instead of reporting it as missing. */
-  findExpected(bucket: string, key: string, id: string): VersionFile | undefined {
-    const found = this.find(bucket, key, id);
+  /**
+   * Returns the file with a row's bytes, which is a temp file while the journal is replacing them.
+   * Throws for an inaccessible file instead of reporting it as missing.
+   */
+  findExpected(
+    read: Pick<CatalogSession, "findJournal">,
+    { bucket, key, id }: VersionRow,
+  ): Omit<VersionFile, "root"> | undefined {
+    const temp = read.findJournal(bucket, versionPlace(key, id))?.temp;
+    const path = temp ? this.#tree.temps.path(temp) : undefined;
+    const stat = path === undefined ? undefined : this.#files.statExpected(path);
+    const found = path && stat ? { path, stat } : this.find(bucket, key, id);
     if (found !== undefined) return found;
     for (const root of this.#roots(bucket)) {
       this.#files.statExpected(`${root}/${this.#tree.fallbackPath(bucket, key)}/${id}`);
@@ -140,7 +163,9 @@ export class VersionFiles {
   /** Closes the versions directories that an earlier release or a copy has left open to others. */
   protect(): void {
     const own = [...this.#tree.temps.mounts].map((bucket) => this.#roots(bucket)[0]);
-    for (const path of [`${this.#tree.dataDir}/.versions`, ...own]) makePrivate(this.#files, path);
+    for (const path of [`${this.#tree.dataDir}/.versions`, ...own]) {
+      unlessUnavailable(() => makePrivate(this.#files, path));
+    }
   }
 
   /** Returns whether the bucket has a versions directory. */
@@ -179,20 +204,25 @@ export class VersionFiles {
     if (found === undefined) return undefined;
     const { temps } = this.#tree;
     const temp = temps.newName(bucket) + RESTORED;
-    const path = temps.path(temp);
-    try {
-      if (!this.#files.link(found.path, path)) {
-        await this.#files.copy(found.path, path);
-        ifOwner(() => this.#files.setMtime(path, found.stat.mtimeMs));
-        applyAccess(this.#files, path, this.#files.findAccess(found.path));
-        if (this.#isStrict) await this.#files.sync(path);
-      }
-      if (this.#isStrict) await temps.syncFolder(temp);
-      return temp;
-    } catch (error) {
-      await temps.discard([temp]);
-      throw error;
+    await temps.create(temp, this.#isStrict, async (path) => {
+      if (this.#files.link(found.path, path)) return;
+      await this.#files.copy(found.path, path);
+      ifOwner(() => this.#files.setMtime(path, found.stat.mtimeMs));
+      applyAccess(this.#files, path, this.#files.findAccess(found.path));
+    });
+    return temp;
+  }
+
+  /** Renames the file `from` over a version's file. A replay may find that already done. */
+  replace(bucket: string, key: string, id: string, from: string): TreeChange {
+    const { name, changed } = this.makePlace(bucket, key, id);
+    if (this.#files.statExpected(from) !== undefined) {
+      const old = this.find(bucket, key, id)?.path;
+      applyAccess(this.#files, from, old === undefined ? undefined : this.#files.findAccess(old));
+      if (old !== undefined && old !== name) this.#files.remove(old);
+      this.#files.rename(from, name);
     }
+    return { touched: changed, made: [], trash: [] };
   }
 
   /** Removes a version's file and any directories that become empty. */
@@ -229,21 +259,11 @@ export class VersionFiles {
 
   /** Creates the missing directories of a path, and returns their parents, which need a sync. */
   #makeFolders(root: string, folder: string): string[] {
-    const parent = root.slice(0, root.lastIndexOf("/"));
-    const changed: string[] = [];
-    let above = parent.slice(0, parent.lastIndexOf("/"));
-    for (
-      const path of [
-        parent,
-        root,
-        ...[...parentsOf(folder), folder].map((name) => `${root}/${name}`),
-      ]
-    ) {
-      const mode = path === parent || path === root ? PRIVATE_FOLDER : undefined;
-      if (this.#files.makeDirectory(path, mode)) changed.push(above);
-      above = path;
-    }
-    return changed;
+    const own = [parentOf(root), root];
+    const paths = [...own, ...[...parentsOf(folder), folder].map((name) => `${root}/${name}`)];
+    const make = (path: string): boolean =>
+      this.#files.makeDirectory(path, own.includes(path) ? PRIVATE_FOLDER : undefined);
+    return paths.filter(make).map(parentOf);
   }
 }
 

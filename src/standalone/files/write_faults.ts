@@ -9,6 +9,7 @@ import { S3Error } from "../../base/errors.ts";
 import type { FileTree } from "./file_tree.ts";
 import { errorCodeOf, isDiskFull, isMissing } from "../../base/disk/files.ts";
 import type { Outages } from "../../base/disk/outages.ts";
+import { DiskStalled, unlessStalled } from "../../base/disk/disk_channel.ts";
 
 export const MATERIALIZE_RETRY_MS = 1_000; // the initial backoff after materializing fails
 const MATERIALIZE_RETRY_MS_MAX = 60_000;
@@ -50,7 +51,7 @@ export class WriteFaults {
 
   /** Returns the buckets whose probe failed on a full disk and still does. */
   listFull(): string[] {
-    return [...this.#full].filter((bucket) => this.try(bucket) === "full");
+    return [...this.#full].filter((bucket) => unlessStalled(() => this.try(bucket)) === "full");
   }
 
   listBlocked(): string[] {
@@ -102,6 +103,7 @@ export class WriteFaults {
       }
       this.#endIfOver(bucket);
     } catch (error) {
+      if (error instanceof DiskStalled) throw error;
       if (isDiskFull(error)) {
         this.#full.add(bucket);
         return "full";
@@ -119,13 +121,15 @@ export class WriteFaults {
 
   /** Returns whether the bucket's backoff has elapsed. */
   isDue(bucket: string): boolean {
+    if (this.#tree.disks.of(bucket).state === "hanging") return false;
     return performance.now() >= (this.#faults.get(bucket)?.retryAtMs ?? 0);
   }
 
   noteFailure(bucket: string, key: string, error: unknown): void {
+    if (error instanceof DiskStalled) return; // The disk reports its own state.
     this.#note(bucket, error).waiting.add(key);
     // Probes whether the failure affects the whole bucket or only this key.
-    if (this.#writable.delete(bucket)) this.#tryNow(bucket);
+    if (this.#writable.delete(bucket)) unlessStalled(() => this.#tryNow(bucket));
   }
 
   noteSuccess(bucket: string, key: string): void {
@@ -136,8 +140,7 @@ export class WriteFaults {
   forget(bucket: string): void {
     this.#full.delete(bucket);
     this.#writable.delete(bucket);
-    this.#faults.get(bucket)?.waiting.clear();
-    if (this.#faults.delete(bucket)) this.#reportRecovery(bucket);
+    this.#end(bucket);
   }
 
   #note(bucket: string, error: unknown): BucketFault {
@@ -164,16 +167,12 @@ export class WriteFaults {
 
   #endIfOver(bucket: string): void {
     const fault = this.#faults.get(bucket);
-    if (fault === undefined || fault.isBucketBlocked || fault.waiting.size > 0) return;
-    this.#faults.delete(bucket);
-    this.#reportRecovery(bucket);
+    if (fault?.isBucketBlocked === false && fault.waiting.size === 0) this.#end(bucket);
   }
 
-  #reportRecovery(bucket: string): void {
-    this.#outages.end(
-      outageOf(bucket),
-      `files of the bucket ${bucket} can be materialized again`,
-    );
+  #end(bucket: string): void {
+    this.#faults.delete(bucket);
+    this.#outages.end(outageOf(bucket), `files of the bucket ${bucket} can be materialized again`);
   }
 }
 

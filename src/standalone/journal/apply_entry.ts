@@ -5,7 +5,7 @@ import type { FoundFile } from "../files/file_tree.ts";
 import type { TreeChange } from "../files/tree_writer.ts";
 import { parseVersionPlace } from "../files/version_files.ts";
 import { findConflict } from "./baseline.ts";
-import type { JournaledFiles, JournalEntry } from "./journal_entry.ts";
+import { changesKeyFile, type JournaledFiles, type JournalEntry } from "./journal_entry.ts";
 import { saveReplacedContent } from "./replaced_content.ts";
 
 /** The result for an entry that changes no files. */
@@ -27,11 +27,13 @@ export function materialize(
     if (catalog.read.findBucket(bucket) !== undefined) throw missingBucket();
     return { ...NO_CHANGE, trash: temp === undefined ? [] : [temp] };
   }
-  const hasFile = key !== "" && entry.action !== "dropVersion";
-  const found = hasFile ? tree.findFile(bucket, key) : undefined;
+  // A failed lookup must not hide a file where conflicts are likely.
+  const isHint = entry.baseline === undefined && !entry.isReplayed;
+  const found = changesKeyFile(entry) ? tree.findFile(bucket, key, isHint) : undefined;
   const conflict = found && findConflict(entry, found, parts, findBody);
   if (conflict === undefined) return apply(entry, found, parts, findBody, next);
   const saved = parts.isSnapshot ? [] : saveReplacedContent(entry, conflict, parts, findBody);
+  entry.isOverruled = conflict.winner === "file";
   const change = conflict.winner === "entry"
     ? apply(entry, found, parts, findBody, next)
     : { ...NO_CHANGE, trash: temp === undefined ? [] : [temp] };
@@ -52,7 +54,7 @@ function apply(
     case "move": {
       const path = tree.temps.path(temp ?? "");
       // During replay, a missing temp file means that it was renamed before the crash.
-      return files.stat(path) === undefined
+      return files.statExpected(path) === undefined
         ? writer.resumeMove(bucket, key)
         : writer.move(bucket, key, path);
     }
@@ -61,8 +63,14 @@ function apply(
       return writer.remove(bucket, key, (prefix) => {
         if (isSeries && next.key.startsWith(prefix)) return next.key;
         const range = { from: prefix, isFromIncluded: true, before: undefined };
-        return catalog.read.scanObjects(bucket, range, 1)[0]?.key;
+        const stored = catalog.read.scanObjects(bucket, range, 1)[0]?.key;
+        // The keys of one commit have all lost their rows, but the later ones still have files.
+        return stored?.startsWith(prefix) ? stored : catalog.read.findJournalKeyAfter(bucket, key);
       });
+    }
+    case "moveVersion": {
+      const version = parseVersionPlace(key);
+      return versions.replace(bucket, version.key, version.id, tree.temps.path(temp ?? ""));
     }
     case "dropVersion": {
       const version = parseVersionPlace(key);

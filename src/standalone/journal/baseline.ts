@@ -1,6 +1,7 @@
 /**
  * Decides between a journal entry that is applied late and a file that another program may have
- * written since the request. Entries are late under load, after a failure, and after a crash.
+ * written since the request. In a served folder, such an entry was never acknowledged, so it
+ * replaces only the exact file that it found. Other entries are ordered by the file's times.
  */
 
 import { type FileStat, isUnreadable } from "../../base/disk/files.ts";
@@ -11,7 +12,8 @@ import { isSameOrShifted } from "../catalog/file_evidence.ts";
 import type { FileTree, FoundFile } from "../files/file_tree.ts";
 import { keyToPath } from "../files/key_path.ts";
 import { RESTORED } from "../files/temp_files.ts";
-import type { Baseline, FileState, JournaledFiles, JournalEntry } from "./journal_entry.ts";
+import type { JournaledFiles, JournalEntry } from "./journal_entry.ts";
+import { DiskStalled } from "../../base/disk/disk_channel.ts";
 
 /** The times of a file lag behind the clock by up to one tick of the kernel. */
 const TICK_MS = 20;
@@ -32,28 +34,18 @@ export interface Conflict {
 /** The order of a file's content relative to a request. */
 type Order = "earlier" | "later" | "unknown";
 
-/** Returns the baseline in a served folder. Never throws, because it runs in a group commit. */
-export function findBaseline(
-  { tree, files }: JournaledFiles,
-  target: KeyAddress,
-  previous?: JournalEntry,
-): Baseline | undefined {
+/** Describes the key's file. Throws only DiskStalled, which a group commit survives. */
+export function findBaseline(tree: FileTree, { bucket, key }: KeyAddress): string {
   try {
-    const found = tree.findFile(target.bucket, target.key);
-    const stat = found === undefined || isLink(tree, target, found) ? undefined : found.stat;
-    const pending = previous?.action === "write"
-      ? { size: previous.size, mtimeMs: previous.mtime }
-      : previous?.temp === undefined
-      ? undefined
-      : files.stat(tree.temps.path(previous.temp));
-    return {
-      timeMs: Date.now(),
-      file: stat && { size: stat.size, mtimeMs: stat.mtimeMs, ctimeMs: stat.ctimeMs },
-      pending: pending && { size: pending.size, mtimeMs: pending.mtimeMs },
-    };
-  } catch {
-    return undefined; // Materializing the entry reports the error.
+    return baselineOf(tree.findFile(bucket, key)?.stat);
+  } catch (error) {
+    if (error instanceof DiskStalled) throw error; // The present file would pass for a later edit.
+    return baselineOf(undefined); // Materializing the entry reports the error.
   }
+}
+
+function baselineOf(stat: FileStat | undefined): string {
+  return JSON.stringify(stat ? [stat.size, stat.mtimeMs, stat.ctimeMs] : []);
 }
 
 /** Returns undefined if the entry can be applied without destroying another program's work. */
@@ -66,32 +58,15 @@ export function findConflict(
   const { baseline, acknowledgedMs } = entry;
   if (acknowledgedMs === undefined || isLink(parts.tree, entry, found)) return undefined;
   const order = baseline
-    ? orderByBaseline(entry, baseline, found.stat)
+    ? (baseline === baselineOf(found.stat) ? "earlier" : "later")
     : entry.isReplayed
     ? orderByTimes(entry, parts, found.stat)
     : orderByResponse(acknowledgedMs, found.stat);
   if (order === "earlier") return undefined;
   const content = compareContent(entry, parts, found, findBody);
   if (content === "own") return undefined;
-  return { found, winner: order === "later" && content === "other" ? "file" : "entry" };
-}
-
-function orderByBaseline(entry: JournalEntry, baseline: Baseline, stat: FileStat): Order {
-  const { timeMs, file, pending } = baseline;
-  const { size, mtimeMs, ctimeMs = 0 } = stat;
-  if (isSameState(stat, pending) && ctimeMs <= timeMs + TRANSACTION_MS) return "earlier";
-  // A chmod looks like an edit that keeps the size and the mtime.
-  if (isSameState(stat, file)) return stat.ctimeMs === file?.ctimeMs ? "earlier" : "unknown";
-  if (entry.isReplayed || entry.written !== undefined) {
-    // A power cut can bring back the file of any earlier upload that had not settled.
-    if (!isSince(mtimeMs, timeMs) && !isSince(ctimeMs, timeMs)) {
-      return ctimeMs + CTIME_LAG_MS <= timeMs ? "earlier" : "unknown";
-    }
-    // The previous entry's file may be torn, or the file system may have refused its mtime.
-    if (pending !== undefined && size <= pending.size) return "unknown";
-  }
-  // A touch of the old file looks like an edit that keeps the size.
-  return size === file?.size && entry.action !== "remove" ? "unknown" : "later";
+  const isLater = baseline !== undefined || (order === "later" && content === "other");
+  return { found, winner: isLater ? "file" : "entry" };
 }
 
 /**
@@ -163,8 +138,8 @@ function compareContent(
   }
 }
 
-function isSameState(a: FileState, b: FileState | undefined): boolean {
-  return a.size === b?.size && isSameOrShifted(a.mtimeMs, b.mtimeMs);
+function isSameState(a: FileStat, b: FileStat): boolean {
+  return a.size === b.size && isSameOrShifted(a.mtimeMs, b.mtimeMs);
 }
 
 function isSince(timeMs: number, startMs: number): boolean {

@@ -10,6 +10,7 @@
  * - settled: the file would survive a power cut, and the entry is deleted.
  *
  * The remaining entries are replayed at startup. A newer entry for a key supersedes the older one.
+ * In a served folder, the response waits until the entry has settled.
  */
 
 import type { LoopRecords } from "../../base/async/run_record.ts";
@@ -25,6 +26,7 @@ import { MATERIALIZE_RETRY_MS, type WriteFaults } from "../files/write_faults.ts
 import { findBaseline } from "./baseline.ts";
 import { JournalEntries } from "./journal_entries.ts";
 import {
+  changesKeyFile,
   type JournaledFiles,
   type JournalEntry,
   journalEntry,
@@ -33,7 +35,7 @@ import {
 } from "./journal_entry.ts";
 import { JOURNAL, MATERIALIZE_SLICE_MS, Materializer } from "./materializer.ts";
 import { NewDirectories } from "./new_directories.ts";
-import { SETTLE_BATCH_MAX, SETTLE_INTERVAL_MS, Settler } from "./settler.ts";
+import { SETTLE_INTERVAL_MS, Settler } from "./settler.ts";
 import { RESTORED } from "../files/temp_files.ts";
 
 export interface JournalOptions extends JournaledFiles {
@@ -56,8 +58,6 @@ export class Journal {
    */
   readonly #planned = new Set<string>();
   #settleTimer: ReturnType<typeof setTimeout> | undefined;
-  /** The length of the settler's queue up to its last entry of a served folder. */
-  #urgentCount = 0;
   #isClosing = false;
 
   constructor(options: JournalOptions) {
@@ -113,7 +113,9 @@ export class Journal {
 
   /** Whether new writes must wait for entries to settle. */
   get isFull(): boolean {
-    return this.#materializer.isLoaded(1);
+    // The entries of a stalled disk cannot settle, so the other disks get extra room.
+    return this.#materializer.isLoaded(1) &&
+      (!this.#options.tree.disks.hasStalled || this.#materializer.isLoaded(5 / 4));
   }
 
   /** Returns the reason why entries cannot be settled, or undefined if they can. */
@@ -140,10 +142,10 @@ export class Journal {
   plan(change: CatalogChange, planned: PlannedAction): JournalEntry {
     const id = objectId(planned.bucket, planned.key);
     this.#planned.add(id);
-    const hasFile = planned.key !== "" && planned.action !== "dropVersion";
-    const baseline = hasFile && this.#options.tree.places.folders.has(planned.bucket)
-      ? findBaseline(this.#options, planned, this.findPending(planned.bucket, planned.key))
-      : undefined;
+    const baseline =
+      changesKeyFile(planned) && this.#options.tree.places.folders.has(planned.bucket)
+        ? findBaseline(this.#options.tree, planned)
+        : undefined;
     const entry = writeEntry(change, planned, baseline);
     change.onCommit(() => {
       this.#planned.delete(id);
@@ -158,7 +160,7 @@ export class Journal {
    */
   planCancellation(change: CatalogChange, bucket: string): JournalEntry[] {
     const waiting = this.#entries.list().filter((entry) =>
-      entry.bucket === bucket && entry.key !== "" && entry.action !== "dropVersion" &&
+      entry.bucket === bucket && changesKeyFile(entry) &&
       !entry.isMaterialized
     );
     return waiting.map(({ key }) => this.plan(change, { bucket, key, action: "remove" }));
@@ -169,8 +171,23 @@ export class Journal {
     this.#options.tree.temps.discardInBackground(entry.obsoleteTemps.splice(0));
     this.#materializer.schedule(entry);
     entry.acknowledgedMs = Date.now();
-    // The key's previous entry may have been materialized while the transaction was open.
-    if (!entry.isMaterialized) entry.baseline &&= findBaseline(this.#options, entry);
+  }
+
+  /** Settles an entry that has been scheduled. Throws ServiceUnavailable if that fails. */
+  async settle(entry: JournalEntry): Promise<void> {
+    const { channel } = this.#options.tree.disks.of(entry.bucket);
+    do {
+      if (channel.isBlocked) {
+        await channel.ready().finally(() => this.#settleSoon());
+        this.#materializer.materializeNow(entry);
+      }
+      if (entry.isMaterialized) await this.#settler.settleEntry(entry);
+    } while (channel.isBlocked && this.#entries.isCurrent(entry));
+    if (!this.#entries.isCurrent(entry) && !entry.isOverruled) return;
+    this.#settleSoon();
+    throw new S3Error("ServiceUnavailable", {
+      message: "The object's file could not be changed. `zs3 status` shows the details.",
+    });
   }
 
   /**
@@ -221,12 +238,7 @@ export class Journal {
   /** Materializes and settles all entries. Entries that fail remain for a later retry. */
   async flush(): Promise<void> {
     this.#materializer.materializeWaiting(Infinity);
-    await this.#settler.idle();
-    while (this.#settler.size > 0) {
-      const before = this.#settler.size;
-      await this.#settler.settleBatch();
-      if (this.#settler.size >= before) return;
-    }
+    await this.#settler.settleAll();
   }
 
   async close(): Promise<void> {
@@ -242,7 +254,7 @@ export class Journal {
    * listing scans it, and removes an unfinished file from it.
    */
   #addFolders(change: CatalogChange, { bucket, key, action }: JournalRow): void {
-    if (action === "removeBucket" || action === "dropVersion") return;
+    if (action !== "makeBucket" && !changesKeyFile({ key, action })) return;
     const { tree, files } = this.#options;
     for (const path of tree.foldersOf(bucket, key)) {
       if (action === "write" || action === "move") removeNewFile(tree, files, bucket, path);
@@ -260,7 +272,6 @@ export class Journal {
       }
       this.#newDirectories.add(change.made);
       this.#settler.add(entry, change.touched);
-      if (entry.baseline !== undefined) this.#urgentCount = this.#settler.size;
       this.#options.tree.temps.discardInBackground(change.trash);
     }
     this.#settleSoon();
@@ -276,8 +287,7 @@ export class Journal {
     await catalog.transact((change) => {
       const row = change.findObject(bucket, key);
       if (row?.mtime !== entry.mtime || change.findJournal(bucket, key)?.seq !== entry.seq) return;
-      const parts = change.findObjectParts(bucket, key) ?? null;
-      change.putObject({ ...row, mtime: stat.mtimeMs }, parts);
+      change.updateObject({ ...row, mtime: stat.mtimeMs });
     });
   }
 
@@ -297,18 +307,12 @@ export class Journal {
   /**
    * Retries failed entries, then settles if the journal is idle or has a large backlog. Syncing
    * earlier would waste work on files that are about to be replaced, and would delay commits under
-   * load. The entries of a served folder never wait, because their replay would bring back the
-   * files that the owner has removed since.
+   * load.
    */
   async #settleAgain(): Promise<void> {
     const settler = this.#settler;
     this.#materializer.retryFailed();
-    let urgentCount = this.#urgentCount;
-    this.#urgentCount = 0;
-    const isDue = (): boolean => urgentCount > 0 || this.#hasSettleBacklog() || settler.isQuiet;
-    if (urgentCount > 0) await settler.idle();
-    while (settler.size > 0 && isDue() && !this.#isClosing) {
-      urgentCount -= SETTLE_BATCH_MAX;
+    while (settler.size > 0 && (this.#hasSettleBacklog() || settler.isQuiet) && !this.#isClosing) {
       const before = settler.size;
       await settler.settleBatch();
       if (settler.failure !== undefined && settler.size >= before) break;

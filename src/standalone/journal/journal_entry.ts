@@ -1,23 +1,12 @@
 /** A journal entry and its row in the catalog. */
 
-import type { Files, FileStat } from "../../base/disk/files.ts";
+import type { Files } from "../../base/disk/files.ts";
 import type { Catalog, CatalogChange } from "../catalog/catalog.ts";
 import type { JournalAction, JournalRow } from "../../store/rows/catalog_rows.ts";
 import { objectId } from "../../store/names.ts";
 import type { FileTree } from "../files/file_tree.ts";
 import type { TreeWriter } from "../files/tree_writer.ts";
 import type { VersionFiles } from "../files/version_files.ts";
-
-export type FileState = Pick<FileStat, "size" | "mtimeMs">;
-
-/** The state of a key's file before its entry. The catalog stores it as JSON. */
-export interface Baseline {
-  readonly timeMs: number;
-  /** The file that the entry replaces or removes, if there is one. */
-  readonly file?: (FileState & { readonly ctimeMs: number | undefined }) | undefined;
-  /** The file of the key's previous entry, which can still appear until this entry commits. */
-  readonly pending?: FileState | undefined;
-}
 
 export interface JournalEntry {
   readonly seq: number;
@@ -37,10 +26,12 @@ export interface JournalEntry {
   readonly mtime: number;
   /** Whether an earlier process committed the entry. */
   readonly isReplayed: boolean;
-  /** The earlier state of the key's file, in a served folder. */
-  baseline: Baseline | undefined;
+  /** The result of `findBaseline`, in a served folder. */
+  readonly baseline: string | undefined;
   /** The time of the response, after which another program's change is the later one. */
   acknowledgedMs: number | undefined;
+  /** Whether the entry was dropped in favor of a file that appeared to be newer. */
+  isOverruled?: boolean;
   isMaterialized: boolean;
   /** The temp files of superseded entries, which are removed once this entry is durable. */
   readonly obsoleteTemps: string[];
@@ -51,15 +42,20 @@ export interface JournalEntry {
 }
 
 /** A change to the files that a transaction requests. */
-export type PlannedAction =
-  & { readonly bucket: string; readonly key: string }
-  & (
-    | { readonly action: "write"; readonly body: Uint8Array<ArrayBuffer>; readonly mtime: number }
-    | { readonly action: "move"; readonly temp: string; readonly mtime: number }
-    /** For this action, `key` is the result of `versionPlace`. */
-    | { readonly action: "dropVersion" }
-    | { readonly action: "remove" | "makeBucket" | "removeBucket" }
-  );
+export type FileAction =
+  | { readonly action: "write"; readonly body: Uint8Array<ArrayBuffer>; readonly mtime: number }
+  | { readonly action: "move"; readonly temp: string; readonly mtime: number }
+  /** For these two actions, `key` is the result of `versionPlace`. */
+  | { readonly action: "moveVersion"; readonly temp: string }
+  | { readonly action: "dropVersion" }
+  | { readonly action: "remove" | "makeBucket" | "removeBucket" };
+
+export type PlannedAction = FileAction & { readonly bucket: string; readonly key: string };
+
+/** Returns whether the action changes the file of a key's current version. */
+export function changesKeyFile({ key, action }: Pick<JournalRow, "key" | "action">): boolean {
+  return key !== "" && action !== "moveVersion" && action !== "dropVersion";
+}
 
 export function idOf({ bucket, key }: JournalEntry): string {
   return objectId(bucket, key);
@@ -69,7 +65,7 @@ export function idOf({ bucket, key }: JournalEntry): string {
 export function writeEntry(
   change: CatalogChange,
   planned: PlannedAction,
-  baseline: Baseline | undefined,
+  baseline: string | undefined,
 ): JournalEntry {
   const { bucket, key, action } = planned;
   const body = "body" in planned ? planned.body : undefined;
@@ -77,7 +73,7 @@ export function writeEntry(
   const mtime = "mtime" in planned ? planned.mtime : action === "remove" ? Date.now() : 0;
   const row = { bucket, key, action, body: body ?? null, temp: temp ?? null, mtime };
   return {
-    seq: change.putJournal({ ...row, baseline: baseline ? JSON.stringify(baseline) : null }),
+    seq: change.putJournal({ ...row, baseline: baseline ?? null }),
     bucket,
     key,
     action,
@@ -103,7 +99,8 @@ export function journalEntry(row: JournalRow): JournalEntry {
     size: row.size ?? 0,
     temp: row.temp ?? undefined,
     isReplayed: true,
-    baseline: row.baseline === null ? undefined : JSON.parse(row.baseline),
+    // Release 0.5.0 stored an object, and acknowledged its entries before they had settled.
+    baseline: row.baseline?.startsWith("[") ? row.baseline : undefined,
     acknowledgedMs: -Infinity,
     isMaterialized: false,
     obsoleteTemps: [],

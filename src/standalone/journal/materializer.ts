@@ -130,9 +130,11 @@ export class Materializer {
 
   /**
    * Returns whether to materialize the entry immediately. Changes to a bucket's directory are never
-   * deferred, because the directory must exist before its files.
+   * deferred, because the directory must exist before its files. Neither are the files of a served
+   * folder.
    */
-  #isImmediate({ action }: JournalEntry): boolean {
+  #isImmediate({ action, baseline }: JournalEntry): boolean {
+    if (baseline !== undefined) return true;
     if (action === "makeBucket" || action === "removeBucket" || this.#isClosing) return true;
     return this.#waiting.size === 1 && this.#immediateBudget.take(this.#scheduledAtMs);
   }
@@ -176,7 +178,7 @@ export class Materializer {
       return change;
     } catch (error) {
       this.#failed.push(entry);
-      if (catalog.isInPlace()) faults.noteFailure(entry.bucket, entry.key, error);
+      if (catalog.file.isInPlace()) faults.noteFailure(entry.bucket, entry.key, error);
       return undefined;
     } finally {
       entry.body = undefined;

@@ -2,6 +2,9 @@
 
 import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
 import { replaceFile } from "../../base/disk/small_files.ts";
+import type { Files } from "../../base/disk/files.ts";
+import type { Problem } from "../../base/problem.ts";
+import { count } from "../../base/quantities.ts";
 import type { Conflict } from "./baseline.ts";
 import type { JournaledFiles, JournalEntry } from "./journal_entry.ts";
 
@@ -42,6 +45,14 @@ export function saveReplacedContent(
     files.remove(unfinished);
   }
   const row = winner === "file" ? catalog.read.findObject(bucket, key) : undefined;
+  // The file may have the upload's size and time, and must not be mistaken for a damaged upload.
+  if (row !== undefined) {
+    catalog.transact((change) => {
+      const now = change.findObject(bucket, key);
+      if (now === undefined || change.findJournal(bucket, key)?.seq !== entry.seq) return;
+      change.updateObject({ ...now, ctime: -1 });
+    }).catch((error) => onFault("recording an edit", error));
+  }
   const record = row?.mtime === entry.mtime ? row : { bucket, key };
   replaceFile(files, `${path}.json`, JSON.stringify(record), { isUnsynced: true });
   onFault(
@@ -53,4 +64,15 @@ export function saveReplacedContent(
   );
   // A copy has been flushed, and a link needs only its directory.
   return [`${path}.json`, folder, root, tree.dataDir];
+}
+
+/** Reports the saved contents until the operator removes them. */
+export function listConflictProblems(files: Files, dataDir: string): Problem[] {
+  const folder = `${dataDir}/.replaced/journal`;
+  const names = new Set(files.stat(folder) && files.readDirectorySync(folder).map((it) => it.name));
+  const saved = [...names].filter((name) => names.has(`${name}.json`)).length;
+  const message = `a request and another program both changed ${count(saved, "file")}, and the ` +
+    `content that is not in use is saved in ${folder}`;
+  const remedy = "Copy back what you need, and then delete that folder";
+  return saved === 0 ? [] : [{ kind: "write-conflict", subject: "", message, remedy }];
 }

@@ -7,9 +7,11 @@ import type { JournalEntries } from "./journal_entries.ts";
 import { idOf, type JournaledFiles, type JournalEntry } from "./journal_entry.ts";
 import type { NewDirectories } from "./new_directories.ts";
 import { FSYNC_CONCURRENCY } from "../../base/disk/files.ts";
+import { sleep, systemTimers } from "../../base/async/timers.ts";
 
 export const SETTLE_BATCH_MAX = 512; // materialized files flushed per batch
 export const SETTLE_INTERVAL_MS = 1_000;
+const EMPTY_BATCH_MS = 100; // the pause of a caller that waits for a stalled disk
 
 export interface SettlerOptions
   extends Pick<JournaledFiles, "catalog" | "tree" | "files" | "onFault"> {
@@ -37,6 +39,8 @@ export class Settler {
   readonly #unsettled = new Set<string>();
   #addedAtMs = 0;
   #settling: Promise<void> | undefined;
+  /** The parts of batches that are in flight. A part outlives its batch if its disk stalls. */
+  readonly #parts = new Set<Promise<void>>();
   #failure: string | undefined;
 
   constructor(options: SettlerOptions) {
@@ -69,12 +73,31 @@ export class Settler {
 
   /** Settles the oldest entries, or joins the batch in flight. Never rejects. */
   settleBatch(): Promise<void> {
-    return this.#settling ??= this.#settle().finally(() => this.#settling = undefined);
+    return this.#settling ??= this.#settleOldest()
+      .finally(() => this.#settling = undefined);
+  }
+
+  /** Attempts every present entry, even if other callers add entries or start batches meanwhile. */
+  async settleAll(): Promise<void> {
+    let left = this.size;
+    await this.idle();
+    while (this.size > 0 || (left > 0 && this.#settling !== undefined)) {
+      const before = this.size;
+      await this.settleBatch();
+      left -= SETTLE_BATCH_MAX;
+      if (left <= 0 && this.size >= before) return;
+    }
+  }
+
+  /** Settles one entry without waiting for older ones. Never rejects. */
+  settleEntry(entry: JournalEntry): Promise<void> {
+    const materialized = this.#materialized.get(idOf(entry));
+    return materialized === undefined ? this.idle() : this.#settle([materialized]);
   }
 
   /** Resolves when no batch is in flight. */
   async idle(): Promise<void> {
-    await this.#settling;
+    await Promise.all([this.#settling, ...this.#parts]);
   }
 
   /**
@@ -98,9 +121,21 @@ export class Settler {
     await written.syncing;
   }
 
-  async #settle(): Promise<void> {
+  /** Settles the entries of each disk separately, so that a stalled disk holds up no other. */
+  async #settleOldest(): Promise<void> {
+    const diskOf = ({ entry }: Materialized) => this.#options.tree.disks.of(entry.bucket);
+    const ready = this.#materialized.values().filter((one) => !diskOf(one).channel.isStalled);
+    const batches = Map.groupBy(ready.take(SETTLE_BATCH_MAX), diskOf);
+    if (batches.size === 0) await sleep(systemTimers, EMPTY_BATCH_MS);
+    await Promise.all(Array.from(batches, ([disk, batch]) => {
+      const part = this.#settle(batch).finally(() => this.#parts.delete(part));
+      this.#parts.add(part);
+      return disk.withoutStalling(() => part);
+    }));
+  }
+
+  async #settle(batch: readonly Materialized[]): Promise<void> {
     const { catalog, entries, newDirectories, isStrict, onFault } = this.#options;
-    const batch = Array.from(this.#materialized.values().take(SETTLE_BATCH_MAX));
     for (const { entry } of batch) this.#materialized.delete(idOf(entry));
     let failed = new Map<Materialized, unknown>();
     try {
@@ -110,7 +145,7 @@ export class Settler {
       await catalog.transact((change) => {
         for (const { entry } of durable) change.deleteJournal(entry.seq);
         // The last batch ends a burst of writes.
-        if (this.size === 0) change.releaseCache();
+        if (this.size === 0 && this.#settling !== undefined) change.releaseCache();
       });
       for (const { entry } of durable) {
         this.#unsettled.delete(idOf(entry));
@@ -121,6 +156,8 @@ export class Settler {
     }
     for (const [materialized, error] of failed) {
       this.#requeue(materialized);
+      // A stalled disk reports its own state.
+      if (this.#options.tree.disks.of(materialized.entry.bucket).channel.isStalled) continue;
       if (this.#failure === undefined) onFault("syncing files to disk", error);
       this.#failure = systemReason(error);
     }

@@ -13,7 +13,6 @@ import type {
   BucketFiles,
   CopiedVersion,
   FileAttributes,
-  Folder,
 } from "../../jobs/import/import_contract.ts";
 import { storedBytesOf } from "../../store/etag_hash.ts";
 import type { Body, KeyAddress, ObjectInfo, VersionAddress } from "../../store/object_store.ts";
@@ -26,7 +25,9 @@ import { BUCKET_TEMP } from "../files/temp_files.ts";
 import type { ServedFolder } from "../files/bucket_places.ts";
 import type { FileBlob } from "../files/file_blobs.ts";
 import { withAttributes } from "../files/restored_blob.ts";
-import { makeFolders } from "../files/restored_folders.ts";
+import { restoreAccess } from "../../base/disk/file_access.ts";
+import type { FolderEntry, Omission } from "../../store/folder_tree.ts";
+import { restoreEntries } from "../files/restored_folders.ts";
 import { TreeWriter } from "../files/tree_writer.ts";
 
 /**
@@ -34,6 +35,11 @@ import { TreeWriter } from "../files/tree_writer.ts";
  * is renamed, so a file that has not arrived yet is never taken for a deletion.
  */
 const REFILLING = "%refilling";
+
+export interface LackingVersion extends VersionAddress {
+  readonly modifiedMs: number;
+  readonly isCurrent: boolean;
+}
 
 export class DiskRecovery implements BucketFiles<FileBlob> {
   readonly #context: FileStoreContext;
@@ -46,22 +52,25 @@ export class DiskRecovery implements BucketFiles<FileBlob> {
     return this.#context.tree.places.folders.get(bucket);
   }
 
-  withAttributes(blob: FileBlob, target: KeyAddress, file: FileAttributes): Promise<FileBlob> {
-    return withAttributes(this.#context, blob, target, file);
+  withAttributes(
+    blob: FileBlob,
+    target: KeyAddress,
+    file: FileAttributes,
+    onUnset?: (reason: string) => void,
+  ): Promise<FileBlob> {
+    return withAttributes(this.#context, blob, target, file, onUnset);
   }
 
-  async makeFolders(bucket: string, folders: readonly Folder[]): Promise<void> {
+  async makeFolders(bucket: string, entries: readonly FolderEntry[]): Promise<Omission[]> {
     const { files, journal, tree } = this.#context;
-    if (folders.length === 0 || tree.places.isReadOnly(bucket)) return;
+    if (entries.length === 0) return [];
     await journal.flush(); // The directory of a new bucket may still be pending.
     const root = tree.bucketPath(bucket);
     // A new disk is open to all users, and the lost folder's mode may have protected every file.
-    const wanted = folders.find(({ prefix }) => prefix === "")?.mode;
-    const found = files.findAccess(root)?.mode;
-    if (wanted !== undefined && found !== undefined && this.#isBlank(root)) {
-      ifOwner(() => files.setMode(root, wanted & 0o3777 | 0o700));
-    }
-    await makeFolders(files, root, folders);
+    const top = entries.filter((it) => "prefix" in it).find(({ prefix }) => prefix === "");
+    const reason = top && this.#isBlank(root) && restoreAccess(files, root, top);
+    const omissions = await restoreEntries(files, root, entries);
+    return reason ? [{ key: "", outcome: "notVerified", reason }, ...omissions] : omissions;
   }
 
   /**
@@ -105,27 +114,36 @@ export class DiskRecovery implements BucketFiles<FileBlob> {
 
   /** Returns a function that writes the version's file, if the catalog expects those bytes. */
   findWriter(
+    { bucket, key, versionId: id = NULL_VERSION }: VersionAddress,
     info: ObjectInfo,
-    mode: number | undefined,
-  ): ((body: Body) => Promise<void>) | undefined {
+    file?: FileAttributes,
+  ): ((body: Body) => Promise<string | undefined>) | undefined {
     const { read } = this.#context.catalog;
-    const { bucket, key } = info;
     const current = read.findObject(bucket, key);
-    const id = versionIdOf(info);
     const isCurrent = current !== undefined && (current.version ?? NULL_VERSION) === id;
     const row = isCurrent ? current : read.findVersion(bucket, key, id);
     const { etag, size } = storedBytesOf(info);
     if (row?.etag !== etag || row.size !== size) return undefined;
-    return (body) => this.#writeFile(row, mode, body);
+    return (body) => this.#writeFile(row, file, body);
   }
 
   /** Yields the versions that have a row but no file. */
-  *listLacking(bucket: string): Generator<VersionAddress> {
+  *listLacking(bucket: string): Generator<LackingVersion> {
     for (const row of this.#listRows(bucket)) {
       if (row.meta === null || this.#hasFile(row)) continue;
       const id = "id" in row ? (row.is_null ? null : row.id) : row.version;
-      yield { bucket, key: row.key, versionId: id ?? NULL_VERSION };
+      yield {
+        bucket,
+        key: row.key,
+        versionId: id ?? NULL_VERSION,
+        modifiedMs: row.modified,
+        isCurrent: !("id" in row),
+      };
     }
+  }
+
+  isInCatalog(bucket: string, key: string): boolean {
+    return this.#context.catalog.read.findObject(bucket, key) !== undefined;
   }
 
   /** Puts the bucket back into service. */
@@ -192,7 +210,11 @@ export class DiskRecovery implements BucketFiles<FileBlob> {
     return found?.stat.size === row.size;
   }
 
-  async #writeFile(row: ObjectRow | VersionRow, mode: number | undefined, body: Body) {
+  async #writeFile(
+    row: ObjectRow | VersionRow,
+    access: FileAttributes | undefined,
+    body: Body,
+  ): Promise<string | undefined> {
     const { files, tree, temps, versions } = this.#context;
     const { bucket, key } = row;
     const name = temps.newName(bucket);
@@ -207,12 +229,11 @@ export class DiskRecovery implements BucketFiles<FileBlob> {
       if (place !== undefined) files.rename(temp, place.name);
       const moved = place ? undefined : new TreeWriter(tree, files).move(bucket, key, temp);
       const path = place?.name ?? moved?.file;
-      if (path && mode !== undefined && files.findAccess(path) !== undefined) {
-        ifOwner(() => files.setMode(path, mode & 0o777));
-      }
+      const unset = path && access && restoreAccess(files, path, access);
       for (const folder of new Set(place?.changed ?? moved?.touched)) {
         await tree.folderSyncs.sync(folder);
       }
+      return unset;
     } catch (error) {
       await temps.discard([name]);
       throw error;

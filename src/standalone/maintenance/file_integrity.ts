@@ -11,7 +11,7 @@ import type { FileHasher } from "./file_hasher.ts";
 import { StoreCheck } from "./store_check.ts";
 
 export function fileIntegrity(
-  { catalog, tree, files, damaged, waker }: FileStoreContext,
+  { catalog, tree, files, damaged }: FileStoreContext,
   hasher: FileHasher,
   reconciler: FileReconciler,
 ): Integrity<FileBlob> {
@@ -24,7 +24,7 @@ export function fileIntegrity(
     repair: undefined,
     hasher,
     isScrub: true,
-    wake: (bucket: string) => waker.forWrite(bucket) ?? waker.forListing(bucket, ""),
+    wake: (bucket: string) => tree.disks.wake(bucket) ?? tree.disks.prefetchFolder(bucket, ""),
   };
   return {
     damaged,

@@ -5,7 +5,7 @@
  */
 
 import type { FileStoreContext } from "../files/file_store_context.ts";
-import { ignoreUnreadable, unlessUnreadable } from "../../base/disk/files.ts";
+import { ignoreUnreadable, unlessUnavailable } from "../../base/disk/files.ts";
 import { hashFile } from "../files/file_hash.ts";
 import { findContentHash } from "../../store/etag_hash.ts";
 import type { ObjectRow } from "../../store/rows/catalog_rows.ts";
@@ -32,12 +32,11 @@ export async function hasLostTimes(
   for (const { name } of read.listBuckets()) {
     // The times in a served folder belong to its owner.
     if (tree.places.folders.has(name)) continue;
-    const all = { from: "", isFromIncluded: true, before: undefined };
-    for (const row of read.scanObjects(name, all, FILES_MAX - others.length)) {
+    for (const row of read.firstObjects(name, FILES_MAX - others.length)) {
       // The file may still belong to the previous version.
       if (read.findJournal(name, row.key) !== undefined) continue;
       // An unreadable file must not prevent the server from starting.
-      const found = unlessUnreadable(() => tree.findFile(name, row.key));
+      const found = unlessUnavailable(() => tree.findFile(name, row.key));
       if (found === undefined) continue;
       if (isSameOrShifted(row.mtime, found.stat.mtimeMs)) return false;
       if (found.stat.size === row.size) others.push({ row, path: found.path });

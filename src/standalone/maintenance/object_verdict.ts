@@ -53,7 +53,7 @@ export function verifyVersion(context: VerdictContext, row: VersionRow): Promise
   const expected = info && findContentHash(info);
   const partSizes = filePartSizes(read.findVersionParts(bucket, key, id), meta ?? "");
   return orUnreadable(async () => {
-    const found = versions.findExpected(bucket, key, id);
+    const found = versions.findExpected(read, row);
     if (found === undefined) return GONE;
     const { path, stat } = found;
     if (stat.size !== size) {

@@ -31,12 +31,7 @@ import { FSYNC_CONCURRENCY } from "../../base/disk/files.ts";
 import type { FileTree, FoundFile } from "../files/file_tree.ts";
 import { type TreeChange, TreeWriter } from "../files/tree_writer.ts";
 import { directoryToPrefix } from "../files/key_path.ts";
-import {
-  listNonBuckets,
-  type SkippedEntry,
-  unreadableEntry,
-  walkBucket,
-} from "../files/tree_walk.ts";
+import { listNonBuckets, type SkippedEntry, walkBucket } from "../files/tree_walk.ts";
 import { objectId, SYSTEM_BUCKET } from "../../store/names.ts";
 import { isSameSnapshot, type ObjectSnapshot, takeSnapshot } from "../catalog/object_snapshot.ts";
 import { describesFile, filePartSizes, objectInfo } from "../../store/rows/object_row.ts";
@@ -134,14 +129,11 @@ export class StoreBackup {
     }
     await this.#takeUploads();
     database.exec("COMMIT");
-    await this.#syncFolders();
+    await eachLimited([...this.#folders], FSYNC_CONCURRENCY, (path) => files.sync(path));
     const { linked, copied } = placing;
-    const counts = {
-      buckets: buckets.filter((name) => name !== SYSTEM_BUCKET).length,
-      objects: this.#objects,
-      bytes: this.#bytes,
-    };
-    return { kind: "files", ...counts, linked, copied };
+    const count = buckets.filter((name) => name !== SYSTEM_BUCKET).length;
+    const totals = { buckets: count, objects: this.#objects, bytes: this.#bytes };
+    return { kind: "files", ...totals, linked, copied };
   }
 
   /** Throws StartError if the source is unrelated to the earlier backup, as after a lost disk. */
@@ -229,15 +221,9 @@ export class StoreBackup {
 
   async #reportUnrecordedVersions(bucket: string): Promise<void> {
     const { source: { view }, watch } = this.#options;
-    const onUnreadable = (path: string, error: unknown) =>
-      this.#reportSkipped(unreadableEntry({ bucket: "" }, path, error));
-    const found = listUnrecordedVersions(
-      view,
-      this.#sourceVersions,
-      bucket,
-      onUnreadable,
-      () => watch.pace(0),
-    );
+    const onSkipped = (entry: SkippedEntry): void => this.#reportSkipped(entry);
+    const pace = (): Promise<void> => watch.pace(0);
+    const found = listUnrecordedVersions(view, this.#sourceVersions, bucket, onSkipped, pace);
     for await (const { key, id } of found) {
       watch.problem(
         `${bucket}/${key} (version ${id})`,
@@ -332,12 +318,17 @@ export class StoreBackup {
     for (const row of versions) {
       const { bucket, key, id } = row;
       const parts = source.view.read.findVersionParts(bucket, key, id) ?? null;
+      // An earlier round may have copied bytes that `zs3 rekey` has replaced since.
+      if (this.#write.findVersionAt(bucket, key, id)?.etag !== row.etag) {
+        const stale = this.#targetVersions.find(bucket, key, id);
+        if (stale !== undefined) this.#options.files.remove(stale.path);
+      }
       if (row.meta !== null && this.#targetVersions.find(bucket, key, id) === undefined) {
         const { name, changed } = this.#targetVersions.makePlace(bucket, key, id);
         for (const path of changed) this.#folders.add(path);
         try {
           const found = this.#findPreviousVersion(row) ??
-            readSource(() => this.#sourceVersions.findExpected(bucket, key, id));
+            readSource(() => this.#sourceVersions.findExpected(source.view.read, row));
           if (found === undefined) {
             // A version's file is created before its row and removed after it.
             if (source.view.read.findVersionAt(bucket, key, id) === undefined) return false;
@@ -395,8 +386,11 @@ export class StoreBackup {
       return { row, parts, temp, size: row.size };
     }
     if (found === undefined) {
-      if (!isSame() || entry !== undefined) return outcomeWithoutFile(snapshot);
-      return row === undefined ? "absent" : "gone";
+      if (row === undefined && entry?.action === "remove") return "absent";
+      if (!isSame() || entry !== undefined) return "retry";
+      if (row === undefined) return "absent";
+      if (source.tree.findBucket(bucket)) return "gone";
+      throw new StartError(`the directory of the bucket ${bucket} disappeared: mount it again`);
     }
     const { path, stat } = found;
     const match = await this.#compare(snapshot, found);
@@ -522,19 +516,16 @@ export class StoreBackup {
       // The upload was completed or aborted. Its object was either copied already or is newer than
       // the backup.
       if (upload === undefined) return;
+      const temps = new Set(parts.map((part) => part.temp));
       const placed: string[] = [];
-      for (const temp of new Set(parts.map((part) => part.temp))) {
-        const mtimeMs = files.stat(tree.temps.path(temp))?.mtimeMs ?? 0;
+      for (const temp of temps) {
+        const [from, to] = [tree.temps.path(temp), target.tree.temps.path(temp)];
+        const mtimeMs = readSource(() => files.stat(from))?.mtimeMs ?? 0;
         target.tree.temps.makeFolder(temp);
-        const isThere = await placing.placeCopy(
-          tree.temps.path(temp),
-          target.tree.temps.path(temp),
-          mtimeMs,
-        );
-        if (!isThere) break;
+        if (!await placing.placeCopy(from, to, mtimeMs)) break;
         placed.push(temp);
       }
-      if (placed.length === new Set(parts.map((part) => part.temp)).size) {
+      if (placed.length === temps.size) {
         this.#write.uploads.put(upload);
         for (const part of parts) this.#write.uploads.putPart(part);
         return;
@@ -554,21 +545,4 @@ export class StoreBackup {
     for (const path of change.touched) this.#folders.add(path);
     if (change.trash.length > 0) void this.#options.target.tree.temps.discard(change.trash);
   }
-
-  async #syncFolders(): Promise<void> {
-    const { files } = this.#options;
-    await eachLimited(
-      [...this.#folders],
-      FSYNC_CONCURRENCY,
-      (path) => files.sync(path),
-    );
-  }
-}
-
-/**
- * Decides the outcome for a key whose file is missing: "absent" if the key has no row and the
- * journal is removing its file, and otherwise "retry".
- */
-function outcomeWithoutFile({ row, entry }: Snapshot): Outcome {
-  return row === undefined && entry?.action === "remove" ? "absent" : "retry";
 }

@@ -5,7 +5,7 @@
  * require exclusive use of the data directory.
  */
 
-import { yieldToEventLoop } from "../../base/async/concurrency.ts";
+import { sleep, systemTimers } from "../../base/async/timers.ts";
 import { isUnreadable } from "../../base/disk/files.ts";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -88,6 +88,7 @@ type Stage = "rows" | "files" | "done";
 const DAMAGE: readonly Verdict["kind"][] = ["damaged", "unreadable"];
 
 const FIRST_HASH = "its file was added by hand, and had no hash before this pass";
+const DISK_GONE = "the directory of its bucket disappeared during the check";
 
 const RETRIES_MAX = 20;
 const RETRY_DELAY_MS = 50;
@@ -125,7 +126,7 @@ export class StoreCheck {
         for (const upload of read.uploads.listOfBucket(bucket)) await this.#checkUpload(upload);
         await this.#countUnrecorded(bucket);
         await this.#checkVersionFiles(bucket);
-        if (bucket !== SYSTEM_BUCKET) this.#counts.buckets++;
+        if (await this.#isThere(bucket) && bucket !== SYSTEM_BUCKET) this.#counts.buckets++;
       }
       this.#passed(bucket, "done");
     }
@@ -170,8 +171,8 @@ export class StoreCheck {
   }
 
   /**
-   * Checks a noncurrent version. Its file never changes, so a fault needs no second check unless
-   * the version was deleted concurrently.
+   * Checks a noncurrent version. A fault needs no second check unless the version was deleted or
+   * encrypted again concurrently.
    */
   async #checkVersion(row: VersionRow): Promise<void> {
     const { read, repair, hasher } = this.#store;
@@ -179,7 +180,8 @@ export class StoreCheck {
     const subject = `${bucket}/${key} (version ${id})`;
     const info = noncurrentInfo(row);
     const verdict = await verifyVersion(this.#contextOf(subject), row);
-    if (info === undefined || read.findVersionAt(bucket, key, id) === undefined) return;
+    const now = read.findVersionAt(bucket, key, id);
+    if (info === undefined || now === undefined || (row.etag ?? now.etag) !== now.etag) return;
     this.#count(row, verdict);
     const { kind, path = "" } = verdict;
     if (kind === "verified") return await this.#noteIntact(subject, info);
@@ -190,6 +192,7 @@ export class StoreCheck {
         (pace) => hasher?.hashVersion(row, path, pace),
       );
     }
+    if (!this.#store.tree.findBucket(bucket)) return this.#noteUnverified(subject, DISK_GONE);
     if (kind === "missing") await repair?.forgetVersion(row);
     this.#report(subject, { ...verdict, kind }, kind === "missing", info);
   }
@@ -213,21 +216,15 @@ export class StoreCheck {
 
   async #checkVersionFiles(bucket: string): Promise<void> {
     const { repair, isScrub } = this.#store;
-    const onUnreadable = (path: string, error: unknown) =>
-      this.#reportSkipped(unreadableEntry({ bucket: "" }, path, error));
-    const unrecorded = listUnrecordedVersions(
-      this.#store,
-      this.#versions,
-      bucket,
-      onUnreadable,
-      () => this.#rest(),
-    );
+    const onSkipped = (entry: SkippedEntry): void => this.#reportSkipped(entry);
+    const pace = (): Promise<void> => this.#rest();
+    const unrecorded = listUnrecordedVersions(this.#store, this.#versions, bucket, onSkipped, pace);
     for await (const { key, id } of unrecorded) {
       const subject = `${bucket}/${key} (version ${id})`;
       try {
         await repair?.adoptVersion(bucket, key, id);
       } catch (error) {
-        onUnreadable(subject, error);
+        onSkipped(unreadableEntry({ bucket: "" }, subject, error));
         continue;
       }
       const what = "its file exists but is not in the catalog";
@@ -250,7 +247,7 @@ export class StoreCheck {
       if (this.#store.tree.findBucket(bucket) !== undefined) return true;
       if (row === undefined) return false;
       if (isAgain) break;
-      await pause();
+      await sleep(systemTimers, RETRY_DELAY_MS);
     }
     const what = "its directory is missing, so its objects were not checked";
     if (this.#store.isScrub) {
@@ -275,6 +272,7 @@ export class StoreCheck {
       await this.#noteUnhashed(subject, info, (pace) => hasher?.hashCurrent(bucket, key, pace));
     } else if (isScrub && !DAMAGE.includes(kind)) this.#noteUnverified(subject, verdict.what);
     else if (!isSettled) this.#noteUnverified(subject, "it kept changing during the check");
+    else if (!this.#store.tree.findBucket(bucket)) this.#noteUnverified(subject, DISK_GONE);
     else await this.#repairAndReport(row, info, { ...verdict, kind });
   }
 
@@ -299,7 +297,7 @@ export class StoreCheck {
           last.verdict.kind === verdict.kind && last.verdict.hash === verdict.hash);
       if (isSettled || round >= RETRIES_MAX) return { row, verdict, isSettled };
       last = { snapshot, verdict };
-      await pause();
+      await sleep(systemTimers, RETRY_DELAY_MS);
     }
   }
 
@@ -373,12 +371,8 @@ export class StoreCheck {
       ? await this.#verify(bucket, key)
       : undefined;
     if (after?.verdict.kind === "damaged") {
-      return await this.#repairAndReport(
-        after.row,
-        info,
-        { ...after.verdict, kind: "damaged" },
-        true,
-      );
+      const damage = { ...after.verdict, kind: after.verdict.kind };
+      return await this.#repairAndReport(after.row, info, damage, true);
     }
     const isRepaired = kind === "damaged"
       ? path !== undefined && await repair?.accept(row, path) === true
@@ -447,9 +441,4 @@ export class StoreCheck {
 /** Returns whether only the modification time of the file is wrong. */
 function isIntact({ kind, hash }: Verdict): boolean {
   return kind === "touched" && hash !== undefined;
-}
-
-async function pause(): Promise<void> {
-  await yieldToEventLoop();
-  await new Promise((resolve) => setTimeout(resolve, RETRY_DELAY_MS));
 }

@@ -13,15 +13,12 @@ import type { FileReconciler } from "../catalog/file_reconciler.ts";
 import { hashFile } from "../files/file_hash.ts";
 import type { StoreRepair } from "./store_check.ts";
 
-export interface StoreRepairOptions {
-  readonly context: Pick<FileStoreContext, "catalog" | "files" | "versions">;
-  readonly reconciler: FileReconciler;
-  readonly store: Pick<ObjectStore, "findBucket" | "list">;
-  readonly acceptsDamaged: boolean;
-}
-
-export function createStoreRepair(options: StoreRepairOptions): StoreRepair {
-  const { context: { catalog, files, versions }, reconciler, store, acceptsDamaged } = options;
+export function createStoreRepair(
+  { catalog, files, versions }: FileStoreContext,
+  reconciler: FileReconciler,
+  store: Pick<ObjectStore, "findBucket" | "list">,
+  { acceptsDamaged }: { readonly acceptsDamaged: boolean },
+): StoreRepair {
   return {
     refresh: (bucket, key) => reconciler.refresh(bucket, key),
     retime: (row, path) => files.setMtime(path, row.mtime),

@@ -10,6 +10,7 @@ import { type CatalogSession, RESCAN_BATCH } from "../catalog/catalog_session.ts
 import type { FileStoreContext } from "../files/file_store_context.ts";
 import { type Aged, StaleWhileRevalidate } from "../../base/async/stale_while_revalidate.ts";
 import { forEachBatch, TimeSlice } from "../../base/async/concurrency.ts";
+import { unlessUnavailable } from "../../base/disk/files.ts";
 
 export interface Survey {
   /** The totals by bucket name. */
@@ -75,13 +76,18 @@ export class StoreSurvey {
   }
 
   async #countTemp(): Promise<Pick<Survey, "tempFiles" | "tempBytes">> {
-    const { files, temps, waker } = this.#context;
+    const { files, temps, tree } = this.#context;
     const sizes: number[] = [];
     for (const bucket of temps.listOwners()) {
       let count = this.#tempCounts.get(bucket);
-      if (count === undefined || bucket === undefined || waker.mayLook(bucket, count.ms)) {
+      if (count === undefined || bucket === undefined || tree.disks.mayLook(bucket, count.ms)) {
         const [ms, names] = [performance.now(), await temps.list([bucket])];
-        count = { ms, sizes: names.map((name) => files.stat(temps.path(name))?.size ?? 0) };
+        count = {
+          ms,
+          sizes: names.map((name) =>
+            unlessUnavailable(() => files.stat(temps.path(name)))?.size ?? 0
+          ),
+        };
         this.#tempCounts.set(bucket, count);
       }
       for (const size of count.sizes) sizes.push(size);

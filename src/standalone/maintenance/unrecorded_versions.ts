@@ -4,6 +4,7 @@
 
 import { describesFile } from "../../store/rows/object_row.ts";
 import type { CatalogView } from "../catalog/catalog_view.ts";
+import { type SkippedEntry, unreadableEntry } from "../files/tree_walk.ts";
 import { type VersionFiles, versionPlace } from "../files/version_files.ts";
 
 const RECHECK_DELAY_MS = 50;
@@ -12,7 +13,7 @@ export async function* listUnrecordedVersions(
   view: Pick<CatalogView, "read" | "inSnapshot">,
   versions: VersionFiles,
   bucket: string,
-  onUnreadable: (path: string, error: unknown) => void,
+  onSkipped: (entry: SkippedEntry) => void,
   pace: () => Promise<void>,
 ): AsyncGenerator<{ readonly key: string; readonly id: string }> {
   const { read } = view;
@@ -26,6 +27,8 @@ export async function* listUnrecordedVersions(
         read.findVersionAt(bucket, key, id) !== undefined ||
         read.findJournal(bucket, versionPlace(key, id)) !== undefined;
     });
+  const onUnreadable = (path: string, error: unknown): void =>
+    onSkipped(unreadableEntry({ bucket: "" }, path, error));
   for await (const { key, id } of versions.list(bucket, onUnreadable)) {
     await pace();
     if (isRecorded(key, id)) continue;

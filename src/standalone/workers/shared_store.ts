@@ -4,13 +4,11 @@
 
 import { systemClock, systemRandom } from "../../base/async/clock.ts";
 import { Md5Thread } from "../../base/hashes/md5_thread.ts";
-import type { FileStoreContext } from "../files/file_store_context.ts";
+import { completeContext, type FileStoreContext } from "../files/file_store_context.ts";
 import { FileTree } from "../files/file_tree.ts";
 import type { Journal } from "../journal/journal.ts";
 import { MADE_FOLDERS } from "../journal/new_directories.ts";
 import { journalEntry } from "../journal/journal_entry.ts";
-import { PartFiles } from "../files/part_files.ts";
-import { TreeWriter } from "../files/tree_writer.ts";
 import { VersionFiles } from "../files/version_files.ts";
 import { WriteFaults } from "../files/write_faults.ts";
 import { catalogPath } from "../../base/disk/data_dir.ts";
@@ -18,16 +16,11 @@ import type { DiskNames } from "../../base/disk/disk_names.ts";
 import { DiskReserve } from "../../base/disk/disk_reserve.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import { Outages } from "../../base/disk/outages.ts";
-import { BucketFolders } from "../catalog/bucket_folders.ts";
 import { Catalog } from "../catalog/catalog.ts";
 import { ChangedKeys } from "../catalog/changed_keys.ts";
 import { DamagedObjects } from "../../store/damaged_objects.ts";
 import { objectId } from "../../store/names.ts";
 import { needMainThread, onlyListed } from "../../base/main_thread_needed.ts";
-import { DirectoryProbe } from "../../base/disk/directory_probe.ts";
-import { FolderWatches } from "../catalog/folder_watches.ts";
-import { CacheRoom } from "../files/cache_room.ts";
-import { DiskWaker } from "../files/disk_waker.ts";
 
 /** The information that a worker needs to read the store concurrently with the main thread. */
 export interface SharedStore {
@@ -82,32 +75,21 @@ export function openSharedContext(shared: SharedStore): FileStoreContext {
   const common = { files, clock: systemClock, objectClock: systemClock, random: systemRandom };
   const sampleKeys = (bucket: string): string[] => catalog.read.sampleKeys(bucket);
   const tree = new FileTree({ ...common, dataDir, diskNames, isShared: true, sampleKeys });
-  const faults = new WriteFaults(tree, new Outages({}));
-  const versions = new VersionFiles(tree, files, true);
-  const writer = new TreeWriter(tree, files);
-  const { temps } = tree;
-  const watches = new FolderWatches(tree, catalog);
-  const parts = { catalog, tree, temps, writer, files, versions, faults, watches };
-  const onFault = needMainThread;
-  const journal = viewJournal(catalog, new ChangedKeys(moving));
-  const reserve = new DiskReserve(files, dataDir);
+  tree.disks.assumeSeparate([...tree.places.folders.keys(), ...catalog.read.listMounted()]);
   const outages = new Outages({});
-  const folders = new BucketFolders({ ...parts, journal, reserve, outages, isWorker: true });
-  const partFiles = new PartFiles(catalog, temps);
-  return {
+  return completeContext({
     ...common,
-    ...parts,
-    journal,
-    folders,
-    partFiles,
-    reserve,
-    room: new CacheRoom({ tree, journal, folders, reserve, onFault }),
+    catalog,
+    tree,
+    outages,
+    faults: new WriteFaults(tree, outages),
+    versions: new VersionFiles(tree, files, true),
+    journal: viewJournal(catalog, new ChangedKeys(moving)),
+    reserve: new DiskReserve(files, dataDir),
     md5Thread: new Md5Thread(),
-    waker: new DiskWaker(tree),
-    probe: new DirectoryProbe(files, dataDir, ".tmp"),
     damaged: new DamagedObjects(dataDir, { memory: shared.damaged }),
     verifiesReads: shared.verifiesReads,
     isStrict,
-    onFault,
-  };
+    onFault: needMainThread,
+  });
 }

@@ -25,7 +25,7 @@ import { partTarget, type StoreWriter } from "./store_writer.ts";
 export function openWorkerStore(shared: SharedStore, writer: StoreWriter): api.ObjectStore {
   const context = openSharedContext(shared);
   const buckets = new FileBuckets(context);
-  const index = new FileIndex({ context, buckets, lock: new DisposableStack() });
+  const index = new FileIndex(context, buckets);
   const fileBlobs = new FileBlobs(context, buckets);
   const blobs = onlyListed<Blobs<FileBlob>>({
     requireSound(info) {

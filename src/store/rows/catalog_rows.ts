@@ -50,12 +50,13 @@ export interface VersionRow extends Omit<ObjectRow, "meta" | "version"> {
 
 /**
  * A pending file operation. The body of a "write" is in the journal entry, and the body of a "move"
- * is in the file `.tmp/<temp>`. The other actions have no body.
+ * or "moveVersion" is in the file `.tmp/<temp>`. The other actions have no body.
  */
 export type JournalAction =
   | "write"
   | "move"
   | "remove"
+  | "moveVersion"
   | "dropVersion"
   | "makeBucket"
   | "removeBucket";
@@ -67,7 +68,7 @@ export interface JournalRow extends KeyAddress {
   readonly size: number | null;
   readonly temp: string | null;
   readonly mtime: number;
-  /** The JSON of a `Baseline`, or null outside served folders and before 0.5.0. */
+  /** The state of the replaced file as JSON, or null outside served folders and before 0.5.0. */
   readonly baseline: string | null;
 }
 

@@ -12,36 +12,24 @@ import type { FileStat } from "../../base/disk/files.ts";
 import { encryptedSize } from "../encryption/chunk_format.ts";
 import { findTypeOfKey } from "../media_type.ts";
 import type { Version } from "../model.ts";
-import type {
-  BucketInfo,
-  BucketSettings,
-  Checksum,
-  KeyAddress,
-  ObjectInfo,
-  ObjectLock,
-  ObjectMeta,
-  ObjectPart,
-  PartInfo,
-  Tags,
-  UploadInfo,
-} from "../object_store.ts";
+import type * as api from "../object_store.ts";
 import type { BytesInfo, Encryption } from "../encryption/encryption.ts";
 import { NULL_VERSION } from "../version_id.ts";
 
 /** The stored form of ObjectMeta, which has short field names and omits empty values. */
 interface StoredMeta {
   readonly e?: Encryption;
-  readonly h?: ObjectMeta["headers"];
-  readonly u?: ObjectMeta["user"];
-  readonly t?: Tags;
+  readonly h?: api.ObjectMeta["headers"];
+  readonly u?: api.ObjectMeta["user"];
+  readonly t?: api.Tags;
   readonly a?: string;
   readonly o?: string;
-  readonly l?: ObjectLock;
+  readonly l?: api.ObjectLock;
   readonly x?: string;
-  readonly c?: Checksum;
+  readonly c?: api.Checksum;
 }
 
-export function encodeMeta(meta: ObjectMeta): string {
+export function encodeMeta(meta: api.ObjectMeta): string {
   return JSON.stringify({
     e: meta.encryption,
     h: unlessEmpty(meta.headers),
@@ -74,17 +62,17 @@ function findPlainBytes(encodedMeta: string): BytesInfo | undefined {
 const CHECKSUM_START = '"c":{';
 
 /** A one-entry cache. Consecutive rows often have the same metadata apart from the checksum. */
-let lastDecoded: { readonly text: string; readonly meta: ObjectMeta } | undefined;
+let lastDecoded: { readonly text: string; readonly meta: api.ObjectMeta } | undefined;
 
-export function decodeMeta(text: string): ObjectMeta {
+export function decodeMeta(text: string): api.ObjectMeta {
   const at = text.lastIndexOf(CHECKSUM_START);
   if (at < 0) return decodeShared(text);
   const meta = decodeShared(at === 1 ? "{}" : `${text.slice(0, at - 1)}}`);
-  const checksum: Checksum = JSON.parse(text.slice(at + CHECKSUM_START.length - 1, -1));
+  const checksum: api.Checksum = JSON.parse(text.slice(at + CHECKSUM_START.length - 1, -1));
   return { ...meta, checksum };
 }
 
-function decodeShared(text: string): ObjectMeta {
+function decodeShared(text: string): api.ObjectMeta {
   if (lastDecoded?.text !== text) {
     const stored: Omit<StoredMeta, "c"> = JSON.parse(text);
     const { h = {}, u = {}, t = {}, a = "private", o, l, e, x } = stored;
@@ -101,7 +89,7 @@ function decodeShared(text: string): ObjectMeta {
 }
 
 /** Returns the default metadata for a file added by hand, with a type guessed from its name. */
-export function guessedMeta(key: string): ObjectMeta {
+export function guessedMeta(key: string): api.ObjectMeta {
   return {
     headers: { "content-type": findTypeOfKey(key) },
     user: {},
@@ -139,7 +127,7 @@ export function wasWritten({ ctime }: Pick<ObjectRow, "ctime">): boolean {
 }
 
 /** An ObjectInfo that decodes `meta` lazily. Spreading it omits `meta`, which is a getter. */
-class RowInfo implements ObjectInfo {
+class RowInfo implements api.ObjectInfo {
   readonly bucket: string;
   readonly key: string;
   readonly size: number;
@@ -148,7 +136,7 @@ class RowInfo implements ObjectInfo {
   readonly partCount: number | undefined;
   readonly versionId: string | undefined;
   readonly #encodedMeta: string;
-  #meta: ObjectMeta | undefined;
+  #meta: api.ObjectMeta | undefined;
 
   constructor(
     row: Omit<ObjectRow, "meta" | "version">,
@@ -166,12 +154,12 @@ class RowInfo implements ObjectInfo {
     this.#encodedMeta = encodedMeta;
   }
 
-  get meta(): ObjectMeta {
+  get meta(): api.ObjectMeta {
     return this.#meta ??= decodeMeta(this.#encodedMeta);
   }
 }
 
-export function objectInfo(row: ObjectRow, versioning: BucketRow["versioning"]): ObjectInfo {
+export function objectInfo(row: ObjectRow, versioning: BucketRow["versioning"]): api.ObjectInfo {
   const versionId = versioning === null ? undefined : row.version ?? NULL_VERSION;
   return new RowInfo(row, row.meta, versionId);
 }
@@ -187,7 +175,7 @@ export function versionOf(row: VersionRow): Version {
 }
 
 export function markerRow(
-  { bucket, key }: KeyAddress,
+  { bucket, key }: api.KeyAddress,
   id: string,
   isNull: boolean,
   modified: number,
@@ -197,7 +185,7 @@ export function markerRow(
 }
 
 /** Converts an object to a row. `mtime` is the modification time of its file. */
-export function objectRow(info: ObjectInfo, mtime: number): ObjectRow {
+export function objectRow(info: api.ObjectInfo, mtime: number): ObjectRow {
   const { bucket, key, modifiedMs, partCount, meta, versionId } = info;
   const { size, etag } = meta.encryption?.bytes?.stored ?? info;
   return {
@@ -214,7 +202,7 @@ export function objectRow(info: ObjectInfo, mtime: number): ObjectRow {
 }
 
 /** An object in a listing, with the size and mtime needed to check that its file is unchanged. */
-export class ListedObject implements ObjectInfo {
+export class ListedObject implements api.ObjectInfo {
   readonly bucket: string;
   readonly key: string;
   readonly size: number;
@@ -248,7 +236,7 @@ export class ListedObject implements ObjectInfo {
     this.#encodedMeta = meta;
   }
 
-  get meta(): ObjectMeta {
+  get meta(): api.ObjectMeta {
     return decodeMeta(this.#encodedMeta);
   }
 
@@ -267,15 +255,15 @@ export class ListedObject implements ObjectInfo {
  * The parsed settings of cached bucket rows. Every request reads them, some once for each of 1,000
  * keys, and parsing 1,000 lifecycle rules takes 5 ms.
  */
-const parsedSettings = new WeakMap<BucketRow, BucketSettings>();
+const parsedSettings = new WeakMap<BucketRow, api.BucketSettings>();
 
-export function settingsOf(row: BucketRow): BucketSettings | undefined {
+export function settingsOf(row: BucketRow): api.BucketSettings | undefined {
   const text = row.settings;
   if (text === null) return undefined;
   return parsedSettings.getOrInsertComputed(row, () => JSON.parse(text));
 }
 
-export function bucketInfo(row: BucketRow): BucketInfo {
+export function bucketInfo(row: BucketRow): api.BucketInfo {
   const settings = settingsOf(row);
   return {
     name: row.name,
@@ -291,7 +279,7 @@ export function bucketInfo(row: BucketRow): BucketInfo {
   };
 }
 
-export function bucketRow(info: BucketInfo): BucketRow {
+export function bucketRow(info: api.BucketInfo): BucketRow {
   return {
     name: info.name,
     created: info.createdMs,
@@ -309,7 +297,7 @@ export function bucketRow(info: BucketInfo): BucketRow {
 /** The stored form of an object's parts, in ascending order. */
 type StoredParts = readonly (readonly [number: number, size: number, checksum?: string])[];
 
-export function encodeParts(parts: readonly ObjectPart[]): string {
+export function encodeParts(parts: readonly api.ObjectPart[]): string {
   return JSON.stringify(
     parts.map(({ number, size, checksum }) =>
       checksum === undefined ? [number, size] : [number, size, checksum]
@@ -324,14 +312,14 @@ export function filePartSizes(parts: string | undefined, meta: string): number[]
   return meta.startsWith(ENCRYPTION_START) ? sizes.map(encryptedSize) : sizes;
 }
 
-export function decodeParts(text: string): ObjectPart[] {
+export function decodeParts(text: string): api.ObjectPart[] {
   const parts: StoredParts = JSON.parse(text);
   return parts.map(([number, size, checksum]) =>
     checksum === undefined ? { number, size } : { number, size, checksum }
   );
 }
 
-export function uploadRow(upload: UploadInfo): UploadRow {
+export function uploadRow(upload: api.UploadInfo): UploadRow {
   return {
     id: upload.uploadId,
     bucket: upload.bucket,
@@ -343,7 +331,7 @@ export function uploadRow(upload: UploadInfo): UploadRow {
   };
 }
 
-export function uploadInfo(row: UploadRow): UploadInfo {
+export function uploadInfo(row: UploadRow): api.UploadInfo {
   return {
     uploadId: row.id,
     bucket: row.bucket,
@@ -355,7 +343,7 @@ export function uploadInfo(row: UploadRow): UploadInfo {
   };
 }
 
-export function partInfo(row: PartRow): PartInfo {
+export function partInfo(row: PartRow): api.PartInfo {
   const part = { number: row.number, size: row.size, etag: row.etag, modifiedMs: row.modified };
   if (row.checksum === null) return part;
   const { size = row.size, stored, ...checksum } = JSON.parse(row.checksum);
@@ -372,7 +360,7 @@ export function partInfo(row: PartRow): PartInfo {
  * size of an encrypted part is stored here too.
  */
 export function encodePartMeta(
-  { size, checksum, stored }: Pick<PartInfo, "size" | "checksum" | "stored">,
+  { size, checksum, stored }: Pick<api.PartInfo, "size" | "checksum" | "stored">,
 ): string | null {
   if (stored !== undefined) return JSON.stringify({ ...checksum, size, stored });
   return checksum === undefined ? null : JSON.stringify(checksum);

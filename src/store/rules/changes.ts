@@ -11,32 +11,20 @@ import { newEntries, type QueueEntry } from "./replication_queue.ts";
 import { isRepeatedCompletion } from "./multipart.ts";
 import { changedLock, lockOfNew, requireUnlocked } from "./object_lock.ts";
 import { ownerOfNew } from "./object_owner.ts";
-import type {
-  BucketInfo,
-  BucketInit,
-  BucketPatch,
-  CompleteRequest,
-  Deletion,
-  KeyAddress,
-  ObjectInfo,
-  ObjectMeta,
-  ObjectPatch,
-  VersionAddress,
-  WriteCondition,
-} from "../object_store.ts";
+import type * as api from "../object_store.ts";
 import { NULL_VERSION, versionIdOf } from "../version_id.ts";
 import { isExcludedFromVersioning } from "./versioning_exclusions.ts";
 
 /** A new object before it is assigned a time and a version id. */
 export type Draft<Blob> = Omit<NewObject<Blob>, "kind" | "info"> & {
-  readonly info: Omit<ObjectInfo, "modifiedMs" | "versionId">;
+  readonly info: Omit<api.ObjectInfo, "modifiedMs" | "versionId">;
 };
 
 /** Returns the rule for PutObject and CopyObject. */
 export function putObject<Blob>(
   draft: Draft<Blob>,
-  condition: WriteCondition | undefined,
-): Rule<Blob, ObjectInfo> {
+  condition: api.WriteCondition | undefined,
+): Rule<Blob, api.ObjectInfo> {
   return (state, stamp) => {
     if (condition !== undefined) checkCondition(objectOf(state.newest), condition);
     const modifiedMs = stamp.timeMs;
@@ -50,8 +38,8 @@ export function putObject<Blob>(
 /** Returns the rule for CompleteMultipartUpload. A retry after success returns the same object. */
 export function completeUpload<Blob>(
   draft: Draft<Blob>,
-  request: CompleteRequest,
-): Rule<Blob, ObjectInfo> {
+  request: api.CompleteRequest,
+): Rule<Blob, api.ObjectInfo> {
   const put = putObject(draft, request.condition);
   return (state, stamp) => {
     const completed = findRepeated(state.upload, request);
@@ -65,8 +53,8 @@ export function completeUpload<Blob>(
 /** Returns the resulting object if the upload was already completed with the same parts. */
 export function findRepeated(
   upload: KeyState["upload"],
-  request: CompleteRequest,
-): ObjectInfo | undefined {
+  request: api.CompleteRequest,
+): api.ObjectInfo | undefined {
   const isRepeated = upload?.kind === "completed" &&
     isRepeatedCompletion(request, upload.object.etag);
   return isRepeated ? upload.object : undefined;
@@ -78,10 +66,10 @@ export function findRepeated(
  * the copy must become a new version.
  */
 export function replaceMetadata<Blob>(
-  source: ObjectInfo,
-  meta: ObjectMeta,
-  condition: WriteCondition | undefined,
-): Rule<Blob, ObjectInfo | "moved"> {
+  source: api.ObjectInfo,
+  meta: api.ObjectMeta,
+  condition: api.WriteCondition | undefined,
+): Rule<Blob, api.ObjectInfo | "moved"> {
   return (state, stamp) => {
     const newest = objectOf(state.newest);
     if (condition !== undefined) checkCondition(newest, condition);
@@ -99,9 +87,9 @@ export function replaceMetadata<Blob>(
  * only if it has other versions to hide.
  */
 export function deleteObject<Blob>(
-  { bucket, key }: KeyAddress,
-  condition: WriteCondition | undefined,
-): Rule<Blob, Deletion> {
+  { bucket, key }: api.KeyAddress,
+  condition: api.WriteCondition | undefined,
+): Rule<Blob, api.Deletion> {
   return (state, stamp) => {
     if (condition !== undefined) checkCondition(objectOf(state.newest), condition);
     if (condition?.ifCurrent !== undefined && !isVersion(state.newest, condition.ifCurrent)) {
@@ -125,8 +113,8 @@ export function deleteObject<Blob>(
 /** Returns the rule for DeleteObject with a version id, which permanently removes that version. */
 export function deleteVersion<Blob>(
   versionId: string,
-  condition: WriteCondition | undefined,
-): Rule<Blob, Deletion> {
+  condition: api.WriteCondition | undefined,
+): Rule<Blob, api.Deletion> {
   return ({ bucket, newest, named }, { timeMs }) => {
     if (condition !== undefined) checkCondition(objectOf(named), condition);
     const mayBypass = condition?.mayBypassGovernance ?? false;
@@ -151,9 +139,9 @@ export function deleteVersion<Blob>(
 
 /** Returns the rule that changes a version's tags, ACL or lock. Its id and time stay the same. */
 export function updateObject<Blob>(
-  target: VersionAddress,
-  patch: ObjectPatch,
-): Rule<Blob, ObjectInfo> {
+  target: api.VersionAddress,
+  patch: api.ObjectPatch,
+): Rule<Blob, api.ObjectInfo> {
   return ({ bucket, newest, named }, { timeMs }) => {
     const info = requireObject(target.versionId === undefined ? newest : named, target);
     const { lock: old, ...meta } = info.meta;
@@ -168,7 +156,7 @@ export function updateObject<Blob>(
 /** Returns the version's object. Throws NoSuchKey, NoSuchVersion or MethodNotAllowed. */
 export function requireObject<V extends Version>(
   version: V | undefined,
-  target: VersionAddress,
+  target: api.VersionAddress,
 ): Extract<V, { kind: "object" }>["info"] {
   if (version?.kind === "object") return version.info;
   throw notFoundError(version, target);
@@ -180,7 +168,7 @@ export function requireObject<V extends Version>(
  */
 export function notFoundError(
   marker: Version | undefined,
-  { key, versionId }: VersionAddress,
+  { key, versionId }: api.VersionAddress,
 ): S3Error {
   const details = { Key: key };
   if (marker === undefined) {
@@ -202,7 +190,7 @@ export function notFoundError(
  * that is a delete marker, so that no noncurrent version reappears. A removal deletes no copy.
  */
 export function externalChange(
-  bucket: BucketInfo,
+  bucket: api.BucketInfo,
   key: string,
   stamp: Stamp,
   size: number | undefined,
@@ -220,8 +208,8 @@ export function externalChange(
  */
 export function createBucket(
   name: string,
-  init: BucketInit,
-): (bucket: BucketInfo | undefined, nowMs: number) => BucketInfo {
+  init: api.BucketInit,
+): (bucket: api.BucketInfo | undefined, nowMs: number) => api.BucketInfo {
   return (bucket, nowMs) => {
     if (bucket !== undefined) {
       if (bucket.isMissing !== true || bucket.owner !== init.owner) {
@@ -235,7 +223,9 @@ export function createBucket(
   };
 }
 
-export function updateBucket(patch: BucketPatch): (bucket: BucketInfo | undefined) => BucketInfo {
+export function updateBucket(
+  patch: api.BucketPatch,
+): (bucket: api.BucketInfo | undefined) => api.BucketInfo {
   return (bucket) => {
     if (bucket === undefined) throw new S3Error("NoSuchBucket");
     const { acl = bucket.acl, policy, cors, tags, versioning = bucket.versioning } = patch;
@@ -268,9 +258,9 @@ export function updateBucket(patch: BucketPatch): (bucket: BucketInfo | undefine
 }
 
 function patchedSettings(
-  old: BucketInfo["settings"],
-  patch: BucketPatch["settings"],
-): BucketInfo["settings"] {
+  old: api.BucketInfo["settings"],
+  patch: api.BucketPatch["settings"],
+): api.BucketInfo["settings"] {
   if (patch === undefined) return old;
   const entries = Object.entries({ ...old, ...patch }).filter(([, value]) => value !== null);
   return entries.length === 0 ? undefined : Object.fromEntries(entries);
@@ -281,7 +271,11 @@ function patched<T>(old: T | undefined, value: T | null | undefined): T | undefi
 }
 
 /** Applies the bucket's default retention and ownership setting to a new object's metadata. */
-function metaOfNew(requested: ObjectMeta, bucket: BucketInfo, nowMs: number): ObjectMeta {
+function metaOfNew(
+  requested: api.ObjectMeta,
+  bucket: api.BucketInfo,
+  nowMs: number,
+): api.ObjectMeta {
   const lock = lockOfNew(requested.lock, bucket, nowMs);
   if (lock === undefined && requested.owner === undefined) return requested;
   const { owner: _, ...meta } = requested;
@@ -290,7 +284,7 @@ function metaOfNew(requested: ObjectMeta, bucket: BucketInfo, nowMs: number): Ob
 }
 
 /** Returns the id for a new version, or undefined in an unversioned bucket. */
-function idOfNewVersion(bucket: BucketInfo, key: string, stamp: Stamp): string | undefined {
+function idOfNewVersion(bucket: api.BucketInfo, key: string, stamp: Stamp): string | undefined {
   if (bucket.versioning === undefined) return undefined;
   const isNull = bucket.versioning === "Suspended" || isExcludedFromVersioning(bucket, key);
   return isNull ? NULL_VERSION : stamp.versionId;
@@ -305,28 +299,28 @@ function hasVersions(state: KeyState): boolean {
 /** Compares the time too, because every write while versioning is off has the same id. */
 function isVersion(
   version: Version | undefined,
-  expected: Pick<ObjectInfo, "versionId" | "modifiedMs">,
+  expected: Pick<api.ObjectInfo, "versionId" | "modifiedMs">,
 ): boolean {
   return version?.info.modifiedMs === expected.modifiedMs &&
     versionIdOf(version.info) === versionIdOf(expected);
 }
 
 /** Returns the version's object, or undefined for a delete marker. */
-function objectOf(version: Version | undefined): ObjectInfo | undefined {
+function objectOf(version: Version | undefined): api.ObjectInfo | undefined {
   return version?.kind === "object" ? version.info : undefined;
 }
 
-function isSameObject(a: ObjectInfo, b: ObjectInfo): boolean {
+function isSameObject(a: api.ObjectInfo, b: api.ObjectInfo): boolean {
   return a.versionId === b.versionId && a.etag === b.etag && a.modifiedMs === b.modifiedMs &&
     a.size === b.size;
 }
 
 /** Copies the fields one by one, because spreading `info` would omit its getters. */
 export function withMeta(
-  info: ObjectInfo,
-  meta: ObjectMeta,
+  info: api.ObjectInfo,
+  meta: api.ObjectMeta,
   modifiedMs: number = info.modifiedMs,
-): ObjectInfo {
+): api.ObjectInfo {
   const { bucket, key, size, etag, partCount, versionId } = info;
   return { bucket, key, size, etag, modifiedMs, meta, partCount, versionId };
 }

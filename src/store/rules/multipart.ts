@@ -17,19 +17,6 @@ import type {
   UploadInfo,
 } from "../object_store.ts";
 
-/** The object that a completion produces if its write condition holds. */
-export interface CompletionPlan {
-  /** The stored parts to join, in order. */
-  readonly parts: readonly PartInfo[];
-  /** The total size of the parts. */
-  readonly size: number;
-  /** The multipart ETag, `md5(md5s)-N`. */
-  readonly etag: string;
-  readonly checksum: Checksum | undefined;
-  /** The parts as `findParts` will return them. */
-  readonly objectParts: readonly ObjectPart[];
-}
-
 /** The format of the ids from `newUploadId`. Any other string cannot name an upload. */
 export const UPLOAD_ID = /^[0-9A-Za-z_-]{1,64}$/;
 
@@ -54,8 +41,8 @@ export function isRepeatedCompletion(request: CompleteRequest, etag: string): bo
 }
 
 /**
- * Validates the client's part list against the stored parts. The caller checks the write condition
- * at commit. Throws:
+ * Validates the client's part list against the stored parts, and describes the resulting object.
+ * The caller checks the write condition at commit. Throws:
  * - InvalidRequest for a wrong checksum type or size, or a missing part checksum.
  * - InvalidPart for a part that is missing or has another ETag or checksum.
  * - EntityTooSmall if a part other than the last is below 5 MiB.
@@ -65,7 +52,7 @@ export function planCompletion(
   upload: Pick<UploadInfo, "checksum">,
   findPart: (number: number) => PartInfo | undefined,
   request: CompleteRequest,
-): CompletionPlan {
+) {
   checkType(upload.checksum, request.checksumType);
   const parts = request.parts.map((named) => {
     const part = matchPart(named, findPart(named.number));
@@ -81,10 +68,12 @@ export function planCompletion(
   const checksum = wholeChecksum(kind, objectParts);
   checkClaim(request.checksum, checksum, upload.checksum);
   return {
+    /** The stored parts to join, in order. */
     parts,
     size,
     etag: multipartEtag(parts.map((part) => part.etag)),
     checksum,
+    /** The parts as `findParts` will return them. */
     objectParts,
   };
 }

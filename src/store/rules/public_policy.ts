@@ -3,8 +3,8 @@
 /** The kinds of access that `mc anonymous set` grants. "public" combines the other two. */
 export type AnonymousAccess = "download" | "upload" | "public";
 
-const READS = { bucket: ["s3:ListBucket"], objects: ["s3:GetObject"] };
-const WRITES = {
+export const READS = { bucket: ["s3:ListBucket"], objects: ["s3:GetObject"] };
+export const WRITES = {
   bucket: ["s3:ListBucketMultipartUploads"],
   objects: [
     "s3:AbortMultipartUpload",

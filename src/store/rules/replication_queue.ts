@@ -3,23 +3,18 @@
  * change. An entry only marks its key as dirty: the job always copies the key's current state.
  */
 
-import type { Change, EventQueue, KeyState, NewEvent, Rule } from "../model.ts";
+import { KiB } from "../../base/limits.ts";
+import type { Change, EventQueue, KeyState, NewEvent, Rule, Version } from "../model.ts";
 import type { BucketSettings, Cause, ObjectInfo } from "../object_store.ts";
-import { versionIdOf } from "../version_id.ts";
-import {
-  findRule,
-  holdsVersions,
-  needsEveryDeletion,
-  type ReplicationTarget,
-  targetsOf,
-} from "./replication_targets.ts";
+import { NULL_VERSION, versionIdOf } from "../version_id.ts";
+import { findRule, holdsVersions, needsEveryDeletion, targetsOf } from "./replication_targets.ts";
 
 /**
  * - `write`: a request stored a new object.
  * - `found`: another program added or changed the object's file.
  * - `update`: the metadata changed, or a noncurrent version became current.
- * - `delete`: a request removed the current object. A file that disappears is never a deletion.
- * - `missing`: the file disappeared. Only the past of a copy records that.
+ * - `delete`: a request removed the current object, or any version if `needsEveryDeletion`.
+ * - `missing`: the file disappeared. Only a copy that keeps a past follows that.
  */
 export type ChangeKind = "write" | "found" | "update" | "delete" | "missing";
 
@@ -37,7 +32,15 @@ export interface QueueEntry {
   readonly unseenMs?: number | undefined;
   /** The time of a new object, if it differs from `timeMs`. */
   readonly writtenMs?: number | undefined;
+  /** The version that a deletion removed, or the marker that it added. It defaults to "null". */
+  readonly versionId?: string | undefined;
 }
+
+/** Names a removed version. A removal by hand is queued with the version's time, not its id. */
+export type VersionRemoval = { readonly versionId: string } | { readonly modifiedMs: number };
+
+/** Above this size, a copy reuses the content of a moved file instead of receiving it again. */
+export const REUSED_BYTES_MIN = 64 * KiB;
 
 const QUEUE_PREFIX = "replication:";
 
@@ -76,14 +79,12 @@ export function withReplication<Blob, Answer>(
       : undefined;
     const writtenMs = change.add?.kind === "object" ? change.add.info.modifiedMs : undefined;
     const entry = { kind: kind ?? "update", timeMs: stamp.timeMs, size, replacedMs, writtenMs };
-    const entries = newEntries(
-      settings,
-      key,
-      entry,
+    const versionId = change.add?.kind === "marker" ? change.add.info.versionId : change.remove;
+    const entries = newEntries(settings, key, { ...entry, versionId }, {
       mayPromote,
-      kind === undefined,
-      change.remove !== undefined,
-    );
+      isNoncurrent: kind === undefined,
+      removesVersion: change.remove !== undefined,
+    });
     if (entries.length === 0) return decision;
     return { answer, change: { ...change, events: change.events?.concat(entries) ?? entries } };
   };
@@ -96,10 +97,8 @@ export function withReplication<Blob, Answer>(
 export function newEntries(
   settings: BucketSettings | undefined,
   key: string,
-  { kind, timeMs, size, replacedMs, unseenMs, writtenMs }: QueueEntry,
-  mayPromote = false,
-  isNoncurrent = false,
-  removesVersion = false,
+  { kind, timeMs, size, replacedMs, unseenMs, writtenMs, versionId }: QueueEntry,
+  { mayPromote = false, isNoncurrent = false, removesVersion = false } = {},
 ): NewEvent[] {
   const events: NewEvent[] = [];
   for (const target of targetsOf(settings)) {
@@ -111,31 +110,38 @@ export function newEntries(
     const own = removesVersion && needsEveryDeletion(target) ? "delete" : kind;
     const queued = own === "delete" && mayPromote && !takesDeletions ? "update" : own;
     if (queued === "delete" ? !takesDeletions : target.isOverflowed) continue;
-    const times = hasHistory ? [replacedMs, unseenMs, writtenMs === timeMs ? "" : writtenMs] : [];
+    const details = [replacedMs, unseenMs, writtenMs === timeMs ? "" : writtenMs, versionId];
     // An undefined element becomes an empty field.
-    const text = [queued, timeMs, size, ...times].join(" ").trimEnd();
+    const text = [queued, timeMs, size, ...hasHistory ? details : []].join(" ").trimEnd();
     events.push({ target: QUEUE_PREFIX + target.id, text });
   }
   return events;
 }
 
-/**
- * Returns the kind that stands for two changes of a key. A write ends a deletion, except in a
- * mirror, where the deletion may concern another version.
- */
-export function mergeKinds(
-  target: ReplicationTarget,
-  earlier: ChangeKind,
-  later: ChangeKind,
-): ChangeKind {
-  if (earlier === "missing" || later === "missing") return later === "missing" ? earlier : later;
-  return later === "update" || (earlier === "delete" && needsEveryDeletion(target))
-    ? earlier
-    : later;
+/** Returns the kind that stands for two changes of a key. A write ends a deletion. */
+export function mergeKinds(earlier: ChangeKind, later: ChangeKind): ChangeKind {
+  return earlier !== "missing" && (later === "missing" || later === "update") ? earlier : later;
+}
+
+export function removalsOf(entries: readonly QueueEntry[]): VersionRemoval[] {
+  return entries.flatMap<VersionRemoval>(({ kind, replacedMs, versionId = NULL_VERSION }) => {
+    if (kind === "delete") return { versionId };
+    return kind === "write" || replacedMs === undefined ? [] : { modifiedMs: replacedMs };
+  });
+}
+
+/** Returns a test for whether one of the removals names a version. */
+export function matchRemovals(
+  removals: readonly VersionRemoval[],
+  includesByHand: boolean,
+): (version: Version) => boolean {
+  const names = new Set(removals.map((it) => "versionId" in it ? it.versionId : it.modifiedMs));
+  return ({ info }) =>
+    names.has(versionIdOf(info)) || (includesByHand && names.has(info.modifiedMs));
 }
 
 export function parseEntry({ text }: NewEvent): QueueEntry {
-  const [kind, time, size, replaced, unseen, written] = text.split(" ");
+  const [kind, time, size, replaced, unseen, written, versionId] = text.split(" ");
   return {
     kind: kind as ChangeKind,
     timeMs: Number(time),
@@ -143,6 +149,7 @@ export function parseEntry({ text }: NewEvent): QueueEntry {
     ...(replaced && { replacedMs: Number(replaced) }),
     ...(unseen && { unseenMs: Number(unseen) }),
     ...(written && { writtenMs: Number(written) }),
+    ...(versionId && { versionId }),
   };
 }
 

@@ -19,6 +19,8 @@ export interface ReplicationTarget {
    * S3, and for targets of releases up to 0.4.0, which also record no modes or empty folders.
    */
   readonly keepMs?: number | undefined;
+  /** Whether removed objects and buckets expire with the past. Targets of 0.5.0 keep them. */
+  readonly expiresRemovals?: boolean | undefined;
   /** The credentials, as encrypted by a `CredentialCipher`. */
   readonly sealed: string;
   /** The results of the round trip when the target was added, by the name of the capability. */
@@ -45,7 +47,7 @@ export interface ReplicationTarget {
 /** The fields that the targets of buckets, the server-wide targets and their reports all have. */
 export type TargetSummary = Pick<
   ReplicationTarget,
-  "id" | "url" | "region" | "bytesPerSecond" | "keepMs" | "isDeclared"
+  "id" | "url" | "region" | "bytesPerSecond" | "keepMs" | "expiresRemovals" | "isDeclared"
 >;
 
 export interface ReplicationRule {
@@ -107,7 +109,8 @@ export function holdsVersions(target: Pick<ReplicationTarget, "url" | "serverTar
 
 /** Returns whether the target deletes a version only on a queue entry of the kind "delete". */
 export function needsEveryDeletion(target: ReplicationTarget): boolean {
-  return isDirectory(target);
+  const deletes = isDirectory(target) || copiesDeletions(target) || target.expiresRemovals;
+  return holdsVersions(target) && deletes === true;
 }
 
 export function copiesDeletions({ rules }: ReplicationTarget): boolean {

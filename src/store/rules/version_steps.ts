@@ -40,6 +40,8 @@ export type VersionStep<Blob, Entry> =
   | { readonly kind: "addMarker"; readonly marker: DeleteMarker; readonly place: string }
   /** Deletes an entry from the history. */
   | { readonly kind: "drop"; readonly entry: Entry }
+  /** Replaces the object of a history entry, which keeps its place. */
+  | { readonly kind: "replace"; readonly object: NewObject<Blob>; readonly entry: Entry }
   /** Replaces the metadata of a history entry, or of the object in the slot. */
   | { readonly kind: "update"; readonly info: ObjectInfo; readonly entry: Entry | undefined };
 
@@ -49,11 +51,11 @@ export type VersionStep<Blob, Entry> =
  */
 export function planVersionSteps<Blob, Entry>(
   chain: VersionChain<Entry>,
-  { add, update, remove }: Change<Blob>,
+  { add, update, content, remove }: Change<Blob>,
   stamp: Stamp,
 ): VersionStep<Blob, Entry>[] {
   if (add !== undefined) return planAdd(chain, add, stamp);
-  if (update !== undefined) return planUpdate(chain, update);
+  if (update !== undefined) return planUpdate(chain, update, content);
   return remove === undefined ? [] : planRemove(chain, remove);
 }
 
@@ -84,16 +86,20 @@ function placeOfNullMarker(
   return placeOfNull({ modified: modifiedMs, etag: null }, last);
 }
 
-function planUpdate<Entry>(
+function planUpdate<Blob, Entry>(
   chain: VersionChain<Entry>,
   info: ObjectInfo,
-): VersionStep<never, Entry>[] {
+  content: Change<Blob>["content"],
+): VersionStep<Blob, Entry>[] {
   const id = versionIdOf(info);
   if (!chain.isVersioned || (chain.hasObject && chain.currentId === id)) {
+    if (content !== undefined) throw new TypeError("only `add` replaces the current version");
     return [{ kind: "update", info, entry: undefined }];
   }
   const [entry] = chain.findEntries(id);
-  return entry === undefined ? [] : [{ kind: "update", info, entry }];
+  if (entry === undefined) return [];
+  if (content === undefined) return [{ kind: "update", info, entry }];
+  return [{ kind: "replace", object: { ...content, kind: "object", info }, entry }];
 }
 
 function planRemove<Entry>(chain: VersionChain<Entry>, id: string): VersionStep<never, Entry>[] {

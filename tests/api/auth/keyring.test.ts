@@ -1,10 +1,13 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
+import { createKeyring, type KeyPair } from "../../../src/api/auth/keyring.ts";
 import {
-  createKeyring,
-  type KeyPair,
+  deriveSigningKey,
   SIGNING_KEYS_CACHED_MAX,
-} from "../../../src/api/auth/keyring.ts";
+  signingKeyOf,
+} from "../../../src/api/auth/signature.ts";
 import { EXAMPLE_PAIR } from "./support.ts";
+
+const SCOPE = { date: "20130524", region: "us-east-1", service: "s3" };
 
 Deno.test("credentials are looked up by access key", () => {
   const other: KeyPair = { accessKeyId: "other", secretKey: "s", role: "reader" };
@@ -21,13 +24,12 @@ Deno.test("the signing key matches the specification", () => {
   // The expected value was computed with openssl, following
   // https://docs.aws.amazon.com/IAM/latest/UserGuide/signature-v4-examples.html, as an HMAC chain
   // over 20151229, us-east-1, s3 and aws4_request.
-  const key = createKeyring([EXAMPLE_PAIR]).signingKey(EXAMPLE_PAIR, "20151229", "us-east-1");
+  const key = signingKeyOf(EXAMPLE_PAIR, { ...SCOPE, date: "20151229" });
   assertEquals(key.toHex(), "cbcef1ebeaefc82cce6530b9f0a9ae598846065f5c5bae0674bd5ebc4ba52d28");
 });
 
 Deno.test("the least recently used signing keys are evicted and derived again", () => {
-  const keyring = createKeyring([EXAMPLE_PAIR]);
-  const keyOf = (region: string) => keyring.signingKey(EXAMPLE_PAIR, "20130524", region);
+  const keyOf = (region: string) => signingKeyOf(EXAMPLE_PAIR, { ...SCOPE, region });
   const kept = keyOf("kept");
   const forgotten = keyOf("forgotten");
   for (let at = 0; at < SIGNING_KEYS_CACHED_MAX - 1; at++) {
@@ -41,7 +43,7 @@ Deno.test("the least recently used signing keys are evicted and derived again", 
 
 Deno.test("replacing credentials takes effect immediately and clears their signing keys", () => {
   const keyring = createKeyring([EXAMPLE_PAIR]);
-  const keyOf = (pair: KeyPair) => keyring.signingKey(pair, "20130524", "us-east-1").toHex();
+  const keyOf = (pair: KeyPair) => signingKeyOf(pair, SCOPE).toHex();
   const first = keyOf(EXAMPLE_PAIR);
   const changed: KeyPair = { ...EXAMPLE_PAIR, secretKey: "another" };
   keyring.replace([changed]);
@@ -50,7 +52,7 @@ Deno.test("replacing credentials takes effect immediately and clears their signi
   assertEquals(keyOf(EXAMPLE_PAIR), first);
   assertEquals(
     keyOf(changed),
-    createKeyring([changed]).signingKey(changed, "20130524", "us-east-1").toHex(),
+    deriveSigningKey("another", SCOPE.date, SCOPE.region).toHex(),
   );
   assert(keyOf(changed) !== first);
 });

@@ -8,12 +8,12 @@ import {
   EXAMPLE_PAIR,
   EXAMPLE_SCOPE,
   EXAMPLE_TIMESTAMP,
-  exampleWorld,
   incomingRequest,
   type RequestOptions,
   sha256Hex,
   signText,
 } from "./support.ts";
+import { deriveSigningKey } from "../../../src/api/auth/signature.ts";
 
 export const SIGNED_CHUNKS = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD";
 export const SIGNED_TRAILER = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER";
@@ -37,7 +37,7 @@ export function decoded(
 
 /** Returns the authentication of a request whose signature is the seed signature. */
 export function signedAs(contentSha256: string | undefined): Authentication {
-  const signingKey = exampleWorld().keyring.signingKey(EXAMPLE_PAIR, "20130524", "us-east-1");
+  const signingKey = deriveSigningKey(EXAMPLE_PAIR.secretKey, "20130524", "us-east-1");
   return {
     caller: { kind: "signed", accessKeyId: EXAMPLE_PAIR.accessKeyId, role: "admin" },
     signing: {

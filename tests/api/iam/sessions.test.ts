@@ -5,7 +5,12 @@ import { S3Error } from "../../../src/base/errors.ts";
 import { IdentityStore } from "../../../src/api/access/identities/identity_store.ts";
 import { openIdentityServices } from "../../../src/api/iam/identity_services.ts";
 import { createKeyring, type KeyPair } from "../../../src/api/auth/keyring.ts";
-import { EMPTY_SHA256, hmacHex, sha256Hex } from "../../../src/api/auth/signature.ts";
+import {
+  deriveSigningKey,
+  EMPTY_SHA256,
+  hmacHex,
+  sha256Hex,
+} from "../../../src/api/auth/signature.ts";
 import {
   administrator,
   allow,
@@ -85,7 +90,7 @@ Deno.test("a request may sign only the Host header, as GDAL does", async () => {
   const canonical = `GET\n/\n${query}\nhost:localhost:9000\n\nhost\n${EMPTY_SHA256}`;
   const scope = `${day}/us-east-1/sts/aws4_request`;
   const { admin } = KEY_PAIRS;
-  const key = createKeyring([admin]).signingKey(admin, day, "us-east-1", "sts");
+  const key = deriveSigningKey(admin.secretKey, day, "us-east-1", "sts");
   const text = `AWS4-HMAC-SHA256\n${timestamp}\n${scope}\n${sha256Hex(canonical)}`;
   const authorization = `AWS4-HMAC-SHA256 Credential=${admin.accessKeyId}/${scope},` +
     `SignedHeaders=host,Signature=${hmacHex(key, text)}`;

@@ -2,7 +2,7 @@
 
 import { setTimeout as delay } from "node:timers/promises";
 import { assertEquals, assertMatch, assertNotMatch } from "@std/assert";
-import { REREAD_MS } from "../../../src/api/iam/request_identity.ts";
+import { REREAD_MS } from "../../../src/api/auth/keyring.ts";
 import { IdentityStore } from "../../../src/api/access/identities/identity_store.ts";
 import { LIMITS } from "../../../src/base/limits.ts";
 import {

@@ -1,14 +1,8 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { S3Error } from "../../../src/base/errors.ts";
 import { LIMITS } from "../../../src/base/limits.ts";
-import { group, leaf, optionalLeaf, text, xmlDocument } from "../../../src/api/protocol/xml.ts";
-import {
-  allowChildren,
-  childrenNamed,
-  findChild,
-  findText,
-  parseXml,
-} from "../../../src/api/protocol/xml_reader.ts";
+import { element, text, xmlDocument } from "../../../src/api/protocol/xml.ts";
+import { parseXml } from "../../../src/api/protocol/xml_reader.ts";
 
 function parse(xml: string, root = "A") {
   return parseXml(new TextEncoder().encode(xml), root);
@@ -36,32 +30,32 @@ const AWKWARD = [
 ];
 
 Deno.test("xml: a key may contain an unescaped NUL, as the SDKs send it", () => {
-  assertEquals(findText(parse("<A><K>a\0b</K></A>"), "K"), "a\0b");
+  assertEquals(parse("<A><K>a\0b</K></A>").findText("K"), "a\0b");
 });
 
 for (const value of AWKWARD) {
   Deno.test(`xml: ${JSON.stringify(value)} round-trips`, () => {
-    const root = parse(xmlDocument("A", [leaf("K", value)]));
-    assertEquals(findText(root, "K"), value);
+    const root = parse(xmlDocument("A", { K: value }));
+    assertEquals(root.findText("K"), value);
   });
 }
 
 Deno.test("xml: an apostrophe is not escaped, because some parsers do not know &apos;", () => {
-  assertEquals<string>(leaf("K", "it's <b>"), "<K>it's &lt;b&gt;</K>");
+  assertEquals<string>(element("A", { K: "it's <b>" }), "<A><K>it's &lt;b&gt;</K></A>");
 });
 
 Deno.test("xml: characters that XML forbids are written as numeric references", () => {
-  assertEquals<string>(leaf("K", "\u0001\r\ufffe"), "<K>&#x1;&#xd;&#xfffe;</K>");
+  assertEquals<string>(element("K", text("\u0001\r\ufffe")), "<K>&#x1;&#xd;&#xfffe;</K>");
 });
 
 Deno.test("xml: fragments nest, numbers and booleans are written, and undefined is omitted", () => {
-  const piece = group("A", [
-    leaf("N", 7),
-    leaf("B", false),
-    optionalLeaf("U", undefined),
-    text("<"),
-  ]);
+  const piece = element("A", { N: 7, B: false, U: undefined }, text("<"));
   assertEquals<string>(piece, "<A><N>7</N><B>false</B>&lt;</A>");
+});
+
+Deno.test("xml: a list repeats its element, and attributes are escaped", () => {
+  const piece = element("A", { "@a": '"', L: [1, { M: "<" }, undefined], E: {}, None: [] });
+  assertEquals<string>(piece, '<A a="&quot;"><L>1</L><L><M>&lt;</M></L><E></E></A>');
 });
 
 const READ: readonly [xml: string, expected: string | undefined][] = [
@@ -86,7 +80,7 @@ const READ: readonly [xml: string, expected: string | undefined][] = [
 ];
 
 for (const [xml, expected] of READ) {
-  Deno.test(`xml: reads ${xml}`, () => assertEquals(findText(parse(xml), "K"), expected));
+  Deno.test(`xml: reads ${xml}`, () => assertEquals(parse(xml).findText("K"), expected));
 }
 
 const REFUSED: readonly [why: string, xml: string][] = [
@@ -160,12 +154,12 @@ Deno.test("xml: children are checked by name and number", () => {
   const root = parse("<A><K>1</K><K>2</K><L/><M><N/></M></A>");
   for (
     const misuse of [
-      () => findChild(root, "K"),
-      () => findText(root, "M"),
-      () => allowChildren(root, ["K", "L"]),
-      () => childrenNamed(root, "K"),
+      () => root.find("K"),
+      () => root.findText("M"),
+      () => root.allow("K", "L"),
+      () => root.allow("K").children,
     ]
   ) assertEquals(assertThrows(misuse, S3Error).code, "MalformedXML");
-  assertEquals(findChild(root, "L")?.name, "L");
-  assertEquals(childrenNamed(parse("<A><K>1</K><K>2</K></A>"), "K").map((k) => k.text), ["1", "2"]);
+  assertEquals(root.find("L")?.name, "L");
+  assertEquals(parse("<A><K>1</K><K>2</K></A>").allow("K").children.map((k) => k.text), ["1", "2"]);
 });

@@ -100,7 +100,7 @@ const HARMLESS_HEADERS = [
 /** The parser of each document, below src/api/s3. It must name every element that it accepts. */
 const PARSERS = {
   AccelerateConfiguration: "buckets/idle_settings.ts",
-  AccessControlPolicy: "acl/acl_document.ts",
+  AccessControlPolicy: "acl/acl.ts",
   BucketLoggingStatus: "access_log/logging_document.ts",
   CompleteMultipartUpload: "uploads/complete_upload.ts",
   CORSConfiguration: "buckets/cors_rules.ts",

@@ -4,10 +4,10 @@ import { openIncomingRequest } from "../../../src/base/http/incoming_request.ts"
 import { type Log, silentLog } from "../../../src/base/log.ts";
 import { slowXmlReply } from "../../../src/api/s3/slow_reply.ts";
 import type { Reply } from "../../../src/api/protocol/reply.ts";
-import { leaf, XML_DECLARATION, xmlDocument, xmlReply } from "../../../src/api/protocol/xml.ts";
+import { XML_DECLARATION, xmlDocument, xmlReply } from "../../../src/api/protocol/xml.ts";
 
 const request = openIncomingRequest(new Request("http://h/b/k?uploadId=u"), "0123456789ABCDEF");
-const document = xmlDocument("Result", [leaf("ETag", "e")]);
+const document = xmlDocument("Result", { ETag: "e" });
 const decoder = new TextDecoder();
 /** No grace period, and a heartbeat on nearly every turn of the event loop. */
 const IMMEDIATE = { graceMs: 0, beatMs: 1 };

@@ -7,3 +7,17 @@ Deno.test("free space is counted in fragments, not in units of the transfer size
   assertEquals([totalBytes, freeBytes], [4_096_000, 40_960]);
   assertEquals(toDiskSpace({ ...stat, frsize: 0 }).freeBytes, 10_485_760);
 });
+
+Deno.test("a Mac's folder in a container has blocks of 4 KiB, unlike NFS and a pool on ZFS", () => {
+  const stat = { bsize: 2 ** 20, frsize: 2 ** 20, blocks: 1000, bavail: 100, files: 1e6 };
+  const blockBytes = (type: number, ffree: number) =>
+    toDiskSpace({ ...stat, type, ffree }).totalBytes / 1000;
+  const [fuse, fakeowner, nfs] = [0x65735546, 0x6a656a63, 0x6969];
+  assertEquals([blockBytes(fuse, 4000), blockBytes(fakeowner, 4000)], [4096, 4096]);
+  assertEquals([blockBytes(nfs, 4000), blockBytes(fuse, 204_900)], [2 ** 20, 2 ** 20]);
+});
+
+Deno.test("the single inode of exFAT on macOS is no limit", () => {
+  const space = toDiskSpace({ bsize: 131_072, blocks: 1000, bavail: 900, files: 1, ffree: 0 });
+  assertEquals([space.totalFiles, space.freeFiles], [Infinity, Infinity]);
+});

@@ -5,7 +5,7 @@ import { WatchThread } from "../../../src/base/disk/watch_thread.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
 
-Deno.test("a watch reports relative paths, and a possible change after a stall", async () => {
+Deno.test("a watch reports relative paths, removals, and a possible change after a stall", async () => {
   await using temp = await TempDir.make();
   Deno.mkdirSync(`${temp.path}/ü`);
   const events = [];
@@ -14,6 +14,8 @@ Deno.test("a watch reports relative paths, and a possible change after a stall",
   await until(() => events[0]?.kind === "started", "the start");
   Deno.writeTextFileSync(`${temp.path}/ü/file`, "text");
   await until(() => events.some(({ paths }) => paths?.includes("ü/file")), "the event");
+  Deno.removeSync(`${temp.path}/ü/file`);
+  await until(() => events.some(({ how }) => how === "remove"), "the removal");
 
   assertEquals(thread.isStalled(), false);
   const now = performance.now;

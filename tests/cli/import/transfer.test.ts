@@ -1,6 +1,6 @@
 /** Tests the account of an import from a standalone data directory. */
 
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertMatch } from "@std/assert";
 import { openLocalBucket } from "../../support/local_bucket.ts";
 import { runInProcess } from "../../support/run_in_process.ts";
 import { TempDir } from "../../support/temp_dir.ts";
@@ -17,7 +17,9 @@ Deno.test("import --json names the uploads and files that it leaves out", async 
   await Deno.writeTextFile(`${from.path}/stray.txt`, "not in a bucket");
   const words = ["import", `--from=${from.path}`, `--data-dir=${to.path}`, "--json"];
   const { code, output } = await runInProcess(words);
-  const { imported, account: { items, ...counts } } = JSON.parse(output);
+  const [remark, report] = output.split("\n"); // The first line goes to standard error.
+  assertMatch(remark, /needs up to 4 bytes/);
+  const { imported, account: { items, ...counts } } = JSON.parse(report);
   assertEquals([code, imported], [1, 1]);
   assertEquals(counts, { verified: 2, notVerified: 0, leftOut: 2, failed: 0 });
   assertEquals(items.map(({ subject }) => subject), ["stray.txt", "photos/big"]);

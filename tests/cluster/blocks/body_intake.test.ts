@@ -84,11 +84,11 @@ Deno.test("intake: a body is inline below the limit, and is otherwise split into
     const bytes = bytesOf(size);
     const cut = Math.floor(size / 3);
     const body = bodyOf(bytes.subarray(0, cut), new Uint8Array(), bytes.subarray(cut));
-    const { content, digest } = await storeBody(body, size, world.options);
-    assertEquals(content.blocks.map((block) => block.size), sizes, `of ${size}`);
-    assertEquals(content.inline, sizes.length === 0 && size > 0 ? bytes : undefined);
+    const { blob, digest } = await storeBody(body, size, world.options);
+    assertEquals(blob.blocks.map((block) => block.size), sizes, `of ${size}`);
+    assertEquals(blob.inline, sizes.length === 0 && size > 0 ? bytes : undefined);
     assertEquals(digest, { md5: createHash("md5").update(bytes).digest("hex"), size });
-    for (const { hash } of content.blocks) assert(world.stored.has(hash));
+    for (const { hash } of blob.blocks) assert(world.stored.has(hash));
     assert(await world.isFree());
   }
 });
@@ -142,16 +142,16 @@ Deno.test("intake: a slow upload renews its leases before they expire", async ()
       yield bytesOf(MiB + chunk);
     }
   }
-  const { heldSince, content } = await world.loop.drive(
+  const { blob } = await world.loop.drive(
     storeBody(slow(), undefined, world.options),
   );
   assert(
-    world.loop.nowMs - heldSince < LEASE_MS,
-    `held since ${world.loop.nowMs - heldSince} ms`,
+    world.loop.nowMs - blob.heldSince < LEASE_MS,
+    `held since ${world.loop.nowMs - blob.heldSince} ms`,
   );
   assert(world.renewals.length >= 4);
   const renewed = new Set(world.renewals.at(-1));
-  assert(content.blocks.slice(0, 7).every(({ hash }) => renewed.has(hash)));
+  assert(blob.blocks.slice(0, 7).every(({ hash }) => renewed.has(hash)));
 });
 
 Deno.test("intake: an upload fails if its first blocks are lost before it ends", async () => {

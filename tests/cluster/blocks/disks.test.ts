@@ -26,6 +26,8 @@ class Node {
   sizes = { data: 1, a: 1, b: 1, c: 1 };
   /** The error that each directory gives for new files. */
   errors = {};
+  /** The code of the error that each directory gives for its free space. */
+  spaceErrors = {};
   dataDir = "data";
   blocks;
 
@@ -58,6 +60,8 @@ class Node {
         return stat && { ...stat, dev: nameOf(path).charCodeAt(0) };
       },
       space: (path) => {
+        const code = this.spaceErrors[nameOf(path)];
+        if (code) throw Object.assign(new Error(code), { code });
         const bytes = this.sizes[nameOf(path)] * GiB;
         return { totalBytes: bytes, freeBytes: bytes, totalFiles: Infinity, freeFiles: Infinity };
       },
@@ -190,6 +194,17 @@ Deno.test("an unmounted disk is an outage, and its mount point stays empty", asy
   await node.reach("online,online");
   await until(() => node.blocks.stats().blocks === 40, "the removal of second copies");
   assertEquals([...node.hashesOn("a"), ...node.hashesOn("b")].sort(), HASHES.toSorted());
+});
+
+Deno.test("a disk that has failed since its last probe fails no health check", async () => {
+  await using node = await Node.make("a", "b");
+  for (const code of ["ENOTCONN", "EIO", "ENOENT"]) {
+    node.spaceErrors = {};
+    await node.reach("online,online");
+    node.spaceErrors.a = code;
+    assertEquals([node.blocks.isFull, node.blocks.findOutage()], [false, undefined]);
+    assertEquals(node.states(), "failed,online");
+  }
 });
 
 Deno.test("swapped and foreign disks are outages, and are left unchanged", async () => {

@@ -3,7 +3,7 @@
 import { assert, assertEquals } from "@std/assert";
 import type { Kademlia } from "../../../src/cluster/dht/kademlia.ts";
 import { type SeededRandom, withSeed } from "../../support/seed.ts";
-import { idsOf, sortedByDistance, type TestNode, TestWorld } from "./support.ts";
+import { contactOf, idOf, idsOf, sortedByDistance, type TestNode, TestWorld } from "./support.ts";
 
 const MINUTE_MS = 60_000;
 
@@ -55,7 +55,6 @@ Deno.test("providers are found despite message loss and the crash of a quarter o
   withSeed(import.meta.url, async (random) => {
     const world = new TestWorld(random, { lossOneIn: 50 });
     const nodes = await world.chain(60, { k: 8 });
-    await joinAgainIfLost(world, nodes);
     const announced = announceKeys(nodes, random);
     await world.pass(5 * MINUTE_MS);
     const dead = new Set(nodes.slice(0, 15));
@@ -73,12 +72,19 @@ Deno.test("providers are found despite message loss and the crash of a quarter o
     }
   }));
 
-async function joinAgainIfLost(world: TestWorld, nodes: readonly TestNode[]): Promise<void> {
-  for (const [index, { dht }] of nodes.entries()) {
-    const others = nodes.filter((_, other) => other < index).map(({ contact }) => contact);
-    if (index > 0) await world.loop.drive(dht.join(others.slice(-2)));
-  }
-}
+Deno.test("a provider is found when every contact in the key's bucket has crashed", () =>
+  withSeed(import.meta.url, async (random) => {
+    const world = new TestWorld(random);
+    const nodes = ["0", "1", "2", "8", "9", "f"].map((id) =>
+      world.add({ k: 2 }, contactOf(idOf(id)))
+    );
+    const [asking, provider] = [nodes[0], nodes[5]];
+    for (const { dht } of nodes) for (const { contact } of nodes) dht.seen(contact);
+    provider.dht.announce([idOf("f1")]);
+    await world.pass(MINUTE_MS);
+    for (const node of nodes.slice(3, 5)) world.kill(node);
+    assertEquals(await world.loop.drive(asking.dht.findProviders(idOf("f1"))), [provider.contact]);
+  }));
 
 /** Runs four hours of maintenance on every node. */
 async function upkeep(world: TestWorld, nodes: readonly Kademlia[]): Promise<void> {

@@ -88,7 +88,8 @@ export class TestWorld {
 
   async #addAfter(before: TestNode, options: Partial<KademliaOptions>): Promise<TestNode> {
     const node = this.add(options);
-    await this.loop.drive(node.dht.join([before.contact]));
+    // A node whose requests were all lost would otherwise found a second network.
+    while (await this.loop.drive(node.dht.join([before.contact])) === 0);
     return node;
   }
 

@@ -219,7 +219,12 @@ export class BenchNode {
       timers,
       goneAfterMs: 900_000,
     });
-    this.placement = new Placement({ membership: this.membership, terms, rules: CLUSTER_RULES });
+    this.placement = new Placement({
+      membership: this.membership,
+      upgrade: { isComplete: true },
+      terms,
+      rules: CLUSTER_RULES,
+    });
     this.clock = new HybridClock(timers, this.contact.id, records);
     this.ledger = new Ledger(this.content.ledgerDatabase, timers);
     this.leases = new Leases(this.ledger, LEASE_MS);

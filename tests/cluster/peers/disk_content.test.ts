@@ -247,7 +247,7 @@ Deno.test("blocks: a store says that it is reconciling until its index reflects 
   await using temp = await TempDir.make();
   await withStore(temp, () => Promise.resolve());
   const options = { dataDir: temp.path, durability: "relaxed", files: diskFiles } as const;
-  await using blocks = DiskBlocks.open(options);
+  await using blocks = new DiskBlocks(options);
   assertEquals(blocks.isReconciling, true);
   await blocks.reconciled();
   assertEquals(blocks.isReconciling, false);

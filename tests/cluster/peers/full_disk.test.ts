@@ -1,11 +1,12 @@
 /** Tests that full nodes pass their blocks to nodes that have room. */
 
 import { assertEquals, assertLess, assertMatch, assertRejects } from "@std/assert";
+import { DISK_FULL } from "../../../src/base/disk/outages.ts";
 import { S3Error } from "../../../src/base/errors.ts";
 import { blake3Hex } from "../../../src/base/hashes/blake3.ts";
 import { describeProblem } from "../../../src/base/problem.ts";
 import { findProblems } from "../../../src/cluster/members/problems.ts";
-import { NodeBench } from "./node_bench.ts";
+import { bodyOf, META, NodeBench } from "./node_bench.ts";
 
 const TEXTS = Array.from({ length: 12 }, (_, index) => `${index}`.padEnd(5000));
 
@@ -23,6 +24,13 @@ async function putAll(bench) {
 function assertThreeCopies(bench, contents = bench.contents) {
   const copies = (text) => contents.filter(({ blocks }) => blocks.has(blake3Hex(text))).length;
   assertEquals(TEXTS.map(copies), TEXTS.map(() => 3));
+}
+
+function refuseRecords(bench, index) {
+  Object.assign(bench.content(index).records, {
+    apply: () => Promise.reject(new S3Error("StorageFull")),
+    findOutage: (of) => of === "writes" ? DISK_FULL : undefined,
+  });
 }
 
 async function problemsOf(bench) {
@@ -109,4 +117,40 @@ Deno.test("full disks: writes resume within 30 seconds after a node is added", a
   assertLess(TEXTS.length, refused.length);
   assertLess(leftovers.length, 2);
   for (const [key, text] of TEXTS.entries()) assertEquals(await bench.get(1, `${key}`), text);
+});
+
+Deno.test("full disks: a node that cannot store records lists through another member", async () => {
+  await using bench = await openWithFull(3, []);
+  refuseRecords(bench, 2);
+  await putAll(bench);
+  const query = { prefix: "", delimiter: "", limit: 5 };
+  const listAll = ({ store }, bucket = "bucket") =>
+    bench.drive(Promise.all([
+      store.listBuckets(),
+      store.list(bucket, { ...query, after: { kind: "key", key: "1" } }),
+      store.listVersions(bucket, query),
+      store.listUploads(bucket, query),
+    ])).then(JSON.stringify);
+  assertEquals(await listAll(bench.node(2)), await listAll(bench.node(0)));
+  assertEquals((await assertRejects(() => listAll(bench.node(2), "other"))).code, "NoSuchBucket");
+});
+
+Deno.test("full disks: a node that cannot store records finds parts and noncurrent versions", async () => {
+  await using bench = await openWithFull(3, []);
+  refuseRecords(bench, 2);
+  const [{ store }, { store: full }] = [bench.node(0), bench.node(2)];
+  const object = { bucket: "bucket", key: "key" };
+  await bench.put(0, "key", "null version");
+  await bench.drive(store.updateBucket("bucket", { versioning: "Enabled" }));
+  await bench.put(0, "key", "current");
+  const { uploadId } = await bench.drive(store.createUpload({ ...object, meta: META }));
+  for (const number of [1, 2, 3]) {
+    const part = { number, body: bodyOf(new Uint8Array(number)), sizeHint: number, seal() {} };
+    await bench.drive(store.putPart({ ...object, uploadId, ...part }));
+  }
+  const { parts, isTruncated } = await bench.drive(full.listParts({ ...object, uploadId }, 1, 1));
+  assertEquals([parts.map(({ size }) => size), isTruncated], [[2], true]);
+  using opened = await bench.drive(full.open({ ...object, versionId: "null" }));
+  assertEquals(opened.info.size, "null version".length);
+  assertEquals((await assertRejects(() => bench.get(2, "other"))).code, "NoSuchKey");
 });

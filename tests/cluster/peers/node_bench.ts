@@ -97,6 +97,9 @@ export class NodeBench implements AsyncDisposable {
     const node = await this.drive(opening);
     node.ready.catch(() => {});
     this.nodes[index] = node;
+    for (const [address, owner] of this.#listeners) {
+      if (owner === index) this.#listeners.delete(address);
+    }
     this.#listeners.set(self.address, index);
     return node;
   }
@@ -151,9 +154,9 @@ export class NodeBench implements AsyncDisposable {
     });
   }
 
-  async get(index: number, key: string): Promise<string> {
+  async get(index: number, key: string, versionId?: string): Promise<string> {
     const object: OpenObject = await this.drive(
-      this.node(index).store.open({ bucket: "bucket", key }),
+      this.node(index).store.open({ bucket: "bucket", key, versionId }),
     );
     using _ = object;
     const body = object.body(undefined);

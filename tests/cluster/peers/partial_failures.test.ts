@@ -191,3 +191,24 @@ for (
     for (const node of bench.nodes) assertEquals(stagesOf(node), [settled, settled, settled]);
   });
 }
+
+Deno.test("upgrade: a majority suffices only after the last node has been upgraded", async () => {
+  await using bench = await NodeBench.open(5);
+  const spares = () => bench.nodes.slice(0, 4).map(({ spareVoters }) => spareVoters);
+  assertEquals(spares(), [2, 2, 2, 2]);
+  bench.gate = async (from, to, message) => {
+    if (from === 4) delete message.data.usesMajorities;
+    if (to !== 4 || message.kind !== "cluster.view") return;
+    const { data } = await bench.node(4).handle(contactOf(from), message);
+    return { data: { ...data, usesMajorities: undefined } };
+  };
+  await bench.sleep(3_000);
+  assertEquals(spares(), [1, 1, 1, 1]);
+  // The writes of the earlier release may be on the last node and only one other.
+  dropCalls(bench, (_, to, kind) => to === 4 && kind === "record.changes");
+  await bench.sleep(3_000);
+  assertEquals(spares(), [1, 1, 1, 1]);
+  dropCalls(bench, () => false);
+  await bench.sleep(3_000);
+  assertEquals(spares(), [2, 2, 2, 2]);
+});

@@ -5,7 +5,7 @@ import { type MemberKey, memberKey, nodeOf } from "../../../src/cluster/members/
 import { MemberStorage } from "../../../src/cluster/peers/member_storage.ts";
 import { Layout } from "../../../src/cluster/blocks/placement/layout.ts";
 import { failuresSurvived } from "../../../src/cluster/members/quorum_terms.ts";
-import { Placement } from "../../../src/cluster/peers/placement.ts";
+import { countIn, Placement, placeOf } from "../../../src/cluster/peers/placement.ts";
 import { CLUSTER_RULES } from "../../../src/cluster/peers/rules.ts";
 import { STAGE, type Stage } from "../../../src/cluster/peers/stages.ts";
 import { SeededRandom, withSeed } from "../../support/seed.ts";
@@ -13,14 +13,24 @@ import { contactOf, keyOf, TERMS } from "./bench.ts";
 
 const DISK = { zone: "", totalBytes: 1e12 };
 
-function placementOf(stages: readonly Stage[], terms = TERMS, storage = new MemberStorage()) {
+function placementOf(
+  stages: readonly Stage[],
+  terms = TERMS,
+  storage = new MemberStorage(),
+  isComplete = false,
+) {
   const byMember = new Map(stages.map((stage, index) => [keyOf(index), stage]));
-  return placementAmong(byMember, terms, storage);
+  return placementAmong(byMember, terms, storage, isComplete);
 }
 
-function placementAmong(stages: Map<MemberKey, Stage>, terms, storage: MemberStorage): Placement {
+function placementAmong(
+  stages: Map<MemberKey, Stage>,
+  terms,
+  storage: MemberStorage,
+  isComplete = false,
+): Placement {
   const membership = { contact: contactOf(0), stages, storage, epoch: 0, isSettled: true };
-  return new Placement({ membership, terms, rules: CLUSTER_RULES });
+  return new Placement({ membership, upgrade: { isComplete }, terms, rules: CLUSTER_RULES });
 }
 
 function storageOf(members: readonly MemberKey[], report): MemberStorage {
@@ -59,16 +69,22 @@ Deno.test("placement: every read quorum intersects the write quorum of any compa
             : random.pick([STAGE.known, STAGE.unvoted, STAGE.cleared, STAGE.gone]),
         );
       }
-      const place = random.bytes(20).toHex();
-      const readers = placementOf(reader, terms).readers(place);
+      const name = { bucket: "b", key: `${round}` };
+      const [readers] = placementOf(reader, terms).readQuorums(name);
       const isUpgraded = random.oneIn(2);
       const storage = storageOf(keysOf(count), () => isUpgraded ? DISK : "legacy");
-      const writers = placementOf(writer, terms, storage).writers(place);
+      const writers = placementOf(writer, terms, storage).writeQuorums(name).at(-1);
       const what = JSON.stringify({ terms, reader, writer, readers, writers });
       for (const member of writers.members) assert(readers.members.includes(member), what);
       assert(writers.needed + readers.needed > readers.members.length, what);
       assert(readers.needed <= readers.members.length, what);
       assert(writers.needed <= writers.members.length, what);
+      // The members that a majority misses are never enough for a write.
+      const majority = placementOf(reader, terms, storage, true).allReaders();
+      const half = placementOf(writer, terms, storage, true).writers();
+      const shared = countIn(half, new Set(majority.members));
+      const missed = Math.min(shared, majority.members.length - majority.needed);
+      assert(half.members.length - shared + missed < half.needed, what);
     }
     return Promise.resolve();
   });
@@ -79,7 +95,8 @@ Deno.test("placement: records and legacy blocks are on the nearest eligible memb
     for (let round = 0; round < 500; round++) {
       const members = membersOf(random, 1 + random.below(12));
       const stages = new Map(members.map((key) => [key, random.pick(Object.values(STAGE))]));
-      const place = random.bytes(20).toHex();
+      const name = { bucket: "b", key: `${round}` };
+      const place = placeOf(name);
       const distanceOf = (key: MemberKey) => BigInt(`0x${nodeOf(key)}`) ^ BigInt(`0x${place}`);
       const nearestIn = (...wanted: Stage[]) =>
         members.filter((key) => wanted.includes(stages.get(key)))
@@ -89,7 +106,7 @@ Deno.test("placement: records and legacy blocks are on the nearest eligible memb
       assertEquals(placement.holders(place), nearestIn(...staying).slice(0, 3));
       assertEquals(placement.spares(place), nearestIn(...staying).slice(3));
       const voters = nearestIn(...staying, STAGE.leaving);
-      assertEquals(placement.writers(place).members, voters.slice(0, 3));
+      assertEquals(placement.writeQuorums(name).at(-1).members, voters.slice(0, 3));
     }
     return Promise.resolve();
   });
@@ -102,7 +119,9 @@ Deno.test("placement: blocks follow the layout once the last member is upgraded"
   const placement = placementAmong(stages, TERMS, storage);
   const places = membersOf(new SeededRandom(2), 50).map(nodeOf);
   const epochs = [placement.epoch];
-  for (const place of places) assertEquals(placement.homes(place), placement.owners(place));
+  for (const place of places) {
+    assertEquals(placement.homes(place), placement.owners(place).slice(0, 3));
+  }
   const owners = places.map((place) => placement.owners(place));
 
   for (const last of [DISK, { ...DISK, totalBytes: 2e12 }, { zone: "a", totalBytes: 2e12 }]) {
@@ -131,13 +150,14 @@ Deno.test("placement: two replicas use two of three nodes for records, after the
   const terms = { replicas: 2, writeQuorum: 2, readQuorum: 1 };
   const storage = storageOf(keysOf(4), (index) => index === 3 ? "legacy" : DISK);
   const placement = placementOf(Array(4).fill(STAGE.settled), terms, storage);
-  const place = "5".repeat(40);
-  const nearest = placement.owners(place);
+  const name = { bucket: "b", key: "k" };
+  const place = placeOf(name);
+  const nearest = placement.owners(place).slice(0, 3);
   // A legacy node reads from either of the two nearest members.
-  assertEquals(placement.writers(place), { members: nearest.slice(0, 2), needed: 2 });
-  assertEquals(placement.readers(place), { members: nearest, needed: 2 });
+  assertEquals(placement.writeQuorums(name).at(-1), { members: nearest.slice(0, 2), needed: 2 });
+  assertEquals(placement.readQuorums(name)[0], { members: nearest, needed: 2 });
   storage.set(nodeOf(keyOf(3)), DISK);
-  assertEquals(placement.writers(place), { members: nearest, needed: 2 });
+  assertEquals(placement.writeQuorums(name).at(-1), { members: nearest, needed: 2 });
   assertEquals([nearest.length, placement.homes(place).length], [3, 2]);
 });
 
@@ -148,10 +168,14 @@ Deno.test("placement: the number of failures survived is what the quorums allow"
       for (let writeQuorum = 1; writeQuorum <= replicas; writeQuorum++) {
         for (let readQuorum = replicas - writeQuorum + 1; readQuorum <= replicas; readQuorum++) {
           const terms = { replicas, writeQuorum, readQuorum };
-          const { needed } = placementOf(Array(nodes).fill(STAGE.settled), terms, storage)
+          const { needed } = placementOf(Array(nodes).fill(STAGE.settled), terms, storage, true)
             .quorum("writes");
           const what = JSON.stringify({ nodes, terms });
-          assertEquals(failuresSurvived(terms, nodes, "peers"), nodes - needed, what);
+          assertEquals(
+            failuresSurvived(terms, nodes, "peers"),
+            Math.min(nodes - needed, writeQuorum - 1),
+            what,
+          );
         }
       }
     }

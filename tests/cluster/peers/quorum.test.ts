@@ -11,7 +11,6 @@ import {
 } from "../../../src/cluster/peers/records/record.ts";
 import { encodeRecord } from "../../../src/cluster/peers/consensus/record_codec.ts";
 import { LIMITS } from "../../../src/base/limits.ts";
-import { placeOf } from "../../../src/cluster/peers/placement.ts";
 import { Bench, indexOf, object, record } from "./bench.ts";
 import { READ_CALL_MS, READ_HEDGE_MS } from "../../../src/cluster/peers/consensus/read_calls.ts";
 import { READ_TURN_MS } from "../../../src/cluster/peers/consensus/quorum_reads.ts";
@@ -144,15 +143,15 @@ Deno.test("quorum: a read from unresponsive members fails at its timeout", async
   assert(bench.loop.nowMs - start <= READ_HEDGE_MS + READ_CALL_MS);
 });
 
-Deno.test("quorum: a write is durable on W nodes and on its coordinator", async () => {
+Deno.test("quorum: a write is durable on half of the nodes, at least W, and on its coordinator", async () => {
   for (const count of [1, 2, 3, 5, 16]) {
     const bench = new Bench(count);
     await bench.drive(bench.node(0).quorum.write([object("key", 2)], HOME));
     const durable = bench.nodes.map(({ content }) => content.crash().records.find(NAME));
     assert(durable[0] !== undefined, `not on the acknowledging of ${count}`);
-    const writers = bench.node(0).placement.writers(placeOf(NAME));
+    const writers = bench.node(0).placement.writers();
     const having = writers.members.filter((member) => durable[indexOf(member)] !== undefined);
-    assertEquals(writers.needed, Math.min(2, count));
+    assertEquals(writers.needed, Math.max(Math.min(2, count), Math.ceil(count / 2)));
     assert(having.length >= writers.needed, `${having.length} of ${count}`);
   }
 });
@@ -190,7 +189,6 @@ Deno.test("quorum: a write to a deleted bucket or upload is rejected", async () 
   for (const node of bench.nodes) await bench.drive(node.records.apply([gone]));
   const { quorum } = bench.node(0);
   assertEquals(await bench.drive(failure(quorum.write([object("key", 6)], HOME))), "NoSuchBucket");
-  assertEquals(await bench.drive(failure(quorum.write([object("key", 6)]))), "NoSuchBucket");
   const home = record(bucketName("bucket"), 7);
   const ended = record(uploadName("bucket", "key", "u"), 8, { isDeleted: true });
   for (const node of bench.nodes) await bench.drive(node.records.apply([home, ended]));
@@ -205,7 +203,7 @@ Deno.test("quorum: every node rejects a version from the future", async () => {
   const late = bench.timers.now() + LIMITS.clockAheadMsMax;
   const { replica } = bench.node(0);
   const write = (number: number) =>
-    replica.write({ records: [object("key", number)], bucket: HOME, isChecked: true });
+    replica.write({ records: [object("key", number)], bucket: HOME });
   await bench.drive(write(late));
   await assertRejects(
     () => write(late + 1000),
@@ -239,8 +237,8 @@ Deno.test("quorum: a member evicted during a write stops counting toward its quo
   const { placement, quorum } = bench.node(0);
   const writers = placement.writers.bind(placement);
   let isChanged = false;
-  placement.writers = (place) => {
-    const { members } = writers(place);
+  placement.writers = () => {
+    const { members } = writers();
     return isChanged
       ? { members: members.filter((member) => indexOf(member) === 0), needed: 1 }
       : { members, needed: 3 };
@@ -281,4 +279,13 @@ Deno.test("quorum: an outage report gives the reachable and required node counts
   bench.kill(2);
   const outage = await bench.drive(bench.node(0).quorum.findOutage("writes"));
   assertEquals(outage, "1 of 3 nodes answers, 2 are needed");
+});
+
+Deno.test("quorum: a proposal that needs two incarnations of a node makes no promise", async () => {
+  const bench = new Bench(1);
+  const { placement, quorum, replica, member, clock } = bench.node(0);
+  placement.readQuorums = () => [{ members: [member, member.replace("#1", "#2")], needed: 2 }];
+  const ballot = await bench.drive(clock.next());
+  assertEquals(await bench.drive(failure(quorum.prepare(NAME, ballot))), "ServiceUnavailable");
+  assertEquals(await bench.drive(replica.copy([object("key", 1)])), []);
 });

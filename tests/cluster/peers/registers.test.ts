@@ -13,10 +13,16 @@ import {
   CHANGES_REMEMBERED_MAX,
   Registers,
 } from "../../../src/cluster/peers/consensus/registers.ts";
+import { PeerFault } from "../../../src/cluster/transport/transport.ts";
+import { CLUSTER_RULES } from "../../../src/cluster/peers/rules.ts";
 import { LIMITS } from "../../../src/base/limits.ts";
 import { tombstone } from "../../../src/cluster/peers/index/object_record.ts";
-import type { ClusterRecord, RecordName } from "../../../src/cluster/peers/records/record.ts";
-import { Bench } from "./bench.ts";
+import {
+  bucketName,
+  type ClusterRecord,
+  type RecordName,
+} from "../../../src/cluster/peers/records/record.ts";
+import { Bench, object, record } from "./bench.ts";
 import { READ_HEDGE_MS } from "../../../src/cluster/peers/consensus/read_calls.ts";
 import { PROMISE_MS } from "../../../src/cluster/peers/consensus/promises.ts";
 
@@ -140,4 +146,53 @@ async function write(bench: Bench, index: number, text: string): Promise<void> {
 
 async function read(bench: Bench, index: number): Promise<unknown> {
   return (await bench.drive(bench.node(index).quorum.find(NAME)))?.data["text"];
+}
+
+/** Gives the first node an object, and returns a function that rewrites it through that node. */
+async function holdObject(bench: Bench) {
+  const [node, held] = [bench.node(0), object("key", 6)];
+  await bench.drive(node.records.apply([record(bucketName("bucket"), 5), held]));
+  const registers = new Registers({
+    ...node,
+    rules: CLUSTER_RULES,
+    timers: bench.timers,
+    random: systemRandom,
+  });
+  const rewrite = (pause = async () => {}) =>
+    bench.drive(registers.change(held, [], async ({ current }) => {
+      await pause();
+      return { record: current, answer: "done" };
+    }));
+  return { held, rewrite };
+}
+
+Deno.test("registers: nodes that lack a bucket, or know an earlier deletion, accept a rewrite", async () => {
+  const bench = new Bench(3);
+  const { held, rewrite } = await holdObject(bench);
+  const deletion = record(bucketName("bucket"), 2, { isDeleted: true });
+  await bench.drive(bench.node(1).records.apply([deletion]));
+  await rewrite();
+  for (const { records } of bench.nodes) assertEquals(records.find(held)?.isDeleted, false);
+  assertEquals(bench.received(1, "record.write").map(({ data }) => data.unchecked), [true]);
+});
+
+Deno.test("registers: an unconfirmed report of a deleted bucket deletes no object", async () => {
+  const bench = new Bench(3);
+  const { held, rewrite } = await holdObject(bench);
+  let refusals = 2;
+  bench.intercept(({ message }) => {
+    if (message.kind === "record.write" && refusals-- > 0) throw new PeerFault("noBucket", "");
+  });
+  assertEquals((await assertRejects(() => rewrite())).code, "NoSuchBucket");
+  assertEquals((await bench.drive(bench.node(1).quorum.find(held))).isDeleted, false);
+});
+
+for (const [nodes, stalls, attemptsExpected] of [[1, Infinity, 1], [3, 2, 3]]) {
+  Deno.test(`registers: a stalled change is only slow in a cluster of ${nodes}`, async () => {
+    const bench = new Bench(nodes);
+    const { rewrite } = await holdObject(bench);
+    let attempts = 0;
+    const { answer } = await rewrite(() => bench.loop.sleep(attempts++ < stalls ? 60_000 : 0));
+    assertEquals([answer, attempts], ["done", attemptsExpected]);
+  });
 }

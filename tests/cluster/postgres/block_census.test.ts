@@ -3,6 +3,7 @@
  */
 
 import { assertEquals } from "@std/assert";
+import { systemTimers } from "../../../src/base/async/timers.ts";
 import { memberKey } from "../../../src/cluster/members/member.ts";
 import { BlockCensus, CENSUS_LOST_MAX } from "../../../src/cluster/postgres/block_census.ts";
 
@@ -27,12 +28,15 @@ function open(blocks, otherVersion = "0.4.0") {
       ) => (world.reads++, hashes.filter((hash) => hash > after).slice(0, limit)),
     },
     exchange: {
+      probe: () => world.isUp ? { data: {} } : undefined,
       missingOn: (member, asked) =>
         asked.filter((hash) => member === SELF || !world.held.has(hash)),
     },
+    database: { read: () => [] },
+    findInventory: () => "own",
     peers: { ask: () => world.isUp ? { data: {} } : undefined },
     blocks: { generation: 0, has: () => false },
-    timers: { elapsed: () => world.nowMs },
+    timers: { ...systemTimers, elapsed: () => world.nowMs },
     goneAfterMs: GONE_AFTER_MS,
     signal: new AbortController().signal,
   });

@@ -1,11 +1,10 @@
 /** Tests the count of the bytes that deduplication saves, against a real database. */
 
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, fail } from "@std/assert";
 import { BlockSurvey } from "../../../src/cluster/postgres/block_totals.ts";
 import { prepareSchema } from "../../../src/cluster/postgres/index/schema.ts";
 import { openTestDatabase, sql } from "../../support/postgres.ts";
 import { connect } from "../../support/postgres_store.ts";
-import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
 
 const url = await openTestDatabase();
@@ -46,16 +45,11 @@ Deno.test("block totals: each block counts once, and a request reads no unchange
     );
     return Number(row.n_tup_ins) === 2504;
   }, "the statistics");
-  await using temp = await TempDir.make();
-  const open = (name) =>
-    new BlockSurvey({
-      database,
-      path: `${temp.path}/${name}`,
-      onFault: (error) => {
-        throw error;
-      },
+  const open = () =>
+    new BlockSurvey(database, (error) => {
+      throw error;
     });
-  await using survey = open("first");
+  await using survey = open();
   let offsetMs = 0;
   const refresh = async () => {
     // Makes the cached value stale.
@@ -88,17 +82,19 @@ Deno.test("block totals: each block counts once, and a request reads no unchange
   );
   const before = database.queries;
   {
-    await using large = open("second");
+    await using large = open();
     assertEquals(await large.latest(), undefined);
     assertEquals(database.queries - before, 1, "only the statistics are read");
-    await large.countIfDue(Date.now(), () => {});
+    await large.update(false, Date.now(), () => fail("only one node counts"));
+    await large.update(true, Date.now(), () => {});
   }
-  await using restarted = open("second");
-  assertEquals((await restarted.latest()).referencedBytes, 25_000);
+  await using other = open();
+  await other.update(false, Date.now(), () => {});
+  assertEquals((await other.latest()).referencedBytes, 25_000);
 
   const isCounted = async (days) => {
     let hasRead = false;
-    await restarted.countIfDue(Date.now() + days * 86_400_000, () => void (hasRead = true));
+    await other.update(true, Date.now() + days * 86_400_000, () => void (hasRead = true));
     return hasRead;
   };
   assertEquals(await isCounted(30), false, "an idle cluster is not counted again");

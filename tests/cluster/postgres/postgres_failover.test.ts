@@ -150,7 +150,10 @@ Deno.test("nothing is acknowledged before the synchronous standby has it", { ign
   await primary.stop("immediate");
   await sql(standby.url(), "SELECT pg_promote()");
   assertEquals(
-    await sql(standby.url(), "SELECT encode(key, 'escape') AS key FROM objects ORDER BY 1"),
+    await sql(
+      standby.url(),
+      "SELECT encode(key, 'escape') AS key FROM objects WHERE bucket > 0 ORDER BY 1",
+    ),
     [{ key: "canceled" }, { key: "completed" }],
   );
 });

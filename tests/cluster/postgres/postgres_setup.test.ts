@@ -108,7 +108,7 @@ async function assertSettings(url: string): Promise<void> {
   const expected = [{ settings: ["read committed", "on", "30s", "off"] }];
   assertEquals(await database.read(show), expected);
   assertEquals(await database.find(show), expected);
-  const rows = await database.transact([show], ([found]) => ({ writes: [], answer: found?.rows }));
+  const rows = await database.transact([show], ([found]) => ({ writes: [], answer: found }));
   assertEquals(rows, expected);
 }
 

@@ -1,8 +1,13 @@
-/** Tests the replacement of a node by an empty one at its address, against a real database. */
+/** Tests the replacement of a node by an empty one, and the zones that a new block must reach. */
 
 import { assertEquals } from "@std/assert";
+import { blake3Hex } from "../../../src/base/hashes/blake3.ts";
+import { BlockPushes } from "../../../src/cluster/blocks/exchange/block_pushes.ts";
+import { writesNeeded } from "../../../src/cluster/members/quorum_terms.ts";
+import { PeerError } from "../../../src/cluster/transport/transport.ts";
+import { Bench, contactOf, TERMS } from "../peers/bench.ts";
 import { prepareSchema } from "../../../src/cluster/postgres/index/schema.ts";
-import { Registry } from "../../../src/cluster/postgres/registry.ts";
+import { HEARTBEAT_MISSED_MS, Registry } from "../../../src/cluster/postgres/registry.ts";
 import { openTestDatabase, sql } from "../../support/postgres.ts";
 import { connect } from "../../support/postgres_store.ts";
 
@@ -47,4 +52,62 @@ Deno.test("registry: a short --gone-after evicts no node between two heartbeats"
   });
   await registry.refresh();
   assertEquals(registry.homes("0".repeat(40)).map(([digit]) => digit).sort(), ["a", "b"]);
+});
+
+/** Stores a block through the first node. Each letter of `zones` is the zone of one node. */
+async function storeInZones(zones: string, fault: (bench: Bench, rows: object[]) => void) {
+  const bench = new Bench(zones.length);
+  const rows = [...zones].map((zone, n) => {
+    return { id: contactOf(n).id, zone, silent: 0, total_bytes: 1, free_bytes: 1 };
+  });
+  const database = { read: () => rows };
+  const placement = new Registry({ id: rows[0].id, database, terms: TERMS, goneAfterMs: Infinity });
+  await placement.refresh();
+  fault(bench, rows);
+  bench.timers.after(HEARTBEAT_MISSED_MS, () => placement.refresh());
+  const node = bench.node(0);
+  const parts = {
+    ...node,
+    blocks: node.blocks,
+    placement,
+    timers: bench.timers,
+    terms: TERMS,
+    rules: { writesNeeded },
+  };
+  const pushes = new BlockPushes({ ...parts, run() {} }, node.exchange.local);
+  const bytes = new Uint8Array(5000);
+  const hash = blake3Hex(bytes);
+  const listZones = () => [...new Set([...zones].filter((_, n) => bench.node(n).blocks.has(hash)))];
+  const result = pushes.store(hash, bytes).then(() => listZones().join(""), ({ code }) => code);
+  return { result: await bench.drive(result), tookMs: bench.loop.nowMs };
+}
+
+Deno.test("registry: a zone that is cut off acknowledges no block", async () => {
+  for (const zones of ["aab", "aabb", "aaab", "aabbcc", "aaabcd"]) {
+    for (const fault of ["kill", "hang"]) {
+      const { result } = await storeInZones(zones, (bench) => {
+        for (const [n, zone] of [...zones].entries()) if (zone !== "a") bench[fault](n);
+      });
+      assertEquals(result, "ServiceUnavailable", `${zones} ${fault}`);
+    }
+  }
+});
+
+Deno.test("registry: a block reaches the second zone through any of its nodes", async () => {
+  for (const hung of [3, 4]) {
+    assertEquals((await storeInZones("aaabb", (bench) => bench.hang(hung))).result, "ab");
+  }
+});
+
+Deno.test("registry: one zone suffices when the other misses a heartbeat or refuses", async () => {
+  const crashed = await storeInZones("aab", (bench, rows) => {
+    bench.kill(2);
+    rows[2].silent = HEARTBEAT_MISSED_MS;
+  });
+  assertEquals(crashed.result, "a");
+  const full = await storeInZones("aab", (bench) =>
+    bench.intercept(({ to }) => {
+      if (to === 2) throw new PeerError("refused", "the disk is full", "StorageFull");
+    }));
+  assertEquals([full.result, full.tookMs < 100], ["a", true]);
 });

@@ -64,7 +64,7 @@ export async function testReplication(screens: AdminVisit): Promise<void> {
   await step("a second rule is added, and the first one is removed", async () => {
     await fillIn(secretKey, "<b>");
     await type("Limit in MB/s", "2.5");
-    await screens.toggle("Copy deletions");
+    await visit.choose("When an object is deleted", "true");
     await submit();
     await visit.sees("Keys that start with <b>, with deletions");
     await press("Remove the rule: Keys that start with logs/, without deletions");
@@ -73,6 +73,13 @@ export async function testReplication(screens: AdminVisit): Promise<void> {
     const [{ rules, bytesPerSecond }] = await listTargets();
     const kept = rules.map(({ prefix, copiesDeletions }) => [prefix, copiesDeletions]);
     assertEquals([kept, bytesPerSecond], [[["<b>", true]], 2_500_000]);
+  });
+
+  await step("adding a target again keeps its deletions and its limit", async () => {
+    await fillIn(secretKey, "");
+    await submit();
+    const [{ rules, bytesPerSecond }] = await listTargets();
+    assertEquals([rules.map((it) => it.copiesDeletions), bytesPerSecond], [[true], 2_500_000]);
   });
 
   await step("an outage shows the backlog and a growing lag without a reload", async () => {
@@ -95,15 +102,27 @@ export async function testReplication(screens: AdminVisit): Promise<void> {
   await step("the whole server is copied, and buckets without a target are named", async () => {
     await using target = await startZs3({ buckets: ["backup"] });
     const backup = `${target.url}/backup`;
-    await press("Copy the server");
-    await visit.sees("the administrator's credentials");
-    await type("Target URL", backup);
-    await type("Target access key", target.accessKey);
-    await type("Target secret key", target.secretKey);
+    const fillInServer = async (url: string) => {
+      await press("Copy the server");
+      await visit.sees("the administrator's credentials");
+      await type("Target URL", url);
+      await type("Target access key", target.accessKey);
+      await type("Target secret key", target.secretKey);
+    };
+    await fillInServer(backup);
     await type("Excluded buckets", "copy");
     await submit();
     await visit.sees("Buckets without a target: copy");
     await visit.sees("State\nUp to date");
+    await visit.sees("Keeps states for\n30 days");
+
+    await fillInServer(`${backup}/`);
+    await visit.choose("Keep earlier states for", "7d");
+    await page.waitForSelector("dialog [type=submit]:disabled");
+    await screens.toggle("Permanently delete the states older than 7 days");
+    await submit();
+    await visit.sees("Keeps states for\n7 days");
+    await visit.sees("Buckets without a target: copy");
     await press(`Remove the target ${backup} of the server`);
     await press("Remove");
     await visit.sees("No replication rules yet");

@@ -8,22 +8,26 @@ import {
 } from "@aws-sdk/client-s3";
 import type { HTTPRequest } from "puppeteer-core";
 import { AwsClient } from "../../support/aws_client.ts";
-import { ConsoleVisit, stepsOf } from "../../support/console_visit.ts";
+import { type ConsoleOptions, ConsoleVisit, stepsOf } from "../../support/console_visit.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
 
-const ROOT = { accessKeyId: "root", secretAccessKey: "root-secret" };
+export const ROOT = { accessKeyId: "root", secretAccessKey: "root-secret" };
 export const MARKUP = '<img src=x onerror="document.title=1">';
 
 export type FileVisit = Awaited<ReturnType<typeof startFileVisit>>;
 
 /** Signs in over plain HTTP with a host name, where the page is not a secure context. */
-export async function startFileVisit(t: Deno.TestContext, resources: AsyncDisposableStack) {
+export async function startFileVisit(
+  t: Deno.TestContext,
+  resources: AsyncDisposableStack,
+  { flags = [], environment = {} }: ConsoleOptions = {},
+) {
   const temp = resources.use(await TempDir.make());
   const visit = resources.use(
     await ConsoleVisit.start({
-      flags: [`--access-key=${ROOT.accessKeyId}`, `--secret-key=${ROOT.secretAccessKey}`],
-      environment: { ZS3_ACL: "user:guest:guest-secret" },
+      flags: [`--access-key=${ROOT.accessKeyId}`, `--secret-key=${ROOT.secretAccessKey}`, ...flags],
+      environment: { ZS3_ACL: "user:guest:guest-secret", ...environment },
       browserFlags: ["--host-resolver-rules=MAP nas.local 127.0.0.1"],
       watchesNetwork: true,
     }),

@@ -25,8 +25,8 @@ export async function testRestores(files: FileVisit): Promise<void> {
   );
   await write("good");
   // The field has whole seconds.
-  const atMs = Math.ceil(Date.now() / 1000) * 1000;
-  await until(() => Date.now() > atMs, "the next second");
+  const atMs = Math.floor(Date.now() / 1000) * 1000;
+  await until(() => Date.now() > atMs + 999, "the next second");
   await write("garbage");
   const preview = async (key: string) => {
     await visit.press("Restore…");

@@ -99,3 +99,45 @@ atexit.register(lambda: print("at exit:", boto3.client("s3").meta.endpoint_url))
 def test_no_test_runs_if_the_plugin_is_not_loaded(zs3, run):
     assert "Missing required plugins: zs3" in run("--tb=no", PYTEST_DISABLE_PLUGIN_AUTOLOAD="1")
     assert zs3.requests() == []
+
+
+def test_moto_serves_the_other_services_in_the_same_test(zs3, run, tmp_path):
+    (tmp_path / "test_moto.py").write_text("""
+import boto3, pytest
+from botocore.exceptions import ClientError
+from urllib.request import urlopen
+
+sqs = boto3.client("sqs")
+from moto import mock_aws
+
+@mock_aws
+def test_both(zs3):
+    url = boto3.client("sqs").create_queue(QueueName="jobs")["QueueUrl"]
+    sqs.send_message(QueueUrl=url, MessageBody="hello")
+    assert sqs.receive_message(QueueUrl=url)["Messages"][0]["Body"] == "hello"
+    assert ":eu-west-1:" in boto3.client("sns", "eu-west-1").create_topic(Name="a")["TopicArn"]
+    assert boto3.client("route53").list_hosted_zones()["HostedZones"] == []
+    s3, target = boto3.client("s3"), {"Bucket": "both", "Key": "a"}
+    s3.create_bucket(Bucket="both")
+    s3.put_object(**target, Body=b"hello")
+    assert urlopen(s3.generate_presigned_url("get_object", target)).read() == b"hello"
+    assert len(zs3.requests()) == 3
+
+def test_without_a_mock(zs3):
+    assert sqs.meta.endpoint_url == zs3.url
+    with pytest.raises(ClientError, match="zs3 has no sqs"):
+        sqs.list_queues()
+    with mock_aws(config={"core": {"passthrough": {"services": ["sqs"]}}}):
+        with pytest.raises(ClientError, match="zs3 has no sqs"):
+            sqs.list_queues()
+""")
+    output = run(http_proxy=zs3.url, https_proxy=zs3.url)
+    assert "3 passed" in output, output
+    assert zs3.requests() == []
+
+
+@pytest.mark.skipif(not os.path.isdir("/dev/shm"), reason="there is no /dev/shm")
+def test_the_data_can_be_in_shared_memory(run, tmp_path):
+    test = "def test_place(zs3): assert zs3.data_dir.is_relative_to('/dev/shm')"
+    (tmp_path / "test_memory.py").write_text(test)
+    assert "2 passed" in run(TMPDIR="/dev/shm")

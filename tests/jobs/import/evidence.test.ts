@@ -3,7 +3,7 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { checksumOf, compositeChecksum } from "../../../src/base/hashes/checksum.ts";
 import type { Evidence, ImportSource } from "../../../src/jobs/import/import_contract.ts";
-import { storeSink, storeSource } from "../../../src/jobs/import/store_sink.ts";
+import { storeSource } from "../../../src/jobs/import/store_source.ts";
 import { findContentHash, UNPROVEN } from "../../../src/store/etag_hash.ts";
 import { bodyOf, bytesOf } from "../../contract/object_store/support.ts";
 import { md5 } from "../../support/bytes.ts";
@@ -67,17 +67,17 @@ async function read(store, versionId?: string) {
 for (const [name, evidence] of Object.entries(PROOFS)) {
   Deno.test(`an object that contradicts its ${name} fails and is not stored`, async () => {
     const store = await openStore();
-    const wrong = await importAll(await sourceOf(evidence, WRONG), storeSink(store));
+    const wrong = await importAll(await sourceOf(evidence, WRONG), store);
     assertEquals([wrong.code, wrong.lines[0]], [1, "one/k: its content is corrupt"]);
     assertEquals(await store.index.find(TARGET), undefined);
     for (const work of [/^imported 1 .*no problems/, /1 object already present: no problems/]) {
-      assertMatch((await importAll(await sourceOf(evidence), storeSink(store))).lines[0], work);
+      assertMatch((await importAll(await sourceOf(evidence), store)).lines[0], work);
     }
   });
 }
 
 Deno.test("an object without evidence is never counted as verified", async () => {
-  const sink = storeSink(await openStore());
+  const sink = await openStore();
   const source = await sourceOf({ kind: "none", reason: "why", candidate: { hash: INFO.etag } });
   for (const _run of [1, 2]) {
     const { code, lines: [first, last] } = await importAll(source, sink);
@@ -91,7 +91,7 @@ Deno.test("a repeated import replaces wrong bytes under the right ETag, size and
     for (const contentHash of [undefined, UNPROVEN]) {
       const store = await openStore();
       await store.restore({ ...INFO, meta: { ...META, contentHash } }, PARTS, bodyOf(WRONG));
-      const { lines } = await importAll(await sourceOf(evidence), storeSink(store));
+      const { lines } = await importAll(await sourceOf(evidence), store);
       assertMatch(lines.join(), /^imported 1 object .*no problems/);
       assertEquals(await read(store), RIGHT);
       assertEquals(findContentHash(await store.head(TARGET)), PROOFS.hash.hash);
@@ -105,14 +105,14 @@ Deno.test("a wrong noncurrent copy fails, and does not hide the current version"
   await store.restore({ ...INFO, versionId }, PARTS, bodyOf(WRONG));
   await store.put({ ...TARGET, body: bodyOf(encode("newer")), seal: () => META });
   const source = await sourceOf({ kind: "self" }, RIGHT, versionId);
-  const { code, lines } = await importAll(source, storeSink(store));
+  const { code, lines } = await importAll(source, store);
   assertEquals([code, await read(store)], [1, encode("newer")]);
   assertMatch(lines[0], /an earlier import stored it, but its content differs/);
 });
 
 Deno.test("--delete keeps an unversioned source's objects in a versioned bucket", async () => {
   const store = await openStore("Enabled");
-  const { code } = await importAll(await sourceOf(PROOFS.hash), storeSink(store), {
+  const { code } = await importAll(await sourceOf(PROOFS.hash), store, {
     deletes: true,
   });
   assertEquals([code, await read(store)], [0, RIGHT]);
@@ -121,6 +121,6 @@ Deno.test("--delete keeps an unversioned source's objects in a versioned bucket"
 Deno.test("a repeated import replaces other metadata under the same ETag, size and time", async () => {
   const store = await openStore();
   await store.restore({ ...INFO, meta: { ...META, user: { old: "1" } } }, PARTS, bodyOf(RIGHT));
-  await importAll(await sourceOf(PROOFS.hash), storeSink(store));
+  await importAll(await sourceOf(PROOFS.hash), store);
   assertEquals((await store.head(TARGET)).meta.user, {});
 });

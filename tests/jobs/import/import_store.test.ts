@@ -1,32 +1,28 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { importAll } from "../../support/import_all.ts";
-import type { ImportSink, ImportSource } from "../../../src/jobs/import/import_contract.ts";
-import { storeSink, storeSource } from "../../../src/jobs/import/store_sink.ts";
-import type { ListedVersionEntry } from "../../../src/store/object_store.ts";
+import type { ImportSource } from "../../../src/jobs/import/import_contract.ts";
+import { storeSource } from "../../../src/jobs/import/store_source.ts";
 import { S3Error } from "../../../src/base/errors.ts";
 import { type FileStore, openFileStore } from "../../../src/standalone/file_store.ts";
 import { SYSTEM_BUCKET } from "../../../src/store/names.ts";
 import { openMemoryStore } from "../../support/memory_store.ts";
 import type {
-  Body,
-  BucketInfo,
-  DeleteMarker,
   KeyAddress,
   ObjectInfo,
   ObjectMeta,
-  ObjectPart,
   ObjectStore,
-  VersionPage,
 } from "../../../src/store/object_store.ts";
 import {
   assertBytes,
   assertSameInfo,
   bodyOf,
+  bytesOf,
   joined,
   pattern,
 } from "../../contract/object_store/support.ts";
 import { flipByte } from "../../support/flip_byte.ts";
 import { TempDir } from "../../support/temp_dir.ts";
+import { allVersions, infoOf } from "../../../src/store/all_versions.ts";
 
 const META: ObjectMeta = {
   headers: { "content-type": "text/plain" },
@@ -36,79 +32,27 @@ const META: ObjectMeta = {
   checksum: { algorithm: "CRC32", value: "AAAAAA==", type: "FULL_OBJECT" },
 };
 
-interface Imported {
-  readonly info: ObjectInfo;
-  readonly parts: readonly ObjectPart[] | undefined;
-  readonly bytes: Uint8Array;
+/**
+ * Opens a store that notes the names of the imported objects in `given`, and has `room` for them.
+ */
+async function openSink() {
+  const sink = Object.assign(await openMemoryStore(), { given: [], room: Infinity });
+  const restore = sink.restore.bind(sink);
+  sink.restore = (info, ...others) => {
+    sink.given.push(`${info.bucket}/${info.key}`);
+    return sink.room-- > 0 ? restore(info, ...others) : Promise.reject(new S3Error("StorageFull"));
+  };
+  return sink;
 }
 
-/** An import sink that stores its input unchanged. */
-class FakeSink implements ImportSink {
-  readonly buckets = new Map<string, BucketInfo>();
-  readonly objects = new Map<string, Imported>();
-  /** The names of the imported objects, in order. */
-  readonly given: string[] = [];
-  /** The number of objects that the sink accepts before it fails. */
-  room = Infinity;
-
-  createBucket(info: BucketInfo): Promise<BucketInfo> {
-    this.buckets.set(info.name, info);
-    return Promise.resolve(info);
+async function listNames(store: ObjectStore): Promise<string[]> {
+  const names = [];
+  for (const { name } of await store.listBuckets()) {
+    for await (const [first] of allVersions(store, name)) {
+      names.push(`${name}/${infoOf(first).key}`);
+    }
   }
-
-  open(): never {
-    throw new Error("the recorded hash is enough");
-  }
-
-  inspect({ etag }: ObjectInfo): ReturnType<ImportSink["inspect"]> {
-    return Promise.resolve({ hash: etag, isCurrent: true, hasSameMetadata: true });
-  }
-
-  compare(version: ListedVersionEntry): ReturnType<ImportSink["compare"]> {
-    if (version.kind === "marker") return Promise.resolve("missing");
-    const { bucket, key, etag, modifiedMs } = version.object;
-    const info = this.objects.get(`${bucket}/${key}`)?.info;
-    const isThere = info?.etag === etag && info.modifiedMs === modifiedMs;
-    return Promise.resolve(isThere ? "same" : "missing");
-  }
-
-  listBuckets(): Promise<readonly BucketInfo[]> {
-    return Promise.resolve([...this.buckets.values()]);
-  }
-
-  updateObject(): Promise<void> {
-    throw new Error("nothing has changed");
-  }
-
-  delete(): Promise<void> {
-    throw new Error("nobody asked for that");
-  }
-
-  listVersions(): Promise<VersionPage> {
-    return Promise.resolve({ entries: [], next: undefined });
-  }
-
-  importMarker({ bucket, key, versionId }: DeleteMarker): Promise<void> {
-    this.given.push(`${bucket}/${key} deleted by ${versionId}`);
-    return Promise.resolve();
-  }
-
-  async importObject(
-    info: ObjectInfo,
-    parts: readonly ObjectPart[] | undefined,
-    body: Body,
-  ): Promise<void> {
-    const name = `${info.bucket}/${info.key}`;
-    this.given.push(name);
-    if (this.room-- <= 0) throw new S3Error("StorageFull");
-    const chunks: Uint8Array[] = [];
-    for await (const chunk of body) chunks.push(chunk.slice());
-    this.objects.set(name, {
-      info,
-      parts,
-      bytes: joined(chunks),
-    });
-  }
+  return names.sort();
 }
 
 async function put(store: ObjectStore, target: KeyAddress, bytes: Uint8Array): Promise<ObjectInfo> {
@@ -163,11 +107,17 @@ function targetOf(name: string): KeyAddress {
 async function assertAllThere(
   store: ObjectStore,
   contents: ReadonlyMap<string, Uint8Array>,
-  sink: FakeSink,
+  sink: ObjectStore,
 ): Promise<void> {
-  assertEquals([...sink.buckets.values()], await store.listBuckets());
-  assertEquals([...sink.objects.keys()].sort(), [...contents.keys()].sort());
-  for (const [name, { info, parts, bytes }] of sink.objects) {
+  assertEquals(await sink.listBuckets(), await store.listBuckets());
+  assertEquals(await listNames(sink), [...contents.keys()].sort());
+  for (const name of contents.keys()) {
+    using object = await sink.open(targetOf(name));
+    const [{ info }, parts, bytes] = [
+      object,
+      await sink.findParts(targetOf(name)),
+      await bytesOf(object),
+    ];
     assertEquals(info.meta.user, { colour: "red" });
     assertSameInfo(info, await store.head(targetOf(name)));
     assertEquals(parts, await store.findParts(targetOf(name)));
@@ -186,12 +136,12 @@ Deno.test("import copies buckets and objects unchanged", async () => {
   await using files = await openFiles(temp.path);
   for (const store of [await openMemoryStore(), files]) {
     const contents = await fill(store);
-    const sink = new FakeSink();
+    const sink = await openSink();
     const line =
       `imported 4 objects of ${BYTES} bytes into 2 buckets: no problems (8 verified, 0 not verified, 0 left out, 0 failed)`;
     assertEquals(await importAll(storeSource(store), sink), { code: 0, lines: [line] });
     await assertAllThere(store, contents, sink);
-    assertMatch(sink.objects.get("two/parts")?.info.etag ?? "", /-2$/);
+    assertMatch((await sink.head(targetOf("two/parts"))).etag, /-2$/);
   }
 });
 
@@ -203,32 +153,23 @@ Deno.test("import copies a key's versions oldest first, with their ids", async (
   const first = await put(store, target, pattern(1, 1));
   const marker = await store.delete(target);
   const second = await put(store, target, pattern(2, 2));
-  const sink = new FakeSink();
-  const infos: (string | undefined)[] = [];
-  const noting: ImportSink = {
-    createBucket: (info) => sink.createBucket(info),
-    compare: () => Promise.resolve("missing"),
-    open: () => sink.open(),
-    inspect: (info) => sink.inspect(info),
-    listBuckets: () => sink.listBuckets(),
-    updateObject: () => sink.updateObject(),
-    delete: () => sink.delete(),
-    listVersions: () => sink.listVersions(),
-    importMarker: ({ versionId }) => Promise.resolve(void infos.push(versionId)),
-    importObject: (info, parts, body) => {
-      infos.push(info.versionId);
-      return sink.importObject(info, parts, body);
-    },
-  };
-  assertEquals((await importAll(storeSource(store), noting)).code, 0);
-  assertEquals(infos, [first.versionId, marker.versionId, second.versionId]);
-  assertEquals(sink.buckets.get("one")?.versioning, "Enabled");
+  const sink = await openSink();
+  assertEquals((await importAll(storeSource(store), sink)).code, 0);
+  const listIds = async () =>
+    (await allVersions(sink, "one").next()).value.map((it) => infoOf(it).versionId);
+  assertEquals(await listIds(), [second.versionId, marker.versionId, first.versionId]);
+  assertEquals((await sink.findBucket("one")).versioning, "Enabled");
+
+  await sink.delete(first);
+  const own = await put(sink, target, pattern(3, 3));
+  assertMatch((await importAll(storeSource(store), sink)).lines[0], /it would hide them/);
+  assertEquals(await listIds(), [own.versionId, second.versionId, marker.versionId]);
 });
 
 Deno.test("a repeated import copies nothing", async () => {
   const store = await openMemoryStore();
   await fill(store);
-  const sink = new FakeSink();
+  const sink = await openSink();
   await importAll(storeSource(store), sink);
   await put(store, { bucket: "one", key: "large" }, pattern(20, 9));
   sink.given.length = 0;
@@ -242,14 +183,14 @@ Deno.test("an interrupted import resumes with the missing objects", async () => 
   const store = await openMemoryStore();
   await store.createBucket("one", { owner: undefined, acl: "private" });
   for (let n = 0; n < 200; n++) await put(store, { bucket: "one", key: `k${n}` }, pattern(n, n));
-  const sink = new FakeSink();
+  const sink = await openSink();
   sink.room = 50;
   await assertRejects(() => importAll(storeSource(store), sink), S3Error);
-  assertEquals(sink.objects.size, 50);
+  assertEquals((await listNames(sink)).length, 50);
   assertEquals(sink.given.length <= 66, true, `${sink.given.length} were tried`);
   sink.room = Infinity;
   const { code, lines } = await importAll(storeSource(store), sink);
-  assertEquals([code, sink.objects.size], [0, 200]);
+  assertEquals([code, (await listNames(sink)).length], [0, 200]);
   assertMatch(lines.join(), /^imported 150 objects .* 50 objects already present: no problems /);
 });
 
@@ -261,7 +202,7 @@ Deno.test("import reports and skips corrupt objects", async () => {
   }
   for (const name of ["one/large", "two/parts"]) await flipByte(`${temp.path}/${name}`, 1000);
   await using store = await openFiles(temp.path);
-  const sink = new FakeSink();
+  const sink = await openSink();
   const { code, lines } = await importAll(storeSource(store), sink);
   const what = "its content is corrupt";
   assertEquals([code, lines], [1, [
@@ -269,7 +210,7 @@ Deno.test("import reports and skips corrupt objects", async () => {
     `two/parts: ${what}`,
     "imported 2 objects of 10 bytes into 2 buckets: 2 problems (6 verified, 0 not verified, 0 left out, 2 failed)",
   ]]);
-  assertEquals([...sink.objects.keys()].sort(), ["one/empty", "two/ü b"]);
+  assertEquals(await listNames(sink), ["one/empty", "two/ü b"]);
 });
 
 Deno.test("import includes externally added files", async () => {
@@ -277,11 +218,11 @@ Deno.test("import includes externally added files", async () => {
   await Deno.mkdir(`${temp.path}/photos/2026`, { recursive: true });
   await Deno.writeTextFile(`${temp.path}/photos/2026/a.txt`, "hello");
   await using store = await openFiles(temp.path);
-  const sink = new FakeSink();
+  const sink = await openSink();
   assertEquals((await importAll(storeSource(store), sink)).code, 0);
-  const imported = sink.objects.get("photos/2026/a.txt");
+  using imported = await sink.open(targetOf("photos/2026/a.txt"));
   assertEquals(imported?.info.etag, "5d41402abc4b2a76b9719d911017c592");
-  assertEquals(new TextDecoder().decode(imported?.bytes), "hello");
+  assertEquals(new TextDecoder().decode(await bytesOf(imported)), "hello");
 });
 
 Deno.test("import continues after an unreadable object", async () => {
@@ -295,7 +236,7 @@ Deno.test("import continues after an unreadable object", async () => {
       return await storeSource(store).open(target);
     },
   };
-  const { code, lines } = await importAll(source, new FakeSink());
+  const { code, lines } = await importAll(source, await openSink());
   assertEquals([code, lines.slice(0, 2)], [1, [
     "one/empty: it can't be read: no entry",
     "one/large: it was deleted during the import",
@@ -312,14 +253,14 @@ Deno.test("an object that is deleted during the backup of a running cluster is n
       return await storeSource(store).open(target);
     },
   };
-  const { code, lines } = await importAll(source, new FakeSink(), { isBackup: true });
+  const { code, lines } = await importAll(source, await openSink(), { isBackup: true });
   assertEquals([code, lines[0]], [0, "one/large: not verified: it was deleted during the backup"]);
 });
 
 Deno.test("a second import copies changes, and deletes only with --delete", async () => {
   const source = await openMemoryStore();
   const target = await openMemoryStore();
-  const sink = storeSink(target);
+  const sink = target;
   await fill(source);
   await importAll(storeSource(source), sink);
   await source.update({ bucket: "one", key: "large" }, { tags: { a: "new" }, acl: "private" });
@@ -366,7 +307,7 @@ Deno.test("a second import copies changes, and deletes only with --delete", asyn
 Deno.test("import neither weakens a lock nor deletes a locked version", async () => {
   const source = await openMemoryStore();
   const target = await openMemoryStore();
-  const sink = storeSink(target);
+  const sink = target;
   await source.createBucket("one", {
     owner: undefined,
     acl: "private",
@@ -389,7 +330,7 @@ Deno.test("import neither weakens a lock nor deletes a locked version", async ()
 
 Deno.test("--delete keeps objects that are unreadable in the source", async () => {
   const store = await openMemoryStore();
-  const sink = storeSink(await openMemoryStore());
+  const sink = await openMemoryStore();
   await fill(store);
   await importAll(storeSource(store), sink);
   await store.delete({ bucket: "one", key: "large" });
@@ -412,12 +353,24 @@ Deno.test("the summary counts neither the system bucket nor its object", async (
     await store.createBucket(bucket, { owner: undefined, acl: "private" });
     await put(store, { bucket, key: "a" }, pattern(5, 1));
   }
-  const sink = new FakeSink();
+  const sink = await openSink();
   assertEquals((await importAll(storeSource(store), sink)).lines, [
     "imported 1 object of 5 bytes into 1 bucket: no problems (3 verified, 0 not verified, 0 left out, 0 failed)",
   ]);
-  assertEquals(sink.objects.size, 2);
+  assertEquals((await listNames(sink)).length, 2);
   assertEquals((await importAll(storeSource(store), sink)).lines, [
     "imported 0 objects of 0 bytes into 1 bucket, 1 object already present: no problems (3 verified, 0 not verified, 0 left out, 0 failed)",
   ]);
+});
+
+Deno.test("a bucket whose directory is missing is named, and the others are imported", async () => {
+  const from = await openMemoryStore();
+  const to = await openSink();
+  const source = storeSource(from);
+  const listBuckets =
+    async () => [...await source.listBuckets(), { name: "lost", isMissing: true }];
+  await from.createBucket("kept", { owner: undefined, acl: "private" });
+  await put(from, { bucket: "kept", key: "a" }, new Uint8Array(1));
+  const { lines } = await importAll({ ...source, listBuckets }, to);
+  assertMatch(lines.join(), /^lost: its directory is missing.*imported 1 object.*1 failed/);
 });

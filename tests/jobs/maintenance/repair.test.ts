@@ -2,37 +2,46 @@ import { assertMatch } from "@std/assert";
 import { S3Error } from "../../../src/base/errors.ts";
 import { silentLog } from "../../../src/base/log.ts";
 import type { Pass } from "../../../src/jobs/scheduler.ts";
-import { DamagedObjects, WRONG_HASH } from "../../../src/store/damaged_objects.ts";
+import {
+  BLOCK_UNREACHABLE,
+  DamagedObjects,
+  WRONG_HASH,
+} from "../../../src/store/damaged_objects.ts";
 import { Repair, type RepairOptions } from "../../../src/jobs/maintenance/repair.ts";
-import { BucketDestination } from "../../../src/jobs/replication/bucket/bucket_destination.ts";
+import { describeRemote } from "../../../src/jobs/import/remote_source.ts";
 import { openLocalBucket } from "../../support/local_bucket.ts";
 import { StepTimers } from "../../support/step_timers.ts";
 
-/** Runs the repair of one encrypted object, and returns the log. */
-async function repairSecret({ hasPeer }: { hasPeer: boolean }): Promise<string> {
+/** Runs the repair of one encrypted object, and returns the log and the remedies. */
+async function repairSecret({ hasPeer, reason = WRONG_HASH }): Promise<string> {
   await using local = await openLocalBucket();
   const damaged = new DamagedObjects(local.dataDir);
-  damaged.add(await local.put("secret", "x", {}, { kind: "AES256" }), WRONG_HASH);
-  // The stand-in has no connection, so the repair cannot send anything.
-  const remote = { client: { origin: "http://backup.test" }, [Symbol.dispose]() {} };
-  const copy = new BucketDestination(
-    local.store,
-    { target: { url: remote.client.origin } },
-    remote,
-  );
+  damaged.add(await local.put("secret", "x", {}, { kind: "AES256" }), reason);
+  // The stand-in answers only the HEAD, so the repair cannot download anything.
+  const headers = {
+    "content-length": "1",
+    "etag": '"x"',
+    "x-amz-server-side-encryption": "AES256",
+  };
+  const remote = {
+    client: { origin: "http://backup.test" },
+    call: () =>
+      Promise.resolve({ headers: { ...headers, "last-modified": new Date().toUTCString() } }),
+    locate: (key) => ({ bucket: "copy", key }),
+  };
   const verifyStored = () =>
     hasPeer ? Promise.resolve() : Promise.reject(new S3Error("InternalError"));
   const lines: string[] = [];
   const repair = new Repair({
     store: { index: local.store.index, verifyStored, knownSettings: () => ({}) },
     integrity: { damaged, repairFromPeers: () => Promise.resolve(hasPeer) },
-    sites: { openCopies: () => Promise.resolve([copy]) },
+    repairFromCopies: (info) => describeRemote({ remote, key: info.key }, info),
     createPace: () => () => Promise.resolve(),
     timers: new StepTimers(),
     log: { ...silentLog, notice: (line: string) => lines.push(line) },
   } as unknown as RepairOptions);
   await repair.run({ signal: new AbortController().signal } as Pass);
-  return lines.join("\n");
+  return [...lines, ...repair.listProblems().map(({ remedy }) => remedy)].join("\n");
 }
 
 Deno.test("a repair does not read an encrypted object over plain http", async () => {
@@ -41,4 +50,9 @@ Deno.test("a repair does not read an encrypted object over plain http", async ()
 
 Deno.test("the log names a peer as the source of a repair", async () => {
   assertMatch(await repairSecret({ hasPeer: true }), /was repaired from another node$/);
+});
+
+Deno.test("status does not advise deleting an object whose disk may return", async () => {
+  const text = await repairSecret({ hasPeer: false, reason: BLOCK_UNREACHABLE });
+  assertMatch(text, /Bring back every disk and node .* upload it again$/);
 });

@@ -1,7 +1,7 @@
 /** Tests the intervals between the searches for changed files, in virtual time. */
 
 import { assertEquals, assertMatch } from "@std/assert";
-import { FileScan } from "../../../src/jobs/replication/file_scan.ts";
+import { FileScan } from "../../../src/jobs/replication/sync/file_scan.ts";
 import type { WatchGap } from "../../../src/store/key_index.ts";
 
 /** Polls every second, and returns the seconds at which searches of one second each began. */

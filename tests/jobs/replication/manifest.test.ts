@@ -4,15 +4,15 @@ import { NO_META } from "../../../src/jobs/import/remote_source.ts";
 import { readListPage } from "../../../src/jobs/remote/list_page.ts";
 import { RemoteError } from "../../../src/jobs/remote/remote_error.ts";
 import { readRetainedVersions } from "../../../src/jobs/remote/retained_versions.ts";
-import { toLocalKey } from "../../../src/jobs/replication/local_keys.ts";
-import { type ManifestName, Manifests } from "../../../src/jobs/replication/server/manifest.ts";
+import { toLocalKey } from "../../../src/jobs/replication/format/local_keys.ts";
+import { type ManifestName, Manifests } from "../../../src/jobs/replication/format/manifest.ts";
 import {
   encodeDocument,
   findBytes,
   putBytes,
   removeBytes,
-} from "../../../src/jobs/replication/server/reserved_objects.ts";
-import { isManifestDue } from "../../../src/jobs/replication/update_manifest.ts";
+} from "../../../src/jobs/replication/format/reserved_objects.ts";
+import { isManifestDue } from "../../../src/jobs/replication/sync/update_manifest.ts";
 import { startProviderMock } from "../../support/provider_mock.ts";
 import { bucketLock } from "../../support/provider_quirks.ts";
 import { createRemoteBucket, openRemote } from "../../support/remote_targets.ts";

@@ -7,8 +7,8 @@ import {
   countChanges,
   detectMassChange,
   findMassChange,
-} from "../../../src/jobs/replication/mass_change.ts";
-import { deriveTarget } from "../../../src/jobs/replication/server/server_target.ts";
+} from "../../../src/jobs/replication/targets/mass_change.ts";
+import { deriveTarget } from "../../../src/jobs/replication/targets/server_target.ts";
 import { openFileStore } from "../../../src/standalone/file_store.ts";
 import { parseEntry, queueOf } from "../../../src/store/rules/replication_queue.ts";
 import { TempDir } from "../../support/temp_dir.ts";
@@ -105,7 +105,7 @@ Deno.test("a cache has no mass changes", async () => {
 Deno.test("a slow mass change is found, and a daily one becomes usual", async () => {
   await using world = await openBucket(100);
   const results = [];
-  for (const [day, length] of [25, 25, 25, 25, 100].entries()) {
+  for (const [day, length] of [25, 25, 25, 25, 50].entries()) {
     const times = Array.from({ length }, (_, at) => (day + 1) * DAY_MS + at * 30_000);
     countChanges(
       world.progress,
@@ -115,4 +115,65 @@ Deno.test("a slow mass change is found, and a daily one becomes usual", async ()
   }
   const endOf = (day: number) => `1970-01-0${day}T23:59:59.999Z`;
   assertEquals(results, [endOf(1), endOf(2), endOf(3), undefined, endOf(5)]);
+});
+
+const HOUR_MS = 3_600_000;
+
+/** Edits a file at each time, and returns the time in the first alert's command, if there is one. */
+async function findUndoMs(world, edits: [number, string][]): Promise<number | undefined> {
+  for (const [timeMs, key] of edits) {
+    countChanges(world.progress, [{ kind: "found", timeMs, size: 1, replacedMs: 0 }], key);
+    const problem = await world.check(timeMs);
+    if (problem !== undefined) return Date.parse(problem.remedy.split("--at=")[1].slice(0, 24));
+  }
+}
+
+function evenly(length: number, startMs: number, spanMs: number, folder = "photos") {
+  return Array.from(
+    { length },
+    (_, at) => [startMs + Math.round(at * spanMs / length), `${folder}/${at}`],
+  );
+}
+
+Deno.test("an even overwrite is found at any speed, and undone from its own start", async () => {
+  await using world = await openBucket(300);
+  const cases: [number, number[]][] = [
+    [1000, [1_800_000, 5000]],
+    [HOUR_MS, [1_800_000, 120_000]],
+    [5.5 * HOUR_MS, [5 * HOUR_MS, HOUR_MS, 600_000]],
+    [40 * HOUR_MS, [5 * HOUR_MS]],
+  ];
+  for (const [spanMs, leadsMs] of cases) {
+    delete world.progress.changes;
+    const good = leadsMs.map((ms) => [DAY_MS - ms, `work/${ms}`]);
+    const undoMs = await findUndoMs(world, [...good, ...evenly(300, DAY_MS, spanMs)]);
+    assertEquals(undoMs, DAY_MS - 1, `over ${spanMs} ms`);
+  }
+});
+
+Deno.test("the first files of a mass change are undone too, though noticed apart", async () => {
+  await using world = await openBucket(100);
+  const edits = [[DAY_MS, "photos/first"], ...evenly(50, DAY_MS + 20_000, 10)];
+  assertEquals(await findUndoMs(world, edits), DAY_MS - 1);
+});
+
+Deno.test("a busy day is no mass change, and a clock that was ahead hides none", async () => {
+  await using world = await openBucket(200);
+  assertEquals(await findUndoMs(world, evenly(80, DAY_MS, 8 * HOUR_MS)), undefined);
+  for (const startMs of [40 * DAY_MS, 3 * DAY_MS]) {
+    assertEquals(await findUndoMs(world, evenly(80, startMs, 1000)), startMs - 1);
+  }
+});
+
+Deno.test("slowly replacing files with others under new names is found at one half", async () => {
+  await using world = await openBucket(100);
+  const startMs = Date.now();
+  for (const [timeMs, name] of evenly(50, startMs, 5 * HOUR_MS)) {
+    assertEquals(await world.check(timeMs), undefined);
+    const key = name.split("/")[1];
+    await world.store.delete({ bucket, key }, undefined, { by: "lifecycle" });
+    await world.put(`${key}.locked`);
+    countChanges(world.progress, [{ kind: "missing", timeMs, size: 0, replacedMs: 0 }]);
+  }
+  assertMatch((await world.check(startMs + 5 * HOUR_MS)).message, /^50 objects/);
 });

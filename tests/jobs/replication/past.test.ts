@@ -10,10 +10,11 @@ import {
   stateIdOf,
   withState,
 } from "../../../src/jobs/replication/past/key_past.ts";
-import { expirePast, keepPast } from "../../../src/jobs/replication/past/past_keeper.ts";
+import { keepPast } from "../../../src/jobs/replication/past/past_keeper.ts";
 import { findPast } from "../../../src/jobs/replication/past/past_storage.ts";
-import { chooseKeepMs } from "../../../src/jobs/replication/past/retention.ts";
+import { AGELESS, chooseKeepMs } from "../../../src/jobs/replication/past/retention.ts";
 import { withSeed } from "../../support/seed.ts";
+import { expireKey } from "../../../src/jobs/replication/past/expiry.ts";
 
 const [HOUR, DAY] = [3_600_000, 86_400_000];
 const [key, keepMs] = ["a", 10 * DAY];
@@ -28,7 +29,7 @@ function memoryCopy(mayCrash: () => void) {
     read: (name) => Promise.resolve(documents.get(name)),
     write: (name, bytes) => step(() => documents.set(name, bytes)),
     delete: (name) => step(() => documents.delete(name)),
-    discard: ({ info }) => step(() => contents.delete(info.etag)),
+    discard: ({ info }) => contents.has(info.etag) && step(() => contents.delete(info.etag)),
     findKey() {
       const { info } = copy;
       const save = () => step(() => (contents.add(info.etag), { kind: "object", info }));
@@ -61,6 +62,15 @@ Deno.test("a key's past has every full hour and day, is bounded, and expires", (
       });
       model.unshift({ fromMs: nowMs, etag: next?.etag });
     }
+    assertEquals(usage.objects, copy.contents.size);
+    const expire = (atMs) =>
+      retry(() =>
+        expireKey(copy, key, {
+          ...{ keepMs, usage, count: { objects: 0, bytes: 0 }, nowMs: atMs },
+          horizon: () => ({ expiredMs: atMs - keepMs, dailyMs: atMs - 2 * DAY }),
+        })
+      );
+    await expire(nowMs);
     const past = await findPast(copy, pastNameOf(key));
     const { current } = await copy.findKey();
     for (let atMs = 1003 * DAY; atMs < nowMs; atMs += HOUR / 4) {
@@ -71,12 +81,9 @@ Deno.test("a key's past has every full hour and day, is bounded, and expires", (
       assertEquals(etag, model.find(({ fromMs }) => fromMs <= atMs).etag ?? "absent");
       if (state.saved) assert(copy.contents.has(etag));
     }
-    assert(copy.contents.size <= 49 + 9 + 1, `${copy.contents.size} states`);
-    assertEquals(usage.objects, copy.contents.size);
+    assert(copy.contents.size <= 49 + 9 + 3, `${copy.contents.size} states`);
     assertEquals(stateAt(past, current, 1001 * DAY, 0).kind, "notKept");
-    await retry(() =>
-      expirePast(copy, key, { keepMs, nowMs: nowMs + keepMs, changesMs: [], usage })
-    );
+    await expire(nowMs + keepMs);
     assertEquals([copy.documents.size, copy.contents.size], [0, 0]);
   }));
 
@@ -95,14 +102,15 @@ Deno.test("the states between changes that were copied together are not kept", (
 Deno.test("a deletion of kept content is kept, and the time to try has content", () => {
   const object = (id, fromMs, untilMs?) => ({ id, fromMs, untilMs, saved: {} });
   const all = [
-    object("third", 50),
+    object("last", 53),
+    ...[52, 51, 50].map((ms) => object(`${ms}`, ms, ms + 1)),
     { fromMs: 40, untilMs: 50 },
     object("second", 30, 40),
     { fromMs: 20, untilMs: 30 },
     object("first", 10, 20),
     { fromMs: 1, untilMs: 5 },
   ];
-  const at = (ms) => stateAt({ key, states: retain(all, keepMs, 60) }, undefined, ms, 0);
+  const at = (ms) => stateAt({ key, states: retain(all, AGELESS) }, undefined, ms, 0);
   assertEquals(at(25).kind, "absent");
   assertEquals([7, 35].map((ms) => at(ms).contentMs), [10, 19]);
 });

@@ -1,9 +1,9 @@
 import { assertEquals } from "@std/assert";
 import { systemTimers } from "../../../src/base/async/timers.ts";
 import { S3Error } from "../../../src/base/errors.ts";
-import { loadProgress, ProgressWriter } from "../../../src/jobs/replication/progress.ts";
+import { loadProgress, ProgressWriter } from "../../../src/jobs/replication/targets/progress.ts";
 import { Replicators } from "../../../src/jobs/replication/replicators.ts";
-import { deriveTarget } from "../../../src/jobs/replication/server/server_target.ts";
+import { deriveTarget } from "../../../src/jobs/replication/targets/server_target.ts";
 import { openFileStore } from "../../../src/standalone/file_store.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";

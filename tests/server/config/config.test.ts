@@ -55,6 +55,7 @@ const DEFAULTS: Config = {
   declared: undefined,
   caches: [],
   cacheRequest: undefined,
+  cacheTool: undefined,
   linkLifetimeMs: 86_400_000,
   serverUrl: undefined,
   openId: undefined,
@@ -63,6 +64,7 @@ const DEFAULTS: Config = {
   restore: undefined,
   readsCopies: false,
   deletesExtra: false,
+  isConfirmed: false,
   replicate: [],
   remote: undefined,
   corsOrigins: undefined,
@@ -85,11 +87,16 @@ const DEFAULTS: Config = {
   warnings: [],
   help: undefined,
 };
+
+Deno.test("the default configuration", () => {
+  assertEquals(parseConfig([], {}), DEFAULTS);
+});
+
 const MINIO_SERVER = {
   minio: { isQuiet: false, isAnonymous: false, harmlessFlags: [] },
   http: parseConfig(["--http=node"], {}).http,
 };
-const CLUSTER: ClusterConfig = {
+const CLUSTER_DEFAULTS: ClusterConfig = {
   index: undefined,
   zone: "",
   bootstrap: [],
@@ -106,6 +113,12 @@ const CLUSTER: ClusterConfig = {
   goneAfterMs: 900_000,
   blockDirs: undefined,
 };
+
+Deno.test("the default configuration of a cluster", () => {
+  assertEquals(CLUSTER, CLUSTER_DEFAULTS);
+});
+
+const CLUSTER = parseConfig(["--distributed"], {}).cluster;
 const SECRET_CLUSTER: ClusterConfig = {
   ...CLUSTER,
   clusterSecret: "hush",
@@ -481,7 +494,7 @@ const ACCEPTED: Readonly<Record<string, Accepted>> = {
 
 for (const [name, { words = [], environment = {}, differs }] of Object.entries(ACCEPTED)) {
   Deno.test(`config accepts ${name}`, () => {
-    assertEquals(parseConfig(words, environment), { ...DEFAULTS, ...differs });
+    assertEquals(parseConfig(words, environment), { ...parseConfig([], {}), ...differs });
   });
 }
 
@@ -512,9 +525,9 @@ const REFUSED: readonly (readonly [words: readonly string[], message: string])[]
   [["sevre"], 'unknown command "sevre": did you mean serve?'],
   [
     ["/data"],
-    'unknown command "/data": the commands are serve, config, nodes, cache, artifacts, status, doctor, health, alert, replication, restore, backup, check, scrub, repair, index, import, rm-minio, user, key, policy, share, help, version',
+    'unknown command "/data": the commands are serve, config, nodes, cache, artifacts, status, doctor, health, alert, replication, restore, backup, check, scrub, rekey, repair, index, import, rm-minio, user, key, policy, share, help, version',
   ],
-  [["nodes"], "usage: zs3 nodes remove ADDRESS | safe-to-stop ADDRESS"],
+  [["nodes"], "usage: zs3 nodes remove ADDRESS | safe-to-stop ADDRESS | confirm"],
   [["server", "/data1", "/data2"], "server takes one directory: zs3 uses one data directory"],
   [["server", "/data{1...4}"], "server takes one directory: zs3 uses one data directory"],
   [["server", "http://node1/data"], "server takes one directory: zs3 uses one data directory"],
@@ -629,7 +642,7 @@ const REFUSED: readonly (readonly [words: readonly string[], message: string])[]
   [["backup"], "backup needs --to: the directory for the backup"],
   [["backup", "--to=data"], "--to and --data-dir must be different directories"],
   [["--from=x"], "--from is a flag of replication, restore, and import, not of serve"],
-  [["--delete"], "--delete is a flag of import, not of serve"],
+  [["--delete"], "--delete is a flag of restore and import, not of serve"],
   [["check", "--from=x"], "--from is a flag of replication, restore, and import, not of check"],
   [["--replicas=x"], '--replicas must be a whole number from 1 to 20, not "x"'],
   [["--distributed=maybe"], '--distributed must be true or false, not "maybe"'],
@@ -760,6 +773,7 @@ Deno.test("every flag has its own variable, except command-line-only flags", () 
     "detached",
     "before",
     "at",
+    "list",
     "dry-run",
     "yes",
     "prefix",
@@ -771,6 +785,7 @@ Deno.test("every flag has its own variable, except command-line-only flags", () 
     "size",
     "unused",
     "days",
+    "tool",
     "rotate",
     "expires",
     "force",

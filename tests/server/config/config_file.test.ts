@@ -9,7 +9,7 @@ import {
   isFileFlag,
   parserOf,
 } from "../../../src/server/config/flags/flags.ts";
-import { configSchema } from "../../../src/server/config/schema.ts";
+import { configSchema } from "../../../scripts/config_schema.ts";
 import { Settings } from "../../../src/server/config/settings.ts";
 import type { Environment } from "../../../src/server/config/flags/flag.ts";
 import { UsageError } from "../../../src/server/config/usage_error.ts";

@@ -136,6 +136,12 @@ const SAMPLES: Record<string, readonly [value: string | number | true, context?:
   "unused": ["14d", "cache create builds"],
   "rotate": [true, "cache create builds"],
   "expires": ["7d", "share photos/a"],
+  "keep": ["7d", ADD_ALL],
+  "at": ["2026-05-01T12:00Z", "restore photos"],
+  "dry-run": [true, "restore photos"],
+  "yes": [true, "restore photos"],
+  "delete-extra": [true, "replication verify photos"],
+  "days": [7, "artifacts create builds"],
 };
 
 /**
@@ -146,6 +152,9 @@ const WITHDRAWN = ["AWS_REGION", "AWS_DEFAULT_REGION"];
 
 const OPERANDS: Record<string, readonly string[]> = {
   alert: ["test"],
+  artifacts: ["create builds --days=7"],
+  repair: ["photos/a"],
+  restore: ["photos", "photos/a --to=files", "--all --from=/mnt/mirror"],
   share: ["photos/a"],
   cache: [
     "",
@@ -160,7 +169,7 @@ const OPERANDS: Record<string, readonly string[]> = {
   backup: ["--to=copy"],
   health: ["http://127.0.0.1:9000/_zs3/health"],
   import: ["--from=old"],
-  nodes: ["remove a:1", "safe-to-stop a:1"],
+  nodes: ["remove a:1", "safe-to-stop a:1", "confirm"],
   server: ["/data"],
   user: ["", "list", "add ann", "remove ann"],
   key: [

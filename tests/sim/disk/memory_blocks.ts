@@ -48,7 +48,11 @@ export class MemoryBlocks implements BlockStore {
   crash(): MemoryBlocks {
     this.#isDead = true;
     for (const cancel of this.#cancels) cancel();
-    return new MemoryBlocks(this.#options, new Map(this.#files));
+    return this.snapshot();
+  }
+
+  snapshot(options = this.#options): MemoryBlocks {
+    return new MemoryBlocks(options, new Map(this.#files));
   }
 
   /** Loses all blocks and refuses new ones, like a `DiskSet` whose only disk has failed. */

@@ -48,6 +48,11 @@ export class MemoryContent implements ContentStore {
     return new MemoryContent(this.records.crash(), this.blocks.crash(), this.ledgerDatabase);
   }
 
+  /** Returns a copy of the durable records and blocks, optionally for another machine. */
+  snapshot(options?: SyncDelayOptions): MemoryContent {
+    return new MemoryContent(this.records.snapshot(options), this.blocks.snapshot(options));
+  }
+
   /** Silently flips one bit of a block. Throws TypeError if the block is absent. */
   damageBlock(hash: string): void {
     this.blocks.damageBlock(hash);

@@ -35,6 +35,7 @@ import {
   EMPTY_DIGEST,
   hashOfRecord,
 } from "../../../src/cluster/peers/records/record_digest.ts";
+import { FEED_STEP } from "../../../src/cluster/peers/records/record_feed.ts";
 import { SyncDelay, type SyncDelayOptions } from "./sync_delay.ts";
 
 export interface MemoryRecordsOptions extends SyncDelayOptions {
@@ -96,11 +97,16 @@ export class MemoryRecords implements RecordStore {
    */
   crash(): MemoryRecords {
     this.#sync.crash();
+    return this.snapshot(undefined, 0);
+  }
+
+  /** Returns a copy of the durable state, optionally for a machine with other timers. */
+  snapshot(options?: SyncDelayOptions, gap = FEED_STEP): MemoryRecords {
     const durable = {
       entries: new Map(this.#durable.entries),
       values: new Map(this.#durable.values),
     };
-    return new MemoryRecords(this.#options, durable, this.#lastSeq);
+    return new MemoryRecords({ ...this.#options, ...options }, durable, this.#lastSeq + gap);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

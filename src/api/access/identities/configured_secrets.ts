@@ -7,10 +7,10 @@ import type {
   SavedIdentities,
   StateKey,
   StateSecrets,
-} from "../../../jobs/replication/server/server_state.ts";
+} from "../../../jobs/replication/format/server_state.ts";
 import type { KeyPair } from "../../auth/keyring.ts";
 import type { Identities } from "./identities.ts";
-import { newDataKey, unwrapKey, wrapKey } from "./secret_box.ts";
+import { newDataKey, unwrapKey, unwrapWithAny, wrapKey } from "./secret_box.ts";
 import { secretsOf } from "./secret_cipher.ts";
 
 export class ConfiguredSecrets implements StateSecrets {
@@ -53,10 +53,8 @@ export class ConfiguredSecrets implements StateSecrets {
 
   async unwrapStateKey(wrapped: readonly string[]): Promise<Uint8Array | undefined> {
     for (const text of wrapped) {
-      for (const secret of this.#administrators) {
-        const key = await unwrap(text, secret);
-        if (key !== undefined) return key;
-      }
+      const found = await unwrapWithAny(JSON.parse(text), this.#administrators);
+      if (found !== undefined) return found.key;
     }
     return undefined;
   }
@@ -65,13 +63,9 @@ export class ConfiguredSecrets implements StateSecrets {
     const { dataKey }: Identities = JSON.parse(json);
     if (!dataKey) return { json, dataKey: undefined };
     if (this.#exported?.sealed === dataKey.sealed) return { json, dataKey: this.#exported.key };
-    for (const secret of this.#secrets) {
-      const key = (await unwrapKey(dataKey, secret))?.toBase64();
-      if (key === undefined) continue;
-      this.#exported = { sealed: dataKey.sealed, key };
-      return { json, dataKey: key };
-    }
-    return { json, dataKey: undefined };
+    const key = (await unwrapWithAny(dataKey, this.#secrets))?.key.toBase64();
+    if (key !== undefined) this.#exported = { sealed: dataKey.sealed, key };
+    return { json, dataKey: key };
   }
 
   async importIdentities({ json, dataKey }: SavedIdentities): Promise<string> {

@@ -157,10 +157,17 @@ export function removeUser(identities: Identities, { id }: User): void {
   identities.users = identities.users.filter((user) => user.id !== id);
   identities.serviceAccounts &&= identities.serviceAccounts
     .filter(({ parent }) => parent.kind !== "user" || parent.id !== id);
-  for (const group of identities.groups) {
-    group.members = group.members.filter((member) => member !== id);
-    group.suspendedMembers &&= group.suspendedMembers.filter((member) => member !== id);
-  }
+  for (const group of identities.groups) removeMember(group, id);
+}
+
+/** Returns the user IDs of a group's members, whether or not the group is enabled. */
+export function membersOf(group: Group): string[] {
+  return group.suspendedMembers ?? group.members;
+}
+
+export function removeMember(group: Group, userId: string): void {
+  group.members = group.members.filter((id) => id !== userId);
+  group.suspendedMembers &&= group.suspendedMembers.filter((id) => id !== userId);
 }
 
 /** Resolves the names of users, roles and configured access keys to IDs. Omits unknown names. */

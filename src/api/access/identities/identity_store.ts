@@ -13,7 +13,7 @@ import { IDENTITIES_KEY, SYSTEM_BUCKET } from "../../../store/names.ts";
 import type { ObjectStore, OpenObject } from "../../../store/object_store.ts";
 import { type AccessKey, type Identities, noIdentities } from "./identities.ts";
 import { ResumedMd5 } from "./resumed_md5.ts";
-import { newDataKey, seal, unseal, unwrapKey, wrapKey, type WrappedKey } from "./secret_box.ts";
+import { newDataKey, seal, unseal, unwrapWithAny, wrapKey, type WrappedKey } from "./secret_box.ts";
 import { WorkingCopy } from "./working_copy.ts";
 
 const TARGET = { bucket: SYSTEM_BUCKET, key: IDENTITIES_KEY };
@@ -39,7 +39,7 @@ const EMPTY: Snapshot = {
 
 const ATTEMPTS_MAX = 20;
 const LOCKED = "IAM secret keys are encrypted with an earlier secret key of the administrator. " +
-  "Start the server once with the earlier credentials in --acl, with the admin role";
+  "Start the server once with ZS3_ACL=admin:old:EARLIER_SECRET_KEY";
 
 export class IdentityStore {
   readonly #store: ObjectStore;
@@ -182,30 +182,22 @@ export class IdentityStore {
     if (object === undefined) return this.#known = EMPTY;
     const identities: Identities = JSON.parse(await textOf(object));
     const dataKey = await this.#openDataKey(identities.dataKey);
-    return this.#known = {
-      etag: object.info.etag,
-      sizeBytes: object.info.size,
-      identities,
-      dataKey,
-    };
+    const { info } = object;
+    return this.#known = { etag: info.etag, sizeBytes: info.size, identities, dataKey };
   }
 
   async #openDataKey(wrapped: WrappedKey | undefined): Promise<Uint8Array | undefined> {
     const { identities, dataKey } = this.#known;
     if (wrapped === undefined) return undefined;
     if (dataKey !== undefined && identities.dataKey?.sealed === wrapped.sealed) return dataKey;
-    for (const secret of this.#secrets) {
-      const opened = await unwrapKey(wrapped, secret);
-      if (opened !== undefined) return opened;
-    }
-    return undefined;
+    return (await unwrapWithAny(wrapped, this.#secrets))?.key;
   }
 
   async #rewrap(): Promise<void> {
     const [secret = ""] = this.#secrets;
     const { dataKey, identities } = await this.current();
     if (dataKey === undefined || identities.dataKey === undefined) return;
-    if (await unwrapKey(identities.dataKey, secret) !== undefined) return;
+    if (await unwrapWithAny(identities.dataKey, [secret]) !== undefined) return;
     // Rotate the data key instead of only rewrapping it. Anyone with the former secret and an old
     // copy of the identities could recover the old key and forge session tokens.
     const next = newDataKey();

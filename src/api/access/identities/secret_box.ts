@@ -67,6 +67,15 @@ export async function unwrapKey(
   return text === undefined ? undefined : Uint8Array.fromBase64(text);
 }
 
+/** Decrypts the data key with the first of `secrets` that fits, and returns that secret's index. */
+export async function unwrapWithAny(wrapped: WrappedKey, secrets: readonly string[]) {
+  for (const [index, secret] of secrets.entries()) {
+    const key = await unwrapKey(wrapped, secret);
+    if (key !== undefined) return { key, index };
+  }
+  return undefined;
+}
+
 /** Derives a key with scrypt, which is deliberately slow, because people choose these secrets. */
 async function deriveKey(secret: string, salt: string): Promise<Uint8Array> {
   const name = JSON.stringify([secret, salt]);

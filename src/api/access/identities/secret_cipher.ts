@@ -4,9 +4,9 @@
  */
 
 import { LRUCache } from "lru-cache";
-import type { CredentialCipher } from "../../../jobs/replication/target_store.ts";
+import type { CredentialCipher } from "../../../jobs/replication/targets/target_store.ts";
 import { DEFAULT_KEY_PAIR, type KeyPair } from "../../auth/keyring.ts";
-import { unwrapKey, wrapKey } from "./secret_box.ts";
+import { unwrapWithAny, wrapKey } from "./secret_box.ts";
 
 type Decrypted = ReturnType<CredentialCipher["decrypt"]>;
 
@@ -45,11 +45,8 @@ export class SecretCipher implements CredentialCipher {
 
   async #decrypt(text: string): Decrypted {
     const [salt = "", sealed = ""] = text.split(" ");
-    for (const [index, secret] of this.#secrets.entries()) {
-      const bytes = await unwrapKey({ salt, sealed }, secret);
-      if (bytes) return { text: new TextDecoder().decode(bytes), isOutdated: index > 0 };
-    }
-    return undefined;
+    const found = await unwrapWithAny({ salt, sealed }, this.#secrets);
+    return found && { text: new TextDecoder().decode(found.key), isOutdated: found.index > 0 };
   }
 }
 

@@ -264,7 +264,7 @@ function legalHold(written: Written | undefined, { request }: FactSources): Fact
 /** "private" is also the default, so it counts only if the request names it. */
 function cannedAcl(written: Written | undefined, { request }: FactSources): Fact {
   const { acl = "private" } = written ?? {};
-  if (acl === "private") return header(request, "x-amz-acl");
+  if (acl === "private") return single(request.ignoredAcl) ?? header(request, "x-amz-acl");
   return acl.startsWith("[") ? undefined : [acl]; // Grants have their own keys.
 }
 

@@ -4,9 +4,9 @@
  * a default for requests that lack the key.
  */
 
-import { S3Error } from "../../../base/errors.ts";
 import type { PolicyBudget } from "../../../base/http/incoming_request.ts";
 import { factOf, type Facts, UNKNOWN } from "./facts.ts";
+import { accessDenied } from "../../protocol/invalid_argument.ts";
 
 const ANY_TEXT = Symbol("*");
 const ANY_CHARACTER = Symbol("?");
@@ -120,8 +120,6 @@ export function matchesText(pattern: string, text: string, effort: PolicyBudget)
 export function spend(effort: PolicyBudget, steps: number): void {
   effort.left -= steps;
   if (effort.left < 0) {
-    throw new S3Error("AccessDenied", {
-      message: "Evaluating the policies for this request takes too long.",
-    });
+    throw accessDenied("Evaluating the policies for this request takes too long.");
   }
 }

@@ -63,13 +63,10 @@ export function requireFreeNames(
     const name = cacheUserName(cache, access, kind);
     const others = users.filter((user) => !isCacheUser(user, name));
     if (others.some((user) => user.name === name)) {
-      throw new S3Error("EntityAlreadyExists", {
-        message:
-          `The user ${name} exists and does not belong to ${
-            kind === "cache" ? "a cache" : "this bucket"
-          }. ` +
-          "Remove that user, or choose another name.",
-      });
+      const owner = kind === "cache" ? "a cache" : "this bucket";
+      const message = `The user ${name} exists and does not belong to ${owner}. ` +
+        "Remove that user, or choose another name.";
+      throw new S3Error("EntityAlreadyExists", { message });
     }
     const keys = [...others.flatMap(({ keys }) => keys), ...serviceAccounts];
     if (keys.some(({ id }) => id === name) || configured.find(name)) throw keyTaken(name);

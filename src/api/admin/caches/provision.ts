@@ -1,7 +1,6 @@
 /** The steps that the creation of a cache and of an artifact bucket share. */
 
 import { S3Error } from "../../../base/errors.ts";
-import { LIMITS } from "../../../base/limits.ts";
 import type { BucketInfo, BucketSettings, ObjectStore } from "../../../store/object_store.ts";
 import type { Services } from "../../s3/call.ts";
 import {
@@ -10,6 +9,7 @@ import {
   requireFreeNames,
   type UserChanges,
 } from "./cache_users.ts";
+import { createOrFind } from "../../s3/buckets/create_bucket.ts";
 
 export type CacheServices = Pick<Services, "store" | "identities" | "clock" | "random">;
 
@@ -42,25 +42,15 @@ export async function createUnlessExists(
   owner: string | undefined,
   initialSettings: () => BucketSettings,
 ): Promise<BucketInfo | undefined> {
-  const existing = await store.findBucket(name);
-  if (existing !== undefined) return existing;
-  const settings = initialSettings();
-  if (store.knownBucketCount() >= LIMITS.bucketsMax) throw new S3Error("TooManyBuckets");
-  try {
-    await store.createBucket(name, { owner, acl: "private", settings });
-    return undefined;
-  } catch (error) {
-    const isConcurrent = error instanceof S3Error && error.code === "BucketAlreadyExists";
-    const bucket = isConcurrent ? await store.findBucket(name) : undefined;
-    if (bucket === undefined) throw error;
-    return bucket;
-  }
+  return await store.findBucket(name) ??
+    await createOrFind(store, name, { owner, acl: "private", settings: initialSettings() });
 }
 
-/** Returns whether the bucket has neither a version nor an incomplete upload. */
-export async function isEmpty(store: ObjectStore, name: string): Promise<boolean> {
+/** Throws BucketNotEmpty with `message` if the bucket has a version or an incomplete upload. */
+export async function requireEmpty(store: ObjectStore, name: string, message: string) {
   const query = { prefix: "", delimiter: "", after: undefined, limit: 1 };
   const versions = await store.listVersions(name, { ...query, skipsHashing: true });
   const uploads = await store.listUploads(name, query);
-  return versions.entries.length + uploads.entries.length === 0;
+  if (versions.entries.length + uploads.entries.length === 0) return;
+  throw new S3Error("BucketNotEmpty", { message });
 }

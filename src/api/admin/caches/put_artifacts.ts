@@ -1,13 +1,12 @@
 /** Creates or updates an artifact bucket, which is an ordinary bucket with one lifecycle rule. */
 
-import { S3Error } from "../../../base/errors.ts";
 import type { ObjectStore } from "../../../store/object_store.ts";
 import { isCache } from "../../../store/quota.ts";
 import { type LifecycleRule, parseStoredLifecycle } from "../../../store/rules/lifecycle.ts";
 import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import { formatLifecycle } from "../../s3/buckets/lifecycle_rules.ts";
 import type { ArtifactBucket, ArtifactsRequest } from "./cache_types.ts";
-import { createUnlessExists, isEmpty } from "./provision.ts";
+import { createUnlessExists, requireEmpty } from "./provision.ts";
 
 const RULE_ID = "zs3-artifacts";
 
@@ -36,11 +35,10 @@ export async function putArtifactBucket(
   const isOwn = rules.some(({ id, isEnabled, filter }) =>
     id === RULE_ID && isEnabled && !Object.values(filter).some(Boolean)
   );
-  if (!isOwn && !converts && !await isEmpty(store, name)) {
-    throw new S3Error("BucketNotEmpty", {
-      message: `The bucket ${name} has objects that would expire. ` +
-        "Choose another name, or accept their loss with --force.",
-    });
+  if (!isOwn && !converts) {
+    const message = `The bucket ${name} has objects that would expire. ` +
+      "Choose another name, or accept their loss with --force.";
+    await requireEmpty(store, name, message);
   }
   const lifecycle = formatLifecycle([...rules.filter(({ id }) => id !== RULE_ID), rule]);
   if (lifecycle === bucket.settings?.lifecycle) return { outcome: "unchanged" };

@@ -1,12 +1,11 @@
 /** Creates or updates a cache, for the admin endpoint and for the `caches` setting. */
 
-import { S3Error } from "../../../base/errors.ts";
-import type { BucketInfo, ObjectStore } from "../../../store/object_store.ts";
+import type { ObjectStore } from "../../../store/object_store.ts";
 import { findQuota, isCache, type Quota } from "../../../store/quota.ts";
 import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import type { Cache, CacheLimits, CacheRequest } from "./cache_types.ts";
 import type { UserChanges } from "./cache_users.ts";
-import { type CacheServices, createUnlessExists, isEmpty, putWithUsers } from "./provision.ts";
+import { type CacheServices, createUnlessExists, putWithUsers, requireEmpty } from "./provision.ts";
 
 export type CacheSpec = Pick<CacheRequest, "name" | "converts"> & CacheLimits & UserChanges;
 
@@ -18,12 +17,8 @@ export async function putCache(
 ): Promise<Cache> {
   const { store } = services;
   const { name } = spec;
-  const { quota: { bytes, unusedMs }, outcome, ...users } = await putWithUsers(
-    services,
-    "cache",
-    spec,
-    () => putBucket(store, spec, owner),
-  );
+  const result = await putWithUsers(services, "cache", spec, () => putBucket(store, spec, owner));
+  const { quota: { bytes, unusedMs }, outcome, ...users } = result;
   const locks = store.knownSettings(name)?.lock === undefined
     ? []
     : [`the bucket ${name} has Object Lock, and locked entries are never evicted`];
@@ -40,7 +35,13 @@ async function putBucket(
   const bucket = await createUnlessExists(store, name, owner, initial);
   if (bucket === undefined) return { quota: quotaOf(spec, undefined), outcome: "created" };
   const old = isCache(bucket.settings) ? findQuota(bucket.settings) : undefined;
-  if (old === undefined && !spec.converts) await requireEmpty(store, bucket);
+  if (old === undefined && !spec.converts) {
+    const message =
+      `The bucket ${name} is not a cache, and has objects that a cache would evict. ` +
+      "Choose another name, or accept their loss with " +
+      `\`zs3 cache create ${name} --size=SIZE --force\`.`;
+    await requireEmpty(store, name, message);
+  }
   const quota = quotaOf(spec, old);
   if (old?.bytes === quota.bytes && old.unusedMs === quota.unusedMs) {
     return { quota, outcome: "unchanged" };
@@ -53,14 +54,4 @@ function quotaOf(spec: CacheSpec, old: Quota | undefined): Quota {
   const { name, bytes = old?.bytes, unusedMs = old?.unusedMs } = spec;
   if (bytes !== undefined) return { bytes, whenFull: "evict", ...(unusedMs && { unusedMs }) };
   throw invalidArgument(`There is no cache ${name} yet, so it needs a size, such as --size=50G.`);
-}
-
-/** Throws BucketNotEmpty if the bucket has any version or incomplete upload. */
-async function requireEmpty(store: ObjectStore, { name }: BucketInfo): Promise<void> {
-  if (await isEmpty(store, name)) return;
-  throw new S3Error("BucketNotEmpty", {
-    message: `The bucket ${name} is not a cache, and has objects that a cache would evict. ` +
-      "Choose another name, or accept their loss with " +
-      `\`zs3 cache create ${name} --size=SIZE --force\`.`,
-  });
 }

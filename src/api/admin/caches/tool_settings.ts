@@ -17,6 +17,17 @@ export const UNSET_ACCOUNT =
 const SHELL = "in the environment";
 const WORKFLOW = "in a GitHub workflow, with the secret key in the secret ZS3_SECRET_KEY";
 
+/** The values of `--tool`. */
+export const TOOL_NAMES: readonly string[] = [
+  ...["gradle", "maven", "bazel", "ccache", "sccache", "nx", "turborepo", "vcpkg", "buildkit"],
+  ...["s3", "runs-on", "tespkg"],
+];
+
+/** Returns the value of `--tool` that selects these settings: the first word of their title. */
+export function toolNameOf({ tool }: ToolSettings): string {
+  return tool.toLowerCase().replace(/[^\w-].*/, "");
+}
+
 /** Returns the settings for builds that write. A comment in each says how a build only reads. */
 export function listToolSettings({ origin, name, region, token }: CacheAddress): ToolSettings[] {
   const url = `${origin}/${name}`;
@@ -112,7 +123,7 @@ export function listToolSettings({ origin, name, region, token }: CacheAddress):
       `export AWS_ENDPOINT_URL=${origin} AWS_REGION=${region} # The bucket is ${name}.`,
       UNSET_ACCOUNT,
       credentials,
-      "# The two actions below need their own settings.",
+      "# runs-on/cache and tespkg/actions-cache need their own settings.",
     ]),
     settings(
       "runs-on/cache",

@@ -5,7 +5,11 @@
 import { findAlgorithmOfHeader } from "../../../base/hashes/checksum.ts";
 import { S3Error } from "../../../base/errors.ts";
 import type { IncomingRequest } from "../../../base/http/incoming_request.ts";
-import { invalidArgument, invalidRequest } from "../../protocol/invalid_argument.ts";
+import {
+  invalidArgument,
+  invalidRequest,
+  notImplemented,
+} from "../../protocol/invalid_argument.ts";
 import { type DeclaredChecksum, findDeclaredChecksum } from "./declared_checksum.ts";
 
 export interface DeclaredBody {
@@ -180,9 +184,7 @@ function parsePayloadMode(contentSha256: string | undefined): PayloadMode {
   const mode = NAMED_MODES.get(contentSha256);
   if (mode !== undefined) return mode;
   if (contentSha256.startsWith("STREAMING-AWS4-ECDSA-P256-SHA256-PAYLOAD")) {
-    throw new S3Error("NotImplemented", {
-      message: "Chunks signed with Signature Version 4A (ECDSA) are not implemented.",
-    });
+    throw notImplemented("Chunks signed with Signature Version 4A (ECDSA) are not implemented.");
   }
   throw invalidArgument(
     `x-amz-content-sha256 must be ${[...NAMED_MODES.keys()].join(", ")} or a valid sha256 value.`,

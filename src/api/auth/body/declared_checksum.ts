@@ -6,8 +6,8 @@ import {
   findAlgorithmOfHeader,
   parseChecksumValue,
 } from "../../../base/hashes/checksum.ts";
-import { S3Error } from "../../../base/errors.ts";
 import { findQuery, type IncomingRequest } from "../../../base/http/incoming_request.ts";
+import { invalidRequest } from "../../protocol/invalid_argument.ts";
 
 export interface DeclaredChecksum {
   readonly algorithm: ChecksumAlgorithm;
@@ -34,9 +34,9 @@ export function findDeclaredChecksum(
 /** Returns the only checksum in the list, if any. Throws InvalidRequest if there are several. */
 export function atMostOneChecksum<T>(checksums: readonly T[]): T | undefined {
   if (checksums.length <= 1) return checksums[0];
-  throw new S3Error("InvalidRequest", {
-    message: "Expecting a single x-amz-checksum- header. Multiple checksum Types are not allowed.",
-  });
+  throw invalidRequest(
+    "Expecting a single x-amz-checksum- header. Multiple checksum Types are not allowed.",
+  );
 }
 
 /**
@@ -60,9 +60,7 @@ export function checksumsOfHeaders(
     if (!name.startsWith("x-amz-checksum-") || CHECKSUM_OPTION_HEADERS.has(name)) continue;
     const algorithm = findAlgorithmOfHeader(name);
     if (algorithm === undefined) {
-      throw new S3Error("InvalidRequest", {
-        message: `The algorithm type you specified in ${name} header is invalid.`,
-      });
+      throw invalidRequest(`The algorithm type you specified in ${name} header is invalid.`);
     }
     found.push({ algorithm, value: parseChecksumValue(algorithm, value) });
   }
@@ -84,7 +82,5 @@ function checksumOfTrailer(name: string): DeclaredChecksum {
 function checkAnnouncedAlgorithm(request: IncomingRequest, algorithm: ChecksumAlgorithm): void {
   const announced = request.headers.get("x-amz-sdk-checksum-algorithm");
   if (announced === undefined || findAlgorithm(announced) === algorithm) return;
-  throw new S3Error("InvalidRequest", {
-    message: "Value for x-amz-sdk-checksum-algorithm header is invalid.",
-  });
+  throw invalidRequest("Value for x-amz-sdk-checksum-algorithm header is invalid.");
 }

@@ -16,6 +16,7 @@ import type { Authentication, Signing } from "../authenticate.ts";
 import { ShortBodyReader } from "./short_body_reader.ts";
 import { TimedReader } from "./timed_reader.ts";
 import { verifiedBytes, type WireReader } from "./verified_body.ts";
+import { invalidRequest } from "../../protocol/invalid_argument.ts";
 
 /** A verified checksum that came with a body, as a header or as a trailer. */
 export interface PayloadChecksum {
@@ -147,9 +148,9 @@ function chunkSignatures(
 ): ChunkSignatures | undefined {
   if (mode.kind === "plain" || !mode.isSigned) return undefined;
   if (signing !== undefined) return new ChunkSignatures(signing);
-  throw new S3Error("InvalidRequest", {
-    message: "x-amz-content-sha256 declares signed chunks, which require Signature Version 4.",
-  });
+  throw invalidRequest(
+    "x-amz-content-sha256 declares signed chunks, which require Signature Version 4.",
+  );
 }
 
 /**

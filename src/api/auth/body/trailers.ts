@@ -23,7 +23,7 @@ export function parseTrailers(
   if (signatures !== undefined) checkSignature(trailers, signatures);
   const isAsAnnounced = trailers.size === announced.length &&
     announced.every((name) => trailers.has(name));
-  if (!isAsAnnounced) throw malformedTrailer();
+  if (!isAsAnnounced) throw new S3Error("MalformedTrailerError");
   return trailers;
 }
 
@@ -34,7 +34,7 @@ function splitLines(text: string): Map<string, string> {
     if (line === "") continue;
     const colon = line.indexOf(":");
     const name = line.slice(0, Math.max(colon, 0)).toLowerCase();
-    if (name === "" || trailers.has(name)) throw malformedTrailer();
+    if (name === "" || trailers.has(name)) throw new S3Error("MalformedTrailerError");
     trailers.set(name, line.slice(colon + 1).trim());
   }
   return trailers;
@@ -43,12 +43,8 @@ function splitLines(text: string): Map<string, string> {
 /** Removes the signature from `trailers` and verifies it over the other lines, sorted by name. */
 function checkSignature(trailers: Map<string, string>, signatures: ChunkSignatures): void {
   const given = trailers.get(SIGNATURE_NAME);
-  if (given === undefined) throw malformedTrailer();
+  if (given === undefined) throw new S3Error("MalformedTrailerError");
   trailers.delete(SIGNATURE_NAME);
   const lines = [...trailers].map(([name, value]) => `${name}:${value}\n`);
   signatures.checkTrailer(lines.sort().join(""), given);
-}
-
-function malformedTrailer(): S3Error {
-  return new S3Error("MalformedTrailerError");
 }

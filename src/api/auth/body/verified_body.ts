@@ -37,7 +37,10 @@ export async function* verifiedBytes(
   onVerified: (checksum: VerifiedChecksum | undefined) => Promise<void>,
 ): AsyncGenerator<Uint8Array, void, Uint8Array | undefined> {
   await using wire = openWire();
-  const chunked = openChunked(wire, declared, signatures);
+  const { mode, trailerNames } = declared;
+  const chunked = mode.kind === "chunked"
+    ? new AwsChunkedReader(wire, { signatures, hasTrailer: mode.hasTrailer, trailerNames })
+    : undefined;
   const source = chunked ?? wire;
   const digests = openDigests(declared, wanted);
   let values: DigestValues | undefined;
@@ -54,15 +57,6 @@ export async function* verifiedBytes(
   if (size < (declared.length ?? size)) throw new S3Error("IncompleteBody");
   values ??= valuesOf(digests);
   await onVerified(checkDigests(declared, wanted, values, chunked?.trailers() ?? new Map()));
-}
-
-function openChunked(
-  wire: ByteSource,
-  { mode, trailerNames }: DeclaredBody,
-  signatures: ChunkSignatures | undefined,
-): AwsChunkedReader | undefined {
-  if (mode.kind === "plain") return undefined;
-  return new AwsChunkedReader(wire, { signatures, hasTrailer: mode.hasTrailer, trailerNames });
 }
 
 type Digests = ReadonlyMap<ChecksumAlgorithm, Digest>;

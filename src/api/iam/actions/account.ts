@@ -1,22 +1,29 @@
 /** Operations that describe the whole account. */
 
 import { attachedTo, type Holder, type Identities } from "../../access/identities/identities.ts";
-import { type ActionCall, type Actions, read, type Result } from "./action.ts";
+import { type ActionCall, actionsAt, type Result } from "./action.ts";
 import { describeGroup } from "./groups.ts";
-import { listOf } from "./input.ts";
 import { describeAttached } from "./entity_policies.ts";
 import { describePolicy, describeVersion } from "./policies.ts";
 import { describeRole } from "./roles.ts";
 import { describeUser } from "./users.ts";
 import type { Noun } from "./entities.ts";
 
-export const ACCOUNT_ACTIONS: Actions = {
-  GetAccountAuthorizationDetails: read(() => "*", getAccountAuthorizationDetails),
-  GetAccountSummary: read(() => "*", getAccountSummary),
-};
+export const ACCOUNT_ACTIONS = actionsAt({ resourceOf: () => "*" }, {
+  GetAccountAuthorizationDetails: getAccountAuthorizationDetails,
+  GetAccountSummary: ({ identities }) => ({
+    SummaryMap: {
+      Users: identities.users.length,
+      Groups: identities.groups.length,
+      Roles: identities.roles.length,
+      Policies: identities.policies.length,
+      Providers: identities.providers.length,
+    },
+  }),
+});
 
 function getAccountAuthorizationDetails({ input, identities }: ActionCall): Result {
-  const filter = listOf(input, "Filter");
+  const filter = input.list("Filter");
   const ifWanted = <T>(kind: string, items: readonly T[]) =>
     filter.length === 0 || filter.includes(kind) ? items : [];
   const { users, groups, roles, policies } = identities;
@@ -50,16 +57,4 @@ function describePolicies(identities: Identities, noun: Noun, holder: Holder): R
   }));
   const AttachedManagedPolicies = attachedTo(identities, holder).map(describeAttached);
   return { [`${noun}PolicyList`]: own, AttachedManagedPolicies };
-}
-
-function getAccountSummary({ identities }: ActionCall): Result {
-  return {
-    SummaryMap: {
-      Users: identities.users.length,
-      Groups: identities.groups.length,
-      Roles: identities.roles.length,
-      Policies: identities.policies.length,
-      Providers: identities.providers.length,
-    },
-  };
 }

@@ -49,23 +49,41 @@ export interface ActionCall {
 
 export type ResourceOf = (call: Pick<ActionCall, "input" | "identities" | "caller">) => string;
 
-export interface Action {
-  readonly isChange: boolean;
+/** The resource of an operation. */
+export interface Target {
   /** Returns the ARN of the resource that the operation is authorized against. */
   readonly resourceOf: ResourceOf;
   /** Returns the new ARN if the operation can rename the resource. Both ARNs must be allowed. */
   readonly nextResourceOf?: ResourceOf;
+}
+
+/** The resource of operations on an entity that must exist. */
+export interface Subject<Entity> extends Target {
+  /** Returns the entity that the request names. Throws NoSuchEntity. */
+  readonly require: (call: ActionCall) => Entity;
+}
+
+export interface Action extends Target {
+  readonly isChange: boolean;
   readonly run: (call: ActionCall) => Result | void;
 }
 
 export type Actions = Readonly<Record<string, Action>>;
 
-/** Defines an operation that only reads the identities. */
-export function read(resourceOf: ResourceOf, run: Action["run"]): Action {
-  return { isChange: false, resourceOf, run };
+/** Defines operations by name. All but `Get…` and `List…` may modify the identities. */
+export function actionsAt(target: Target, runs: Readonly<Record<string, Action["run"]>>): Actions {
+  return Object.fromEntries(
+    Object.entries(runs)
+      .map(([name, run]) => [name, { ...target, isChange: !/^(?:Get|List)/.test(name), run }]),
+  );
 }
 
-/** Defines an operation that modifies the identities. */
-export function change(resourceOf: ResourceOf, run: Action["run"]): Action {
-  return { isChange: true, resourceOf, run };
+/** Works like `actionsAt`, and passes the entity that the request names to each operation. */
+export function actionsOn<Entity>(
+  { require, ...target }: Subject<Entity>,
+  runs: Readonly<Record<string, (entity: Entity, call: ActionCall) => Result | void>>,
+): Actions {
+  const bound = Object.entries(runs)
+    .map(([name, run]) => [name, (call: ActionCall) => run(require(call), call)]);
+  return actionsAt(target, Object.fromEntries(bound));
 }

@@ -1,103 +1,123 @@
-/** Helpers that the IAM operations share to find, list and describe entities. */
+/** Finds, lists, describes and changes users, groups and roles, which have much in common. */
 
-import { S3Error } from "../../../base/errors.ts";
 import {
   arnOf,
-  type Entity,
+  type Group,
   type Holder,
   type Identities,
+  policyArn,
+  type Role,
+  type User,
 } from "../../access/identities/identities.ts";
-import type { ActionCall, ResourceOf, Result, Value } from "./action.ts";
-import { type Input, pathOf, requireName } from "./input.ts";
+import { type ActionCall, type Actions, actionsOn, type Result, type Subject } from "./action.ts";
+import { absent, conflict, describeTags, requireNamed, requireNew } from "./results.ts";
+import { invalid } from "./input.ts";
+import { newEntity } from "../../access/identities/access_keys.ts";
+import { requirePolicy } from "./policies.ts";
 
-/** A kind of entity that can have policies, as the names of operations and parameters spell it. */
-export type Noun = keyof typeof KINDS;
+/** The kinds of entity that can have policies, as operations and parameters spell them. */
+interface Holders {
+  readonly User: User;
+  readonly Group: Group;
+  readonly Role: Role;
+}
+
+export type Noun = keyof Holders;
 
 const KINDS = { User: "user", Group: "group", Role: "role" } as const;
-const PAGE_MAX = 1000;
-
-/** Returns the list page that `Marker` and `MaxItems` select, as the member `name`. */
-export function page(input: Input, name: string, items: readonly Value[]): Result {
-  const from = Number(input.get("Marker") ?? 0) || 0;
-  const wanted = Number(input.get("MaxItems") ?? PAGE_MAX) || PAGE_MAX;
-  const to = from + Math.min(Math.max(wanted, 1), PAGE_MAX);
-  const IsTruncated = to < items.length;
-  return { [name]: items.slice(from, to), IsTruncated, ...(IsTruncated && { Marker: `${to}` }) };
-}
-
-/** Returns the entities whose path starts with the request's `PathPrefix`. */
-export function underPath<T extends Entity>(input: Input, items: readonly T[]): T[] {
-  const prefix = pathOf(input, "PathPrefix");
-  return items.filter(({ path }) => path.startsWith(prefix));
-}
-
-export function describeEntity(noun: Noun, entity: Entity): Result {
-  return {
-    Path: entity.path,
-    [`${noun}Name`]: entity.name,
-    [`${noun}Id`]: entity.id,
-    Arn: arnOf(KINDS[noun], entity),
-    CreateDate: new Date(entity.createdMs),
-  };
-}
-
-export function describeTags(tags: Readonly<Record<string, string>>): Result[] {
-  return Object.entries(tags).map(([Key, Value]) => ({ Key, Value }));
-}
-
-/** Throws EntityAlreadyExists if `name` is taken. The comparison is case-insensitive. */
-export function requireNew(items: readonly { readonly name: string }[], name: string): void {
-  if (!items.some((item) => item.name.toLowerCase() === name.toLowerCase())) return;
-  throw new S3Error("EntityAlreadyExists", { message: `${name} already exists.` });
-}
-
-/** Returns the item whose name is the value of `parameter`. Throws NoSuchEntity. */
-export function requireNamed<T extends { readonly name: string }>(
-  items: readonly T[],
-  input: Input,
-  parameter: string,
-): T {
-  const name = requireName(input, parameter);
-  // Most changes configure an entity that was just created, and new entities come last.
-  return items.findLast((item) => item.name === name) ?? absent(name);
-}
+const ID_PREFIXES = { User: "AIDA", Group: "AGPA", Role: "AROA" } as const;
 
 /**
- * Selects the ARN of the named entity. If the entity does not exist yet, the ARN uses the request's
- * `Path`.
+ * Returns the subject that the parameter `NOUNName` names. If that entity does not exist yet, its
+ * ARN uses the request's `Path`.
  */
-export function namedResource(noun: Noun, defaultName = ""): ResourceOf {
-  return ({ input, identities }) => {
-    const name = input.get(`${noun}Name`) ?? defaultName;
-    const found = holdersOf(identities, noun).find((item) => item.name === name);
-    return arnOf(KINDS[noun], found ?? { name, path: input.get("Path") ?? "/" });
+export function named<N extends Noun>(noun: N, defaultName = ""): Subject<Holders[N]> {
+  return {
+    require: ({ input, identities }) =>
+      requireNamed(holdersOf(identities, noun), input, `${noun}Name`),
+    resourceOf({ input, identities }) {
+      const name = input.get(`${noun}Name`) ?? defaultName;
+      const found = holdersOf(identities, noun).find((item) => item.name === name);
+      return arnOf(KINDS[noun], found ?? { name, path: input.get("Path") ?? "/" });
+    },
   };
 }
 
-/** Selects the ARN that the named entity will have after the update. */
-export function updatedResource(noun: Noun): ResourceOf {
-  return ({ input, identities }) => {
-    const old = holdersOf(identities, noun).find(({ name }) => name === input.get(`${noun}Name`));
-    return arnOf(KINDS[noun], {
-      name: input.get(`New${noun}Name`) ?? old?.name ?? "",
-      path: input.get("NewPath") ?? old?.path ?? "/",
-    });
+/** Returns the fields that every new user, group or role has. */
+export function newHolder(noun: Noun, name: string, call: ActionCall): Holder {
+  const entity = newEntity(call, ID_PREFIXES[noun], name);
+  return { ...entity, path: call.input.path(), inline: [], attached: [] };
+}
+
+/** Describes a user, group or role. `own` has the members that only its kind has. */
+export function describeHolder(noun: Noun, holder: Holder, own?: Result): Result {
+  const { path, name, id, createdMs, boundary, tags } = holder;
+  return {
+    Path: path,
+    [`${noun}Name`]: name,
+    [`${noun}Id`]: id,
+    Arn: arnOf(KINDS[noun], holder),
+    CreateDate: new Date(createdMs),
+    ...own,
+    PermissionsBoundary: boundary &&
+      { PermissionsBoundaryType: "Policy", PermissionsBoundaryArn: boundary },
+    Tags: noun === "Group" ? undefined : describeTags(tags),
   };
 }
 
-/** Returns the user, group or role that the request names. Throws NoSuchEntity. */
-export function requireEntity(noun: Noun, { input, identities }: ActionCall): Holder {
-  return requireNamed(holdersOf(identities, noun), input, `${noun}Name`);
+/** Defines UpdateUser or UpdateGroup, which changes the name and the path. */
+export function updateAction(noun: "User" | "Group", subject: Subject<Holder>): Actions {
+  const updated: Subject<Holder> = {
+    ...subject,
+    nextResourceOf({ input, identities }) {
+      const old = holdersOf(identities, noun).find(({ name }) => name === input.get(`${noun}Name`));
+      const name = input.get(`New${noun}Name`) ?? old?.name ?? "";
+      return arnOf(KINDS[noun], { name, path: input.get("NewPath") ?? old?.path ?? "/" });
+    },
+  };
+  return actionsOn(updated, {
+    [`Update${noun}`](holder, { input, identities, isConfigured }) {
+      if (input.has(`New${noun}Name`)) {
+        const name = input.requireName(`New${noun}Name`);
+        requireNew(holdersOf(identities, noun).filter((other) => other !== holder), name);
+        if (noun === "User" && isConfigured(name)) {
+          throw invalid(`${name} is an access key of the configuration.`);
+        }
+        holder.name = name;
+      }
+      if (input.has("NewPath")) holder.path = input.path("NewPath");
+    },
+  });
 }
 
-function holdersOf(identities: Identities, noun: Noun): readonly Holder[] {
-  return identities[`${KINDS[noun]}s`];
+/** Defines the operations on the managed policy that limits what a user or role can be granted. */
+export function boundaryActions(noun: "User" | "Role", subject: Subject<Holder>): Actions {
+  return actionsOn(subject, {
+    [`Put${noun}PermissionsBoundary`](holder, call) {
+      holder.boundary = requireBoundary(call);
+    },
+    [`Delete${noun}PermissionsBoundary`](holder) {
+      if (holder.boundary === undefined) absent(`The permissions boundary of ${holder.name}`);
+      holder.boundary = undefined;
+    },
+  });
 }
 
-export function absent(what: string): never {
-  throw new S3Error("NoSuchEntity", { message: `${what} cannot be found.` });
+/** Returns the boundary that a new user or role is given, if any. Throws NoSuchEntity. */
+export function findBoundary(call: ActionCall): string | undefined {
+  return call.input.has("PermissionsBoundary") ? requireBoundary(call) : undefined;
 }
 
-export function conflict(message: string): S3Error {
-  return new S3Error("DeleteConflict", { message });
+function requireBoundary({ input, identities }: ActionCall): string {
+  return policyArn(requirePolicy(identities, input, "PermissionsBoundary"));
+}
+
+/** Throws DeleteConflict if the entity still has attached or inline policies. */
+export function requireWithoutPolicies({ attached, inline }: Holder): void {
+  if (attached.length > 0) throw conflict("Cannot delete entity, must detach all policies first.");
+  if (inline.length > 0) throw conflict("Cannot delete entity, must delete policies first.");
+}
+
+function holdersOf<N extends Noun>(identities: Identities, noun: N): readonly Holders[N][] {
+  return identities[`${KINDS[noun]}s`] as Holders[N][];
 }

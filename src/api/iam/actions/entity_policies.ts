@@ -9,17 +9,9 @@ import {
   type ManagedPolicy,
   policyArn,
 } from "../../access/identities/identities.ts";
-import { type ActionCall, type Actions, change, read, type Result } from "./action.ts";
-import {
-  absent,
-  namedResource,
-  type Noun,
-  page,
-  requireEntity,
-  requireNamed,
-  underPath,
-} from "./entities.ts";
-import { requireDocument, requireName, requireString } from "./input.ts";
+import { type Actions, actionsOn, type Result } from "./action.ts";
+import { absent, page, requireNamed, underPath } from "./results.ts";
+import { named, type Noun } from "./entities.ts";
 import { requirePolicy } from "./policies.ts";
 
 export const ENTITY_POLICY_ACTIONS: Actions = {
@@ -29,61 +21,38 @@ export const ENTITY_POLICY_ACTIONS: Actions = {
 };
 
 function actionsFor(noun: Noun): Actions {
-  const parameter = `${noun}Name`;
-  const resourceOf = namedResource(noun);
-  const on = (run: (call: ActionCall, holder: Holder) => Result | void) => (call: ActionCall) =>
-    run(call, requireEntity(noun, call));
-  return {
-    [`Put${noun}Policy`]: change(resourceOf, on(putPolicy)),
-    [`Get${noun}Policy`]: read(
-      resourceOf,
-      on((call, holder) => getPolicy(call, holder, parameter)),
-    ),
-    [`Delete${noun}Policy`]: change(resourceOf, on(deletePolicy)),
-    [`List${noun}Policies`]: read(resourceOf, on(listPolicies)),
-    [`Attach${noun}Policy`]: change(resourceOf, on(attachPolicy)),
-    [`Detach${noun}Policy`]: change(resourceOf, on(detachPolicy)),
-    [`ListAttached${noun}Policies`]: read(resourceOf, on(listAttachedPolicies)),
-  };
-}
-
-function putPolicy({ input }: ActionCall, holder: Holder): void {
-  const name = requireName(input, "PolicyName");
-  const document = requireDocument(input, "PolicyDocument", "identity");
-  const existing = holder.inline.find((policy) => policy.name === name);
-  if (existing === undefined) holder.inline.push({ name, document });
-  else existing.document = document;
-}
-
-function getPolicy({ input }: ActionCall, holder: Holder, parameter: string): Result {
-  const { name, document } = requireNamed(holder.inline, input, "PolicyName");
-  return { [parameter]: holder.name, PolicyName: name, PolicyDocument: document };
-}
-
-function deletePolicy({ input }: ActionCall, holder: Holder): void {
-  const removed = requireNamed(holder.inline, input, "PolicyName");
-  holder.inline = holder.inline.filter((policy) => policy !== removed);
-}
-
-function listPolicies({ input }: ActionCall, { inline }: Holder): Result {
-  return page(input, "PolicyNames", inline.map(({ name }) => name));
-}
-
-function attachPolicy({ input, identities }: ActionCall, holder: Holder): void {
-  requirePolicy(identities, input);
-  const arn = requireString(input, "PolicyArn");
-  if (!holder.attached.includes(arn)) holder.attached.push(arn);
-}
-
-function detachPolicy({ input }: ActionCall, holder: Holder): void {
-  const removed = requireString(input, "PolicyArn");
-  if (!holder.attached.includes(removed)) absent(`The attached policy ${removed}`);
-  holder.attached = holder.attached.filter((arn) => arn !== removed);
-}
-
-function listAttachedPolicies({ input, identities }: ActionCall, holder: Holder): Result {
-  const found = underPath(input, attachedTo(identities, holder));
-  return page(input, "AttachedPolicies", found.map(describeAttached));
+  return actionsOn<Holder>(named(noun), {
+    [`Put${noun}Policy`]({ inline }, { input }) {
+      const name = input.requireName("PolicyName");
+      const document = input.requireDocument("PolicyDocument", "identity");
+      const existing = inline.find((policy) => policy.name === name);
+      if (existing === undefined) inline.push({ name, document });
+      else existing.document = document;
+    },
+    [`Get${noun}Policy`](holder, { input }) {
+      const { name, document } = requireNamed(holder.inline, input, "PolicyName");
+      return { [`${noun}Name`]: holder.name, PolicyName: name, PolicyDocument: document };
+    },
+    [`Delete${noun}Policy`](holder, { input }) {
+      const removed = requireNamed(holder.inline, input, "PolicyName");
+      holder.inline = holder.inline.filter((policy) => policy !== removed);
+    },
+    [`List${noun}Policies`]: ({ inline }, { input }) =>
+      page(input, "PolicyNames", inline.map(({ name }) => name)),
+    [`Attach${noun}Policy`]({ attached }, { input, identities }) {
+      const arn = policyArn(requirePolicy(identities, input));
+      if (!attached.includes(arn)) attached.push(arn);
+    },
+    [`Detach${noun}Policy`](holder, { input }) {
+      const removed = input.requireString("PolicyArn");
+      if (!holder.attached.includes(removed)) absent(`The attached policy ${removed}`);
+      holder.attached = holder.attached.filter((arn) => arn !== removed);
+    },
+    [`ListAttached${noun}Policies`](holder, { input, identities }) {
+      const found = underPath(input, attachedTo(identities, holder));
+      return page(input, "AttachedPolicies", found.map(describeAttached));
+    },
+  });
 }
 
 export function describeAttached(policy: ManagedPolicy): Result {

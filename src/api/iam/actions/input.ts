@@ -1,7 +1,4 @@
-/**
- * Parses the parameters of an operation, such as `UserName=alice&Tags.member.1.Key=team`. The
- * `require` functions throw ValidationError.
- */
+/** Parses the parameters of an operation, such as `UserName=alice&Tags.member.1.Key=team`. */
 
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
@@ -22,9 +19,12 @@ const HARMLESS: readonly (readonly [actions: RegExp, parameters: RegExp])[] = [
   [/^AssumeRoleWith(?:WebIdentity|ClientGrants)$/, /^WebIdentity(?:Access|Refresh)Token$/],
 ];
 
+const PATH = /^\/(?:[\x21-\x7e]{1,510}\/)?$/;
+
 /**
  * The parameters of a request. It records which of them the operation reads, so that a parameter
- * that zs3 does not implement is refused instead of being dropped.
+ * that zs3 does not implement is refused instead of being dropped. Its methods throw
+ * ValidationError for a missing or invalid value.
  */
 export class Input {
   readonly #values: ReadonlyMap<string, string>;
@@ -41,6 +41,60 @@ export class Input {
   get(name: string): string | undefined {
     this.#read.add(name);
     return this.#values.get(name);
+  }
+
+  requireString(name: string): string {
+    const value = this.get(name);
+    if (value !== undefined && value !== "") return value;
+    throw invalid(`The parameter ${name} is missing.`);
+  }
+
+  /** Returns the name of a user, group or policy. */
+  requireName(parameter: string): string {
+    const name = this.requireString(parameter);
+    if (isName(name)) return name;
+    throw invalid(`${parameter} must ${NAME_RULE}.`);
+  }
+
+  /** Returns the name of a role or session, whose ARNs and IDs use "/" and ":" as separators. */
+  requireRoleName(parameter: string): string {
+    const name = this.requireString(parameter);
+    if (/^[\w+=,.@-]{1,128}$/.test(name)) return name;
+    throw invalid(`${parameter} must have 1 to 128 letters, digits and characters of +=,.@-_`);
+  }
+
+  /** Returns a policy document. Throws MalformedPolicyDocument if it is invalid. */
+  requireDocument(parameter: string, kind: "identity" | "trust"): string {
+    return checkDocument(this.requireString(parameter), kind);
+  }
+
+  path(parameter = "Path"): string {
+    const path = this.get(parameter) ?? "/";
+    if (PATH.test(path)) return path;
+    throw invalid(`${parameter} must begin and end with a slash.`);
+  }
+
+  seconds(parameter: string, otherwise: number, [min, max]: readonly [number, number]): number {
+    const text = this.get(parameter) ?? String(otherwise);
+    const seconds = /^\d{1,9}$/.test(text) ? Number(text) : NaN;
+    if (seconds >= min && seconds <= max) return seconds;
+    throw invalid(`${parameter} must be between ${min} and ${max} seconds.`);
+  }
+
+  /** Returns the list that is encoded as `NAME.member.1SUFFIX`, `NAME.member.2SUFFIX`, and so on. */
+  list(name: string, suffix = ""): string[] {
+    const found: string[] = [];
+    for (let at = 1;; at++) {
+      const value = this.get(`${name}.member.${at}${suffix}`);
+      if (value === undefined) return found;
+      found.push(value);
+    }
+  }
+
+  tags(): Tags {
+    const valueAt = (index: number) => this.get(`Tags.member.${index + 1}.Value`) ?? "";
+    const keys = this.list("Tags", ".Key");
+    return checkTags(Object.fromEntries(keys.map((key, index) => [key, valueAt(index)])));
   }
 
   /** Accepts parameters that have no effect on this request. */
@@ -67,63 +121,13 @@ export class Input {
   }
 }
 
-const PATH = /^\/(?:[\x21-\x7e]{1,510}\/)?$/;
-
-export function requireString(input: Input, name: string): string {
-  const value = input.get(name);
-  if (value !== undefined && value !== "") return value;
-  throw invalid(`The parameter ${name} is missing.`);
-}
-
-/** Returns the name of a user, group or policy. */
-export function requireName(input: Input, parameter: string): string {
-  const name = requireString(input, parameter);
-  if (isName(name)) return name;
-  throw invalid(`${parameter} must ${NAME_RULE}.`);
-}
-
-/** Returns the name of a role or session, whose ARNs and IDs use "/" and ":" as separators. */
-export function requireRoleName(input: Input, parameter: string): string {
-  const name = requireString(input, parameter);
-  if (/^[\w+=,.@-]{1,128}$/.test(name)) return name;
-  throw invalid(`${parameter} must have 1 to 128 letters, digits and characters of +=,.@-_`);
-}
-
-export function pathOf(input: Input, parameter = "Path"): string {
-  const path = input.get(parameter) ?? "/";
-  if (PATH.test(path)) return path;
-  throw invalid(`${parameter} must begin and end with a slash.`);
-}
-
-/** Returns the list that is encoded as `NAME.member.1`, `NAME.member.2`, and so on. */
-export function listOf(input: Input, name: string): readonly string[] {
-  const found: string[] = [];
-  for (let at = 1;; at++) {
-    const value = input.get(`${name}.member.${at}`);
-    if (value === undefined) return found;
-    found.push(value);
-  }
-}
-
-export function tagsOf(input: Input): Readonly<Record<string, string>> {
-  const tags: [string, string][] = [];
-  for (let at = 1;; at++) {
-    const key = input.get(`Tags.member.${at}.Key`);
-    if (key === undefined) break;
-    tags.push([key, input.get(`Tags.member.${at}.Value`) ?? ""]);
-  }
-  return checkTags(Object.fromEntries(tags));
-}
-
 /** Merges tags of a user, role or session. Their tag keys are case-insensitive. */
 export function mergeTags(old: Tags, added: Tags): Tags {
   const kept = Object.entries(old).filter(([key]) => findIgnoringCase(added, key) === undefined);
   return { ...Object.fromEntries(kept), ...added };
 }
 
-export function checkTags(
-  tags: Readonly<Record<string, string>>,
-): Readonly<Record<string, string>> {
+export function checkTags(tags: Tags): Tags {
   const all = Object.entries(tags);
   if (all.length > LIMITS.bucketTagsMax) throw invalid("There are too many tags.");
   const isValid = all.every(([key, value]) =>
@@ -133,27 +137,6 @@ export function checkTags(
   throw invalid("The key of a tag has 1 to 128 characters, and its value at most 256.");
 }
 
-export function secondsOf(
-  input: Input,
-  parameter: string,
-  defaultSeconds: number,
-  [min, max]: readonly [number, number],
-): number {
-  const text = input.get(parameter) ?? String(defaultSeconds);
-  const seconds = /^\d{1,9}$/.test(text) ? Number(text) : NaN;
-  if (seconds >= min && seconds <= max) return seconds;
-  throw invalid(`${parameter} must be between ${min} and ${max} seconds.`);
-}
-
 export function invalid(message: string): S3Error {
   return new S3Error("ValidationError", { message });
-}
-
-/** Returns the policy document in `parameter`. Throws MalformedPolicyDocument if it is invalid. */
-export function requireDocument(
-  input: Input,
-  parameter: string,
-  kind: "identity" | "trust",
-): string {
-  return checkDocument(requireString(input, parameter), kind);
 }

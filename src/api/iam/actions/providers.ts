@@ -1,99 +1,63 @@
 /** Operations on OpenID Connect providers, whose tokens can be used to assume roles. */
 
-import { S3Error } from "../../../base/errors.ts";
-import {
-  type Identities,
-  type Provider,
-  providerArn,
-  providerName,
-} from "../../access/identities/identities.ts";
+import { type Provider, providerArn, providerName } from "../../access/identities/identities.ts";
 import { isProviderUrl } from "../provider_documents.ts";
-import {
-  type ActionCall,
-  type Actions,
-  change,
-  read,
-  type ResourceOf,
-  type Result,
-} from "./action.ts";
-import { absent, describeTags } from "./entities.ts";
-import { type Input, invalid, listOf, requireString, tagsOf } from "./input.ts";
+import { type Actions, actionsAt, actionsOn, type Subject } from "./action.ts";
+import { absent, alreadyExists, describeTags } from "./results.ts";
+import { invalid } from "./input.ts";
 
 const ARN = "OpenIDConnectProviderArn";
 
-const providerResource: ResourceOf = ({ input }) => input.get(ARN) ?? "*";
-
-const newResource: ResourceOf = ({ input }) => providerArn({ url: input.get("Url") ?? "" });
-
-export const PROVIDER_ACTIONS: Actions = {
-  CreateOpenIDConnectProvider: change(newResource, createProvider),
-  GetOpenIDConnectProvider: read(providerResource, getProvider),
-  ListOpenIDConnectProviders: read(newResource, listProviders),
-  DeleteOpenIDConnectProvider: change(providerResource, deleteProvider),
-  AddClientIDToOpenIDConnectProvider: change(providerResource, addClientId),
-  RemoveClientIDFromOpenIDConnectProvider: change(providerResource, removeClientId),
-  UpdateOpenIDConnectProviderThumbprint: change(providerResource, updateThumbprints),
+export const PROVIDER: Subject<Provider> = {
+  resourceOf: ({ input }) => input.get(ARN) ?? "*",
+  require({ input, identities: { providers } }) {
+    const arn = input.requireString(ARN);
+    return providers.find((provider) => providerArn(provider) === arn) ??
+      absent(`OpenIDConnect Provider for arn ${arn}`);
+  },
 };
 
-/** Returns the provider that the request names. Throws NoSuchEntity. */
-export function requireProvider({ providers }: Identities, input: Input): Provider {
-  const arn = requireString(input, ARN);
-  return providers.find((provider) => providerArn(provider) === arn) ??
-    absent(`OpenIDConnect Provider for arn ${arn}`);
-}
-
-function createProvider({ input, identities, nowMs }: ActionCall): Result {
-  const url = requireString(input, "Url");
-  if (!isProviderUrl(url)) {
-    throw invalid("Url must begin with https:// and have no user name, query or fragment.");
-  }
-  const name = providerName({ url });
-  if (identities.providers.some((other) => providerName(other) === name)) {
-    throw new S3Error("EntityAlreadyExists", { message: `A provider with ${url} already exists.` });
-  }
-  const provider: Provider = {
-    url,
-    createdMs: nowMs,
-    audiences: [...listOf(input, "ClientIDList")],
-    thumbprints: [...listOf(input, "ThumbprintList")],
-    tags: tagsOf(input),
-  };
-  identities.providers.push(provider);
-  return { [ARN]: providerArn(provider), Tags: describeTags(provider.tags) };
-}
-
-function getProvider({ input, identities }: ActionCall): Result {
-  const provider = requireProvider(identities, input);
-  return {
-    Url: providerName(provider),
-    ClientIDList: provider.audiences,
-    ThumbprintList: provider.thumbprints,
-    CreateDate: new Date(provider.createdMs),
-    Tags: describeTags(provider.tags),
-  };
-}
-
-function listProviders({ identities: { providers } }: ActionCall): Result {
-  return { OpenIDConnectProviderList: providers.map((each) => ({ Arn: providerArn(each) })) };
-}
-
-function deleteProvider({ input, identities }: ActionCall): void {
-  const provider = requireProvider(identities, input);
-  identities.providers = identities.providers.filter((other) => other !== provider);
-}
-
-function addClientId({ input, identities }: ActionCall): void {
-  const { audiences } = requireProvider(identities, input);
-  const id = requireString(input, "ClientID");
-  if (!audiences.includes(id)) audiences.push(id);
-}
-
-function removeClientId({ input, identities }: ActionCall): void {
-  const provider = requireProvider(identities, input);
-  const removedId = requireString(input, "ClientID");
-  provider.audiences = provider.audiences.filter((id) => id !== removedId);
-}
-
-function updateThumbprints({ input, identities }: ActionCall): void {
-  requireProvider(identities, input).thumbprints = [...listOf(input, "ThumbprintList")];
-}
+export const PROVIDER_ACTIONS: Actions = {
+  ...actionsAt({ resourceOf: ({ input }) => providerArn({ url: input.get("Url") ?? "" }) }, {
+    CreateOpenIDConnectProvider({ input, identities: { providers }, nowMs }) {
+      const url = input.requireString("Url");
+      if (!isProviderUrl(url)) {
+        throw invalid("Url must begin with https:// and have no user name, query or fragment.");
+      }
+      if (providers.some((other) => providerName(other) === providerName({ url }))) {
+        throw alreadyExists(`A provider with ${url} already exists.`);
+      }
+      const audiences = input.list("ClientIDList");
+      const thumbprints = input.list("ThumbprintList");
+      const provider = { url, createdMs: nowMs, audiences, thumbprints, tags: input.tags() };
+      providers.push(provider);
+      return { [ARN]: providerArn(provider), Tags: describeTags(provider.tags) };
+    },
+    ListOpenIDConnectProviders: ({ identities: { providers } }) => ({
+      OpenIDConnectProviderList: providers.map((each) => ({ Arn: providerArn(each) })),
+    }),
+  }),
+  ...actionsOn(PROVIDER, {
+    GetOpenIDConnectProvider: (provider) => ({
+      Url: providerName(provider),
+      ClientIDList: provider.audiences,
+      ThumbprintList: provider.thumbprints,
+      CreateDate: new Date(provider.createdMs),
+      Tags: describeTags(provider.tags),
+    }),
+    DeleteOpenIDConnectProvider(provider, { identities }) {
+      identities.providers = identities.providers.filter((other) => other !== provider);
+    },
+    AddClientIDToOpenIDConnectProvider({ audiences }, { input }) {
+      const id = input.requireString("ClientID");
+      if (!audiences.includes(id)) audiences.push(id);
+    },
+    RemoveClientIDFromOpenIDConnectProvider(provider, { input }) {
+      const removedId = input.requireString("ClientID");
+      provider.audiences = provider.audiences.filter((id) => id !== removedId);
+    },
+    UpdateOpenIDConnectProviderThumbprint(provider, { input }) {
+      provider.thumbprints = input.list("ThumbprintList");
+    },
+  }),
+};

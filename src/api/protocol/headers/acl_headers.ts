@@ -1,7 +1,6 @@
 /** Parses the ACL headers of a request: a canned ACL or explicit grants. */
 
 import { S3Error } from "../../../base/errors.ts";
-import { LIMITS } from "../../../base/limits.ts";
 import { invalidArgument, invalidRequest } from "../invalid_argument.ts";
 import { type Grant, GROUPS, isCannedAcl, type Permission, storedGrants } from "./grants.ts";
 
@@ -32,20 +31,12 @@ export function findAcl(headers: Headers): string | undefined {
     const value = headers.get(name);
     return value === undefined ? [] : parseGrantees(name, value, permission);
   });
-  if (canned !== undefined && grants.length === 0) return checkCanned(canned);
-  if (canned !== undefined) {
+  if (canned === undefined) return storedGrants(grants);
+  if (grants.length > 0) {
     throw invalidRequest("Specifying both Canned ACLs and Header Grants is not allowed");
   }
-  return storedGrants(checkCount(grants));
-}
-
-/**
- * Throws InvalidRequest if there are too many grants:
- * https://docs.aws.amazon.com/AmazonS3/latest/userguide/acl-overview.html#specifying-grantee
- */
-export function checkCount(grants: readonly Grant[]): readonly Grant[] {
-  if (grants.length <= LIMITS.grantsMax) return grants;
-  throw invalidRequest(`An ACL must not have more than ${LIMITS.grantsMax} grants.`);
+  if (isCannedAcl(canned)) return canned;
+  throw invalidArgument("Unknown canned ACL.", CANNED_HEADER, canned);
 }
 
 /** Throws InvalidArgument unless `uri` is one of S3's predefined groups. */
@@ -62,11 +53,6 @@ export function emailGrantee(): S3Error {
   return new S3Error("MethodNotAllowed", {
     message: "Grants to e-mail addresses are not supported. Name the access key id.",
   });
-}
-
-function checkCanned(name: string): string {
-  if (isCannedAcl(name)) return name;
-  throw invalidArgument("Unknown canned ACL.", CANNED_HEADER, name);
 }
 
 /** Parses a grant header of the form `id="…", uri="…"`. */

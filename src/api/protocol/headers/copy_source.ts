@@ -6,6 +6,7 @@ import { checkKey, isOperatorBucketName } from "../../../store/names.ts";
 import type { VersionAddress } from "../../../store/object_store.ts";
 import { fromHeaderText } from "../../../base/http/header_text.ts";
 import { checkVersionId } from "./version_id.ts";
+import { invalidArgument, invalidRequest } from "../invalid_argument.ts";
 
 const HEADER = "x-amz-copy-source";
 const VERSION_MARK = "?versionId=";
@@ -24,20 +25,10 @@ export async function readCopySource<T>(reading: Promise<T>): Promise<T> {
     return await reading;
   } catch (error) {
     if (!(error instanceof S3Error) || error.code !== "MethodNotAllowed") throw error;
-    throw new S3Error("InvalidRequest", {
-      message:
-        "The source of a copy request may not specifically refer to a delete marker by version id.",
-    });
+    throw invalidRequest(
+      "The source of a copy request may not specifically refer to a delete marker by version id.",
+    );
   }
-}
-
-/** Throws InvalidRequest if the copy exceeds the size limit of a single request. */
-export function checkCopySize(sizeBytes: number, bytesMax: number): void {
-  if (sizeBytes <= bytesMax) return;
-  throw new S3Error("InvalidRequest", {
-    message:
-      `The specified copy source is larger than the maximum allowable size for a copy source: ${bytesMax}`,
-  });
 }
 
 /**
@@ -54,7 +45,7 @@ export function parseCopySource(header: string): VersionAddress {
   const slash = path.indexOf("/");
   const bucket = path.slice(0, Math.max(slash, 0));
   if (!isOperatorBucketName(bucket)) {
-    throw badSource(header, "The copy source must be bucket/key, percent-encoded.");
+    throw invalidArgument("The copy source must be bucket/key, percent-encoded.", HEADER, header);
   }
   const key = path.slice(slash + 1);
   checkKey(key);
@@ -64,15 +55,7 @@ export function parseCopySource(header: string): VersionAddress {
 function decode(text: string): string {
   try {
     return decodeURIComponent(text.replaceAll("+", " "));
-  } catch (cause) {
-    throw badSource(text, "Invalid copy source encoding.", cause);
+  } catch {
+    throw invalidArgument("Invalid copy source encoding.", HEADER, text);
   }
-}
-
-function badSource(value: string, message: string, cause?: unknown): S3Error {
-  return new S3Error("InvalidArgument", {
-    message,
-    details: { ArgumentName: HEADER, ArgumentValue: value },
-    cause,
-  });
 }

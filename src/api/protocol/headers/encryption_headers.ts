@@ -42,7 +42,9 @@ function keyHeaders(prefix: string): KeyHeaders {
 /** The request and the setting that determine whether an SSE-C key is accepted. */
 export interface EncryptionContext {
   readonly request: Pick<IncomingRequest, "headers" | "isSecure" | "clientAddress">;
-  readonly services: { readonly allowsKeysOverHttp: boolean; readonly autoEncrypts?: boolean };
+  readonly services: {
+    readonly settings: { readonly allowsKeysOverHttp: boolean; readonly autoEncrypts: boolean };
+  };
 }
 
 /**
@@ -70,7 +72,9 @@ export function readEncryption(context: EncryptionContext): EncryptionRequest | 
   }
   if (kind === "AES256") return { kind };
   if (kind === undefined) {
-    return context.services.autoEncrypts ? { kind: "aws:kms", isServerDefault: true } : undefined;
+    return context.services.settings.autoEncrypts
+      ? { kind: "aws:kms", isServerDefault: true }
+      : undefined;
   }
   throw invalidArgument("The encryption method specified is not supported", ENCRYPTION_HEADER);
 }
@@ -142,7 +146,7 @@ function readKey(
   const md5 = headers.get(names.md5);
   if (algorithm === undefined && key === undefined && md5 === undefined) return undefined;
   const isPrivate = request.isSecure || isLoopback(request.clientAddress) ||
-    services.allowsKeysOverHttp;
+    services.settings.allowsKeysOverHttp;
   if (!isPrivate) {
     throw invalidRequest(
       "Requests specifying Server Side Encryption with Customer provided keys " +

@@ -4,6 +4,9 @@
  * An ACL is stored as either the name of a canned ACL or a JSON array of grants.
  */
 
+import { LIMITS } from "../../../base/limits.ts";
+import { invalidRequest } from "../invalid_argument.ts";
+
 export const PERMISSIONS = ["READ", "WRITE", "READ_ACP", "WRITE_ACP", "FULL_CONTROL"] as const;
 export type Permission = typeof PERMISSIONS[number];
 
@@ -57,8 +60,13 @@ export function isCannedAcl(name: string): boolean {
   return CANNED.has(name);
 }
 
+/**
+ * Returns the stored form of the grants. Throws InvalidRequest if there are too many:
+ * https://docs.aws.amazon.com/AmazonS3/latest/userguide/acl-overview.html#specifying-grantee
+ */
 export function storedGrants(grants: readonly Grant[]): string {
-  return JSON.stringify(grants);
+  if (grants.length <= LIMITS.grantsMax) return JSON.stringify(grants);
+  throw invalidRequest(`An ACL must not have more than ${LIMITS.grantsMax} grants.`);
 }
 
 /** Expands a stored ACL into its grants. An unknown canned ACL is treated as private. */

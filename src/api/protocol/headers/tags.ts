@@ -3,16 +3,9 @@
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { Tags } from "../../../store/object_store.ts";
-import { group, leaf, type Xml, xmlDocument } from "../xml.ts";
-import {
-  allowChildren,
-  childrenNamed,
-  findChild,
-  findText,
-  malformed,
-  parseXml,
-  type XmlElement,
-} from "../xml_reader.ts";
+import { type Members, type Xml, xmlDocument } from "../xml.ts";
+import { malformed, parseXml, type XmlElement } from "../xml_reader.ts";
+import { invalidArgument } from "../invalid_argument.ts";
 
 type Tag = readonly [key: string, value: string];
 
@@ -37,37 +30,28 @@ export function formatTaggingHeader(tags: Tags): string {
 
 /** Parses a `Tagging` document. Throws MalformedXML, InvalidTag or BadRequest. */
 export function parseTaggingXml(bytes: Uint8Array, tagsMax: number): Tags {
-  const root = parseXml(bytes, "Tagging");
-  allowChildren(root, ["TagSet"]);
-  const set = findChild(root, "TagSet");
+  const set = parseXml(bytes, "Tagging").allow("TagSet").find("TagSet");
   return set === undefined ? {} : parseTags(set, tagsMax);
 }
 
 /** Parses the `Tag` children of an element. Throws MalformedXML, InvalidTag or BadRequest. */
 export function parseTags(set: XmlElement, tagsMax: number): Tags {
-  const tags = childrenNamed(set, "Tag").map((element): Tag => {
-    allowChildren(element, ["Key", "Value"]);
-    const key = findText(element, "Key");
-    const value = findText(element, "Value");
+  const tags = set.allow("Tag").children.map((element): Tag => {
+    const key = element.allow("Key", "Value").findText("Key");
+    const value = element.findText("Value");
     if (key === undefined || value === undefined) throw malformed("A Tag must hold Key and Value.");
     return [key, value];
   });
-  if (hasDuplicates(tags)) {
-    throw new S3Error("InvalidTag", {
-      message: "Cannot provide multiple Tags with the same key",
-    });
-  }
-  return checkTags(tags, tagsMax);
+  if (!hasDuplicates(tags)) return checkTags(tags, tagsMax);
+  throw new S3Error("InvalidTag", { message: "Cannot provide multiple Tags with the same key" });
 }
 
 export function taggingDocument(tags: Tags): Xml {
-  return xmlDocument("Tagging", [group("TagSet", tagElements(tags))]);
+  return xmlDocument("Tagging", { TagSet: tagMembers(tags) });
 }
 
-export function tagElements(tags: Tags): readonly Xml[] {
-  return Object.entries(tags).map(([key, value]) =>
-    group("Tag", [leaf("Key", key), leaf("Value", value)])
-  );
+export function tagMembers(tags: Tags): Members {
+  return { Tag: Object.entries(tags).map(([Key, Value]) => ({ Key, Value })) };
 }
 
 function parsePair(pair: string): Tag {
@@ -79,8 +63,8 @@ function parsePair(pair: string): Tag {
 function decodeForm(text: string): string {
   try {
     return decodeURIComponent(text.replaceAll("+", " "));
-  } catch (cause) {
-    throw badHeader(text, cause);
+  } catch {
+    throw badHeader(text);
   }
 }
 
@@ -117,11 +101,8 @@ function invalidTag(message: string, key: string): S3Error {
   return new S3Error("InvalidTag", { message, details: { TagKey: key } });
 }
 
-function badHeader(value: string, cause?: unknown): S3Error {
-  return new S3Error("InvalidArgument", {
-    message:
-      "The header 'x-amz-tagging' shall be encoded as UTF-8 then URLEncoded URL query parameters without tag name duplicates.",
-    details: { ArgumentName: "x-amz-tagging", ArgumentValue: value },
-    cause,
-  });
+function badHeader(value: string): S3Error {
+  const message = "The header 'x-amz-tagging' shall be encoded as UTF-8 then URLEncoded URL " +
+    "query parameters without tag name duplicates.";
+  return invalidArgument(message, "x-amz-tagging", value);
 }

@@ -132,14 +132,10 @@ function withoutSecrets(url: string): string {
   return `${url.slice(0, mark)}?${parameters.join("&")}`;
 }
 
-const MONTHS = "JanFebMarAprMayJunJulAugSepOctNovDec";
-
 /** Formats a time as `06/Feb/2019:00:00:38 +0000`. */
 function formatTime(ms: number): string {
-  const [date = "", time = ""] = new Date(ms).toISOString().split("T");
-  const [year = "", month = "", day = ""] = date.split("-");
-  const name = MONTHS.slice(3 * Number(month) - 3, 3 * Number(month));
-  return `${day}/${name}/${year}:${time.slice(0, 8)} +0000`;
+  const [, day, month, year, time] = new Date(ms).toUTCString().split(" ");
+  return `${day}/${month}/${year}:${time} +0000`;
 }
 
 function quoted(text: string): string {

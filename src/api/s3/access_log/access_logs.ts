@@ -13,9 +13,7 @@ import { DAY_MS } from "../../../base/quantities.ts";
 import { createRequestIds } from "../../protocol/reply.ts";
 import type { Pass } from "../../../jobs/scheduler.ts";
 import type { BucketInfo, ObjectStore } from "../../../store/object_store.ts";
-import { DEFAULT_ALGORITHM } from "../../protocol/checksums.ts";
 import { statusOf } from "../../protocol/error_reply.ts";
-import { computeChecksum } from "../incoming_body.ts";
 import { accessLine } from "./access_line.ts";
 import {
   type CompletedAccess,
@@ -23,7 +21,8 @@ import {
   type Details,
   findCopiedRead,
 } from "./implied_accesses.ts";
-import { findLogKey, type LogObject, parseStoredLogging } from "./logging_document.ts";
+import { findLogging, findLogKey, type LogObject } from "./logging_document.ts";
+import { withDefaultChecksum } from "../incoming_body.ts";
 
 const ACCESS_LOG_STOP_MS = 5_000; // the time allowed for flushing access logs at shutdown
 const ACCESS_LOG_OBJECT_CHARS = 1 * MiB; // the size at which a log object is written early
@@ -93,24 +92,17 @@ export class AccessLogs implements AsyncDisposable {
 
   /** Delivers the remaining lines, waiting at most `ACCESS_LOG_STOP_MS`. */
   async [Symbol.asyncDispose](): Promise<void> {
-    const timeout = Promise.withResolvers<void>();
-    const cancel = afterExcludingPauses(
-      this.#options.timers,
-      ACCESS_LOG_STOP_MS,
-      timeout.resolve,
-    );
-    await Promise.race([this.deliver(), timeout.promise]);
+    const { promise: timeout, resolve } = Promise.withResolvers<void>();
+    const cancel = afterExcludingPauses(this.#options.timers, ACCESS_LOG_STOP_MS, resolve);
+    await Promise.race([this.deliver(), timeout]);
     cancel();
   }
 
   /** Updates the cached logging configuration of a bucket. */
   note({ name, createdMs, owner, region = this.#options.region, settings }: BucketInfo): void {
-    if (settings?.logging === undefined) {
-      this.#sources.delete(name);
-      return;
-    }
-    const logging = parseStoredLogging(settings.logging);
-    this.#sources.set(name, { name, createdMs, owner, region, logging });
+    const logging = findLogging(settings);
+    if (logging === undefined) this.#sources.delete(name);
+    else this.#sources.set(name, { name, createdMs, owner, region, logging });
   }
 
   /** Logs a request once `completed` settles, which is when the response is sent or fails. */
@@ -202,20 +194,14 @@ export class AccessLogs implements AsyncDisposable {
       const deliveredMs = timers.now();
       const key = findLogKey({ ...source, dayMs, deliveredMs, id: this.#nextId() });
       const bytes = new TextEncoder().encode(text);
-      const { body, checksum } = computeChecksum(ReadableStream.from([bytes]), DEFAULT_ALGORITHM);
-      await store.put({
-        bucket: logging.bucket,
-        key,
-        body,
-        sizeHint: bytes.length,
-        seal: () => ({
-          headers: { "content-type": "text/plain" },
-          user: {},
-          tags: {},
-          acl: "private",
-          checksum: { ...checksum(), type: "FULL_OBJECT" },
-        }),
-      });
+      const meta = {
+        headers: { "content-type": "text/plain" },
+        user: {},
+        tags: {},
+        acl: "private",
+      };
+      const content = withDefaultChecksum(ReadableStream.from([bytes]), meta);
+      await store.put({ bucket: logging.bucket, key, sizeHint: bytes.length, ...content });
       return true;
     } catch (error) {
       const isS3Error = error instanceof S3Error;

@@ -3,37 +3,23 @@
 import { readSmallBody } from "../../auth/body/payload.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { authorizeWrite } from "../authorize.ts";
-import { requireBucket } from "../buckets/bucket.ts";
-import type { Call, Handler } from "../call.ts";
-import type { BucketOperation } from "../../protocol/operation.ts";
+import { getWith, requireBucket } from "../buckets/bucket.ts";
+import type { BucketCall, Setting } from "../call.ts";
 import { Reply } from "../../protocol/reply.ts";
-import { xmlReply } from "../../protocol/xml.ts";
-import {
-  type Logging,
-  loggingDocument,
-  parseLoggingXml,
-  parseStoredLogging,
-} from "./logging_document.ts";
-
-/** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetBucketLogging.html */
-export const getBucketLogging: Handler<BucketOperation> = async ({ operation, services }) => {
-  const { settings } = await requireBucket(services.store, operation.bucket);
-  const logging = settings?.logging === undefined
-    ? undefined
-    : parseStoredLogging(settings.logging);
-  return xmlReply(loggingDocument(logging));
-};
+import { findLogging, type Logging, loggingDocument, parseLoggingXml } from "./logging_document.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketLogging.html */
-export const putBucketLogging: Handler<BucketOperation> = async (call) => {
-  const { operation: { bucket }, payload, services: { store, accessLogs } } = call;
-  const logging = parseLoggingXml(await readSmallBody(payload));
-  if (logging !== undefined) await checkTarget(call, logging);
-  await store.updateBucket(bucket, {
-    settings: { logging: logging === undefined ? null : JSON.stringify(logging) },
-  });
-  accessLogs.note(await requireBucket(store, bucket));
-  return new Reply(null);
+export const LOGGING: Setting = {
+  GetBucketLogging: getWith(({ settings }) => loggingDocument(findLogging(settings))),
+  async PutBucketLogging(call) {
+    const { operation: { bucket }, payload, services: { store, accessLogs } } = call;
+    const logging = parseLoggingXml(await readSmallBody(payload));
+    if (logging !== undefined) await checkTarget(call, logging);
+    const settings = { logging: logging === undefined ? null : JSON.stringify(logging) };
+    await store.updateBucket(bucket, { settings });
+    accessLogs.note(await requireBucket(store, bucket));
+    return new Reply(null);
+  },
 };
 
 /**
@@ -42,7 +28,7 @@ export const putBucketLogging: Handler<BucketOperation> = async (call) => {
  * InvalidTargetBucketForLogging or AccessDenied.
  */
 async function checkTarget(
-  call: Call<BucketOperation>,
+  call: BucketCall,
   { bucket, prefix }: Logging,
 ): Promise<void> {
   const { operation, services: { store } } = call;

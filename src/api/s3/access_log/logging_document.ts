@@ -1,17 +1,10 @@
 /** A bucket's logging configuration: its XML document, its stored form and its log keys. */
 
-import { S3Error } from "../../../base/errors.ts";
 import { isKey } from "../../../store/names.ts";
-import { invalidArgument } from "../../protocol/invalid_argument.ts";
-import { group, leaf, type Xml, xmlDocument } from "../../protocol/xml.ts";
-import {
-  allowChildren,
-  findChild,
-  findText,
-  malformed,
-  parseXml,
-  type XmlElement,
-} from "../../protocol/xml_reader.ts";
+import { invalidArgument, notImplemented } from "../../protocol/invalid_argument.ts";
+import { type Xml, xmlDocument } from "../../protocol/xml.ts";
+import { malformed, oneOf, parseXml, type XmlElement } from "../../protocol/xml_reader.ts";
+import type { BucketSettings } from "../../../store/object_store.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_LoggingEnabled.html */
 export interface Logging {
@@ -25,6 +18,8 @@ export interface Logging {
 /** The date by which log keys are partitioned: the day of the requests or of the delivery. */
 export type PartitionDate = "EventTime" | "DeliveryTime";
 
+const ROOT = "BucketLoggingStatus";
+
 /** A placeholder longer than any suffix appended to the prefix, used to validate key length. */
 const KEY_REST = "x".repeat(384);
 
@@ -33,63 +28,50 @@ const KEY_REST = "x".repeat(384);
  * NotImplemented.
  */
 export function parseLoggingXml(bytes: Uint8Array): Logging | undefined {
-  const root = parseXml(bytes, "BucketLoggingStatus");
-  allowChildren(root, ["LoggingEnabled"]);
-  const element = findChild(root, "LoggingEnabled");
+  const element = parseXml(bytes, ROOT).allow("LoggingEnabled").find("LoggingEnabled");
   if (element === undefined) return undefined;
-  allowChildren(element, ["TargetBucket", "TargetGrants", "TargetObjectKeyFormat", "TargetPrefix"]);
-  if ((findChild(element, "TargetGrants")?.children.length ?? 0) > 0) {
-    throw new S3Error("NotImplemented", {
-      message: "TargetGrants are not implemented: use a policy of the target bucket.",
-      details: { ArgumentName: "TargetGrants" },
+  element.allow("TargetBucket", "TargetGrants", "TargetObjectKeyFormat", "TargetPrefix");
+  if ((element.find("TargetGrants")?.children.length ?? 0) > 0) {
+    throw notImplemented("TargetGrants are not implemented: use a policy of the target bucket.", {
+      ArgumentName: "TargetGrants",
     });
   }
-  const bucket = findText(element, "TargetBucket") ?? "";
-  const prefix = findText(element, "TargetPrefix");
+  const bucket = element.findText("TargetBucket") ?? "";
+  const prefix = element.findText("TargetPrefix");
   if (bucket === "" || prefix === undefined) {
     throw malformed("LoggingEnabled must hold a TargetBucket and a TargetPrefix.");
   }
   if (!isKey(prefix + KEY_REST)) {
     throw invalidArgument("The TargetPrefix is not valid.", "TargetPrefix");
   }
-  const format = findChild(element, "TargetObjectKeyFormat");
+  const format = element.find("TargetObjectKeyFormat");
   return { bucket, prefix, ...(format !== undefined && { keys: parseFormat(format) }) };
 }
 
 export function loggingDocument(logging: Logging | undefined): Xml {
-  if (logging === undefined) return xmlDocument("BucketLoggingStatus", []);
-  const { bucket, prefix, keys } = logging;
-  return xmlDocument("BucketLoggingStatus", [
-    group("LoggingEnabled", [
-      leaf("TargetBucket", bucket),
-      leaf("TargetPrefix", prefix),
-      ...(keys === undefined ? [] : [group("TargetObjectKeyFormat", [formatElement(keys)])]),
-    ]),
-  ]);
+  const LoggingEnabled = logging && {
+    TargetBucket: logging.bucket,
+    TargetPrefix: logging.prefix,
+    TargetObjectKeyFormat: logging.keys === "simple"
+      ? { SimplePrefix: {} }
+      : logging.keys && { PartitionedPrefix: { PartitionDateSource: logging.keys } },
+  };
+  return xmlDocument(ROOT, { LoggingEnabled });
 }
 
-/** Parses the output of `formatStoredLogging`. */
-export function parseStoredLogging(text: string): Logging {
-  return JSON.parse(text) as Logging;
-}
-
-function formatElement(keys: NonNullable<Logging["keys"]>): Xml {
-  return keys === "simple"
-    ? group("SimplePrefix", [])
-    : group("PartitionedPrefix", [leaf("PartitionDateSource", keys)]);
+/** Returns the bucket's stored configuration, or undefined if logging is disabled. */
+export function findLogging(settings: BucketSettings | undefined): Logging | undefined {
+  return settings?.logging === undefined ? undefined : JSON.parse(settings.logging);
 }
 
 function parseFormat(element: XmlElement): NonNullable<Logging["keys"]> {
-  allowChildren(element, ["SimplePrefix", "PartitionedPrefix"]);
-  const [format, ...others] = element.children;
+  const [format, ...others] = element.allow("SimplePrefix", "PartitionedPrefix").children;
   if (format === undefined || others.length > 0) {
     throw malformed("TargetObjectKeyFormat must hold a SimplePrefix or a PartitionedPrefix.");
   }
   if (format.name === "SimplePrefix") return "simple";
-  allowChildren(format, ["PartitionDateSource"]);
-  const date = findText(format, "PartitionDateSource") ?? "EventTime";
-  if (date === "EventTime" || date === "DeliveryTime") return date;
-  throw malformed("PartitionDateSource must be EventTime or DeliveryTime.");
+  const date = format.allow("PartitionDateSource").findText("PartitionDateSource") ?? "EventTime";
+  return oneOf("PartitionDateSource", date, ["EventTime", "DeliveryTime"]);
 }
 
 export interface LogObject {

@@ -2,12 +2,15 @@
 
 import type { Keyring } from "../../auth/keyring.ts";
 import { S3Error } from "../../../base/errors.ts";
+import { followsMinio } from "../../../store/minio_origin.ts";
 import type { BucketInfo, ObjectStore } from "../../../store/object_store.ts";
-import { invalidArgument } from "../../protocol/invalid_argument.ts";
+import { accessDenied, invalidArgument } from "../../protocol/invalid_argument.ts";
 import { findPublicAccess } from "../buckets/public_access.ts";
 import { grantsOf, GROUPS, isOnlyForOwner, isPublicGrant } from "../../protocol/headers/grants.ts";
+import { aclsNotImplemented } from "./minio_access.ts";
 
 interface Services {
+  readonly replacesMinio?: boolean;
   readonly store: Pick<ObjectStore, "findBucket">;
   readonly keyring: Pick<Keyring, "find">;
 }
@@ -19,10 +22,11 @@ interface Services {
 export async function requireAccepted(
   acl: string,
   name: string,
-  { store, keyring }: Services,
+  { store, keyring, replacesMinio }: Services,
 ): Promise<void> {
   if (acl === "private") return;
   const bucket = await store.findBucket(name);
+  if (followsMinio(bucket?.settings, replacesMinio)) throw aclsNotImplemented();
   if (bucket !== undefined) requireAcceptable(acl, bucket, keyring);
 }
 
@@ -44,9 +48,7 @@ export function requireAcceptable(
     throw new S3Error("AccessControlListNotSupported");
   }
   if (findPublicAccess(bucket).blockPublicAcls && grants.some(isPublicGrant)) {
-    throw new S3Error("AccessDenied", {
-      message: "The bucket's BlockPublicAcls setting refuses public ACLs.",
-    });
+    throw accessDenied("The bucket's BlockPublicAcls setting refuses public ACLs.");
   }
   const known = [...GROUPS, owner ?? ""];
   // IAM users cannot be grantees. Their access keys rotate, and they have policies instead.

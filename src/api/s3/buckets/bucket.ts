@@ -1,5 +1,6 @@
-/** Bucket lookup, the removal of settings, and the owner elements of listings. */
+/** Bucket lookup, the handlers that all settings share, and the owner elements of listings. */
 
+import { readSmallBody } from "../../auth/body/payload.ts";
 import type { Caller } from "../../auth/keyring.ts";
 import { S3Error, type S3ErrorCode } from "../../../base/errors.ts";
 import { missingBucket } from "../../../store/find_object.ts";
@@ -11,10 +12,9 @@ import type {
   ObjectInfo,
   ObjectStore,
 } from "../../../store/object_store.ts";
-import type { BucketOperation } from "../../protocol/operation.ts";
-import { noContent } from "../../protocol/reply.ts";
-import type { Handler, Services } from "../call.ts";
-import { group, leaf, markup, type Xml } from "../../protocol/xml.ts";
+import { noContent, Reply } from "../../protocol/reply.ts";
+import type { BucketCall, BucketHandler, Services } from "../call.ts";
+import { element, markup, type Members, type Xml, xmlReply } from "../../protocol/xml.ts";
 
 /** Returns the bucket. Throws NoSuchBucket, or ServiceUnavailable if its data is missing. */
 export async function requireBucket(store: ObjectStore, bucket: string): Promise<BucketInfo> {
@@ -24,13 +24,31 @@ export async function requireBucket(store: ObjectStore, bucket: string): Promise
   return info;
 }
 
-/** Returns the error for a bucket that lacks the requested configuration. */
-export function notConfigured(code: S3ErrorCode, bucket: string): S3Error {
-  return new S3Error(code, { details: { BucketName: bucket } });
+/** Throws the error for a bucket that lacks the requested configuration. */
+export function notConfigured(code: S3ErrorCode, bucket: string): never {
+  throw new S3Error(code, { details: { BucketName: bucket } });
+}
+
+/** Returns the handler of an operation that describes the bucket with an XML document. */
+export function getWith(describe: (bucket: BucketInfo, call: BucketCall) => Xml): BucketHandler {
+  return async (call) =>
+    xmlReply(describe(await requireBucket(call.services.store, call.operation.bucket), call));
+}
+
+/** Returns the handler of an operation that stores the configuration in its request body. */
+export function putWith(
+  parse: (body: Uint8Array, call: BucketCall) => BucketPatch | Promise<BucketPatch>,
+  bytesMax?: number,
+): BucketHandler {
+  return async (call) => {
+    const patch = await parse(await readSmallBody(call.payload, bytesMax), call);
+    await call.services.store.updateBucket(call.operation.bucket, patch);
+    return new Reply(null);
+  };
 }
 
 /** Returns the handler of an operation that deletes a configuration by applying `patch`. */
-export function deleteWith(patch: BucketPatch): Handler<BucketOperation> {
+export function deleteWith(patch: BucketPatch): BucketHandler {
   return async ({ operation, services }) => {
     await services.store.updateBucket(operation.bucket, patch);
     return noContent();
@@ -52,10 +70,6 @@ export function bucketArn(name: string): string {
   return `arn:aws:s3:::${name}`;
 }
 
-export function bucketOwner(bucket: BucketInfo, caller: Caller): Xml {
-  return ownerElement("Owner", unlessAnonymous(caller, bucket.owner));
-}
-
 /**
  * Returns a function that gives the `<Owner>` of a listed object. Anonymous callers get no such
  * element, because an owner is an access key id.
@@ -65,22 +79,18 @@ export function objectOwners(
   caller: Caller,
 ): (object: Pick<ObjectInfo, "meta"> | DeleteMarker) => Xml {
   if (caller.kind === "anonymous") return () => markup("");
-  const owner = bucketOwner(bucket, caller);
+  const owner = element("Owner", ownerMembers(bucket.owner));
   if (!allowsObjectOwners(bucket)) return () => owner;
   return (object) =>
-    "meta" in object ? ownerElement("Owner", ownerOfObject(bucket, object.meta)) : owner;
+    "meta" in object ? element("Owner", ownerMembers(ownerOfObject(bucket, object.meta))) : owner;
 }
 
 /** Returns the access key id, or undefined for an anonymous caller, who must not see it. */
-export function unlessAnonymous(
-  caller: Caller,
-  accessKeyId: string | undefined,
-): string | undefined {
-  return caller.kind === "anonymous" ? undefined : accessKeyId;
+export function unlessAnonymous(caller: Caller, id: string | undefined): string | undefined {
+  return caller.kind === "anonymous" ? undefined : id;
 }
 
-/** Returns an element with ID and DisplayName children, which are empty if the id is unknown. */
-export function ownerElement(name: "Owner" | "Initiator", accessKeyId: string | undefined): Xml {
-  const id = accessKeyId ?? "";
-  return group(name, [leaf("ID", id), leaf("DisplayName", id)]);
+/** Returns the children of an Owner or Initiator, which are empty if the access key is unknown. */
+export function ownerMembers(accessKeyId = ""): Members {
+  return { ID: accessKeyId, DisplayName: accessKeyId };
 }

@@ -1,79 +1,49 @@
-/**
- * A bucket's default encryption, which applies to writes without encryption headers:
- * GetBucketEncryption, PutBucketEncryption and DeleteBucketEncryption.
- */
+/** A bucket's default encryption, which applies to writes without encryption headers. */
 
-import { readSmallBody } from "../../auth/body/payload.ts";
 import {
   type BucketEncryption,
   findBucketEncryption,
 } from "../../../store/encryption/bucket_encryption.ts";
 import { invalidArgument } from "../../protocol/invalid_argument.ts";
-import type { Handler } from "../call.ts";
 import { parseKeyName } from "../../protocol/headers/encryption_headers.ts";
-import type { BucketOperation } from "../../protocol/operation.ts";
-import { Reply } from "../../protocol/reply.ts";
-import { group, leaf, optionalLeaf, xmlDocument, xmlReply } from "../../protocol/xml.ts";
-import {
-  allowChildren,
-  childrenNamed,
-  findChild,
-  findText,
-  malformed,
-  parseXml,
-  type XmlElement,
-} from "../../protocol/xml_reader.ts";
-import { deleteWith, notConfigured, requireBucket } from "./bucket.ts";
+import { xmlDocument } from "../../protocol/xml.ts";
+import { malformed, oneOf, parseXml, type XmlElement } from "../../protocol/xml_reader.ts";
+import { deleteWith, getWith, notConfigured, putWith } from "./bucket.ts";
+import type { Setting } from "../call.ts";
 
 const ROOT = "ServerSideEncryptionConfiguration";
 const DEFAULT = "ApplyServerSideEncryptionByDefault";
 const BLOCKED = "BlockedEncryptionTypes";
 
-/** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetBucketEncryption.html */
-export const getBucketEncryption: Handler<BucketOperation> = async ({ operation, services }) => {
-  const { settings, name } = await requireBucket(services.store, operation.bucket);
-  const encryption = findBucketEncryption(settings);
-  if (encryption === undefined) {
-    throw notConfigured("ServerSideEncryptionConfigurationNotFoundError", name);
-  }
-  const { standard, blocksCustomerKeys } = encryption;
-  const kms = standard?.kind === "aws:kms" ? standard : undefined;
-  return xmlReply(xmlDocument(ROOT, [
-    group("Rule", [
-      ...(standard === undefined ? [] : [group(DEFAULT, [
-        leaf("SSEAlgorithm", standard.kind),
-        optionalLeaf("KMSMasterKeyID", kms?.keyName),
-      ])]),
-      leaf("BucketKeyEnabled", kms?.usesBucketKey === true),
-      ...(blocksCustomerKeys ? [group(BLOCKED, [leaf("EncryptionType", "SSE-C")])] : []),
-    ]),
-  ]));
-};
-
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketEncryption.html */
-export const putBucketEncryption: Handler<BucketOperation> = async (call) => {
-  const { operation, payload, services } = call;
-  const body = await readSmallBody(payload);
-  const encryption = JSON.stringify(parseEncryptionXml(body));
-  await services.store.updateBucket(operation.bucket, { settings: { encryption } });
-  return new Reply(null);
+export const ENCRYPTION: Setting = {
+  GetBucketEncryption: getWith(({ name, settings }) => {
+    const { standard, blocksCustomerKeys } = findBucketEncryption(settings) ??
+      notConfigured("ServerSideEncryptionConfigurationNotFoundError", name);
+    const kms = standard?.kind === "aws:kms" ? standard : undefined;
+    const Rule = {
+      [DEFAULT]: standard && { SSEAlgorithm: standard.kind, KMSMasterKeyID: kms?.keyName },
+      BucketKeyEnabled: kms?.usesBucketKey === true,
+      [BLOCKED]: blocksCustomerKeys ? { EncryptionType: "SSE-C" } : undefined,
+    };
+    return xmlDocument(ROOT, { Rule });
+  }),
+  PutBucketEncryption: putWith((body) => ({
+    settings: { encryption: JSON.stringify(parseEncryptionXml(body)) },
+  })),
+  DeleteBucketEncryption: deleteWith({ settings: { encryption: null } }),
 };
 
 /** Parses a PutBucketEncryption document. Throws MalformedXML or InvalidArgument. */
 export function parseEncryptionXml(bytes: Uint8Array): BucketEncryption {
-  const [rule, ...others] = childrenNamed(parseXml(bytes, ROOT), "Rule");
+  const [rule, ...others] = parseXml(bytes, ROOT).allow("Rule").children;
   if (rule === undefined || others.length > 0) throw malformed(`${ROOT} must hold one Rule.`);
-  return parseRule(rule);
-}
-
-function parseRule(rule: XmlElement): BucketEncryption {
-  allowChildren(rule, [DEFAULT, "BucketKeyEnabled", BLOCKED]);
-  const element = findChild(rule, DEFAULT);
-  const blocked = findChild(rule, BLOCKED);
+  const element = rule.allow(DEFAULT, "BucketKeyEnabled", BLOCKED).find(DEFAULT);
+  const blocked = rule.find(BLOCKED);
   if (element === undefined && blocked === undefined) {
     throw malformed(`A Rule must hold ${DEFAULT} or ${BLOCKED}.`);
   }
-  const usesBucketKey = findText(rule, "BucketKeyEnabled")?.trim().toLowerCase() === "true";
+  const usesBucketKey = rule.findText("BucketKeyEnabled")?.trim().toLowerCase() === "true";
   return {
     ...(element && { standard: parseDefault(element, usesBucketKey) }),
     ...(blocked && blocksCustomerKeys(blocked) && { blocksCustomerKeys: true }),
@@ -84,9 +54,9 @@ function parseDefault(
   element: XmlElement,
   usesBucketKey: boolean,
 ): NonNullable<BucketEncryption["standard"]> {
-  allowChildren(element, ["SSEAlgorithm", "KMSMasterKeyID"]);
-  const kind = findText(element, "SSEAlgorithm")?.trim();
-  const keyName = findText(element, "KMSMasterKeyID")?.trim();
+  element.allow("SSEAlgorithm", "KMSMasterKeyID");
+  const kind = element.findText("SSEAlgorithm")?.trim();
+  const keyName = element.findText("KMSMasterKeyID")?.trim();
   if (kind === "AES256") {
     if (!keyName) return { kind };
     throw invalidArgument(
@@ -103,11 +73,6 @@ function parseDefault(
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_BlockedEncryptionTypes.html */
 function blocksCustomerKeys(element: XmlElement): boolean {
-  const types = childrenNamed(element, "EncryptionType").map(({ text }) => text.trim());
-  const isKnown = types.every((type) => type === "SSE-C" || type === "NONE");
-  if (isKnown) return types.includes("SSE-C");
-  throw malformed("EncryptionType must be SSE-C or NONE.");
+  return element.allow("EncryptionType").children
+    .map(({ name, text }) => oneOf(name, text.trim(), ["SSE-C", "NONE"])).includes("SSE-C");
 }
-
-/** https://docs.aws.amazon.com/AmazonS3/latest/API/API_DeleteBucketEncryption.html */
-export const deleteBucketEncryption = deleteWith({ settings: { encryption: null } });

@@ -1,13 +1,12 @@
-/** GetBucketLifecycleConfiguration, PutBucketLifecycleConfiguration, DeleteBucketLifecycle. */
+/** The operations on a bucket's lifecycle configuration. */
 
 import { readSmallBody } from "../../auth/body/payload.ts";
-import { findQuery, type IncomingRequest } from "../../../base/http/incoming_request.ts";
+import { findQuery } from "../../../base/http/incoming_request.ts";
 import { invalidArgument } from "../../protocol/invalid_argument.ts";
-import type { Handler } from "../call.ts";
-import type { BucketOperation } from "../../protocol/operation.ts";
 import { Reply } from "../../protocol/reply.ts";
 import { markup, xmlReply } from "../../protocol/xml.ts";
 import { deleteWith, notConfigured, requireBucket } from "./bucket.ts";
+import type { Setting } from "../call.ts";
 import {
   echoLifecycle,
   formatLifecycle,
@@ -15,6 +14,7 @@ import {
   parseLifecycleXml,
 } from "./lifecycle_rules.ts";
 import { parseStoredLifecycle } from "../../../store/rules/lifecycle.ts";
+import { formatTimestamp } from "../../auth/request_time.ts";
 
 /**
  * The header for the minimum size of objects that lifecycle rules transition. zs3 never transitions
@@ -25,56 +25,42 @@ const MINIMA = ["all_storage_classes_128K", "varies_by_storage_class"] as const;
 /** MinIO's header for the time of the last change, such as 20260102T030405Z. */
 const UPDATED_HEADER = "x-minio-lifecycleconfig-updatedat";
 
-/** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetBucketLifecycleConfiguration.html */
-export const getBucketLifecycle: Handler<BucketOperation> = async (
-  { operation, request, services: { store } },
-) => {
-  const { settings } = await requireBucket(store, operation.bucket);
-  if (settings?.lifecycle === undefined) {
-    throw notConfigured("NoSuchLifecycleConfiguration", operation.bucket);
-  }
-  const { lifecycleDocument: document, transitionMinimum = MINIMA[0] } = settings;
-  const updated = findQuery(request, "withUpdatedAt") === "true" && settings.lifecycleUpdated;
-  return xmlReply(
-    document === undefined
-      ? lifecycleDocument(parseStoredLifecycle(settings.lifecycle))
-      : markup(document),
-    { [MINIMUM_HEADER]: transitionMinimum, ...(updated && { [UPDATED_HEADER]: updated }) },
-  );
-};
-
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketLifecycleConfiguration.html */
-export const putBucketLifecycle: Handler<BucketOperation> = async (call) => {
-  const { operation: { bucket }, request, payload, services: { store, clock } } = call;
-  const body = await readSmallBody(payload);
-  const rules = parseLifecycleXml(body);
-  const transitionMinimum = readMinimum(request);
-  await store.updateBucket(bucket, {
-    settings: {
-      lifecycle: formatLifecycle(rules),
-      lifecycleDocument: echoLifecycle(body, rules),
-      lifecycleUpdated: new Date(clock.now()).toISOString().replace(/[-:]|\.\d+/g, ""),
-      transitionMinimum,
-    },
-  });
-  return new Reply(null, { headers: { [MINIMUM_HEADER]: transitionMinimum } });
-};
-
-/** https://docs.aws.amazon.com/AmazonS3/latest/API/API_DeleteBucketLifecycle.html */
-export const deleteBucketLifecycle = deleteWith({
-  settings: {
-    lifecycle: null,
-    lifecycleDocument: null,
-    lifecycleUpdated: null,
-    transitionMinimum: null,
+export const LIFECYCLE: Setting = {
+  async GetBucketLifecycleConfiguration({ operation, request, services }) {
+    const { name, settings = {} } = await requireBucket(services.store, operation.bucket);
+    const rules = settings.lifecycle ?? notConfigured("NoSuchLifecycleConfiguration", name);
+    const { lifecycleDocument: document, transitionMinimum = MINIMA[0] } = settings;
+    const updated = findQuery(request, "withUpdatedAt") === "true" && settings.lifecycleUpdated;
+    return xmlReply(
+      document === undefined ? lifecycleDocument(parseStoredLifecycle(rules)) : markup(document),
+      { [MINIMUM_HEADER]: transitionMinimum, ...(updated && { [UPDATED_HEADER]: updated }) },
+    );
   },
-});
-
-function readMinimum({ headers }: IncomingRequest): string {
-  const given = headers.get(MINIMUM_HEADER) ?? MINIMA[0];
-  if (MINIMA.some((minimum) => minimum === given)) return given;
-  throw invalidArgument(
-    `The ${MINIMUM_HEADER} header must be ${MINIMA.join(" or ")}.`,
-    MINIMUM_HEADER,
-  );
-}
+  async PutBucketLifecycleConfiguration({ operation, request, payload, services }) {
+    const body = await readSmallBody(payload);
+    const rules = parseLifecycleXml(body);
+    const transitionMinimum = request.headers.get(MINIMUM_HEADER) ?? MINIMA[0];
+    if (!MINIMA.some((minimum) => minimum === transitionMinimum)) {
+      const message = `The ${MINIMUM_HEADER} header must be ${MINIMA.join(" or ")}.`;
+      throw invalidArgument(message, MINIMUM_HEADER);
+    }
+    await services.store.updateBucket(operation.bucket, {
+      settings: {
+        lifecycle: formatLifecycle(rules),
+        lifecycleDocument: echoLifecycle(body, rules),
+        lifecycleUpdated: formatTimestamp(services.clock.now()),
+        transitionMinimum,
+      },
+    });
+    return new Reply(null, { headers: { [MINIMUM_HEADER]: transitionMinimum } });
+  },
+  DeleteBucketLifecycle: deleteWith({
+    settings: {
+      lifecycle: null,
+      lifecycleDocument: null,
+      lifecycleUpdated: null,
+      transitionMinimum: null,
+    },
+  }),
+};

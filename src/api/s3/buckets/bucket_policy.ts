@@ -1,12 +1,7 @@
-/**
- * GetBucketPolicy, PutBucketPolicy, DeleteBucketPolicy and GetBucketPolicyStatus. Policies are
- * enforced by ../access.ts.
- */
+/** The operations on a bucket's policy, which ../access.ts enforces. */
 
 import { readSmallBody } from "../../auth/body/payload.ts";
 import { S3Error } from "../../../base/errors.ts";
-import type { Handler } from "../call.ts";
-import type { BucketOperation } from "../../protocol/operation.ts";
 import { isPublic } from "../../access/policy/evaluate.ts";
 import { respellPolicy } from "../../access/policy/minio_spelling.ts";
 import { findPolicy } from "../../access/policy/policy_cache.ts";
@@ -16,30 +11,39 @@ import {
   refuseAmbiguousPrincipals,
 } from "../../access/policy/policy.ts";
 import { noContent, Reply } from "../../protocol/reply.ts";
-import { leaf, xmlDocument, xmlReply } from "../../protocol/xml.ts";
+import { xmlDocument } from "../../protocol/xml.ts";
 import { findPolicySource } from "../../../store/minio_origin.ts";
-import { deleteWith, notConfigured, requireBucket } from "./bucket.ts";
+import { deleteWith, getWith, notConfigured, requireBucket } from "./bucket.ts";
+import type { BucketCall, Setting } from "../call.ts";
 import { findPublicAccess } from "./public_access.ts";
 import { decodeText, TextError } from "../../../base/text.ts";
-
-/** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetBucketPolicy.html */
-export const getBucketPolicy: Handler<BucketOperation> = async ({ operation, services }) => {
-  const policy = findPolicySource(await requireBucket(services.store, operation.bucket));
-  if (policy === undefined) throw notConfigured("NoSuchBucketPolicy", operation.bucket);
-  return new Reply(policy, { headers: { "content-type": "application/json" } });
-};
+import { accessDenied } from "../../protocol/invalid_argument.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketPolicy.html */
-export const putBucketPolicy: Handler<BucketOperation> = async (call) => {
+export const POLICY: Setting = {
+  async GetBucketPolicy({ operation, services }) {
+    const bucket = await requireBucket(services.store, operation.bucket);
+    const policy = findPolicySource(bucket) ?? notConfigured("NoSuchBucketPolicy", bucket.name);
+    return new Reply(policy, { headers: { "content-type": "application/json" } });
+  },
+  DeleteBucketPolicy: deleteWith({ policy: null }),
+  PutBucketPolicy: putBucketPolicy,
+};
+
+/** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetBucketPolicyStatus.html */
+export const getBucketPolicyStatus = getWith(({ name, policy }) => {
+  const parsed = findPolicy(policy ?? notConfigured("NoSuchBucketPolicy", name), name);
+  return xmlDocument("PolicyStatus", { IsPublic: parsed !== undefined && isPublic(parsed) });
+});
+
+async function putBucketPolicy(call: BucketCall): Promise<Reply> {
   const { operation: { bucket: name }, payload, services: { store, keyring } } = call;
   const bytes = await readSmallBody(payload);
   const policy = respellPolicy(decodePolicy(bytes), "bucket");
   const parsed = parsePolicy(policy, { kind: "bucket", bucket: name });
   const bucket = await requireBucket(store, name);
   if (findPublicAccess(bucket).blockPublicPolicy && isPublic(parsed)) {
-    throw new S3Error("AccessDenied", {
-      message: "The bucket's BlockPublicPolicy setting refuses public policies.",
-    });
+    throw accessDenied("The bucket's BlockPublicPolicy setting refuses public policies.");
   }
   // Pins each principal to its unique id, so that a later user or role with the same name does not
   // inherit the access.
@@ -55,19 +59,7 @@ export const putBucketPolicy: Handler<BucketOperation> = async (call) => {
     ...((hadPrincipals || policyPrincipals !== null) && { settings: { policyPrincipals } }),
   });
   return noContent();
-};
-
-/** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetBucketPolicyStatus.html */
-export const getBucketPolicyStatus: Handler<BucketOperation> = async ({ operation, services }) => {
-  const { name, policy } = await requireBucket(services.store, operation.bucket);
-  if (policy === undefined) throw notConfigured("NoSuchBucketPolicy", name);
-  const parsed = findPolicy(policy, name);
-  const isOpen = parsed !== undefined && isPublic(parsed);
-  return xmlReply(xmlDocument("PolicyStatus", [leaf("IsPublic", isOpen)]));
-};
-
-/** https://docs.aws.amazon.com/AmazonS3/latest/API/API_DeleteBucketPolicy.html */
-export const deleteBucketPolicy = deleteWith({ policy: null });
+}
 
 function decodePolicy(bytes: Uint8Array): string {
   try {

@@ -4,48 +4,33 @@
  * https://support.huaweicloud.com/intl/en-us/api-obs/obs_04_0052.html
  */
 
-import { readSmallBody } from "../../auth/body/payload.ts";
 import { findQuota, type Quota } from "../../../store/quota.ts";
-import type { Handler } from "../call.ts";
-import type { BucketOperation } from "../../protocol/operation.ts";
-import { Reply } from "../../protocol/reply.ts";
-import { leaf, xmlDocument, xmlReply } from "../../protocol/xml.ts";
-import { allowChildren, findText, malformed, parseXml } from "../../protocol/xml_reader.ts";
-import { requireBucket } from "./bucket.ts";
+import { xmlDocument } from "../../protocol/xml.ts";
+import { malformed, oneOf, parseXml } from "../../protocol/xml_reader.ts";
+import { getWith, putWith } from "./bucket.ts";
+import type { Setting } from "../call.ts";
 
-export const getBucketQuota: Handler<BucketOperation> = async ({ operation, services }) => {
-  const { settings } = await requireBucket(services.store, operation.bucket);
-  const quota = findQuota(settings);
-  return xmlReply(xmlDocument("Quota", [
-    leaf("StorageQuota", quota?.bytes ?? 0),
-    ...(quota === undefined ? [] : [leaf("WhenFull", quota.whenFull)]),
-    ...(quota?.unusedMs === undefined
-      ? []
-      : [leaf("UnusedSeconds", Math.ceil(quota.unusedMs / 1000))]),
-  ]));
-};
-
-/** Sets the bucket's quota. A `StorageQuota` of 0 removes it. */
-export const putBucketQuota: Handler<BucketOperation> = async (call) => {
-  const { operation: { bucket }, payload, services: { store } } = call;
-  const quota = parseQuotaXml(await readSmallBody(payload));
-  await store.updateBucket(bucket, {
-    settings: { quota: quota.bytes === 0 ? null : JSON.stringify(quota) },
-  });
-  return new Reply(null);
+export const QUOTA: Setting = {
+  GetBucketQuota: getWith(({ settings }) => {
+    const { bytes = 0, whenFull, unusedMs } = findQuota(settings) ?? {};
+    const UnusedSeconds = unusedMs && Math.ceil(unusedMs / 1000);
+    return xmlDocument("Quota", { StorageQuota: bytes, WhenFull: whenFull, UnusedSeconds });
+  }),
+  // A `StorageQuota` of 0 removes the quota.
+  PutBucketQuota: putWith((body) => {
+    const quota = parseQuotaXml(body);
+    return { settings: { quota: quota.bytes === 0 ? null : JSON.stringify(quota) } };
+  }),
 };
 
 /** Throws MalformedXML. */
 function parseQuotaXml(bytes: Uint8Array): Quota {
-  const root = parseXml(bytes, "Quota");
-  allowChildren(root, ["StorageQuota", "WhenFull", "UnusedSeconds"]);
-  const size = findText(root, "StorageQuota")?.trim() ?? "";
+  const root = parseXml(bytes, "Quota").allow("StorageQuota", "WhenFull", "UnusedSeconds");
+  const size = root.findText("StorageQuota")?.trim() ?? "";
   if (!/^\d{1,15}$/.test(size)) throw malformed("StorageQuota must be a number of bytes.");
-  const whenFull = findText(root, "WhenFull")?.trim() ?? "refuse";
-  if (whenFull !== "refuse" && whenFull !== "evict") {
-    throw malformed("WhenFull must be refuse or evict.");
-  }
-  const unused = findText(root, "UnusedSeconds")?.trim();
+  const mode = root.findText("WhenFull")?.trim() ?? "refuse";
+  const whenFull = oneOf("WhenFull", mode, ["refuse", "evict"]);
+  const unused = root.findText("UnusedSeconds")?.trim();
   if (unused === undefined) return { bytes: Number(size), whenFull };
   if (!/^[1-9]\d{0,8}$/.test(unused)) throw malformed("UnusedSeconds must be a positive number.");
   if (whenFull !== "evict") throw malformed("UnusedSeconds requires that WhenFull is evict.");

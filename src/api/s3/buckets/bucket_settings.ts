@@ -1,18 +1,17 @@
 /** HeadBucket, DeleteBucket and GetBucketLocation. */
 
 import { ORIGIN_HEADER, originOf, REPLICATION_HEADER } from "../../../jobs/remote/marker.ts";
-import { bucketArn, regionOf, requireBucket } from "./bucket.ts";
+import { bucketArn, getWith, regionOf, requireBucket } from "./bucket.ts";
 import { isAdmin } from "../access.ts";
-import type { Handler } from "../call.ts";
-import type { BucketOperation } from "../../protocol/operation.ts";
 import { noContent, Reply } from "../../protocol/reply.ts";
-import { text, xmlDocument, xmlReply } from "../../protocol/xml.ts";
+import { text, xmlDocument } from "../../protocol/xml.ts";
+import type { BucketHandler } from "../call.ts";
 
 /** The region whose location constraint is empty, because it predates location constraints. */
 const UNNAMED_REGION = "us-east-1";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_HeadBucket.html */
-export const headBucket: Handler<BucketOperation> = async ({ operation, request, services }) => {
+export const headBucket: BucketHandler = async ({ operation, request, services }) => {
   const bucket = await requireBucket(services.store, operation.bucket);
   return new Reply(null, {
     headers: {
@@ -24,7 +23,7 @@ export const headBucket: Handler<BucketOperation> = async ({ operation, request,
 };
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_DeleteBucket.html */
-export const deleteBucket: Handler<BucketOperation> = async ({ operation, caller, services }) => {
+export const deleteBucket: BucketHandler = async ({ operation, caller, services }) => {
   // Only an administrator may give up a bucket whose directory is missing, along with its locks.
   if (!isAdmin(caller)) await requireBucket(services.store, operation.bucket);
   await services.store.deleteBucket(operation.bucket);
@@ -32,8 +31,7 @@ export const deleteBucket: Handler<BucketOperation> = async ({ operation, caller
 };
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetBucketLocation.html */
-export const getBucketLocation: Handler<BucketOperation> = async ({ operation, services }) => {
-  const region = regionOf(await requireBucket(services.store, operation.bucket), services);
-  const constraint = text(region === UNNAMED_REGION ? "" : region);
-  return xmlReply(xmlDocument("LocationConstraint", [constraint]));
-};
+export const getBucketLocation = getWith((bucket, { services }) => {
+  const region = regionOf(bucket, services);
+  return xmlDocument("LocationConstraint", text(region === UNNAMED_REGION ? "" : region));
+});

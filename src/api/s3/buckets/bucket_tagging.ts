@@ -1,45 +1,36 @@
 /** The tags of buckets, through S3's own operations and those of S3 Control. */
 
 import { readSmallBody } from "../../auth/body/payload.ts";
-import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
-import { deleteWith, notConfigured, requireBucket } from "./bucket.ts";
+import { deleteWith, getWith, notConfigured, requireBucket } from "./bucket.ts";
+import type { BucketHandler, Setting } from "../call.ts";
 import { authorizeBody } from "../authorize.ts";
-import type { Handler } from "../call.ts";
-import type { BucketOperation } from "../../protocol/operation.ts";
 import { noContent } from "../../protocol/reply.ts";
 import {
   checkTags,
   parseTaggingXml,
   parseTags,
-  tagElements,
   taggingDocument,
+  tagMembers,
 } from "../../protocol/headers/tags.ts";
-import { group, plainXmlDocument, xmlReply } from "../../protocol/xml.ts";
+import { plainXmlDocument } from "../../protocol/xml.ts";
 import { type IncomingRequest, percentDecode } from "../../../base/http/incoming_request.ts";
-import { findChild, malformed, parseXml } from "../../protocol/xml_reader.ts";
-
-/** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetBucketTagging.html */
-export const getBucketTagging: Handler<BucketOperation> = async ({ operation, services }) => {
-  const { tags } = await requireBucket(services.store, operation.bucket);
-  if (tags === undefined || Object.keys(tags).length === 0) {
-    throw notConfigured("NoSuchTagSet", operation.bucket);
-  }
-  return xmlReply(taggingDocument(tags));
-};
+import { malformed, parseXml } from "../../protocol/xml_reader.ts";
+import { notImplemented } from "../../protocol/invalid_argument.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketTagging.html */
-export const putBucketTagging: Handler<BucketOperation> = async (call) => {
-  const { operation, payload, services } = call;
-  const body = await readSmallBody(payload);
-  const tags = parseTaggingXml(body, LIMITS.bucketTagsMax);
-  await authorizeBody(call, { requestTags: tags });
-  await services.store.updateBucket(operation.bucket, { tags });
-  return noContent();
+export const TAGGING: Setting = {
+  GetBucketTagging: getWith(({ name, tags = {} }) =>
+    Object.keys(tags).length > 0 ? taggingDocument(tags) : notConfigured("NoSuchTagSet", name)
+  ),
+  async PutBucketTagging(call) {
+    const tags = parseTaggingXml(await readSmallBody(call.payload), LIMITS.bucketTagsMax);
+    await authorizeBody(call, { requestTags: tags });
+    await call.services.store.updateBucket(call.operation.bucket, { tags });
+    return noContent();
+  },
+  DeleteBucketTagging: deleteWith({ tags: null }),
 };
-
-/** https://docs.aws.amazon.com/AmazonS3/latest/API/API_DeleteBucketTagging.html */
-export const deleteBucketTagging = deleteWith({ tags: null });
 
 /**
  * The path of S3 Control's tagging operations, which zs3 serves only for buckets. Since version
@@ -58,24 +49,20 @@ export function findTagsRequest(sent: IncomingRequest): IncomingRequest | undefi
   if (encoded === undefined) return undefined;
   const [, bucket] = BUCKET_ARN.exec(percentDecode(encoded)) ?? [];
   if (bucket === undefined) {
-    throw new S3Error("NotImplemented", { message: "Only bucket ARNs are supported." });
+    throw notImplemented("Only bucket ARNs are supported.");
   }
   return { ...sent, rawPath: `/${bucket}`, query: [{ name: "resource-tags", value: "" }] };
 }
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_control_ListTagsForResource.html */
-export const listTagsForResource: Handler<BucketOperation> = async ({ operation, services }) => {
-  const { tags = {} } = await requireBucket(services.store, operation.bucket);
-  return xmlReply(
-    plainXmlDocument("ListTagsForResourceResult", [group("Tags", tagElements(tags))]),
-  );
-};
+export const listTagsForResource = getWith(({ tags = {} }) =>
+  plainXmlDocument("ListTagsForResourceResult", { Tags: tagMembers(tags) })
+);
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_control_TagResource.html */
-export const tagResource: Handler<BucketOperation> = async (call) => {
+export const tagResource: BucketHandler = async (call) => {
   const { operation: { bucket }, payload, services: { store } } = call;
-  const root = parseXml(await readSmallBody(payload), "TagResourceRequest");
-  const element = findChild(root, "Tags");
+  const element = parseXml(await readSmallBody(payload), "TagResourceRequest").find("Tags");
   if (element === undefined) throw malformed("TagResourceRequest must hold Tags.");
   const added = parseTags(element, LIMITS.bucketTagsMax);
   await authorizeBody(call, { requestTags: added });
@@ -86,7 +73,7 @@ export const tagResource: Handler<BucketOperation> = async (call) => {
 };
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_control_UntagResource.html */
-export const untagResource: Handler<BucketOperation> = async (call) => {
+export const untagResource: BucketHandler = async (call) => {
   const { operation: { bucket }, request, services: { store } } = call;
   const removed = new URLSearchParams(request.rawQuery).getAll("tagKeys");
   await authorizeBody(call, { removedTagKeys: removed });

@@ -1,17 +1,12 @@
-/** A bucket's CORS rules: XML parsing and formatting, the stored form, and request matching. */
+/** A bucket's CORS rules: their operations, XML and stored form, and request matching. */
 
 import { LIMITS } from "../../../base/limits.ts";
 import { isHeaderName } from "../../../base/http/header_text.ts";
 import { invalidRequest } from "../../protocol/invalid_argument.ts";
-import { group, leaf, optionalLeaf, type Xml, xmlDocument } from "../../protocol/xml.ts";
-import {
-  allowChildren,
-  childrenNamed,
-  findText,
-  malformed,
-  parseXml,
-  type XmlElement,
-} from "../../protocol/xml_reader.ts";
+import { type Xml, xmlDocument } from "../../protocol/xml.ts";
+import { malformed, parseXml, type XmlElement } from "../../protocol/xml_reader.ts";
+import { deleteWith, getWith, notConfigured, putWith } from "./bucket.ts";
+import type { Setting } from "../call.ts";
 
 export interface CorsRule {
   readonly id?: string;
@@ -27,6 +22,7 @@ export interface CorsRule {
 
 const METHODS = ["GET", "PUT", "HEAD", "POST", "DELETE"];
 const ID_CHARS_MAX = 255;
+const LISTS = ["AllowedMethod", "AllowedOrigin", "AllowedHeader", "ExposeHeader"];
 
 /**
  * The default rules for a bucket without a CORS configuration, which allow every origin. This is
@@ -37,9 +33,21 @@ export const OPEN_RULES: readonly CorsRule[] = [
   { methods: METHODS, origins: ["*"], headers: ["*"], exposed: ["*"], maxAgeSeconds: 3000 },
 ];
 
+/** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketCors.html */
+export const CORS: Setting = {
+  GetBucketCors: getWith(({ name, cors }) =>
+    corsDocument(parseStoredRules(cors ?? notConfigured("NoSuchCORSConfiguration", name)))
+  ),
+  PutBucketCors: putWith(
+    (body) => ({ cors: formatStoredRules(parseCorsXml(body)) }),
+    LIMITS.corsConfigurationBytesMax,
+  ),
+  DeleteBucketCors: deleteWith({ cors: null }),
+};
+
 /** Parses a CORS configuration. Throws MalformedXML, or InvalidRequest for an invalid rule. */
 export function parseCorsXml(bytes: Uint8Array): readonly CorsRule[] {
-  const rules = childrenNamed(parseXml(bytes, "CORSConfiguration"), "CORSRule").map(parseRule);
+  const rules = parseXml(bytes, "CORSConfiguration").allow("CORSRule").children.map(parseRule);
   if (rules.length === 0 || rules.length > LIMITS.corsRulesMax) {
     throw malformed(`CORSConfiguration must hold 1 to ${LIMITS.corsRulesMax} CORSRules.`);
   }
@@ -47,19 +55,15 @@ export function parseCorsXml(bytes: Uint8Array): readonly CorsRule[] {
 }
 
 export function corsDocument(rules: readonly CorsRule[]): Xml {
-  return xmlDocument(
-    "CORSConfiguration",
-    rules.map((rule) =>
-      group("CORSRule", [
-        optionalLeaf("ID", rule.id),
-        ...rule.methods.map((method) => leaf("AllowedMethod", method)),
-        ...rule.origins.map((origin) => leaf("AllowedOrigin", origin)),
-        ...rule.headers.map((header) => leaf("AllowedHeader", header)),
-        ...rule.exposed.map((header) => leaf("ExposeHeader", header)),
-        optionalLeaf("MaxAgeSeconds", rule.maxAgeSeconds),
-      ])
-    ),
-  );
+  const CORSRule = rules.map((rule) => ({
+    ID: rule.id,
+    AllowedMethod: rule.methods,
+    AllowedOrigin: rule.origins,
+    AllowedHeader: rule.headers,
+    ExposeHeader: rule.exposed,
+    MaxAgeSeconds: rule.maxAgeSeconds,
+  }));
+  return xmlDocument("CORSConfiguration", { CORSRule });
 }
 
 /** Serializes the rules for `BucketInfo.cors`. */
@@ -85,13 +89,9 @@ export function findRule(rules: readonly CorsRule[], question: CorsRequest): Cor
   return rules.find((rule) => {
     const allowed = rule.headers.map((name) => name.toLowerCase());
     return rule.methods.includes(question.method) &&
-      matchesAny(rule.origins, question.origin) &&
-      headers.every((header) => matchesAny(allowed, header));
+      rule.origins.some((pattern) => matches(pattern, question.origin)) &&
+      headers.every((header) => allowed.some((pattern) => matches(pattern, header)));
   });
-}
-
-function matchesAny(patterns: readonly string[], text: string): boolean {
-  return patterns.some((pattern) => matches(pattern, text));
 }
 
 function matches(pattern: string, text: string): boolean {
@@ -103,23 +103,19 @@ function matches(pattern: string, text: string): boolean {
 }
 
 function parseRule(element: XmlElement): CorsRule {
-  allowChildren(element, [
-    "ID",
-    "AllowedMethod",
-    "AllowedOrigin",
-    "AllowedHeader",
-    "ExposeHeader",
-    "MaxAgeSeconds",
-  ]);
-  const id = findText(element, "ID");
-  const maxAgeSeconds = parseMaxAge(findText(element, "MaxAgeSeconds"));
+  const id = element.allow("ID", "MaxAgeSeconds", ...LISTS).findText("ID");
+  const maxAge = element.findText("MaxAgeSeconds");
+  if (!/^\d{1,9}$/.test(maxAge ?? "0")) {
+    throw malformed("MaxAgeSeconds must be a number of seconds.");
+  }
+  const texts = (name: string) => element.all(name).map(({ text }) => text);
   const rule = {
-    methods: texts(element, "AllowedMethod"),
-    origins: texts(element, "AllowedOrigin"),
-    headers: texts(element, "AllowedHeader"),
-    exposed: texts(element, "ExposeHeader"),
+    methods: texts("AllowedMethod"),
+    origins: texts("AllowedOrigin"),
+    headers: texts("AllowedHeader"),
+    exposed: texts("ExposeHeader"),
     ...(id !== undefined && { id }),
-    ...(maxAgeSeconds !== undefined && { maxAgeSeconds }),
+    ...(maxAge !== undefined && { maxAgeSeconds: Number(maxAge) }),
   };
   checkRule(rule);
   return rule;
@@ -151,14 +147,4 @@ function checkRule(rule: CorsRule): void {
   if (!rule.exposed.every(isHeaderName)) {
     throw invalidRequest("Each ExposeHeader must be a valid header name.");
   }
-}
-
-function parseMaxAge(text: string | undefined): number | undefined {
-  if (text === undefined) return undefined;
-  if (!/^\d{1,9}$/.test(text)) throw malformed("MaxAgeSeconds must be a number of seconds.");
-  return Number(text);
-}
-
-function texts(element: XmlElement, name: string): readonly string[] {
-  return element.children.filter((child) => child.name === name).map((child) => child.text);
 }

@@ -3,27 +3,23 @@
 import { type Payload, readSmallBody } from "../../auth/body/payload.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
+import { MINIO_ACCESS } from "../../../store/minio_origin.ts";
 import { isBucketName } from "../../../store/names.ts";
-import type {
-  BucketInfo,
-  BucketInit,
-  BucketSettings,
-  ObjectStore,
-} from "../../../store/object_store.ts";
-import { invalidArgument } from "../../protocol/invalid_argument.ts";
+import type { BucketInfo, BucketInit, ObjectStore } from "../../../store/object_store.ts";
+import { invalidArgument, notImplemented } from "../../protocol/invalid_argument.ts";
 import { bucketArn, regionOf } from "./bucket.ts";
 import { authorizeBody } from "../authorize.ts";
-import type { Handler, Services } from "../call.ts";
+import type { BucketHandler, Services } from "../call.ts";
 import { requireAcceptable } from "../acl/accept_acl.ts";
+import { followsMinioInNewBuckets } from "../acl/minio_access.ts";
 import { findAcl } from "../../protocol/headers/acl_headers.ts";
 import { checkOwnership, isOwnership } from "./public_access.ts";
 import { LOCK_WITHOUT_RETENTION } from "../lock/bucket_lock.ts";
 import { refuseUnsupported } from "../objects/object_meta.ts";
-import type { BucketOperation } from "../../protocol/operation.ts";
 import { accessKeyIdOf } from "../../auth/keyring.ts";
 import { Reply } from "../../protocol/reply.ts";
 import { parseTags } from "../../protocol/headers/tags.ts";
-import { allowChildren, findChild, findText, parseXml } from "../../protocol/xml_reader.ts";
+import { parseXml } from "../../protocol/xml_reader.ts";
 
 const LOCK_HEADER = "x-amz-bucket-object-lock-enabled";
 const OWNERSHIP_HEADER = "x-amz-object-ownership";
@@ -33,7 +29,7 @@ const LENIENT_REGION = "us-east-1";
 const REGION = /^[A-Za-z0-9-]{1,63}$/;
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_CreateBucket.html */
-export const createBucket: Handler<BucketOperation> = async (call) => {
+export const createBucket: BucketHandler = async (call) => {
   const { operation: { bucket }, request, caller, payload, services } = call;
   refuseUnsupported(request.headers);
   const isLocking = request.headers.get(LOCK_HEADER)?.toLowerCase() === "true";
@@ -41,6 +37,7 @@ export const createBucket: Handler<BucketOperation> = async (call) => {
   const settings = {
     ...(isLocking && { lock: LOCK_WITHOUT_RETENTION }),
     ...readOwnership(request.headers),
+    ...(await followsMinioInNewBuckets(services) && MINIO_ACCESS),
   };
   const configuration = await readConfiguration(payload, services.signedRegion);
   await authorizeBody(call, { region: configuration.region, requestTags: configuration.tags });
@@ -54,14 +51,19 @@ export const createBucket: Handler<BucketOperation> = async (call) => {
   };
   checkOwnership(init);
   requireAcceptable(acl, init, services.keyring);
-  const existing = await findOrCreate(services.store, bucket, init);
+  const found = await services.store.findBucket(bucket);
+  const isNew = found === undefined || (found.isMissing && found.owner === owner);
+  if (isNew && !isBucketName(bucket)) {
+    throw new S3Error("InvalidBucketName", { details: { BucketName: bucket } });
+  }
+  const existing = isNew ? await createOrFind(services.store, bucket, init) : found;
   if (existing !== undefined) checkExisting(existing, init, services);
   return new Reply(null, {
     headers: { location: `/${bucket}`, "x-amz-bucket-arn": bucketArn(bucket) },
   });
 };
 
-function readOwnership(headers: ReadonlyMap<string, string>): Pick<BucketSettings, "ownership"> {
+function readOwnership(headers: ReadonlyMap<string, string>): { ownership?: string } {
   const ownership = headers.get(OWNERSHIP_HEADER);
   if (ownership === undefined) return {};
   if (isOwnership(ownership)) return { ownership };
@@ -72,28 +74,21 @@ function readOwnership(headers: ReadonlyMap<string, string>): Pick<BucketSetting
   );
 }
 
-/** Creates the bucket and returns undefined, or returns the existing bucket of that name. */
-async function findOrCreate(
+/** Creates the bucket and returns undefined, or returns one that was created concurrently. */
+export async function createOrFind(
   store: ObjectStore,
   bucket: string,
   init: BucketInit,
 ): Promise<BucketInfo | undefined> {
-  const existing = await store.findBucket(bucket);
-  const isRecreated = existing?.isMissing && existing.owner === init.owner;
-  if (existing !== undefined && !isRecreated) return existing;
-  if (!isBucketName(bucket)) {
-    throw new S3Error("InvalidBucketName", { details: { BucketName: bucket } });
-  }
   if (store.knownBucketCount() >= LIMITS.bucketsMax) throw new S3Error("TooManyBuckets");
   try {
     await store.createBucket(bucket, init);
     return undefined;
   } catch (error) {
-    const createdConcurrently = error instanceof S3Error && error.code === "BucketAlreadyExists"
-      ? await store.findBucket(bucket)
-      : undefined;
-    if (createdConcurrently === undefined) throw error;
-    return createdConcurrently;
+    const isConcurrent = error instanceof S3Error && error.code === "BucketAlreadyExists";
+    const existing = isConcurrent ? await store.findBucket(bucket) : undefined;
+    if (existing === undefined) throw error;
+    return existing;
   }
 }
 
@@ -129,11 +124,14 @@ async function readConfiguration(
   const bytes = await readSmallBody(payload);
   if (bytes.length === 0) return {};
   const root = parseXml(bytes, "CreateBucketConfiguration");
-  allowChildren(root, ["LocationConstraint", "Location", "Bucket", "Tags"]);
-  const unsupported = ["Location", "Bucket"].find((name) => findChild(root, name));
-  if (unsupported !== undefined) throw notImplemented(unsupported);
-  const constraint = findText(root, "LocationConstraint") ?? "";
-  const tags = findChild(root, "Tags");
+  root.allow("LocationConstraint", "Location", "Bucket", "Tags");
+  const unsupported = ["Location", "Bucket"].find((name) => root.find(name));
+  if (unsupported !== undefined) {
+    const message = `The ${unsupported} element of CreateBucketConfiguration is not implemented.`;
+    throw notImplemented(message, { ArgumentName: unsupported });
+  }
+  const constraint = root.findText("LocationConstraint") ?? "";
+  const tags = root.find("Tags");
   return {
     ...(constraint !== "" && { region: parseRegion(constraint, signedRegion) }),
     ...(tags !== undefined && { tags: parseTags(tags, LIMITS.bucketTagsMax) }),
@@ -150,11 +148,4 @@ function parseRegion(constraint: string, signedRegion: string | undefined): stri
   const isPossible = signedRegion === undefined || signedRegion === region;
   if (isPossible && REGION.test(region)) return region;
   throw new S3Error("InvalidLocationConstraint", { details: { LocationConstraint: constraint } });
-}
-
-function notImplemented(name: string): S3Error {
-  return new S3Error("NotImplemented", {
-    message: `The ${name} element of CreateBucketConfiguration is not implemented.`,
-    details: { ArgumentName: name },
-  });
 }

@@ -5,109 +5,65 @@
  * that zs3 lacks are reported as not configured.
  */
 
-import { readSmallBody } from "../../auth/body/payload.ts";
-import { S3Error, type S3ErrorCode } from "../../../base/errors.ts";
-import type { BucketSetting } from "../../../store/object_store.ts";
-import type { Handler } from "../call.ts";
-import type { BucketOperation } from "../../protocol/operation.ts";
-import { Reply } from "../../protocol/reply.ts";
-import { leaf, type Xml, xmlDocument, xmlReply } from "../../protocol/xml.ts";
-import { allowChildren, findText, malformed, parseXml } from "../../protocol/xml_reader.ts";
-import { notConfigured, requireBucket } from "./bucket.ts";
+import type { S3ErrorCode } from "../../../base/errors.ts";
+import { type Members, xmlDocument } from "../../protocol/xml.ts";
+import { oneOf, parseXml } from "../../protocol/xml_reader.ts";
+import { getWith, notConfigured, putWith } from "./bucket.ts";
+import type { BucketHandler, Setting } from "../call.ts";
 import { findQuery } from "../../../base/http/incoming_request.ts";
+import { invalidRequest } from "../../protocol/invalid_argument.ts";
 
-/** A setting whose document has a single element with an enumerated value. */
-interface EnumSetting {
-  readonly name: Extract<BucketSetting, "accelerate" | "requestPayment">;
-  readonly root: string;
-  readonly element: string;
-  readonly values: readonly string[];
-  /** The value reported if the setting was never set. Undefined gives an empty document. */
-  readonly initial?: string;
-}
-
-const ACCELERATE: EnumSetting = {
-  name: "accelerate",
-  root: "AccelerateConfiguration",
-  element: "Status",
-  values: ["Enabled", "Suspended"],
-};
-
-const REQUEST_PAYMENT: EnumSetting = {
-  name: "requestPayment",
-  root: "RequestPaymentConfiguration",
-  element: "Payer",
-  values: ["BucketOwner", "Requester"],
-  initial: "BucketOwner",
-};
-
-/** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetBucketAccelerateConfiguration.html */
-export const getBucketAccelerate = getter(ACCELERATE);
+const ACCELERATE_ROOT = "AccelerateConfiguration";
+const PAYMENT_ROOT = "RequestPaymentConfiguration";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketAccelerateConfiguration.html */
-export const putBucketAccelerate: Handler<BucketOperation> = (call) => {
-  if (!call.operation.bucket.includes(".")) return put(ACCELERATE, call);
-  throw new S3Error("InvalidRequest", {
-    message:
+export const ACCELERATE: Setting = {
+  GetBucketAccelerateConfiguration: getWith(({ settings }) =>
+    xmlDocument(ACCELERATE_ROOT, { Status: settings?.accelerate })
+  ),
+  PutBucketAccelerateConfiguration(call) {
+    if (!call.operation.bucket.includes(".")) return putAccelerate(call);
+    throw invalidRequest(
       "S3 Transfer Acceleration is not supported for buckets with periods (.) in their names",
-  });
+    );
+  },
 };
 
-/** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetBucketRequestPayment.html */
-export const getBucketRequestPayment = getter(REQUEST_PAYMENT);
+const putAccelerate = putWith((body) => {
+  const status = parseXml(body, ACCELERATE_ROOT).allow("Status").findText("Status");
+  return { settings: { accelerate: oneOf("Status", status, ["Enabled", "Suspended"]) } };
+});
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketRequestPayment.html */
-export const putBucketRequestPayment: Handler<BucketOperation> = (call) =>
-  put(REQUEST_PAYMENT, call);
-
-function getter({ name, root, element, initial }: EnumSetting): Handler<BucketOperation> {
-  return async ({ operation, services }) => {
-    const { settings } = await requireBucket(services.store, operation.bucket);
-    const value = settings?.[name] ?? initial;
-    return xmlReply(xmlDocument(root, value === undefined ? [] : [leaf(element, value)]));
-  };
-}
-
-async function put(
-  { name, root, element, values }: EnumSetting,
-  { operation, payload, services }: Parameters<Handler<BucketOperation>>[0],
-): Promise<Reply> {
-  const document = parseXml(await readSmallBody(payload), root);
-  allowChildren(document, [element]);
-  const value = findText(document, element);
-  if (value === undefined || !values.includes(value)) {
-    throw malformed(`${element} must be ${values.join(" or ")}.`);
-  }
-  await services.store.updateBucket(operation.bucket, { settings: { [name]: value } });
-  return new Reply(null);
-}
+export const REQUEST_PAYMENT: Setting = {
+  GetBucketRequestPayment: getWith(({ settings }) =>
+    xmlDocument(PAYMENT_ROOT, { Payer: settings?.requestPayment ?? "BucketOwner" })
+  ),
+  PutBucketRequestPayment: putWith((body) => {
+    const payer = parseXml(body, PAYMENT_ROOT).allow("Payer").findText("Payer");
+    return { settings: { requestPayment: oneOf("Payer", payer, ["BucketOwner", "Requester"]) } };
+  }),
+};
 
 /**
  * Returns a handler for reading a setting that zs3 lacks. It sends the error that S3 sends if the
  * setting was never configured. Terraform and mc read most settings after creating a bucket. The
  * sources are each operation's API reference page, and S3's actual responses.
  */
-export function refuseWith(code: S3ErrorCode): Handler<BucketOperation> {
-  return async ({ operation: { bucket }, services }) => {
-    await requireBucket(services.store, bucket);
-    throw notConfigured(code, bucket);
-  };
+export function refuseWith(code: S3ErrorCode): BucketHandler {
+  return getWith(({ name }) => notConfigured(code, name));
 }
 
-export function answerWith(root: string, ...children: readonly Xml[]): Handler<BucketOperation> {
-  const document = xmlDocument(root, children);
-  return async ({ operation, services }) => {
-    await requireBucket(services.store, operation.bucket);
-    return xmlReply(document);
-  };
+export function answerWith(root: string, members: Members): BucketHandler {
+  return getWith(() => xmlDocument(root, members));
 }
 
 /**
  * Returns a handler for a setting of which a bucket can have several, each with an id. The handler
  * returns an empty list, or throws NoSuchConfiguration if the request has an `id`.
  */
-export function answerList(root: string): Handler<BucketOperation> {
-  const answerNone = answerWith(root, leaf("IsTruncated", false));
+export function answerList(root: string): BucketHandler {
+  const answerNone = answerWith(root, { IsTruncated: false });
   const refuseOne = refuseWith("NoSuchConfiguration");
   return (call) => findQuery(call.request, "id") === undefined ? answerNone(call) : refuseOne(call);
 }

@@ -3,27 +3,28 @@
  * evaluated by store/rules/lifecycle.ts. MinIO's extensions to S3's format are accepted.
  */
 
-import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { DAY_MS } from "../../../base/quantities.ts";
 import type { Expiration, LifecycleFilter, LifecycleRule } from "../../../store/rules/lifecycle.ts";
 import type { Tags } from "../../../store/object_store.ts";
-import { invalidArgument, invalidRequest } from "../../protocol/invalid_argument.ts";
-import { group, leaf, optionalLeaf, type Xml, xmlDocument } from "../../protocol/xml.ts";
 import {
-  allowChildren,
-  childrenNamed,
-  findChild,
-  findFlag,
-  findText,
-  malformed,
-  parseXml,
-  type XmlElement,
-} from "../../protocol/xml_reader.ts";
+  invalidArgument,
+  invalidRequest,
+  notImplemented,
+} from "../../protocol/invalid_argument.ts";
+import { element, type Members, text, type Xml, xmlDocument } from "../../protocol/xml.ts";
+import { malformed, oneOf, parseXml, type XmlElement } from "../../protocol/xml_reader.ts";
+import { tagMembers } from "../../protocol/headers/tags.ts";
 
 const ROOT = "LifecycleConfiguration";
 const ID_CHARS_MAX = 255;
 const DAYS_MAX = 2_147_483_647;
+const ACTIONS = [
+  "Expiration",
+  "NoncurrentVersionExpiration",
+  "AbortIncompleteMultipartUpload",
+  "DelMarkerExpiration",
+];
 const TERMS = ["Prefix", "Tag", "ObjectSizeGreaterThan", "ObjectSizeLessThan"];
 
 /**
@@ -31,7 +32,7 @@ const TERMS = ["Prefix", "Tag", "ObjectSizeGreaterThan", "ObjectSizeLessThan"];
  * Transitions throw NotImplemented, because accepting them would promise moves that never happen.
  */
 export function parseLifecycleXml(bytes: Uint8Array): readonly LifecycleRule[] {
-  const elements = childrenNamed(parseXml(bytes, ROOT), "Rule");
+  const elements = parseXml(bytes, ROOT).allow("Rule").children;
   if (elements.length === 0 || elements.length > LIMITS.lifecycleRulesMax) {
     throw malformed(`${ROOT} must hold 1 to ${LIMITS.lifecycleRulesMax} Rules.`);
   }
@@ -48,23 +49,19 @@ export function parseLifecycleXml(bytes: Uint8Array): readonly LifecycleRule[] {
  * every element exactly as it wrote it.
  */
 export function echoLifecycle(bytes: Uint8Array, rules: readonly LifecycleRule[]): Xml {
-  const elements = parseXml(bytes, ROOT).children;
-  return xmlDocument(
-    ROOT,
-    elements.map((rule, at) => {
-      const others = rule.children.filter(({ name }) => name !== "ID");
-      return group("Rule", [leaf("ID", rules[at]?.id ?? ""), ...others.map(repeat)]);
-    }),
-  );
+  const elements = parseXml(bytes, ROOT).children.map((rule, at) => {
+    const others = rule.children.filter(({ name }) => name !== "ID");
+    return element("Rule", { ID: rules[at]?.id ?? "" }, others.map(repeat));
+  });
+  return xmlDocument(ROOT, elements);
 }
 
-function repeat({ name, children, text }: XmlElement): Xml {
-  if (children.length > 0) return group(name, children.map(repeat));
-  return leaf(name, name === "Filter" ? "" : text);
+function repeat({ name, children, text: content }: XmlElement): Xml {
+  return element(name, children.map(repeat), text(name === "Filter" ? "" : content));
 }
 
 export function lifecycleDocument(rules: readonly LifecycleRule[]): Xml {
-  return xmlDocument(ROOT, rules.map(ruleXml));
+  return xmlDocument(ROOT, { Rule: rules.map(ruleMembers) });
 }
 
 /** Serializes the rules for the bucket's settings. */
@@ -73,38 +70,24 @@ export function formatLifecycle(rules: readonly LifecycleRule[]): string {
 }
 
 function parseRule(rule: XmlElement): LifecycleRule {
-  if (findChild(rule, "Transition") ?? findChild(rule, "NoncurrentVersionTransition")) {
-    throw new S3Error("NotImplemented", {
-      message:
-        "Lifecycle transitions are not implemented: storage classes are only recorded as labels.",
-      details: { ArgumentName: "Transition" },
-    });
+  if (rule.find("Transition") ?? rule.find("NoncurrentVersionTransition")) {
+    throw notImplemented(
+      "Lifecycle transitions are not implemented: storage classes are only recorded as labels.",
+      { ArgumentName: "Transition" },
+    );
   }
-  allowChildren(rule, [
-    "ID",
-    "Status",
-    "Prefix",
-    "Filter",
-    "Expiration",
-    "NoncurrentVersionExpiration",
-    "AbortIncompleteMultipartUpload",
-    "DelMarkerExpiration",
-  ]);
-  const status = findText(rule, "Status");
-  if (status !== "Enabled" && status !== "Disabled") {
-    throw malformed("Status must be Enabled or Disabled.");
-  }
-  const id = findText(rule, "ID") || crypto.randomUUID();
+  rule.allow("ID", "Status", "Prefix", "Filter", ...ACTIONS);
+  const status = oneOf("Status", rule.findText("Status"), ["Enabled", "Disabled"]);
+  const id = rule.findText("ID") || crypto.randomUUID();
   if (id.length > ID_CHARS_MAX) {
     throw invalidArgument(`ID length should not exceed ${ID_CHARS_MAX}`);
   }
   const filter = parseFilter(rule);
-  const expiration = parseExpiration(findChild(rule, "Expiration"));
-  const noncurrent = parseNoncurrent(findChild(rule, "NoncurrentVersionExpiration"));
-  const uploads = findChild(rule, "AbortIncompleteMultipartUpload");
+  const expiration = parseExpiration(rule.find("Expiration"));
+  const noncurrent = parseNoncurrent(rule.find("NoncurrentVersionExpiration"));
+  const uploads = rule.find("AbortIncompleteMultipartUpload");
   const uploadDays = uploads && parseDays(uploads, "DaysAfterInitiation");
-  const marker = findChild(rule, "DelMarkerExpiration");
-  if (marker !== undefined) allowChildren(marker, ["Days"]);
+  const marker = rule.find("DelMarkerExpiration")?.allow("Days");
   const markerDays = marker && parseDays(marker, "Days");
   if ((expiration ?? noncurrent ?? uploads ?? marker) === undefined) {
     throw invalidRequest("At least one action needs to be specified in a rule.");
@@ -132,28 +115,26 @@ function parseRule(rule: XmlElement): LifecycleRule {
  * neither applies to the whole bucket.
  */
 function parseFilter(rule: XmlElement): LifecycleFilter {
-  const filter = findChild(rule, "Filter");
-  const prefix = findText(rule, "Prefix");
-  if (filter !== undefined) allowChildren(filter, ["And", ...TERMS]);
+  const filter = rule.find("Filter");
+  const prefix = rule.findText("Prefix");
+  filter?.allow("And", ...TERMS);
   if (filter === undefined || filter.children.length === 0) return prefix ? { prefix } : {};
   if (prefix !== undefined) throw malformed("A Rule can't have both Filter and Prefix.");
-  const and = findChild(filter, "And");
-  const terms = and ?? filter;
+  const and = filter.find("And");
   if (filter.children.length > 1) {
     throw malformed("A Filter with several conditions must wrap them in one And.");
   }
   if (and !== undefined && and.children.length === 0) {
     throw malformed("An And needs at least one condition.");
   }
-  return parseTerms(terms);
+  return parseTerms((and ?? filter).allow(...TERMS));
 }
 
 function parseTerms(terms: XmlElement): LifecycleFilter {
-  allowChildren(terms, TERMS);
-  const prefix = findText(terms, "Prefix");
-  const tags = terms.children.filter(({ name }) => name === "Tag").map((tag) => {
-    const key = findText(tag, "Key");
-    const value = findText(tag, "Value");
+  const prefix = terms.findText("Prefix");
+  const tags = terms.all("Tag").map((tag) => {
+    const key = tag.findText("Key");
+    const value = tag.findText("Value");
     if (key === undefined || value === undefined) throw malformed("A Tag needs Key and Value.");
     return [key, value] as const;
   });
@@ -164,25 +145,25 @@ function parseTerms(terms: XmlElement): LifecycleFilter {
   const sizeOver = findNumber(terms, "ObjectSizeGreaterThan", 0);
   const sizeUnder = findNumber(terms, "ObjectSizeLessThan", 1);
   return {
-    ...(prefix !== undefined && prefix !== "" && { prefix }),
+    ...(prefix && { prefix }),
     ...(tags.length > 0 && { tags: named }),
     ...(sizeOver !== undefined && { sizeOver }),
     ...(sizeUnder !== undefined && { sizeUnder }),
   };
 }
 
-function parseExpiration(element: XmlElement | undefined): Expiration | undefined {
-  if (element === undefined) return undefined;
-  const isAllVersions = findFlag(element, "ExpiredObjectAllVersions");
-  if (element.children.length !== (isAllVersions === undefined ? 1 : 2)) {
+function parseExpiration(parent: XmlElement | undefined): Expiration | undefined {
+  if (parent === undefined) return undefined;
+  const isAllVersions = parent.findFlag("ExpiredObjectAllVersions");
+  if (parent.children.length !== (isAllVersions === undefined ? 1 : 2)) {
     throw malformed("An Expiration needs one of Days, Date and ExpiredObjectDeleteMarker.");
   }
-  allowChildren(element, ["Days", "Date", "ExpiredObjectDeleteMarker", "ExpiredObjectAllVersions"]);
-  if (isAllVersions) return { kind: "days", days: parseDays(element, "Days"), isAllVersions };
-  const removesMarkers = findFlag(element, "ExpiredObjectDeleteMarker");
+  parent.allow("Days", "Date", "ExpiredObjectDeleteMarker", "ExpiredObjectAllVersions");
+  if (isAllVersions) return { kind: "days", days: parseDays(parent, "Days"), isAllVersions };
+  const removesMarkers = parent.findFlag("ExpiredObjectDeleteMarker");
   if (removesMarkers !== undefined) return removesMarkers ? { kind: "markers" } : undefined;
-  const date = findText(element, "Date");
-  if (date === undefined) return { kind: "days", days: parseDays(element, "Days") };
+  const date = parent.findText("Date");
+  if (date === undefined) return { kind: "days", days: parseDays(parent, "Days") };
   const dateMs = /^\d{4}-\d{2}-\d{2}(?:T\d{2}:\d{2}:\d{2}(?:\.\d+)?Z)?$/.test(date)
     ? Date.parse(date)
     : NaN;
@@ -191,23 +172,23 @@ function parseExpiration(element: XmlElement | undefined): Expiration | undefine
   return { kind: "date", dateMs };
 }
 
-function parseNoncurrent(element: XmlElement | undefined): LifecycleRule["noncurrent"] {
-  if (element === undefined) return undefined;
-  allowChildren(element, ["NoncurrentDays", "NewerNoncurrentVersions"]);
-  const keep = findNumber(element, "NewerNoncurrentVersions", 1);
-  const isByCount = keep !== undefined && findChild(element, "NoncurrentDays") === undefined;
-  const days = isByCount ? 0 : parseDays(element, "NoncurrentDays");
+function parseNoncurrent(parent: XmlElement | undefined): LifecycleRule["noncurrent"] {
+  if (parent === undefined) return undefined;
+  parent.allow("NoncurrentDays", "NewerNoncurrentVersions");
+  const keep = findNumber(parent, "NewerNoncurrentVersions", 1);
+  const isByCount = keep !== undefined && parent.find("NoncurrentDays") === undefined;
+  const days = isByCount ? 0 : parseDays(parent, "NoncurrentDays");
   return { days, ...(keep !== undefined && { keep }) };
 }
 
-function parseDays(element: XmlElement, name: string): number {
-  const days = findNumber(element, name, 1);
+function parseDays(parent: XmlElement, name: string): number {
+  const days = findNumber(parent, name, 1);
   if (days !== undefined) return days;
-  throw malformed(`${element.name} needs ${name}.`);
+  throw malformed(`${parent.name} needs ${name}.`);
 }
 
-function findNumber(element: XmlElement, name: string, min: number): number | undefined {
-  const text = findText(element, name);
+function findNumber(parent: XmlElement, name: string, min: number): number | undefined {
+  const text = parent.findText(name);
   if (text === undefined) return undefined;
   if (!/^-?\d{1,15}$/.test(text)) throw malformed(`${name} must be a whole number.`);
   const number = Number(text);
@@ -216,47 +197,35 @@ function findNumber(element: XmlElement, name: string, min: number): number | un
   throw invalidArgument(`'${name}' must be a positive integer`);
 }
 
-function ruleXml(rule: LifecycleRule): Xml {
+function ruleMembers(rule: LifecycleRule): Members {
   const { id, isEnabled, filter, expiration, noncurrent, uploadDays, markerDays } = rule;
-  return group("Rule", [
-    leaf("ID", id),
-    filterXml(filter),
-    leaf("Status", isEnabled ? "Enabled" : "Disabled"),
-    ...(expiration === undefined ? [] : [group("Expiration", expirationXml(expiration))]),
-    ...(noncurrent === undefined ? [] : [group("NoncurrentVersionExpiration", [
-      optionalLeaf("NoncurrentDays", noncurrent.days || undefined),
-      optionalLeaf("NewerNoncurrentVersions", noncurrent.keep),
-    ])]),
-    ...(uploadDays === undefined
-      ? []
-      : [group("AbortIncompleteMultipartUpload", [leaf("DaysAfterInitiation", uploadDays)])]),
-    ...(markerDays === undefined ? [] : [group("DelMarkerExpiration", [leaf("Days", markerDays)])]),
-  ]);
+  return {
+    ID: id,
+    Filter: filterMembers(filter),
+    Status: isEnabled ? "Enabled" : "Disabled",
+    Expiration: expiration && expirationMembers(expiration),
+    NoncurrentVersionExpiration: noncurrent &&
+      { NoncurrentDays: noncurrent.days || undefined, NewerNoncurrentVersions: noncurrent.keep },
+    AbortIncompleteMultipartUpload: uploadDays ? { DaysAfterInitiation: uploadDays } : undefined,
+    DelMarkerExpiration: markerDays ? { Days: markerDays } : undefined,
+  };
 }
 
-function filterXml({ prefix, tags = {}, sizeOver, sizeUnder }: LifecycleFilter): Xml {
-  const terms = [
-    ...(prefix === undefined ? [] : [leaf("Prefix", prefix)]),
-    ...Object.entries(tags).map(([key, value]) =>
-      group("Tag", [leaf("Key", key), leaf("Value", value)])
-    ),
-    ...(sizeOver === undefined ? [] : [leaf("ObjectSizeGreaterThan", sizeOver)]),
-    ...(sizeUnder === undefined ? [] : [leaf("ObjectSizeLessThan", sizeUnder)]),
-  ];
-  if (terms.length === 0) return group("Filter", [leaf("Prefix", "")]);
-  return group("Filter", terms.length === 1 ? terms : [group("And", terms)]);
+function filterMembers({ prefix, tags = {}, sizeOver, sizeUnder }: LifecycleFilter): Members {
+  const sizes = { ObjectSizeGreaterThan: sizeOver, ObjectSizeLessThan: sizeUnder };
+  const terms = { Prefix: prefix, ...tagMembers(tags), ...sizes };
+  const count = Object.values(terms).flat().filter((term) => term !== undefined).length;
+  if (count === 0) return { Prefix: "" };
+  return count === 1 ? terms : { And: terms };
 }
 
-function expirationXml(expiration: Expiration): Xml[] {
+function expirationMembers(expiration: Expiration): Members {
   switch (expiration.kind) {
     case "days":
-      return [
-        leaf("Days", expiration.days),
-        optionalLeaf("ExpiredObjectAllVersions", expiration.isAllVersions),
-      ];
+      return { Days: expiration.days, ExpiredObjectAllVersions: expiration.isAllVersions };
     case "date":
-      return [leaf("Date", new Date(expiration.dateMs).toISOString())];
+      return { Date: new Date(expiration.dateMs).toISOString() };
     case "markers":
-      return [leaf("ExpiredObjectDeleteMarker", true)];
+      return { ExpiredObjectDeleteMarker: true };
   }
 }

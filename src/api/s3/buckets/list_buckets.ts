@@ -3,16 +3,15 @@
 import { findQuery, type IncomingRequest } from "../../../base/http/incoming_request.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { isOperatorBucketName } from "../../../store/names.ts";
-import type { BucketInfo } from "../../../store/object_store.ts";
 import { invalidArgument, parseCount } from "../../protocol/invalid_argument.ts";
 import { filterVisibleBuckets } from "../authorize.ts";
-import { bucketArn, ownerElement, regionOf } from "./bucket.ts";
+import { bucketArn, ownerMembers, regionOf } from "./bucket.ts";
 import type { Handler } from "../call.ts";
 import { formatXmlDate } from "../../protocol/http_date.ts";
 import { formatToken, parseToken } from "../listing/list_token.ts";
 import type { ServiceOperation } from "../../protocol/operation.ts";
 import { accessKeyIdOf } from "../../auth/keyring.ts";
-import { group, leaf, optionalLeaf, type Xml, xmlDocument, xmlReply } from "../../protocol/xml.ts";
+import { xmlDocument, xmlReply } from "../../protocol/xml.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_ListBuckets.html */
 export const listBuckets: Handler<ServiceOperation> = async ({ request, caller, services }) => {
@@ -28,35 +27,26 @@ export const listBuckets: Handler<ServiceOperation> = async ({ request, caller, 
   const found = await filterVisibleBuckets({ caller, request, services }, wanted);
   const page = found.slice(0, limit);
   const last = found.length > limit ? page.at(-1) : undefined;
-  return xmlReply(xmlDocument("ListAllMyBucketsResult", [
-    ownerElement("Owner", accessKeyIdOf(caller)),
-    group("Buckets", page.map((bucket) => bucketElement(bucket, regionOf(bucket, services)))),
-    optionalLeaf("Prefix", prefix),
-    optionalLeaf(
-      "ContinuationToken",
-      last && formatToken({ kind: "key", key: last.name }),
-    ),
-  ]));
+  const Bucket = page.map((bucket) => ({
+    Name: bucket.name,
+    CreationDate: formatXmlDate(bucket.createdMs),
+    BucketRegion: regionOf(bucket, services),
+    BucketArn: bucketArn(bucket.name),
+  }));
+  return xmlReply(xmlDocument("ListAllMyBucketsResult", {
+    Owner: ownerMembers(accessKeyIdOf(caller)),
+    Buckets: { Bucket },
+    Prefix: prefix,
+    ContinuationToken: last && formatToken({ kind: "key", key: last.name }),
+  }));
 };
-
-function bucketElement(bucket: BucketInfo, region: string): Xml {
-  return group("Bucket", [
-    leaf("Name", bucket.name),
-    leaf("CreationDate", formatXmlDate(bucket.createdMs)),
-    leaf("BucketRegion", region),
-    leaf("BucketArn", bucketArn(bucket.name)),
-  ]);
-}
 
 function parseMaxBuckets(request: IncomingRequest): number {
   const text = findQuery(request, "max-buckets");
   const limit = parseCount("max-buckets", text, LIMITS.bucketsMax);
   if (limit >= 1 && limit <= LIMITS.bucketsMax) return limit;
-  throw invalidArgument(
-    `max-buckets must be between 1 and ${LIMITS.bucketsMax}.`,
-    "max-buckets",
-    String(limit),
-  );
+  const message = `max-buckets must be between 1 and ${LIMITS.bucketsMax}.`;
+  throw invalidArgument(message, "max-buckets", String(limit));
 }
 
 /** Returns the bucket name after which the page starts, or "" for the first page. */

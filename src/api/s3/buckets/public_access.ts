@@ -3,22 +3,14 @@
  * PublicAccessBlock, and OwnershipControls, which can disable ACLs.
  */
 
-import { readSmallBody } from "../../auth/body/payload.ts";
 import { S3Error } from "../../../base/errors.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import { grantsOf, isOnlyForOwner } from "../../protocol/headers/grants.ts";
-import type { Handler } from "../call.ts";
-import type { BucketOperation } from "../../protocol/operation.ts";
-import { Reply } from "../../protocol/reply.ts";
-import { group, leaf, xmlDocument, xmlReply } from "../../protocol/xml.ts";
-import {
-  allowChildren,
-  childrenNamed,
-  findText,
-  malformed,
-  parseXml,
-} from "../../protocol/xml_reader.ts";
-import { deleteWith, notConfigured, requireBucket } from "./bucket.ts";
+import { xmlDocument } from "../../protocol/xml.ts";
+import { malformed, oneOf, parseXml } from "../../protocol/xml_reader.ts";
+import { deleteWith, getWith, notConfigured, putWith, requireBucket } from "./bucket.ts";
+import type { Setting } from "../call.ts";
+import { mapValues } from "../../../base/json.ts";
 
 const ROOT = "PublicAccessBlockConfiguration";
 
@@ -34,13 +26,13 @@ export interface PublicAccess {
   readonly restrictPublicBuckets: boolean;
 }
 
-const ELEMENTS = {
-  blockPublicAcls: "BlockPublicAcls",
-  ignorePublicAcls: "IgnorePublicAcls",
-  blockPublicPolicy: "BlockPublicPolicy",
-  restrictPublicBuckets: "RestrictPublicBuckets",
-} as const satisfies Record<keyof PublicAccess, string>;
-const FLAGS = Object.keys(ELEMENTS) as readonly (keyof PublicAccess)[];
+/** The flag that each XML element sets. */
+const FLAGS = {
+  BlockPublicAcls: "blockPublicAcls",
+  IgnorePublicAcls: "ignorePublicAcls",
+  BlockPublicPolicy: "blockPublicPolicy",
+  RestrictPublicBuckets: "restrictPublicBuckets",
+} as const satisfies Record<string, keyof PublicAccess>;
 
 const OPEN: PublicAccess = {
   blockPublicAcls: false,
@@ -53,9 +45,7 @@ const OPEN: PublicAccess = {
 const OWNERSHIPS = ["BucketOwnerEnforced", "BucketOwnerPreferred", "ObjectWriter"];
 
 export function findPublicAccess({ settings }: Pick<BucketInfo, "settings">): PublicAccess {
-  if (settings === undefined) return OPEN;
-  const { publicAccess } = settings;
-  return publicAccess === undefined ? OPEN : JSON.parse(publicAccess) as PublicAccess;
+  return settings?.publicAccess === undefined ? OPEN : JSON.parse(settings.publicAccess);
 }
 
 export function isOwnership(text: string): boolean {
@@ -74,66 +64,45 @@ export function checkOwnership(
   throw new S3Error("InvalidBucketAclWithObjectOwnership");
 }
 
-/** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetPublicAccessBlock.html */
-export const getPublicAccessBlock: Handler<BucketOperation> = async ({ operation, services }) => {
-  const bucket = await requireBucket(services.store, operation.bucket);
-  if (bucket.settings?.publicAccess === undefined) {
-    throw notConfigured("NoSuchPublicAccessBlockConfiguration", bucket.name);
-  }
-  const access = JSON.parse(bucket.settings.publicAccess) as PublicAccess;
-  return xmlReply(xmlDocument(ROOT, FLAGS.map((flag) => leaf(ELEMENTS[flag], access[flag]))));
-};
-
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutPublicAccessBlock.html */
-export const putPublicAccessBlock: Handler<BucketOperation> = async (call) => {
-  const { operation, payload, services } = call;
-  const publicAccess = parsePublicAccessXml(await readSmallBody(payload));
-  await services.store.updateBucket(operation.bucket, { settings: { publicAccess } });
-  return new Reply(null);
+export const PUBLIC_ACCESS: Setting = {
+  GetPublicAccessBlock: getWith(({ name, settings }) => {
+    const text = settings?.publicAccess ??
+      notConfigured("NoSuchPublicAccessBlockConfiguration", name);
+    const access = JSON.parse(text);
+    return xmlDocument(ROOT, mapValues(FLAGS, (flag) => access[flag]));
+  }),
+  PutPublicAccessBlock: putWith((xml) => ({
+    settings: { publicAccess: parsePublicAccessXml(xml) },
+  })),
+  DeletePublicAccessBlock: deleteWith({ settings: { publicAccess: null } }),
 };
 
 /** Returns the value of the bucket setting `publicAccess`. Throws MalformedXML. */
 export function parsePublicAccessXml(bytes: Uint8Array): string {
-  const root = parseXml(bytes, ROOT);
-  allowChildren(root, Object.values(ELEMENTS));
-  const flags = FLAGS.map((flag) => {
-    const text = findText(root, ELEMENTS[flag])?.trim().toLowerCase() ?? "false";
-    if (text !== "true" && text !== "false") {
-      throw malformed(`${ELEMENTS[flag]} must be true or false.`);
-    }
-    return [flag, text === "true"];
+  const root = parseXml(bytes, ROOT).allow(...Object.keys(FLAGS));
+  const flags = Object.entries(FLAGS).map(([name, flag]) => {
+    const text = root.findText(name)?.trim().toLowerCase() ?? "false";
+    return [flag, oneOf(name, text, ["true", "false"]) === "true"];
   });
   return JSON.stringify(Object.fromEntries(flags));
 }
 
-/** https://docs.aws.amazon.com/AmazonS3/latest/API/API_DeletePublicAccessBlock.html */
-export const deletePublicAccessBlock = deleteWith({ settings: { publicAccess: null } });
-
-/** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetBucketOwnershipControls.html */
-export const getBucketOwnershipControls: Handler<BucketOperation> = async (call) => {
-  const { operation, services } = call;
-  const { name, settings } = await requireBucket(services.store, operation.bucket);
-  if (settings?.ownership === undefined) {
-    throw notConfigured("OwnershipControlsNotFoundError", name);
-  }
-  const rule = group("Rule", [leaf("ObjectOwnership", settings.ownership)]);
-  return xmlReply(xmlDocument("OwnershipControls", [rule]));
-};
-
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketOwnershipControls.html */
-export const putBucketOwnershipControls: Handler<BucketOperation> = async (call) => {
-  const { operation, payload, services } = call;
-  const body = await readSmallBody(payload);
-  const [rule, ...others] = childrenNamed(parseXml(body, "OwnershipControls"), "Rule");
-  const ownership = rule && findText(rule, "ObjectOwnership")?.trim();
-  if (ownership === undefined || others.length > 0 || !isOwnership(ownership)) {
-    throw malformed(`OwnershipControls must hold one Rule with one of ${OWNERSHIPS.join(", ")}.`);
-  }
-  const { owner, acl } = await requireBucket(services.store, operation.bucket);
-  checkOwnership({ owner, acl, settings: { ownership } });
-  await services.store.updateBucket(operation.bucket, { settings: { ownership } });
-  return new Reply(null);
+export const OWNERSHIP: Setting = {
+  GetBucketOwnershipControls: getWith(({ name, settings }) => {
+    const ownership = settings?.ownership ?? notConfigured("OwnershipControlsNotFoundError", name);
+    return xmlDocument("OwnershipControls", { Rule: { ObjectOwnership: ownership } });
+  }),
+  PutBucketOwnershipControls: putWith(async (body, { operation, services }) => {
+    const [rule, ...others] = parseXml(body, "OwnershipControls").allow("Rule").children;
+    const ownership = rule?.findText("ObjectOwnership")?.trim();
+    if (ownership === undefined || others.length > 0 || !isOwnership(ownership)) {
+      throw malformed(`OwnershipControls must hold one Rule with one of ${OWNERSHIPS.join(", ")}.`);
+    }
+    const { owner, acl } = await requireBucket(services.store, operation.bucket);
+    checkOwnership({ owner, acl, settings: { ownership } });
+    return { settings: { ownership } };
+  }),
+  DeleteBucketOwnershipControls: deleteWith({ settings: { ownership: null } }),
 };
-
-/** https://docs.aws.amazon.com/AmazonS3/latest/API/API_DeleteBucketOwnershipControls.html */
-export const deleteBucketOwnershipControls = deleteWith({ settings: { ownership: null } });

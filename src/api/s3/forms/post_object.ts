@@ -3,7 +3,7 @@
  */
 
 import { STATUS_CODE } from "@std/http/status";
-import { type Call, causeOf, type Handler } from "../call.ts";
+import { type BucketCall, type BucketHandler, causeOf } from "../call.ts";
 import { withKeyringRefresh } from "../../auth/authenticate.ts";
 import type { Caller } from "../../auth/keyring.ts";
 import { checkMd5 } from "../../auth/body/payload.ts";
@@ -21,13 +21,13 @@ import type { Body, ObjectInfo, PutRequest } from "../../../store/object_store.t
 import { authorizeWrite } from "../authorize.ts";
 import { DEFAULT_ALGORITHM } from "../../protocol/checksums.ts";
 import { computeChecksum, limitBody } from "../incoming_body.ts";
-import { encryptionHeaders, readEncryption } from "../../protocol/headers/encryption_headers.ts";
+import { readEncryption } from "../../protocol/headers/encryption_headers.ts";
 import { withStoredKey } from "../../../store/minio_origin.ts";
-import { checksumHeaders, newVersionHeader, quote } from "../objects/object_headers.ts";
+import { checksumHeaders, quote, writtenHeaders } from "../objects/object_headers.ts";
 import { keyUrl } from "../buckets/location.ts";
 import { openForm } from "./multipart_form.ts";
 import { writtenBy } from "../objects/object_meta.ts";
-import type { BucketOperation } from "../../protocol/operation.ts";
+import { withoutIgnoredAclFields } from "../acl/minio_access.ts";
 import { UNKNOWN } from "../../access/policy/facts.ts";
 import {
   expandFilename,
@@ -36,19 +36,20 @@ import {
   readFormUpload,
 } from "./post_fields.ts";
 import { Reply, type ReplyHeaders } from "../../protocol/reply.ts";
-import { leaf, plainXmlDocument } from "../../protocol/xml.ts";
+import { plainXmlDocument } from "../../protocol/xml.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/RESTObjectPOST.html */
-export const postObject: Handler<BucketOperation> = async (call) => {
+export const postObject: BucketHandler = async (call) => {
   const { operation, request, payload, services } = call;
   if (!payload.present) throw new S3Error("MissingContentLength");
   await using form = await openForm(request.headers.get("content-type") ?? "", payload.body);
-  const fields = expandFilename(form);
+  const signed = expandFilename(form);
+  const fields = await withoutIgnoredAclFields(signed, operation.bucket, services);
   const asked = {
     ...call,
-    request: { ...request, query: [], headers: headersOf(request, fields) },
+    request: { ...request, query: [], headers: headersOf(request, signed), ignoredAcl: undefined },
   };
-  const { sender, bounds } = await authenticate(asked, fields);
+  const { sender, bounds } = await authenticate(asked, signed);
   const upload = readFormUpload(fields);
   using _memory = await call.admit(sender);
   const target = withStoredKey(services.store, { bucket: operation.bucket, key: upload.key });
@@ -94,7 +95,7 @@ interface Permission {
  * errors, or AccessDenied.
  */
 async function authenticate(
-  call: Call<BucketOperation>,
+  call: BucketCall,
   fields: ReadonlyMap<string, string>,
 ): Promise<Permission> {
   const { operation: { bucket }, services: { keyring, clock, signedRegion } } = call;
@@ -149,28 +150,19 @@ function answer(success: PostSuccess, request: IncomingRequest, info: ObjectInfo
   const etag = quote(info.etag);
   const location = keyUrl(request, info.key);
   if (success.kind === "redirect") {
-    const url = redirectUrl(success.url, info);
-    return new Reply(null, {
-      status: STATUS_CODE.SeeOther,
-      headers: { location: url, ETag: etag },
-    });
+    const headers = { location: redirectUrl(success.url, info), ETag: etag };
+    return new Reply(null, { status: STATUS_CODE.SeeOther, headers });
   }
   const headers: ReplyHeaders = {
     location,
     ETag: etag,
     ...checksumHeaders(info.meta.checksum),
-    ...newVersionHeader(info),
-    ...encryptionHeaders(info.meta.encryption),
+    ...writtenHeaders(info),
   };
   if (success.status !== 201) return new Reply(null, { status: success.status, headers });
-  const document = plainXmlDocument("PostResponse", [
-    leaf("Location", location),
-    leaf("Bucket", info.bucket),
-    leaf("Key", info.key),
-    leaf("ETag", etag),
-  ]);
+  const result = { Location: location, Bucket: info.bucket, Key: info.key, ETag: etag };
   headers["content-type"] = "application/xml";
-  return new Reply(document, { status: STATUS_CODE.Created, headers });
+  return new Reply(plainXmlDocument("PostResponse", result), { status: success.status, headers });
 }
 
 /** Appends the new object's bucket, key and ETag to the redirect URL, as S3 does. */

@@ -8,104 +8,74 @@ import { LIMITS } from "../../../base/limits.ts";
 import type { Checksum, ObjectInfo } from "../../../store/object_store.ts";
 import { isFromMinio } from "../../../store/minio_origin.ts";
 import { invalidArgument, parseCount } from "../../protocol/invalid_argument.ts";
-import type { Call } from "../call.ts";
-import type { BucketOperation } from "../../protocol/operation.ts";
 import { formatXmlDate } from "../../protocol/http_date.ts";
-import { leaf, markup, optionalLeaf, text, type Xml } from "../../protocol/xml.ts";
+import { markup, type Members, text, type Xml } from "../../protocol/xml.ts";
 import { storageClassOf } from "../objects/object_meta.ts";
+import type { BucketCall } from "../call.ts";
 
-export interface ListParameters {
-  readonly prefix: string;
-  readonly delimiter: string;
-  readonly limit: number;
-  readonly isUrlEncoded: boolean;
+export class ListTerms {
+  readonly query: { readonly prefix: string; readonly delimiter: string; readonly limit: number };
+  readonly #isUrlEncoded: boolean;
   /**
    * Whether times keep their milliseconds, as in MinIO. Synchronization tools would otherwise
    * consider every imported object older than its original.
    */
-  readonly hasMilliseconds: boolean;
-}
+  readonly #hasMilliseconds: boolean;
 
-/** Parses the parameters. `limitName` is `max-keys` or `max-uploads`. Throws InvalidArgument. */
-export function parseListParameters(
-  { request, operation, services }: Call<BucketOperation>,
-  limitName: string,
-): ListParameters {
-  const encoding = findQuery(request, "encoding-type");
-  if (encoding !== undefined && encoding !== "" && encoding !== "url") {
-    throw invalidArgument(
-      "Invalid Encoding Method specified in Request",
-      "encoding-type",
-      encoding,
+  /** Parses the parameters. `limitName` is `max-keys` or `max-uploads`. Throws InvalidArgument. */
+  constructor({ request, operation, services }: BucketCall, limitName: string) {
+    const encoding = findQuery(request, "encoding-type");
+    if (encoding && encoding !== "url") {
+      const message = "Invalid Encoding Method specified in Request";
+      throw invalidArgument(message, "encoding-type", encoding);
+    }
+    const limit = parseCount(limitName, findQuery(request, limitName), LIMITS.listKeysMax);
+    this.query = {
+      prefix: findQuery(request, "prefix") ?? "",
+      delimiter: findQuery(request, "delimiter") ?? "",
+      limit: Math.min(limit, LIMITS.listKeysMax),
+    };
+    this.#isUrlEncoded = encoding === "url";
+    this.#hasMilliseconds = isFromMinio(services.store, operation.bucket);
+  }
+
+  /** Returns a key, prefix or delimiter, URL-encoded if the client requested that. */
+  name(value: string): string {
+    return this.#isUrlEncoded ? encodeKey(value) : value;
+  }
+
+  date(ms: number): string {
+    return this.#hasMilliseconds ? new Date(ms).toISOString() : formatXmlDate(ms);
+  }
+
+  /** Returns the elements that echo the request. `limitElement` is the name of the page size. */
+  echo(limitElement: string): Members {
+    return {
+      Prefix: this.name(this.query.prefix),
+      Delimiter: this.name(this.query.delimiter) || undefined,
+      [limitElement]: this.query.limit,
+      EncodingType: this.#isUrlEncoded ? "url" : undefined,
+    };
+  }
+
+  /** Returns the elements that follow an object's key. */
+  objectElements({ modifiedMs, etag, size, meta }: ObjectInfo, owner: Xml): Xml {
+    return markup(
+      `<LastModified>${this.date(modifiedMs)}</LastModified>` +
+        `<ETag>&quot;${text(etag)}&quot;</ETag>${checksumKind(meta.checksum)}` +
+        `<Size>${size}</Size>${owner}<StorageClass>${text(storageClassOf(meta))}</StorageClass>`,
     );
   }
-  const limit = parseCount(limitName, findQuery(request, limitName), LIMITS.listKeysMax);
-  return {
-    prefix: findQuery(request, "prefix") ?? "",
-    delimiter: findQuery(request, "delimiter") ?? "",
-    limit: Math.min(limit, LIMITS.listKeysMax),
-    isUrlEncoded: encoding === "url",
-    hasMilliseconds: isFromMinio(services.store, operation.bucket),
-  };
-}
 
-export function formatListedDate(terms: ListParameters, ms: number): string {
-  return terms.hasMilliseconds ? new Date(ms).toISOString() : formatXmlDate(ms);
-}
-
-/** Returns a key, prefix or delimiter as XML text, URL-encoded if the client requested that. */
-export function nameText(terms: ListParameters, value: string): Xml {
-  return text(terms.isUrlEncoded ? encodeKey(value) : value);
-}
-
-/** Returns an element that contains `nameText(terms, value)`. */
-export function nameLeaf(terms: ListParameters, element: string, value: string): Xml {
-  return markup(`<${element}>${nameText(terms, value)}</${element}>`);
-}
-
-/** Returns a `nameLeaf`, or no element if the value is undefined. */
-export function optionalNameLeaf(
-  terms: ListParameters,
-  element: string,
-  value: string | undefined,
-): Xml {
-  return value === undefined ? optionalLeaf(element, value) : nameLeaf(terms, element, value);
-}
-
-/**
- * Returns the elements that echo the request: Prefix, Delimiter, the page size and EncodingType.
- */
-export function echoTerms(terms: ListParameters, limitElement: string): readonly Xml[] {
-  return [
-    nameLeaf(terms, "Prefix", terms.prefix),
-    optionalNameLeaf(terms, "Delimiter", terms.delimiter === "" ? undefined : terms.delimiter),
-    leaf(limitElement, terms.limit),
-    optionalLeaf("EncodingType", terms.isUrlEncoded ? "url" : undefined),
-  ];
-}
-
-/** Returns the elements that follow an object's key in a listing. */
-export function objectElements(
-  { modifiedMs, etag, size, meta }: ObjectInfo,
-  owner: Xml,
-  terms: ListParameters,
-): Xml {
-  return markup(
-    `<LastModified>${formatListedDate(terms, modifiedMs)}</LastModified>` +
-      `<ETag>&quot;${text(etag)}&quot;</ETag>${checksumKind(meta.checksum)}` +
-      `<Size>${size}</Size>${owner}<StorageClass>${text(storageClassOf(meta))}</StorageClass>`,
-  );
+  commonPrefix(prefix: string): Xml {
+    return markup(`<CommonPrefixes><Prefix>${text(this.name(prefix))}</Prefix></CommonPrefixes>`);
+  }
 }
 
 function checksumKind(checksum: Checksum | undefined): string {
   if (checksum === undefined) return "";
   const { algorithm, type } = checksum;
   return `<ChecksumAlgorithm>${algorithm}</ChecksumAlgorithm><ChecksumType>${type}</ChecksumType>`;
-}
-
-export function commonPrefix(terms: ListParameters, prefix: string): Xml {
-  const name = nameText(terms, prefix);
-  return markup(`<CommonPrefixes><Prefix>${name}</Prefix></CommonPrefixes>`);
 }
 
 /**

@@ -17,7 +17,7 @@ import { mayReadTags } from "../authorize.ts";
 import { lockHeaders } from "../../protocol/headers/lock_headers.ts";
 import { formatTaggingHeader } from "../../protocol/headers/tags.ts";
 import { nameFor } from "../../access/policy/actions.ts";
-import { group, leaf, markup, optionalLeaf, type Xml } from "../../protocol/xml.ts";
+import { element, markup, text, type Xml } from "../../protocol/xml.ts";
 
 /** The number of objects that are authorized concurrently. Each may look up the bucket. */
 const LISTED_METADATA_CONCURRENCY = 32;
@@ -57,9 +57,8 @@ async function describe(
   const mayRead = await isAllowed(asking, { ...target, need: "read", actions });
   const tags = formatTaggingHeader(meta.tags);
   const showsTags = tags !== "" && await mayReadTags(asking, target);
-  return markup(
-    (mayRead ? metadataElement(meta) : "") + optionalLeaf("UserTags", showsTags ? tags : undefined),
-  );
+  const shownTags = showsTags ? element("UserTags", text(tags)) : "";
+  return markup((mayRead ? metadataElement(meta) : "") + shownTags);
 }
 
 function metadataElement(meta: ObjectMeta): Xml {
@@ -69,7 +68,7 @@ function metadataElement(meta: ObjectMeta): Xml {
     ...encryptionField(meta),
   };
   const listed = Object.entries(fields).filter(([name]) => ELEMENT_NAME.test(name));
-  return group("UserMetadata", listed.map(([name, value]) => leaf(name, value)));
+  return element("UserMetadata", Object.fromEntries(listed));
 }
 
 function encryptionField({ encryption }: ObjectMeta): Record<string, string> {

@@ -3,71 +3,48 @@
  * for a bucket and sets the default retention of new versions.
  */
 
-import { readSmallBody } from "../../auth/body/payload.ts";
 import { type DefaultRetention, findDefaultRetention } from "../../../store/rules/object_lock.ts";
 import { invalidArgument } from "../../protocol/invalid_argument.ts";
-import type { Handler } from "../call.ts";
-import type { BucketOperation } from "../../protocol/operation.ts";
-import { Reply } from "../../protocol/reply.ts";
-import { group, leaf, xmlDocument, xmlReply } from "../../protocol/xml.ts";
-import {
-  allowChildren,
-  findChild,
-  findText,
-  malformed,
-  parseXml,
-  type XmlElement,
-} from "../../protocol/xml_reader.ts";
-import { notConfigured, requireBucket } from "../buckets/bucket.ts";
+import { type Members, xmlDocument } from "../../protocol/xml.ts";
+import { malformed, oneOf, parseXml, type XmlElement } from "../../protocol/xml_reader.ts";
+import { getWith, notConfigured, putWith } from "../buckets/bucket.ts";
+import type { Setting } from "../call.ts";
 
 const ROOT = "ObjectLockConfiguration";
 const DAYS_MAX = 36_500;
 const YEARS_MAX = 100;
 
-/** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetObjectLockConfiguration.html */
-export const getObjectLockConfiguration: Handler<BucketOperation> = async (call) => {
-  const bucket = await requireBucket(call.services.store, call.operation.bucket);
-  const retention = findDefaultRetention(bucket);
-  if (retention === undefined) {
-    throw notConfigured("ObjectLockConfigurationNotFoundError", bucket.name);
-  }
-  const rule = retention && group("Rule", [group("DefaultRetention", [
-    leaf("Mode", retention.mode),
-    "days" in retention ? leaf("Days", retention.days) : leaf("Years", retention.years),
-  ])]);
-  return xmlReply(xmlDocument(ROOT, [
-    leaf("ObjectLockEnabled", "Enabled"),
-    ...(rule === null ? [] : [rule]),
-  ]));
-};
-
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutObjectLockConfiguration.html */
-export const putObjectLockConfiguration: Handler<BucketOperation> = async (call) => {
-  const { operation, payload, services } = call;
-  const lock = parseLockXml(await readSmallBody(payload));
-  await services.store.updateBucket(operation.bucket, { settings: { lock } });
-  return new Reply(null);
+export const OBJECT_LOCK: Setting = {
+  GetObjectLockConfiguration: getWith((bucket) => {
+    const retention = findDefaultRetention(bucket);
+    if (retention === undefined) notConfigured("ObjectLockConfigurationNotFoundError", bucket.name);
+    const Rule = retention === null ? undefined : { DefaultRetention: retentionMembers(retention) };
+    return xmlDocument(ROOT, { ObjectLockEnabled: "Enabled", Rule });
+  }),
+  PutObjectLockConfiguration: putWith((body) => ({ settings: { lock: parseLockXml(body) } })),
 };
 
 /** Parses a lock configuration into its stored form. Throws MalformedXML or InvalidArgument. */
 export function parseLockXml(bytes: Uint8Array): string {
-  const root = parseXml(bytes, ROOT);
-  allowChildren(root, ["ObjectLockEnabled", "Rule"]);
-  if (findText(root, "ObjectLockEnabled")?.trim() !== "Enabled") {
-    throw malformed("ObjectLockEnabled must be Enabled.");
-  }
-  return JSON.stringify(parseRule(findChild(root, "Rule")));
+  const root = parseXml(bytes, ROOT).allow("ObjectLockEnabled", "Rule");
+  oneOf("ObjectLockEnabled", root.findText("ObjectLockEnabled")?.trim(), ["Enabled"]);
+  return JSON.stringify(parseRule(root.find("Rule")));
 }
 
 /** The stored setting of a bucket that has Object Lock enabled and no default retention. */
 export const LOCK_WITHOUT_RETENTION = "null";
 
+function retentionMembers(retention: DefaultRetention): Members {
+  const period = "days" in retention ? { Days: retention.days } : { Years: retention.years };
+  return { Mode: retention.mode, ...period };
+}
+
 function parseRule(rule: XmlElement | undefined): DefaultRetention | null {
-  const retention = rule && findChild(rule, "DefaultRetention");
   if (rule === undefined) return null;
+  const retention = rule.find("DefaultRetention")?.allow("Mode", "Days", "Years");
   if (retention === undefined) throw malformed("A Rule must hold a DefaultRetention.");
-  allowChildren(retention, ["Mode", "Days", "Years"]);
-  const mode = findText(retention, "Mode")?.trim();
+  const mode = retention.findText("Mode")?.trim();
   if (mode !== "GOVERNANCE" && mode !== "COMPLIANCE") throw malformed("Unknown Mode.");
   const days = findCount(retention, "Days", DAYS_MAX);
   const years = findCount(retention, "Years", YEARS_MAX);
@@ -77,7 +54,7 @@ function parseRule(rule: XmlElement | undefined): DefaultRetention | null {
 }
 
 function findCount(retention: XmlElement, name: string, max: number): number | undefined {
-  const text = findText(retention, name)?.trim();
+  const text = retention.findText(name)?.trim();
   if (text === undefined) return undefined;
   const count = /^\d{1,9}$/.test(text) ? Number(text) : 0;
   if (count >= 1 && count <= max) return count;

@@ -16,16 +16,17 @@ import {
 } from "../../../store/events.ts";
 import type { Listener } from "../../../store/listeners.ts";
 import { parseEventName } from "./notification_rules.ts";
+import { hasPolicies, isAdmin } from "../access.ts";
 import { authorize } from "../authorize.ts";
 import { requireBucket } from "../buckets/bucket.ts";
-import type { Call, Handler, Services } from "../call.ts";
-import type { BucketOperation, ServiceOperation } from "../../protocol/operation.ts";
+import type { BucketHandler, Call, Handler, Services } from "../call.ts";
+import type { ServiceOperation } from "../../protocol/operation.ts";
 import { Reply } from "../../protocol/reply.ts";
 
 const LISTEN_KEEP_ALIVE_MS = 5_000; // the keep-alive interval of an event stream
 const LISTEN_BACKLOG_BYTES_MAX = 1 * MiB;
 
-export const listenBucketNotification: Handler<BucketOperation> = async (call) => {
+export const listenBucketNotification: BucketHandler = async (call) => {
   const { operation, services } = call;
   const { bucket } = operation;
   await requireBucket(services.store, bucket);
@@ -38,10 +39,7 @@ export const listenBucketNotification: Handler<BucketOperation> = async (call) =
 
 /** Streams the events of all buckets. Only administrators may subscribe. */
 export const listenNotification: Handler<ServiceOperation> = async (call) => {
-  const { caller } = call;
-  const isAdmin = caller.kind === "signed" && caller.role === "admin" &&
-    caller.identity === undefined;
-  if (!isAdmin) throw new S3Error("AccessDenied");
+  if (!isAdmin(call.caller) || hasPolicies(call.caller)) throw new S3Error("AccessDenied");
   return await listen(call, undefined, () => Promise.resolve());
 };
 

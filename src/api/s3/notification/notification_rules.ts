@@ -1,18 +1,20 @@
-/** Parses and formats a bucket's notification configuration. The rules are applied by the store. */
+/** A bucket's notification rules: their operations and their XML. The store applies them. */
 
-import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
-import { EVENT_NAMES, MINIO_EVENT_NAMES, type Notification } from "../../../store/events.ts";
-import { invalidArgument } from "../../protocol/invalid_argument.ts";
-import { group, leaf, type Xml, xmlDocument } from "../../protocol/xml.ts";
 import {
-  allowChildren,
-  findChild,
-  findText,
-  malformed,
-  parseXml,
-  type XmlElement,
-} from "../../protocol/xml_reader.ts";
+  EVENT_NAMES,
+  MINIO_EVENT_NAMES,
+  type Notification,
+  parseNotifications,
+} from "../../../store/events.ts";
+import { invalidArgument, notImplemented } from "../../protocol/invalid_argument.ts";
+import { type Members, xmlDocument } from "../../protocol/xml.ts";
+import { malformed, parseXml, type XmlElement } from "../../protocol/xml_reader.ts";
+import { Reply } from "../../protocol/reply.ts";
+import { getWith } from "../buckets/bucket.ts";
+import type { Setting } from "../call.ts";
+import { findWebhook } from "../../../jobs/events/webhook.ts";
+import { readSmallBody } from "../../auth/body/payload.ts";
 
 const ROOT = "NotificationConfiguration";
 const ID_CHARS_MAX = 255;
@@ -31,6 +33,26 @@ const KNOWN: ReadonlySet<string> = new Set(
   EVENT_NAMES.flatMap((name) => [name, `${familyOf(name)}:*`]),
 );
 
+/** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketNotificationConfiguration.html */
+export const NOTIFICATION: Setting = {
+  GetBucketNotificationConfiguration: getWith(({ settings }) => {
+    const notifications = parseNotifications(settings?.notification);
+    return xmlDocument(ROOT, { QueueConfiguration: notifications.map(notificationMembers) });
+  }),
+  // An empty document removes all rules.
+  async PutBucketNotificationConfiguration({ operation: { bucket }, payload, services }) {
+    const notifications = parseNotificationXml(
+      await readSmallBody(payload),
+      (arn) => findWebhook(services.webhooks, arn) !== undefined,
+      (arn) => findWebhook(services.webhooks, arn)?.isMinio === true,
+    );
+    const notification = notifications.length === 0 ? null : JSON.stringify(notifications);
+    await services.store.updateBucket(bucket, { settings: { notification } });
+    services.readEvents.setNotifications(bucket, notifications);
+    return new Reply(null);
+  },
+};
+
 /**
  * Parses a configuration. Throws MalformedXML, InvalidArgument, or NotImplemented for EventBridge.
  * `isMinioTarget` selects the webhooks that were written for MinIO.
@@ -41,13 +63,12 @@ export function parseNotificationXml(
   isMinioTarget: (arn: string) => boolean = () => false,
 ): readonly Notification[] {
   const root = parseXml(bytes, ROOT);
-  if (findChild(root, "EventBridgeConfiguration") !== undefined) {
-    throw new S3Error("NotImplemented", {
-      message: "EventBridge is not implemented. Send events to a webhook instead.",
-      details: { ArgumentName: "EventBridgeConfiguration" },
+  if (root.find("EventBridgeConfiguration") !== undefined) {
+    throw notImplemented("EventBridge is not implemented. Send events to a webhook instead.", {
+      ArgumentName: "EventBridgeConfiguration",
     });
   }
-  allowChildren(root, Object.keys(KINDS));
+  root.allow(...Object.keys(KINDS));
   if (root.children.length > LIMITS.notificationsMax) {
     throw malformed(`${ROOT} must hold at most ${LIMITS.notificationsMax} notifications.`);
   }
@@ -68,10 +89,6 @@ export function parseNotificationXml(
   return notifications;
 }
 
-export function notificationDocument(notifications: readonly Notification[]): Xml {
-  return xmlDocument(ROOT, notifications.map(notificationXml));
-}
-
 /** Validates an event name and returns it without the "s3:" prefix. Throws InvalidArgument. */
 export function parseEventName(text: string, others: readonly string[] = []): string {
   const name = text.replace(/^s3:/, "");
@@ -85,20 +102,18 @@ function parseNotification(
   isMinioTarget: (arn: string) => boolean,
 ): Notification {
   const kind = KINDS[element.name as keyof typeof KINDS];
-  allowChildren(element, ["Id", "Event", "Filter", kind]);
-  const target = findText(element, kind)?.trim();
+  element.allow("Id", "Event", "Filter", kind);
+  const target = element.findText(kind)?.trim();
   if (target === undefined) throw malformed(`${element.name} needs ${kind}.`);
-  const id = findText(element, "Id") || crypto.randomUUID();
+  const id = element.findText("Id") || crypto.randomUUID();
   if (id.length > ID_CHARS_MAX) {
     throw invalidArgument(`Id length should not exceed ${ID_CHARS_MAX}`);
   }
   const isMinio = isMinioTarget(target);
-  const events = element.children.filter(({ name }) => name === "Event")
-    .map(({ text }) =>
-      parseEventName(text.trim(), isMinio ? Object.values(MINIO_EVENT_NAMES) : [])
-    );
+  const others = isMinio ? Object.values(MINIO_EVENT_NAMES) : [];
+  const events = element.all("Event").map(({ text }) => parseEventName(text.trim(), others));
   if (events.length === 0) throw malformed(`${element.name} needs an Event.`);
-  const filter = parseFilter(findChild(element, "Filter"));
+  const filter = parseFilter(element.find("Filter"));
   if (kind !== "Queue" || !hasTarget(target)) {
     throw invalidArgument(
       "Unable to validate the following destination configurations: the server has no webhook of this name. Configure it with `zs3 --webhooks=NAME=URL`.",
@@ -111,16 +126,11 @@ function parseNotification(
 
 function parseFilter(filter: XmlElement | undefined): Pick<Notification, "prefix" | "suffix"> {
   const values = { prefix: "", suffix: "" };
-  if (filter === undefined) return values;
-  allowChildren(filter, ["S3Key"]);
-  const rules = findChild(filter, "S3Key");
-  if (rules === undefined) return values;
-  allowChildren(rules, ["FilterRule"]);
+  const rules = filter?.allow("S3Key").find("S3Key")?.allow("FilterRule").children ?? [];
   const seen = new Set<string>();
-  for (const rule of rules.children) {
-    allowChildren(rule, ["Name", "Value"]);
-    const name = findText(rule, "Name")?.toLowerCase();
-    const value = findText(rule, "Value") ?? "";
+  for (const rule of rules) {
+    const name = rule.allow("Name", "Value").findText("Name")?.toLowerCase();
+    const value = rule.findText("Value") ?? "";
     if (name !== "prefix" && name !== "suffix") {
       throw invalidArgument("filter rule name must be either prefix or suffix");
     }
@@ -152,13 +162,9 @@ function familyOf(event: string): string {
   return event.slice(0, event.indexOf(":"));
 }
 
-function notificationXml({ id, target, events, prefix, suffix }: Notification): Xml {
-  const rules = Object.entries({ prefix, suffix }).filter(([, value]) => value !== "")
-    .map(([name, value]) => group("FilterRule", [leaf("Name", name), leaf("Value", value)]));
-  return group("QueueConfiguration", [
-    leaf("Id", id),
-    leaf("Queue", target),
-    ...events.map((event) => leaf("Event", `s3:${event}`)),
-    ...(rules.length === 0 ? [] : [group("Filter", [group("S3Key", rules)])]),
-  ]);
+function notificationMembers({ id, target, events, prefix, suffix }: Notification): Members {
+  const FilterRule = Object.entries({ prefix, suffix }).filter(([, value]) => value !== "")
+    .map(([Name, Value]) => ({ Name, Value }));
+  const Filter = FilterRule.length === 0 ? undefined : { S3Key: { FilterRule } };
+  return { Id: id, Queue: target, Event: events.map((event) => `s3:${event}`), Filter };
 }

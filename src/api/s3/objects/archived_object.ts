@@ -9,6 +9,7 @@ import { findWriteCondition } from "./conditions.ts";
 import { errorMessage } from "../../protocol/error_reply.ts";
 import { fromHeaderText, toHeaderText } from "../../../base/http/header_text.ts";
 import { readObjectMeta } from "./object_meta.ts";
+import { notImplemented } from "../../protocol/invalid_argument.ts";
 
 type Headers = ReadonlyMap<string, string>;
 
@@ -42,9 +43,7 @@ export interface ArchiveOptions {
  */
 export function readArchiveOptions(headers: Headers): ArchiveOptions {
   if (findWriteCondition(headers) !== undefined) {
-    throw new S3Error("NotImplemented", {
-      message: "Conditional writes are not supported for archive uploads.",
-    });
+    throw notImplemented("Conditional writes are not supported for archive uploads.");
   }
   const common = new Map([...headers].filter(([name]) => !describesArchive(name)));
   readObjectMeta(common, undefined);

@@ -3,53 +3,46 @@
  * The source may be the destination itself.
  */
 
-import { invalidArgument, invalidRequest } from "../../protocol/invalid_argument.ts";
-import { type Call, causeOf, type Handler } from "../call.ts";
-import { S3Error } from "../../../base/errors.ts";
+import { accessDenied, invalidArgument, invalidRequest } from "../../protocol/invalid_argument.ts";
+import { causeOf, type ObjectCall, type ObjectHandler } from "../call.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type {
   ChecksumAlgorithm,
   CopyPlan,
-  KeyAddress,
   ObjectInfo,
   ObjectMeta,
   VersionAddress,
 } from "../../../store/object_store.ts";
 import type { CustomerKey, EncryptionRequest } from "../../../store/encryption/encryption.ts";
 import { authorizeRead, authorizeWrite, mayReadTags } from "../authorize.ts";
-import { checksumLeaves, findChecksumAlgorithm } from "../../protocol/checksums.ts";
+import { checksumMember, findChecksumAlgorithm } from "../../protocol/checksums.ts";
 import { checkCopySourceConditions, findWriteCondition } from "./conditions.ts";
 import { withStoredKey } from "../../../store/minio_origin.ts";
-import {
-  checkCopySize,
-  readCopySource,
-  requireCopySource,
-} from "../../protocol/headers/copy_source.ts";
-import {
-  encryptionHeaders,
-  readEncryption,
-  readSourceKey,
-} from "../../protocol/headers/encryption_headers.ts";
+import { checkCopySize } from "./ranges.ts";
+import { readCopySource, requireCopySource } from "../../protocol/headers/copy_source.ts";
+import { readEncryption, readSourceKey } from "../../protocol/headers/encryption_headers.ts";
 import { formatXmlDate } from "../../protocol/http_date.ts";
-import { newVersionHeader, quote, sourceVersionHeader } from "./object_headers.ts";
+import { quote, sourceVersionHeader, writtenHeaders } from "./object_headers.ts";
 import { readObjectMeta, REDIRECT_HEADER, STORAGE_CLASS_HEADER, writtenBy } from "./object_meta.ts";
-import type { ObjectOperation } from "../../protocol/operation.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import { slowXmlReply } from "../slow_reply.ts";
-import { leaf, optionalLeaf, xmlDocument, xmlReply } from "../../protocol/xml.ts";
+import { xmlDocument, xmlReply } from "../../protocol/xml.ts";
 import { findBucketEncryption } from "../../../store/encryption/bucket_encryption.ts";
 
 type Headers = ReadonlyMap<string, string>;
 
 const NOT_INHERITED = [REDIRECT_HEADER, STORAGE_CLASS_HEADER];
+const WITHOUT_CHANGE =
+  "This copy request is illegal because it is trying to copy an object to itself without changing the object's metadata, storage class, website redirect location or encryption attributes.";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_CopyObject.html */
-export const copyObject: Handler<ObjectOperation> = async (call) => {
+export const copyObject: ObjectHandler = async (call) => {
   const { request, services: { log } } = call;
   const source = withStoredKey(call.services.store, requireCopySource(request));
   const options = readOptions(call);
-  const isCurrent = source.versionId === undefined;
-  const isIdle = isCurrent && isSame(source, call.operation) && !await asksForChange(call, options);
+  const { bucket, key } = call.operation;
+  const isSame = source.bucket === bucket && source.key === key && source.versionId === undefined;
+  const isIdle = isSame && !await asksForChange(call, options);
   await authorizeRead(call, source);
   const mayCarryTags = options.areTagsReplaced || await mayReadTags(call, source);
   return slowXmlReply(copy(call, source, options, { mayCarryTags, isIdle }), request, log);
@@ -65,7 +58,7 @@ interface CopyOptions {
   readonly sourceKey: CustomerKey | undefined;
 }
 
-function readOptions(call: Call<ObjectOperation>): CopyOptions {
+function readOptions(call: ObjectCall): CopyOptions {
   const { request: { headers }, caller, payload } = call;
   return {
     meta: writtenBy(caller, readObjectMeta(headers, payload.contentEncoding)),
@@ -78,7 +71,7 @@ function readOptions(call: Call<ObjectOperation>): CopyOptions {
 }
 
 async function copy(
-  call: Call<ObjectOperation>,
+  call: ObjectCall,
   source: VersionAddress,
   options: CopyOptions,
   { mayCarryTags, isIdle }: { readonly mayCarryTags: boolean; readonly isIdle: boolean },
@@ -96,15 +89,14 @@ async function copy(
     plan: (sourceInfo) => {
       copied = sourceInfo;
       // Without encryption headers, an SSE-C object is decrypted and any other gets SSE-S3.
-      if (isIdle && sourceInfo.meta.encryption === undefined) throw copyWithoutChange();
+      if (isIdle && sourceInfo.meta.encryption === undefined) throw invalidRequest(WITHOUT_CHANGE);
       checkCopySourceConditions(headers, sourceInfo, call.services.clock.now());
       checkCopySize(sourceInfo.size, LIMITS.putBytesMax);
       // S3 requires GetObjectTagging on a tagged source, since the copy would expose its tags.
       if (!mayCarryTags && Object.keys(sourceInfo.meta.tags).length > 0) {
-        throw new S3Error("AccessDenied", {
-          message:
-            "You may not read the tags of the source. Send x-amz-tagging-directive: REPLACE.",
-        });
+        throw accessDenied(
+          "You may not read the tags of the source. Send x-amz-tagging-directive: REPLACE.",
+        );
       }
       const plan = planCopy(sourceInfo, options);
       planned = plan.meta;
@@ -115,35 +107,22 @@ async function copy(
     ...(encryption !== undefined && { encryption }),
     ...(sourceKey !== undefined && { sourceKey }),
   }));
-  const { checksum } = info.meta;
-  const document = xmlDocument("CopyObjectResult", [
-    leaf("LastModified", formatXmlDate(info.modifiedMs)),
-    leaf("ETag", quote(info.etag)),
-    ...checksumLeaves(checksum),
-    optionalLeaf("ChecksumType", checksum?.type),
-  ]);
-  return xmlReply(document, {
-    ...newVersionHeader(info),
-    ...sourceVersionHeader(copied),
-    ...encryptionHeaders(info.meta.encryption),
+  const document = xmlDocument("CopyObjectResult", {
+    LastModified: formatXmlDate(info.modifiedMs),
+    ETag: quote(info.etag),
+    ...checksumMember(info.meta.checksum),
+    ChecksumType: info.meta.checksum?.type,
   });
+  return xmlReply(document, { ...writtenHeaders(info), ...sourceVersionHeader(copied) });
 }
 
 function planCopy({ meta: source }: ObjectInfo, options: CopyOptions): CopyPlan {
   const { meta } = options;
-  const carried = options.isMetadataReplaced ? meta : {
-    headers: copiedHeaders(source.headers, meta.headers),
-    user: source.user,
-  };
-  return {
-    meta: {
-      ...meta,
-      headers: carried.headers,
-      user: carried.user,
-      tags: options.areTagsReplaced ? meta.tags : source.tags,
-    },
-    checksum: options.checksum ?? "keep",
-  };
+  const carried = options.isMetadataReplaced
+    ? {}
+    : { headers: copiedHeaders(source.headers, meta.headers), user: source.user };
+  const tags = options.areTagsReplaced ? meta.tags : source.tags;
+  return { meta: { ...meta, ...carried, tags }, checksum: options.checksum ?? "keep" };
 }
 
 /** A copy inherits the source's headers, except for those that only the request can set. */
@@ -164,13 +143,9 @@ function isReplaced(headers: Headers, name: string): boolean {
   throw invalidArgument(`The ${name} must be COPY or REPLACE.`, name, directive);
 }
 
-function isSame(a: KeyAddress, b: KeyAddress): boolean {
-  return a.bucket === b.bucket && a.key === b.key;
-}
-
 /** Returns whether a copy of any object onto itself would change it. */
 async function asksForChange(
-  { operation, request: { headers }, services: { store } }: Call<ObjectOperation>,
+  { operation, request: { headers }, services: { store } }: ObjectCall,
   options: CopyOptions,
 ): Promise<boolean> {
   const changesSomething = options.isMetadataReplaced || options.areTagsReplaced ||
@@ -180,10 +155,4 @@ async function asksForChange(
   // Such a copy is the documented way to apply the bucket's default encryption to an old object.
   const bucket = await store.findBucket(operation.bucket);
   return findBucketEncryption(bucket?.settings)?.standard !== undefined;
-}
-
-function copyWithoutChange(): S3Error {
-  return invalidRequest(
-    "This copy request is illegal because it is trying to copy an object to itself without changing the object's metadata, storage class, website redirect location or encryption attributes.",
-  );
 }

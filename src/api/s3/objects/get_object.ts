@@ -5,7 +5,7 @@
 
 import { STATUS_CODE } from "@std/http/status";
 import { preconditionFailed } from "../../../store/rules/condition.ts";
-import { type Call, causeOf } from "../call.ts";
+import { causeOf, type ObjectCall } from "../call.ts";
 import type { EventName } from "../../../store/events.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { findQuery, type IncomingRequest } from "../../../base/http/incoming_request.ts";
@@ -33,7 +33,6 @@ import {
 } from "./object_headers.ts";
 import { refuseUnsupported } from "./object_meta.ts";
 import { readSliceRequest, sliceObject, type SliceRequest } from "./object_slice.ts";
-import type { ObjectOperation } from "../../protocol/operation.ts";
 import { MANIFESTS, requireLayers } from "./buildkit_manifest.ts";
 import { contentRange, rangeLength } from "./ranges.ts";
 import { formatTaggingHeader } from "../../protocol/headers/tags.ts";
@@ -44,7 +43,7 @@ import { READ_WHOLE_BYTES_MAX } from "../../../store/hashed_body.ts";
 const OPENS_MAX = 8;
 
 /** A call without a payload, which reads do not have. */
-type ReadCall = Pick<Call<ObjectOperation>, "operation" | "request" | "caller" | "services">;
+type ReadCall = Pick<ObjectCall, "operation" | "request" | "caller" | "services">;
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetObject.html */
 export function getObject(call: ReadCall): Promise<Reply> {
@@ -75,9 +74,7 @@ async function readObject(call: ReadCall, attempt: number): Promise<Reply> {
   if (MANIFESTS.test(operation.key) && isCacheRead(call)) {
     await requireLayers(store, operation, readReaderKey(call));
   }
-  if (call.services.readEvents.areWanted) notifyRead("ObjectAccessed:Get", call, object.info);
-  addExpiration(headers, call, object.info);
-  const replicating = addReplicationStatus(headers, call, object.info);
+  const replicating = noteRead("ObjectAccessed:Get", call, object.info, headers);
   if (replicating !== undefined) await replicating;
   if (TAG_COUNT_HEADER in headers) await describeTags(call, object.info, headers);
   const body = object.body(range);
@@ -95,9 +92,7 @@ export async function headObject(call: ReadCall): Promise<Reply> {
   if (HASH_HEADER in headers && await call.services.store.isDamaged?.(call.operation)) {
     headers[DAMAGED_HEADER] = "true";
   }
-  if (call.services.readEvents.areWanted) notifyRead("ObjectAccessed:Head", call, info);
-  addExpiration(headers, call, info);
-  const replicating = addReplicationStatus(headers, call, info);
+  const replicating = noteRead("ObjectAccessed:Head", call, info, headers);
   if (replicating !== undefined) await replicating;
   if (TAG_COUNT_HEADER in headers) await describeTags(call, info, headers);
   return new Reply(null, { status, headers });
@@ -107,29 +102,22 @@ function isCacheRead({ operation: { bucket, versionId }, services: { store } }: 
   return versionId === undefined && isCache(store.knownSettings(bucket));
 }
 
-/** S3 reports no expiration for a request that names a version. */
-function addExpiration(headers: ReplyHeaders, call: ReadCall, info: ObjectInfo): void {
-  if (call.operation.versionId !== undefined) return;
-  Object.assign(headers, expirationHeader(info, call.services));
-}
-
-/** Only current versions are replicated. Returns a promise only if the object has a status. */
-function addReplicationStatus(
-  headers: ReplyHeaders,
-  { operation, services }: ReadCall,
-  info: ObjectInfo,
-): Promise<void> | undefined {
+/**
+ * Reports the read, and adds the expiration and the replication status, which only a request for
+ * the current version gets. Returns a promise only if the object has a replication status.
+ */
+function noteRead(name: EventName, call: ReadCall, info: ObjectInfo, headers: ReplyHeaders) {
+  const { operation, services } = call;
+  if (services.readEvents.areWanted) {
+    const { bucket, key, versionId, size, etag } = info;
+    const common = { timeMs: services.clock.now(), bucketOwner: undefined, cause: causeOf(call) };
+    services.readEvents.notify({ ...common, name, bucket, key, versionId, size, etag }, info.meta);
+  }
   if (operation.versionId !== undefined) return undefined;
+  Object.assign(headers, expirationHeader(info, services));
   return services.replicationStatuses?.find(info)?.then((status) => {
     if (status !== undefined) headers["x-amz-replication-status"] = status;
   });
-}
-
-function notifyRead(name: EventName, call: ReadCall, info: ObjectInfo): void {
-  const { clock, readEvents } = call.services;
-  const { bucket, key, versionId, size, etag } = info;
-  const common = { timeMs: clock.now(), bucketOwner: undefined, cause: causeOf(call) };
-  readEvents.notify({ ...common, name, bucket, key, versionId, size, etag }, info.meta);
 }
 
 /**
@@ -201,25 +189,23 @@ function checkConditions(request: IncomingRequest, info: ObjectInfo, nowMs: numb
   throw preconditionFailed(failed);
 }
 
-const OVERRIDES = [
-  ["response-content-type", "content-type"],
-  ["response-content-language", "content-language"],
-  ["response-expires", "expires"],
-  ["response-cache-control", "cache-control"],
-  ["response-content-disposition", "content-disposition"],
-  ["response-content-encoding", "content-encoding"],
-] as const;
+const OVERRIDE_PREFIX = "response-";
 
-/** Query parameters that override a response header. */
-export const OVERRIDE_PARAMETERS: readonly string[] = OVERRIDES.map(([parameter]) => parameter);
+/** Query parameters that override the response header of the same name. */
+export const OVERRIDE_PARAMETERS: readonly string[] = [
+  ...["content-type", "content-language", "expires", "cache-control"],
+  ...["content-disposition", "content-encoding"],
+].map((header) => OVERRIDE_PREFIX + header);
 
 /** Returns the overridden headers. ../authorize.ts rejects overrides in anonymous requests. */
 function overrideHeaders(request: IncomingRequest): ReplyHeaders {
   const headers: ReplyHeaders = {};
-  for (const [parameter, header] of OVERRIDES) {
+  for (const parameter of OVERRIDE_PARAMETERS) {
     const value = findQuery(request, parameter);
     if (value === undefined || value === "") continue;
-    headers[header] = toHeaderText(checkHeaderText(parameter, value));
+    headers[parameter.slice(OVERRIDE_PREFIX.length)] = toHeaderText(
+      checkHeaderText(parameter, value),
+    );
   }
   return headers;
 }

@@ -91,9 +91,10 @@ export function versionHeader({ versionId }: Pick<ObjectInfo, "versionId">): Rep
   return versionId === undefined ? {} : { "x-amz-version-id": publicVersionId(versionId) };
 }
 
-/** Returns the version header for a write. S3 omits it there if the version id is "null". */
-export function newVersionHeader({ versionId }: Pick<ObjectInfo, "versionId">): ReplyHeaders {
-  return versionId === NULL_VERSION ? {} : versionHeader({ versionId });
+/** Returns the version and encryption headers of a write. S3 omits the version id "null" there. */
+export function writtenHeaders({ versionId, meta }: ObjectInfo): ReplyHeaders {
+  const headers = encryptionHeaders(meta.encryption);
+  return versionId === NULL_VERSION ? headers : { ...versionHeader({ versionId }), ...headers };
 }
 
 /** Returns `x-amz-expiration` if a lifecycle rule will expire the object. */

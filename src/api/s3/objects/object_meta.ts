@@ -5,7 +5,7 @@ import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { ObjectMeta, Tags } from "../../../store/object_store.ts";
 import { isMarkerEntry } from "../../../jobs/remote/marker.ts";
-import { invalidArgument } from "../../protocol/invalid_argument.ts";
+import { invalidArgument, notImplemented } from "../../protocol/invalid_argument.ts";
 import { findAcl } from "../../protocol/headers/acl_headers.ts";
 import { checkHeaderText, isHeaderName } from "../../../base/http/header_text.ts";
 import { readLock } from "../../protocol/headers/lock_headers.ts";
@@ -84,10 +84,10 @@ export function refuseUnsupported(headers: Headers): void {
   for (const [name, exceptValue] of REFUSED) {
     const value = headers.get(name);
     if (value === undefined || value === exceptValue) continue;
-    throw new S3Error("NotImplemented", {
-      message: `The header ${name} asks for a feature that this server does not have. Omit it.`,
-      details: { Header: name },
-    });
+    throw notImplemented(
+      `The header ${name} asks for a feature that this server does not have. Omit it.`,
+      { Header: name },
+    );
   }
 }
 
@@ -108,8 +108,9 @@ function readStoredHeaders(
   }
   const storageClass = readStorageClass(headers);
   if (storageClass !== undefined) stored[STORAGE_CLASS_HEADER] = storageClass;
-  checkRedirect(stored[REDIRECT_HEADER]);
-  return stored;
+  const location = stored[REDIRECT_HEADER];
+  if (location === undefined || /^(?:\/|https?:\/\/)/.test(location)) return stored;
+  throw new S3Error("InvalidRedirectLocation");
 }
 
 /**
@@ -121,7 +122,10 @@ function readUserMetadata(headers: Headers): Readonly<Record<string, string>> {
   let bytes = 0;
   for (const [header, value] of headers) {
     if (!header.startsWith(USER_METADATA_PREFIX)) continue;
-    if (!isHeaderName(header)) throw badMetadataName(header);
+    // A form or presigned URL can carry such a name, but GetObject could not return it.
+    if (!isHeaderName(header)) {
+      throw invalidArgument("A user metadata name must be a valid HTTP header name.", header);
+    }
     const name = header.slice(USER_METADATA_PREFIX.length);
     const decoded = decodeWord(checkHeaderText(header, value));
     entries.push([name, decoded]);
@@ -133,19 +137,6 @@ function readUserMetadata(headers: Headers): Readonly<Record<string, string>> {
     });
   }
   return Object.fromEntries(entries);
-}
-
-/**
- * Returns the error for a metadata name that is not a valid header name. A form or presigned URL
- * can carry such a name, but GetObject could not return it.
- */
-function badMetadataName(header: string): S3Error {
-  return invalidArgument("A user metadata name must be a valid HTTP header name.", header);
-}
-
-function checkRedirect(location: string | undefined): void {
-  if (location === undefined || /^(?:\/|https?:\/\/)/.test(location)) return;
-  throw new S3Error("InvalidRedirectLocation");
 }
 
 /**

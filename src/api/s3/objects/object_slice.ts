@@ -15,6 +15,7 @@ import type {
 import { isRangeFresh } from "./conditions.ts";
 import { parseRange, rangeLength } from "./ranges.ts";
 import { findPartNumber } from "../uploads/upload_target.ts";
+import { invalidRequest } from "../../protocol/invalid_argument.ts";
 
 /** The range or part that a read requests, before it is resolved against the object. */
 export type SliceRequest =
@@ -56,9 +57,7 @@ export async function readSliceRequest(
   const number = request.query.length === 0 ? undefined : findPartNumber(request);
   if (number === undefined) return { kind: "bytes", range, ifRange: headers.get("if-range") };
   if (range !== undefined) {
-    throw new S3Error("InvalidRequest", {
-      message: "Cannot specify both Range header and partNumber query parameter.",
-    });
+    throw invalidRequest("Cannot specify both Range header and partNumber query parameter.");
   }
   return { kind: "part", number, parts: await store.findParts(target) };
 }

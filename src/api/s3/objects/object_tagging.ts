@@ -3,41 +3,35 @@
  * object's data or modification time.
  */
 
-import { causeOf, type Handler } from "../call.ts";
+import { causeOf, type ObjectCall, type ObjectSetting } from "../call.ts";
 import { readSmallBody } from "../../auth/body/payload.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { authorizeBody } from "../authorize.ts";
 import { versionHeader } from "./object_headers.ts";
-import type { ObjectOperation } from "../../protocol/operation.ts";
-import { noContent, Reply } from "../../protocol/reply.ts";
+import { noContent, Reply, type ReplyHeaders } from "../../protocol/reply.ts";
 import { parseTaggingXml, taggingDocument } from "../../protocol/headers/tags.ts";
 import { xmlReply } from "../../protocol/xml.ts";
 import { S3Error } from "../../../base/errors.ts";
-
-/** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetObjectTagging.html */
-export const getObjectTagging: Handler<ObjectOperation> = async (call) => {
-  const info = await refuseDeleteMarker(call.services.store.head(call.operation));
-  return xmlReply(taggingDocument(info.meta.tags), versionHeader(info));
-};
+import type { Tags } from "../../../store/object_store.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutObjectTagging.html */
-export const putObjectTagging: Handler<ObjectOperation> = async (call) => {
-  const body = await readSmallBody(call.payload);
-  const tags = parseTaggingXml(body, LIMITS.objectTagsMax);
-  await authorizeBody(call, { tags });
-  const info = await refuseDeleteMarker(
-    call.services.store.update(call.operation, { tags }, causeOf(call)),
-  );
-  return new Reply(null, { headers: versionHeader(info) });
+export const OBJECT_TAGGING: ObjectSetting = {
+  async GetObjectTagging(call) {
+    const info = await refuseDeleteMarker(call.services.store.head(call.operation));
+    return xmlReply(taggingDocument(info.meta.tags), versionHeader(info));
+  },
+  async PutObjectTagging(call) {
+    const tags = parseTaggingXml(await readSmallBody(call.payload), LIMITS.objectTagsMax);
+    await authorizeBody(call, { tags });
+    return new Reply(null, { headers: await setTags(call, tags) });
+  },
+  DeleteObjectTagging: async (call) => noContent(await setTags(call, {})),
 };
 
-/** https://docs.aws.amazon.com/AmazonS3/latest/API/API_DeleteObjectTagging.html */
-export const deleteObjectTagging: Handler<ObjectOperation> = async (call) => {
-  const info = await refuseDeleteMarker(
-    call.services.store.update(call.operation, { tags: {} }, causeOf(call)),
-  );
-  return noContent(versionHeader(info));
-};
+async function setTags(call: ObjectCall, tags: Tags): Promise<ReplyHeaders> {
+  const updating = call.services.store.update(call.operation, { tags }, causeOf(call));
+  return versionHeader(await refuseDeleteMarker(updating));
+}
 
 /**
  * Awaits an operation on an object's tags or ACL. If the current version is a delete marker, S3
@@ -48,10 +42,7 @@ export async function refuseDeleteMarker<T>(operation: Promise<T>): Promise<T> {
     return await operation;
   } catch (error) {
     if (!(error instanceof S3Error) || error.deleteMarker === undefined) throw error;
-    const { deleteMarker } = error;
-    throw new S3Error("MethodNotAllowed", {
-      deleteMarker,
-      details: { ResourceType: "DeleteMarker" },
-    });
+    const details = { ResourceType: "DeleteMarker" };
+    throw new S3Error("MethodNotAllowed", { deleteMarker: error.deleteMarker, details });
   }
 }

@@ -7,12 +7,11 @@
  * written, so an invalid archive changes nothing.
  */
 
-import { TimeSlice } from "../../../base/async/concurrency.ts";
-import { type Call, causeOf, type Handler } from "../call.ts";
+import { allSettled, TimeSlice } from "../../../base/async/concurrency.ts";
+import { causeOf, type ObjectCall, type ObjectHandler } from "../call.ts";
 import { readArchive, skipEntry } from "../../../base/archive/read_archive.ts";
-import { S3Error } from "../../../base/errors.ts";
 import { LIMITS, MiB } from "../../../base/limits.ts";
-import type { Body, ObjectStore, PutRequest } from "../../../store/object_store.ts";
+import type { ObjectStore, PutRequest } from "../../../store/object_store.ts";
 import type { StagedBody } from "../../../store/staging.ts";
 import {
   type ArchivedObject,
@@ -24,19 +23,19 @@ import { authorizeWrite } from "../authorize.ts";
 import { requireBucket } from "../buckets/bucket.ts";
 import { DEFAULT_ALGORITHM } from "../../protocol/checksums.ts";
 import { readEncryption } from "../../protocol/headers/encryption_headers.ts";
-import { computeChecksum, openIncomingBody } from "../incoming_body.ts";
+import { openIncomingBody, withDefaultChecksum } from "../incoming_body.ts";
 import { checksumHeaders, quote } from "./object_headers.ts";
 import { writtenBy } from "./object_meta.ts";
-import type { ObjectOperation } from "../../protocol/operation.ts";
 import { Reply } from "../../protocol/reply.ts";
 import { INLINE_BODY_BYTES_MAX } from "../../../store/hashed_body.ts";
+import { invalidRequest } from "../../protocol/invalid_argument.ts";
 
 const ARCHIVE_BATCH_MAX = 64; // archive entries stored per batch
 const ARCHIVE_BATCH_BYTES = 1 * MiB;
 
 type EncryptedObject = ArchivedObject & Pick<PutRequest, "encryption">;
 
-export const putArchive: Handler<ObjectOperation> = async (call) => {
+export const putArchive: ObjectHandler = async (call) => {
   const { operation: { bucket }, request: { headers }, payload, services } = call;
   const options = readArchiveOptions(headers);
   readEncryption(call); // Refuses invalid headers before the body is read.
@@ -47,12 +46,8 @@ export const putArchive: Handler<ObjectOperation> = async (call) => {
   for await (const { body } of readObjects(archive, call, options)) await skipEntry(body);
   const common = { bucket, cause: causeOf(call) };
   await storeObjects(readObjects(archive, call, options), common, services.store);
-  return new Reply(null, {
-    headers: {
-      ETag: quote(archive.digest.md5),
-      ...checksumHeaders({ ...checksum, type: "FULL_OBJECT" }),
-    },
-  });
+  const checksums = checksumHeaders({ ...checksum, type: "FULL_OBJECT" });
+  return new Reply(null, { headers: { ETag: quote(archive.digest.md5), ...checksums } });
 };
 
 /**
@@ -61,14 +56,18 @@ export const putArchive: Handler<ObjectOperation> = async (call) => {
  */
 async function* readObjects(
   archive: StagedBody,
-  call: Call<ObjectOperation>,
+  call: ObjectCall,
   options: ArchiveOptions,
 ): AsyncGenerator<EncryptedObject> {
   const { operation: { bucket } } = call;
   const turn = new TimeSlice();
   let count = 0;
   for await (const entry of readArchive(archive.read(), LIMITS.putBytesMax)) {
-    if (++count > LIMITS.archiveEntriesMax) throw tooManyEntries();
+    if (++count > LIMITS.archiveEntriesMax) {
+      throw invalidRequest(
+        `An archive must not have more than ${LIMITS.archiveEntriesMax} entries.`,
+      );
+    }
     if (turn.isOver) await turn.rest();
     const object = parseEntry(entry, options);
     if (object === undefined) {
@@ -95,40 +94,22 @@ async function storeObjects(
 ): Promise<void> {
   const batch = new Map<string, PutRequest>();
   let batchBytes = 0;
-  for await (const object of objects) {
-    const { key, meta, size, body, encryption } = object;
+  const flush = async () => {
+    await allSettled(Array.from(batch.values(), (put) => store.put(put)));
+    batch.clear();
+    batchBytes = 0;
+  };
+  for await (const { key, meta, size, body, encryption } of objects) {
     const put = { ...common, key, sizeHint: size, ...(encryption && { encryption }) };
     if (size > INLINE_BODY_BYTES_MAX) {
-      await storeBatch(batch, store);
-      batchBytes = 0;
-      await store.put({ ...put, ...receive(body, meta) });
+      await flush();
+      await store.put({ ...put, ...withDefaultChecksum(body, meta) });
       continue;
     }
     const bytes = await new Response(body).bytes();
-    const received = receive(ReadableStream.from([bytes]), meta);
-    batch.set(key, { ...put, ...received });
+    batch.set(key, { ...put, ...withDefaultChecksum(ReadableStream.from([bytes]), meta) });
     batchBytes += size;
-    if (batch.size < ARCHIVE_BATCH_MAX && batchBytes < ARCHIVE_BATCH_BYTES) continue;
-    await storeBatch(batch, store);
-    batchBytes = 0;
+    if (batch.size >= ARCHIVE_BATCH_MAX || batchBytes >= ARCHIVE_BATCH_BYTES) await flush();
   }
-  await storeBatch(batch, store);
-}
-
-/** Writes the batch and clears it. Waits for every write to settle before it throws an error. */
-async function storeBatch(batch: Map<string, PutRequest>, store: ObjectStore): Promise<void> {
-  const outcomes = await Promise.allSettled(Array.from(batch.values(), (put) => store.put(put)));
-  batch.clear();
-  for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
-}
-
-function receive(file: Body, meta: ArchivedObject["meta"]): Pick<PutRequest, "body" | "seal"> {
-  const { body, checksum } = computeChecksum(file, DEFAULT_ALGORITHM);
-  return { body, seal: () => ({ ...meta, checksum: { ...checksum(), type: "FULL_OBJECT" } }) };
-}
-
-function tooManyEntries(): S3Error {
-  return new S3Error("InvalidRequest", {
-    message: `An archive must not have more than ${LIMITS.archiveEntriesMax} entries.`,
-  });
+  await flush();
 }

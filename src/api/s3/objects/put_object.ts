@@ -2,22 +2,21 @@
  * PutObject: atomically writes one version, with metadata from the headers and data from the body.
  */
 
-import { causeOf, type Handler } from "../call.ts";
+import { causeOf, type ObjectHandler } from "../call.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { requireAccepted } from "../acl/accept_acl.ts";
 import { isArchiveUpload } from "./archived_object.ts";
 import { DEFAULT_ALGORITHM } from "../../protocol/checksums.ts";
 import { findWriteCondition } from "./conditions.ts";
-import { encryptionHeaders, readEncryption } from "../../protocol/headers/encryption_headers.ts";
+import { readEncryption } from "../../protocol/headers/encryption_headers.ts";
 import { openIncomingBody } from "../incoming_body.ts";
-import { checksumHeaders, expirationHeader, newVersionHeader, quote } from "./object_headers.ts";
+import { checksumHeaders, expirationHeader, quote, writtenHeaders } from "./object_headers.ts";
 import { readObjectMeta, writtenBy } from "./object_meta.ts";
-import type { ObjectOperation } from "../../protocol/operation.ts";
 import { putArchive } from "./put_archive.ts";
 import { Reply } from "../../protocol/reply.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutObject.html */
-export const putObject: Handler<ObjectOperation> = async (call) => {
+export const putObject: ObjectHandler = async (call) => {
   const { operation, request, caller, payload, services: { store } } = call;
   if (isArchiveUpload(request.headers)) return await putArchive(call);
   const meta = writtenBy(caller, readObjectMeta(request.headers, payload.contentEncoding));
@@ -42,8 +41,7 @@ export const putObject: Handler<ObjectOperation> = async (call) => {
     headers: {
       ETag: quote(info.etag),
       ...checksumHeaders(info.meta.checksum),
-      ...newVersionHeader(info),
-      ...encryptionHeaders(info.meta.encryption),
+      ...writtenHeaders(info),
       ...expirationHeader(info, call.services),
     },
   });

@@ -5,8 +5,9 @@
 
 import { S3Error } from "../../../base/errors.ts";
 import type { ByteRange } from "../../../store/object_store.ts";
-import { invalidArgument } from "../../protocol/invalid_argument.ts";
+import { invalidArgument, invalidRequest } from "../../protocol/invalid_argument.ts";
 
+export const COPY_RANGE_HEADER = "x-amz-copy-source-range";
 const SINGLE_RANGE = /^bytes=(\d*)-(\d*)$/i;
 const COPY_RANGE = /^bytes=(\d+)-(\d+)$/;
 
@@ -47,15 +48,23 @@ export function parseCopyRange(header: string, size: number): ByteRange {
   const start = Number(match?.[1]);
   const end = Number(match?.[2]);
   if (match === null || start > end) {
-    throw badCopyRange(
+    throw invalidArgument(
+      `The ${COPY_RANGE_HEADER} value must be of the form bytes=first-last where first and last are the zero-based offsets of the first and last bytes to copy`,
+      COPY_RANGE_HEADER,
       header,
-      "The x-amz-copy-source-range value must be of the form bytes=first-last where first and last are the zero-based offsets of the first and last bytes to copy",
     );
   }
-  if (end >= size) {
-    throw badCopyRange(header, `Range specified is not valid for source object of size: ${size}`);
-  }
-  return { start, end };
+  if (end < size) return { start, end };
+  const message = `Range specified is not valid for source object of size: ${size}`;
+  throw invalidArgument(message, COPY_RANGE_HEADER, header);
+}
+
+/** Throws InvalidRequest if the copy exceeds the size limit of a single request. */
+export function checkCopySize(sizeBytes: number, bytesMax: number): void {
+  if (sizeBytes <= bytesMax) return;
+  throw invalidRequest(
+    `The specified copy source is larger than the maximum allowable size for a copy source: ${bytesMax}`,
+  );
 }
 
 /** Returns the range of the last `length` bytes, or undefined (the whole) for an empty object. */
@@ -70,8 +79,4 @@ function unsatisfiable(size: number): S3Error {
     details: { ActualObjectSize: String(size) },
     headers: { "content-range": `bytes */${size}` },
   });
-}
-
-function badCopyRange(header: string, message: string): S3Error {
-  return invalidArgument(message, "x-amz-copy-source-range", header);
 }

@@ -6,12 +6,13 @@ import type { Capabilities } from "../../../jobs/remote/capabilities.ts";
 import { RemoteError } from "../../../jobs/remote/remote_error.ts";
 import { isRemoteRegion } from "../../../jobs/remote/target_url.ts";
 import type { Replication } from "../../../jobs/replication/replication.ts";
-import { targetIdOf } from "../../../jobs/replication/server/server_target.ts";
-import type { ServerTargetSpec } from "../../../jobs/replication/server/server_target_store.ts";
-import { normalizeUrl, type TargetSpec } from "../../../jobs/replication/target_store.ts";
+import { targetIdOf } from "../../../jobs/replication/targets/server_target.ts";
+import type { ServerTargetSpec } from "../../../jobs/replication/targets/server_target_store.ts";
+import { normalizeUrl, type TargetSpec } from "../../../jobs/replication/targets/target_store.ts";
 import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import { requireBucket } from "../buckets/bucket.ts";
 import type { Services } from "../call.ts";
+import { isDirectory } from "../../../store/rules/replication_targets.ts";
 
 export interface AddedTarget {
   readonly id: string;
@@ -36,7 +37,7 @@ export async function addTarget(
   if (replacesOwner && old?.isDeclared) {
     // A mirror from the configuration keeps its settings, and only starts again.
     await replication.targets.restart(bucket, old.id);
-  } else await replication.targets.add(bucket, accepted);
+  } else await replication.targets.add(bucket, { ...accepted, expiresRemovals: true });
   await replication.refresh();
   return { id: targetIdOf(url), capabilities: accepted.capabilities };
 }
@@ -57,9 +58,12 @@ export async function addServerTarget(
   const buckets = await services.store.listBuckets();
   const addition = { buckets, isKnown: old !== undefined, replacesOwner };
   const accepted = await explainRemoteError(site.accept(spec, addition));
+  // The copy of another server may have objects that exist nowhere else.
+  const expiresRemovals = !replacesOwner || isDirectory({ url });
   // A target from the configuration can get a new owner and a new comparison, but no other change.
-  if (!(replacesOwner && old?.isDeclared)) await serverTargets.add({ ...spec, ...accepted });
-  else await serverTargets.restart(old.id);
+  if (!(replacesOwner && old?.isDeclared)) {
+    await serverTargets.add({ ...spec, ...accepted, expiresRemovals });
+  } else await serverTargets.restart(old.id);
   const server = await find();
   if (server !== undefined) await site.start?.(server);
   await replication.refresh();

@@ -3,18 +3,13 @@
  * administrator has added, because S3's document has no place for an address or credentials.
  */
 
-import { STATUS_CODE } from "@std/http/status";
 import { S3Error } from "../../../base/errors.ts";
 import { findQuery } from "../../../base/http/incoming_request.ts";
-import type { TargetReport } from "../../../jobs/replication/target_report.ts";
+import type { TargetReport } from "../../../jobs/replication/sync/target_report.ts";
 import { hasArn, ruleTargets, targetsOf } from "../../../store/rules/replication_targets.ts";
 import { readSmallBody } from "../../auth/body/payload.ts";
 import { requireAction } from "../../access/authorize_admin.ts";
-import { requireBucket } from "../buckets/bucket.ts";
-import type { Call, Handler } from "../call.ts";
-import type { BucketOperation } from "../../protocol/operation.ts";
-import { Reply } from "../../protocol/reply.ts";
-import { xmlReply } from "../../protocol/xml.ts";
+import { noContent, Reply } from "../../protocol/reply.ts";
 import { requireReplication } from "./add_target.ts";
 import {
   arnOf,
@@ -23,31 +18,27 @@ import {
   replicationDocument,
   resolveDestination,
 } from "./replication_document.ts";
-
-/** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetBucketReplication.html */
-export const getBucketReplication: Handler<BucketOperation> = async ({ operation, services }) => {
-  const { settings } = await requireBucket(services.store, operation.bucket);
-  const targets = ruleTargets(targetsOf(settings));
-  if (targets.some(({ rules }) => rules.length > 0)) return xmlReply(replicationDocument(targets));
-  const details = { BucketName: operation.bucket };
-  throw new S3Error("ReplicationConfigurationNotFoundError", { details });
-};
+import type { BucketCall, BucketHandler, Setting } from "../call.ts";
+import { getWith, notConfigured } from "../buckets/bucket.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketReplication.html */
-export const putBucketReplication: Handler<BucketOperation> = async (call) => {
-  await setRules(call, parseReplicationXml(await readSmallBody(call.payload)));
-  return new Reply(null);
-};
-
-/**
- * Removes the rules. The targets stay, so that PutBucketReplication can use them again.
- * https://docs.aws.amazon.com/AmazonS3/latest/API/API_DeleteBucketReplication.html
- */
-export const deleteBucketReplication: Handler<BucketOperation> = async (call) => {
-  await setRules(call, []);
-  // minio-go treats S3's status as a failure, because MinIO answers 200.
-  const isMinioGo = call.request.headers.get("user-agent")?.includes("minio-go");
-  return new Reply(null, { status: isMinioGo ? STATUS_CODE.OK : STATUS_CODE.NoContent });
+export const REPLICATION: Setting = {
+  GetBucketReplication: getWith(({ name, settings }) => {
+    const targets = ruleTargets(targetsOf(settings));
+    if (targets.some(({ rules }) => rules.length > 0)) return replicationDocument(targets);
+    return notConfigured("ReplicationConfigurationNotFoundError", name);
+  }),
+  async PutBucketReplication(call) {
+    await setRules(call, parseReplicationXml(await readSmallBody(call.payload)));
+    return new Reply(null);
+  },
+  // Removes only the rules, so that PutBucketReplication can use the targets again.
+  async DeleteBucketReplication(call) {
+    await setRules(call, []);
+    // minio-go treats S3's status as a failure, because MinIO answers 200.
+    const isMinioGo = call.request.headers.get("user-agent")?.includes("minio-go");
+    return isMinioGo ? new Reply(null) : noContent();
+  },
 };
 
 /**
@@ -55,7 +46,7 @@ export const deleteBucketReplication: Handler<BucketOperation> = async (call) =>
  * deletions reach that copy.
  */
 async function setRules(
-  { operation, request, caller, services }: Call<BucketOperation>,
+  { operation, request, caller, services }: BucketCall,
   rules: readonly DocumentRule[],
 ): Promise<void> {
   if (caller.kind === "anonymous") throw new S3Error("AccessDenied");
@@ -72,7 +63,7 @@ async function setRules(
  * Answers MinIO's `?replication-metrics`. Version 2 wraps the statistics of version 1. See
  * https://pkg.go.dev/github.com/minio/minio-go/v7/pkg/replication#MetricsV2
  */
-export const getReplicationMetrics: Handler<BucketOperation> = async (call) => {
+export const getReplicationMetrics: BucketHandler = async (call) => {
   const reports = (await requireReplication(call.services).report(call.operation.bucket))
     .filter(hasArn);
   const stats = {

@@ -3,22 +3,14 @@
  * https://docs.aws.amazon.com/AmazonS3/latest/API/API_ReplicationRule.html
  */
 
-import { S3Error } from "../../../base/errors.ts";
 import { parseTargetUrl } from "../../../jobs/remote/remote_bucket.ts";
 import type {
   ReplicationRule,
   ReplicationTarget,
 } from "../../../store/rules/replication_targets.ts";
-import { invalidArgument } from "../../protocol/invalid_argument.ts";
-import { group, leaf, type Xml, xmlDocument } from "../../protocol/xml.ts";
-import {
-  allowChildren,
-  findChild,
-  findText,
-  malformed,
-  parseXml,
-  type XmlElement,
-} from "../../protocol/xml_reader.ts";
+import { invalidArgument, notImplemented } from "../../protocol/invalid_argument.ts";
+import { type Members, type Xml, xmlDocument } from "../../protocol/xml.ts";
+import { malformed, oneOf, parseXml, type XmlElement } from "../../protocol/xml_reader.ts";
 import { requirePrefix } from "./add_target.ts";
 
 /** A rule with the ARN that names its target. */
@@ -56,16 +48,15 @@ export function replicationDocument(targets: readonly ReplicationTarget[]): Xml 
     .flatMap((target) => target.rules.map((rule) => ({ destination: arnOf(target), ...rule })))
     .sort((a, b) => a.priority - b.priority);
   const role = rules.find((rule) => rule.role !== undefined)?.role ?? "";
-  return xmlDocument("ReplicationConfiguration", [leaf("Role", role), ...rules.map(ruleElement)]);
+  return xmlDocument("ReplicationConfiguration", { Role: role, Rule: rules.map(ruleMembers) });
 }
 
 /** Throws MalformedXML, InvalidArgument, or NotImplemented for an option that zs3 lacks. */
 export function parseReplicationXml(bytes: Uint8Array): DocumentRule[] {
-  const root = parseXml(bytes, "ReplicationConfiguration");
-  allowChildren(root, ["Role", "Rule"]);
-  const role = findText(root, "Role")?.trim() || undefined;
+  const root = parseXml(bytes, "ReplicationConfiguration").allow("Role", "Rule");
+  const role = root.findText("Role")?.trim() || undefined;
   if (role !== undefined && role.length > ARN_CHARS_MAX) throw malformed("Role is too long.");
-  const rules = root.children.filter(({ name }) => name === "Rule")
+  const rules = root.all("Rule")
     .map((element, index) => ({ ...parseRule(element, index), ...(role && { role }) }));
   if (rules.length === 0) throw malformed("The configuration must have at least one Rule.");
   if (new Set(rules.map(({ id }) => id)).size < rules.length) {
@@ -74,40 +65,39 @@ export function parseReplicationXml(bytes: Uint8Array): DocumentRule[] {
   return rules;
 }
 
-function ruleElement(rule: DocumentRule): Xml {
-  const status = (isEnabled: boolean) => leaf("Status", isEnabled ? "Enabled" : "Disabled");
-  return group("Rule", [
-    leaf("ID", rule.id),
-    leaf("Priority", rule.priority),
-    status(rule.isEnabled),
-    group("Filter", [leaf("Prefix", rule.prefix)]),
-    group("DeleteMarkerReplication", [status(rule.copiesDeletions)]),
-    group("Destination", [leaf("Bucket", rule.destination)]),
-  ]);
+function ruleMembers(rule: DocumentRule): Members {
+  return {
+    ID: rule.id,
+    Priority: rule.priority,
+    Status: rule.isEnabled ? "Enabled" : "Disabled",
+    Filter: { Prefix: rule.prefix },
+    DeleteMarkerReplication: { Status: rule.copiesDeletions ? "Enabled" : "Disabled" },
+    Destination: { Bucket: rule.destination },
+  };
 }
 
 function parseRule(rule: XmlElement, index: number): DocumentRule {
-  allowChildren(rule, [
+  rule.allow(
     ...["ID", "Priority", "Status", "Prefix", "Filter", "Destination", "SourceSelectionCriteria"],
     ...["DeleteMarkerReplication", "DeleteReplication", "ExistingObjectReplication"],
-  ]);
-  const id = findText(rule, "ID") || `rule-${index + 1}`;
+  );
+  const id = rule.findText("ID") || `rule-${index + 1}`;
   if (id.length > ID_CHARS_MAX) throw malformed(`ID must have at most ${ID_CHARS_MAX} characters.`);
-  const priority = findText(rule, "Priority")?.trim() ?? "0";
+  const priority = rule.findText("Priority")?.trim() ?? "0";
   if (!/^\d{1,10}$/.test(priority)) throw malformed("Priority must be a whole number.");
   const isEnabled = findStatus(rule);
   if (isEnabled === undefined) throw malformed("A Rule must have a Status.");
   if (findSwitch(rule, "ExistingObjectReplication") === false) {
-    throw unsupported("zs3 always copies existing objects. Enable ExistingObjectReplication.");
+    throw notImplemented("zs3 always copies existing objects. Enable ExistingObjectReplication.");
   }
-  requireAllSources(findChild(rule, "SourceSelectionCriteria"));
+  requireAllSources(rule.find("SourceSelectionCriteria"));
   return {
     id,
     priority: Number(priority),
     prefix: requirePrefix(parsePrefix(rule)),
     copiesDeletions: parseDeletions(rule),
     isEnabled,
-    destination: parseDestination(findChild(rule, "Destination")),
+    destination: parseDestination(rule.find("Destination")),
   };
 }
 
@@ -119,7 +109,7 @@ function parseDeletions(rule: XmlElement): boolean {
   const copiesMarkers = findSwitch(rule, "DeleteMarkerReplication") ?? false;
   const copiesPermanent = findSwitch(rule, "DeleteReplication") ?? copiesMarkers;
   if (copiesPermanent === copiesMarkers) return copiesMarkers;
-  throw unsupported(
+  throw notImplemented(
     "zs3 copies either all deletions or none. Give DeleteMarkerReplication and DeleteReplication " +
       "the same status. With mc, name both delete-marker and delete, or neither.",
   );
@@ -127,22 +117,21 @@ function parseDeletions(rule: XmlElement): boolean {
 
 /** Reads the prefix from any of its three places. minio-go sends the unused elements empty. */
 function parsePrefix(rule: XmlElement): string {
-  const filter = findChild(rule, "Filter");
-  const and = filter && findChild(filter, "And");
-  if (filter !== undefined) allowChildren(filter, ["Prefix", "And", "Tag"]);
-  if (and !== undefined) allowChildren(and, ["Prefix", "Tag"]);
+  const filter = rule.find("Filter");
+  const and = filter?.find("And");
+  filter?.allow("Prefix", "And", "Tag");
+  and?.allow("Prefix", "Tag");
   const conditions = [...filter?.children ?? [], ...and?.children ?? []];
   if (conditions.some(({ name, children }) => name === "Tag" && children.length > 0)) {
-    throw unsupported("Replication rules can filter by prefix, but not by tag.");
+    throw notImplemented("Replication rules can filter by prefix, but not by tag.");
   }
-  const [prefix = "", other] = [rule, filter, and]
-    .flatMap((element) => (element && findText(element, "Prefix")) || []);
+  const [prefix = "", other] = [rule, filter, and].flatMap((it) => it?.findText("Prefix") || []);
   if (other !== undefined) throw malformed("A Rule must have at most one Prefix.");
   return prefix;
 }
 
 function parseDestination(destination: XmlElement | undefined): string {
-  const arn = destination && findText(destination, "Bucket")?.trim();
+  const arn = destination?.findText("Bucket")?.trim();
   if (!destination || !arn || arn.length > ARN_CHARS_MAX) {
     throw malformed("A Rule must have a Destination with the ARN of a Bucket.");
   }
@@ -150,30 +139,24 @@ function parseDestination(destination: XmlElement | undefined): string {
     name !== "Bucket" && !(name === "StorageClass" && text === "STANDARD")
   );
   if (option === undefined) return arn;
-  throw unsupported(`A replication Destination does not support ${option.name}.`);
+  throw notImplemented(`A replication Destination does not support ${option.name}.`);
 }
 
 function requireAllSources(criteria: XmlElement | undefined): void {
   if (criteria === undefined) return;
-  allowChildren(criteria, ["ReplicaModifications", "SseKmsEncryptedObjects"]);
+  criteria.allow("ReplicaModifications", "SseKmsEncryptedObjects");
   if (findSwitch(criteria, "SseKmsEncryptedObjects") !== false) return;
-  throw unsupported("zs3 always copies SSE-KMS objects. Enable SseKmsEncryptedObjects.");
+  throw notImplemented("zs3 always copies SSE-KMS objects. Enable SseKmsEncryptedObjects.");
 }
 
 /** Returns the status of the child `name`, or undefined if it is absent or empty. */
 function findSwitch(parent: XmlElement, name: string): boolean | undefined {
-  const element = findChild(parent, name);
-  if (element !== undefined) allowChildren(element, ["Status"]);
+  const element = parent.find(name)?.allow("Status");
   return element && findStatus(element);
 }
 
 function findStatus(element: XmlElement): boolean | undefined {
-  const status = findText(element, "Status")?.trim() ?? "";
-  if (status === "Enabled" || status === "Disabled") return status === "Enabled";
+  const status = element.findText("Status")?.trim() ?? "";
   if (status === "") return undefined;
-  throw malformed(`The Status of ${element.name} must be Enabled or Disabled.`);
-}
-
-function unsupported(message: string): S3Error {
-  return new S3Error("NotImplemented", { message });
+  return oneOf(`The Status of ${element.name}`, status, ["Enabled", "Disabled"]) === "Enabled";
 }

@@ -1,6 +1,6 @@
 /** CompleteMultipartUpload: assembles an object from exactly the parts that the client lists. */
 
-import { type Call, causeOf, type Handler } from "../call.ts";
+import { causeOf, type ObjectCall, type ObjectHandler } from "../call.ts";
 import { readSmallBody } from "../../auth/body/payload.ts";
 import { atMostOneChecksum } from "../../auth/body/declared_checksum.ts";
 import { findAlgorithmOfHeader, parseChecksumValue } from "../../../base/hashes/checksum.ts";
@@ -9,28 +9,20 @@ import { LIMITS } from "../../../base/limits.ts";
 import type { CompletedPart, CompleteRequest } from "../../../store/object_store.ts";
 import {
   CHECKSUM_ELEMENTS,
-  checksumLeaves,
+  checksumMember,
   findChecksum,
   findChecksumType,
 } from "../../protocol/checksums.ts";
 import { findWriteCondition, unquote } from "../objects/conditions.ts";
-import { newVersionHeader, quote } from "../objects/object_headers.ts";
+import { quote, writtenHeaders } from "../objects/object_headers.ts";
 import { requestUrl } from "../buckets/location.ts";
-import { encryptionHeaders } from "../../protocol/headers/encryption_headers.ts";
 import { refuseUnsupported } from "../objects/object_meta.ts";
-import type { ObjectOperation } from "../../protocol/operation.ts";
 import type { Reply } from "../../protocol/reply.ts";
 import { slowXmlReply } from "../slow_reply.ts";
 import { parsePartNumber, uploadTarget } from "./upload_target.ts";
-import { leaf, optionalLeaf, xmlDocument, xmlReply } from "../../protocol/xml.ts";
-import {
-  allowChildren,
-  childrenNamed,
-  findText,
-  malformed,
-  parseXml,
-  type XmlElement,
-} from "../../protocol/xml_reader.ts";
+import { xmlDocument, xmlReply } from "../../protocol/xml.ts";
+import { malformed, parseXml, type XmlElement } from "../../protocol/xml_reader.ts";
+import { invalidRequest } from "../../protocol/invalid_argument.ts";
 
 type Headers = ReadonlyMap<string, string>;
 
@@ -43,7 +35,7 @@ const SIZE_HEADER = "x-amz-mp-object-size";
 const STRICT_CLIENT = / minio-java\/(?:[0-7]|8\.[0-5])\./;
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_CompleteMultipartUpload.html */
-export const completeMultipartUpload: Handler<ObjectOperation> = async (call) => {
+export const completeMultipartUpload: ObjectHandler = async (call) => {
   const { request, payload, services: { log } } = call;
   refuseUnsupported(request.headers);
   const target = uploadTarget(call);
@@ -64,22 +56,19 @@ export const completeMultipartUpload: Handler<ObjectOperation> = async (call) =>
   return slowXmlReply(work, request, log);
 };
 
-async function complete(call: Call<ObjectOperation>, request: CompleteRequest): Promise<Reply> {
+async function complete(call: ObjectCall, request: CompleteRequest): Promise<Reply> {
   const info = await call.services.store.completeUpload(request);
   const userAgent = call.request.headers.get("user-agent") ?? "";
   const checksum = STRICT_CLIENT.test(userAgent) ? undefined : info.meta.checksum;
-  const document = xmlDocument("CompleteMultipartUploadResult", [
-    leaf("Location", requestUrl(call.request)),
-    leaf("Bucket", request.bucket),
-    leaf("Key", request.key),
-    leaf("ETag", quote(info.etag)),
-    ...checksumLeaves(checksum),
-    optionalLeaf("ChecksumType", checksum?.type),
-  ]);
-  return xmlReply(document, {
-    ...newVersionHeader(info),
-    ...encryptionHeaders(info.meta.encryption),
+  const document = xmlDocument("CompleteMultipartUploadResult", {
+    Location: requestUrl(call.request),
+    Bucket: request.bucket,
+    Key: request.key,
+    ETag: quote(info.etag),
+    ...checksumMember(checksum),
+    ChecksumType: checksum?.type,
   });
+  return xmlReply(document, writtenHeaders(info));
 }
 
 /**
@@ -87,8 +76,7 @@ async function complete(call: Call<ObjectOperation>, request: CompleteRequest): 
  * InvalidPartOrder.
  */
 function parseParts(bytes: Uint8Array): CompletedPart[] {
-  const root = parseXml(bytes, "CompleteMultipartUpload");
-  const parts = childrenNamed(root, "Part").map(parsePart);
+  const parts = parseXml(bytes, "CompleteMultipartUpload").allow("Part").children.map(parsePart);
   if (parts.length === 0 || parts.length > LIMITS.partNumberMax) {
     throw malformed(`CompleteMultipartUpload must hold 1 to ${LIMITS.partNumberMax} Parts.`);
   }
@@ -101,9 +89,9 @@ function parseParts(bytes: Uint8Array): CompletedPart[] {
 }
 
 function parsePart(element: XmlElement): CompletedPart {
-  allowChildren(element, ["PartNumber", "ETag", ...CHECKSUM_ELEMENTS]);
-  const number = findText(element, "PartNumber");
-  const etag = findText(element, "ETag");
+  element.allow("PartNumber", "ETag", ...CHECKSUM_ELEMENTS);
+  const number = element.findText("PartNumber");
+  const etag = element.findText("ETag");
   if (number === undefined || etag === undefined) {
     throw malformed("A Part must hold PartNumber and ETag.");
   }
@@ -133,5 +121,5 @@ function findSize(headers: Headers): number | undefined {
   const text = headers.get(SIZE_HEADER);
   if (text === undefined) return undefined;
   if (/^\d{1,15}$/.test(text)) return Number(text);
-  throw new S3Error("InvalidRequest", { message: `Value for ${SIZE_HEADER} header is invalid.` });
+  throw invalidRequest(`Value for ${SIZE_HEADER} header is invalid.`);
 }

@@ -7,7 +7,6 @@ import { defaultChecksumType, isChecksumTypeAllowed } from "../../../base/hashes
 import type { UploadInit } from "../../../store/object_store.ts";
 import { invalidRequest } from "../../protocol/invalid_argument.ts";
 import { requireAccepted } from "../acl/accept_acl.ts";
-import type { Handler } from "../call.ts";
 import {
   ALGORITHM_HEADER,
   findChecksumAlgorithm,
@@ -16,43 +15,29 @@ import {
 } from "../../protocol/checksums.ts";
 import { encryptionHeaders, readEncryption } from "../../protocol/headers/encryption_headers.ts";
 import { readObjectMeta, writtenBy } from "../objects/object_meta.ts";
-import type { ObjectOperation } from "../../protocol/operation.ts";
 import { accessKeyIdOf } from "../../auth/keyring.ts";
-import { leaf, xmlDocument, xmlReply } from "../../protocol/xml.ts";
+import { xmlDocument, xmlReply } from "../../protocol/xml.ts";
 import { noContent } from "../../protocol/reply.ts";
 import { checkInitiated, INITIATED_HEADER } from "../objects/conditions.ts";
 import { uploadTarget } from "./upload_target.ts";
+import type { ObjectHandler } from "../call.ts";
 
 type Headers = ReadonlyMap<string, string>;
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_CreateMultipartUpload.html */
-export const createMultipartUpload: Handler<ObjectOperation> = async (call) => {
+export const createMultipartUpload: ObjectHandler = async (call) => {
   const { bucket, key } = call.operation;
   const { caller, payload, request: { headers }, services } = call;
   const checksum = parseUploadChecksum(headers);
   const meta = writtenBy(caller, readObjectMeta(headers, payload.contentEncoding));
   if (meta.acl !== "private") await requireAccepted(meta.acl, bucket, services);
-  const upload = await services.store.createUpload({
-    bucket,
-    key,
-    initiator: accessKeyIdOf(caller),
-    meta,
-    checksum,
-  }, readEncryption(call));
-  return xmlReply(
-    xmlDocument("InitiateMultipartUploadResult", [
-      leaf("Bucket", bucket),
-      leaf("Key", key),
-      leaf("UploadId", upload.uploadId),
-    ]),
-    {
-      ...(checksum && {
-        [ALGORITHM_HEADER]: checksum.algorithm,
-        [TYPE_HEADER]: checksum.type,
-      }),
-      ...encryptionHeaders(upload.meta.encryption),
-    },
-  );
+  const init = { bucket, key, initiator: accessKeyIdOf(caller), meta, checksum };
+  const upload = await services.store.createUpload(init, readEncryption(call));
+  const result = { Bucket: bucket, Key: key, UploadId: upload.uploadId };
+  return xmlReply(xmlDocument("InitiateMultipartUploadResult", result), {
+    ...(checksum && { [ALGORITHM_HEADER]: checksum.algorithm, [TYPE_HEADER]: checksum.type }),
+    ...encryptionHeaders(upload.meta.encryption),
+  });
 };
 
 /** Returns the requested checksum algorithm and type, if any. Throws InvalidRequest. */
@@ -73,7 +58,7 @@ function parseUploadChecksum(headers: Headers): UploadInit["checksum"] {
 }
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_AbortMultipartUpload.html */
-export const abortMultipartUpload: Handler<ObjectOperation> = async (call) => {
+export const abortMultipartUpload: ObjectHandler = async (call) => {
   const { request: { headers }, services: { store } } = call;
   const target = uploadTarget(call);
   if (headers.has(INITIATED_HEADER)) checkInitiated(headers, await store.findUpload(target));

@@ -1,43 +1,46 @@
 /** ListMultipartUploads: a paginated list of a bucket's incomplete multipart uploads. */
 
 import { findQuery, type IncomingRequest } from "../../../base/http/incoming_request.ts";
-import type { UploadEntry, UploadInfo, UploadQuery } from "../../../store/object_store.ts";
-import type { Caller } from "../../auth/keyring.ts";
-import { bucketOwner, ownerElement, requireBucket, unlessAnonymous } from "../buckets/bucket.ts";
-import type { Handler } from "../call.ts";
+import type { UploadQuery } from "../../../store/object_store.ts";
+import { ownerMembers, requireBucket, unlessAnonymous } from "../buckets/bucket.ts";
 import { formatXmlDate } from "../../protocol/http_date.ts";
-import {
-  commonPrefix,
-  echoTerms,
-  type ListParameters,
-  nameLeaf,
-  parseListParameters,
-} from "../listing/list_terms.ts";
-import type { BucketOperation } from "../../protocol/operation.ts";
-import { group, leaf, optionalLeaf, type Xml, xmlDocument, xmlReply } from "../../protocol/xml.ts";
+import { element, xmlDocument, xmlReply } from "../../protocol/xml.ts";
 import { storageClassOf } from "../objects/object_meta.ts";
+import type { BucketHandler } from "../call.ts";
+import { ListTerms } from "../listing/list_terms.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_ListMultipartUploads.html */
-export const listMultipartUploads: Handler<BucketOperation> = async (call) => {
+export const listMultipartUploads: BucketHandler = async (call) => {
   const { operation, request, caller, services } = call;
   const { bucket } = operation;
-  const terms = parseListParameters(call, "max-uploads");
+  const terms = new ListTerms(call, "max-uploads");
   const after = parseAfter(request);
-  const owner = bucketOwner(await requireBucket(services.store, bucket), caller);
-  const page = await services.store.listUploads(bucket, { ...terms, after });
-  return xmlReply(xmlDocument("ListMultipartUploadsResult", [
-    leaf("Bucket", bucket),
-    nameLeaf(terms, "KeyMarker", after?.key ?? ""),
-    leaf("UploadIdMarker", after?.uploadId ?? ""),
-    ...echoTerms(terms, "MaxUploads"),
-    leaf("IsTruncated", page.isTruncated),
-    ...nextMarkers(page.entries.at(-1), terms),
-    ...page.entries.map((entry) =>
-      entry.kind === "upload"
-        ? upload(entry.upload, terms, owner, caller)
-        : commonPrefix(terms, entry.prefix)
-    ),
-  ]));
+  const { owner } = await requireBucket(services.store, bucket);
+  const query = { ...terms.query, after };
+  const { entries, isTruncated } = await services.store.listUploads(bucket, query);
+  const last = entries.at(-1);
+  const head = {
+    Bucket: bucket,
+    KeyMarker: terms.name(after?.key ?? ""),
+    UploadIdMarker: after?.uploadId ?? "",
+    ...terms.echo("MaxUploads"),
+    IsTruncated: isTruncated,
+    NextKeyMarker: terms.name(last?.kind === "upload" ? last.upload.key : last?.prefix ?? ""),
+    NextUploadIdMarker: last?.kind === "upload" ? last.upload.uploadId : "",
+  };
+  const listed = entries.map((entry) =>
+    entry.kind === "prefix" ? terms.commonPrefix(entry.prefix) : element("Upload", {
+      Key: terms.name(entry.upload.key),
+      UploadId: entry.upload.uploadId,
+      Initiator: ownerMembers(unlessAnonymous(caller, entry.upload.initiator)),
+      Owner: ownerMembers(unlessAnonymous(caller, owner)),
+      StorageClass: storageClassOf(entry.upload.meta),
+      Initiated: formatXmlDate(entry.upload.initiatedMs),
+      ChecksumAlgorithm: entry.upload.checksum?.algorithm,
+      ChecksumType: entry.upload.checksum?.type,
+    })
+  );
+  return xmlReply(xmlDocument("ListMultipartUploadsResult", head, listed));
 };
 
 /** Returns the start position. As in S3, `upload-id-marker` is ignored without `key-marker`. */
@@ -46,31 +49,4 @@ function parseAfter(request: IncomingRequest): UploadQuery["after"] {
   const uploadId = findQuery(request, "upload-id-marker") ?? "";
   if (key === "") return undefined;
   return uploadId === "" ? { key } : { key, uploadId };
-}
-
-function nextMarkers(last: UploadEntry | undefined, terms: ListParameters): readonly Xml[] {
-  switch (last?.kind) {
-    case "upload":
-      return [
-        nameLeaf(terms, "NextKeyMarker", last.upload.key),
-        leaf("NextUploadIdMarker", last.upload.uploadId),
-      ];
-    case "prefix":
-      return [nameLeaf(terms, "NextKeyMarker", last.prefix), leaf("NextUploadIdMarker", "")];
-    default:
-      return [leaf("NextKeyMarker", ""), leaf("NextUploadIdMarker", "")];
-  }
-}
-
-function upload(info: UploadInfo, terms: ListParameters, owner: Xml, caller: Caller): Xml {
-  return group("Upload", [
-    nameLeaf(terms, "Key", info.key),
-    leaf("UploadId", info.uploadId),
-    ownerElement("Initiator", unlessAnonymous(caller, info.initiator)),
-    owner,
-    leaf("StorageClass", storageClassOf(info.meta)),
-    leaf("Initiated", formatXmlDate(info.initiatedMs)),
-    optionalLeaf("ChecksumAlgorithm", info.checksum?.algorithm),
-    optionalLeaf("ChecksumType", info.checksum?.type),
-  ]);
 }

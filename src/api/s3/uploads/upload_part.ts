@@ -1,17 +1,9 @@
 /** UploadPart and UploadPartCopy: store one part, with the checksum algorithm of its upload. */
 
 import type { PayloadChecksum } from "../../auth/body/payload.ts";
-import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
-import type {
-  Body,
-  ByteRange,
-  ObjectInfo,
-  OpenObject,
-  UploadInfo,
-} from "../../../store/object_store.ts";
-import type { Call, Handler } from "../call.ts";
-import { checksumLeaves, DEFAULT_ALGORITHM } from "../../protocol/checksums.ts";
+import type { Body, ByteRange, OpenObject, UploadInfo } from "../../../store/object_store.ts";
+import { checksumMember, DEFAULT_ALGORITHM } from "../../protocol/checksums.ts";
 import { computeChecksum, openIncomingBody } from "../incoming_body.ts";
 import {
   checkPartEncryption,
@@ -21,7 +13,6 @@ import {
 } from "../../protocol/headers/encryption_headers.ts";
 import { checksumValueHeader, quote, sourceVersionHeader } from "../objects/object_headers.ts";
 import { refuseUnsupported } from "../objects/object_meta.ts";
-import type { ObjectOperation } from "../../protocol/operation.ts";
 import { Reply } from "../../protocol/reply.ts";
 import { requirePartNumber, uploadTarget } from "./upload_target.ts";
 import { usesMasterKey } from "../../../store/encryption/object_key.ts";
@@ -30,16 +21,19 @@ import { checkCopySourceConditions } from "../objects/conditions.ts";
 import { withStoredKey } from "../../../store/minio_origin.ts";
 import {
   checkCopySize,
-  readCopySource,
-  requireCopySource,
-} from "../../protocol/headers/copy_source.ts";
+  COPY_RANGE_HEADER,
+  parseCopyRange,
+  rangeLength,
+} from "../objects/ranges.ts";
+import { readCopySource, requireCopySource } from "../../protocol/headers/copy_source.ts";
 import { formatXmlDate } from "../../protocol/http_date.ts";
-import { parseCopyRange, rangeLength } from "../objects/ranges.ts";
 import { slowXmlReply } from "../slow_reply.ts";
-import { leaf, xmlDocument, xmlReply } from "../../protocol/xml.ts";
+import { xmlDocument, xmlReply } from "../../protocol/xml.ts";
+import type { ObjectCall, ObjectHandler } from "../call.ts";
+import { invalidRequest } from "../../protocol/invalid_argument.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_UploadPart.html */
-export const uploadPart: Handler<ObjectOperation> = async (call) => {
+export const uploadPart: ObjectHandler = async (call) => {
   const { request, payload, services: { store } } = call;
   refuseUnsupported(request.headers);
   const target = uploadTarget(call);
@@ -91,74 +85,54 @@ function checkPartAlgorithm(
 ): void {
   if (expected === undefined || sent === expected.algorithm) return;
   if (sent === undefined && expected.type === "FULL_OBJECT") return;
-  throw new S3Error("InvalidRequest", {
-    message:
-      `Checksum Type mismatch occurred, expected checksum Type: ${expected.algorithm.toLowerCase()}, actual checksum Type: ${
-        sent?.toLowerCase() ?? "null"
-      }`,
-  });
+  const [wanted, actual] = [expected.algorithm.toLowerCase(), sent?.toLowerCase() ?? "null"];
+  throw invalidRequest(
+    `Checksum Type mismatch occurred, expected checksum Type: ${wanted}, actual checksum Type: ${actual}`,
+  );
 }
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_UploadPartCopy.html */
-export const uploadPartCopy: Handler<ObjectOperation> = async (call) => {
+export const uploadPartCopy: ObjectHandler = async (call) => {
   const { request, services: { store, log } } = call;
   refuseUnsupported(request.headers);
   const source = withStoredKey(store, requireCopySource(request));
   await authorizeRead(call, source);
-  return slowXmlReply(
-    copyPart(call, await readCopySource(store.open(source, readSourceKey(call)))),
-    request,
-    log,
-  );
+  const object = await readCopySource(store.open(source, readSourceKey(call)));
+  return slowXmlReply(copyPart(call, object), request, log);
 };
 
 /** Copies the part. Takes ownership of `source` and disposes of it. */
-async function copyPart(call: Call<ObjectOperation>, source: OpenObject): Promise<Reply> {
+async function copyPart(call: ObjectCall, source: OpenObject): Promise<Reply> {
   using object = source;
   const { request, services: { store } } = call;
   const target = uploadTarget(call);
   const number = requirePartNumber(request);
-  const range = planRange(request.headers, object.info, call.services.clock.now());
+  checkCopySourceConditions(request.headers, object.info, call.services.clock.now());
+  const header = request.headers.get(COPY_RANGE_HEADER);
+  const range = header === undefined ? undefined : parseCopyRange(header, object.info.size);
+  const sizeHint = range === undefined ? object.info.size : rangeLength(range);
+  checkCopySize(sizeHint, LIMITS.partBytesMax);
   const customerKey = readCustomerKey(call);
   const upload = await store.findUpload(target);
-  const { body, checksum } = computeChecksum(
-    bodyOf(object, range),
-    partChecksumAlgorithm(upload),
-  );
+  const { body, checksum } = computeChecksum(bodyOf(object, range), partChecksumAlgorithm(upload));
   const part = await store.putPart({
     ...target,
     number,
     body,
-    sizeHint: range === undefined ? object.info.size : rangeLength(range),
+    sizeHint,
     seal: checksum,
     mustEncrypt: usesMasterKey(object.info.meta.encryption),
     ...(customerKey !== undefined && { customerKey }),
   });
-  const document = xmlDocument("CopyPartResult", [
-    leaf("LastModified", formatXmlDate(part.modifiedMs)),
-    leaf("ETag", quote(part.etag)),
-    ...(upload.checksum === undefined ? [] : checksumLeaves(part.checksum)),
-  ]);
+  const document = xmlDocument("CopyPartResult", {
+    LastModified: formatXmlDate(part.modifiedMs),
+    ETag: quote(part.etag),
+    ...(upload.checksum && checksumMember(part.checksum)),
+  });
   return xmlReply(document, {
     ...sourceVersionHeader(object.info),
     ...encryptionHeaders(upload.meta.encryption),
   });
-}
-
-/**
- * Returns the range to copy, or undefined for the whole object. Throws PreconditionFailed,
- * InvalidArgument or InvalidRequest.
- */
-function planRange(
-  headers: ReadonlyMap<string, string>,
-  source: ObjectInfo,
-  nowMs: number,
-): ByteRange | undefined {
-  checkCopySourceConditions(headers, source, nowMs);
-  const header = headers.get("x-amz-copy-source-range");
-  const range = header === undefined ? undefined : parseCopyRange(header, source.size);
-  checkCopySize(range === undefined ? source.size : rangeLength(range), LIMITS.partBytesMax);
-  return range;
 }
 
 async function* bodyOf(object: OpenObject, range: ByteRange | undefined): Body {

@@ -5,11 +5,10 @@ import { findQuery, type IncomingRequest } from "../../../base/http/incoming_req
 import { LIMITS } from "../../../base/limits.ts";
 import type { UploadAddress } from "../../../store/object_store.ts";
 import { invalidArgument } from "../../protocol/invalid_argument.ts";
-import type { Call } from "../call.ts";
-import type { ObjectOperation } from "../../protocol/operation.ts";
+import type { ObjectCall } from "../call.ts";
 
 /** Returns the upload that the request names. Throws NoSuchUpload if `uploadId` is missing. */
-export function uploadTarget({ operation, request }: Call<ObjectOperation>): UploadAddress {
+export function uploadTarget({ operation, request }: ObjectCall): UploadAddress {
   const uploadId = findQuery(request, "uploadId");
   if (uploadId === undefined || uploadId === "") throw new S3Error("NoSuchUpload");
   return { bucket: operation.bucket, key: operation.key, uploadId };

@@ -1,8 +1,14 @@
 /** The default HTML error page of a website, with the wording of S3's website endpoint. */
 
+import { STATUS_TEXT } from "@std/http/status";
 import type { S3Error } from "../../../base/errors.ts";
 import { errorMessage } from "../../protocol/error_reply.ts";
 import { text } from "../../protocol/xml.ts";
+
+const REASONS: Readonly<Record<number, string>> = {
+  ...STATUS_TEXT,
+  416: "Requested Range Not Satisfiable",
+};
 
 /** Renders the page. `inDocument` is the error from reading the custom error document, if any. */
 export function errorPage(
@@ -10,7 +16,7 @@ export function errorPage(
   { status, requestId }: { readonly status: number; readonly requestId: string },
   inDocument?: S3Error,
 ): string {
-  const title = `${status} ${REASONS.get(status) ?? "Error"}`;
+  const title = `${status} ${REASONS[status] ?? "Error"}`;
   const second = inDocument === undefined ? "" : `
 <h3>An Error Occurred While Attempting to Retrieve a Custom Error Document</h3>
 <ul>
@@ -30,19 +36,6 @@ ${item("RequestId", requestId)}
 </html>
 `;
 }
-
-const REASONS: ReadonlyMap<number, string> = new Map([
-  [400, "Bad Request"],
-  [403, "Forbidden"],
-  [404, "Not Found"],
-  [405, "Method Not Allowed"],
-  [412, "Precondition Failed"],
-  [416, "Requested Range Not Satisfiable"],
-  [431, "Request Header Fields Too Large"],
-  [500, "Internal Server Error"],
-  [501, "Not Implemented"],
-  [503, "Service Unavailable"],
-]);
 
 function describe(error: S3Error): string {
   return [

@@ -15,7 +15,7 @@ import { toHeaderText } from "../../../base/http/header_text.ts";
 import { REDIRECT_HEADER } from "../objects/object_meta.ts";
 import { Reply, type ReplyHeaders, requireGetOrHead } from "../../protocol/reply.ts";
 import type { Progress } from "../request_log.ts";
-import { requireWebsite } from "./bucket_website.ts";
+import { type Pages, requireWebsite } from "./website_document.ts";
 import { errorPage } from "./error_page.ts";
 import {
   isFolder,
@@ -32,7 +32,7 @@ import {
   type Redirection,
   type Visit,
 } from "./routing.ts";
-import type { Pages } from "./website_document.ts";
+import { requireBucket } from "../buckets/bucket.ts";
 
 export interface Visitor {
   /** The bucket name from the host name, not yet validated. */
@@ -60,7 +60,7 @@ export async function serveWebsite(visitor: Visitor): Promise<Reply> {
     progress.address = { kind: "bucket", bucket };
     const visit = openVisit(visitor);
     if (visit.key !== "") progress.address = { kind: "object", bucket, key: visit.key };
-    const website = await requireWebsite(services.store, bucket);
+    const website = requireWebsite(await requireBucket(services.store, bucket));
     if (website.kind === "elsewhere") return redirect(redirectAll(website, visit));
     const page = openPageRequest(visitor);
     const { errorKey } = website;

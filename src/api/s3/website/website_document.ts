@@ -1,21 +1,15 @@
-/**
- * A bucket's website configuration: the PutBucketWebsite document and its stored form. routing.ts
- * applies it.
- */
+/** A bucket's website configuration: its operations, XML and stored form. routing.ts applies it. */
 
 import { LIMITS } from "../../../base/limits.ts";
 import { isKey } from "../../../store/names.ts";
 import { invalidArgument, invalidRequest } from "../../protocol/invalid_argument.ts";
-import { group, leaf, optionalLeaf, type Xml, xmlDocument } from "../../protocol/xml.ts";
-import {
-  allowChildren,
-  childrenNamed,
-  findChild,
-  findText,
-  malformed,
-  parseXml,
-  type XmlElement,
-} from "../../protocol/xml_reader.ts";
+import { type Members, xmlDocument } from "../../protocol/xml.ts";
+import { malformed, parseXml, type XmlElement } from "../../protocol/xml_reader.ts";
+import type { BucketInfo } from "../../../store/object_store.ts";
+import { deleteWith, getWith, notConfigured, putWith } from "../buckets/bucket.ts";
+import type { Setting } from "../call.ts";
+
+const ROOT = "WebsiteConfiguration";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_WebsiteConfiguration.html */
 export type Website = RedirectAll | Pages;
@@ -24,7 +18,7 @@ export type Website = RedirectAll | Pages;
 export interface RedirectAll {
   readonly kind: "elsewhere";
   readonly host: string;
-  readonly protocol?: Protocol;
+  readonly protocol?: Protocol | undefined;
 }
 
 export interface Pages {
@@ -32,7 +26,7 @@ export interface Pages {
   /** The name of each folder's index document, such as "index.html". */
   readonly index: string;
   /** The key of the custom error document. */
-  readonly errorKey?: string;
+  readonly errorKey?: string | undefined;
   readonly rules: readonly RoutingRule[];
 }
 
@@ -40,26 +34,41 @@ export type Protocol = "http" | "https";
 
 /** A rule that redirects the requests that meet all of its conditions. */
 export interface RoutingRule {
-  readonly keyPrefix?: string;
+  readonly keyPrefix?: string | undefined;
   /** The error status to match. Without it, the rule applies before the object is read. */
-  readonly errorStatus?: number;
+  readonly errorStatus?: number | undefined;
   readonly redirect: Redirect;
 }
 
 export interface Redirect {
-  readonly protocol?: Protocol;
-  readonly host?: string;
+  readonly protocol?: Protocol | undefined;
+  readonly host?: string | undefined;
   /** The replacement for the rule's key prefix. It is prepended if the rule has no prefix. */
-  readonly keyPrefix?: string;
-  readonly key?: string;
-  readonly status?: number;
+  readonly keyPrefix?: string | undefined;
+  readonly key?: string | undefined;
+  readonly status?: number | undefined;
+}
+
+/** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketWebsite.html */
+export const WEBSITE: Setting = {
+  GetBucketWebsite: getWith((bucket) => xmlDocument(ROOT, websiteMembers(requireWebsite(bucket)))),
+  PutBucketWebsite: putWith(
+    (body) => ({ settings: { website: formatStoredWebsite(parseWebsiteXml(body)) } }),
+    LIMITS.websiteConfigurationBytesMax,
+  ),
+  DeleteBucketWebsite: deleteWith({ settings: { website: null } }),
+};
+
+/** Returns the bucket's website configuration. Throws NoSuchWebsiteConfiguration. */
+export function requireWebsite({ name, settings }: BucketInfo): Website {
+  return JSON.parse(settings?.website ?? notConfigured("NoSuchWebsiteConfiguration", name));
 }
 
 /** Parses a website configuration. Throws MalformedXML, InvalidArgument or InvalidRequest. */
 export function parseWebsiteXml(bytes: Uint8Array): Website {
-  const root = parseXml(bytes, "WebsiteConfiguration");
-  allowChildren(root, ["IndexDocument", "ErrorDocument", "RedirectAllRequestsTo", "RoutingRules"]);
-  const elsewhere = findChild(root, "RedirectAllRequestsTo");
+  const root = parseXml(bytes, ROOT);
+  root.allow("IndexDocument", "ErrorDocument", "RedirectAllRequestsTo", "RoutingRules");
+  const elsewhere = root.find("RedirectAllRequestsTo");
   if (elsewhere !== undefined) {
     if (root.children.length > 1) {
       throw invalidRequest(
@@ -68,18 +77,10 @@ export function parseWebsiteXml(bytes: Uint8Array): Website {
     }
     return parseRedirectAll(elsewhere);
   }
-  const errorKey = parseErrorKey(findChild(root, "ErrorDocument"));
-  const rules = findChild(root, "RoutingRules");
-  return {
-    kind: "pages",
-    index: parseIndex(findChild(root, "IndexDocument")),
-    ...(errorKey !== undefined && { errorKey }),
-    rules: rules === undefined ? [] : parseRules(rules),
-  };
-}
-
-export function websiteDocument(website: Website): Xml {
-  return xmlDocument("WebsiteConfiguration", childrenOf(website));
+  const errorKey = parseErrorKey(root.find("ErrorDocument"));
+  const rules = root.find("RoutingRules");
+  const index = parseIndex(root.find("IndexDocument"));
+  return { kind: "pages", index, errorKey, rules: rules === undefined ? [] : parseRules(rules) };
 }
 
 /** Serializes the configuration for the bucket's settings. */
@@ -87,45 +88,38 @@ export function formatStoredWebsite(website: Website): string {
   return JSON.stringify(website);
 }
 
-function childrenOf(website: Website): readonly Xml[] {
+function websiteMembers(website: Website): Members {
   if (website.kind === "elsewhere") {
-    const { host, protocol } = website;
-    const target = [leaf("HostName", host), optionalLeaf("Protocol", protocol)];
-    return [group("RedirectAllRequestsTo", target)];
+    return { RedirectAllRequestsTo: { HostName: website.host, Protocol: website.protocol } };
   }
   const { index, errorKey, rules } = website;
-  return [
-    group("IndexDocument", [leaf("Suffix", index)]),
-    ...(errorKey === undefined ? [] : [group("ErrorDocument", [leaf("Key", errorKey)])]),
-    ...(rules.length === 0 ? [] : [group("RoutingRules", rules.map(ruleElement))]),
-  ];
+  return {
+    IndexDocument: { Suffix: index },
+    ErrorDocument: errorKey === undefined ? undefined : { Key: errorKey },
+    RoutingRules: rules.length === 0 ? undefined : { RoutingRule: rules.map(ruleMembers) },
+  };
 }
 
-function ruleElement({ keyPrefix, errorStatus, redirect }: RoutingRule): Xml {
-  const hasCondition = keyPrefix !== undefined || errorStatus !== undefined;
-  return group("RoutingRule", [
-    ...(hasCondition
-      ? [group("Condition", [
-        optionalLeaf("KeyPrefixEquals", keyPrefix),
-        optionalLeaf("HttpErrorCodeReturnedEquals", errorStatus),
-      ])]
-      : []),
-    group("Redirect", [
-      optionalLeaf("Protocol", redirect.protocol),
-      optionalLeaf("HostName", redirect.host),
-      optionalLeaf("ReplaceKeyPrefixWith", redirect.keyPrefix),
-      optionalLeaf("ReplaceKeyWith", redirect.key),
-      optionalLeaf("HttpRedirectCode", redirect.status),
-    ]),
-  ]);
+function ruleMembers({ keyPrefix, errorStatus, redirect }: RoutingRule): Members {
+  const condition = { KeyPrefixEquals: keyPrefix, HttpErrorCodeReturnedEquals: errorStatus };
+  return {
+    Condition: (keyPrefix ?? errorStatus) === undefined ? undefined : condition,
+    Redirect: {
+      Protocol: redirect.protocol,
+      HostName: redirect.host,
+      ReplaceKeyPrefixWith: redirect.keyPrefix,
+      ReplaceKeyWith: redirect.key,
+      HttpRedirectCode: redirect.status,
+    },
+  };
 }
 
 function parseRedirectAll(element: XmlElement): RedirectAll {
-  allowChildren(element, ["HostName", "Protocol"]);
-  const host = parseHost(findText(element, "HostName"));
+  element.allow("HostName", "Protocol");
+  const host = parseHost(element.findText("HostName"));
   if (host === undefined) throw malformed("RedirectAllRequestsTo must hold a HostName.");
-  const protocol = parseProtocol(findText(element, "Protocol"));
-  return { kind: "elsewhere", host, ...(protocol !== undefined && { protocol }) };
+  const protocol = parseProtocol(element.findText("Protocol"));
+  return { kind: "elsewhere", host, protocol };
 }
 
 function parseIndex(element: XmlElement | undefined): string {
@@ -135,22 +129,20 @@ function parseIndex(element: XmlElement | undefined): string {
       "IndexDocument",
     );
   }
-  allowChildren(element, ["Suffix"]);
-  const suffix = findText(element, "Suffix") ?? "";
+  const suffix = element.allow("Suffix").findText("Suffix") ?? "";
   if (!suffix.includes("/") && isKey(suffix)) return suffix;
   throw invalidArgument("The IndexDocument Suffix is not well formed", "IndexDocument");
 }
 
 function parseErrorKey(element: XmlElement | undefined): string | undefined {
   if (element === undefined) return undefined;
-  allowChildren(element, ["Key"]);
-  const key = findText(element, "Key") ?? "";
+  const key = element.allow("Key").findText("Key") ?? "";
   if (isKey(key)) return key;
   throw invalidArgument("The ErrorDocument Key is not well formed", "ErrorDocument");
 }
 
 function parseRules(element: XmlElement): readonly RoutingRule[] {
-  const rules = childrenNamed(element, "RoutingRule").map(parseRule);
+  const rules = element.allow("RoutingRule").children.map(parseRule);
   if (rules.length <= LIMITS.routingRulesMax) return rules;
   throw invalidRequest(
     `${rules.length} routing rules provided, the number of routing rules in a website configuration is limited to ${LIMITS.routingRulesMax}.`,
@@ -158,20 +150,16 @@ function parseRules(element: XmlElement): readonly RoutingRule[] {
 }
 
 function parseRule(element: XmlElement): RoutingRule {
-  allowChildren(element, ["Condition", "Redirect"]);
-  const redirect = findChild(element, "Redirect");
+  const redirect = element.allow("Condition", "Redirect").find("Redirect");
   if (redirect === undefined) throw malformed("A RoutingRule must hold a Redirect.");
-  return {
-    ...parseCondition(findChild(element, "Condition")),
-    redirect: parseRedirect(redirect),
-  };
+  return { ...parseCondition(element.find("Condition")), redirect: parseRedirect(redirect) };
 }
 
 function parseCondition(element: XmlElement | undefined): Omit<RoutingRule, "redirect"> {
   if (element === undefined) return {};
-  allowChildren(element, ["KeyPrefixEquals", "HttpErrorCodeReturnedEquals"]);
-  const keyPrefix = findText(element, "KeyPrefixEquals");
-  const errorStatus = parseStatus(findText(element, "HttpErrorCodeReturnedEquals"), {
+  element.allow("KeyPrefixEquals", "HttpErrorCodeReturnedEquals");
+  const keyPrefix = element.findText("KeyPrefixEquals");
+  const errorStatus = parseStatus(element.findText("HttpErrorCodeReturnedEquals"), {
     pattern: /^[45]\d\d$/,
     message: "The provided HTTP error code is not valid. Valid codes are 4XX or 5XX.",
   });
@@ -180,40 +168,31 @@ function parseCondition(element: XmlElement | undefined): Omit<RoutingRule, "red
       "Condition cannot be empty. To redirect all requests without a condition, the condition element shouldn't be present.",
     );
   }
-  return {
-    ...(keyPrefix !== undefined && { keyPrefix }),
-    ...(errorStatus !== undefined && { errorStatus }),
-  };
+  return { keyPrefix, errorStatus };
 }
 
 function parseRedirect(element: XmlElement): Redirect {
-  allowChildren(element, [
+  element.allow(
     "Protocol",
     "HostName",
     "ReplaceKeyPrefixWith",
     "ReplaceKeyWith",
     "HttpRedirectCode",
-  ]);
+  );
   if (element.children.length === 0) throw malformed("A Redirect must not be empty.");
-  const protocol = parseProtocol(findText(element, "Protocol"));
-  const host = parseHost(findText(element, "HostName"));
-  const keyPrefix = findText(element, "ReplaceKeyPrefixWith");
-  const key = findText(element, "ReplaceKeyWith");
+  const protocol = parseProtocol(element.findText("Protocol"));
+  const host = parseHost(element.findText("HostName"));
+  const keyPrefix = element.findText("ReplaceKeyPrefixWith");
+  const key = element.findText("ReplaceKeyWith");
   if (keyPrefix !== undefined && key !== undefined) {
     throw invalidRequest("You can only define ReplaceKeyPrefix or ReplaceKey but not both.");
   }
   // The codes that AWS accepts, according to test_s3_website.py in github.com/ceph/s3-tests.
-  const status = parseStatus(findText(element, "HttpRedirectCode"), {
+  const status = parseStatus(element.findText("HttpRedirectCode"), {
     pattern: /^30[1234578]$/,
     message: "The provided HTTP redirect code is not valid. Valid codes are 3XX except 300.",
   });
-  return {
-    ...(protocol !== undefined && { protocol }),
-    ...(host !== undefined && { host }),
-    ...(keyPrefix !== undefined && { keyPrefix }),
-    ...(key !== undefined && { key }),
-    ...(status !== undefined && { status }),
-  };
+  return { protocol, host, keyPrefix, key, status };
 }
 
 function parseStatus(

@@ -5,7 +5,7 @@ import type { Config } from "../../../server/config/config.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { openIdentities } from "../../../api/iam/identity_services.ts";
 import type { Log } from "../../../base/log.ts";
-import type { ImportRun } from "../../../jobs/import/import_store.ts";
+import type { ImportRun } from "../../../jobs/import/import_report.ts";
 import type { Layout } from "../../../jobs/minio_drives/layout.ts";
 import { compareUsers } from "./compare_users.ts";
 import { type MinioHolder, type MinioKey, type MinioUsers, readUsers } from "./users.ts";

@@ -13,7 +13,7 @@ import {
   type ImportSource,
   type SourceObject,
 } from "../../../jobs/import/import_contract.ts";
-import { nameOf } from "../../../jobs/import/import_store.ts";
+import { nameOf } from "../../../jobs/import/import_report.ts";
 import {
   type FoundObject,
   type Layout,

@@ -1,6 +1,6 @@
 /** `zs3 import` from MinIO's drives. */
 
-import { importStore } from "../../../jobs/import/import_store.ts";
+import { importStore } from "../../../jobs/restore/import_store.ts";
 import { importUsers } from "./import_users.ts";
 import { importInto } from "../import_run.ts";
 import type { Transfer } from "../../print.ts";
@@ -19,12 +19,12 @@ export async function importMinio(
     const { account, print } = run;
     const layout = await openLayout(drives, config, print);
     await reportLostSettings(layout, config, account);
-    const { store, sink } = await open();
+    const { store, preserve } = await open();
     const source = new MinioDir(layout, account);
     await source.adaptTo(store);
     await source.enterUploads(account, "leftOut");
     await importUsers(layout, store, config, log, run);
-    const totals = await importStore(source, sink, run);
+    const totals = await importStore(source, { store, preserve }, run);
     await importReplication(layout, store, config, account);
     return totals;
   });

@@ -6,7 +6,7 @@ import { decodeUtf8 } from "../../../base/text.ts";
 import type { Config } from "../../../server/config/config.ts";
 import type { MasterKey } from "../../../store/encryption/master_keys.ts";
 import { SYSTEM_BUCKET } from "../../../store/names.ts";
-import { type TargetSpec, TargetStore } from "../../../jobs/replication/target_store.ts";
+import { type TargetSpec, TargetStore } from "../../../jobs/replication/targets/target_store.ts";
 import type { ReplicationRule } from "../../../store/rules/replication_targets.ts";
 import type { Store } from "../../../store/store.ts";
 import type { Account } from "../../../jobs/account.ts";

@@ -16,16 +16,17 @@ import { exists, prepareDataDir } from "../../../server/deployments/data_dir.ts"
 import { STANDALONE } from "../../../server/deployments/standalone.ts";
 import { listen } from "../../../server/ports/listen.ts";
 import { Account } from "../../../jobs/account.ts";
-import { describeImport, importStore } from "../../../jobs/import/import_store.ts";
-import type { ImportSink } from "../../../jobs/import/import_contract.ts";
+import { describeImport } from "../../../jobs/import/import_report.ts";
+import { importStore } from "../../../jobs/restore/import_store.ts";
 import { importUsers } from "./import_users.ts";
 import type { Progress } from "../../../base/progress_bar.ts";
-import { storeSink } from "../../../jobs/import/store_sink.ts";
 import { MinioDir } from "./minio_dir.ts";
 import { openLayout } from "../../../jobs/minio_drives/open_layout.ts";
 import { importReplication } from "./replication.ts";
 import { reportLostSettings } from "./server_settings.ts";
 import { findMinioStart, findState, saveState, STATE_FILE } from "./volume_state.ts";
+import type { Store } from "../../../store/store.ts";
+import { hasVersion } from "../../../jobs/restore/writers/compare_records.ts";
 
 /** The estimated space for an object's catalog row and for the unused end of its last block. */
 const OVERHEAD_BYTES = 4096;
@@ -66,17 +67,16 @@ async function importVolume(volume: string, config: Config, log: Log): Promise<v
     // The record of completion is durable, so the data must be durable too.
     await using target = await STANDALONE.openOffline({ ...config, durability: "strict" }, log);
     const source = new MinioDir(layout, account);
-    const sink = storeSink(target.store);
     const run = { account, bar: progressLog(log), print: log.notice, deletes: true };
     await reportLostSettings(layout, config, account);
     // Most volumes have abandoned uploads, which must not keep the server from starting.
     await source.enterUploads(account, "notVerified");
-    const neededBytes = await measure(source, sink);
+    const neededBytes = await measure(source, target.store);
     await importUsers(layout, target.store, config, log, run);
     // Fails before anything is copied.
     refuseProblems();
     requireSpace(folder, neededBytes);
-    const totals = await importStore(source, sink, run);
+    const totals = await importStore(source, target, run);
     await importReplication(layout, target.store, config, account);
     log.notice(account.summarize(describeImport(totals)));
     refuseProblems();
@@ -88,13 +88,13 @@ async function importVolume(volume: string, config: Config, log: Log): Promise<v
 }
 
 /** Returns the space that the versions which are not yet imported will take. */
-async function measure(source: MinioDir, sink: ImportSink): Promise<number> {
-  const existing = new Set((await sink.listBuckets()).map(({ name }) => name));
+async function measure(source: MinioDir, store: Store<unknown>): Promise<number> {
+  const existing = new Set((await store.listBuckets()).map(({ name }) => name));
   let bytes = 0;
   for (const { name } of await source.listBuckets()) {
     for await (const versions of source.listKeys(name)) {
       for (const version of versions) {
-        if (existing.has(name) && await sink.compare(version) !== "missing") continue;
+        if (existing.has(name) && await hasVersion(store, version)) continue;
         bytes += OVERHEAD_BYTES + (version.kind === "object" ? version.object.size : 0);
       }
     }

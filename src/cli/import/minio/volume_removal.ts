@@ -10,8 +10,7 @@ import { exists, findDataDir, findMinioFormat } from "../../../server/deployment
 import { openSnapshot } from "../../../server/deployments/standalone.ts";
 import { MINIO_VOLUME_FOLDER } from "../../../server/deployments/minio_volume.ts";
 import { Account, type AccountItem } from "../../../jobs/account.ts";
-import { nameOf, settingsOf } from "../../../jobs/import/import_store.ts";
-import { storeSink } from "../../../jobs/import/store_sink.ts";
+import { nameOf, settingsOf } from "../../../jobs/import/import_report.ts";
 import { infoOf } from "../../../store/all_versions.ts";
 import { isOperatorBucketName } from "../../../store/names.ts";
 import type { BucketInfo, ListedVersionEntry } from "../../../store/object_store.ts";
@@ -24,6 +23,11 @@ import { readUsers } from "./users.ts";
 import { MinioDir } from "./minio_dir.ts";
 import { openLayout } from "../../../jobs/minio_drives/open_layout.ts";
 import { findMinioStart, findState, saveState, STATE_FILE } from "./volume_state.ts";
+import {
+  changesOf,
+  hasSameFields,
+  hasVersion,
+} from "../../../jobs/restore/writers/compare_records.ts";
 
 /** Returns the exit code. `config.dataDir` is zs3's folder inside the volume. */
 export async function removeMinioFiles(transfer: Transfer): Promise<number> {
@@ -179,9 +183,10 @@ async function compare<Blob>(
     };
   }
   if (original.value !== copy.value) return { outcome: "failed", reason: "the copy differs" };
-  const sink = storeSink(store);
-  const isSame = await sink.compare(version) === "same" &&
-    (await sink.inspect(version.object)).hasSameMetadata;
+  const [{ meta }, { meta: theirs }] = [await store.head(version.object), version.object];
+  const isSame = await hasVersion(store, version) &&
+    hasSameFields(meta, theirs, ["headers", "user"]) &&
+    Object.keys(changesOf(meta, theirs)).length === 0;
   if (isSame) return undefined;
   return { outcome: "leftOut", reason: "its metadata, tags or lock differ in zs3" };
 }

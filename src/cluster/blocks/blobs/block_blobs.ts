@@ -14,13 +14,9 @@ import { ignoreUnavailable } from "../../members/unavailable.ts";
 import type { BlockExchange } from "../exchange/block_exchange.ts";
 import { blockBytesFor, countBlocksToMerge } from "./block_sizes.ts";
 import { readBlocks } from "./block_stream.ts";
-import { type BodyIntakeOptions, type Content, renewAll, storeBody } from "./body_intake.ts";
+import { type BlockBlob, type BodyIntakeOptions, renewAll, storeBody } from "./body_intake.ts";
 
-/** A blob needs no explicit deletion, because unreferenced blocks are garbage collected. */
-export interface BlockBlob extends Content {
-  /** The time, by `Timers.elapsed`, at which the leases of the blocks were last renewed. */
-  readonly heldSince: number;
-}
+export type { BlockBlob };
 
 export interface BlockBlobsOptions {
   readonly exchange: Pick<BlockExchange, "fetch" | "requireStored">;
@@ -44,13 +40,7 @@ export class BlockBlobs implements Blobs<BlockBlob> {
     // A part is never inline, because a multipart object is a list of blocks.
     const options = target.part === undefined ? intake : { ...intake, inlineBytes: 0 };
     const blockBytes = blockBytesFor(target.sizeHint, target.part?.number);
-    const { content, digest, heldSince } = await storeBody(
-      body,
-      target.sizeHint,
-      options,
-      blockBytes,
-    );
-    return { blob: { ...content, heldSince }, digest };
+    return await storeBody(body, target.sizeHint, options, blockBytes);
   }
 
   /** Copies no bytes, because the copy refers to the same blocks as the source. */
@@ -69,14 +59,10 @@ export class BlockBlobs implements Blobs<BlockBlob> {
     const heldSince = Math.min(...parts.map((part) => part.heldSince));
     if (mergeCount === 0) return { blocks, inline: undefined, heldSince };
     const body = readBlocks(blocks.slice(0, mergeCount), exchange);
-    const merged = await storeBody(
-      body,
-      undefined,
-      { ...intake, inlineBytes: 0 },
-      LIMITS.blockBytesMax,
-    );
+    const options = { ...intake, inlineBytes: 0 };
+    const { blob: merged } = await storeBody(body, undefined, options, LIMITS.blockBytesMax);
     return {
-      blocks: merged.content.blocks.concat(blocks.slice(mergeCount)),
+      blocks: merged.blocks.concat(blocks.slice(mergeCount)),
       inline: undefined,
       heldSince: Math.min(heldSince, merged.heldSince),
     };
@@ -90,12 +76,8 @@ export class BlockBlobs implements Blobs<BlockBlob> {
     const [first] = blocks;
     // A single-block object is fetched before the response starts, so that an unavailable block
     // causes an error response instead of a truncated body.
-    const whole = inline ??
-      (first === undefined
-        ? new Uint8Array()
-        : blocks.length === 1
-        ? await exchange.fetch(first)
-        : undefined);
+    const fetchWhole = () => first === undefined ? new Uint8Array() : exchange.fetch(first);
+    const whole = inline ?? (blocks.length > 1 ? undefined : await fetchWhole());
     return {
       info,
       isVerified: whole !== undefined,
@@ -120,9 +102,7 @@ export class BlockBlobs implements Blobs<BlockBlob> {
   async withOwnHash(blob: BlockBlob): Promise<BlockBlob> {
     if (blob.inline === undefined) return blob;
     const options = { ...this.#options.intake, inlineBytes: 0 };
-    const body = hashBytes([blob.inline]);
-    const { content, heldSince } = await storeBody(body, blob.inline.length, options);
-    return { ...content, heldSince };
+    return (await storeBody(hashBytes([blob.inline]), blob.inline.length, options)).blob;
   }
 
   discard(): Promise<void> {

@@ -27,10 +27,7 @@ export function readBlocks(
   return new ReadableStream({
     async pull(controller) {
       const bytes = await ahead;
-      if (bytes === undefined) {
-        controller.close();
-        return;
-      }
+      if (bytes === undefined) return controller.close();
       ahead = fetchNext(pieces, fetcher);
       controller.enqueue(bytes);
     },
@@ -43,16 +40,13 @@ function fetchNext(
 ): Promise<Uint8Array<ArrayBuffer>> | undefined {
   const next = pieces.next();
   if (next.done) return undefined;
-  const fetching = fetchPiece(next.value, fetcher);
+  const { block, start, end } = next.value;
+  const fetching = fetcher.fetch(block)
+    .then((bytes) => start === 0 && end === bytes.length ? bytes : bytes.subarray(start, end));
   // The pull that awaits this promise throws its error. If the reader has cancelled, the error must
   // not become an unhandled rejection.
   fetching.catch(() => {});
   return fetching;
-}
-
-async function fetchPiece({ block, start, end }: Piece, fetcher: Fetcher) {
-  const bytes = await fetcher.fetch(block);
-  return start === 0 && end === bytes.length ? bytes : bytes.subarray(start, end);
 }
 
 /** Converts an inclusive byte range of the object into a half-open range within each block. */

@@ -19,17 +19,21 @@ import { BODY_READ_BUFFER_BYTES } from "../../../base/memory.ts";
 
 export const BLOCK_BYTES_IN_FLIGHT_PER_UPLOAD = 4 * MiB;
 
-/** The contents of an object or part, as represented in its record. */
-export interface Content {
+/**
+ * The contents of an object or part. It needs no deletion, because blocks are garbage collected.
+ */
+export interface BlockBlob {
   readonly blocks: readonly BlockRef[];
   readonly inline: Uint8Array<ArrayBuffer> | undefined;
-}
-
-export interface Intake {
-  readonly content: Content;
-  readonly digest: BodyDigest;
   /** The time, by `Timers.elapsed`, at which the oldest block lease was last renewed. */
   readonly heldSince: number;
+}
+
+export type Content = Omit<BlockBlob, "heldSince">;
+
+export interface Intake {
+  readonly blob: BlockBlob;
+  readonly digest: BodyDigest;
 }
 
 export interface BodyIntakeOptions {
@@ -105,21 +109,20 @@ class BodyIntake {
   }
 
   async end(): Promise<Intake> {
+    const blob = await this.#finishBlob();
+    return { blob, digest: { md5: await this.#md5.digest(), size: this.#size } };
+  }
+
+  async #finishBlob(): Promise<BlockBlob> {
     if (this.#blocks.length === 0 && this.#size < this.#options.inlineBytes) {
       const inline = this.#size === 0 ? undefined : this.#takeBuffer();
-      const digest = await this.#digest();
-      return { content: { blocks: [], inline }, digest, heldSince: Infinity };
+      return { blocks: [], inline, heldSince: Infinity };
     }
     if (this.#bufferedBytes > 0) await this.#storeBlock();
     await Promise.all(this.#storing);
     await this.#renewing;
     this.#throwFault();
-    const content = { blocks: this.#blocks, inline: undefined };
-    return { content, digest: await this.#digest(), heldSince: this.#heldSince };
-  }
-
-  async #digest(): Promise<BodyDigest> {
-    return { md5: await this.#md5.digest(), size: this.#size };
+    return { blocks: this.#blocks, inline: undefined, heldSince: this.#heldSince };
   }
 
   /** Waits for the writes in flight, so that none outlives its request. */

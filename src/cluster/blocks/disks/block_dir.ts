@@ -20,6 +20,9 @@ import {
   removeBlockIndex,
   writeMarker,
 } from "./disk_list.ts";
+import { Disk as Device, NO_RESPONSE } from "../../../base/disk/disk.ts";
+import { DiskStalled } from "../../../base/disk/disk_channel.ts";
+import { findDevice } from "../../../base/disk/disk_usage.ts";
 
 /** `dataDir` and `reserve` are those of the node's data directory. */
 export interface BlockDirOptions extends DiskBlocksOptions {
@@ -35,13 +38,16 @@ export interface BlockDirOptions extends DiskBlocksOptions {
 const FOLDERS = [".cas", ".tmp"];
 
 export class BlockDir implements Disk {
+  readonly path: string;
+  readonly isDraining: boolean;
+  outage: string | undefined;
+  space: DiskSpace;
   onLoss: Disk["onLoss"];
   readonly #options: BlockDirOptions;
+  readonly #device: Device;
   #store: DiskBlocks | undefined;
   /** Whether the disk has been mounted without interruption since `#store` was opened. */
   #isPresent = false;
-  #outage: string | undefined;
-  #space: DiskSpace;
   #changes = 0;
   #probing: Promise<void> | undefined;
   #isClosed = false;
@@ -49,32 +55,23 @@ export class BlockDir implements Disk {
   /** The disk is opened by the first `probe`. */
   constructor(options: BlockDirOptions) {
     this.#options = options;
-    const { totalBytes } = options.entry;
-    this.#space = { totalBytes, freeBytes: 0, totalFiles: Infinity, freeFiles: Infinity };
+    const { path, isDraining, totalBytes } = options.entry;
+    this.path = path;
+    this.isDraining = isDraining;
+    this.#device = new Device(path);
+    this.space = { totalBytes, freeBytes: 0, totalFiles: Infinity, freeFiles: Infinity };
   }
 
   get entry(): DiskEntry {
-    return { ...this.#options.entry, totalBytes: this.#space.totalBytes };
-  }
-
-  get path(): string {
-    return this.#options.entry.path;
-  }
-
-  get isDraining(): boolean {
-    return this.#options.entry.isDraining;
+    return { ...this.#options.entry, totalBytes: this.space.totalBytes };
   }
 
   get blocks(): DiskBlocks | undefined {
     return this.#isPresent ? this.#store : undefined;
   }
 
-  get outage(): string | undefined {
-    return this.#outage;
-  }
-
-  get space(): DiskSpace {
-    return this.#space;
+  get isStalled(): boolean {
+    return this.#device.channel.isStalled;
   }
 
   get generation(): number {
@@ -85,27 +82,32 @@ export class BlockDir implements Disk {
     if (!this.#isPresent) return undefined;
     const { entry, nodeId, files } = this.#options;
     const mismatch = findMismatch(entry, nodeId, files);
-    if (mismatch === undefined) return this.#store;
+    const { isBlocked, isHanging } = this.#device.channel;
+    // The marker of a disk that is spinning up cannot be read yet.
+    if (mismatch === undefined || (isBlocked && !isHanging)) return this.#store;
     this.#isPresent = false;
     this.#setOutage(mismatch);
     return undefined;
   }
 
   inspect(): void {
-    if (this.confirm() === undefined || this.#outage !== undefined) return;
+    if (this.confirm() === undefined || this.outage !== undefined) return;
     try {
       this.#measure();
       this.#setOutage(this.#findWriteOutage());
     } catch (error) {
-      this.#setOutage(describeError(error));
+      this.#noteError(error);
     }
   }
 
-  probe(isSuspect: boolean): Promise<void> {
-    if (this.#isClosed) return Promise.resolve();
-    return this.#probing ??= this.#probe(isSuspect)
-      .catch((error) => this.#setOutage(describeError(error)))
+  async probe(isSuspect: boolean): Promise<void> {
+    if (this.#isClosed) return;
+    if (!this.#isPresent) await this.#device.locate(findDevice(this.#options.dataDir));
+    if (this.#isClosed) return this.#device[Symbol.dispose]();
+    const probing = this.#probing ??= this.#probe(isSuspect)
+      .catch((error) => this.#noteError(error))
       .finally(() => this.#probing = undefined);
+    await this.#device.withoutStalling(() => probing);
   }
 
   async release(): Promise<void> {
@@ -116,6 +118,8 @@ export class BlockDir implements Disk {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    using device = this.#device;
+    device.giveUp();
     this.#isClosed = true;
     await this.#probing;
     await this.#close();
@@ -129,7 +133,7 @@ export class BlockDir implements Disk {
       if (mismatch !== undefined) return this.#setOutage(mismatch);
     }
     this.#measure();
-    if (!isReopened && !isSuspect && this.#outage === undefined) return;
+    if (!isReopened && !isSuspect && this.outage === undefined) return;
     const outage = this.#findWriteOutage() ?? await this.#testWrite();
     if (this.confirm() !== undefined) this.#setOutage(outage);
   }
@@ -153,7 +157,7 @@ export class BlockDir implements Disk {
       // A disk that is not writable can still be read, and `#probe` takes it out of service.
       if (await this.#testWrite() === undefined) throw error;
     }
-    this.#store = DiskBlocks.open({
+    this.#store = new DiskBlocks({
       ...this.#options,
       dataDir: path,
       indexPath: blockIndexPath(dataDir, id),
@@ -179,7 +183,7 @@ export class BlockDir implements Disk {
   #measure(): void {
     const { files, sharers } = this.#options;
     const { totalBytes, freeBytes, reservedBytes = 0, ...inodes } = files.space(this.path);
-    this.#space = {
+    this.space = {
       ...inodes,
       totalBytes: Math.floor(totalBytes / sharers),
       freeBytes: Math.floor(freeBytes / sharers),
@@ -212,21 +216,24 @@ export class BlockDir implements Disk {
       files.remove(path);
       return undefined;
     } catch (error) {
+      if (error instanceof DiskStalled) throw error;
       return isDiskFull(error) ? undefined : `it is not writable: ${systemReason(error)}`;
     }
   }
 
-  #setOutage(reason: string | undefined): void {
+  #noteError(error: unknown): void {
+    if (error instanceof DiskStalled && this.#device.state !== "hanging") return;
+    this.#setOutage(`it cannot be used: ${systemReason(error)}`);
+  }
+
+  #setOutage(found: string | undefined): void {
+    const reason = this.#device.state === "hanging" ? `it ${NO_RESPONSE}` : found;
     const { outages } = this.#options;
     const { path } = this;
-    if ((reason === undefined) !== (this.#outage === undefined)) this.#changes++;
-    this.#outage = reason;
+    if ((reason === undefined) !== (this.outage === undefined)) this.#changes++;
+    this.outage = reason;
     if (reason === undefined) return outages.end(path, `the disk ${path} is in service again`);
     const remedy = "Mount it again, or replace it (see zs3 help disks)";
     outages.begin(path, `the disk ${path} is out of service, because ${reason}`, remedy);
   }
-}
-
-function describeError(error: unknown): string {
-  return `it cannot be used: ${systemReason(error)}`;
 }

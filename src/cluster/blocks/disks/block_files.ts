@@ -3,7 +3,6 @@
  * does not know which blocks are referenced.
  */
 
-import { Buffer } from "node:buffer";
 import type { Random } from "../../../base/async/clock.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { eachLimited } from "../../../base/async/concurrency.ts";
@@ -17,6 +16,7 @@ import {
 import { FolderSyncs } from "../../../base/disk/folder_syncs.ts";
 import { DirectoryProbe } from "../../../base/disk/directory_probe.ts";
 import type { Durability } from "../../../base/disk/group_commit.ts";
+import { runOnDisk } from "../../../base/disk/disk.ts";
 
 export interface BlockFilesOptions {
   /**
@@ -40,7 +40,6 @@ const FILE_NAME = /^([0-9a-f]{64})\.blob$/;
 export class BlockFiles {
   readonly #dataDir: string;
   readonly #root: string;
-  readonly #tempDir: string;
   readonly #isStrict: boolean;
   readonly #files: Files;
   readonly #random: Random;
@@ -54,7 +53,6 @@ export class BlockFiles {
   constructor(options: BlockFilesOptions) {
     this.#dataDir = options.dataDir;
     this.#root = `${options.dataDir}/.cas`;
-    this.#tempDir = `${options.dataDir}/.tmp`;
     this.#isStrict = options.durability === "strict";
     this.#files = options.files;
     this.#random = options.random;
@@ -75,7 +73,11 @@ export class BlockFiles {
    * Returns the unverified contents of the block's file, up to the first unreadable sector. Returns
    * undefined if there is no file.
    */
-  async read(hash: string): Promise<Uint8Array<ArrayBuffer> | undefined> {
+  read(hash: string): Promise<Uint8Array<ArrayBuffer> | undefined> {
+    return runOnDisk(this.#root, () => this.#read(hash));
+  }
+
+  async #read(hash: string): Promise<Uint8Array<ArrayBuffer> | undefined> {
     const size = this.sizeOf(hash);
     if (size === undefined) return undefined;
     // An oversized file is corrupt. Reading one byte past the limit is enough to fail the hash
@@ -178,9 +180,7 @@ export class BlockFiles {
   async testWrite(): Promise<void> {
     const temp = this.#newTemp();
     try {
-      using file = this.#files.create(temp);
-      await file.write(new Uint8Array(1));
-      await file.sync();
+      await this.#writeTemp(temp, new Uint8Array(1), true);
     } catch (error) {
       if (!isDiskFull(error)) throw error;
     } finally {
@@ -195,10 +195,10 @@ export class BlockFiles {
     this.#folders.add(folder);
   }
 
-  async #writeTemp(path: string, bytes: Uint8Array): Promise<void> {
+  async #writeTemp(path: string, bytes: Uint8Array, isSynced = this.#isStrict): Promise<void> {
     using file = this.#files.create(path);
     await file.write(bytes);
-    if (this.#isStrict) await file.sync();
+    if (isSynced) await file.sync();
   }
 
   #newProbe(name: string): DirectoryProbe {
@@ -206,7 +206,7 @@ export class BlockFiles {
   }
 
   #newTemp(): string {
-    return `${this.#tempDir}/${Buffer.from(this.#random.bytes(16)).toString("hex")}`;
+    return `${this.#dataDir}/.tmp/${this.#random.bytes(16).toHex()}`;
   }
 
   #folder(folder: string): string {

@@ -3,28 +3,20 @@
  * cache of the files, so writes do not wait for it to be durable, and a corrupt one is recreated.
  */
 
-import { type Database, migrate, openDatabase } from "../../../base/disk/database.ts";
-import { isDamage } from "../../../base/disk/database_failure.ts";
-import type { Files } from "../../../base/disk/files.ts";
+import { type Database, migrate } from "../../../base/disk/database.ts";
+import {
+  openRebuildable,
+  type RebuildableOptions,
+} from "../../../base/disk/rebuildable_database.ts";
 import type { Durability } from "../../../base/disk/group_commit.ts";
 import { hashToBytes } from "../block.ts";
 import { Statements } from "../../../base/disk/statements.ts";
-
-export interface BlockIndexOptions {
-  /** The absolute path of the database file, whose directory must exist. */
-  readonly path: string;
-  readonly durability: Durability;
-  readonly files: Pick<Files, "remove">;
-  readonly openDatabase?: (path: string) => Database;
-}
 
 export interface HeldBlock {
   readonly size: number;
   /** Whether the block's file and its directory entry are known to be on stable storage. */
   readonly isSynced: boolean;
 }
-
-const TITLE = "the index of blocks";
 
 /** The schema migrations, which `migrate` applies in order. */
 const MIGRATIONS: readonly string[] = [
@@ -51,14 +43,15 @@ export class BlockIndex {
   }
 
   /** Creates or opens the index. Throws if a newer version of zs3 wrote it. */
-  static open(options: BlockIndexOptions): BlockIndex {
-    try {
-      return openIndex(options, (database) => new BlockIndex(database));
-    } catch (error) {
-      if (!isDamage(error)) throw error;
-      for (const suffix of ["", "-wal", "-shm"]) options.files.remove(options.path + suffix);
-      return openIndex(options, (database) => new BlockIndex(database));
-    }
+  static open(options: RebuildableOptions & { readonly durability: Durability }): BlockIndex {
+    const synchronous = options.durability === "strict" ? "NORMAL" : "OFF";
+    return openRebuildable(options, (database) => {
+      database.exec(
+        `PRAGMA journal_mode = WAL; PRAGMA synchronous = ${synchronous}; PRAGMA cache_size = -8192`,
+      );
+      migrate(database, MIGRATIONS, "the index of blocks");
+      return new BlockIndex(database);
+    });
   }
 
   close(): void {
@@ -116,20 +109,5 @@ export class BlockIndex {
       hashToBytes(digits),
       hashToBytes(digits + "ff".repeat(31)),
     ).map(([hash]) => hash);
-  }
-}
-
-function openIndex<T>(options: BlockIndexOptions, use: (database: Database) => T): T {
-  const database = (options.openDatabase ?? openDatabase)(options.path);
-  try {
-    const synchronous = options.durability === "strict" ? "NORMAL" : "OFF";
-    database.exec(
-      `PRAGMA journal_mode = WAL; PRAGMA synchronous = ${synchronous}; PRAGMA cache_size = -8192`,
-    );
-    migrate(database, MIGRATIONS, TITLE);
-    return use(database);
-  } catch (error) {
-    database.close();
-    throw error;
   }
 }

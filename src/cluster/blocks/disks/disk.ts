@@ -11,6 +11,8 @@ export interface Disk extends AsyncDisposable {
   readonly blocks: DiskStore | undefined;
   /** The reason why the disk is out of service, or undefined if it is in service. */
   readonly outage: string | undefined;
+  /** Whether a call is overdue. The disk may be spinning up, so it is still in service. */
+  readonly isStalled: boolean;
   /** The space at the last measurement. */
   readonly space: DiskSpace;
   /** A counter that increases when the disk fails or returns, and with that of its `blocks`. */

@@ -9,12 +9,19 @@ import { blake3Hex, isBlake3Hex } from "../../../base/hashes/blake3.ts";
 import { type Random, systemRandom } from "../../../base/async/clock.ts";
 import { BlockFiles, FOLDERS } from "./block_files.ts";
 import { BlockIndex } from "./block_index.ts";
+import type { DiskStore } from "./disk.ts";
 import { type BlockStore, type BlockStoreStats, checkBlock } from "../block.ts";
 import type { Database } from "../../../base/disk/database.ts";
-import { type Files, isUnreadable, unlessUnreadable } from "../../../base/disk/files.ts";
+import {
+  type Files,
+  ignoreUnreadable,
+  isUnreadable,
+  unlessUnavailable,
+} from "../../../base/disk/files.ts";
 import type { Durability } from "../../../base/disk/group_commit.ts";
 import type { DiskReserve } from "../../../base/disk/disk_reserve.ts";
 import { TimeSlice } from "../../../base/async/concurrency.ts";
+import { runOnDisk } from "../../../base/disk/disk.ts";
 
 export interface DiskBlocksOptions {
   /**
@@ -34,48 +41,43 @@ export interface DiskBlocksOptions {
   readonly openDatabase?: (path: string) => Database;
 }
 
-export class DiskBlocks implements BlockStore {
+export class DiskBlocks implements DiskStore {
+  generation = 0;
+  isReconciling = true;
+  isIndexComplete = false;
   onLoss: BlockStore["onLoss"];
   readonly #files: BlockFiles;
   readonly #index: BlockIndex;
+  readonly #root: string;
   readonly #isStrict: boolean;
   readonly #reserve: DiskBlocksOptions["reserve"];
   /** The writes in flight, by hash. Concurrent writers of a block share one write. */
   readonly #writing = new Map<string, Promise<void>>();
   /** The tail of each block's queue of serialized operations, by hash. */
   readonly #queues = new Map<string, Promise<unknown>>();
-  #reconciling: Promise<void> = Promise.resolve();
-  #isReconciling = true;
+  readonly #reconciling: Promise<void>;
   /** The end of the latest audit. It never rejects. */
   #auditing: Promise<unknown> = Promise.resolve();
   /** The audit that has not begun yet, which further callers share. */
   #nextAudit: Promise<void> | undefined;
   #damaged = 0;
-  #generation = 0;
-  #isIndexComplete = false;
   #isClosing = false;
-
-  private constructor(files: BlockFiles, index: BlockIndex, options: DiskBlocksOptions) {
-    this.#files = files;
-    this.#index = index;
-    this.#isStrict = options.durability === "strict";
-    this.#reserve = options.reserve;
-  }
 
   /**
    * Creates or opens the store. Files that were added or removed externally are detected in the
    * background; see `reconciled`.
    */
-  static open(options: DiskBlocksOptions): DiskBlocks {
+  constructor(options: DiskBlocksOptions) {
     const { dataDir, random = systemRandom, onFault = () => {} } = options;
-    const files = new BlockFiles({ ...options, random });
     const path = options.indexPath ?? `${dataDir}/.index/blocks.db`;
-    const index = BlockIndex.open({ ...options, path });
-    const blocks = new DiskBlocks(files, index, options);
-    blocks.#reconciling = blocks.#reconcile(onFault)
+    this.#files = new BlockFiles({ ...options, random });
+    this.#index = BlockIndex.open({ ...options, path });
+    this.#root = dataDir;
+    this.#isStrict = options.durability === "strict";
+    this.#reserve = options.reserve;
+    this.#reconciling = this.#reconcile(onFault)
       .catch((error) => onFault("reconciling the block index with the files", error))
-      .finally(() => blocks.#isReconciling = false);
-    return blocks;
+      .finally(() => this.isReconciling = false);
   }
 
   /** Waits for the operations in flight, and closes the index. */
@@ -92,17 +94,13 @@ export class DiskBlocks implements BlockStore {
     await this.#reconciling;
   }
 
-  get isReconciling(): boolean {
-    return this.#isReconciling;
-  }
-
   audit(): Promise<void> {
     this.#nextAudit ??= Promise.all([this.#reconciling, this.#auditing]).then(async () => {
       this.#nextAudit = undefined;
       await this.#files.testWrite();
       let failure: unknown;
       await this.#reconcile((_, error) => failure ??= error);
-      if (!this.#isIndexComplete || this.#isClosing) {
+      if (!this.isIndexComplete || this.#isClosing) {
         throw failure ?? new Error("the disk was closed");
       }
     });
@@ -127,8 +125,10 @@ export class DiskBlocks implements BlockStore {
     if (!isChecked) checkBlock(hash, bytes);
     let writing = this.#writing.get(hash);
     if (writing === undefined) {
-      writing = this.#exclusively(hash, () => this.#store(hash, bytes))
-        .finally(() => this.#endWriting(hash, writing));
+      writing = this.#exclusively(hash, () => runOnDisk(this.#root, () => this.#store(hash, bytes)))
+        .finally(() => {
+          if (this.#writing.get(hash) === writing) this.#writing.delete(hash);
+        });
       this.#writing.set(hash, writing);
     }
     await writing;
@@ -140,7 +140,8 @@ export class DiskBlocks implements BlockStore {
 
   hasFile(hash: string): boolean {
     const known = this.#index.find(hash);
-    return known !== undefined && unlessUnreadable(() => this.#files.sizeOf(hash)) === known.size;
+    return known !== undefined &&
+      unlessUnavailable(() => this.#files.sizeOf(hash)) === known.size;
   }
 
   async verify(hash: string): Promise<boolean> {
@@ -151,7 +152,7 @@ export class DiskBlocks implements BlockStore {
     if (!isBlake3Hex(hash)) return;
     // A later write must not join an earlier one that this removal undoes.
     this.#writing.delete(hash);
-    await this.#exclusively(hash, () => this.#drop(hash));
+    await this.#exclusively(hash, () => runOnDisk(this.#root, () => this.#drop(hash)));
   }
 
   list(after: string, limit: number): readonly string[] {
@@ -167,16 +168,7 @@ export class DiskBlocks implements BlockStore {
   }
 
   get isFull(): boolean {
-    return this.#reserve?.isFull ?? false;
-  }
-
-  get generation(): number {
-    return this.#generation;
-  }
-
-  /** Whether the reconciliation has finished, and could list all files. */
-  get isIndexComplete(): boolean {
-    return this.#isIndexComplete;
+    return unlessUnavailable(() => this.#reserve?.isFull) ?? false;
   }
 
   /**
@@ -195,10 +187,7 @@ export class DiskBlocks implements BlockStore {
 
   async #store(hash: string, bytes: Uint8Array): Promise<void> {
     // A copy that cannot be read is replaced, like a damaged one.
-    const held = await this.#files.read(hash).catch((error) => {
-      if (!isUnreadable(error)) throw error;
-      return undefined;
-    });
+    const held = await this.#files.read(hash).catch(ignoreUnreadable);
     const isWhole = held !== undefined && Buffer.compare(held, bytes) === 0;
     if (held !== undefined && !isWhole) this.#noteDamaged(hash);
     // With strict durability, an intact copy that may never have been fsynced is written again.
@@ -226,10 +215,6 @@ export class DiskBlocks implements BlockStore {
     }
   }
 
-  #endWriting(hash: string, writing: Promise<void> | undefined): void {
-    if (this.#writing.get(hash) === writing) this.#writing.delete(hash);
-  }
-
   #adopt(hash: string): void {
     const size = this.#files.sizeOf(hash);
     if (size !== undefined) this.#index.put(hash, { size, isSynced: false });
@@ -245,15 +230,15 @@ export class DiskBlocks implements BlockStore {
       if (turn.isOver) await turn.rest();
       if (this.#isClosing) return;
       try {
-        corrections += await this.#reconcileFolder(folder, turn);
+        corrections += await runOnDisk(this.#root, () => this.#reconcileFolder(folder, turn));
       } catch (error) {
         if (!isUnreadable(error)) throw error;
         isComplete = false;
         onFault(`reading the blocks in .cas/${folder}`, error);
       }
     }
-    this.#isIndexComplete = isComplete && !this.#isClosing;
-    if (corrections > 0) this.#generation++;
+    this.isIndexComplete = isComplete && !this.#isClosing;
+    if (corrections > 0) this.generation++;
   }
 
   /**

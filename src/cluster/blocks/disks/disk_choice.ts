@@ -12,6 +12,7 @@ export function storeOf(disk: Disk): DiskStore | undefined {
 /**
  * Returns the disks that may take a block, in order of preference. A disk that has the block comes
  * first. The next one is drawn in proportion to free space, so that all disks fill up together.
+ * Stalled disks come last.
  */
 export function rankForWrite(disks: readonly Disk[], hash: string): Disk[] {
   const open = disks.filter((disk) => !disk.isDraining && storeOf(disk) !== undefined);
@@ -20,7 +21,9 @@ export function rankForWrite(disks: readonly Disk[], hash: string): Disk[] {
   // The placement on nodes uses the first 40 digits, so the last ones are independent of it.
   let point = freeBytes * parseInt(hash.slice(-8), 16) / 2 ** 32;
   const drawn = open.filter(({ space }) => (point -= space.freeBytes) < 0);
-  return [...new Set([...holder, ...drawn, ...open])];
+  return [...new Set([...holder, ...drawn, ...open])].sort((a, b) =>
+    Number(a.isStalled) - Number(b.isStalled)
+  );
 }
 
 /**

@@ -8,6 +8,7 @@ import { type Files, isUnreadable } from "../../../base/disk/files.ts";
 import { isJsonObject } from "../../../base/json.ts";
 import { StartError, systemReason } from "../../../base/start_error.ts";
 import { readSmallFile, replaceFile } from "../../../base/disk/small_files.ts";
+import { ignoreStalled } from "../../../base/disk/disk_channel.ts";
 
 export interface DiskEntry {
   /**
@@ -77,7 +78,7 @@ export function readMarker(dir: string, files: Files): Marker {
       ? { kind: "unreadable", reason: "its contents are damaged" }
       : { kind: "claimed", nodeId, id };
   } catch (error) {
-    if (!isUnreadable(error)) throw error;
+    if (!isUnreadable(error)) ignoreStalled(error);
     return { kind: "unreadable", reason: systemReason(error) };
   }
 }

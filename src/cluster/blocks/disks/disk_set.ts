@@ -86,6 +86,7 @@ export class DiskSet implements BlockStore {
   async read(hash: string): Promise<Uint8Array<ArrayBuffer> | undefined> {
     let failure: unknown;
     for (const disk of new Set([...this.#holders(hash), ...this.#disks])) {
+      if (disk.isStalled && disk.blocks?.isIndexComplete && !disk.blocks.has(hash)) continue;
       try {
         const bytes = await disk.confirm()?.read(hash);
         if (bytes === undefined) continue;

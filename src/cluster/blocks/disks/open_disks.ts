@@ -22,6 +22,8 @@ import {
 import { DiskSet, type DiskSetOptions } from "./disk_set.ts";
 import { becomeDiskUser } from "./disk_user.ts";
 import { planDisks, type PlanOptions } from "./plan_disks.ts";
+import { findDisk, locateDisks } from "../../../base/disk/disk.ts";
+import { resolveAbsolute } from "../../../base/disk/system_paths.ts";
 
 export interface DisksOptions extends Partial<OutageLog>, Pick<DiskSetOptions, "loops"> {
   /** The directories for blocks. If this is undefined, the node keeps the disks that it has. */
@@ -36,10 +38,18 @@ export async function openDisks(options: DiskBlocksOptions & DisksOptions): Prom
   const { dataDir, files, blockDirs, onFault = () => {} } = options;
   const known = readDiskList(dataDir, files);
   const paths = blockDirs ?? known?.filter(({ isDraining }) => !isDraining).map(({ path }) => path);
-  if (paths === undefined) return DiskBlocks.open(options);
+  if (paths === undefined) return new DiskBlocks(options);
   const nodeId = await openNodeId({ dataDir, files });
   await becomeDiskUser(dataDir, nodeId, files);
   const plan = { dataDir, nodeId, files, random: systemRandom };
+  const all = [
+    ...paths.map((path) => resolveAbsolute(path)),
+    ...(known ?? []).map(({ path }) => path),
+  ];
+  using planned = await locateDisks(all, dataDir);
+  // A disk that is added or drained gets time to spin up.
+  const changed = all.filter((path) => all.indexOf(path) === all.lastIndexOf(path));
+  await Promise.all(changed.map((path) => findDisk(path)?.wake(path)));
   const entries = await changeDisks(paths, known ?? [], plan, onFault);
 
   await using opened = new AsyncDisposableStack();
@@ -49,6 +59,7 @@ export async function openDisks(options: DiskBlocksOptions & DisksOptions): Prom
     saves.run("", () => writeDiskList(dataDir, Array.from(kept, ({ entry }) => entry), files));
   const outages = new Outages(options);
   const devices = entries.map((entry) => entry.isDraining ? undefined : findDevice(entry, files));
+  planned[Symbol.dispose]();
   for (const [index, entry] of entries.entries()) {
     const device = devices[index];
     const sharers = device === undefined ? 1 : devices.filter((other) => other === device).length;

@@ -6,6 +6,7 @@ import { resolveAbsolute } from "../../../base/disk/system_paths.ts";
 import { StartError } from "../../../base/start_error.ts";
 import { DATA_DIR_ID, type DiskEntry, findMismatch, MARKER, readMarker } from "./disk_list.ts";
 import { findUnmountedReason } from "../../../base/disk/fstab.ts";
+import { ignoreStalled } from "../../../base/disk/disk_channel.ts";
 
 export interface PlanOptions {
   readonly dataDir: string;
@@ -120,7 +121,7 @@ function findIdentity(path: string, files: Files): string {
     const realPath = files.realPath(path) ?? path;
     return identityOf(files.stat(realPath)) ?? realPath;
   } catch (error) {
-    if (!isUnreadable(error)) throw error;
+    if (!isUnreadable(error)) ignoreStalled(error);
     return path; // A failed disk must not keep the node from starting.
   }
 }

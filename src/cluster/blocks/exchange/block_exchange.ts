@@ -11,6 +11,7 @@ import type { MemberKey } from "../../members/member.ts";
 import { WRITE_CALL_MS } from "../../members/peers.ts";
 import { ignoreUnavailable, succeeds, unavailable } from "../../members/unavailable.ts";
 import { decodeHashes } from "../../transport/message_fields.ts";
+import type { Reply } from "../../transport/transport.ts";
 import type { BlockRef } from "../block.ts";
 import { BlockPushes, type BlockPushesOptions } from "./block_pushes.ts";
 import { searchBlock, type SearchOptions } from "./block_search.ts";
@@ -21,12 +22,15 @@ import { ignoreUnreadable } from "../../../base/disk/files.ts";
 
 export type BlockExchangeOptions = SearchOptions & BlockPushesOptions & LocalBlocksOptions;
 
+const PROBE = { hashes: [], isProbe: true };
+
 export class BlockExchange {
   readonly lost = new LostBlocks();
   readonly local: LocalBlocks;
   readonly #options: BlockExchangeOptions;
   readonly #pushes: BlockPushes;
   readonly #fetching = new Map<string, Promise<Uint8Array<ArrayBuffer>>>();
+  readonly #holders = (hash: string) => this.#options.placement.holders(placeOfBlock(hash));
 
   constructor(options: BlockExchangeOptions) {
     this.#options = options;
@@ -47,10 +51,8 @@ export class BlockExchange {
     // An unreadable replica counts as absent, so that an intact one replaces it.
     const held = await this.#options.blocks.read(hash).catch(ignoreUnreadable);
     if (held !== undefined) return held;
-    const fetching = this.#fetching.get(hash) ??
-      this.#fetchFromPeers(hash).finally(() => this.#fetching.delete(hash));
-    this.#fetching.set(hash, fetching);
-    return await fetching;
+    const fetch = () => this.#fetchFromPeers(hash).finally(() => this.#fetching.delete(hash));
+    return await this.#fetching.getOrInsertComputed(hash, fetch);
   }
 
   /**
@@ -68,12 +70,12 @@ export class BlockExchange {
    */
   async renew(hashes: readonly string[]): Promise<string[]> {
     const { placement, rules, terms } = this.#options;
-    const holders = (hash: string) => placement.holders(placeOfBlock(hash));
     const needed = (asked: number) => rules.writesNeeded(terms, asked);
-    const unconfirmed = await this.#confirm(hashes, holders, needed);
+    const unconfirmed = await this.#confirm(hashes, this.#holders, needed);
     const spares = (hash: string) => placement.spares(placeOfBlock(hash));
     if (!unconfirmed.some((hash) => spares(hash).length > 0)) return unconfirmed;
-    return await this.#confirm(unconfirmed, (hash) => [...holders(hash), ...spares(hash)], needed);
+    const both = (hash: string) => [...this.#holders(hash), ...spares(hash)];
+    return await this.#confirm(unconfirmed, both, needed);
   }
 
   /**
@@ -81,12 +83,11 @@ export class BlockExchange {
    * node, then the holders, and then all members. The files are not read, so damage goes unnoticed.
    */
   async requireStored(refs: readonly BlockRef[]): Promise<void> {
-    const { membership, placement, blocks } = this.#options;
+    const { membership, blocks } = this.#options;
     const absent = [...new Set(refs.map(({ hash }) => hash))].filter((hash) =>
       !blocks.hasFile(hash)
     );
-    const holders = (hash: string) => placement.holders(placeOfBlock(hash));
-    const misplaced = await this.#confirm(absent, holders, () => 1);
+    const misplaced = await this.#confirm(absent, this.#holders, () => 1);
     const lost = await this.#confirm(misplaced, () => membership.others(), () => 1);
     if (lost.length === 0) return;
     for (const hash of lost) this.lost.add(hash);
@@ -99,9 +100,9 @@ export class BlockExchange {
 
   /** Returns whether a reachable node has the block. Unlike `requireStored`, takes no leases. */
   async isStored(hash: string): Promise<boolean> {
-    const { placement, peers, blocks } = this.#options;
+    const { peers, blocks } = this.#options;
     if (blocks.hasFile(hash)) return true;
-    for (const holder of placement.holders(placeOfBlock(hash))) {
+    for (const holder of this.#holders(hash)) {
       if (holder === this.#options.membership.self || peers.isSuspect(holder)) continue;
       const missing = await this.missingOn(holder, [hash], "peek").catch(ignoreUnavailable);
       if (missing?.length === 0) return true;
@@ -121,32 +122,20 @@ export class BlockExchange {
     for (const hash of hashes) {
       const members = membersToAsk(hash);
       needed.set(hash, neededOf(members.length));
-      for (const member of members) {
-        const list = byMember.get(member) ?? [];
-        list.push(hash);
-        byMember.set(member, list);
-      }
+      for (const member of members) byMember.getOrInsert(member, []).push(hash);
     }
     const countDown = (hash: string) => {
       const left = (needed.get(hash) ?? 0) - 1;
       if (left > 0) needed.set(hash, left);
       else needed.delete(hash);
     };
-    return await new Promise((resolve, reject) => {
-      let open = byMember.size;
-      const checkDone = () => {
-        if (needed.size === 0 || open === 0) resolve(Array.from(needed.keys()));
-      };
-      for (const [member, list] of byMember) {
-        this.#renewAllOn(member, list, countDown).catch(ignoreUnavailable).catch(reject).finally(
-          () => {
-            open--;
-            checkDone();
-          },
-        );
-      }
-      checkDone();
+    const enough = Promise.withResolvers<void>();
+    const renewals = Array.from(byMember, async ([member, list]) => {
+      await this.#renewAllOn(member, list, countDown).catch(ignoreUnavailable);
+      if (needed.size === 0) enough.resolve();
     });
+    await Promise.race([enough.promise, Promise.all(renewals)]);
+    return [...needed.keys()];
   }
 
   /**
@@ -164,8 +153,15 @@ export class BlockExchange {
 
   /** Returns the reason why the member accepts no blocks, if there is one. Throws PeerError. */
   async refusalOn(member: MemberKey): Promise<string | undefined> {
-    const { outage } = await this.#askRenew(member, { hashes: [], isProbe: true });
+    const { outage } = await this.#askRenew(member, PROBE);
     return typeof outage === "string" ? outage : undefined;
+  }
+
+  /** Returns the member's `outage` and `isReconciling`, or undefined unless it answers promptly. */
+  async probe(member: MemberKey): Promise<Reply | undefined> {
+    const { membership, peers } = this.#options;
+    if (member === membership.self) return { data: this.local.answerRenew(PROBE) };
+    return await peers.ask(member, "block.renew", PROBE);
   }
 
   async #askRenew(member: MemberKey, data: JsonObject): Promise<JsonObject> {
@@ -192,13 +188,10 @@ export class BlockExchange {
       this.lost.add(hash);
       throw unavailable("Reading a block of the object", 0, result.asked, 1);
     }
-    this.#options.run("storing a fetched block", () => this.#storeIfHolder(hash, result.bytes));
+    const { membership, run } = this.#options;
+    if (this.#holders(hash).includes(membership.self)) {
+      run("storing a fetched block", () => this.local.store(hash, result.bytes, true));
+    }
     return result.bytes;
-  }
-
-  async #storeIfHolder(hash: string, bytes: Uint8Array<ArrayBuffer>): Promise<void> {
-    const { membership, placement } = this.#options;
-    if (!placement.holders(placeOfBlock(hash)).includes(membership.self)) return;
-    await this.local.store(hash, bytes, true);
   }
 }

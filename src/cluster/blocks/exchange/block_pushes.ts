@@ -1,7 +1,9 @@
 /** Sends blocks to the nodes that should hold them, and waits for a write quorum. */
 
 import type { RunInBackground } from "../../../base/async/background.ts";
-import type { Timers } from "../../../base/async/timers.ts";
+import { type Timers, waitAtMost } from "../../../base/async/timers.ts";
+import { S3Error } from "../../../base/errors.ts";
+import { LIMITS } from "../../../base/limits.ts";
 import { splitBodyMemory } from "../../../base/memory.ts";
 import type { Counters } from "../../members/counters.ts";
 import type { MemberKey, Members } from "../../members/member.ts";
@@ -20,10 +22,13 @@ export const BLOCK_LAG_MS = 1_000; // how long a write waits for holders beyond 
 // writes while two members hang.
 const WINDOW_SHARE = 1 / 3;
 const WRITE_ENDED = new PeerError("unreachable", "the write ended before the block was sent");
+const ANSWERS: readonly PeerError["reason"][] = ["refused", "failed"];
+const CUT_OFF = "Only one zone has received the data, although other zones are running. " +
+  "This node may be cut off from them. Please try again.";
 
 export interface BlockPushesOptions {
   readonly membership: Pick<Members, "self">;
-  readonly placement: Pick<BlockPlacement, "holders" | "spares">;
+  readonly placement: Pick<BlockPlacement, "holders" | "spares" | "outsideOf">;
   readonly peers: Peers;
   readonly blocks: BlockStore;
   readonly timers: Timers;
@@ -40,8 +45,6 @@ export interface BlockPushesOptions {
 interface Push {
   readonly member: MemberKey;
   readonly done: Promise<void>;
-  /** Cancels the transfers to busy members that have not started yet. */
-  readonly skip: () => void;
 }
 
 /** A block that is being sent to several nodes. */
@@ -54,8 +57,12 @@ interface Shipment {
   readonly holders: readonly MemberKey[];
   /** All transfers that have been started or queued. They use `bytes` until they settle. */
   readonly transfers: Promise<void>[];
-  /** The holders that have refused the block for lack of space. */
-  readonly full: MemberKey[];
+  /** The state of the last transfer to each member. An unreachable member has no entry. */
+  readonly states: Map<MemberKey, "sending" | "stored" | "refused">;
+  /** Called when a transfer has succeeded. */
+  onStored?: () => void;
+  /** The names of the holders that have refused the block for lack of space. */
+  readonly full: string[];
   /** The number of holders that may still fail before a spare is needed for the quorum. */
   failuresLeft: number;
   /** Whether the write has already waited `BLOCK_LAG_MS` before it turned to the busy holders. */
@@ -88,22 +95,18 @@ export class BlockPushes {
     bytes: Uint8Array<ArrayBuffer>,
     release: () => void = () => {},
   ): Promise<void> {
-    const { placement, rules, terms, peers } = this.#options;
+    const { placement, rules, terms, timers } = this.#options;
+    const endMs = timers.elapsed() + LIMITS.nodeUnreachableMs;
     const holders = placement.holders(placeOfBlock(hash));
     const needed = rules.writesNeeded(terms, holders.length);
     const shipment = this.#shipment(holders, needed, hash, bytes);
-    const pushes = this.#storeOnAll(holders, needed, shipment);
+    const { pushes, skip } = this.#storeOnAll(needed, shipment);
     const missed = (stored: number) =>
-      missedWriteQuorum(
-        shipment.full.map((member) => peers.describe(member)),
-        stored,
-        holders.length,
-        needed,
-      );
+      missedWriteQuorum(shipment.full, stored, holders.length, needed);
     try {
-      await countedQuorum(pushes.map(({ done }) => done), needed, missed)
-        .finally(() => pushes.forEach(({ skip }) => skip()));
+      await countedQuorum(pushes.map(({ done }) => done), needed, missed).finally(skip);
       await this.#awaitRest(pushes, shipment.hasLagged ? 0 : BLOCK_LAG_MS);
+      if (placement.outsideOf) await this.#reachOtherZone(shipment, endMs);
     } finally {
       // No transfer starts after this, so the list is complete.
       shipment.queued.abort(WRITE_ENDED);
@@ -115,7 +118,7 @@ export class BlockPushes {
    * Waits briefly for the holders beyond the quorum, which applies backpressure. A holder that lags
    * further is marked as suspect, and repair delivers its replica later.
    */
-  #awaitRest(pushes: readonly Push[], waitMs: number): Promise<void> {
+  async #awaitRest(pushes: readonly Push[], waitMs: number): Promise<void> {
     const { timers, peers, run } = this.#options;
     const open = new Set(pushes);
     // The quorum has the block, so a failure of this node's own disk is only logged.
@@ -124,13 +127,29 @@ export class BlockPushes {
         open.delete(push)
       )
     );
-    return new Promise<void>((resolve) => {
-      const cancel = timers.after(waitMs, () => {
-        for (const { member } of open) peers.suspect(member);
-        resolve();
-      });
-      Promise.all(all).then(() => resolve()).finally(cancel);
-    });
+    await waitAtMost(timers, waitMs, Promise.all(all));
+    for (const { member } of open) peers.suspect(member);
+  }
+
+  /**
+   * Waits until the block is in two zones, or until no other zone is running and accepts blocks.
+   * Tries one more member in each `BLOCK_LAG_MS`. Throws ServiceUnavailable after `endMs`.
+   */
+  async #reachOtherZone(shipment: Shipment, endMs: number): Promise<void> {
+    const { placement, timers } = this.#options;
+    const { hash, states } = shipment;
+    for (let turn = 0;; turn++) {
+      const stored = [...states.keys()].filter((member) => states.get(member) === "stored");
+      const outside = placement.outsideOf?.(stored, placeOfBlock(hash))
+        .filter((member) => states.get(member) !== "refused") ?? [];
+      if (outside.length === 0) return;
+      if (timers.elapsed() > endMs) throw new S3Error("ServiceUnavailable", { message: CUT_OFF });
+      const idle = outside.filter((member) => !states.has(member));
+      const next = idle[turn % idle.length];
+      if (next !== undefined) this.#storeOn(next, shipment).catch(() => {});
+      const arrival = new Promise<void>((resolve) => shipment.onStored = resolve);
+      await waitAtMost(timers, BLOCK_LAG_MS, arrival);
+    }
   }
 
   /** Stores the block on one member, which may be this node. Throws PeerError. */
@@ -143,13 +162,9 @@ export class BlockPushes {
    * are too few for a quorum, if one of the others fails, or after `BLOCK_LAG_MS`. Calling
    * `skip` before then cancels the pushes to the busy holders.
    */
-  #storeOnAll(
-    holders: readonly MemberKey[],
-    needed: number,
-    shipment: Shipment,
-  ): Push[] {
-    const eager = holders.filter((member) => !this.#isBusy(member));
-    const late = holders.filter((member) => this.#isBusy(member));
+  #storeOnAll(needed: number, shipment: Shipment): { pushes: Push[]; skip: () => void } {
+    const eager = shipment.holders.filter((member) => !this.#isBusy(member));
+    const late = shipment.holders.filter((member) => this.#isBusy(member));
     const { promise, resolve } = Promise.withResolvers<"push" | "skip">();
     const cancel = this.#options.timers.after(BLOCK_LAG_MS, () => {
       shipment.hasLagged = late.length > 0;
@@ -159,21 +174,20 @@ export class BlockPushes {
       cancel();
       resolve(order);
     };
-    const skip = () => start("skip");
     if (eager.length < needed) start("push");
     const pushes = eager.map((member) => {
       const done = this.#storeOnOrPass(member, shipment);
       done.catch(() => start("push"));
-      return { member, done, skip };
+      return { member, done };
     });
     const deferred = late.map((member) => {
       const done = promise.then((order) => {
         if (order === "push") return this.#storeOnOrPass(member, shipment);
         throw new PeerError("unreachable", "it is busy, and not needed");
       });
-      return { member, done, skip };
+      return { member, done };
     });
-    return [...pushes, ...deferred];
+    return { pushes: [...pushes, ...deferred], skip: () => start("skip") };
   }
 
   #isBusy(member: MemberKey): boolean {
@@ -191,7 +205,7 @@ export class BlockPushes {
     const pass = (): Promise<boolean> => onSpare ??= this.#storeOnSpare(shipment);
     const done = this.#storeOn(holder, shipment).catch(async (error) => {
       if (isStorageFull(error)) {
-        shipment.full.push(holder);
+        shipment.full.push(peers.describe(holder));
         if (await pass()) return;
         throw new PeerError("refused", "no spare has room for the block", "StorageFull");
       }
@@ -221,7 +235,7 @@ export class BlockPushes {
   }
 
   #storeOn(member: MemberKey, shipment: Shipment): Promise<void> {
-    const { hash, bytes, queued, transfers } = shipment;
+    const { hash, bytes, queued, transfers, states } = shipment;
     if (queued.signal.aborted) return Promise.reject(WRITE_ENDED);
     const transfer = member === this.#options.membership.self
       ? this.#local.store(hash, bytes, true)
@@ -231,6 +245,15 @@ export class BlockPushes {
         () => this.#push(member, shipment),
       );
     transfers.push(transfer);
+    states.set(member, "sending");
+    transfer.then(() => {
+      states.set(member, "stored");
+      shipment.onStored?.();
+    }, (error) => {
+      const isAnswered = !(error instanceof PeerError) || ANSWERS.includes(error.reason);
+      if (isAnswered) states.set(member, "refused");
+      else states.delete(member);
+    });
     return transfer;
   }
 
@@ -257,10 +280,11 @@ export class BlockPushes {
     return {
       hash,
       bytes,
-      put: putMessage(hash, bytes),
+      put: { kind: "block.put", data: { hash }, body: bytes, bodyHash: hash },
       isNew,
       holders,
       transfers: [],
+      states: new Map(),
       full: [],
       failuresLeft: holders.length - needed,
       queued: new AbortController(),
@@ -273,23 +297,12 @@ export class BlockPushes {
    */
   async #push(member: MemberKey, { hash, put, isNew }: Shipment): Promise<void> {
     const { peers, counters } = this.#options;
-    if (!isNew && await this.#isHeldBy(member, hash)) {
-      counters.add("blocks_deduplicated");
-      return;
-    }
+    const offer = { kind: "block.offer", data: { hash } };
+    const reply = isNew ? undefined : await peers.call(member, offer, BLOCK_CALL_MS);
+    if (reply?.data["isHeld"] === true) return counters.add("blocks_deduplicated");
     await peers.call(member, put, BLOCK_CALL_MS);
     counters.add("blocks_pushed");
   }
-
-  async #isHeldBy(member: MemberKey, hash: string): Promise<boolean> {
-    const offer = { kind: "block.offer", data: { hash } };
-    const { data } = await this.#options.peers.call(member, offer, BLOCK_CALL_MS);
-    return data["isHeld"] === true;
-  }
-}
-
-function putMessage(hash: string, body: Uint8Array<ArrayBuffer>): Message {
-  return { kind: "block.put", data: { hash }, body, bodyHash: hash };
 }
 
 /** Resolves when `needed` of the promises have resolved. Rejects once that becomes impossible. */

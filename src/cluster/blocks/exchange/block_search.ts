@@ -1,6 +1,6 @@
 /** Finds a block on other nodes, without asking every member when that can be avoided. */
 
-import type { Timers } from "../../../base/async/timers.ts";
+import { type Timers, waitAtMost } from "../../../base/async/timers.ts";
 import { blake3Hex } from "../../../base/hashes/blake3.ts";
 import type { Dht } from "../../dht/dht.ts";
 import type { Counters } from "../../members/counters.ts";
@@ -40,9 +40,7 @@ export function searchBlock(options: SearchOptions, hash: string): Promise<Searc
         if (isFound || attempts.has(member)) continue;
         const attempt = getFrom(options, member, hash).then(accept, () => {});
         attempts.set(member, attempt);
-        const slow = Promise.withResolvers<void>();
-        const cancel = options.timers.after(BLOCK_HEDGE_MS, slow.resolve);
-        await Promise.race([attempt, result.promise, slow.promise]).finally(cancel);
+        await waitAtMost(options.timers, BLOCK_HEDGE_MS, Promise.race([attempt, result.promise]));
       }
       if (isFound) return;
     }

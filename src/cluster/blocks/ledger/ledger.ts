@@ -13,10 +13,9 @@
 
 import type { Timers } from "../../../base/async/timers.ts";
 import { type Database, migrate, openDatabase } from "../../../base/disk/database.ts";
-import { isDamage } from "../../../base/disk/database_failure.ts";
-import { diskFiles } from "../../../base/disk/files.ts";
+import { openRebuildable } from "../../../base/disk/rebuildable_database.ts";
 import { Statements } from "../../../base/disk/statements.ts";
-import { bytesToHash, hashToBytes } from "../block.ts";
+import { hashToBytes } from "../block.ts";
 
 /** The `dueMs` of a block that has changed since its last visit. */
 export const CHANGED = 0;
@@ -61,15 +60,7 @@ export function openMemoryLedger(): Database {
 
 /** Opens the ledger's database in a locked data directory. A corrupt one is recreated. */
 export function openLedgerFile(dataDir: string): Database & Disposable {
-  const path = `${dataDir}/.index/upkeep.db`;
-  let database: Database;
-  try {
-    database = prepare(openDatabase(path));
-  } catch (error) {
-    if (!isDamage(error)) throw error;
-    for (const suffix of ["", "-wal"]) diskFiles.remove(path + suffix);
-    database = prepare(openDatabase(path));
-  }
+  const database = openRebuildable({ path: `${dataDir}/.index/upkeep.db` }, prepare);
   return Object.assign(database, { [Symbol.dispose]: () => database.close() });
 }
 
@@ -217,8 +208,9 @@ export class Ledger {
   }
 
   #listHashes(sql: string, bound: Uint8Array | number, limit: number): string[] {
-    return this.statements.all<{ hash: Uint8Array }>(sql, bound, limit)
-      .map(({ hash }) => bytesToHash(hash));
+    return this.statements.all<{ hash: Uint8Array }>(sql, bound, limit).map(({ hash }) =>
+      hash.toHex()
+    );
   }
 
   #findStored(hash: string): LedgerEntry | undefined {
@@ -251,21 +243,16 @@ export class Ledger {
 }
 
 function prepare(database: Database): Database {
-  try {
-    database.exec(
-      `PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;
+  database.exec(
+    `PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;
       PRAGMA wal_autocheckpoint = 250; PRAGMA journal_size_limit = 1048576`,
-    );
-    migrate(database, MIGRATIONS, "the ledger of blocks");
-    // Reads every page, so that damage is found now, when the file can be replaced.
-    database.exec(
-      `SELECT count(leasedMs) FROM entries NOT INDEXED;
+  );
+  migrate(database, MIGRATIONS, "the ledger of blocks");
+  // Reads every page, so that damage is found now, when the file can be replaced.
+  database.exec(
+    `SELECT count(leasedMs) FROM entries NOT INDEXED;
       SELECT count(*) FROM entries WHERE dueMs >= 0;
       SELECT count(foundMs) FROM missing_copies; SELECT * FROM state`,
-    );
-    return database;
-  } catch (error) {
-    database.close();
-    throw error;
-  }
+  );
+  return database;
 }

@@ -31,30 +31,16 @@ export interface NodeBlocks extends AsyncDisposable {
 export async function openNodeBlocks(options: NodeBlocksOptions): Promise<NodeBlocks> {
   const { dataDir, databaseId } = options;
   for (const folder of [".index", ".cas", ".tmp"]) diskFiles.makeDirectory(`${dataDir}/${folder}`);
-  const lock = lockDataDir(dataDir, diskFiles);
-  try {
-    requireDatabaseNode(dataDir, diskFiles);
-    await requireDatabase(dataDir, databaseId);
-    await emptyTemp(`${dataDir}/.tmp`, diskFiles);
-    let countBlocks = () => 0;
-    const reserve = new DiskReserve(
-      diskFiles,
-      dataDir,
-      () => countBlocks() * LEDGER_BYTES_PER_BLOCK,
-    );
-    const blocks = await openDisks({ ...options, files: diskFiles, reserve });
-    countBlocks = () => blocks.stats().blocks;
-    return {
-      blocks,
-      async [Symbol.asyncDispose]() {
-        using _lock = lock;
-        await blocks[Symbol.asyncDispose]();
-      },
-    };
-  } catch (error) {
-    lock[Symbol.dispose]();
-    throw error;
-  }
+  await using opened = new AsyncDisposableStack();
+  opened.use(lockDataDir(dataDir, diskFiles));
+  requireDatabaseNode(dataDir, diskFiles);
+  await requireDatabase(dataDir, databaseId);
+  await emptyTemp(`${dataDir}/.tmp`, diskFiles);
+  let countBlocks = () => 0;
+  const reserve = new DiskReserve(diskFiles, dataDir, () => countBlocks() * LEDGER_BYTES_PER_BLOCK);
+  const blocks = opened.use(await openDisks({ ...options, files: diskFiles, reserve }));
+  countBlocks = () => blocks.stats().blocks;
+  return Object.assign(opened.move(), { blocks });
 }
 
 async function requireDatabase(dataDir: string, databaseId: string): Promise<void> {

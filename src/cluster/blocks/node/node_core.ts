@@ -90,32 +90,25 @@ export class NodeCore {
     this.background = new Background(timers, options.onFault, options.loops);
     this.relay = new Relay({ ...options, background: this.background });
     this.peers = new Peers({ ...parts, transport: this.relay });
-    const exchange = this.exchange = new BlockExchange({
-      ...parts,
-      ...{ peers: this.peers, relay: this.relay },
-      run: this.run,
-    });
+    const { peers, relay, run } = this;
+    const exchange = this.exchange = new BlockExchange({ ...parts, peers, relay, run });
     this.upkeepIntervalMs = Math.min(Math.max(gcGraceMs / 4, 1_000), 60_000);
     const recheckMs = Math.min(this.upkeepIntervalMs, options.recheckMsMax ?? Infinity);
     const { signal } = this.background;
     this.upkeep = new Upkeep({ ...parts, exchange, ledger, recheckMs, signal });
     const memory = new Semaphore(splitBodyMemory(options.bodyMemoryBytesMax).outgoingBytes);
     const inlineBytes = RECORD_INLINE_BYTES_MAX;
-    const gated = withRoomGate(exchange, { ...options, peers: this.peers });
+    const gated = withRoomGate(exchange, { ...options, peers });
     this.intake = { exchange: gated, memory, timers, leaseMs: gcGraceMs, inlineBytes, md5Thread };
   }
 
   /** Runs work once in the background. An unreachable peer or index is not reported as a fault. */
   readonly run: RunInBackground = (what, work) =>
-    this.background.run(what, () => work().catch((error) => this.#tolerate(what, error)));
+    this.background.run(what, this.#tolerant(what, work));
 
   /** Repeats work, with the error handling of `run`. */
   readonly every: Background["every"] = (what, intervalMs, work) =>
-    this.background.every(
-      what,
-      intervalMs,
-      () => work().catch((error) => this.#tolerate(what, error)),
-    );
+    this.background.every(what, intervalMs, this.#tolerant(what, work));
 
   /** Returns the store over `index`, and the subscriptions to changes made through any node. */
   createStore<Index extends KeyIndex<BlockBlob>>(
@@ -184,9 +177,12 @@ export class NodeCore {
   }
 
   /** Shows an unreachable peer or index only in the status, and rethrows any other error. */
-  #tolerate(what: string, error: unknown): void {
-    ignoreUnavailable(error);
-    this.#options.loops?.noteError(what, error);
+  #tolerant(what: string, work: () => Promise<void>): () => Promise<void> {
+    return () =>
+      work().catch((error) => {
+        ignoreUnavailable(error);
+        this.#options.loops?.noteError(what, error);
+      });
   }
 }
 

@@ -3,7 +3,12 @@
 import { ignoreCodes } from "../../../base/errors.ts";
 import { allVersions, infoOf } from "../../../store/all_versions.ts";
 import type { CheckPoint, CheckWatch } from "../../../jobs/maintenance/check.ts";
-import { type DamagedObjects, describeObject, WRONG_HASH } from "../../../store/damaged_objects.ts";
+import {
+  BLOCK_UNREACHABLE,
+  type DamagedObjects,
+  describeObject,
+  WRONG_HASH,
+} from "../../../store/damaged_objects.ts";
 import { explainMissingHash, hashStateOf, UNPROVEN } from "../../../store/etag_hash.ts";
 import type { StoredObject } from "../../../store/model.ts";
 import { SYSTEM_BUCKET } from "../../../store/names.ts";
@@ -17,8 +22,6 @@ type BlockStoreOfObjects = Pick<Store<BlockBlob>, "index" | "listBuckets" | "lis
 
 /** The first element of a checkpoint of `checkSharedObjects`. It sorts after every block hash. */
 const INLINE_PHASE = "inline";
-
-const LOST = "a block of it cannot be found on any reachable node";
 
 /** The blocks that a node has found to be lost. */
 export interface LostBlockSource {
@@ -43,11 +46,9 @@ export function createLostBlockTracer(
   return async (pace) => {
     const lost = lostBlocks.list();
     if (!lost.isSubsetOf(traced)) {
-      const versions = lostBlocks.findVersions?.(lost, pace);
-      for await (
-        const { info, blob } of versions ? findEach(store, versions) : walkAll(store, pace)
-      ) {
-        if (blob.blocks.some(({ hash }) => lost.has(hash))) damaged.add(info, LOST);
+      const versions = lostBlocks.findVersions?.(lost, pace) ?? walkAll(store, pace);
+      for await (const { info, blob } of findEach(store, versions)) {
+        if (blob.blocks.some(({ hash }) => lost.has(hash))) damaged.add(info, BLOCK_UNREACHABLE);
       }
     }
     const isAnyFound = !traced.isSubsetOf(lost);
@@ -73,14 +74,17 @@ export async function checkSharedObjects(
   for (const bucket of await listBucketNames(store)) {
     if (bucket < fromBucket || !isOwn(bucket)) continue;
     let last = bucket === fromBucket ? fromKey : "";
-    for await (const { info, blob } of walk(store, bucket, last, watch.pace)) {
+    for await (const { info, blob } of findEach(store, walk(store, bucket, last, watch.pace))) {
       if (info.key !== last) watch.passed({ place: [INLINE_PHASE, bucket, last], counts: {} });
       last = info.key;
       await watch.pace(blob.inline?.length ?? 0);
       const subject = describeObject(info);
       if (await hasAllBlocks(blob, exchange, watch.pace)) {
         await checkRecordedObject(watch, subject, info, blob.inline);
-      } else watch.problem({ kind: "missing", subject, what: LOST, isRepaired: false }, info);
+      } else {
+        const what = BLOCK_UNREACHABLE;
+        watch.problem({ kind: "missing", subject, what, isRepaired: false }, info);
+      }
     }
   }
 }
@@ -135,7 +139,7 @@ async function* findEach(
 async function* walkAll(
   store: BlockStoreOfObjects,
   pace: CheckWatch["pace"],
-): AsyncGenerator<StoredObject<BlockBlob>> {
+): AsyncGenerator<VersionAddress> {
   for (const bucket of await listBucketNames(store)) yield* walk(store, bucket, "", pace);
 }
 
@@ -145,16 +149,14 @@ async function* walk(
   bucket: string,
   afterKey: string,
   pace: CheckWatch["pace"],
-): AsyncGenerator<StoredObject<BlockBlob>> {
+): AsyncGenerator<VersionAddress> {
   const after = afterKey === "" ? undefined : { key: afterKey, versionId: undefined };
   try {
     for await (const versions of allVersions(store, bucket, { after })) {
       for (const version of versions) {
         await pace(0);
-        if (version.kind !== "object") continue;
         const { key, versionId } = infoOf(version);
-        const found = await store.index.find({ bucket, key, versionId });
-        if (found?.kind === "object") yield found;
+        if (version.kind === "object") yield { bucket, key, versionId };
       }
     }
   } catch (error) {

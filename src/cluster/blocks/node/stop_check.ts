@@ -10,7 +10,7 @@ import type { MemberKey } from "../../members/member.ts";
 import { type QuorumTerms, writesNeeded } from "../../members/quorum_terms.ts";
 import { ignoreUnavailable } from "../../members/unavailable.ts";
 import { DISK_FULL } from "../block.ts";
-import type { References } from "../references.ts";
+import { hashBatches, type References } from "../references.ts";
 import { REPAIR_DELAY_MS } from "../upkeep/repair_queue.ts";
 import {
   auditNode,
@@ -51,7 +51,7 @@ export interface StopQuestion {
 }
 
 /** A check in progress. */
-interface Check extends StopQuestion {
+interface Check extends StopCheckOptions, StopQuestion {
   readonly checked: string[];
   /** A sample of each other member's copies of the stopping member's blocks. */
   readonly samples: ReadonlyMap<MemberKey, HashSample>;
@@ -66,7 +66,7 @@ export async function checkStop(
   const samples = new Map(question.others.map(({ member }) => [member, new HashSample()]));
   // The blocks of a large cluster take minutes, in which a node may have failed.
   for (const step of [findNodeObstacles, auditNodes, countCopies, readSamples, findNodeObstacles]) {
-    const obstacles = await step(options, { ...question, checked, samples }).catch((error) => {
+    const obstacles = await step({ ...options, ...question, checked, samples }).catch((error) => {
       ignoreUnavailable(error);
       return [`the copies could not be counted: ${(error as Error).message}`];
     });
@@ -75,10 +75,8 @@ export async function checkStop(
   return { obstacles: [], checked };
 }
 
-async function findNodeObstacles(
-  { terms }: StopCheckOptions,
-  { others, runningNeeded, inspect }: StopQuestion,
-): Promise<string[]> {
+async function findNodeObstacles(check: Check): Promise<string[]> {
+  const { terms, others, runningNeeded, inspect } = check;
   const states = await Promise.all(others.map(({ member }) => inspect(member)));
   const isFull = (state?: JsonObject) =>
     state?.["isFull"] === true || state?.["outage"] === DISK_FULL;
@@ -105,13 +103,11 @@ async function findNodeObstacles(
   return obstacles;
 }
 
-async function auditNodes(
-  options: StopCheckOptions,
-  { others, checked }: Check,
-): Promise<string[]> {
+async function auditNodes(check: Check): Promise<string[]> {
+  const { others, checked } = check;
   const members = others.map(({ member }) => member);
   const results = await Promise.all(
-    members.map((member) => auditNode(options, member, members.filter((one) => one !== member))),
+    members.map((member) => auditNode(check, member, members.filter((one) => one !== member))),
   );
   return others.flatMap(({ address }, index) => {
     const faults = results[index];
@@ -130,27 +126,25 @@ async function auditNodes(
 }
 
 /** Looks for blocks that depend on the stopping member, and ends early if there are many. */
-async function countCopies(options: StopCheckOptions, check: Check): Promise<string[]> {
-  const { references, timers, random, signal } = options;
+async function countCopies(check: Check): Promise<string[]> {
+  const { references, timers, random, signal } = check;
   await references.catchUp();
   let suspects: string[] = [];
   let total = 0;
-  let after: string | undefined = "";
-  for (; after !== undefined && suspects.length < CHECK_BATCH_BLOCKS; await sleep(timers, 0)) {
+  for await (const hashes of hashBatches(check.list, timers, CHECK_BATCH_BLOCKS)) {
     requireRunning(signal);
-    const hashes: readonly string[] = await check.list(after, CHECK_BATCH_BLOCKS);
-    const { held, copies, exposed } = await locate(options, check, hashes);
+    const { held, copies, exposed } = await locate(check, hashes);
     for (const [member, found] of copies) check.samples.get(member)?.add([...found], random);
     suspects.push(...exposed);
     total += held;
-    after = hashes[CHECK_BATCH_BLOCKS - 1];
+    if (suspects.length >= CHECK_BATCH_BLOCKS) break;
   }
   if (suspects.length > 0 && suspects.length < CHECK_BATCH_BLOCKS) {
     // The last copy of a recent write may still have been on its way.
     await sleep(timers, REPAIR_DELAY_MS, signal);
-    suspects = (await locate(options, check, [...await references.find(suspects)])).exposed;
+    suspects = (await locate(check, [...await references.find(suspects)])).exposed;
   }
-  const needed = count(copiesNeeded(options, check), "copy", "copies");
+  const needed = count(copiesNeeded(check), "copy", "copies");
   if (suspects.length > 0) {
     return [
       `at least ${count(suspects.length, "block")} would be left with fewer than ${needed}. ` +
@@ -172,28 +166,24 @@ interface Locations {
   readonly exposed: string[];
 }
 
-async function locate(
-  options: StopCheckOptions,
-  question: StopQuestion,
-  hashes: readonly string[],
-): Promise<Locations> {
+async function locate(check: Check, hashes: readonly string[]): Promise<Locations> {
   const findOn = async (member: MemberKey, asked: readonly string[]) =>
-    new Set(asked).difference(new Set(await options.exchange.missingOn(member, asked, "peek")));
-  const held = [...await findOn(question.stopping, hashes).catch(ignoreUnavailable) ?? hashes];
+    new Set(asked).difference(new Set(await check.exchange.missingOn(member, asked, "peek")));
+  const held = [...await findOn(check.stopping, hashes).catch(ignoreUnavailable) ?? hashes];
   const copies = await Promise.all(
-    question.others.map(async ({ member }) => [member, await findOn(member, held)] as const),
+    check.others.map(async ({ member }) => [member, await findOn(member, held)] as const),
   );
-  const needed = copiesNeeded(options, question);
+  const needed = copiesNeeded(check);
   const exposed = held.filter((hash) => copies.filter(([, set]) => set.has(hash)).length < needed);
   return { held: held.length, copies, exposed };
 }
 
 /** Treats any bad copy as an obstacle, because it stands for others that were not read. */
-async function readSamples(options: StopCheckOptions, check: Check): Promise<string[]> {
+async function readSamples(check: Check): Promise<string[]> {
   const results = await Promise.all(check.others.map(async ({ member, address }) => {
     const { hashes = [], seen = 0 } = check.samples.get(member) ?? {};
     // A block may have been collected since it was listed.
-    const unsound = await options.references.find(await findUnsound(options, member, hashes));
+    const unsound = await check.references.find(await findUnsound(check, member, hashes));
     const read = `${address} read ${hashes.length} of its ${count(seen, "copy", "copies")}`;
     return { read, bad: unsound.size };
   }));
@@ -208,6 +198,6 @@ async function readSamples(options: StopCheckOptions, check: Check): Promise<str
 /**
  * Returns the number of copies that must remain: all but the stopping member's, and at least one.
  */
-function copiesNeeded({ terms }: StopCheckOptions, { others }: StopQuestion): number {
+function copiesNeeded({ terms, others }: Check): number {
   return Math.max(1, Math.min(terms.replicas - 1, others.length));
 }

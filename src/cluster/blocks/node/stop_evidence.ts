@@ -27,16 +27,12 @@ export interface EvidenceOptions {
 /** A uniform random sample of a stream of hashes (reservoir sampling). */
 export class HashSample {
   readonly hashes: string[] = [];
-  #seen = 0;
-
-  get seen(): number {
-    return this.#seen;
-  }
+  seen = 0;
 
   add(hashes: readonly string[], random: Random): void {
     const numbers = new Uint32Array(Uint8Array.from(random.bytes(4 * hashes.length)).buffer);
     for (const [index, hash] of hashes.entries()) {
-      const slot = (numbers[index] ?? 0) % ++this.#seen;
+      const slot = (numbers[index] ?? 0) % ++this.seen;
       if (this.hashes.length < SAMPLE_BLOCKS) this.hashes.push(hash);
       else if (slot < SAMPLE_BLOCKS) this.hashes[slot] = hash;
     }

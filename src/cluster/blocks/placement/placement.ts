@@ -13,6 +13,11 @@ export interface BlockPlacement {
   homes(place: string): MemberKey[];
   /** Returns the members that take a block in place of full holders, in order of preference. */
   spares(place: string): MemberKey[];
+  /**
+   * Returns the running members of other zones, if all of `holders` are in one zone. One of them
+   * must receive a new block too. Peers need no such rule, because a minority commits no record.
+   */
+  outsideOf?(holders: readonly MemberKey[], place: string): MemberKey[];
   /** Returns all members that may keep the block at `place`, starting with its homes. */
   rank(place: string): MemberKey[];
   /** A value that changes whenever `homes` may have changed. */

@@ -16,7 +16,9 @@ import type { Upkeep } from "./upkeep.ts";
 const NOTICE_HASHES_MAX = 10_000;
 
 export interface ChangeNoticesOptions {
-  readonly membership: Pick<Members, "others"> & { liveOthers(): readonly MemberKey[] };
+  readonly membership:
+    & Pick<Members, "others">
+    & Record<"liveOthers" | "registeredOthers", () => readonly MemberKey[]>;
   readonly peers: Pick<Peers, "call">;
   readonly blocks: Pick<BlockStore, "generation" | "has" | "onLoss">;
   readonly upkeep: Pick<Upkeep, "noteChange" | "requestScanFor" | "requestRoutineScan">;
@@ -35,10 +37,28 @@ export class ChangeNotices {
   readonly #behind = new Set<MemberKey>();
   /** The single blocks that this node has lost since the last round. */
   readonly #lost = new Set<string>();
+  /** The number of single blocks that this node has lost since it started. */
+  losses = 0;
 
   constructor(options: ChangeNoticesOptions) {
     this.#options = options;
-    options.blocks.onLoss = (hash) => this.#lost.add(hash);
+    options.blocks.onLoss = (hash) => {
+      this.#lost.add(hash);
+      this.losses++;
+    };
+  }
+
+  /** Whether all members know what this node may have lost, including those that are stopped. */
+  get isDelivered(): boolean {
+    const { membership, blocks: { generation } } = this.#options;
+    return this.#lost.size === 0 &&
+      membership.registeredOthers().every((other) => this.#notified.get(other) === generation);
+  }
+
+  /** Requests no scans after a restart in which this node has lost nothing. */
+  resume(): void {
+    const { membership, blocks } = this.#options;
+    for (const other of membership.others()) this.#notified.set(other, blocks.generation);
   }
 
   /** Whether a running member does not know yet that this node may have lost blocks. */

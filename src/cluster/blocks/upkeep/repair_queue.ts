@@ -9,7 +9,7 @@ import type { Counters } from "../../members/counters.ts";
 import type { MemberKey, Members } from "../../members/member.ts";
 import { ignoreUnavailable, isStorageFull } from "../../members/unavailable.ts";
 import { PeerError } from "../../transport/transport.ts";
-import { type BlockStore, bytesToHash, hashToBytes } from "../block.ts";
+import { type BlockStore, hashToBytes } from "../block.ts";
 import type { Leases } from "../ledger/leases.ts";
 import type { Ledger } from "../ledger/ledger.ts";
 import { REPAIR_CONCURRENCY } from "../ledger/lost_blocks.ts";
@@ -94,7 +94,7 @@ export class RepairQueue {
         hashToBytes(this.#cursors.get(member) ?? ""),
         ledger.nowMs - REPAIR_DELAY_MS,
         BATCH_BLOCKS,
-      ).map(({ hash }) => bytesToHash(hash));
+      ).map(({ hash }) => hash.toHex());
       const last = hashes[BATCH_BLOCKS - 1];
       this.#cursors.set(member, last ?? "");
       if (hashes.length === 0 || signal.aborted) continue;

@@ -33,7 +33,7 @@ interface Holdings {
 export class SpareCopies {
   readonly #options: SpareCopiesOptions;
   /** The time of the first probe in each member's current run of failed probes. */
-  readonly #silentSince = new Map<MemberKey, number>();
+  #silentSince = new Map<MemberKey, number>();
   #cutOff: ReadonlySet<MemberKey> = new Set();
 
   constructor(options: SpareCopiesOptions) {
@@ -50,13 +50,11 @@ export class SpareCopies {
     const members = placement.rank(ANY_PLACE);
     const nowMs = timers.elapsed();
     const answers = await Promise.all(members.map(probe));
-    const silent = members.filter((_, index) => !answers[index])
-      .map((member) => ({ member, sinceMs: this.#silentSince.get(member) ?? nowMs }));
-    this.#silentSince.clear();
-    for (const { member, sinceMs } of silent) this.#silentSince.set(member, sinceMs);
+    const silent = members.filter((_, index) => !answers[index]);
+    const sinceMs = (member: MemberKey) => this.#silentSince.get(member) ?? nowMs;
+    this.#silentSince = new Map(silent.map((member) => [member, sinceMs(member)]));
     const before = this.#cutOff;
-    const overdue = silent.filter(({ sinceMs }) => nowMs - sinceMs >= goneAfterMs);
-    this.#cutOff = new Set(overdue.map(({ member }) => member));
+    this.#cutOff = new Set(silent.filter((member) => nowMs - sinceMs(member) >= goneAfterMs));
     return this.#cutOff.symmetricDifference(before);
   }
 

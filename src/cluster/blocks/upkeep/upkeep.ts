@@ -26,6 +26,12 @@ const UNREACHABLE_MS = 15_000; // how long a long round skips a member that did 
 
 export type UpkeepOptions = VisitOptions;
 
+/** The placement under which no copy was missing, and the time left until the routine scan. */
+export interface ScanResult {
+  readonly epoch: string;
+  readonly routineInMs: number;
+}
+
 /** A scan in progress. */
 interface Scan {
   readonly layout: string;
@@ -122,6 +128,22 @@ export class Upkeep {
   requestUpdate(): () => boolean {
     const request = ++this.#updates.requested;
     return () => this.#updates.served >= request && this.isCurrent;
+  }
+
+  /** Saves the ledger, and returns a result unless a copy may be missing. Call this last. */
+  suspend(): ScanResult | undefined {
+    const { ledger, placement, timers } = this.#options;
+    if (!this.isCurrent || this.missing > 0) return undefined;
+    ledger.flush();
+    const routineInMs = this.#scan ? 0 : this.#routineScanMs - timers.elapsed();
+    return { epoch: String(placement.epoch), routineInMs };
+  }
+
+  /** Replaces the scan at startup, for a node that has all of its blocks. */
+  resume({ epoch, routineInMs }: ScanResult): void {
+    const { blocks, timers } = this.#options;
+    this.#scannedLayout = `${blocks.generation} ${epoch}`;
+    this.#routineScanMs = Math.min(this.#routineScanMs, timers.elapsed() + routineInMs);
   }
 
   /** Runs a round that includes a complete scan. */

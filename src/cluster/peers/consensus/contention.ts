@@ -7,11 +7,20 @@ import { backoffMs } from "../../../base/async/backoff.ts";
 import type { Random } from "../../../base/async/clock.ts";
 import { sleep, type Timers } from "../../../base/async/timers.ts";
 import { S3Error } from "../../../base/errors.ts";
+import type { VersionClock } from "./hybrid_clock.ts";
 import type { Timestamp } from "../records/record.ts";
 
 const PROPOSAL_PAUSE_MS = 10; // the initial backoff after a proposal is preempted
 const PROPOSAL_PAUSE_MS_MAX = 200;
 const SLOW_PROPOSAL_MS = 1_000; // caps the proposal duration that scales the backoff
+const RETRIES_MAX = 20;
+const BUSY = "Too many requests change this object or bucket at the same time. Please try again.";
+
+interface Proposer {
+  readonly clock: VersionClock;
+  readonly timers: Timers;
+  readonly random: Random;
+}
 
 /** Thrown when a proposal is preempted by one with a higher ballot. */
 export class Preempted extends Error {
@@ -21,12 +30,23 @@ export class Preempted extends Error {
   }
 }
 
-/** Returns the error that a client receives when contention does not resolve in time. */
-export function busy(cause: unknown): S3Error {
-  return new S3Error("ServiceUnavailable", {
-    message: "Too many requests change this object or bucket at the same time. Please try again.",
-    cause,
-  });
+/** Repeats a proposal with higher ballots while it is preempted. Throws ServiceUnavailable. */
+export async function propose<T>(
+  { clock, timers, random }: Proposer,
+  attempt: (ballot: Timestamp) => Promise<T>,
+  mayRetry = (retries: number): boolean => retries < RETRIES_MAX,
+): Promise<T> {
+  for (let retries = 0;; retries++) {
+    const startMs = timers.elapsed();
+    try {
+      return await attempt(await clock.next());
+    } catch (cause) {
+      if (!(cause instanceof Preempted)) throw cause;
+      if (!mayRetry(retries)) throw new S3Error("ServiceUnavailable", { message: BUSY, cause });
+      if (cause.ballot !== undefined) clock.observe(cause.ballot);
+    }
+    await backOff(timers, random, retries, timers.elapsed() - startMs);
+  }
 }
 
 /**

@@ -97,6 +97,12 @@ export class HybridClock implements VersionClock {
   }
 }
 
+/** Returns a recent time at which the node issued a version, or undefined if it never has. */
+export function findIssuedMs(values: Pick<RecordStore, "getValue">): number | undefined {
+  const ceiling = values.getValue(CEILING);
+  return typeof ceiling === "number" ? ceiling - CLOCK_CEILING_STEP_MS : undefined;
+}
+
 /**
  * Returns the lowest version with the given time. All versions with earlier times sort below it.
  */
@@ -106,6 +112,11 @@ export function versionAt(ms: number): Timestamp {
 
 export function versionMs(version: Timestamp): number {
   return decodeVersion(version).ms;
+}
+
+/** Returns the id of the node that issued a version. */
+export function versionNode(version: Timestamp): NodeId {
+  return version.slice(MS_DIGITS + COUNTER_DIGITS);
 }
 
 export function isVersion(text: unknown): text is Timestamp {

@@ -18,10 +18,11 @@ import {
 } from "../records/record.ts";
 import type { Membership } from "../membership.ts";
 import { type Peers, WRITE_CALL_MS } from "../../members/peers.ts";
-import { countIn, type Placement, placeOf } from "../placement.ts";
+import { countIn, type Placement } from "../placement.ts";
+import { STAGE } from "../stages.ts";
 import type { ClusterRules } from "../rules.ts";
 import { probeQuorum, tooFewWritable } from "../../members/quorum_probe.ts";
-import { type MemberKey, nodeOf } from "../../members/member.ts";
+import { type MemberKey } from "../../members/member.ts";
 import {
   BucketClosing,
   ignoreUnavailable,
@@ -29,7 +30,7 @@ import {
   missedWriteQuorum,
 } from "../../members/unavailable.ts";
 import { LIVENESS_PROBE } from "../failure_detector.ts";
-import { backOff, busy, Preempted } from "./contention.ts";
+import { Preempted, propose } from "./contention.ts";
 import type { VersionClock } from "./hybrid_clock.ts";
 import { type Answer, QuorumReads, type QuorumReadsOptions } from "./quorum_reads.ts";
 import { encodeRecord } from "./record_codec.ts";
@@ -37,7 +38,7 @@ import type { Replica, ReplicaWrite } from "./replica.ts";
 import { READ_CALL_MS, READ_HEDGE_MS } from "./read_calls.ts";
 
 export interface QuorumOptions extends QuorumReadsOptions {
-  readonly membership: Pick<Membership, "self" | "others">;
+  readonly membership: Pick<Membership, "self" | "others" | "stageOf">;
   readonly placement: Placement;
   readonly peers: Peers;
   readonly rules: ClusterRules;
@@ -48,11 +49,11 @@ export interface QuorumOptions extends QuorumReadsOptions {
   readonly run: RunInBackground;
 }
 
-/** A write of records that share one position in the id space. */
+/** A write of records of one key. */
 interface QuorumWrite extends ReplicaWrite {
   /** The members that already have the records. */
   readonly holders?: ReadonlySet<MemberKey>;
-  /** Whether to wait for all but W - 1 of all members, instead of W of the R nearest. */
+  /** Whether to wait for enough members to intersect the quorum of every other write. */
   readonly isForAll?: boolean | undefined;
 }
 
@@ -87,7 +88,7 @@ export class Quorum {
     const report = { kind: "node.report", data: { isProbe: true } };
     const message = of === "writes" ? report : LIVENESS_PROBE;
     // A full node passes its blocks on, so any W nodes with room are enough.
-    const roomNeeded = of === "writes" ? placement.writers(nodeOf(membership.self)).needed : 0;
+    const roomNeeded = of === "writes" ? placement.roomNeeded : 0;
     const probe = async (member: MemberKey) => {
       if (member === membership.self) return { data: { isFull } };
       return await peers.call(member, message, READ_CALL_MS)
@@ -151,7 +152,7 @@ export class Quorum {
     record: ClusterRecord,
     { bucket, isForAll }: { readonly bucket?: ClusterRecord; readonly isForAll?: boolean } = {},
   ): Promise<MemberKey[]> {
-    const acked = await this.#write({ records: [record], bucket, isChecked: true, isForAll });
+    const acked = await this.#write({ records: [record], bucket, isForAll });
     return acked.filter((member) => member !== this.#options.membership.self);
   }
 
@@ -159,33 +160,22 @@ export class Quorum {
    * Rewrites the newest version of a record under a new ballot. This is needed when promises block
    * its replication under the old one.
    */
-  async renew(name: RecordName): Promise<ClusterRecord | undefined> {
-    const { clock, timers, random } = this.#options;
-    for (let attempt = 0;; attempt++) {
-      const attemptMs = timers.elapsed();
-      try {
-        const ballot = await clock.next();
-        const { current } = await this.prepare(name, ballot);
-        if (current === undefined) return undefined;
-        const renewed = { ...current, version: ballot };
-        await this.accept(renewed);
-        return renewed;
-      } catch (error) {
-        if (!(error instanceof Preempted)) throw error;
-        if (attempt >= RENEWALS_MAX) throw busy(error);
-        if (error.ballot !== undefined) clock.observe(error.ballot);
-        await backOff(timers, random, attempt, timers.elapsed() - attemptMs);
-      }
-    }
+  renew(name: RecordName): Promise<ClusterRecord | undefined> {
+    return propose(this.#options, async (ballot) => {
+      const { current } = await this.prepare(name, ballot);
+      const renewed = current && { ...current, version: ballot };
+      if (renewed !== undefined) await this.accept(renewed);
+      return renewed;
+    });
   }
 
   /**
-   * Writes records to a quorum. They must share one position in the id space. Throws NoSuchBucket,
+   * Writes records to a quorum. They must belong to one key. Throws NoSuchBucket,
    * NoSuchUpload or ServiceUnavailable. After ServiceUnavailable, the write may or may not take
    * effect.
    */
   async write(records: readonly ClusterRecord[], bucket?: ClusterRecord): Promise<void> {
-    await this.#write({ records, bucket, isChecked: true });
+    await this.#write({ records, bucket });
   }
 
   /**
@@ -197,31 +187,18 @@ export class Quorum {
     const { clock, rules, run } = this.#options;
     clock.observe(lastVersion(newest));
     const { confirmed, needed } = this.#confirm(answer);
-    const repair = async () => {
-      await this.#write({ records: [newest], holders, isChecked: false });
-    };
-    switch (rules.writeBack(confirmed, needed, isStale)) {
-      case "first":
-        try {
-          await repair();
-        } catch (error) {
-          if (!(error instanceof Preempted)) throw error;
-          return await this.renew(name);
-        }
-        break;
-      case "background":
-        run("repairing a stale record", () => repair().catch(ignorePreemption));
-        break;
-      case "never":
-    }
+    const repair = () => this.#write({ records: [newest], holders }).catch(ignorePreemption);
+    const when = rules.writeBack(confirmed, needed, isStale);
+    if (when === "first" && await repair() === undefined) return await this.renew(name);
+    if (when === "background") run("repairing a stale record", async () => void await repair());
     return newest;
   }
 
   /** Counts the holders of the newest version in the first write quorum that may lack it. */
-  #confirm({ place, holders }: Answer): { confirmed: number; needed: number } {
+  #confirm({ name, holders }: Answer): { confirmed: number; needed: number } {
     const { placement } = this.#options;
-    const half = placement.half();
-    const quorum = countIn(half, holders) < half.needed ? half : placement.writers(place);
+    const quorum = placement.writeQuorums(name).find((one) => countIn(one, holders) < one.needed) ??
+      placement.writers();
     return { confirmed: countIn(quorum, holders), needed: quorum.needed };
   }
 
@@ -231,7 +208,8 @@ export class Quorum {
    */
   #write(write: QuorumWrite): Promise<MemberKey[]> {
     const { membership, placement, peers, replica, timers } = this.#options;
-    const place = placeOfAll(write.records);
+    const [name] = write.records;
+    if (name === undefined) throw new RangeError("nothing to write");
     const message = writeMessage(write);
     const { self } = membership;
     const acked = new Set(write.holders);
@@ -243,11 +221,15 @@ export class Quorum {
     return new Promise<MemberKey[]>((resolve, reject) => {
       // The quorum is recomputed after each response, because the membership may have changed.
       const checkQuorum = () => {
-        const own = write.isForAll === true ? placement.allReaders() : placement.writers(place);
-        const unmet = [own, placement.half()].filter((one) => countIn(one, acked) < one.needed);
-        if (unmet.length === 0 && acked.has(self)) return resolve(Array.from(acked));
+        const own = write.isForAll === true ? placement.allReaders() : placement.writers();
+        const unmet = [own, ...placement.writeQuorums(name)]
+          .filter((one) => countIn(one, acked) < one.needed);
+        // A full node may repair without its own copy, which only a future voter would pull.
+        const isExcused = write.holders !== undefined && full.has(self) &&
+          membership.others().every((member) => membership.stageOf(member) !== STAGE.known);
+        if (unmet.length === 0 && (acked.has(self) || isExcused)) return resolve(Array.from(acked));
         const possible = acked.union(pending);
-        const missed = possible.has(self)
+        const missed = possible.has(self) || isExcused
           ? unmet.find((one) => countIn(one, possible) < one.needed)
           : own;
         if (missed === undefined) return;
@@ -284,11 +266,11 @@ export class Quorum {
   }
 }
 
-function writeMessage({ records, bucket, isChecked }: ReplicaWrite): Message {
+function writeMessage({ records, bucket }: ReplicaWrite): Message {
   const data = {
     records: records.map(encodeRecord),
-    ...(bucket && { bucket: encodeRecord(bucket) }),
-    ...(!isChecked && { unchecked: true }),
+    // Without `unchecked`, releases before 0.6.0 take a bucket that they lack for a deleted one.
+    ...(bucket === undefined ? { unchecked: true } : { bucket: encodeRecord(bucket) }),
   };
   return { kind: "record.write", data };
 }
@@ -316,13 +298,4 @@ function isPreempted(fault: unknown): boolean {
 
 function ignorePreemption(error: unknown): void {
   if (!(error instanceof Preempted)) throw error;
-}
-
-/** The number of retries of a renewal before the client receives ServiceUnavailable. */
-const RENEWALS_MAX = 20;
-
-function placeOfAll(records: readonly ClusterRecord[]): string {
-  const [first] = records;
-  if (first === undefined) throw new RangeError("nothing to write");
-  return placeOf(first);
 }

@@ -17,9 +17,9 @@ import {
 import { isJsonObject, type Json } from "../../../base/json.ts";
 import type { Membership } from "../membership.ts";
 import type { Peers } from "../../members/peers.ts";
-import { type CountedMembers, countIn, type Placement, placeOf } from "../placement.ts";
+import { type CountedMembers, countIn, type Placement } from "../placement.ts";
 import type { ClusterRules } from "../rules.ts";
-import type { MemberKey } from "../../members/member.ts";
+import { type MemberKey, nodeOf } from "../../members/member.ts";
 import { ignoreUnavailable, unavailable } from "../../members/unavailable.ts";
 import { Preempted } from "./contention.ts";
 import { isVersion, type VersionClock } from "./hybrid_clock.ts";
@@ -32,7 +32,7 @@ export const READ_TURN_MS = 100; // how long concurrent reads prefer the same me
 
 export interface QuorumReadsOptions {
   readonly membership: Pick<Membership, "self">;
-  readonly placement: Pick<Placement, "readers" | "writers" | "half">;
+  readonly placement: Pick<Placement, "readQuorums" | "writers">;
   readonly peers: Pick<Peers, "call" | "isSuspect">;
   readonly records: Pick<RecordStore, "find">;
   readonly promises: Pick<Promises, "give">;
@@ -51,8 +51,6 @@ export interface Question {
 /** The combined responses of a read quorum and the local replica. */
 export interface Answer {
   readonly name: RecordName;
-  /** The record's position in the id space. */
-  readonly place: string;
   readonly newest: ClusterRecord | undefined;
   /** The members that have exactly the newest version. */
   readonly holders: ReadonlySet<MemberKey>;
@@ -62,9 +60,6 @@ export interface Answer {
 
 /** The state of one read in flight. */
 interface PendingRead extends Question {
-  readonly place: string;
-  /** The record's read set. Only these members promise a ballot. */
-  readonly members: readonly MemberKey[];
   /** The quorums that must all respond. */
   readonly quorums: readonly CountedMembers[];
   /** The stamp (version and patches) of each responder's copy of the record. */
@@ -97,10 +92,11 @@ export class QuorumReads {
   ask(questions: readonly [Question, ...Question[]]): Promise<[Answer, ...Answer[]]>;
   ask(questions: readonly Question[]): Promise<Answer[]>;
   async ask(questions: readonly Question[]): Promise<Answer[]> {
-    const { membership, promises } = this.#options;
+    const { promises } = this.#options;
     const readings = questions.map((question) => this.#open(question));
-    for (const { name, ballot, members } of readings) {
-      if (ballot === undefined || !members.includes(membership.self)) continue;
+    for (const { name, ballot, quorums } of readings) {
+      if (ballot === undefined) continue;
+      quorums.forEach(requirePossible);
       const later = await promises.give(name, ballot);
       if (later !== undefined) throw new Preempted(later);
     }
@@ -110,17 +106,13 @@ export class QuorumReads {
 
   #open({ name, ballot }: Question): PendingRead {
     const { placement } = this.#options;
-    const place = placeOf(name);
-    const { members, needed } = placement.readers(place);
     // A proposer must know whether a write quorum has the current version. With few replicas, a
     // read quorum is too small to show that.
-    const neededMin = ballot === undefined ? 0 : placement.writers(place).needed;
+    const writers = ballot === undefined ? [] : [placement.writers()];
     return {
       name,
-      place,
       ballot,
-      members,
-      quorums: [{ members, needed: Math.max(needed, neededMin) }, placement.half()],
+      quorums: [...placement.readQuorums(name), ...writers],
       stamps: new Map(),
       calls: new Map(),
       newest: undefined,
@@ -213,9 +205,9 @@ export class QuorumReads {
   ): Promise<void> {
     for (let start = 0; start < readings.length; start += RECORD_NAMES_MAX) {
       const batch = readings.slice(start, start + RECORD_NAMES_MAX);
-      const names = batch.map(({ name, newest, ballot, members }) => {
+      const names = batch.map(({ name, newest, ballot }) => {
         const entry = [encodeName(name), newest === undefined ? null : stampOf(newest)];
-        return ballot === undefined || !members.includes(member) ? entry : [...entry, ballot];
+        return ballot === undefined ? entry : [...entry, ballot];
       });
       const known = batch.map(({ newest }) => newest);
       const answers = await this.#calls.read(member, names, onLate);
@@ -255,6 +247,15 @@ export class QuorumReads {
   }
 }
 
+/**
+ * Refuses a proposal that would need two incarnations of one node. Its promises would block the
+ * catch-up by which the earlier incarnation leaves, and every retry would renew them.
+ */
+function requirePossible({ members, needed }: CountedMembers): void {
+  const nodes = new Set(members.map(nodeOf)).size;
+  if (nodes < needed) throw unavailable("The write", nodes, members.length, needed);
+}
+
 /** Chooses all members that have not been queried yet. */
 function planRest(readings: readonly PendingRead[]): Plan {
   const plan: Plan = new Map();
@@ -276,11 +277,11 @@ function assign(plan: Plan, reading: PendingRead, member: MemberKey): void {
 }
 
 /** Returns a snapshot of the result, because late responses can still modify the reading. */
-function answerOf({ name, place, newest, stamps }: PendingRead): Answer {
+function answerOf({ name, newest, stamps }: PendingRead): Answer {
   const stamp = newest && stampOf(newest);
   const holders = new Set<MemberKey>();
   for (const [member, held] of stamps) if (held === stamp) holders.add(member);
-  return { name, place, newest, holders, isStale: holders.size < stamps.size };
+  return { name, newest, holders, isStale: holders.size < stamps.size };
 }
 
 function isComplete({ quorums, stamps }: PendingRead): boolean {

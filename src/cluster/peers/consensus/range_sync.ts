@@ -9,8 +9,9 @@ import { ignoreUnavailable } from "../../members/unavailable.ts";
 import type { Change, NameBound, RangeDigest, RecordStore } from "../records/content_store.ts";
 import {
   type ClusterRecord,
+  lacksStamp,
   nameKey,
-  type RecordName,
+  originOf,
   stampOf,
   type Timestamp,
 } from "../records/record.ts";
@@ -26,6 +27,8 @@ import {
   encodeName,
   encodeRecord,
 } from "./record_codec.ts";
+import { SYSTEM_BUCKET } from "../../../store/names.ts";
+import { versionMs } from "./hybrid_clock.ts";
 import { isCount, malformed } from "../../transport/message_fields.ts";
 import type { MemberKey } from "../../members/member.ts";
 import { type Sync, SYNC_CALL_MS } from "./sync.ts";
@@ -46,6 +49,14 @@ export interface RangeSyncOptions {
 interface Range {
   readonly after: NameBound;
   readonly until: NameBound;
+}
+
+/** The facts with which a returning node judges its own records. */
+export interface Returning {
+  /** The version below which the member may have purged a tombstone. */
+  readonly purgedBefore: Timestamp;
+  /** Returns whether a version may never have reached the member's cluster. */
+  isUnshared(version: Timestamp): boolean;
 }
 
 /** The numbers of records that a comparison has handled. */
@@ -86,13 +97,13 @@ export class RangeSync {
   /**
    * Reconciles this node's live records with the member's. Throws PeerError.
    *
-   * With `dropBefore`, nothing is pushed, and older records that the member does not have are
-   * dropped. An evicted node needs this mode: its writes are rejected, and the others may have
-   * purged the tombstones of records that it still holds.
+   * A `returning` node pushes nothing, because its writes are rejected. It drops the old records
+   * that the cluster had and no longer has, because their tombstones may have been purged.
+   * `until` is the last name to compare.
    */
-  async compare(member: MemberKey, dropBefore?: Timestamp): Promise<Difference> {
+  async compare(member: MemberKey, returning?: Returning, until?: NameBound): Promise<Difference> {
     const total = { fetched: 0, pushed: 0, dropped: 0 };
-    const ranges: Range[] = [{ after: undefined, until: undefined }];
+    const ranges: Range[] = [{ after: undefined, until }];
     for (let range = ranges.pop(); range !== undefined; range = ranges.pop()) {
       const own = this.#options.records.digest(range.after, range.until);
       const other = await this.#askDigest(member, range);
@@ -102,27 +113,20 @@ export class RangeSync {
         ranges.push(...pieces);
         continue;
       }
-      await this.#reconcile(member, range, dropBefore, total);
+      await this.#reconcile(member, range, returning, total);
     }
     return total;
   }
 
   /** Handles `record.digest`. */
-  answerDigest(data: JsonObject): JsonObject {
-    const { count, sum } = this.#options.records.digest(
-      decodeBound(data["after"]),
-      decodeBound(data["until"]),
-    );
-    return { count, sum };
+  answerDigest({ after, until }: JsonObject): JsonObject {
+    return { ...this.#options.records.digest(decodeBound(after), decodeBound(until)) };
   }
 
   /** Handles `record.names`. */
-  answerNames(data: JsonObject): JsonObject {
-    const names = this.#options.records.names(
-      decodeBound(data["after"]),
-      decodeBound(data["until"]),
-      RECORD_NAMES_MAX,
-    );
+  answerNames({ after, until }: JsonObject): JsonObject {
+    const { records } = this.#options;
+    const names = records.names(decodeBound(after), decodeBound(until), RECORD_NAMES_MAX);
     return { names: names.map(encodeChange) };
   }
 
@@ -148,7 +152,7 @@ export class RangeSync {
   async #reconcile(
     member: MemberKey,
     range: Range,
-    dropBefore: Timestamp | undefined,
+    returning: Returning | undefined,
     total: Difference,
   ): Promise<void> {
     // Works in batches, because the range can cover all of one node's records if the other is
@@ -159,37 +163,31 @@ export class RangeSync {
       const last = theirs.at(-1)?.name;
       const isLast = last === undefined || theirs.length < RECORD_NAMES_MAX;
       const page = { after: from, until: isLast ? range.until : last };
-      await this.#reconcileBatch(member, page, theirs, dropBefore, total);
+      if (returning !== undefined) await this.#undoStaleChanges(theirs, returning);
+      total.fetched += await this.#options.sync.fetchNewer(member, theirs);
+      const { toPush, dropped } = this.#surplus(page, theirs, returning);
+      await this.#push(member, toPush);
+      await this.#options.records.purge(dropped.map((name) => ({ name, stamp: stampOf(name) })));
+      total.pushed += toPush.length;
+      total.dropped += dropped.length;
       if (isLast) return;
       if (from !== undefined && nameKey(last) === nameKey(from)) throw malformed("later names");
       from = last;
     }
   }
 
-  async #reconcileBatch(
-    member: MemberKey,
-    range: Range,
-    theirs: readonly Omit<Change, "seq">[],
-    dropBefore: Timestamp | undefined,
-    total: Difference,
-  ): Promise<void> {
-    const lacking: RecordName[] = [];
-    const known = new Map<string, string>();
-    for (const { name, stamp } of theirs) {
-      known.set(nameKey(name), stamp);
-      const held = this.#options.records.find(name);
-      if (held === undefined || isOlder(held, stamp)) lacking.push(name);
-    }
-    await this.#options.sync.fetch(member, lacking);
-    const { toPush, dropped } = this.#surplus(range, known, dropBefore);
-    // A returning node pushes nothing. The others pull its records after it has rejoined.
-    if (dropBefore === undefined) await this.#push(member, toPush);
-    await this.#options.records.purge(
-      dropped.map((record) => ({ name: record, stamp: stampOf(record) })),
-    );
-    total.fetched += lacking.length;
-    if (dropBefore === undefined) total.pushed += toPush.length;
-    total.dropped += dropped.length;
+  /**
+   * Purges the unshared changes that would replace the member's records with something outdated.
+   * A lifecycle rule may have deleted, or an event delivery rewritten, what the snapshot had there.
+   */
+  #undoStaleChanges(theirs: readonly Omit<Change, "seq">[], returning: Returning): Promise<void> {
+    const { records } = this.#options;
+    return records.purge(theirs.flatMap(({ name, stamp }) => {
+      const own = records.find(name);
+      const wouldWin = own !== undefined && own.version > stamp &&
+        returning.isUnshared(own.version);
+      return wouldWin && !isCreatedAfter(own, stamp) ? [{ name, stamp: stampOf(own) }] : [];
+    }));
   }
 
   /**
@@ -198,10 +196,11 @@ export class RangeSync {
    */
   #surplus(
     range: Range,
-    known: ReadonlyMap<string, string>,
-    dropBefore: Timestamp | undefined,
+    theirs: readonly Omit<Change, "seq">[],
+    returning: Returning | undefined,
   ): { toPush: ClusterRecord[]; dropped: ClusterRecord[] } {
     const { records } = this.#options;
+    const known = new Map(theirs.map(({ name, stamp }) => [nameKey(name), stamp]));
     const toPush: ClusterRecord[] = [];
     const dropped: ClusterRecord[] = [];
     for (const { name, stamp } of this.#ownNames(range)) {
@@ -211,12 +210,13 @@ export class RangeSync {
       if (other === undefined) {
         // The member does not need a tombstone for a record that it does not have.
         if (record.isDeleted) continue;
-        (dropBefore !== undefined && record.version < dropBefore ? dropped : toPush).push(record);
-      } else if (!isOlder(record, other)) {
+        (returning !== undefined && wasPurged(record, returning) ? dropped : toPush).push(record);
+      } else if (!lacksStamp(record, other)) {
         toPush.push(record);
       }
     }
-    return { toPush, dropped };
+    // A returning node pushes nothing. The others pull its records after it has rejoined.
+    return { toPush: returning === undefined ? toPush : [], dropped };
   }
 
   *#ownNames({ after, until }: Range) {
@@ -237,13 +237,18 @@ export class RangeSync {
   }
 }
 
+/** Returns whether the cluster once had a record that it now lacks, and so has deleted it. */
+function wasPurged(record: ClusterRecord, { isUnshared, purgedBefore }: Returning): boolean {
+  const version = isUnshared(record.version) ? originOf(record) : record.version;
+  return version < purgedBefore && !isUnshared(version);
+}
+
 /**
- * Returns whether the stamp has a later version than the record, or the same version with different
- * patches.
+ * Returns whether a record holds content that a client wrote after the version in `stamp`. The
+ * objects of the system bucket do not, because each is derived from its previous state.
  */
-function isOlder(record: ClusterRecord, stamp: string): boolean {
-  const version = stamp.slice(0, record.version.length);
-  return version === record.version ? stampOf(record) !== stamp : version > record.version;
+function isCreatedAfter({ isDeleted, bucket, data }: ClusterRecord, stamp: string): boolean {
+  return !isDeleted && bucket !== SYSTEM_BUCKET && Number(data["time"]) >= versionMs(stamp);
 }
 
 function encodeBound(bound: NameBound): Json {

@@ -21,23 +21,32 @@
 import type { Random } from "../../../base/async/clock.ts";
 import { KeyedQueue } from "../../../base/async/keyed_queue.ts";
 import { S3Error } from "../../../base/errors.ts";
-import { type ClusterRecord, nameKey, type RecordName, type Timestamp } from "../records/record.ts";
+import {
+  bucketName,
+  type ClusterRecord,
+  nameKey,
+  type RecordName,
+  type Timestamp,
+} from "../records/record.ts";
 import type { Timers } from "../../../base/async/timers.ts";
 import { type VersionClock, versionMs } from "./hybrid_clock.ts";
 import type { Membership } from "../membership.ts";
+import type { ClusterRules } from "../rules.ts";
 import { tombstone } from "../index/object_record.ts";
-import { backOff, busy, Preempted } from "./contention.ts";
+import { Preempted, propose } from "./contention.ts";
 import type { Prepared, Quorum } from "./quorum.ts";
 import type { MemberKey } from "../../members/member.ts";
 import { BucketClosing, unknownOutcome } from "../../members/unavailable.ts";
 
 const PROPOSAL_MS_MAX = 10_000;
+const RETRIES_MIN = 3;
 export const CHANGES_REMEMBERED_MAX = 32; // change ids per record, for detecting retries
 
 export interface RegistersOptions {
   readonly quorum: Pick<Quorum, "prepare" | "accept">;
   readonly clock: VersionClock;
-  readonly membership: Pick<Membership, "epoch">;
+  readonly membership: Pick<Membership, "epoch" | "hasOthers">;
+  readonly rules: Pick<ClusterRules, "isBucketDeleted">;
   readonly timers: Timers;
   readonly random: Random;
 }
@@ -45,7 +54,7 @@ export interface RegistersOptions {
 export interface Decision<Answer> {
   /** The new record, whose version will be the ballot. Undefined leaves the record unchanged. */
   readonly record?: ClusterRecord | undefined;
-  /** The record of the containing bucket, for nodes that do not have it yet. */
+  /** See `ReplicaWrite.bucket`. */
   readonly bucket?: ClusterRecord;
   /** Whether to wait for enough members to intersect the quorum of every later write. */
   readonly isForAll?: boolean;
@@ -100,106 +109,91 @@ export class Registers {
    * Changes a record atomically, and reads `others` during the prepare phase. Throws
    * ServiceUnavailable, NoSuchBucket, or any error of `decide`.
    */
-  async change<Answer>(
+  change<Answer>(
     name: RecordName,
     others: readonly RecordName[],
     decide: Decide<Answer>,
   ): Promise<Change<Answer>> {
-    return await this.#queue.run(nameKey(name), () => this.#change(name, others, decide));
+    const { timers } = this.#options;
+    const sent: Attempt<Answer>[] = [];
+    return this.#queue.run(nameKey(name), () => {
+      const endMs = timers.elapsed() + PROPOSAL_MS_MAX / 2;
+      return propose(
+        this.#options,
+        (ballot) => this.#attempt(name, others, decide, ballot, sent),
+        // A stalled machine may have used up the time on its first attempts.
+        (retries) => retries < RETRIES_MIN || timers.elapsed() <= endMs,
+      );
+    });
   }
 
-  async #change<Answer>(
+  /** Runs both phases once, and adds a new record to `sent`. Throws Preempted to start again. */
+  async #attempt<Answer>(
     name: RecordName,
     others: readonly RecordName[],
     decide: Decide<Answer>,
+    ballot: Timestamp,
+    sent: Attempt<Answer>[],
   ): Promise<Change<Answer>> {
-    const { quorum, clock, membership, timers, random } = this.#options;
-    const startMs = timers.elapsed();
-    const sent: Attempt<Answer>[] = [];
-    for (let attempt = 0;; attempt++) {
-      const { epoch } = membership;
-      const attemptMs = timers.elapsed();
+    const { quorum, membership, membership: { epoch }, timers, random } = this.#options;
+    const endMs = timers.elapsed() + PROPOSAL_MS_MAX;
+    const facts = await quorum.prepare(name, ballot, others);
+    const { current, isChosen } = facts;
+    const unchosen = isChosen ? undefined : current;
+    /** Has the record accepted, if there is one, and returns its other holders. */
+    const finish = async (
+      record?: ClusterRecord,
+      terms?: Attempt<Answer>,
+    ): Promise<MemberKey[]> => {
+      // Promises expire. On a lone node, the queue alone excludes competing proposals.
+      if (timers.elapsed() > endMs && membership.hasOthers) throw new Preempted(undefined);
       try {
-        const ballot = await clock.next();
-        const facts = await quorum.prepare(name, ballot, others);
-        const { current, isChosen } = facts;
-        // Promises expire, so the proposal must end before they do.
-        const mustStop = () => timers.elapsed() - startMs > PROPOSAL_MS_MAX;
-        if (mustStop()) throw busy(undefined);
-        const done = sent.find(({ id }) => hasChange(current, id));
-        if (done !== undefined && current !== undefined) {
-          const holders = isChosen && done.isForAll !== true
-            ? []
-            : await quorum.accept({ ...current, version: ballot }, done);
-          if (membership.epoch === epoch) return { answer: done.answer, holders };
-          continue;
-        }
-        if (!sent.every((each) => wouldRemember(current, each))) throw unknownOutcome();
-        const confirm = async () => {
-          if (current === undefined || isChosen) return;
-          await quorum.accept({ ...current, version: ballot });
-          throw new Preempted(undefined);
-        };
-        const outcome = await outcomeOf(() => decide({ ...facts, confirm }, ballot));
-        if (mustStop()) throw busy(undefined);
-        const decision = outcome.kind === "decided" ? outcome.decision : undefined;
-        if (decision?.record === undefined) {
-          if (current !== undefined && !isChosen) {
-            await quorum.accept({ ...current, version: ballot });
-          }
-          if (membership.epoch !== epoch) continue;
-          if (outcome.kind === "refused") throw new Refusal(outcome.error);
-          return { answer: outcome.decision.answer, holders: [] };
-        }
-        const { record, ...terms } = decision;
-        const id = random.bytes(6).toHex();
-        sent.push({ ...terms, id, ballot, before: current });
-        const holders = await quorum.accept(noteChange(record, current, id, ballot), terms);
-        if (membership.epoch === epoch) return { answer: terms.answer, holders };
+        const holders = record ? await quorum.accept({ ...record, version: ballot }, terms) : [];
+        if (membership.epoch === epoch) return holders;
       } catch (error) {
-        if (error instanceof Refusal) throw error.cause;
-        if (sent.length > 0 && isBucketGone(error)) {
-          // A closing bucket may still hold an acknowledged object. An attempt that replaced such
-          // an object must not be rolled back, and it prevents the deletion of the bucket.
-          const removable = error instanceof BucketClosing ? sent.filter(isCreation) : sent;
-          await this.#rollBack(name, removable);
-        }
-        if (!(error instanceof Preempted)) throw error;
-        // Always allows a few retries, because a stalled machine may have used up the time on its
-        // first attempts.
-        const isLate = timers.elapsed() - startMs > PROPOSAL_MS_MAX / 2;
-        if (isLate && attempt >= ATTEMPTS_MIN) throw busy(error);
-        if (error.ballot !== undefined) clock.observe(error.ballot);
+        if (sent.length > 0 && isBucketGone(error)) await this.#rollBack(name, sent);
+        throw error;
       }
-      await backOff(timers, random, attempt, timers.elapsed() - attemptMs);
+      throw new Preempted(undefined);
+    };
+    await finish(); // `decide` may write, so it must not see an outdated state.
+    const done = sent.find(({ id }) => hasChange(current, id));
+    if (done !== undefined) {
+      return {
+        answer: done.answer,
+        holders: await finish(done.isForAll ? current : unchosen, done),
+      };
     }
+    if (!sent.every((each) => wouldRemember(current, each))) throw unknownOutcome();
+    const confirm = async (): Promise<void> => {
+      if (unchosen === undefined) return;
+      await finish(unchosen);
+      throw new Preempted(undefined);
+    };
+    const deciding = Promise.try(decide, { ...facts, confirm }, ballot);
+    const { record, ...terms } = await deciding.catch(async (error) => {
+      if (!(error instanceof Preempted)) await finish(unchosen);
+      throw error;
+    });
+    if (record === undefined) return { answer: terms.answer, holders: await finish(unchosen) };
+    const attempt = { ...terms, id: random.bytes(6).toHex(), ballot, before: current };
+    sent.push(attempt);
+    const holders = await finish(noteChange(record, current, attempt.id, ballot), attempt);
+    return { answer: terms.answer, holders };
   }
 
   /** Rolls back attempts that some nodes may have accepted before others rejected them. */
-  async #rollBack(name: RecordName, sent: readonly { readonly id: string }[]): Promise<void> {
-    const { quorum, clock, timers, random } = this.#options;
-    for (let attempt = 0;; attempt++) {
-      const attemptMs = timers.elapsed();
-      try {
-        const ballot = await clock.next();
-        const { current } = await quorum.prepare(name, ballot);
-        // Writes the tombstone even if no record was found, because nodes outside the quorum may
-        // have the attempt.
-        const mustStay = current !== undefined && !current.isDeleted &&
-          !sent.some(({ id }) => isLastChange(current, id));
-        if (!mustStay) await quorum.accept(tombstone(name, ballot));
-        return;
-      } catch (error) {
-        if (!(error instanceof Preempted) || attempt >= ROLLBACK_RETRIES_MAX) throw error;
-        if (error.ballot !== undefined) clock.observe(error.ballot);
-      }
-      await backOff(timers, random, attempt, timers.elapsed() - attemptMs);
-    }
+  #rollBack(name: RecordName, sent: readonly Attempt<unknown>[]): Promise<unknown> {
+    const { quorum, rules } = this.#options;
+    return propose(this.#options, async (ballot) => {
+      const facts = await quorum.prepare(name, ballot, [bucketName(name.bucket)]);
+      const { current = tombstone(name, ballot), others: [bucket] } = facts;
+      const restored = withoutAttempts(current, sent, rules.isBucketDeleted(bucket));
+      // Writes even if the quorum has no attempt, because the other nodes may have one.
+      await quorum.accept({ ...restored, version: ballot });
+    });
   }
 }
-
-const ATTEMPTS_MIN = 3;
-const ROLLBACK_RETRIES_MAX = 20;
 
 /**
  * Returns whether the bucket is deleted or being deleted. The record must then be rolled back, so
@@ -210,30 +204,19 @@ function isBucketGone(error: unknown): boolean {
     (error instanceof S3Error && error.code === "NoSuchBucket");
 }
 
-function isCreation({ before }: Attempt<unknown>): boolean {
-  return before === undefined || before.isDeleted;
-}
-
-/** Wraps an error of `decide`, so that it is not mistaken for a replication error. */
-class Refusal extends Error {
-  constructor(cause: unknown) {
-    super("refused", { cause });
-  }
-}
-
-type Outcome<Answer> =
-  | { readonly kind: "decided"; readonly decision: Decision<Answer> }
-  | { readonly kind: "refused"; readonly error: unknown };
-
-async function outcomeOf<Answer>(
-  decide: () => Decision<Answer> | Promise<Decision<Answer>>,
-): Promise<Outcome<Answer>> {
-  try {
-    return { kind: "decided", decision: await decide() };
-  } catch (error) {
-    if (error instanceof Preempted) throw error;
-    return { kind: "refused", error };
-  }
+/**
+ * Undoes the record's last change if it is one of the attempts. An attempt that replaced an object
+ * stays unless a quorum confirms the bucket's deletion, because that object may be acknowledged.
+ */
+function withoutAttempts(
+  current: ClusterRecord,
+  sent: readonly Attempt<unknown>[],
+  isOrphan: boolean,
+): ClusterRecord {
+  const attempt = sent.find(({ id }) => isLastChange(current, id));
+  if (attempt === undefined) return current;
+  if (attempt.before?.isDeleted) return attempt.before;
+  return isOrphan || attempt.before === undefined ? tombstone(current, current.version) : current;
 }
 
 const ID_LENGTH = 12;

@@ -41,10 +41,12 @@ export interface ReplicaOptions {
 
 export interface ReplicaWrite {
   readonly records: readonly ClusterRecord[];
-  /** The bucket record as the writer saw it. A replica that lacks it applies it first. */
+  /**
+   * The open bucket into which the writer adds the records. The write is refused if the replica has
+   * seen a later deletion of it. A write without a bucket only repeats or removes existing content,
+   * and is never refused as an orphan.
+   */
   readonly bucket?: ClusterRecord | undefined;
-  /** Whether to reject records whose bucket or upload is deleted. Repairs must skip this check. */
-  readonly isChecked: boolean;
 }
 
 export class Replica {
@@ -76,14 +78,14 @@ export class Replica {
       return;
     }
     const bucket = data["bucket"] === undefined ? undefined : decodeRecord(data["bucket"]);
-    await this.write({ records, bucket, isChecked: data["unchecked"] !== true });
+    await this.write({ records, bucket });
   }
 
   /**
    * Applies all of the records or none. Throws PeerFault with the code "noBucket", "noUpload",
    * "bucketClosing", "clockAhead" or "overtaken".
    */
-  async write({ records, bucket, isChecked }: ReplicaWrite): Promise<void> {
+  async write({ records, bucket }: ReplicaWrite): Promise<void> {
     const { promises, repair } = this.#options;
     const repairing = repair?.(records);
     if (repairing !== undefined) records = await repairing;
@@ -94,7 +96,7 @@ export class Replica {
       if (!promises.allow(record)) {
         throw new PeerFault("overtaken", "preempted by a concurrent change of the record");
       }
-      if (isChecked) this.#refuseOrphan(record, bucket);
+      if (bucket !== undefined) this.#refuseOrphan(record, bucket);
     }
     await this.#apply(all);
   }
@@ -154,16 +156,16 @@ export class Replica {
    * Rejects a record whose bucket or upload is known to be deleted. Such a write cannot have been
    * acknowledged before the deletion.
    */
-  #refuseOrphan(record: ClusterRecord, context: ClusterRecord | undefined): void {
+  #refuseOrphan(record: ClusterRecord, context: ClusterRecord): void {
     if (record.isDeleted || record.kind === "bucket") return;
     const { records, rules } = this.#options;
     const known = records.find(bucketName(record.bucket));
-    const bucket = known && context ? rules.merge(known, context) : known ?? context;
-    if (bucket === undefined || bucket.isDeleted) {
-      if (bucket && isClosing(bucket)) {
+    const bucket = known === undefined ? context : rules.merge(known, context);
+    if (bucket.isDeleted) {
+      if (isClosing(bucket)) {
         throw new PeerFault("bucketClosing", "the bucket is being deleted");
       }
-      throw new PeerFault("noBucket", "the bucket doesn't exist");
+      throw new PeerFault("noBucket", "the bucket was deleted");
     }
     if (record.kind !== "part") return;
     const uploadId = record.sub.slice(0, record.sub.indexOf("/"));

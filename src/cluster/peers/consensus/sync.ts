@@ -1,13 +1,19 @@
 /**
  * Catch-up through change feeds. Each node numbers the changes to its records, and the others pull
- * the changes after their cursor. A node that has pulled from all but W - 1 members has every
+ * the changes after their cursor. A node that has pulled from a read quorum has every
  * acknowledged write. Anti-entropy (range_sync.ts) covers the remaining cases, such as lost data or
  * a node that returns after a long absence.
  */
 
 import { eachLimited } from "../../../base/async/concurrency.ts";
 import type { Change, RecordStore } from "../records/content_store.ts";
-import { type ClusterRecord, nameKey, type RecordName, stampOf } from "../records/record.ts";
+import {
+  bucketName,
+  type ClusterRecord,
+  lacksStamp,
+  nameKey,
+  type RecordName,
+} from "../records/record.ts";
 import { isJsonObject, type JsonObject } from "../../../base/json.ts";
 import type { Membership } from "../membership.ts";
 import type { Peers } from "../../members/peers.ts";
@@ -26,7 +32,7 @@ import {
 import { isCount, malformed } from "../../transport/message_fields.ts";
 import type { Replica } from "./replica.ts";
 import type { MemberKey } from "../../members/member.ts";
-import { ignoreUnavailable, unavailable } from "../../members/unavailable.ts";
+import { succeeds, unavailable } from "../../members/unavailable.ts";
 import { READ_CALL_MS } from "./read_calls.ts";
 
 export const CHANGES_PAGE_MAX = 1000;
@@ -36,7 +42,7 @@ const RENEWAL_CONCURRENCY = 16;
 
 export interface SyncOptions {
   readonly membership: Membership;
-  readonly placement: Pick<Placement, "allReaders" | "writers">;
+  readonly placement: Pick<Placement, "allReaders" | "writeQuorums">;
   readonly peers: Peers;
   readonly records: RecordStore;
   readonly replica: Pick<Replica, "copy">;
@@ -45,10 +51,7 @@ export interface SyncOptions {
 }
 
 /** This node's position in another node's change feed. */
-interface Cursor {
-  readonly feedId: string;
-  readonly seq: number;
-}
+type Cursor = { readonly feedId: string; readonly seq: number };
 
 const CURSORS = "sync.cursors";
 
@@ -100,12 +103,11 @@ export class Sync {
         }
       };
       for (const member of others) {
-        this.pull(member).then(() => answered++).catch(ignoreUnavailable).catch(reject).finally(
-          () => {
-            open--;
-            checkQuorum();
-          },
-        );
+        succeeds(this.pull(member)).then((isDone) => {
+          if (isDone) answered++;
+          open--;
+          checkQuorum();
+        }, reject);
       }
       checkQuorum();
     });
@@ -136,15 +138,9 @@ export class Sync {
    */
   async pullAll(members: readonly MemberKey[]): Promise<boolean> {
     const pulls = members.filter((member) => member !== this.#options.membership.self)
-      .map((member) =>
-        this.pull(member).then(() => true, (error) => (ignoreUnavailable(error), false))
-      );
+      .map((member) => succeeds(this.pull(member)));
     const areDone = (await Promise.all(pulls)).every((isDone) => isDone);
-    const areAllApplied = await this.#settleWithheld().then(
-      () => true,
-      (error) => (ignoreUnavailable(error), false),
-    );
-    return areDone && areAllApplied;
+    return await succeeds(this.#settleWithheld()) && areDone;
   }
 
   /**
@@ -179,8 +175,9 @@ export class Sync {
     const followed = membership.others()
       .map((member) => this.#followed.get(member) ?? this.#firstSeq)
       .sort((a, b) => a - b);
-    const { members, needed } = placement.writers(membership.contact.id);
-    const shared = followed[members.length - needed] ?? records.lastSeq;
+    const quorums = placement.writeQuorums(bucketName("")).filter(({ needed }) => needed > 0);
+    const spare = Math.min(...quorums.map(({ members, needed }) => members.length - needed));
+    const shared = followed[spare] ?? records.lastSeq;
     const after = Math.max(shared, records.lastSeq - UNSHARED_MAX);
     return records.changesAfter(after, UNSHARED_MAX);
   }
@@ -196,10 +193,7 @@ export class Sync {
    */
   async save(): Promise<void> {
     this.#forgetGone();
-    const cursors = Object.fromEntries(
-      Array.from(this.#cursors, ([member, { feedId, seq }]) => [member, { feedId, seq }]),
-    );
-    await this.#options.records.setValue(CURSORS, cursors);
+    await this.#options.records.setValue(CURSORS, Object.fromEntries(this.#cursors));
   }
 
   /** Handles `record.changes`. */
@@ -251,18 +245,20 @@ export class Sync {
     }
   }
 
-  /** Fetches records by name and applies them. Throws PeerError. */
-  async fetch(member: MemberKey, names: readonly RecordName[]): Promise<void> {
-    const { peers } = this.#options;
+  /** Applies the member's records that this node lacks, and counts them. Throws PeerError. */
+  async fetchNewer(member: MemberKey, changes: readonly Omit<Change, "seq">[]): Promise<number> {
+    const { peers, records } = this.#options;
+    const names = changes.filter(({ name, stamp }) => lacksStamp(records.find(name), stamp))
+      .map(({ name }) => name);
     for (let start = 0; start < names.length;) {
       const batch = names.slice(start, start + RECORD_BATCH_MAX);
       const message = { kind: "record.fetch", data: { names: batch.map(encodeName) } };
       const { data } = await peers.call(member, message, SYNC_CALL_MS);
-      const records = decodeRecords(data["records"], batch.length);
       if (!isCount(data["taken"]) || data["taken"] === 0) throw malformed("a count");
       start += data["taken"];
-      await this.#applyCopies(records);
+      await this.#applyCopies(decodeRecords(data["records"], batch.length));
     }
+    return names.length;
   }
 
   #forgetGone(): void {
@@ -295,27 +291,13 @@ export class Sync {
       if (feed !== feedId) until = undefined;
       until ??= last;
       this.#behind.set(member, Math.max(0, last - after));
-      await this.fetch(member, this.#lacking(changes));
+      await this.fetchNewer(member, changes);
       const reached = changes.at(-1)?.seq ?? last;
       if (changes.length > 0 && reached <= after) throw malformed("a later feed position");
       this.#cursors.set(member, { feedId: feed, seq: reached });
       this.#behind.set(member, Math.max(0, last - reached));
       if (changes.length === 0 || reached >= until) return;
     }
-  }
-
-  /**
-   * Returns the names of the changes for which this node has neither the same stamp nor a later
-   * version.
-   */
-  #lacking(changes: readonly Change[]): RecordName[] {
-    const { records } = this.#options;
-    return changes.flatMap(({ name, stamp }) => {
-      const held = records.find(name);
-      if (held === undefined) return [name];
-      const isLater = held.version > stamp.slice(0, held.version.length);
-      return isLater || stampOf(held) === stamp ? [] : [name];
-    });
   }
 
   /** Applies fetched records. Returns false if a promise blocks any of them. */

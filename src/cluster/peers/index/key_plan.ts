@@ -8,7 +8,7 @@ import type { Change, KeyState, Rule, Stamp, UploadState } from "../../../store/
 import type { VersionAddress } from "../../../store/object_store.ts";
 import type { ClusterRecord, Timestamp as Ballot } from "../records/record.ts";
 import type { JsonObject } from "../../../base/json.ts";
-import { objectName, uploadName, versionName } from "../records/record.ts";
+import { objectName, uploadName, versionName, withOrigin } from "../records/record.ts";
 import { newStamp } from "../../../store/version_id.ts";
 import type { Timers } from "../../../base/async/timers.ts";
 import type { BlockBlob } from "../../blocks/blobs/block_blobs.ts";
@@ -103,6 +103,7 @@ export class KeyPlan<Answer> {
       this.record ??= current ?? tombstone(objectName(bucket, key), ballot);
     }
     if (this.record !== undefined) {
+      this.record = withOrigin(this.record, current);
       this.#carryCompletions();
       this.record = withEvents(this.record, [...eventsOf(current), ...newEvents(events, ballot)]);
     }
@@ -130,7 +131,7 @@ export class KeyPlan<Answer> {
         break;
       case "promote":
         // The history record stays, because it is needed again when the version is replaced.
-        this.record = { ...step.entry, ...name, version: ballot };
+        this.record = withOrigin({ ...step.entry, ...name, version: ballot }, step.entry);
         break;
       case "clear":
         if (step.marker !== undefined) this.record = markedTombstone(step.marker, ballot);
@@ -143,6 +144,12 @@ export class KeyPlan<Answer> {
         if (this.record === undefined) this.#dropBefore(step.entry);
         else this.#dropAfter(step.entry.sub);
         break;
+      case "replace": {
+        this.blob = step.object.blob;
+        const record = objectRecord(step.object.info, step.object.parts, this.blob, ballot);
+        this.before.push(noncurrentVersion(withOrigin(record, step.entry), step.entry.sub));
+        break;
+      }
       case "update":
         if (step.entry !== undefined) this.before.push(withMetadata(step.entry, step.info, ballot));
         else if (current) this.record = withMetadata(current, step.info, ballot);

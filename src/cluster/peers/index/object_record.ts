@@ -24,6 +24,7 @@ import type { BytesInfo } from "../../../store/encryption/encryption.ts";
 import {
   bucketName,
   type ClusterRecord,
+  nameOf,
   objectName,
   partName,
   type RecordHead,
@@ -31,6 +32,7 @@ import {
   type Timestamp,
   uploadName,
   versionName,
+  withOrigin,
 } from "../records/record.ts";
 import type { JsonObject } from "../../../base/json.ts";
 import type { UploadState, Version as KeyVersion } from "../../../store/model.ts";
@@ -80,6 +82,11 @@ class RecordInfo implements ObjectInfo {
     this.partCount = data["count"] === undefined ? undefined : Number(data["count"]);
     this.versionId = isVersioned ? String(data["id"] ?? NULL_VERSION) : undefined;
     this.#record = record;
+  }
+
+  /** Includes the lazily decoded metadata, for a listing that is sent to another node. */
+  toJSON(): ObjectInfo {
+    return { ...this, meta: this.meta };
   }
 
   get meta(): ObjectMeta {
@@ -169,7 +176,7 @@ export function withMetadata(
   version: Timestamp,
 ): ClusterRecord {
   const data = { ...record.data, time: info.modifiedMs, meta: encodeMeta(info.meta) };
-  return { ...record, version, data, patches: {} };
+  return withOrigin({ ...record, version, data, patches: {} }, record);
 }
 
 type NewBucket =
@@ -328,19 +335,7 @@ export function tombstone(
   version: Timestamp,
   data: JsonObject = {},
 ): ClusterRecord {
-  const { kind, bucket, key, sub } = name;
-  return {
-    kind,
-    bucket,
-    key,
-    sub,
-    version,
-    isDeleted: true,
-    data,
-    patches: {},
-    blocks: [],
-    inline: undefined,
-  };
+  return { ...live(nameOf(name), version, data), isDeleted: true };
 }
 
 function live(

@@ -12,7 +12,7 @@ import type { Quorum } from "../consensus/quorum.ts";
 import type { Registers } from "../consensus/registers.ts";
 import type { Sync } from "../consensus/sync.ts";
 import { BucketClosing, ignoreUnavailable } from "../../members/unavailable.ts";
-import { namePages } from "../records/record_ranges.ts";
+import { bucketRange, namePages } from "../records/record_ranges.ts";
 
 const CLOSING_MS_MAX = 2_000; // a bucket deletion that takes longer counts as interrupted
 
@@ -152,11 +152,7 @@ export class PeerBuckets {
 
   async #abortUploads(bucket: string): Promise<void> {
     const { quorum, clock, records } = this.#options;
-    const from = { kind: "from", key: "" } as const;
-    const uploads = records.scan(
-      { kind: "upload", bucket, from, before: undefined },
-      UPLOAD_ABORTS_MAX,
-    );
+    const uploads = records.scan(bucketRange("upload", bucket), UPLOAD_ABORTS_MAX);
     await Promise.all(
       uploads.map(async (upload) => {
         await quorum.write([tombstone(upload, await clock.next(upload.version))])

@@ -5,9 +5,7 @@
  */
 
 import { S3Error } from "../../../base/errors.ts";
-import type { RecordRange } from "../records/content_store.ts";
 import type { KeyIndex } from "../../../store/key_index.ts";
-import { listUploads, type ScanRange, type UploadPlace } from "../../../store/listing.ts";
 import type {
   EventQueue,
   QueuedEvent,
@@ -24,18 +22,17 @@ import {
   objectName,
   partName,
   type RecordName,
-  stampOf,
   uploadName,
   versionName,
 } from "../records/record.ts";
-import { versionRange } from "../records/record_ranges.ts";
+import { partRange, versionRange } from "../records/record_ranges.ts";
 import { NULL_VERSION, versionIdOf } from "../../../store/version_id.ts";
 import type { BlockStore } from "../../blocks/block.ts";
 import { type BlockBlob, renewLeases } from "../../blocks/blobs/block_blobs.ts";
 import type { BodyIntakeOptions } from "../../blocks/blobs/body_intake.ts";
 import { KeyPlan } from "./key_plan.ts";
 import type { KeyRecords } from "./record_chain.ts";
-import { listLocally, listVersionsLocally } from "./local_listing.ts";
+import { listAnywhere, type ListingsOptions, scanAnywhere } from "./listings.ts";
 import {
   bucketInfo,
   currentVersion,
@@ -44,24 +41,16 @@ import {
   partInfo,
   partRecord,
   tombstone,
-  uploadInfo,
   uploadRecord,
   versionOf,
 } from "./object_record.ts";
-import { type PeerBuckets, type PeerBucketsOptions, requireBucket } from "./peer_buckets.ts";
-import type { PeerEvents } from "./peer_events.ts";
+import { type PeerBuckets, requireBucket } from "./peer_buckets.ts";
 
-const LIST_ATTEMPTS_MAX = 5;
-
-export interface PeersIndexOptions extends PeerBucketsOptions {
-  readonly buckets: PeerBuckets;
-  readonly events: PeerEvents;
+export interface PeersIndexOptions extends ListingsOptions {
   readonly blocks: Pick<BlockStore, "findOutage" | "isFull">;
   readonly intake: BodyIntakeOptions;
   /** Returns whether this node has joined and caught up. */
   isReady(): boolean;
-  /** Throws ServiceUnavailable unless this node is ready. */
-  requireReady(): void;
 }
 
 export class PeersIndex implements KeyIndex<BlockBlob> {
@@ -82,9 +71,8 @@ export class PeersIndex implements KeyIndex<BlockBlob> {
     return own ?? await quorum.findOutage(of, blocks.isFull);
   }
 
-  async listBuckets(): Promise<readonly api.BucketInfo[]> {
-    this.#options.requireReady();
-    return await this.#options.buckets.list();
+  listBuckets(): Promise<readonly api.BucketInfo[]> {
+    return listAnywhere("buckets", this.#options);
   }
 
   knownBucketCount(): number {
@@ -140,7 +128,7 @@ export class PeersIndex implements KeyIndex<BlockBlob> {
     if (uploadId !== undefined && UPLOAD_ID.test(uploadId)) {
       names.push(uploadName(bucket, key, uploadId));
     }
-    const { answer: plan } = await registers.change(
+    const { answer: { plan, home } } = await registers.change(
       objectName(bucket, key),
       names,
       async ({ current, others, confirm }, ballot) => {
@@ -162,10 +150,10 @@ export class PeersIndex implements KeyIndex<BlockBlob> {
         if (plan.before.length > 0) await confirm();
         if (plan.blob !== undefined) plan.blob = await renewLeases(plan.blob, 4, intake);
         for (const record of plan.before) await quorum.write([record], home);
-        return { record: plan.record, bucket: home, answer: plan };
+        return { record: plan.record, bucket: home, answer: { plan, home } };
       },
     );
-    for (const record of plan.after) await quorum.write([record]);
+    for (const record of plan.after) await quorum.write([record], home);
     if (plan.blob !== undefined) await renewLeases(plan.blob, 2, intake);
     return plan.answer;
   }
@@ -186,20 +174,12 @@ export class PeersIndex implements KeyIndex<BlockBlob> {
     return this.#options.events.remove(events);
   }
 
-  async list(bucket: string, query: api.ListQuery): Promise<api.ListPage> {
-    await this.#catchUp(bucket);
-    return await this.#listSettled(
-      bucket,
-      () => listLocally(this.#options.records, bucket, query),
-    );
+  list(bucket: string, query: api.ListQuery): Promise<api.ListPage> {
+    return listAnywhere("objects", this.#options, bucket, query);
   }
 
-  async listVersions(bucket: string, query: api.VersionQuery): Promise<api.VersionPage> {
-    const { versioning } = bucketInfo(await this.#catchUp(bucket));
-    return await this.#listSettled(
-      bucket,
-      () => listVersionsLocally(this.#options.records, bucket, query, versioning !== undefined),
-    );
+  listVersions(bucket: string, query: api.VersionQuery): Promise<api.VersionPage> {
+    return listAnywhere("versions", this.#options, bucket, query);
   }
 
   async createUpload(init: api.UploadInit): Promise<api.UploadInfo> {
@@ -225,13 +205,8 @@ export class PeersIndex implements KeyIndex<BlockBlob> {
     return true;
   }
 
-  async listUploads(bucket: string, query: api.UploadQuery): Promise<api.UploadPage> {
-    await this.#catchUp(bucket);
-    const { records } = this.#options;
-    return listUploads(
-      (range, limit) => records.scanHeads(uploadRange(bucket, range), limit).map(uploadInfo),
-      query,
-    );
+  listUploads(bucket: string, query: api.UploadQuery): Promise<api.UploadPage> {
+    return listAnywhere("uploads", this.#options, bucket, query);
   }
 
   async putPart(
@@ -261,17 +236,13 @@ export class PeersIndex implements KeyIndex<BlockBlob> {
   }
 
   async listParts(
-    { bucket, key, uploadId }: api.UploadAddress,
+    target: api.UploadAddress,
     after: number,
     limit: number,
   ): Promise<StoredPart<BlockBlob>[]> {
-    const { sync, records, timers } = this.#options;
-    const heldSince = timers.elapsed();
-    await sync.catchUp();
-    const { sub } = partName(bucket, key, uploadId, after);
-    const from = { kind: "after", key, sub } as const;
-    return records.scan({ kind: "part", bucket, from, before: key + "\0" }, limit)
-      .filter((record) => record.sub.startsWith(`${uploadId}/`))
+    const heldSince = this.#options.timers.elapsed();
+    return (await scanAnywhere(this.#options, { range: partRange(target, after), limit }))
+      .filter((record) => record.sub.startsWith(`${target.uploadId}/`))
       .map((record) => {
         const { blocks, inline } = record;
         return { info: partInfo(record), blob: { blocks, inline, heldSince } };
@@ -317,18 +288,14 @@ export class PeersIndex implements KeyIndex<BlockBlob> {
   }
 
   /** Implements KeyRecords.lastVersions. */
-  async #lastVersions(target: api.KeyAddress): Promise<readonly ClusterRecord[]> {
-    await this.#options.sync.catchUp();
-    return this.#options.records.scan(versionRange(target), LAST_VERSIONS);
+  #lastVersions(target: api.KeyAddress): Promise<readonly ClusterRecord[]> {
+    return scanAnywhere(this.#options, { range: versionRange(target), limit: LAST_VERSIONS });
   }
 
   /** Implements KeyRecords.nullVersions. */
-  async #nullVersions(target: api.KeyAddress): Promise<readonly ClusterRecord[]> {
-    const { sync, records } = this.#options;
-    await sync.catchUp();
-    return records.scanHeads(versionRange(target), Number.MAX_SAFE_INTEGER)
-      .filter((head) => versionOf(head).info.versionId === NULL_VERSION)
-      .flatMap((head) => records.find(head) ?? []);
+  #nullVersions(target: api.KeyAddress): Promise<readonly ClusterRecord[]> {
+    const scan = { range: versionRange(target), limit: Number.MAX_SAFE_INTEGER, isNullOnly: true };
+    return scanAnywhere(this.#options, scan);
   }
 
   async #findUpload({ bucket, key, uploadId }: api.UploadAddress) {
@@ -339,35 +306,6 @@ export class PeersIndex implements KeyIndex<BlockBlob> {
     const [bucketRecord, upload] = await this.#options.quorum.read(names);
     const home = requireBucket(bucketRecord);
     return { home, upload, isVersioned: bucketInfo(home).versioning !== undefined };
-  }
-
-  /**
-   * Lists local records after verifying the most recent changes with a quorum read. This node may
-   * have accepted a change that never reaches a quorum and that later changes ignore.
-   */
-  async #listSettled<Page>(bucket: string, list: () => Page): Promise<Page> {
-    const { quorum, records, sync } = this.#options;
-    for (let attempt = 1;; attempt++) {
-      const page = list();
-      const changes = sync.unshared()
-        .filter(({ name }) => name.kind === "object" && name.bucket === bucket);
-      if (changes.length === 0) return page;
-      const found = await quorum.read(changes.map(({ name }) => name));
-      const newer = found.filter((record, index) => {
-        return record !== undefined && stampOf(record) !== changes[index]?.stamp;
-      }) as ClusterRecord[];
-      if (newer.length === 0 || attempt === LIST_ATTEMPTS_MAX) return page;
-      await records.apply(newer);
-      this.#options.events.note(newer);
-    }
-  }
-
-  /** Catches up with the other nodes and returns the bucket's record. */
-  async #catchUp(bucket: string): Promise<ClusterRecord> {
-    const { quorum, sync, requireReady } = this.#options;
-    requireReady();
-    const [record] = await Promise.all([quorum.find(bucketName(bucket)), sync.catchUp()]);
-    return requireBucket(record);
   }
 }
 
@@ -388,16 +326,4 @@ function namedVersion({ bucket, key, versionId }: api.VersionAddress): RecordNam
 
 function idOf(version: ReturnType<typeof currentVersion>): string | undefined {
   return version && versionIdOf(version.info);
-}
-
-/** Converts the scan range of an upload listing into a record range. */
-function uploadRange(bucket: string, { from, to }: ScanRange<UploadPlace>): RecordRange {
-  return {
-    kind: "upload",
-    bucket,
-    from: from.kind === "from"
-      ? { kind: "from", key: from.key }
-      : { kind: "after", key: from.place.key, sub: from.place.uploadId },
-    before: to,
-  };
 }

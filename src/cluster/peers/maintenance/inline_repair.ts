@@ -6,6 +6,7 @@ import { objectInfo } from "../index/object_record.ts";
 import type { RecordStore } from "../records/content_store.ts";
 import type { DiskRecords } from "../records/disk_records.ts";
 import { type ClusterRecord, objectName, type RecordName } from "../records/record.ts";
+import { versionRange } from "../records/record_ranges.ts";
 
 interface Copies {
   readonly records: Pick<RecordStore, "find" | "scan">;
@@ -88,8 +89,7 @@ function listRecords(
   records: Pick<RecordStore, "find" | "scan">,
   { bucket, key }: KeyAddress,
 ): readonly ClusterRecord[] {
-  const range = { bucket, from: { kind: "from", key }, before: `${key}\0` } as const;
-  const history = records.scan({ kind: "version", ...range }, Number.MAX_SAFE_INTEGER);
+  const history = records.scan(versionRange({ bucket, key }), Number.MAX_SAFE_INTEGER);
   const current = records.find(objectName(bucket, key));
   return current === undefined ? history : [current, ...history];
 }

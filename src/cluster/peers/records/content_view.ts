@@ -16,7 +16,7 @@ import {
 import { RECORDS_TITLE } from "./disk_records.ts";
 import type { Files } from "../../../base/disk/files.ts";
 import type { ClusterRecord } from "./record.ts";
-import { type BodyRow, type HeadRow, rowToRecord } from "./record_rows.ts";
+import { type BodyRow, type HeadRow, rowToRecord, WHOLE } from "./record_rows.ts";
 import type { BlockRef } from "../../blocks/block.ts";
 import { RECORDS_MIGRATIONS } from "./records_schema.ts";
 import { Statements } from "../../../base/disk/statements.ts";
@@ -93,12 +93,8 @@ export class ContentView implements Disposable {
 
   /** Returns a record, or undefined if there is none. Throws if its row cannot be decoded. */
   find(isDeleted: boolean, name: RecordText): ClusterRecord | undefined {
-    const row = this.#records.get<HeadRow & BodyRow>(
-      "SELECT deleted, name, version, patches, data, body, blocks, inline " +
-        "FROM records LEFT JOIN bodies ON bodies.id = body WHERE deleted = ? AND name = ?",
-      isDeleted ? 1 : 0,
-      name,
-    );
+    const sql = `${WHOLE} WHERE deleted = ? AND name = ?`;
+    const row = this.#records.get<HeadRow & BodyRow>(sql, isDeleted ? 1 : 0, name);
     return row && rowToRecord(row);
   }
 

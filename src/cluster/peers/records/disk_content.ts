@@ -26,27 +26,9 @@ export interface DiskContentOptions extends DisksOptions {
   readonly openDatabase?: (path: string) => Database;
 }
 
-export class DiskContent implements ContentStore {
+export interface DiskContent extends ContentStore {
   readonly records: DiskRecords;
   readonly blocks: NodeDisks;
-  readonly #lock: Disposable;
-
-  /** Takes ownership of all three arguments. */
-  constructor(records: DiskRecords, blocks: NodeDisks, lock: Disposable) {
-    this.records = records;
-    this.blocks = blocks;
-    this.#lock = lock;
-  }
-
-  /** Waits for operations in flight, closes both stores and releases the lock. */
-  async [Symbol.asyncDispose](): Promise<void> {
-    using _lock = this.#lock;
-    try {
-      await this.blocks[Symbol.asyncDispose]();
-    } finally {
-      await this.records[Symbol.asyncDispose]();
-    }
-  }
 }
 
 /**
@@ -56,12 +38,12 @@ export class DiskContent implements ContentStore {
 export async function openDiskContent(options: DiskContentOptions): Promise<DiskContent> {
   const { dataDir, files = diskFiles } = options;
   files.makeDirectory(`${dataDir}/.index`);
-  const lock = lockDataDir(dataDir, diskFiles);
+  await using opened = new AsyncDisposableStack();
+  opened.use(lockDataDir(dataDir, diskFiles));
   try {
     requireClusterNode(dataDir, files);
-    return await openLocked({ ...options, files }, lock);
+    return await openLocked({ ...options, files }, opened);
   } catch (error) {
-    lock[Symbol.dispose]();
     throw explainDatabaseFailure(error, {
       path: clusterPath(dataDir),
       title: RECORDS_TITLE,
@@ -74,7 +56,7 @@ export async function openDiskContent(options: DiskContentOptions): Promise<Disk
 
 async function openLocked(
   options: DiskContentOptions & { readonly files: Files },
-  lock: Disposable,
+  opened: AsyncDisposableStack,
 ): Promise<DiskContent> {
   const { dataDir, durability, files } = options;
   for (const folder of [".cas", ".tmp"]) files.makeDirectory(`${dataDir}/${folder}`);
@@ -89,23 +71,20 @@ async function openLocked(
     logBytesMax,
     onMoved: noteDataDir(new Outages(options), dataDir),
   });
-  try {
-    if (durability === "strict") {
-      // Also flushes anything left by an earlier run with relaxed durability.
-      const synced = [path, `${dataDir}/.cas`, `${dataDir}/.index`, dataDir];
-      await Promise.all(synced.map((each) => files.sync(each)));
-    }
-    // Blocks stop earlier than records. Other nodes can take a full node's blocks, but every node
-    // must store every record.
-    let countBlocks = () => 0;
-    const findExtraBytes = () =>
-      reserve.bytes + LIMITS.partBytesMin + countBlocks() * LEDGER_BYTES_PER_BLOCK;
-    const blockReserve = new DiskReserve(files, dataDir, findExtraBytes);
-    const blocks = await openDisks({ ...options, reserve: blockReserve });
-    countBlocks = () => blocks.stats().blocks;
-    return new DiskContent(records, blocks, lock);
-  } catch (error) {
-    await records[Symbol.asyncDispose]();
-    throw error;
+  opened.use(records);
+  if (durability === "strict") {
+    // Also flushes anything left by an earlier run with relaxed durability.
+    const synced = [path, `${dataDir}/.cas`, `${dataDir}/.index`, dataDir];
+    await Promise.all(synced.map((each) => files.sync(each)));
   }
+  // Blocks stop earlier than records. Other nodes can take a full node's blocks, but every node
+  // must store every record.
+  let countBlocks = () => 0;
+  const findExtraBytes = () =>
+    reserve.bytes + LIMITS.partBytesMin + countBlocks() * LEDGER_BYTES_PER_BLOCK;
+  const blockReserve = new DiskReserve(files, dataDir, findExtraBytes);
+  const blocks = opened.use(await openDisks({ ...options, reserve: blockReserve }));
+  countBlocks = () => blocks.stats().blocks;
+  const resources = opened.move();
+  return { records, blocks, [Symbol.asyncDispose]: () => resources.disposeAsync() };
 }

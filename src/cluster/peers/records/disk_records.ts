@@ -38,7 +38,9 @@ import {
   rowToHead,
   rowToMark,
   rowToRecord,
+  WHOLE,
 } from "./record_rows.ts";
+import { bucketRange } from "./record_ranges.ts";
 import { readTotals } from "./record_totals.ts";
 import { RecordWriter } from "./record_writer.ts";
 import { RECORDS_MIGRATIONS } from "./records_schema.ts";
@@ -56,8 +58,6 @@ export interface DiskRecordsOptions extends Omit<GroupCommitOptions, "title" | "
 
 export const RECORDS_TITLE = "the records' database";
 
-const WHOLE = "SELECT deleted, name, version, patches, data, body, blocks, inline " +
-  "FROM records LEFT JOIN bodies ON bodies.id = body";
 const HEAD = "SELECT deleted, name, version, patches, data FROM records";
 const CHANGE = "SELECT name, version, patches, seq FROM records";
 
@@ -158,9 +158,8 @@ export class DiskRecords implements RecordStore {
   }
 
   hasObjects(bucket: string): boolean {
-    const from = { kind: "from", key: "" } as const;
     return (["object", "version"] as const).some((kind) =>
-      this.scanHeads({ kind, bucket, from, before: undefined }, 1).length > 0
+      this.scanHeads(bucketRange(kind, bucket), 1).length > 0
     );
   }
 

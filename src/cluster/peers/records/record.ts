@@ -77,12 +77,37 @@ export function stampOf(record: RecordMark): string {
   return record.version + patches.join("");
 }
 
+/**
+ * Returns whether the stamp has a later version than the record, or other patches of its version.
+ */
+export function lacksStamp(record: RecordMark | undefined, stamp: string): boolean {
+  if (record === undefined) return true;
+  return stamp.slice(0, record.version.length) >= record.version && stampOf(record) !== stamp;
+}
+
 /** Returns the highest version of the record and its patches. */
 export function lastVersion(record: RecordMark): Timestamp {
   return Object.values(record.patches).reduce(
     (last, patch) => patch.version > last ? patch.version : last,
     record.version,
   );
+}
+
+/** Returns the version under which a record's object was first stored. */
+export function originOf({ data: { origin }, version }: RecordHead): Timestamp {
+  return typeof origin === "string" ? origin : version;
+}
+
+/**
+ * Notes the origin in a record that holds the same object as `before`, for example with new tags.
+ * A reconciliation can then distinguish that change from an upload.
+ */
+export function withOrigin(record: ClusterRecord, before: RecordHead | undefined): ClusterRecord {
+  if (record.isDeleted || before?.isDeleted !== false) return record;
+  if (["id", "time", "etag"].some((field) => record.data[field] !== before.data[field])) {
+    return record;
+  }
+  return { ...record, data: { ...record.data, origin: originOf(before) } };
 }
 
 /** Returns a string that uniquely identifies a name, for use in maps and sets. */

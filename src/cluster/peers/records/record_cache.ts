@@ -7,7 +7,7 @@ import { LRUCache } from "lru-cache";
 import { KiB, MiB } from "../../../base/limits.ts";
 import type { GroupCommit } from "../../../base/disk/group_commit.ts";
 import type { ClusterRecord } from "./record.ts";
-import { type BodyRow, type HeadRow, rowToRecord } from "./record_rows.ts";
+import { type BodyRow, type HeadRow, rowToRecord, WHOLE } from "./record_rows.ts";
 
 const RECORD_CACHE_BYTES_MAX = 32 * MiB;
 const CACHED_RECORD_BYTES_MAX = 64 * KiB; // the largest record that is cached
@@ -19,8 +19,7 @@ export interface CachedRecord {
   readonly body: number | null;
 }
 
-const SELECT = "SELECT deleted, name, version, patches, data, hash, body, blocks, inline " +
-  "FROM records LEFT JOIN bodies ON bodies.id = body WHERE deleted IN (0, 1) AND name = ?";
+const SELECT = `${WHOLE} WHERE deleted IN (0, 1) AND name = ?`;
 
 export class RecordCache {
   readonly #group: Pick<GroupCommit, "statements" | "abandoned">;

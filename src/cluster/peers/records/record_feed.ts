@@ -1,6 +1,5 @@
 /** Allocates the sequence numbers of a node's change feed. They increase and are never reused. */
 
-import { Buffer } from "node:buffer";
 import type { Random } from "../../../base/async/clock.ts";
 import type { GroupCommit } from "../../../base/disk/group_commit.ts";
 
@@ -36,7 +35,7 @@ export class RecordFeed {
     const { statements } = group;
     const row = await group.transact(() => {
       const known = statements.get<FeedRow>("SELECT id, ceiling FROM feed");
-      const row = known ?? { id: Buffer.from(random.bytes(ID_BYTES)).toString("hex"), ceiling: 0 };
+      const row = known ?? { id: random.bytes(ID_BYTES).toHex(), ceiling: 0 };
       if (known === undefined) {
         statements.run("INSERT INTO feed(id, ceiling) VALUES(?, 0)", row.id);
       }

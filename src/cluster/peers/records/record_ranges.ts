@@ -1,18 +1,29 @@
 /** Shared helpers for scanning ranges of records. */
 
-import type { KeyAddress } from "../../../store/object_store.ts";
+import type { KeyAddress, UploadAddress } from "../../../store/object_store.ts";
 import {
   type NameBound,
   RECORD_SCAN_BATCH,
   type RecordRange,
   type RecordStore,
 } from "./content_store.ts";
-import type { RecordHead, RecordKind, RecordName } from "./record.ts";
+import { partName, type RecordHead, type RecordKind, type RecordName } from "./record.ts";
 
 /** Returns the range of a key's noncurrent versions and delete markers, newest first. */
 export function versionRange({ bucket, key }: KeyAddress): RecordRange {
   const from = { kind: "from", key } as const;
   return { kind: "version", bucket, from, before: `${key}\0`, isDescending: true };
+}
+
+/** Returns the range of all records of one kind in a bucket. */
+export function bucketRange(kind: RecordKind, bucket: string): RecordRange {
+  return { kind, bucket, from: { kind: "from", key: "" }, before: undefined };
+}
+
+/** Returns a range that starts with an upload's parts above a number. Later uploads follow them. */
+export function partRange({ bucket, key, uploadId }: UploadAddress, after = 0): RecordRange {
+  const { sub } = partName(bucket, key, uploadId, after);
+  return { kind: "part", bucket, from: { kind: "after", key, sub }, before: `${key}\0` };
 }
 
 /**

@@ -4,6 +4,10 @@ import { textToName } from "./name_text.ts";
 import type { ClusterRecord, RecordHead, RecordMark } from "./record.ts";
 import { unpackBlocks } from "../../blocks/block.ts";
 
+/** The start of a query for rows of the type `HeadRow & BodyRow`, with their hashes. */
+export const WHOLE = "SELECT deleted, name, version, patches, data, hash, body, blocks, inline " +
+  "FROM records LEFT JOIN bodies ON bodies.id = body";
+
 /** The columns that determine which copy of a record is newer. */
 export interface MarkRow {
   readonly version: string;

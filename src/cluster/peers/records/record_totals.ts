@@ -15,18 +15,14 @@ const COLUMNS = {
   version: "versions",
 } as const satisfies Record<RecordKind, string>;
 
-type Column =
-  | typeof COLUMNS[RecordKind]
-  | "tombstones"
-  | "referenced_bytes"
-  | "distinct_bytes";
-
-const NAMES: readonly Column[] = [
+const NAMES = [
   ...Object.values(COLUMNS),
   "tombstones",
   "referenced_bytes",
   "distinct_bytes",
-];
+] as const;
+
+type Column = typeof NAMES[number];
 
 /** The accumulated effect of a change on the totals. */
 export class TotalsChange {

@@ -13,13 +13,20 @@ import {
   type RecordName,
   stampOf,
 } from "./record.ts";
-import { type BlockRef, packBlocks } from "../../blocks/block.ts";
+import { packBlocks } from "../../blocks/block.ts";
 import { hashOfRecord } from "./record_digest.ts";
 import type { RecordFeed } from "./record_feed.ts";
 import { RecordPieces } from "./record_pieces.ts";
 import { patchesToJson } from "./record_rows.ts";
 import { TotalsChange } from "./record_totals.ts";
 import type { Statements } from "../../../base/disk/statements.ts";
+
+const INSERT_BODY = "INSERT INTO bodies(blocks, inline, id) VALUES(?, ?, ?)";
+const UPDATE_BODY = "UPDATE bodies SET blocks = ?, inline = ? WHERE id = ?";
+const INSERT_HEAD = "INSERT INTO records(version, seq, hash, patches, data, name, deleted, body) " +
+  "VALUES(?, ?, ?, ?, ?, ?, ?, ?)";
+const UPDATE_HEAD = "UPDATE records SET version = ?, seq = ?, hash = ?, patches = ?, data = ? " +
+  "WHERE deleted = 0 AND name = ?";
 
 /** The writer of record rows. Every method must be called inside a transaction. */
 export class RecordWriter {
@@ -55,9 +62,9 @@ export class RecordWriter {
       const known = this.#known.find(text);
       if (known === undefined || stampOf(known.record) !== stamp) continue;
       this.#known.forget(text);
-      this.#remove(text, known, totals);
-      const live = known.record.isDeleted ? 0 : -1;
-      this.#pieces.add(text, { records: -1, live, hash: -known.hash });
+      this.#count(known.record, -1, totals);
+      this.#remove(text, known);
+      this.#pieces.add(text, { records: -1, live: -countLive(known.record), hash: -known.hash });
     }
     totals.write(this.#statements);
   }
@@ -73,9 +80,19 @@ export class RecordWriter {
   #apply(incoming: ClusterRecord, totals: TotalsChange): void {
     const name = nameToText(incoming);
     const known = this.#known.find(name);
-    if (known === undefined) this.#insert(name, incoming, totals);
-    else if (known.record.version === incoming.version) this.#patch(name, known, incoming);
-    else if (known.record.version < incoming.version) this.#replace(name, known, incoming, totals);
+    if (known?.record.version === incoming.version) return this.#patch(name, known, incoming);
+    if (known !== undefined && known.record.version > incoming.version) return;
+    // Adds the new references first, so that the count of a shared block never drops to zero.
+    this.#count(incoming, 1, totals);
+    if (known !== undefined) this.#count(known.record, -1, totals);
+    const hash = incoming.isDeleted ? 0 : hashOfRecord(name, stampOf(incoming));
+    const body = this.#write(name, known, incoming, hash);
+    this.#known.set(name, { record: incoming, hash, body });
+    this.#pieces.add(name, {
+      records: known === undefined ? 1 : 0,
+      live: countLive(incoming) - countLive(known?.record),
+      hash: hash - (known?.hash ?? 0),
+    });
   }
 
   /** Merges newer patches into a record of the same version. */
@@ -97,133 +114,44 @@ export class RecordWriter {
     this.#known.set(name, { record, hash, body: known.body });
   }
 
-  #insert(name: string, incoming: ClusterRecord, totals: TotalsChange): void {
-    const { hash } = this.#add(name, incoming, totals);
-    this.#pieces.add(name, { records: 1, live: incoming.isDeleted ? 0 : 1, hash });
+  /** Adds a record to the totals and the block references, or subtracts it. */
+  #count({ kind, isDeleted, blocks }: ClusterRecord, sign: 1 | -1, totals: TotalsChange): void {
+    totals.count(kind, isDeleted, sign);
+    if (isDeleted || blocks.length === 0) return;
+    const distinct = sign > 0 ? this.#references.add(blocks) : this.#references.release(blocks);
+    totals.countBytes(sign * blocks.reduce((sum, { size }) => sum + size, 0), sign * distinct);
   }
 
-  #replace(name: string, known: CachedRecord, incoming: ClusterRecord, totals: TotalsChange): void {
-    const isInPlace = !known.record.isDeleted && !incoming.isDeleted && known.body !== null &&
-      hasBody(incoming);
-    const { hash } = isInPlace
-      ? this.#overwrite(name, known, known.body, incoming, totals)
-      : this.#exchange(name, known, incoming, totals);
-    const live = (incoming.isDeleted ? 0 : 1) - (known.record.isDeleted ? 0 : 1);
-    this.#pieces.add(name, { records: 0, live, hash: hash - known.hash });
-  }
-
-  #exchange(
+  /** Replaces a record's rows. Returns the id of its row in `bodies`, if it has content. */
+  #write(
     name: string,
-    known: CachedRecord,
-    incoming: ClusterRecord,
-    totals: TotalsChange,
-  ): CachedRecord {
-    // Adds the new references first, so that the count of a shared block never drops to zero.
-    const distinct = incoming.isDeleted ? 0 : this.#references.add(incoming.blocks);
-    this.#remove(name, known, totals);
-    return this.#add(name, incoming, totals, distinct);
-  }
-
-  /**
-   * Updates a record in place. This common case needs half the statements of a delete and an
-   * insert.
-   */
-  #overwrite(
-    name: string,
-    known: CachedRecord,
-    body: number,
-    incoming: ClusterRecord,
-    totals: TotalsChange,
-  ): CachedRecord {
-    const hash = hashOfRecord(name, stampOf(incoming));
-    countBytes(totals, 1, incoming.blocks, this.#references.add(incoming.blocks));
-    const { blocks } = known.record;
-    countBytes(totals, -1, blocks, this.#references.release(blocks));
-    this.#statements.run(
-      "UPDATE bodies SET blocks = ?, inline = ? WHERE id = ?",
-      packBlocks(incoming.blocks),
-      incoming.inline ?? null,
-      body,
-    );
-    this.#statements.run(
-      "UPDATE records SET version = ?, seq = ?, hash = ?, patches = ?, data = ? WHERE deleted = 0 AND name = ?",
-      incoming.version,
-      this.#feed.next(),
-      hash,
-      patchesToJson(incoming.patches),
-      JSON.stringify(incoming.data),
-      name,
-    );
-    const written = { record: incoming, hash, body };
-    this.#known.set(name, written);
-    return written;
-  }
-
-  /** Inserts a record. The caller updates its piece. */
-  #add(
-    name: string,
-    incoming: ClusterRecord,
-    totals: TotalsChange,
-    distinct = incoming.isDeleted ? 0 : this.#references.add(incoming.blocks),
-  ): CachedRecord {
+    known: CachedRecord | undefined,
+    record: ClusterRecord,
+    hash: number,
+  ): number | null {
+    const { isDeleted, version, patches, data, blocks, inline = null } = record;
     const seq = this.#feed.next();
-    const hash = incoming.isDeleted ? 0 : hashOfRecord(name, stampOf(incoming));
-    const body = this.#addBody(seq, incoming);
-    if (!incoming.isDeleted) countBytes(totals, 1, incoming.blocks, distinct);
-    this.#statements.run(
-      "INSERT INTO records(deleted, name, version, seq, hash, body, patches, data) VALUES(?, ?, ?, ?, ?, ?, ?, ?)",
-      incoming.isDeleted ? 1 : 0,
-      name,
-      incoming.version,
-      seq,
-      hash,
-      body,
-      patchesToJson(incoming.patches),
-      JSON.stringify(incoming.data),
-    );
-    totals.count(incoming.kind, incoming.isDeleted, 1);
-    const written = { record: incoming, hash, body };
-    this.#known.set(name, written);
-    return written;
+    const head = [version, seq, hash, patchesToJson(patches), JSON.stringify(data), name];
+    const body = blocks.length > 0 || inline !== null ? seq : null;
+    // An update in place is the common case, and needs half the statements.
+    if (known?.record.isDeleted === false && !isDeleted && known.body !== null && body !== null) {
+      this.#statements.run(UPDATE_BODY, packBlocks(blocks), inline, known.body);
+      this.#statements.run(UPDATE_HEAD, ...head);
+      return known.body;
+    }
+    if (known !== undefined) this.#remove(name, known);
+    if (body !== null) this.#statements.run(INSERT_BODY, packBlocks(blocks), inline, body);
+    this.#statements.run(INSERT_HEAD, ...head, isDeleted ? 1 : 0, body);
+    return body;
   }
 
-  /** Stores a record's content and returns the row id, or null if the record has no content. */
-  #addBody(id: number, incoming: ClusterRecord): number | null {
-    if (!hasBody(incoming)) return null;
-    const { blocks, inline } = incoming;
-    this.#statements.run(
-      "INSERT INTO bodies(id, blocks, inline) VALUES(?, ?, ?)",
-      id,
-      packBlocks(blocks),
-      inline ?? null,
-    );
-    return id;
-  }
-
-  /** Deletes a record. The caller updates its piece. */
-  #remove(name: string, { record, body }: CachedRecord, totals: TotalsChange): void {
-    const { kind, isDeleted, blocks } = record;
-    totals.count(kind, isDeleted, -1);
-    this.#statements.run(
-      "DELETE FROM records WHERE deleted = ? AND name = ?",
-      isDeleted ? 1 : 0,
-      name,
-    );
+  #remove(name: string, { record, body }: CachedRecord): void {
+    const deleted = record.isDeleted ? 1 : 0;
+    this.#statements.run("DELETE FROM records WHERE deleted = ? AND name = ?", deleted, name);
     if (body !== null) this.#statements.run("DELETE FROM bodies WHERE id = ?", body);
-    if (!isDeleted) countBytes(totals, -1, blocks, this.#references.release(blocks));
   }
 }
 
-function hasBody({ blocks, inline }: ClusterRecord): boolean {
-  return blocks.length > 0 || inline !== undefined;
-}
-
-function countBytes(
-  totals: TotalsChange,
-  sign: 1 | -1,
-  blocks: readonly BlockRef[],
-  distinct: number,
-): void {
-  if (blocks.length === 0) return;
-  totals.countBytes(sign * blocks.reduce((sum, { size }) => sum + size, 0), sign * distinct);
+function countLive(record: ClusterRecord | undefined): number {
+  return record?.isDeleted === false ? 1 : 0;
 }

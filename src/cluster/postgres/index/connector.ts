@@ -1,7 +1,7 @@
 /** Opens sessions to whichever host of the address is currently the primary. */
 
 import type { PostgresAddress, PostgresHost } from "./address.ts";
-import { Session, UnsuitableServer } from "./session.ts";
+import { Session, STANDBY, UnsuitableServer } from "./session.ts";
 import { bindQuery, statement } from "./statement.ts";
 import { listTlsAttempts } from "./tls_attempts.ts";
 
@@ -10,6 +10,13 @@ export const FIND_IDENTITY = bindQuery(statement("SELECT id FROM identity"));
 /** The text of the error that `pg` throws when the server has no TLS. */
 const NO_TLS = "The server does not support SSL connections";
 
+/** The SQLSTATEs of a server that is starting, stopping or out of connections, and network errors. */
+const DOWN = /^(?:57P0[123]|53300|E(?:CONN|HOST|NET|AI_)\w+|ENOTFOUND|ETIMEDOUT|EPIPE)$/;
+const NO_ANSWER = "no answer within connect_timeout";
+
+/** No host has refused the settings, so a later attempt may succeed. */
+export class DatabaseDown extends Error {}
+
 export class Connector {
   readonly address: PostgresAddress;
   /**
@@ -17,6 +24,10 @@ export class Connector {
    * another cluster's database, garbage collection would delete all blocks of this node.
    */
   identity: string | undefined;
+  /** The number of connections that this thread may have open, so that all nodes get theirs. */
+  share = Infinity;
+  /** Examines each new session before its first use. */
+  inspect: ((session: Session) => Promise<void>) | undefined;
   /** The hosts, with the last working one first, so that a dead host delays only one connection. */
   #hosts: readonly PostgresHost[];
   #isBehindPooler = false;
@@ -36,6 +47,7 @@ export class Connector {
    */
   async connect(): Promise<Session> {
     const reasons: string[] = [];
+    let isDown = true;
     for (const host of this.#hosts) {
       try {
         const session = await this.#connectTo(host);
@@ -44,20 +56,22 @@ export class Connector {
         return session;
       } catch (error) {
         reasons.push(`${host.host}:${host.port}: ${reasonOf(error)}`);
+        isDown &&= isOutage(error);
       }
     }
-    throw new Error(reasons.join("; "));
+    throw new (isDown ? DatabaseDown : Error)(reasons.join("; "));
   }
 
   async #connectTo(host: PostgresHost): Promise<Session> {
     const errors: unknown[] = [];
     for (const tls of listTlsAttempts(this.address.tls, host.host)) {
       const session = new Session(this.address, host, tls);
-      const timeout = new UnsuitableServer("no answer within connect_timeout");
+      const timeout = new UnsuitableServer(NO_ANSWER);
       const timer = setTimeout(() => session.abort(timeout), this.address.connectMs);
       try {
         await session.open();
         await this.#checkIdentity(session);
+        await this.inspect?.(session);
         return session;
       } catch (error) {
         session.abort(error as Error);
@@ -81,6 +95,13 @@ export class Connector {
     if (row?.["id"] === this.identity) return;
     throw new UnsuitableServer("the database belongs to another zs3 cluster");
   }
+}
+
+function isOutage(error: unknown): boolean {
+  if (error instanceof AggregateError) return error.errors.every(isOutage);
+  const { code = "", syscall, message } = error as Error & { code?: string; syscall?: string };
+  return DOWN.test(code) || (code === "ENOENT" && syscall === "connect") ||
+    [NO_ANSWER, STANDBY, "Connection terminated unexpectedly"].includes(message);
 }
 
 /** Joins the distinct reasons of several attempts, or of the several addresses of a host name. */

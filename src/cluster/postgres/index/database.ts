@@ -8,11 +8,14 @@
  */
 
 import { retryOn } from "../../../base/async/backoff.ts";
+import { allSettled } from "../../../base/async/concurrency.ts";
 import { afterExcludingPauses, sleep, type Timers } from "../../../base/async/timers.ts";
 import type { PostgresAddress } from "./address.ts";
 import { Connector } from "./connector.ts";
 import { Conflict, isBroken, isTemporary, isUnusable, translateError } from "./database_errors.ts";
 import { type Connection, type Pool, SessionPool, SharedConnections } from "./pool.ts";
+import type { RawOutcome } from "./session.ts";
+import { insertState, RECEIPT_HORIZON } from "./state_rows.ts";
 import { bindQuery, type Query, type Row, type Statement, statement } from "./statement.ts";
 
 export const DATABASE_WAIT_MS = 3_000;
@@ -20,12 +23,6 @@ export const DATABASE_RETRY_MS = 100;
 export const DATABASE_TRIES_MAX = 100; // attempts of a transaction that conflicts
 const RECEIPT_MS = 600_000; // how long the receipt of a committed write is retained
 const RECEIPT_PURGE_BATCH = 5_000; // expired receipts deleted per statement
-
-export interface Outcome {
-  readonly rows: readonly Row[];
-  /** The number of rows that were returned or changed. */
-  readonly count: number;
-}
 
 /** The writes and the result that a transaction computes from its reads. */
 export interface Decision<Answer> {
@@ -45,11 +42,8 @@ export interface DatabaseOptions {
  * `values` is the number of parameters in `text`.
  */
 export function single(text: string, values: number): Statement {
-  return statement(
-    `WITH done AS (${text} RETURNING 1) INSERT INTO receipts SELECT $${
-      values + 1
-    }::bigint, false FROM done`,
-  );
+  const receipt = `INSERT INTO receipts SELECT $${values + 1}::bigint, false FROM done`;
+  return statement(`WITH done AS (${text} RETURNING 1) ${receipt}`);
 }
 
 /**
@@ -77,6 +71,10 @@ export class Database implements AsyncDisposable {
   readonly #shared: SharedConnections;
   readonly #timers: Timers;
   #queries = 0;
+  /** The id below which the next purge deletes receipts. */
+  #horizon = "0";
+  /** Receives the receipt of each committed change. */
+  onCommit: ((receipt: string) => void) | undefined;
 
   constructor(options: DatabaseOptions) {
     const { address, timers } = options;
@@ -87,7 +85,7 @@ export class Database implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#shared[Symbol.asyncDispose]();
+    await this.#shared.shrink(0);
     await this.#pool.end();
   }
 
@@ -99,6 +97,19 @@ export class Database implements AsyncDisposable {
   /** Makes every later connection verify that it leads to the database with this identity. */
   requireIdentity(identity: string): void {
     this.#connector.identity = identity;
+  }
+
+  /** Adapts to the number of running nodes. A pooler divides the connections by itself. */
+  async shareConnections(threads = 1): Promise<void> {
+    if (this.#connector.isBehindPooler) return;
+    const [row] = await this.read(FIND_SHARE);
+    this.#connector.share = Math.max(1, Math.floor(Number(row?.["share"]) / threads));
+    this.#pool.shrink?.();
+    void this.#shared.shrink();
+  }
+
+  inspectConnections(inspect: Connector["inspect"]): void {
+    this.#connector.inspect = inspect;
   }
 
   /**
@@ -126,12 +137,16 @@ export class Database implements AsyncDisposable {
    * or ServiceUnavailable.
    */
   async write({ values, ...statement }: Query): Promise<boolean> {
-    const connection = await this.#connect();
-    const receipt = this.#newReceipt();
-    const outcomes = await this.#finish(connection, receipt, [
-      bindQuery(statement, ...values, receipt),
-    ]);
-    return outcomes?.[0]?.count !== 0;
+    const plan = (receipt: string) => [bindQuery(statement, ...values, receipt)];
+    return await this.#finish(await this.#connect(), plan);
+  }
+
+  /**
+   * Runs a transaction in one round trip. One of its statements must insert the receipt. Throws
+   * Conflict or ServiceUnavailable.
+   */
+  async commit(plan: (receipt: string) => readonly Query[]): Promise<void> {
+    await this.#finish(await this.#connect(), (receipt) => [BEGIN, ...plan(receipt), COMMIT]);
   }
 
   /**
@@ -140,23 +155,20 @@ export class Database implements AsyncDisposable {
    */
   async transact<Answer>(
     reads: readonly Query[],
-    decide: (found: readonly Outcome[]) => Decision<Answer>,
+    decide: (found: readonly (readonly Row[])[]) => Decision<Answer>,
   ): Promise<Answer> {
     const { connection, found } = await this.#withRetries(() => this.#begin(reads));
     let decision: Decision<Answer>;
     try {
-      decision = decide(found);
+      decision = decide(found.map(({ rows }) => rows));
     } catch (error) {
       await this.#rollBack(connection);
       throw error;
     }
-    if (decision.writes.length === 0) await this.#rollBack(connection);
-    else {
-      const receipt = this.#newReceipt();
-      const orders = [...decision.writes, bindQuery(INSERT_RECEIPT, receipt), COMMIT];
-      await this.#finish(connection, receipt, orders);
-    }
-    return decision.answer;
+    const { writes, answer } = decision;
+    if (writes.length === 0) await this.#rollBack(connection);
+    else await this.#finish(connection, (id) => [...writes, bindQuery(INSERT_RECEIPT, id), COMMIT]);
+    return answer;
   }
 
   /**
@@ -183,7 +195,7 @@ export class Database implements AsyncDisposable {
   }
 
   /** Begins a transaction and runs its reads. It is safe to retry, because nothing is committed. */
-  async #begin(reads: readonly Query[]): Promise<{ connection: Connection; found: Outcome[] }> {
+  async #begin(reads: readonly Query[]): Promise<{ connection: Connection; found: RawOutcome[] }> {
     const connection = await this.#pool.connect();
     try {
       const [, ...found] = await this.#run(connection, [BEGIN, ...reads]);
@@ -201,27 +213,24 @@ export class Database implements AsyncDisposable {
   }
 
   /**
-   * Sends the statements that commit a change, and releases the connection. Returns undefined if
-   * the change was committed but the response was lost.
+   * Sends the statements that commit a change with a new receipt, and releases the connection.
+   * Returns false if a `single` statement has changed no row.
    */
-  async #finish(
-    connection: Connection,
-    receipt: string,
-    orders: readonly Query[],
-  ): Promise<Outcome[] | undefined> {
+  async #finish(connection: Connection, plan: (receipt: string) => Query[]): Promise<boolean> {
+    const receipt = this.#newReceipt();
     try {
-      const outcomes = await this.#run(connection, orders);
+      const outcomes = await this.#run(connection, plan(receipt));
       connection.release();
-      return outcomes;
+      if (outcomes.length === 1 && outcomes[0]?.rowCount === 0) return false;
     } catch (error) {
-      if (!isBroken(error)) {
-        await this.#abandon(connection, error);
-        throw translateError(error);
+      await this.#abandon(connection, error);
+      if (!isBroken(error)) throw translateError(error);
+      if (!await this.#isCommitted(receipt)) {
+        throw new Conflict("the connection to the database broke", { cause: error });
       }
-      connection.release(true);
-      if (await this.#isCommitted(receipt)) return undefined;
-      throw new Conflict("the connection to the database broke", { cause: error });
     }
+    this.onCommit?.(receipt);
+    return true;
   }
 
   /**
@@ -238,9 +247,15 @@ export class Database implements AsyncDisposable {
     return bindQuery(LOCK, number);
   }
 
-  /** Deletes expired receipts. Concurrent servers skip each other's rows. */
+  /**
+   * Deletes the receipts that had expired at the previous call, so that all servers can look up
+   * theirs after a long outage. Concurrent servers skip each other's rows.
+   */
   async deleteExpiredReceipts(): Promise<void> {
-    const before = receiptAt(this.#timers.now() - RECEIPT_MS, 0);
+    const before = this.#horizon;
+    const [row] = await this.read(bindQuery(MOVE_HORIZON, "", before, ""));
+    // One fast clock must not expire the receipts of all servers.
+    this.#horizon = receiptAt(Math.min(this.#timers.now(), Number(row?.["now"])) - RECEIPT_MS, 0);
     const forget = bindQuery(FORGET_RECEIPTS, before, RECEIPT_PURGE_BATCH);
     for (let count = Infinity; count >= RECEIPT_PURGE_BATCH;) {
       count = (await this.read(forget)).length;
@@ -266,13 +281,11 @@ export class Database implements AsyncDisposable {
    * Pipelines the statements, and throws the first error. In a transaction, the statements after a
    * failed one have no effect.
    */
-  async #run(connection: Connection, orders: readonly Query[]): Promise<Outcome[]> {
+  async #run(connection: Connection, orders: readonly Query[]): Promise<RawOutcome[]> {
     this.#queries += orders.length;
-    const results = await Promise.allSettled(orders.map((order) => connection.query(order)));
-    return results.map((result) => {
-      if (result.status === "rejected") throw result.reason;
-      return { rows: result.value.rows, count: result.value.rowCount ?? 0 };
-    });
+    const results = orders.map((order) => connection.query(order));
+    await allSettled(results);
+    return await Promise.all(results);
   }
 
   /** Retries transient errors for up to `DATABASE_WAIT_MS`, to ride out a restart or failover. */
@@ -297,12 +310,21 @@ export class Database implements AsyncDisposable {
 const BEGIN = bindQuery(statement("BEGIN"));
 const COMMIT = bindQuery(statement("COMMIT"));
 const ROLLBACK = bindQuery(statement("ROLLBACK"));
+/** A fifth of the connections is left for starting nodes, commands and other programs. */
+const FIND_SHARE = bindQuery(statement(
+  `SELECT current_setting('max_connections')::int * 4 / 5 / greatest(count(*), 1) AS share
+    FROM nodes WHERE seen > extract(epoch FROM clock_timestamp()) * 1000 - 60000`,
+));
 const LOCK = statement("SELECT pg_advisory_xact_lock($1)");
 const INSERT_RECEIPT = statement("INSERT INTO receipts VALUES ($1, false)");
 /** Writes even if the receipt exists, so that the commit waits for the synchronous standby. */
 const SETTLE_RECEIPT = statement(
   `INSERT INTO receipts VALUES ($1, true)
     ON CONFLICT (id) DO UPDATE SET is_refusal = receipts.is_refusal RETURNING is_refusal`,
+);
+const MOVE_HORIZON = statement(
+  `${insertState(RECEIPT_HORIZON)} DO UPDATE SET revision = greatest(objects.revision, $2)
+    RETURNING (extract(epoch FROM clock_timestamp()) * 1000)::bigint AS now`,
 );
 const FORGET_RECEIPTS = statement(
   `DELETE FROM receipts WHERE id = ANY(ARRAY(

@@ -1,6 +1,6 @@
 /**
- * Applies a rule to the rows of a key. In an unversioned bucket, a change to an inline object is
- * optimistic: one query reads the key, and a second writes it only if its revision is unchanged.
+ * Applies a rule to the rows of a key. In an unversioned bucket, a change is optimistic: one
+ * round trip reads the key, and a second writes it only if its revision is unchanged.
  * plain_puts.ts even skips the read. Every other change is a transaction that locks the key.
  */
 
@@ -12,12 +12,12 @@ import { type BlockBlob, renewLeases } from "../../blocks/blobs/block_blobs.ts";
 import type { BodyIntakeOptions } from "../../blocks/blobs/body_intake.ts";
 import type { Rule } from "../../../store/model.ts";
 import { NULL_VERSION } from "../../../store/version_id.ts";
-import { DATABASE_TRIES_MAX, type Outcome } from "./database.ts";
+import { DATABASE_TRIES_MAX, type Decision } from "./database.ts";
 import { Conflict } from "./database_errors.ts";
-import { bindQuery, type Query, statement } from "./statement.ts";
-import { type ChangeTarget, KeyFacts, type KeyFactsOptions } from "./key_facts.ts";
+import { bindQuery, statement } from "./statement.ts";
+import { type ChangeTarget, KeyFacts, type KeyRows } from "./key_facts.ts";
 import { PlainPuts, type PlainPutsOptions } from "./plain_puts.ts";
-import { KeyWrites } from "./key_writes.ts";
+import { IS_CURRENT, planWrites } from "./key_writes.ts";
 import type { CachedBucket } from "./postgres_buckets.ts";
 import { encodeKey, keyRow, METADATA_COLUMNS, newNumber, placedRow } from "./rows.ts";
 import { holdUpload, uploadState } from "./upload_rows.ts";
@@ -35,6 +35,11 @@ const FIND = statement(
 const ENTER = statement(
   "SELECT revision FROM buckets WHERE name = $1 AND NOT EXISTS(SELECT 1 FROM gate FOR KEY SHARE)",
 );
+/** Locks the row and inserts the receipt. A changed bucket or row causes a Conflict instead. */
+const REQUIRE_UNCHANGED = statement(
+  `INSERT INTO receipts SELECT $5::bigint, CASE WHEN ${IS_CURRENT} AND $4::bigint IS NOT DISTINCT FROM
+    (SELECT revision FROM objects WHERE bucket = $1 AND key = $2 FOR UPDATE) THEN false END`,
+);
 const FIND_LOCKED = statement(
   `SELECT ${NEWEST} FROM objects WHERE bucket = $1 AND key = $2 FOR UPDATE`,
 );
@@ -48,10 +53,17 @@ export interface KeyChangesOptions extends PlainPutsOptions {
   readonly intake: BodyIntakeOptions;
 }
 
-interface Attempt<Answer> {
-  readonly answer: Answer;
+/** The state of one change across its attempts. */
+interface Run<Answer> {
+  readonly target: ChangeTarget;
+  readonly rule: Rule<BlockBlob, Answer>;
+  /** The time at which an attempt last renewed the leases of the new blob. */
+  heldSince: number;
+  mustLock: boolean;
+}
+
+interface Plan<Answer> extends Decision<Answer> {
   readonly blob: BlockBlob | undefined;
-  readonly hasWrites: boolean;
 }
 
 export class KeyChanges {
@@ -67,19 +79,108 @@ export class KeyChanges {
   async run<Answer>(target: ChangeTarget, rule: Rule<BlockBlob, Answer>): Promise<Answer> {
     const put = await this.#puts.change(target, rule);
     if (put !== undefined) return put.answer;
-    const run = new Run(this.#options, target, rule);
+    const { database, buckets, intake, timers, random } = this.#options;
+    const isVersioned = buckets.known(target.bucket)?.info.versioning !== undefined;
+    const mustLock = isVersioned || target.uploadId !== undefined;
+    const run = { target, rule, heldSince: -Infinity, mustLock };
     for (let tries = 1; tries <= DATABASE_TRIES_MAX; tries++) {
-      const attempt = await run.try();
-      if (attempt !== undefined) {
-        if (attempt.blob !== undefined) await renewLeases(attempt.blob, 2, this.#options.intake);
+      const plan = await this.#attempt(run);
+      if (plan !== undefined) {
+        if (plan.blob !== undefined) await renewLeases(plan.blob, 2, intake);
         // A retried delete may find its work done but not yet replicated, so the response waits for
         // the standby.
-        if (!attempt.hasWrites) await this.#options.database.confirm();
-        return attempt.answer;
+        if (plan.writes.length === 0) await database.confirm();
+        return plan.answer;
       }
-      await sleep(this.#options.timers, conflictWaitMs(tries, this.#options.random));
+      await sleep(timers, conflictWaitMs(tries, random));
     }
     throw new S3Error("SlowDown");
+  }
+
+  /** Returns the plan that was committed, or undefined if the change must be retried. */
+  async #attempt<Answer>(run: Run<Answer>): Promise<Plan<Answer> | undefined> {
+    try {
+      return await (run.mustLock ? this.#changeLocked(run) : this.#changeOptimistically(run));
+    } catch (error) {
+      if (error instanceof RenewalDue) {
+        run.heldSince = (await renewLeases(error.blob, 4, this.#options.intake)).heldSince;
+      } else if (!(error instanceof Conflict)) throw error;
+      return undefined;
+    }
+  }
+
+  async #changeOptimistically<Answer>(run: Run<Answer>): Promise<Plan<Answer> | undefined> {
+    const { database, buckets } = this.#options;
+    const { bucket: name, key } = run.target;
+    const [row] = await database.find(bindQuery(FIND, name, encodeKey(key)));
+    if (row === undefined) throw new S3Error("NoSuchBucket");
+    const bucket = await buckets.current(name, Number(row["bucket_revision"]));
+    if (bucket.info.versioning !== undefined) {
+      run.mustLock = true;
+      return undefined;
+    }
+    const newest = row["revision"] === null ? undefined : keyRow(name, row);
+    const found = { bucket, newest, older: [], upload: undefined };
+    const unlocked = this.#plan(run, found, false);
+    const [write, ...more] = unlocked.writes;
+    if (more.length === 0) return !write || await database.write(write) ? unlocked : undefined;
+    run.mustLock = true; // After a conflict, competing writers wait for each other.
+    const seen = [bucket.id, encodeKey(key), bucket.revision, row["revision"]];
+    const plan = this.#plan(run, found, true);
+    await database.commit((receipt) => [
+      database.lock(lockOf(bucket, key)),
+      bindQuery(REQUIRE_UNCHANGED, ...seen, receipt),
+      ...plan.writes,
+    ]);
+    return plan;
+  }
+
+  async #changeLocked<Answer>(run: Run<Answer>): Promise<Plan<Answer> | undefined> {
+    const { database, buckets } = this.#options;
+    const { bucket: name, key, versionId = NULL_VERSION, uploadId } = run.target;
+    const bucket = await buckets.current(name);
+    const place = [bucket.id, encodeKey(key)];
+    let plan: Plan<Answer> | undefined;
+    const revision = await database.transact([
+      database.lock(lockOf(bucket, key)),
+      bindQuery(ENTER, name),
+      bindQuery(FIND_LOCKED, ...place),
+      bindQuery(FIND_NONCURRENT, ...place, versionId),
+      ...holdUpload(bucket.id, { key, uploadId }),
+    ], ([, entered, newest, older = [], ...uploads]) => {
+      const revision = entered?.[0]?.["revision"];
+      if (revision !== bucket.revision) return { writes: [], answer: revision };
+      const row = newest?.[0];
+      plan = this.#plan(run, {
+        bucket,
+        newest: row && keyRow(name, row),
+        older: older.map((row) => placedRow(name, row)),
+        upload: uploadState(bucket.info, uploads.flat()),
+      }, true);
+      return { writes: plan.writes, answer: revision };
+    });
+    if (revision === bucket.revision) return plan;
+    if (revision === undefined) throw new S3Error("NoSuchBucket");
+    await buckets.current(name, Number(revision));
+    return undefined;
+  }
+
+  #plan<Answer>(run: Run<Answer>, rows: KeyRows, isLocked: boolean): Plan<Answer> {
+    const { timers, random } = this.#options;
+    const facts = new KeyFacts(run.target, rows, timers.now(), random);
+    const { change, answer } = run.rule(facts, facts);
+    const content = change.add?.kind === "object" ? change.add : change.content;
+    const blob = content && this.#hold(content.blob, run);
+    return { answer, blob, writes: planWrites(facts, change, newNumber(random), isLocked) };
+  }
+
+  /** Throws RenewalDue unless the blob's leases are recent. */
+  #hold(blob: BlockBlob, run: Run<unknown>): BlockBlob {
+    const { timers, intake: { leaseMs } } = this.#options;
+    const heldSince = Math.max(blob.heldSince, run.heldSince);
+    const isDue = blob.blocks.length > 0 && timers.elapsed() - heldSince >= leaseMs / 4;
+    if (isDue) throw new RenewalDue(blob);
+    return { ...blob, heldSince };
   }
 }
 
@@ -97,118 +198,6 @@ class RenewalDue extends Error {
   constructor(readonly blob: BlockBlob) {
     super("the block leases must be renewed");
   }
-}
-
-/** The state of one change across its attempts. */
-class Run<Answer> {
-  readonly #options: KeyChangesOptions;
-  readonly #target: ChangeTarget;
-  readonly #rule: Rule<BlockBlob, Answer>;
-  #attempt: Attempt<Answer> | undefined;
-  #heldSince = -Infinity;
-  #mustLock: boolean;
-
-  constructor(options: KeyChangesOptions, target: ChangeTarget, rule: Rule<BlockBlob, Answer>) {
-    this.#options = options;
-    this.#target = target;
-    this.#rule = rule;
-    const isVersioned = options.buckets.known(target.bucket)?.info.versioning !== undefined;
-    this.#mustLock = isVersioned || target.uploadId !== undefined;
-  }
-
-  /** Makes one attempt. Returns undefined if the change must be retried. */
-  async try(): Promise<Attempt<Answer> | undefined> {
-    this.#attempt = undefined;
-    try {
-      const isDone = this.#mustLock
-        ? await this.#changeLocked()
-        : await this.#changeOptimistically();
-      return isDone ? this.#attempt : undefined;
-    } catch (error) {
-      if (error instanceof RenewalDue) await this.#renew(error.blob);
-      else if (!(error instanceof Conflict)) throw error;
-      return undefined;
-    }
-  }
-
-  async #changeOptimistically(): Promise<boolean> {
-    const { database, buckets } = this.#options;
-    const { bucket: name, key } = this.#target;
-    const [row] = await database.find(bindQuery(FIND, name, encodeKey(key)));
-    if (row === undefined) throw new S3Error("NoSuchBucket");
-    const bucket = await buckets.current(name, Number(row["bucket_revision"]));
-    if (bucket.info.versioning !== undefined) {
-      this.#mustLock = true;
-      return false;
-    }
-    const newest = row["revision"] === null ? undefined : keyRow(name, row);
-    const [write, ...more] = this.#decide({ bucket, newest, older: [], upload: undefined }, false);
-    if (more.length > 0) {
-      this.#mustLock = true;
-      return false;
-    }
-    return write === undefined || await database.write(write);
-  }
-
-  async #changeLocked(): Promise<boolean> {
-    const { database, buckets } = this.#options;
-    const { bucket: name, key, versionId = NULL_VERSION, uploadId } = this.#target;
-    const bucket = await buckets.current(name);
-    const place = [bucket.id, encodeKey(key)];
-    const revision = await database.transact([
-      database.lock(lockOf(bucket, key)),
-      bindQuery(ENTER, name),
-      bindQuery(FIND_LOCKED, ...place),
-      bindQuery(FIND_NONCURRENT, ...place, versionId),
-      ...holdUpload(bucket.id, { key, uploadId }),
-    ], ([, entered, newest, older, ...uploads]) => {
-      const revision = entered?.rows[0]?.["revision"];
-      if (revision !== bucket.revision) return { writes: [], answer: revision };
-      const [row] = rowsOf(newest);
-      const writes = this.#decide({
-        bucket,
-        newest: row && keyRow(name, row),
-        older: rowsOf(older).map((row) => placedRow(name, row)),
-        upload: uploadState(bucket.info, uploads.flatMap(rowsOf)),
-      }, true);
-      return { writes, answer: revision };
-    });
-    if (revision === bucket.revision) return true;
-    if (revision === undefined) throw new S3Error("NoSuchBucket");
-    await buckets.current(name, Number(revision));
-    return false;
-  }
-
-  #decide(
-    found: Pick<KeyFactsOptions, "bucket" | "newest" | "older" | "upload">,
-    isLocked: boolean,
-  ): readonly Query[] {
-    const { timers, random } = this.#options;
-    const facts = new KeyFacts({ ...found, target: this.#target, timeMs: timers.now(), random });
-    const { change, answer } = this.#rule(facts, facts);
-    const blob = change.add?.kind === "object" ? this.#requireHeld(change.add.blob) : undefined;
-    const writes = new KeyWrites(facts, newNumber(random), isLocked);
-    writes.apply(change);
-    this.#attempt = { answer, blob, hasWrites: writes.orders.length > 0 };
-    return writes.orders;
-  }
-
-  #requireHeld(blob: BlockBlob): BlockBlob {
-    const { timers, intake: { leaseMs } } = this.#options;
-    const heldSince = Math.max(blob.heldSince, this.#heldSince);
-    const isDue = blob.blocks.length > 0 && timers.elapsed() - heldSince >= leaseMs / 4;
-    if (isDue) throw new RenewalDue(blob);
-    return { ...blob, heldSince };
-  }
-
-  async #renew(blob: BlockBlob): Promise<void> {
-    const { heldSince } = await renewLeases(blob, 4, this.#options.intake);
-    this.#heldSince = heldSince;
-  }
-}
-
-function rowsOf(outcome: Outcome | undefined): Outcome["rows"] {
-  return outcome?.rows ?? [];
 }
 
 /**

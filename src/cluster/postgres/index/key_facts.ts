@@ -11,8 +11,7 @@ import type { KeyRow, PlacedRow } from "./rows.ts";
 
 export type ChangeTarget = VersionAddress & { readonly uploadId?: string };
 
-export interface KeyFactsOptions {
-  readonly target: ChangeTarget;
+export interface KeyRows {
   readonly bucket: CachedBucket;
   /** The current version, unless it is a delete marker. */
   readonly newest: KeyRow | undefined;
@@ -22,8 +21,6 @@ export interface KeyFactsOptions {
    */
   readonly older: readonly PlacedRow[];
   readonly upload: UploadState | undefined;
-  readonly timeMs: number;
-  readonly random: Random;
 }
 
 export class KeyFacts implements KeyState, Stamp, VersionChain<PlacedRow> {
@@ -31,21 +28,21 @@ export class KeyFacts implements KeyState, Stamp, VersionChain<PlacedRow> {
   /** The rows of `versions` that were read, newest first. */
   readonly older: readonly PlacedRow[];
   readonly home: CachedBucket;
-  readonly target: ChangeTarget;
   readonly upload: UploadState | undefined;
-  readonly timeMs: number;
-  readonly #random: Random;
+  readonly versionOf: (entry: PlacedRow) => Version = versionOf;
   #versionId: string | undefined;
 
-  constructor({ target, bucket, newest, older, upload, timeMs, random }: KeyFactsOptions) {
-    this.target = target;
+  constructor(
+    readonly target: ChangeTarget,
+    { bucket, newest, older, upload }: KeyRows,
+    readonly timeMs: number,
+    readonly random: Random,
+  ) {
     this.home = bucket;
     this.row = newest;
     const places = new Map(older.map((row) => [row.id, row]));
     this.older = Array.from(places.values()).sort((a, b) => a.id < b.id ? 1 : -1);
     this.upload = upload;
-    this.timeMs = timeMs;
-    this.#random = random;
   }
 
   get bucket(): BucketInfo {
@@ -77,7 +74,7 @@ export class KeyFacts implements KeyState, Stamp, VersionChain<PlacedRow> {
 
   get versionId(): string {
     const last = [this.row?.version ?? "", this.older[0]?.id ?? ""].sort().at(-1);
-    return this.#versionId ??= newVersionId(this.timeMs, last || undefined, this.#random);
+    return this.#versionId ??= newVersionId(this.timeMs, last || undefined, this.random);
   }
 
   get currentId(): string | undefined {
@@ -95,9 +92,5 @@ export class KeyFacts implements KeyState, Stamp, VersionChain<PlacedRow> {
 
   findEntries(versionId: string): readonly PlacedRow[] {
     return this.older.filter((row) => versionIdOf(versionOf(row).info) === versionId);
-  }
-
-  versionOf(entry: PlacedRow): Version {
-    return versionOf(entry);
   }
 }

@@ -5,7 +5,6 @@
 
 import type { BlockBlob } from "../../blocks/blobs/block_blobs.ts";
 import type { Change, NewObject } from "../../../store/model.ts";
-import type { ObjectInfo } from "../../../store/object_store.ts";
 import { NULL_VERSION, placeOfNull } from "../../../store/version_id.ts";
 import { encodeMeta, encodeParts, objectRow } from "../../../store/rows/object_row.ts";
 import { planVersionSteps, type VersionStep } from "../../../store/rules/version_steps.ts";
@@ -20,7 +19,7 @@ import { packBlocks } from "../../blocks/block.ts";
  * The condition that the bucket still has the revision that the rule saw. The shared lock on the
  * gate keeps it true until the commit.
  */
-const IS_CURRENT =
+export const IS_CURRENT =
   `EXISTS(SELECT 1 FROM buckets WHERE id = $1 AND revision = $3) AND NOT EXISTS(SELECT 1 FROM gate FOR KEY SHARE)`;
 const THIS = `bucket = $1 AND key = $2`;
 const OLD = `${THIS} AND revision = $4 AND ${IS_CURRENT}`;
@@ -69,6 +68,9 @@ const RESTORE = statement(
 const DESCRIBE_NONCURRENT = statement(
   `UPDATE versions SET revision = $4, modified = $5, meta = $6 WHERE ${PLACED}`,
 );
+const REPLACE_NONCURRENT = statement(
+  `UPDATE versions SET (${CONTENT}) = ($4, $5, $6, $7, $8, $9, $10, $11, $12, $13) WHERE ${PLACED}`,
+);
 const FORGET_NONCURRENT = statement(
   `INSERT INTO forgotten SELECT body, blocks FROM versions WHERE ${PLACED}`,
 );
@@ -99,115 +101,92 @@ export function references({ blocks }: Pick<BlockBlob, "blocks">, body: number |
   return body === null ? [] : [bindQuery(REFER, hashesOf(blocks), body)];
 }
 
-export class KeyWrites {
-  readonly orders: Query[] = [];
-  readonly #facts: KeyFacts;
-  readonly #revision: number;
-  readonly #statements: typeof LOCKED;
-
-  /** Unless `isLocked`, the caller may execute the result only if it is a single statement. */
-  constructor(facts: KeyFacts, revision: number, isLocked: boolean) {
-    this.#facts = facts;
-    this.#revision = revision;
-    this.#statements = isLocked ? LOCKED : AUTOCOMMIT;
+/**
+ * Returns the statements for `change`, in execution order. Unless `isLocked`, the caller may
+ * execute the result only if it is a single statement.
+ */
+export function planWrites(
+  facts: KeyFacts,
+  change: Change<BlockBlob>,
+  revision: number,
+  isLocked: boolean,
+): Query[] {
+  const { add, endsUpload, events = [] } = change;
+  const { home, timeMs, target: { bucket, key, uploadId = "" } } = facts;
+  const writes = planVersionSteps(facts, change, facts)
+    .flatMap((step) => planStep(facts, step, revision, isLocked ? LOCKED : AUTOCOMMIT));
+  if (endsUpload === true && add?.kind === "object") {
+    const result = [home.id, encodeKey(key), timeMs, JSON.stringify(objectRow(add.info, 0))];
+    writes.push(...removalOfUpload(uploadId), bindQuery(COMPLETE, uploadId, ...result));
   }
+  return [...writes, ...events.map((event) => addEvent({ bucket, key, ...event }))];
+}
 
-  /** Appends the statements for `change` to `orders`, in execution order. */
-  apply(change: Change<BlockBlob>): void {
-    const { add, endsUpload, events = [] } = change;
-    for (const step of planVersionSteps(this.#facts, change, this.#facts)) {
-      this.orders.push(...this.#ordersOf(step));
+function planStep(
+  { home, target, row, older: [last] }: KeyFacts,
+  step: VersionStep<BlockBlob, PlacedRow>,
+  revision: number,
+  { add, replace, describe, remove }: typeof LOCKED,
+): Query[] {
+  const key = [home.id, encodeKey(target.key)];
+  // These are the first four parameters of every statement on the current version.
+  const current = [...key, home.revision, row?.revision ?? null];
+  const clear = row ? [bindQuery(remove, ...current)] : [];
+  switch (step.kind) {
+    case "archive":
+      return row ? [bindQuery(ARCHIVE, ...key, row.version ?? placeOfNull(row, last?.id))] : [];
+    case "overwrite":
+    case "remove":
+      return row?.body ? [bindQuery(FORGET, ...key)] : [];
+    case "put": {
+      const body = step.object.blob.blocks.length === 0 ? null : revision;
+      const values = [...current, ...contentOf(step.object, revision, body)];
+      return [...references(step.object.blob, body), bindQuery(row ? replace : add, ...values)];
     }
-    if (endsUpload === true && add?.kind === "object") this.#endUpload(add.info);
-    const { bucket, key } = this.#facts.target;
-    for (const event of events) this.orders.push(addEvent({ bucket, key, ...event }));
-  }
-
-  get #place(): [bucket: number, key: Uint8Array] {
-    return [this.#facts.home.id, encodeKey(this.#facts.target.key)];
-  }
-
-  /** The first four parameters of every statement on the current version. */
-  get #current(): unknown[] {
-    const { home, row } = this.#facts;
-    return [...this.#place, home.revision, row?.revision ?? null];
-  }
-
-  #ordersOf(step: VersionStep<BlockBlob, PlacedRow>): Query[] {
-    const { row, older: [last] } = this.#facts;
-    const key = this.#place;
-    switch (step.kind) {
-      case "archive":
-        return row ? [bindQuery(ARCHIVE, ...key, row.version ?? placeOfNull(row, last?.id))] : [];
-      case "overwrite":
-      case "remove":
-        return row?.body ? [bindQuery(FORGET, ...key)] : [];
-      case "put":
-        return this.#put(step.object);
-      case "promote": {
-        const place = [...key, step.entry.id];
-        return [
-          ...this.#clear(),
-          bindQuery(RESTORE, ...place),
-          bindQuery(REMOVE_NONCURRENT, ...place),
-        ];
-      }
-      case "clear":
-        return this.#clear();
-      case "addMarker": {
-        const { versionId, modifiedMs } = step.marker;
-        const isNull = versionId === NULL_VERSION;
-        return [bindQuery(ADD_MARKER, ...key, step.place, isNull, this.#revision, modifiedMs)];
-      }
-      case "drop": {
-        const statements = step.entry.body === null
-          ? [REMOVE_NONCURRENT]
-          : [FORGET_NONCURRENT, REMOVE_NONCURRENT];
-        return statements.map((statement) => bindQuery(statement, ...key, step.entry.id));
-      }
-      case "update": {
-        const values = [this.#revision, step.info.modifiedMs, encodeMeta(step.info.meta)];
-        return step.entry === undefined
-          ? [bindQuery(this.#statements.describe, ...this.#current, ...values)]
-          : [bindQuery(DESCRIBE_NONCURRENT, ...key, step.entry.id, ...values)];
-      }
+    case "promote": {
+      const place = [...key, step.entry.id];
+      return [...clear, bindQuery(RESTORE, ...place), bindQuery(REMOVE_NONCURRENT, ...place)];
+    }
+    case "clear":
+      return clear;
+    case "addMarker": {
+      const { versionId, modifiedMs } = step.marker;
+      const isNull = versionId === NULL_VERSION;
+      return [bindQuery(ADD_MARKER, ...key, step.place, isNull, revision, modifiedMs)];
+    }
+    case "drop": {
+      const statements = step.entry.body === null
+        ? [REMOVE_NONCURRENT]
+        : [FORGET_NONCURRENT, REMOVE_NONCURRENT];
+      return statements.map((statement) => bindQuery(statement, ...key, step.entry.id));
+    }
+    case "replace": {
+      const place = [...key, step.entry.id];
+      const body = step.object.blob.blocks.length === 0 ? null : revision;
+      const [_version, ...content] = contentOf(step.object, revision, body);
+      return [
+        ...step.entry.body === null ? [] : [bindQuery(FORGET_NONCURRENT, ...place)],
+        ...references(step.object.blob, body),
+        bindQuery(REPLACE_NONCURRENT, ...place, ...content),
+      ];
+    }
+    case "update": {
+      const values = [revision, step.info.modifiedMs, encodeMeta(step.info.meta)];
+      return step.entry === undefined
+        ? [bindQuery(describe, ...current, ...values)]
+        : [bindQuery(DESCRIBE_NONCURRENT, ...key, step.entry.id, ...values)];
     }
   }
+}
 
-  #put({ info, parts, blob }: NewObject<BlockBlob>): Query[] {
-    const body = blob.blocks.length === 0 ? null : this.#revision;
-    const { version, modified, size, etag, part_count, meta } = objectRow(info, 0);
-    const { add, replace } = this.#statements;
-    return [
-      ...references(blob, body),
-      bindQuery(
-        this.#facts.hasObject ? replace : add,
-        ...this.#current,
-        version,
-        this.#revision,
-        modified,
-        size,
-        etag,
-        part_count,
-        meta,
-        parts === undefined ? null : encodeParts(parts),
-        body,
-        packBlocks(blob.blocks),
-        blob.inline ?? null,
-      ),
-    ];
-  }
-
-  #clear(): Query[] {
-    return this.#facts.hasObject ? [bindQuery(this.#statements.remove, ...this.#current)] : [];
-  }
-
-  #endUpload(info: ObjectInfo): void {
-    const { target: { uploadId = "" }, timeMs } = this.#facts;
-    const object = JSON.stringify(objectRow(info, 0));
-    this.orders.push(
-      ...removalOfUpload(uploadId),
-      bindQuery(COMPLETE, uploadId, ...this.#place, timeMs, object),
-    );
-  }
+/** Returns the values of `version` and of the `CONTENT` columns. */
+function contentOf(
+  { info, parts, blob }: NewObject<BlockBlob>,
+  revision: number,
+  body: number | null,
+): unknown[] {
+  const { version, modified, size, etag, part_count, meta } = objectRow(info, 0);
+  const partList = parts === undefined ? null : encodeParts(parts);
+  const bytes = [body, packBlocks(blob.blocks), blob.inline ?? null];
+  return [version, revision, modified, size, etag, part_count, meta, partList, ...bytes];
 }

@@ -25,6 +25,7 @@ export interface Connection {
 
 export interface Pool {
   connect(): Promise<Connection>;
+  shrink?(): void;
   /** Resolves when all connections have been released and closed. */
   end(): Promise<void>;
 }
@@ -33,6 +34,7 @@ export class SessionPool implements Pool {
   readonly #connector: Connector;
   /** One promise for each session, from the start of its connection attempt until it is closed. */
   readonly #lifetimes = new Set<Promise<void>>();
+  readonly #sessions = new Set<Session>();
   readonly #idle: Session[] = [];
   readonly #expired = new WeakSet<Session>();
   readonly #waiters = new Set<PromiseWithResolvers<Session>>();
@@ -59,6 +61,21 @@ export class SessionPool implements Pool {
     await Promise.all(this.#lifetimes);
   }
 
+  /** Closes the sessions that exceed the share, each as soon as it is idle. */
+  shrink(): void {
+    for (const session of [...this.#sessions].slice(this.#sizeMax)) this.#expire(session);
+  }
+
+  get #sizeMax(): number {
+    const { address, share } = this.#connector;
+    return Math.min(address.poolSize, Math.max(2, share - countShared(share)));
+  }
+
+  #expire(session: Session): void {
+    this.#expired.add(session);
+    if (this.#idle.includes(session)) session.close();
+  }
+
   #takeIdle(): Session | undefined {
     let session = this.#idle.pop();
     while (session?.isUsable === false) session = this.#idle.pop();
@@ -80,7 +97,7 @@ export class SessionPool implements Pool {
   }
 
   #grow(): void {
-    const isFull = this.#lifetimes.size >= this.#connector.address.poolSize;
+    const isFull = this.#lifetimes.size >= this.#sizeMax;
     if (isFull || this.#opening >= this.#waiters.size) return;
     this.#opening++;
     const lifetime: Promise<void> = this.#connector.connect().then(async (session) => {
@@ -99,13 +116,12 @@ export class SessionPool implements Pool {
 
   /** Keeps the session in the pool until it is closed. */
   async #serve(session: Session): Promise<void> {
-    const expire = () => {
-      this.#expired.add(session);
-      if (this.#idle.includes(session)) session.close();
-    };
+    const expire = () => this.#expire(session);
+    this.#sessions.add(session);
     const timer = session.isBehindPooler ? setTimeout(expire, POOLER_SESSION_MS) : undefined;
     this.#offer(session);
     await session.closed;
+    this.#sessions.delete(session);
     clearTimeout(timer);
     if (this.#idle.includes(session)) this.#idle.splice(this.#idle.indexOf(session), 1);
   }
@@ -150,17 +166,20 @@ export class SharedConnections {
   }
 
   async query(order: Query): Promise<RawOutcome> {
-    const slot = this.#next++ % this.#sessions.length;
+    const slot = this.#next++ % countShared(this.#connector.share);
     const session = await (this.#sessions[slot] ??= this.#open(slot));
     return await session.query(order);
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.allSettled(this.#sessions.map(async (opening) => {
-      const session = await opening;
-      session?.close();
-      await session?.closed;
-    }));
+  /** Closes all but the first sessions. `Database.find` repeats the queries that were using them. */
+  async shrink(kept = countShared(this.#connector.share)): Promise<void> {
+    await Promise.allSettled(
+      this.#sessions.slice(kept).map(async (opening) => {
+        const session = await opening;
+        session?.close();
+        await session?.closed;
+      }),
+    );
   }
 
   async #open(slot: number): Promise<Session> {
@@ -176,4 +195,8 @@ export class SharedConnections {
       throw error;
     }
   }
+}
+
+function countShared(share: number): number {
+  return Math.min(Math.ceil(share / 5), DATABASE_SHARED_CONNECTIONS);
 }

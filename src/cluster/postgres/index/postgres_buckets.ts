@@ -97,7 +97,12 @@ export class PostgresBuckets {
   async current(name: string, revision?: number): Promise<CachedBucket> {
     const known = this.#known.get(name);
     const isKnown = known !== undefined && (revision === undefined || known.revision === revision);
-    const bucket = isKnown ? known : await this.find(name);
+    return isKnown ? known : await this.reload(name);
+  }
+
+  /** Reads the bucket without the cache, because another server may have deleted it. */
+  async reload(name: string): Promise<CachedBucket> {
+    const bucket = await this.find(name);
     if (bucket === undefined) throw new S3Error("NoSuchBucket");
     return bucket;
   }
@@ -145,14 +150,12 @@ export class PostgresBuckets {
     decide: (bucket: CachedBucket | undefined, more: readonly Row[]) => readonly Query[],
   ): Promise<void> {
     const { database } = this.#options;
+    const all = [bindQuery(CLOSE_GATE), bindQuery(ONE, name), ...reads];
     await retryConflicts(() =>
-      database.transact(
-        [bindQuery(CLOSE_GATE), bindQuery(ONE, name), ...reads],
-        ([, found, more]) => {
-          const [row] = found?.rows ?? [];
-          return { writes: decide(row && knownBucket(row), more?.rows ?? []), answer: undefined };
-        },
-      )
+      database.transact(all, ([, found, more = []]) => {
+        const row = found?.[0];
+        return { writes: decide(row && knownBucket(row), more), answer: undefined };
+      })
     );
     await Promise.all([this.find(name), this.#options.notifyPeers?.(name)]);
   }

@@ -16,19 +16,18 @@ const LIST_QUEUES = statement(
 const LIST = statement(
   "SELECT bucket, key, target, text, seq::text AS place FROM events WHERE bucket = $1 AND target = $2 AND seq > $4 ORDER BY seq LIMIT $3",
 );
-const REMOVE = statement("DELETE FROM events WHERE seq = ANY($1::bigint[])");
+/** A database that was rolled back gives the same numbers to other events. */
+const REMOVE = statement(
+  `DELETE FROM events WHERE seq = ANY($1::bigint[])
+    AND (seq, key, text) IN (SELECT * FROM unnest($1::bigint[], $2::bytea[], $3::text[]))`,
+);
 
 export function addEvent({ bucket, key, target, text }: Omit<QueuedEvent, "sequencer">): Query {
   return bindQuery(ADD, bucket, encodeKey(key), target, text);
 }
 
 export async function listEventQueues(database: Database): Promise<EventQueue[]> {
-  const rows = await database.read(bindQuery(LIST_QUEUES));
-  return rows.map(({ bucket, target, waiting }) => ({
-    bucket: String(bucket),
-    target: String(target),
-    waiting: Number(waiting),
-  }));
+  return await database.read(bindQuery(LIST_QUEUES)) as unknown as EventQueue[];
 }
 
 export async function listEvents(
@@ -45,20 +44,15 @@ export async function removeEvents(
   database: Database,
   events: readonly QueuedEvent[],
 ): Promise<void> {
-  await database.read(bindQuery(REMOVE, events.map(placeOf)));
+  const keys = events.map(({ key }) => encodeKey(key));
+  await database.read(bindQuery(REMOVE, events.map(placeOf), keys, events.map(({ text }) => text)));
 }
 
 function placeOf({ sequencer }: QueuedEvent): string {
   return String(BigInt(`0x${sequencer}`));
 }
 
-function waitingEvent({ bucket, key, target, text, place }: Row): QueuedEvent {
+function waitingEvent({ key, place, ...strings }: Row): QueuedEvent {
   const sequencer = BigInt(String(place)).toString(16).toUpperCase().padStart(16, "0");
-  return {
-    bucket: String(bucket),
-    key: decodeKey(key),
-    target: String(target),
-    text: String(text),
-    sequencer,
-  };
+  return { ...strings, key: decodeKey(key), sequencer } as QueuedEvent;
 }

@@ -4,14 +4,7 @@ import { Batches } from "../../../base/async/batches.ts";
 import { afterExcludingPauses } from "../../../base/async/timers.ts";
 import { S3Error } from "../../../base/errors.ts";
 import type { BlockBlob } from "../../blocks/blobs/block_blobs.ts";
-import type {
-  EventQueue,
-  QueuedEvent,
-  Rule,
-  StoredPart,
-  StoredVersion,
-  UploadState,
-} from "../../../store/model.ts";
+import type { StoredVersion } from "../../../store/model.ts";
 import type * as api from "../../../store/object_store.ts";
 import { NULL_VERSION } from "../../../store/version_id.ts";
 import type { KeyIndex } from "../../../store/key_index.ts";
@@ -67,7 +60,9 @@ export interface PostgresIndexOptions extends KeyChangesOptions {
   readonly findBlockOutage?: () => Promise<string | undefined>;
 }
 
-export class PostgresIndex implements KeyIndex<BlockBlob> {
+type Index = KeyIndex<BlockBlob>;
+
+export class PostgresIndex implements Index {
   readonly #options: PostgresIndexOptions;
   readonly #buckets: PostgresBuckets;
   readonly #changes: KeyChanges;
@@ -98,10 +93,6 @@ export class PostgresIndex implements KeyIndex<BlockBlob> {
     return await this.#options.findBlockOutage?.() ?? await this.#probeWrites();
   }
 
-  listBuckets(): Promise<readonly api.BucketInfo[]> {
-    return this.#buckets.list();
-  }
-
   async findBucket(name: string): Promise<api.BucketInfo | undefined> {
     return (await this.#buckets.find(name))?.info;
   }
@@ -116,14 +107,6 @@ export class PostgresIndex implements KeyIndex<BlockBlob> {
 
   knownSettings(name: string): api.BucketSettings | undefined {
     return this.#buckets.known(name)?.info.settings;
-  }
-
-  async changeBucket(...[name, rule]: Parameters<KeyIndex<BlockBlob>["changeBucket"]>) {
-    await this.#buckets.change(name, rule);
-  }
-
-  async deleteBucket(name: string): Promise<void> {
-    await this.#buckets.delete(name);
   }
 
   async find(target: api.VersionAddress): Promise<StoredVersion<BlockBlob> | undefined> {
@@ -160,69 +143,30 @@ export class PostgresIndex implements KeyIndex<BlockBlob> {
     return row?.["parts"] ? decodeParts(String(row["parts"])) : undefined;
   }
 
-  change<Answer>(
-    target: api.VersionAddress & { readonly uploadId?: string },
-    rule: Rule<BlockBlob, Answer>,
-  ): Promise<Answer> {
-    return this.#changes.run(target, rule);
+  async list(name: string, query: api.ListQuery): Promise<api.ListPage> {
+    return await listKeys(this.#options.database, await this.#buckets.reload(name), query);
   }
 
-  listEventQueues(): Promise<readonly EventQueue[]> {
-    return listEventQueues(this.#options.database);
+  async listVersions(name: string, query: api.VersionQuery): Promise<api.VersionPage> {
+    return await listAllVersions(this.#options.database, await this.#buckets.reload(name), query);
   }
 
-  listEvents(
-    queue: EventQueue,
-    limit: number,
-    after?: QueuedEvent,
-  ): Promise<readonly QueuedEvent[]> {
-    return listEvents(this.#options.database, queue, limit, after);
-  }
+  change: Index["change"] = (target, rule) => this.#changes.run(target, rule);
 
-  async removeEvents(events: readonly QueuedEvent[]): Promise<void> {
-    await removeEvents(this.#options.database, events);
-  }
+  listBuckets: Index["listBuckets"] = () => this.#buckets.list();
+  changeBucket: Index["changeBucket"] = (name, rule) => this.#buckets.change(name, rule);
+  deleteBucket: Index["deleteBucket"] = (name) => this.#buckets.delete(name);
 
-  async list(bucket: string, query: api.ListQuery): Promise<api.ListPage> {
-    return await listKeys(this.#options.database, await this.#current(bucket), query);
-  }
+  listEventQueues: Index["listEventQueues"] = () => listEventQueues(this.#options.database);
+  listEvents: Index["listEvents"] = (...page) => listEvents(this.#options.database, ...page);
+  removeEvents: Index["removeEvents"] = (events) => removeEvents(this.#options.database, events);
 
-  async listVersions(bucket: string, query: api.VersionQuery): Promise<api.VersionPage> {
-    return await listAllVersions(this.#options.database, await this.#current(bucket), query);
-  }
-
-  createUpload(init: api.UploadInit): Promise<api.UploadInfo> {
-    return this.uploads.create(init);
-  }
-
-  async findUpload(target: api.UploadAddress): Promise<UploadState | undefined> {
-    await this.#current(target.bucket);
-    const state = await this.uploads.find(target);
-    // A repeated CompleteMultipartUpload is acknowledged from this row without a write.
-    if (state?.kind === "completed") await this.#options.database.confirm();
-    return state;
-  }
-
-  removeUpload(target: api.UploadAddress): Promise<boolean> {
-    return this.uploads.remove(target);
-  }
-
-  async listUploads(bucket: string, query: api.UploadQuery): Promise<api.UploadPage> {
-    await this.#current(bucket);
-    return await this.uploads.list(bucket, query);
-  }
-
-  putPart(
-    ...[target, part, blob]: Parameters<KeyIndex<BlockBlob>["putPart"]>
-  ): Promise<api.PartInfo> {
-    return this.uploads.putPart(target, part, blob);
-  }
-
-  listParts(
-    ...[target, after, limit]: Parameters<KeyIndex<BlockBlob>["listParts"]>
-  ): Promise<StoredPart<BlockBlob>[]> {
-    return this.uploads.listParts(target, after, limit);
-  }
+  createUpload: Index["createUpload"] = (init) => this.uploads.create(init);
+  findUpload: Index["findUpload"] = (target) => this.uploads.find(target);
+  removeUpload: Index["removeUpload"] = (target) => this.uploads.remove(target);
+  listUploads: Index["listUploads"] = (name, query) => this.uploads.list(name, query);
+  putPart: Index["putPart"] = (target, part, blob) => this.uploads.putPart(target, part, blob);
+  listParts: Index["listParts"] = (...page) => this.uploads.listParts(...page);
 
   /** Commits a write, since nothing else shows that the synchronous standby is missing. */
   async #probeWrites(): Promise<string | undefined> {
@@ -236,13 +180,6 @@ export class PostgresIndex implements KeyIndex<BlockBlob> {
       () => late.resolve("the database does not confirm commits: check its synchronous standby"),
     );
     return await Promise.race([probe, late.promise]).finally(cancel);
-  }
-
-  /** Reads the bucket without the cache, because another server may have deleted it. */
-  async #current(name: string) {
-    const bucket = await this.#buckets.find(name);
-    if (bucket === undefined) throw new S3Error("NoSuchBucket");
-    return bucket;
   }
 
   async #findNewest(targets: readonly api.KeyAddress[]): Promise<(Row | undefined)[]> {

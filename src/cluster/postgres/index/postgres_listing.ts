@@ -22,13 +22,7 @@ import {
   type VersionPlace,
 } from "../../../store/listing.ts";
 import { prefixEnd } from "../../../store/names.ts";
-import type {
-  ListPage,
-  ListQuery,
-  ObjectInfo,
-  VersionPage,
-  VersionQuery,
-} from "../../../store/object_store.ts";
+import type * as api from "../../../store/object_store.ts";
 import { NULL_VERSION } from "../../../store/version_id.ts";
 import { objectInfo, versionOf } from "../../../store/rows/object_row.ts";
 import type { Database } from "./database.ts";
@@ -94,10 +88,10 @@ const FIND_NEWEST_NULL = statement(
 export async function listKeys(
   database: Database,
   bucket: CachedBucket,
-  query: ListQuery,
-): Promise<ListPage> {
+  query: api.ListQuery,
+): Promise<api.ListPage> {
   const folding = foldingOf(query);
-  const read = async ({ range, limit, isSkipScan }: RowQuery<KeyPlace>): Promise<ObjectInfo[]> => {
+  const read = async ({ range, limit, isSkipScan }: RowQuery<KeyPlace>) => {
     const values = [bucket.id, lowerKey(range.from), upperKey(range.to), limit];
     const rows = await database.read(
       isSkipScan ? bindQuery(SKIP_SCAN, ...values, ...folding) : bindQuery(SCAN, ...values),
@@ -110,8 +104,8 @@ export async function listKeys(
 export async function listAllVersions(
   database: Database,
   bucket: CachedBucket,
-  query: VersionQuery,
-): Promise<VersionPage> {
+  query: api.VersionQuery,
+): Promise<api.VersionPage> {
   const place = await findOrder(database, bucket, query);
   const folding = foldingOf(query);
   const read = (order: RowQuery<VersionPlace>) => scanVersions(database, bucket, order, folding);
@@ -119,7 +113,7 @@ export async function listAllVersions(
 }
 
 /** Returns the parameters $5 to $7 of the skip scan, or none if it does not apply. */
-function foldingOf({ prefix, delimiter }: Pick<ListQuery, "prefix" | "delimiter">): unknown[] {
+function foldingOf({ prefix, delimiter }: Pick<api.ListQuery, "prefix" | "delimiter">): unknown[] {
   const delimiterEnd = prefixEnd(delimiter);
   if (delimiter === "" || delimiterEnd === undefined) return [];
   return [Buffer.byteLength(prefix), encodeKey(delimiter), encodeKey(delimiterEnd)];
@@ -129,7 +123,7 @@ function foldingOf({ prefix, delimiter }: Pick<ListQuery, "prefix" | "delimiter"
 async function findOrder(
   database: Database,
   { id }: CachedBucket,
-  { after }: VersionQuery,
+  { after }: api.VersionQuery,
 ): Promise<string | undefined> {
   if (after?.versionId === undefined) return undefined;
   const { versionId } = after;
@@ -179,7 +173,7 @@ function noncurrentVersion(bucket: string, row: Row): ListedVersion {
 }
 
 /** Returns the inclusive lower bound of a scan. */
-export function lowerKey(from: LowerBound<KeyPlace>): Buffer {
+function lowerKey(from: LowerBound<KeyPlace>): Buffer {
   return from.kind === "from" ? encodeKey(from.key) : encodeKey(`${from.place.key}\0`);
 }
 

@@ -3,23 +3,23 @@
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { type BlockBlob, renewLeases } from "../../blocks/blobs/block_blobs.ts";
-import { foldRowsAsync, uploadFold, uploadPage, type UploadPlace } from "../../../store/listing.ts";
+import {
+  foldRowsAsync,
+  type RowQuery,
+  uploadFold,
+  uploadPage,
+  type UploadPlace,
+} from "../../../store/listing.ts";
 import type { StoredPart, UploadState } from "../../../store/model.ts";
 import { newUploadId } from "../../../store/rules/multipart.ts";
-import type {
-  PartInfo,
-  UploadAddress,
-  UploadInfo,
-  UploadInit,
-  UploadPage,
-  UploadQuery,
-} from "../../../store/object_store.ts";
+import type * as api from "../../../store/object_store.ts";
+import { uploadRow } from "../../../store/rows/object_row.ts";
 import { retryConflicts, single } from "./database.ts";
 import { bindQuery, statement } from "./statement.ts";
 import { references, removalOfUpload } from "./key_writes.ts";
 import { upperKey } from "./postgres_listing.ts";
 import { blobOf, encodeKey, newNumber } from "./rows.ts";
-import { decodeUpload, encodeUpload, findUpload, holdUpload, uploadState } from "./upload_rows.ts";
+import { decodeUpload, findUpload, holdUpload, uploadState } from "./upload_rows.ts";
 import { packBlocks } from "../../blocks/block.ts";
 import type { KeyChangesOptions } from "./key_changes.ts";
 
@@ -52,32 +52,36 @@ export class PostgresUploads {
     this.#options = options;
   }
 
-  async create(init: UploadInit): Promise<UploadInfo> {
+  async create(init: api.UploadInit): Promise<api.UploadInfo> {
     const { database, timers, random } = this.#options;
     const initiatedMs = timers.now();
     const upload = { ...init, uploadId: newUploadId(initiatedMs, random), initiatedMs };
     const { uploadId, bucket, key } = upload;
-    const values = [uploadId, bucket, encodeKey(key), initiatedMs, encodeUpload(upload)];
+    const info = JSON.stringify(uploadRow(upload));
+    const values = [uploadId, bucket, encodeKey(key), initiatedMs, info];
     const isMade = await retryConflicts(() => database.write(bindQuery(ADD, ...values)));
     if (!isMade) throw new S3Error("NoSuchBucket");
     return upload;
   }
 
-  async find(target: UploadAddress): Promise<UploadState | undefined> {
+  async find(target: api.UploadAddress): Promise<UploadState | undefined> {
     const { database, buckets } = this.#options;
-    const { id, info } = await buckets.current(target.bucket);
+    const { id, info } = await buckets.reload(target.bucket);
     const wanted = findUpload(id, target);
-    return wanted && uploadState(info, await database.find(wanted));
+    const state = wanted && uploadState(info, await database.find(wanted));
+    // A repeated CompleteMultipartUpload is acknowledged from this row without a write.
+    if (state?.kind === "completed") await database.confirm();
+    return state;
   }
 
   /** Implements `KeyIndex.removeUpload`. */
-  async remove(target: UploadAddress): Promise<boolean> {
+  async remove(target: api.UploadAddress): Promise<boolean> {
     const { database, buckets } = this.#options;
     const { id } = await buckets.current(target.bucket);
     let isFound = false;
     await retryConflicts(() =>
       database.transact(holdUpload(id, target), ([open]) => {
-        const isOpen = (open?.count ?? 0) > 0;
+        const isOpen = open?.[0] !== undefined;
         isFound ||= isOpen;
         return { writes: isOpen ? removalOfUpload(target.uploadId) : [], answer: undefined };
       })
@@ -85,41 +89,36 @@ export class PostgresUploads {
     return isFound;
   }
 
-  async list(name: string, query: UploadQuery): Promise<UploadPage> {
+  async list(name: string, query: api.UploadQuery): Promise<api.UploadPage> {
     const { database, buckets } = this.#options;
-    const { id } = await buckets.current(name);
-    const page = await foldRowsAsync<UploadPlace, UploadInfo>(
-      async ({ range, limit }) => {
-        const { from, to } = range;
-        const [key, after] = from.kind === "after"
-          ? [from.place.key, from.place.uploadId]
-          : [from.key, ""];
-        // PostgreSQL's text type cannot hold NUL. No id contains one, so truncating the marker
-        // there does not change the result.
-        const [marker] = after.split("\0", 1);
-        const values = [id, encodeKey(key), upperKey(to), limit, marker];
-        return (await database.read(bindQuery(LIST, ...values))).map(decodeUpload);
-      },
-      uploadFold(query),
-      false,
-    );
-    return uploadPage(page);
+    const { id } = await buckets.reload(name);
+    const read = async ({ range: { from, to }, limit }: RowQuery<UploadPlace>) => {
+      const [key, after] = from.kind === "after"
+        ? [from.place.key, from.place.uploadId]
+        : [from.key, ""];
+      // PostgreSQL's text type cannot hold NUL. No id contains one, so truncating the marker
+      // there does not change the result.
+      const [marker] = after.split("\0", 1);
+      const values = [id, encodeKey(key), upperKey(to), limit, marker];
+      return (await database.read(bindQuery(LIST, ...values))).map(decodeUpload);
+    };
+    return uploadPage(await foldRowsAsync(read, uploadFold(query), false));
   }
 
   /** Implements `KeyIndex.putPart`. */
   async putPart(
-    target: UploadAddress,
-    part: Omit<PartInfo, "modifiedMs">,
+    target: api.UploadAddress,
+    part: Omit<api.PartInfo, "modifiedMs">,
     blob: BlockBlob,
-  ): Promise<PartInfo> {
+  ): Promise<api.PartInfo> {
     const { database, buckets, intake, timers, random } = this.#options;
     const { id } = await buckets.current(target.bucket);
-    const info: PartInfo = { ...part, modifiedMs: timers.now() };
+    const info: api.PartInfo = { ...part, modifiedMs: timers.now() };
     const place = [target.uploadId, part.number];
     const held = await renewLeases(blob, 4, intake);
     await retryConflicts(() =>
       database.transact(holdUpload(id, target), ([open]) => {
-        if (!open?.count) throw new S3Error("NoSuchUpload");
+        if (!open?.length) throw new S3Error("NoSuchUpload");
         const body = blob.blocks.length === 0 ? null : newNumber(random);
         const writes = [
           bindQuery(FORGET_PART, ...place),
@@ -134,7 +133,7 @@ export class PostgresUploads {
   }
 
   async listParts(
-    { uploadId }: UploadAddress,
+    { uploadId }: api.UploadAddress,
     after: number,
     limit: number,
   ): Promise<StoredPart<BlockBlob>[]> {

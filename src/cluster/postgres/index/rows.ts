@@ -18,7 +18,7 @@ export interface PlacedRow extends VersionRow {
   readonly body: number | null;
 }
 
-/** The metadata columns of a version. `BYTES` lists the columns of its contents. */
+/** The metadata columns of a version. */
 export const METADATA_COLUMNS = "modified, size, etag, part_count, meta";
 export const CONTENT_COLUMNS = "blocks, inline";
 
@@ -80,13 +80,13 @@ export function hashesOf(blocks: readonly BlockRef[]): Buffer[] {
   return Array.from(new Set(blocks.map(({ hash }) => hash)), (hash) => Buffer.from(hash, "hex"));
 }
 
+export function blocksOf(row: Row): BlockRef[] {
+  return unpackBlocks(row["blocks"] as Uint8Array | null);
+}
+
 export function blobOf(row: Row, heldSince: number): BlockBlob {
   const inline = row["inline"] as Buffer | null | undefined;
-  return {
-    blocks: unpackBlocks(row["blocks"] as Uint8Array | null),
-    inline: inline ? new Uint8Array(inline) : undefined,
-    heldSince,
-  };
+  return { blocks: blocksOf(row), inline: inline ? new Uint8Array(inline) : undefined, heldSince };
 }
 
 /** Returns a random positive 48-bit number, for use as an id or revision. */

@@ -92,6 +92,17 @@ export async function prepareSchema(
   await checkAfterMigration(database, TABLES);
 }
 
+/**
+ * Throws if the database is empty, for a node that has used one before. The operator may be about to
+ * restore a dump into it, which new tables would obstruct.
+ */
+export async function requireSchema(database: Database): Promise<void> {
+  if ((await checkBeforeMigration(database, TABLES)).has("identity")) return;
+  throw new Error(
+    "--index: the database is empty, but this node has blocks of another database: restore its dump first, or use an empty --data-dir",
+  );
+}
+
 /** The tables that must exist before the first migration can run as a transaction. */
 const FIRST_TABLES = new Map(
   Object.entries({
@@ -113,6 +124,10 @@ const FIND_VERSION = plain(
   `SELECT version, usable_since, current_setting('transaction_read_only') AS read_only
     FROM schema_version`,
 );
+const SAVE_VERSION = statement(
+  `INSERT INTO schema_version VALUES(1, $1, $2)
+    ON CONFLICT (id) DO UPDATE SET version = excluded.version, usable_since = excluded.usable_since`,
+);
 const FIND_RUNNING = plain(
   `SELECT address FROM nodes WHERE seen > extract(epoch FROM clock_timestamp()) * 1000 - ${LIMITS.nodeUnreachableMs} LIMIT 1`,
 );
@@ -133,7 +148,7 @@ async function migrate(database: Database, migrations: Migrations): Promise<void
   await database.transact(
     [database.lock(MIGRATION_LOCK), FIND_VERSION],
     ([, found]) => {
-      const { version = 0, usable_since = 0, read_only } = found?.rows[0] ?? {};
+      const { version = 0, usable_since = 0, read_only } = found?.[0] ?? {};
       if (Number(usable_since) > known) {
         throw new Error(
           "--index: a later version of zs3 has changed the database: upgrade this server",
@@ -142,14 +157,7 @@ async function migrate(database: Database, migrations: Migrations): Promise<void
       // A backup may read a read-only database. `checkForServing` refuses to serve one.
       if (Number(version) >= known || read_only === "on") return { writes: [], answer: undefined };
       const steps = migrations.slice(Number(version)).flat().map(plain);
-      const note = bindQuery(
-        statement(
-          `INSERT INTO schema_version VALUES(1, $1, $2)
-            ON CONFLICT (id) DO UPDATE SET version = excluded.version, usable_since = excluded.usable_since`,
-        ),
-        known,
-        Math.max(1, known - 1),
-      );
+      const note = bindQuery(SAVE_VERSION, known, Math.max(1, known - 1));
       return { writes: [...steps, note], answer: undefined };
     },
   );

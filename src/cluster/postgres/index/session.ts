@@ -34,7 +34,7 @@ export class UnsuitableServer extends Error {
   override readonly name = "UnsuitableServer";
 }
 
-const STANDBY = "the server is a standby, and zs3 uses only the primary";
+export const STANDBY = "the server is a standby, and zs3 uses only the primary";
 const BEGIN = "BEGIN ISOLATION LEVEL READ COMMITTED";
 const PROBE = `SELECT pg_backend_pid() AS pid, pg_is_in_recovery() AS is_standby,
   current_setting('transaction_read_only') AS read_only`;

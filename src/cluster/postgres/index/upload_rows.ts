@@ -6,7 +6,7 @@
 import type { UploadState } from "../../../store/model.ts";
 import type { BucketInfo, UploadAddress, UploadInfo } from "../../../store/object_store.ts";
 import type { ObjectRow, UploadRow } from "../../../store/rows/catalog_rows.ts";
-import { objectInfo, uploadInfo, uploadRow } from "../../../store/rows/object_row.ts";
+import { objectInfo, uploadInfo } from "../../../store/rows/object_row.ts";
 import { bindQuery, type Query, type Row, statement } from "./statement.ts";
 import { encodeKey } from "./rows.ts";
 import { UPLOAD_ID } from "../../../store/rules/multipart.ts";
@@ -49,10 +49,6 @@ export function uploadState(
   if (row["info"]) return { kind: "open", upload: decodeUpload(row) };
   const object: ObjectRow = JSON.parse(String(row["object"]));
   return { kind: "completed", object: objectInfo(object, versioning ?? null) };
-}
-
-export function encodeUpload(upload: UploadInfo): string {
-  return JSON.stringify(uploadRow(upload));
 }
 
 export function decodeUpload(row: Row): UploadInfo {

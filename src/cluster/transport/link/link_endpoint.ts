@@ -8,10 +8,9 @@ import { deliver, encodeOutcome } from "../delivery.ts";
 import type { LinkMessage } from "./link_codec.ts";
 import { LinkEnd } from "./link_end.ts";
 import { findTicket, LINK_KIND, linkKey, LinkTickets } from "./link_ticket.ts";
-import { refusal } from "../outcome.ts";
 import type { ProofKey } from "../proof_key.ts";
 import { SEAL_HEADER } from "../seal.ts";
-import { type Contact, type MessageHandler, PeerFault } from "../transport.ts";
+import type { Contact, MessageHandler } from "../transport.ts";
 import { type HttpTransportOptions, PEER_CALLS_IN_FLIGHT_MAX } from "../http_transport.ts";
 
 export const LINK_CALL_BYTES_MAX = 64 * KiB;
@@ -128,7 +127,7 @@ class ServedLink {
     this.#inFlight++;
     const isBusy = this.#inFlight > PEER_CALLS_IN_FLIGHT_MAX;
     const answer = isBusy
-      ? encodeOutcome(refusal(new PeerFault("busy", "too many concurrent calls")))
+      ? encodeOutcome({ outcome: "refused", code: "busy", message: "too many concurrent calls" })
       : await deliver(this.#options, this.#from, bytes);
     this.#end.send({ number, bytes: answer });
     this.#inFlight--;

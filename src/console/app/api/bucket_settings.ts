@@ -1,6 +1,6 @@
 /** Reads and writes bucket settings. S3 exposes each setting as a separate document. */
 
-import { type Client, pathOf } from "./client.ts";
+import { client, pathOf } from "./client.ts";
 import { ServerError } from "./server_error.ts";
 import { textAt } from "./xml.ts";
 
@@ -26,11 +26,7 @@ const NOT_CONFIGURED = /^NoSuch(?!Bucket$).*|NotFoundError$/;
  * Returns a setting's document, or undefined if it is not configured. Throws ServerError, with the
  * code "NotImplemented" if the server does not support the setting.
  */
-export async function readSetting(
-  client: Client,
-  bucket: string,
-  name: SettingName,
-): Promise<string | undefined> {
+export async function readSetting(bucket: string, name: SettingName): Promise<string | undefined> {
   try {
     const reply = await client.send({ path: pathOf(bucket), query: { [name]: "" } });
     return await reply.text();
@@ -42,17 +38,12 @@ export async function readSetting(
 
 /** Writes a setting, or deletes it if `document` is undefined. */
 export async function writeSetting(
-  client: Client,
   bucket: string,
   name: SettingName,
   document: string | undefined,
 ): Promise<void> {
-  const request = { path: pathOf(bucket), query: { [name]: "" } };
-  await client.send(
-    document === undefined
-      ? { ...request, method: "DELETE" }
-      : { ...request, method: "PUT", body: document },
-  );
+  const method = document === undefined ? "DELETE" : "PUT";
+  await client.send({ method, path: pathOf(bucket), query: { [name]: "" }, body: document });
 }
 
 export interface QuotaSetting {
@@ -70,6 +61,6 @@ export function quotaOf(document: string | undefined): QuotaSetting {
 }
 
 /** Returns "Enabled", "Suspended", or "" for a bucket that has never been versioned. */
-export async function readVersioning(client: Client, bucket: string): Promise<string> {
-  return textAt(await readSetting(client, bucket, "versioning"), "Status");
+export async function readVersioning(bucket: string): Promise<string> {
+  return textAt(await readSetting(bucket, "versioning"), "Status");
 }

@@ -1,7 +1,6 @@
 /** Lists, creates and deletes buckets, and reads their totals. */
 
-import { type Client, pathOf } from "./client.ts";
-import { parseMetrics } from "./metrics.ts";
+import { client, pathOf } from "./client.ts";
 import { listObjects } from "./objects.ts";
 import { childOf, childrenOf, textOf } from "./xml.ts";
 
@@ -21,7 +20,7 @@ export interface BucketTotal {
   readonly ageSeconds: number;
 }
 
-export async function listBuckets(client: Client, signal?: AbortSignal): Promise<Bucket[]> {
+export async function listBuckets(signal?: AbortSignal): Promise<Bucket[]> {
   const root = await client.read({ signal });
   return childrenOf(childOf(root, "Buckets"), "Bucket").map((bucket) => ({
     name: textOf(bucket, "Name"),
@@ -32,26 +31,27 @@ export async function listBuckets(client: Client, signal?: AbortSignal): Promise
 /**
  * Returns the server's most recent totals. Throws ServerError unless the user is an administrator.
  */
-export async function readTotals(
-  client: Client,
-  signal?: AbortSignal,
-): Promise<ReadonlyMap<string, BucketTotal>> {
+export async function readTotals(signal?: AbortSignal): Promise<ReadonlyMap<string, BucketTotal>> {
   const reply = await client.send({ path: "/_zs3/metrics", signal });
   const totals = new Map<string, BucketTotal>();
-  const samples = parseMetrics(await reply.text());
-  const [age] = samples("zs3_counted_age_seconds");
-  const byBucket = (name: string) =>
-    new Map(samples(name).map((one) => [one.labels["bucket"], one.value]));
-  const [bytes, noncurrent] = [byBucket("zs3_bucket_bytes"), byBucket("zs3_bucket_older_bytes")];
-  const isLowerBound = ["zs3_indexing_folders", "zs3_cluster_records_behind"]
-    .flatMap(samples).some(({ value }) => value > 0);
-  for (const { labels: { bucket = "" }, value } of samples("zs3_bucket_objects")) {
+  const text = await reply.text();
+  // These metrics have no other label than the bucket, whose name needs no escapes.
+  const read = (name: string) => {
+    const lines = text.matchAll(new RegExp(`^zs3_${name}(?:{bucket="(.*)"})? (\\S+)$`, "gm"));
+    return new Map(Array.from(lines, ([, bucket = "", value]) => [bucket, Number(value)]));
+  };
+  const [bytes, noncurrent] = [read("bucket_bytes"), read("bucket_older_bytes")];
+  const ageSeconds = read("counted_age_seconds").get("") ?? 0;
+  const isLowerBound = ["indexing_folders", "cluster_records_behind"].some((it) =>
+    read(it).get("")
+  );
+  for (const [bucket, value] of read("bucket_objects")) {
     totals.set(bucket, {
       objects: value,
       bytes: bytes.get(bucket) ?? 0,
       noncurrentBytes: noncurrent.get(bucket),
       isLowerBound,
-      ageSeconds: age?.value ?? 0,
+      ageSeconds,
     });
   }
   return totals;
@@ -60,29 +60,18 @@ export async function readTotals(
 /**
  * Counts the first list page of a bucket. This is the fallback when `readTotals` is unavailable.
  */
-export async function countObjects(
-  client: Client,
-  bucket: string,
-  signal?: AbortSignal,
-): Promise<BucketTotal> {
-  const { entries, next } = await listObjects(client, { bucket, delimiter: "", signal });
+export async function countObjects(bucket: string, signal?: AbortSignal): Promise<BucketTotal> {
+  const { entries, next } = await listObjects({ bucket, delimiter: "", signal });
   const bytes = entries.reduce((sum, entry) => sum + entry.sizeBytes, 0);
   return { objects: entries.length, bytes, isLowerBound: next !== undefined, ageSeconds: 0 };
 }
 
-export async function createBucket(
-  client: Client,
-  name: string,
-  { hasLock }: { readonly hasLock: boolean },
-): Promise<void> {
-  await client.send({
-    method: "PUT",
-    path: pathOf(name),
-    headers: hasLock ? { "x-amz-bucket-object-lock-enabled": "true" } : {},
-  });
+export async function createBucket(name: string, hasLock: boolean): Promise<void> {
+  const headers = hasLock ? { "x-amz-bucket-object-lock-enabled": "true" } : {};
+  await client.send({ method: "PUT", path: pathOf(name), headers });
 }
 
-export async function deleteBucket(client: Client, name: string): Promise<void> {
+export async function deleteBucket(name: string): Promise<void> {
   await client.send({ method: "DELETE", path: pathOf(name) });
 }
 

@@ -12,14 +12,16 @@ import { parseXml } from "./xml.ts";
 
 type Query = Readonly<Record<string, string | number | undefined>>;
 
+export type RequestHeaders = Readonly<Record<string, string>>;
+
 export interface RequestOptions {
   /** The HTTP method. Defaults to GET. */
   readonly method?: string;
   /** The percent-encoded path, as returned by `pathOf`. Defaults to "/". */
   readonly path?: string;
   readonly query?: Query;
-  readonly headers?: Readonly<Record<string, string>>;
-  readonly body?: string;
+  readonly headers?: RequestHeaders;
+  readonly body?: string | undefined;
   readonly service?: "s3" | "iam";
   readonly signal?: AbortSignal | undefined;
   /** The time at which a presigned URL is signed. Defaults to now. */
@@ -40,11 +42,20 @@ const READ_SECONDS = 6 * 3600;
 const ENDED = ["ExpiredToken", "InvalidToken", "InvalidAccessKeyId"];
 
 export class Client {
-  readonly session: Session;
+  #session: Session | undefined;
   readonly #signingKeys = new Map<string, ArrayBuffer>();
 
-  constructor(session: Session) {
-    this.session = session;
+  constructor(session?: Session) {
+    this.#session = session;
+  }
+
+  get session(): Session {
+    if (this.#session === undefined) throw new Error("no user is signed in");
+    return this.#session;
+  }
+
+  signIn(session: Session): void {
+    this.#session = session;
   }
 
   /** Signs and sends a request. Throws ServerError if it fails. */
@@ -81,7 +92,7 @@ export class Client {
   }
 
   /** Reads an endpoint below `/_zs3/`, and returns its JSON response. */
-  async readAdmin<Result>(name: string, signal: AbortSignal, query: Query = {}): Promise<Result> {
+  async readAdmin<Result>(name: string, signal?: AbortSignal, query: Query = {}): Promise<Result> {
     return await (await this.send({ path: `/_zs3/${name}`, query, signal })).json();
   }
 
@@ -133,6 +144,9 @@ export class Client {
     return await signer.sign();
   }
 }
+
+/** The signed-in user's client. A page needs only one, because the end of a session reloads it. */
+export const client: Client = new Client();
 
 /**
  * Returns `/bucket/key`, percent-encoded as Signature Version 4 requires. Throws for a "." or ".."

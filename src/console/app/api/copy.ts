@@ -1,13 +1,18 @@
 /** Copies objects on the server, and deletes the source of a move. */
 
-import { type Client, pathOf } from "./client.ts";
+import { client, pathOf, type RequestHeaders } from "./client.ts";
 import { decodeHeader, encodeHeader } from "./header_text.ts";
 import { abortUpload, beginUpload, completeUpload } from "./multipart.ts";
-import { grantHeaders, NOT_INHERITED, pickHeaders, readTags, REPLACED } from "./object_details.ts";
+import {
+  grantHeaders,
+  NOT_INHERITED,
+  pickHeaders,
+  readHeaders,
+  readTags,
+  REPLACED,
+} from "./object_details.ts";
 import type { VersionId } from "./objects.ts";
 import { textOf } from "./xml.ts";
-
-export type RequestHeaders = Readonly<Record<string, string>>;
 
 /** A version to copy, with its properties at the time when it was opened. */
 export interface CopySource extends VersionId {
@@ -30,14 +35,8 @@ const WHOLE_BYTES_MAX = 5 * 2 ** 30;
 /** The part size, at which the largest object of 5 TiB needs 5,120 of the 10,000 parts. */
 const PART_BYTES = 2 ** 30;
 
-export async function openSource(
-  client: Client,
-  bucket: string,
-  { key, versionId }: VersionId,
-): Promise<CopySource> {
-  const path = pathOf(bucket, key);
-  const { headers } = await client.send({ method: "HEAD", path, query: { versionId } });
-  return { bucket, key, versionId, headers };
+export async function openSource(bucket: string, version: VersionId): Promise<CopySource> {
+  return { ...version, bucket, headers: await readHeaders(bucket, version) };
 }
 
 /**
@@ -45,14 +44,13 @@ export async function openSource(
  * confirmed the copy. Throws ServerError, also if the source has changed since it was opened.
  */
 export async function copyObject(
-  client: Client,
   source: CopySource,
   { bucket, key, condition, keepsAcl, signal }: CopyTarget,
 ): Promise<void> {
   const path = pathOf(bucket, key);
   const properties = {
     ...pickHeaders(source.headers, (name) => NOT_INHERITED.includes(name)),
-    ...(keepsAcl && await grantHeaders(client, source.bucket, source.key)),
+    ...(keepsAcl && await grantHeaders(source.bucket, source.key)),
   };
   const sizeBytes = Number(source.headers.get("content-length"));
   if (sizeBytes <= WHOLE_BYTES_MAX) {
@@ -61,8 +59,8 @@ export async function copyObject(
     if (textOf(result, "ETag") === "") throw new Error("The server did not confirm the copy.");
     return;
   }
-  const inherited = await inheritedHeaders(client, source);
-  const upload = await beginUpload(client, path, { ...inherited, ...properties }, condition);
+  const inherited = await inheritedHeaders(source);
+  const upload = await beginUpload(path, { ...inherited, ...properties }, condition);
   try {
     const etags: string[] = [];
     for (let start = 0; start < sizeBytes; start += PART_BYTES) {
@@ -72,15 +70,15 @@ export async function copyObject(
       const headers = { ...sourceHeaders(source), "x-amz-copy-source-range": range };
       etags.push(textOf(await client.read({ method: "PUT", path, query, headers }), "ETag"));
     }
-    await completeUpload(client, upload, etags, condition);
+    await completeUpload(upload, etags, condition);
   } catch (error) {
-    await abortUpload(client, upload).catch(() => {}); // The first error is the one to report.
+    await abortUpload(upload).catch(() => {}); // The first error is the one to report.
     throw error;
   }
 }
 
 /** Deletes a source after it was copied. Throws PreconditionFailed if it has changed since. */
-export async function deleteSource(client: Client, source: CopySource): Promise<void> {
+export async function deleteSource(source: CopySource): Promise<void> {
   const headers = { "if-match": source.headers.get("etag") ?? "" };
   await client.send({ method: "DELETE", path: pathOf(source.bucket, source.key), headers });
 }
@@ -89,12 +87,8 @@ export async function deleteSource(client: Client, source: CopySource): Promise<
  * Restores a noncurrent version by copying it to a new current version. The copy is private, so
  * that a restore does not bring back a grant that has since been revoked.
  */
-export async function restoreVersion(
-  client: Client,
-  bucket: string,
-  version: VersionId,
-): Promise<void> {
-  await copyObject(client, await openSource(client, bucket, version), { bucket, key: version.key });
+export async function restoreVersion(bucket: string, version: VersionId): Promise<void> {
+  await copyObject(await openSource(bucket, version), { bucket, key: version.key });
 }
 
 function sourceHeaders({ bucket, key, versionId, headers }: CopySource): RequestHeaders {
@@ -106,13 +100,13 @@ function sourceHeaders({ bucket, key, versionId, headers }: CopySource): Request
 }
 
 /** Returns the properties that CopyObject inherits, and that a multipart copy must repeat. */
-async function inheritedHeaders(client: Client, source: CopySource): Promise<RequestHeaders> {
+async function inheritedHeaders(source: CopySource): Promise<RequestHeaders> {
   const { bucket, key, versionId, headers } = source;
   const isInherited = (name: string) =>
     name === "content-type" || name.startsWith("x-amz-meta-") || REPLACED.includes(name);
   const inherited = Object.entries(pickHeaders(headers, isInherited))
     .map(([name, value]) => [name, encodeHeader(decodeHeader(value))]);
-  const tags = await readTags(client, bucket, key, versionId);
+  const tags = await readTags(bucket, key, versionId);
   const tagging = tags.map((tag) => tag.map(encodeURIComponent).join("=")).join("&");
   return { ...Object.fromEntries(inherited), ...(tagging !== "" && { "x-amz-tagging": tagging }) };
 }

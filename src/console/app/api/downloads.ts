@@ -1,7 +1,7 @@
 /** Starts native browser downloads of single objects and of ZIP files. */
 
-import { type Client, pathOf } from "./client.ts";
-import { downloadLink, type VersionId } from "./objects.ts";
+import { client } from "./client.ts";
+import { contentRequest, type VersionId } from "./objects.ts";
 import { SERVER } from "./server.ts";
 
 export interface ZipContents {
@@ -16,17 +16,18 @@ export interface ZipContents {
 /** The longest lifetime of a presigned URL. The last object is read only at the end. */
 const ZIP_SECONDS = 7 * 86_400;
 /** The query parameters that differ between the URLs of a ZIP file. */
-const OWN_PARAMETERS = /^(?:versionId|X-Amz-Signature)=/;
+const OWN_PARAMETERS = /^(?:versionId|bucket|key|stateId|X-Amz-Signature)=/;
 
 let frameCount = 0;
 
-export async function startDownload(
-  client: Client,
-  bucket: string,
-  version: VersionId,
-): Promise<void> {
-  const link = await downloadLink(client, bucket, version);
-  addFrame().src = link;
+/** Saves the content under the last segment of its key. */
+export async function startDownload(bucket: string, version: VersionId): Promise<void> {
+  const name = encodeURIComponent(version.key.replace(/^.*\/(?=.)/, ""));
+  const disposition = `attachment; filename*=UTF-8''${name}`;
+  const request = contentRequest(bucket, version, { "response-content-disposition": disposition });
+  // The hidden frame would not show that a copy is damaged or unreachable.
+  if (version.stateId !== undefined) await (await client.send(request)).body?.cancel();
+  addFrame().src = await client.link(request);
 }
 
 /**
@@ -34,7 +35,6 @@ export async function startDownload(
  * `onSigned` after each URL, and `onRefused` if the server returns an error instead of the file.
  */
 export async function startZipDownload(
-  client: Client,
   { objects, ...contents }: ZipContents,
   onSigned: () => void,
   onRefused: () => void,
@@ -42,10 +42,11 @@ export async function startZipDownload(
   const signedAt = new Date();
   const signed: (readonly [string, string])[] = [];
   let query = "";
-  for (const { key, versionId } of objects) {
+  for (const { key, ...version } of objects) {
     // The server reports a key with a "." segment as missing, so its signature does not matter.
-    const path = pathOf(contents.bucket, key.replace(/(?<=^|\/)\.(?=\/|$)/g, "_"));
-    const link = await client.link({ path, query: { versionId }, signedAt }, ZIP_SECONDS);
+    const signable = key.replace(/(?<=^|\/)\.(?=\/|$)/g, "_");
+    const request = contentRequest(contents.bucket, { ...version, key: signable });
+    const link = await client.link({ ...request, signedAt }, ZIP_SECONDS);
     const parameters = new URL(link).search.slice(1).split("&");
     signed.push([key, parameters.filter((text) => OWN_PARAMETERS.test(text)).join("&")]);
     query ||= parameters.filter((text) => !OWN_PARAMETERS.test(text)).join("&");

@@ -1,60 +1,81 @@
-/** Reconstructs the state of a versioned bucket at an earlier time. */
+/** Reads the history of objects. It includes the copies' past if the user may restore from them. */
 
-import type { Client } from "./client.ts";
-import { type Version, versionPages } from "./object_details.ts";
-import type { Entry } from "./objects.ts";
+import type { ListRequest, RestoreEvent } from "../../../jobs/restore/plan/restore_contract.ts";
+import { type Entry, type Version, versionPages } from "./objects.ts";
+import { findCopies, readEvents } from "./restore.ts";
 
-export interface KeyHistory {
-  readonly key: string;
-  /** The version at the chosen time, or undefined if the object did not exist then. */
-  readonly earlier: Version | undefined;
-  readonly existsNow: boolean;
+export interface HistoryQuery extends ListRequest {
+  /** Receives the parts of a copy that could not be read. Without it, they are errors. */
+  readonly onProblem?: (message: string) => void;
 }
 
-/**
- * Returns whether a version was written by the time `at`. The whole second counts, because the
- * console shows times in seconds.
- */
-export function isWrittenBy({ modified }: Version, at: Date): boolean {
-  return modified.getTime() < at.getTime() + 1000;
-}
+/** The states of one key, newest first. */
+export type History = readonly Version[];
 
-/** Yields the history of all keys with the prefix, one list page at a time. */
+/** Yields the histories of the selected keys in batches, in any order. */
 export async function* historyPages(
-  client: Client,
-  bucket: string,
-  prefix: string,
-  at: Date,
-): AsyncGenerator<readonly KeyHistory[]> {
-  // The versions of a key are listed newest first, and can continue on the next page.
-  let open: { key: string; found: Version | undefined; existsNow: boolean } | undefined;
-  const close = (): readonly KeyHistory[] => {
-    if (open === undefined) return [];
-    const { key, found, existsNow } = open;
-    return [{ key, existsNow, earlier: found?.isDeleteMarker ? undefined : found }];
-  };
-  for await (const versions of versionPages(client, bucket, prefix)) {
-    const page: KeyHistory[] = [];
-    for (const version of versions) {
-      if (open?.key !== version.key) {
-        page.push(...close());
-        open = { key: version.key, found: undefined, existsNow: !version.isDeleteMarker };
-      }
-      if (isWrittenBy(version, at)) open.found ??= version;
+  { onProblem, ...request }: HistoryQuery,
+): AsyncGenerator<readonly History[]> {
+  if ((await findCopies(request.bucket)).length === 0) return yield* groupVersions(request);
+  for await (const events of readEvents("restore/list", request)) {
+    for (const { message } of events.filter((event) => event.kind === "remark")) {
+      if (onProblem === undefined) throw new Error(message);
+      onProblem(message);
     }
-    yield page;
+    yield events.map(historyOf).filter(({ length }) => length > 0);
   }
-  yield close();
 }
 
-/** Yields the objects with the prefix that existed at the time `at`, one list page at a time. */
+/** Returns the time with which a restore selects a state. */
+export function timeOf({ atMs, modified }: Version): Date {
+  return new Date(atMs ?? modified);
+}
+
+/** Returns the state at a time, unless the object did not exist then. */
+export function findStateAt(history: History, at: Date): Version | undefined {
+  const state = history.find(({ modified }) => modified <= at);
+  return state?.isDeleted ? undefined : state;
+}
+
+/** Returns the last content of an object, which is marked if it has been deleted since. */
+export function findLastState(history: History): Version | undefined {
+  const state = history.find(({ isDeleted }) => !isDeleted) ?? history[0];
+  return state && { ...state, isDeleted: state.isDeleted || !state.isLatest };
+}
+
+/** Yields the objects of the time `at`, or without a time all that have ever existed. */
 export async function* objectPagesAt(
-  client: Client,
-  bucket: string,
-  prefix: string,
-  at: Date,
+  query: HistoryQuery,
+  at: Date | undefined,
 ): AsyncGenerator<readonly Entry[]> {
-  for await (const page of historyPages(client, bucket, prefix, at)) {
-    yield page.flatMap(({ earlier }) => earlier ? [{ ...earlier, isFolder: false }] : []);
+  for await (const page of historyPages({ ...query, atMs: at?.getTime() })) {
+    yield page.flatMap((history) => (at ? findStateAt(history, at) : findLastState(history)) ?? []);
   }
+}
+
+async function* groupVersions({ bucket, path, depth }: ListRequest): AsyncGenerator<History[]> {
+  // The versions of a key can continue on the next page.
+  let open: History = [];
+  for await (const { versions: page } of versionPages(bucket, path)) {
+    const own = page.filter(({ key }) => depth !== "file" || key === path);
+    const histories = [...Map.groupBy([...open, ...own], ({ key }) => key).values()];
+    open = histories.pop() ?? [];
+    yield histories;
+    if (own.length < page.length) break;
+  }
+  if (open.length > 0) yield [open];
+}
+
+function historyOf(event: RestoreEvent): History {
+  if (event.kind !== "history" && event.kind !== "subfolder") return [];
+  // The server names a subfolder only if it had a file at the selected time.
+  const always = [{ fromMs: 0, atMs: 0, size: 0, isLatest: true }];
+  return (event.kind === "history" ? event.states : always).map(({ fromMs, size, ...state }) => ({
+    ...state,
+    key: event.key,
+    isFolder: false,
+    isDeleted: size === undefined,
+    sizeBytes: size ?? 0,
+    modified: new Date(fromMs),
+  }));
 }

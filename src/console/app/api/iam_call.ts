@@ -1,16 +1,12 @@
 /** Calls the IAM API: https://docs.aws.amazon.com/IAM/latest/APIReference/ */
 
-import type { Client } from "./client.ts";
+import { client } from "./client.ts";
 import { childOf, childrenOf, textOf } from "./xml.ts";
 
 export type Parameters = Readonly<Record<string, string>>;
 
 /** Calls an operation. Returns the response's `…Result` element, or its root if it has none. */
-export async function call(
-  client: Client,
-  action: string,
-  parameters: Parameters,
-): Promise<Element> {
+export async function call(action: string, parameters: Parameters): Promise<Element> {
   const root = await client.read({
     method: "POST",
     service: "iam",
@@ -22,7 +18,6 @@ export async function call(
 
 /** Calls a list operation and collects the members of all its pages. */
 export async function list(
-  client: Client,
   action: string,
   name: string,
   parameters: Parameters,
@@ -31,7 +26,7 @@ export async function list(
   let marker = "";
   do {
     const more: Parameters = marker === "" ? parameters : { ...parameters, Marker: marker };
-    const result = await call(client, action, more);
+    const result = await call(action, more);
     members.push(...childrenOf(childOf(result, name), "member"));
     marker = textOf(result, "Marker");
   } while (marker !== "");

@@ -1,10 +1,8 @@
 /** Begins, completes and aborts multipart uploads. */
 
-import type { Client } from "./client.ts";
+import { client, type RequestHeaders } from "./client.ts";
 import { ServerError } from "./server_error.ts";
 import { element, leaf, textOf } from "./xml.ts";
-
-type RequestHeaders = Readonly<Record<string, string>>;
 
 export interface MultipartUpload {
   readonly path: string;
@@ -16,7 +14,6 @@ export interface MultipartUpload {
  * here too, before any part is sent. Throws PreconditionFailed in that case.
  */
 export async function beginUpload(
-  client: Client,
   path: string,
   headers: RequestHeaders,
   condition: RequestHeaders = {},
@@ -30,7 +27,6 @@ export async function beginUpload(
 
 /** Completes an upload. `etags` are the ETags of its parts, in order. */
 export async function completeUpload(
-  client: Client,
   { path, uploadId }: MultipartUpload,
   etags: readonly string[],
   condition: RequestHeaders = {},
@@ -43,9 +39,6 @@ export async function completeUpload(
 }
 
 /** Aborts an upload, which deletes its parts. */
-export async function abortUpload(
-  client: Client,
-  { path, uploadId }: MultipartUpload,
-): Promise<void> {
+export async function abortUpload({ path, uploadId }: MultipartUpload): Promise<void> {
   await client.send({ method: "DELETE", path, query: { uploadId } });
 }

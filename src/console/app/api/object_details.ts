@@ -1,6 +1,6 @@
 /** Reads and updates the metadata, tags and versions of an object. */
 
-import { type Client, pathOf } from "./client.ts";
+import { client, pathOf } from "./client.ts";
 import { decodeHeader, encodeHeader } from "./header_text.ts";
 import type { VersionId } from "./objects.ts";
 import { hasCode } from "./server_error.ts";
@@ -17,14 +17,6 @@ export interface ObjectDetails {
   readonly lock: string | undefined;
   /** The user-defined metadata. */
   readonly metadata: Readonly<Record<string, string>>;
-}
-
-export interface Version extends Required<VersionId> {
-  readonly isLatest: boolean;
-  /** Whether this version is a delete marker. */
-  readonly isDeleteMarker: boolean;
-  readonly modified: Date;
-  readonly sizeBytes: number;
 }
 
 export type Tags = readonly (readonly [name: string, value: string])[];
@@ -50,16 +42,13 @@ export const REPLACED = [
   "expires",
 ];
 
-export async function readDetails(
-  client: Client,
-  bucket: string,
-  { key, versionId }: VersionId,
-): Promise<ObjectDetails> {
-  const { headers } = await client.send({
-    method: "HEAD",
-    path: pathOf(bucket, key),
-    query: { versionId },
-  });
+export async function readHeaders(bucket: string, { key, versionId }: VersionId): Promise<Headers> {
+  const path = pathOf(bucket, key);
+  return (await client.send({ method: "HEAD", path, query: { versionId } })).headers;
+}
+
+export async function readDetails(bucket: string, version: VersionId): Promise<ObjectDetails> {
+  const headers = await readHeaders(bucket, version);
   const retainedUntil = headers.get("x-amz-object-lock-retain-until-date");
   const isHeld = headers.get("x-amz-object-lock-legal-hold") === "ON";
   const locks = [
@@ -90,7 +79,6 @@ export async function readDetails(
  * The other headers, the encryption and the ACL are preserved.
  */
 export async function writeMetadata(
-  client: Client,
   bucket: string,
   key: string,
   { type, metadata }: Pick<ObjectDetails, "type" | "metadata">,
@@ -99,7 +87,7 @@ export async function writeMetadata(
     [name, value],
   ) => [METADATA + name, encodeHeader(value)]);
   const path = pathOf(bucket, key);
-  const { headers } = await client.send({ method: "HEAD", path });
+  const headers = await readHeaders(bucket, { key });
   await client.read({
     method: "PUT",
     path,
@@ -107,7 +95,7 @@ export async function writeMetadata(
       ...pickHeaders(headers, (name) => NOT_INHERITED.includes(name) || REPLACED.includes(name)),
       "x-amz-copy-source": path,
       "x-amz-copy-source-if-match": headers.get("etag") ?? "",
-      ...await grantHeaders(client, bucket, key),
+      ...await grantHeaders(bucket, key),
       "x-amz-metadata-directive": "REPLACE",
       "content-type": type,
       ...Object.fromEntries(named),
@@ -126,11 +114,7 @@ export function pickHeaders(
  * Returns the request headers that reproduce an object's ACL. Returns none if the ACL is private or
  * the user may not read it, and the copy is then private.
  */
-export async function grantHeaders(
-  client: Client,
-  bucket: string,
-  key: string,
-): Promise<Record<string, string>> {
+export async function grantHeaders(bucket: string, key: string): Promise<Record<string, string>> {
   const root = await client.read({ path: pathOf(bucket, key), query: { acl: "" } })
     .catch((error) => hasCode(error, "AccessDenied") ? undefined : Promise.reject(error));
   const grants = childrenOf(childOf(root, "AccessControlList"), "Grant").map((grant) => ({
@@ -150,79 +134,17 @@ function granteeOf(element: Element | undefined): string {
   return uri ? `uri="${uri}"` : `id="${childOf(element, "ID")?.textContent ?? ""}"`;
 }
 
-export async function readTags(
-  client: Client,
-  bucket: string,
-  key?: string,
-  versionId?: string,
-): Promise<Tags> {
+export async function readTags(bucket: string, key: string, versionId?: string): Promise<Tags> {
   const root = await client.read({ path: pathOf(bucket, key), query: { tagging: "", versionId } });
   return childrenOf(childOf(root, "TagSet"), "Tag").map((tag) =>
     [textOf(tag, "Key"), textOf(tag, "Value")] as const
   );
 }
 
-export async function writeTags(
-  client: Client,
-  bucket: string,
-  key: string | undefined,
-  tags: Tags,
-): Promise<void> {
-  const path = pathOf(bucket, key);
-  const query = { tagging: "" };
-  if (tags.length === 0) {
-    await client.send({ method: "DELETE", path, query });
-    return;
-  }
+export async function writeTags(bucket: string, key: string, tags: Tags): Promise<void> {
+  const request = { path: pathOf(bucket, key), query: { tagging: "" } };
+  if (tags.length === 0) return void await client.send({ ...request, method: "DELETE" });
   const set = tags.map(([name, value]) => element("Tag", leaf("Key", name), leaf("Value", value)));
   const body = element("Tagging", element("TagSet", ...set));
-  await client.send({ method: "PUT", path, query, body });
-}
-
-/** Lists the versions of one key, newest first. */
-export async function listVersions(
-  client: Client,
-  bucket: string,
-  key: string,
-): Promise<readonly Version[]> {
-  const versions: Version[] = [];
-  for await (const page of versionPages(client, bucket, key)) {
-    const own = page.filter((version) => version.key === key);
-    versions.push(...own);
-    if (own.length < page.length) break;
-  }
-  return versions;
-}
-
-/** Yields the versions of all keys with the prefix, one list page at a time. */
-export async function* versionPages(client: Client, bucket: string, prefix: string) {
-  let [keyMarker, idMarker] = ["", ""];
-  do {
-    const root: Element = await client.read({
-      path: pathOf(bucket),
-      query: {
-        versions: "",
-        "encoding-type": "url",
-        prefix,
-        "key-marker": keyMarker || undefined,
-        "version-id-marker": idMarker || undefined,
-      },
-    });
-    yield Array.from(root.children).flatMap((child) =>
-      ["Version", "DeleteMarker"].includes(child.localName) ? [versionOf(child)] : []
-    );
-    keyMarker = decodeURIComponent(textOf(root, "NextKeyMarker"));
-    idMarker = textOf(root, "NextVersionIdMarker");
-  } while (keyMarker !== "");
-}
-
-function versionOf(child: Element): Version {
-  return {
-    key: decodeURIComponent(textOf(child, "Key")),
-    versionId: textOf(child, "VersionId"),
-    isLatest: textOf(child, "IsLatest") === "true",
-    isDeleteMarker: child.localName === "DeleteMarker",
-    modified: new Date(textOf(child, "LastModified")),
-    sizeBytes: Number(textOf(child, "Size")),
-  };
+  await client.send({ ...request, method: "PUT", body });
 }

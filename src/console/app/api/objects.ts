@@ -1,6 +1,6 @@
 /** Lists, deletes and downloads objects, and creates folders. */
 
-import { type Client, pathOf } from "./client.ts";
+import { client, pathOf, type RequestOptions } from "./client.ts";
 import { childrenOf, element, leaf, textOf } from "./xml.ts";
 
 /** An entry in a listing: a folder or an object. */
@@ -12,6 +12,17 @@ export interface Entry extends VersionId {
   readonly modified: Date | undefined;
   /** Whether the current version is a delete marker. */
   readonly isDeleted?: boolean;
+  /** The time with which a restore from the copies selects this state. */
+  readonly atMs?: number;
+}
+
+/** A state in the history of an object. `isDeleted` marks a deletion. */
+export interface Version extends Entry {
+  readonly isLatest: boolean;
+  readonly isDeleted: boolean;
+  readonly modified: Date;
+  /** The content type, which a listing of versions lacks. */
+  readonly type?: string;
 }
 
 export interface EntryPage {
@@ -32,11 +43,13 @@ export interface ListOptions {
 export interface VersionId {
   readonly key: string;
   readonly versionId?: string | undefined;
+  /** The id of a state that only a copy has. */
+  readonly stateId?: string | undefined;
 }
 
 const KEYS_PER_REQUEST = 1000;
 
-export async function listObjects(client: Client, order: ListOptions): Promise<EntryPage> {
+export async function listObjects(order: ListOptions): Promise<EntryPage> {
   const { bucket, prefix = "", delimiter = "/", token, signal } = order;
   const root = await client.read({
     path: pathOf(bucket),
@@ -51,36 +64,25 @@ export async function listObjects(client: Client, order: ListOptions): Promise<E
     signal,
   });
   return {
-    entries: [...foldersOf(root), ...childrenOf(root, "Contents").map(entryOf)],
+    entries: [...foldersOf(root), ...childrenOf(root, "Contents").map(versionOf)],
     next: textOf(root, "NextContinuationToken") || undefined,
   };
 }
 
-/**
- * Lists a folder like `listObjects`, but includes keys whose current version is a delete marker.
- */
-export async function listWithDeleted(client: Client, order: ListOptions): Promise<EntryPage> {
-  const { bucket, prefix = "", delimiter = "/", token, signal } = order;
-  const [keyMarker, idMarker] = token === undefined ? [] : JSON.parse(token);
-  const root = await client.read({
-    path: pathOf(bucket),
-    query: {
-      "versions": "",
-      "encoding-type": "url",
-      prefix,
-      "delimiter": delimiter || undefined,
-      "key-marker": keyMarker,
-      "version-id-marker": idMarker,
-    },
-    signal,
-  });
-  const newest = Array.from(root.children).filter((child) => textOf(child, "IsLatest") === "true");
-  const next = decodeURIComponent(textOf(root, "NextKeyMarker"));
-  const nextId = textOf(root, "NextVersionIdMarker") || undefined;
-  return {
-    entries: [...foldersOf(root), ...newest.map(entryOf)],
-    next: next === "" ? undefined : JSON.stringify([next, nextId]),
-  };
+/** Yields the versions of the keys with the prefix, one list page at a time. */
+export async function* versionPages(bucket: string, prefix: string, delimiter?: string) {
+  for (let markers = {}, isLast = false; !isLast;) {
+    const query = { versions: "", "encoding-type": "url", prefix, delimiter, ...markers };
+    const root = await client.read({ path: pathOf(bucket), query });
+    const versions = Array.from(root.children)
+      .filter(({ localName }) => localName === "Version" || localName === "DeleteMarker")
+      .map(versionOf);
+    const key = decodeURIComponent(textOf(root, "NextKeyMarker"));
+    const id = textOf(root, "NextVersionIdMarker") || undefined;
+    markers = { "key-marker": key, "version-id-marker": id };
+    isLast = key === "";
+    yield { folders: foldersOf(root), versions, isLast };
+  }
 }
 
 function foldersOf(root: Element): readonly Entry[] {
@@ -92,9 +94,11 @@ function foldersOf(root: Element): readonly Entry[] {
   }));
 }
 
-function entryOf(element: Element): Entry {
+function versionOf(element: Element): Version {
   return {
     key: decodeURIComponent(textOf(element, "Key")),
+    versionId: textOf(element, "VersionId") || undefined,
+    isLatest: textOf(element, "IsLatest") === "true",
     isFolder: false,
     sizeBytes: Number(textOf(element, "Size")),
     modified: new Date(textOf(element, "LastModified")),
@@ -103,13 +107,10 @@ function entryOf(element: Element): Entry {
 }
 
 /** Yields a whole listing, one list page at a time. */
-export async function* entryPages(
-  client: Client,
-  options: ListOptions,
-): AsyncGenerator<readonly Entry[]> {
+export async function* entryPages(options: ListOptions): AsyncGenerator<readonly Entry[]> {
   let token: string | undefined;
   do {
-    const page = await listObjects(client, { ...options, token });
+    const page = await listObjects({ ...options, token });
     yield page.entries;
     token = page.next;
   } while (token !== undefined);
@@ -117,7 +118,6 @@ export async function* entryPages(
 
 /** Deletes objects in batches. Returns a "key: reason" string for each object that failed. */
 export async function deleteObjects(
-  client: Client,
   bucket: string,
   versions: readonly VersionId[],
 ): Promise<readonly string[]> {
@@ -140,20 +140,24 @@ export async function deleteObjects(
   return refused;
 }
 
+/** Deletes objects, and throws the first refusal. */
+export async function deleteAll(bucket: string, versions: readonly VersionId[]): Promise<void> {
+  const [refused] = await deleteObjects(bucket, versions);
+  if (refused !== undefined) throw new Error(refused);
+}
+
 /** Creates a folder, which is an empty object whose key ends with "/". */
-export async function createFolder(client: Client, bucket: string, prefix: string): Promise<void> {
+export async function createFolder(bucket: string, prefix: string): Promise<void> {
   await client.send({ method: "PUT", path: pathOf(bucket, prefix), headers: {}, body: "" });
 }
 
-/** Returns a presigned download URL. The file is saved under the last segment of the key. */
-export async function downloadLink(
-  client: Client,
+/** Returns the request for the content of a version, or of a state in a copy. */
+export function contentRequest(
   bucket: string,
-  { key, versionId }: VersionId,
-): Promise<string> {
-  const name = encodeURIComponent(key.replace(/^.*\/(?=.)/, ""));
-  return await client.link({
-    path: pathOf(bucket, key),
-    query: { versionId, "response-content-disposition": `attachment; filename*=UTF-8''${name}` },
-  });
+  { key, versionId, stateId }: VersionId,
+  query: RequestOptions["query"] = {},
+): RequestOptions {
+  return stateId === undefined
+    ? { path: pathOf(bucket, key), query: { ...query, versionId } }
+    : { path: "/_zs3/restore/content", query: { ...query, bucket, key, stateId } };
 }

@@ -1,6 +1,5 @@
 /** Manages IAM's managed and inline policies. */
 
-import type { Client } from "./client.ts";
 import { call, list, type Parameters } from "./iam_call.ts";
 import { hasCode } from "./server_error.ts";
 import { childOf, childrenOf, textOf } from "./xml.ts";
@@ -31,8 +30,8 @@ export interface InlinePolicy {
 const VERSIONS_MAX = 5;
 
 /** Returns the managed policies by name, with the built-in ones last. */
-export async function listPolicies(client: Client): Promise<readonly Policy[]> {
-  return (await list(client, "ListPolicies", "Policies", {})).map((policy) => ({
+export async function listPolicies(): Promise<readonly Policy[]> {
+  return (await list("ListPolicies", "Policies", {})).map((policy) => ({
     name: textOf(policy, "PolicyName"),
     arn: textOf(policy, "Arn"),
     description: textOf(policy, "Description"),
@@ -42,64 +41,62 @@ export async function listPolicies(client: Client): Promise<readonly Policy[]> {
 }
 
 export async function createPolicy(
-  client: Client,
   name: string,
   description: string,
   document: string,
 ): Promise<void> {
   const parameters = { PolicyName: name, Description: description, PolicyDocument: document };
-  await call(client, "CreatePolicy", parameters);
+  await call("CreatePolicy", parameters);
 }
 
 /** Returns the document of the version that is in effect. */
-export async function readPolicy(client: Client, arn: string): Promise<string> {
-  const result = await call(client, "GetPolicy", { PolicyArn: arn });
+export async function readPolicy(arn: string): Promise<string> {
+  const result = await call("GetPolicy", { PolicyArn: arn });
   const VersionId = textOf(childOf(result, "Policy"), "DefaultVersionId");
-  const version = await call(client, "GetPolicyVersion", { PolicyArn: arn, VersionId });
+  const version = await call("GetPolicyVersion", { PolicyArn: arn, VersionId });
   return decodeURIComponent(textOf(childOf(version, "PolicyVersion"), "Document"));
 }
 
 /** Puts a new version into effect. Deletes the oldest unused version if there is no room. */
-export async function writePolicy(client: Client, arn: string, document: string): Promise<void> {
+export async function writePolicy(arn: string, document: string): Promise<void> {
   const parameters = { PolicyArn: arn, PolicyDocument: document, SetAsDefault: "true" };
   try {
-    await call(client, "CreatePolicyVersion", parameters);
+    await call("CreatePolicyVersion", parameters);
   } catch (error) {
     // The server validates the document first, so an invalid one never costs a version.
     if (!hasCode(error, "LimitExceeded")) throw error;
-    const oldest = (await listUnusedVersions(client, arn))[VERSIONS_MAX - 2];
+    const oldest = (await listUnusedVersions(arn))[VERSIONS_MAX - 2];
     if (oldest === undefined) throw error;
-    await call(client, "DeletePolicyVersion", { PolicyArn: arn, VersionId: oldest });
-    await call(client, "CreatePolicyVersion", parameters);
+    await call("DeletePolicyVersion", { PolicyArn: arn, VersionId: oldest });
+    await call("CreatePolicyVersion", parameters);
   }
 }
 
 /** Deletes a policy. IAM requires detaching it and deleting its unused versions first. */
-export async function deletePolicy(client: Client, arn: string): Promise<void> {
+export async function deletePolicy(arn: string): Promise<void> {
   // Removing a boundary would widen a user's permissions, so this check precedes every change.
-  const [bounded] = await listHolders(client, arn, "PermissionsBoundary");
+  const [bounded] = await listHolders(arn, "PermissionsBoundary");
   if (bounded !== undefined) {
     throw new Error(
       `This policy is the permissions boundary of ${bounded.name}. Remove that boundary first.`,
     );
   }
-  for (const VersionId of await listUnusedVersions(client, arn)) {
-    await call(client, "DeletePolicyVersion", { PolicyArn: arn, VersionId });
+  for (const VersionId of await listUnusedVersions(arn)) {
+    await call("DeletePolicyVersion", { PolicyArn: arn, VersionId });
   }
-  for (const holder of await listHolders(client, arn)) {
-    await setAttached(client, holder, arn, false);
+  for (const holder of await listHolders(arn)) {
+    await setAttached(holder, arn, false);
   }
-  await call(client, "DeletePolicy", { PolicyArn: arn });
+  await call("DeletePolicy", { PolicyArn: arn });
 }
 
 /** Returns the entities that use a policy in the given way. */
 export async function listHolders(
-  client: Client,
   arn: string,
   usage: "PermissionsPolicy" | "PermissionsBoundary" = "PermissionsPolicy",
 ): Promise<readonly Holder[]> {
   const parameters = { PolicyArn: arn, PolicyUsageFilter: usage };
-  const result = await call(client, "ListEntitiesForPolicy", parameters);
+  const result = await call("ListEntitiesForPolicy", parameters);
   return HOLDER_KINDS.flatMap((kind) =>
     childrenOf(childOf(result, `Policy${kind}s`), "member")
       .map((member) => ({ kind, name: textOf(member, `${kind}Name`) }))
@@ -107,69 +104,55 @@ export async function listHolders(
 }
 
 /** Returns the ARNs of the managed policies that are attached to an entity. */
-export async function listAttached(client: Client, holder: Holder): Promise<readonly string[]> {
+export async function listAttached(holder: Holder): Promise<readonly string[]> {
   const action = `ListAttached${holder.kind}Policies`;
-  const members = await list(client, action, "AttachedPolicies", parametersOf(holder));
+  const members = await list(action, "AttachedPolicies", parametersOf(holder));
   return members.map((policy) => textOf(policy, "PolicyArn"));
 }
 
-export async function setAttached(
-  client: Client,
-  holder: Holder,
-  arn: string,
-  isAttached: boolean,
-): Promise<void> {
+export async function setAttached(holder: Holder, arn: string, isAttached: boolean): Promise<void> {
   const action = `${isAttached ? "Attach" : "Detach"}${holder.kind}Policy`;
-  await call(client, action, { ...parametersOf(holder), PolicyArn: arn });
+  await call(action, { ...parametersOf(holder), PolicyArn: arn });
 }
 
-export async function readInlinePolicies(
-  client: Client,
-  holder: Holder,
-): Promise<readonly InlinePolicy[]> {
-  const names = await listInlineNames(client, holder);
+export async function readInlinePolicies(holder: Holder): Promise<readonly InlinePolicy[]> {
+  const names = await listInlineNames(holder);
   return await Promise.all(names.map(async (name) => {
     const parameters = { ...parametersOf(holder), PolicyName: name };
-    const result = await call(client, `Get${holder.kind}Policy`, parameters);
+    const result = await call(`Get${holder.kind}Policy`, parameters);
     return { name, document: decodeURIComponent(textOf(result, "PolicyDocument")) };
   }));
 }
 
 /** Writes an inline policy, or deletes it if `document` is undefined. */
 export async function writeInlinePolicy(
-  client: Client,
   holder: Holder,
   name: string,
   document: string | undefined,
 ): Promise<void> {
   const parameters = { ...parametersOf(holder), PolicyName: name };
-  if (document === undefined) await call(client, `Delete${holder.kind}Policy`, parameters);
-  else await call(client, `Put${holder.kind}Policy`, { ...parameters, PolicyDocument: document });
+  if (document === undefined) await call(`Delete${holder.kind}Policy`, parameters);
+  else await call(`Put${holder.kind}Policy`, { ...parameters, PolicyDocument: document });
 }
 
 /** Detaches an entity's managed policies, and deletes its inline policies. */
-export async function removePolicies(client: Client, holder: Holder): Promise<void> {
-  for (const arn of await listAttached(client, holder)) {
-    await setAttached(client, holder, arn, false);
+export async function removePolicies(holder: Holder): Promise<void> {
+  for (const arn of await listAttached(holder)) {
+    await setAttached(holder, arn, false);
   }
-  for (const name of await listInlineNames(client, holder)) {
-    await writeInlinePolicy(client, holder, name, undefined);
+  for (const name of await listInlineNames(holder)) {
+    await writeInlinePolicy(holder, name, undefined);
   }
 }
 
-async function listInlineNames(client: Client, holder: Holder): Promise<readonly string[]> {
-  const names = await list(
-    client,
-    `List${holder.kind}Policies`,
-    "PolicyNames",
-    parametersOf(holder),
-  );
+async function listInlineNames(holder: Holder): Promise<readonly string[]> {
+  const names = await list(`List${holder.kind}Policies`, "PolicyNames", parametersOf(holder));
   return names.map(({ textContent }) => textContent ?? "");
 }
 
 /** Returns the IDs of the versions that are not in effect, newest first. */
-async function listUnusedVersions(client: Client, arn: string): Promise<readonly string[]> {
-  return (await list(client, "ListPolicyVersions", "Versions", { PolicyArn: arn }))
+async function listUnusedVersions(arn: string): Promise<readonly string[]> {
+  return (await list("ListPolicyVersions", "Versions", { PolicyArn: arn }))
     .filter((version) => textOf(version, "IsDefaultVersion") !== "true")
     .map((version) => textOf(version, "VersionId"));
 }

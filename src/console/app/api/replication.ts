@@ -3,7 +3,7 @@
 import type { ReplicationOverview } from "../../../jobs/replication/reports.ts";
 import type { ReplicationRule } from "../../../store/rules/replication_targets.ts";
 import { readSetting, writeSetting } from "./bucket_settings.ts";
-import type { Client } from "./client.ts";
+import { client } from "./client.ts";
 import { element, parseXml, textOf } from "./xml.ts";
 
 export interface TargetList extends ReplicationOverview {
@@ -14,7 +14,8 @@ export interface TargetList extends ReplicationOverview {
 export interface NewRule {
   /** The key prefix. If it is undefined, an existing target keeps its prefixes. */
   readonly prefix: string | undefined;
-  readonly copiesDeletions: boolean;
+  readonly copiesDeletions?: boolean | undefined;
+  readonly keepMs?: number | undefined;
   readonly url: string;
   readonly accessKeyId: string;
   readonly secretKey: string;
@@ -22,23 +23,18 @@ export interface NewRule {
   readonly bytesPerSecond: number | undefined;
 }
 
-export function listTargets(client: Client, signal: AbortSignal): Promise<TargetList> {
+export function listTargets(signal?: AbortSignal): Promise<TargetList> {
   return client.readAdmin("replication", signal);
 }
 
 /** Adds a rule, and its target if that is new. Returns what the target cannot do. */
-export async function addRule(
-  client: Client,
-  bucket: string,
-  rule: NewRule,
-): Promise<string[]> {
+export async function addRule(bucket: string, rule: NewRule): Promise<string[]> {
   const response = await client.command("replication/add", rule, { query: { bucket } });
   return (await response.json()).fallbacks;
 }
 
 /** Adds a target for the whole server. Returns what the target cannot do. */
 export async function addServerTarget(
-  client: Client,
   target: Omit<NewRule, "prefix"> & { readonly excluded: readonly string[] },
 ): Promise<string[]> {
   const response = await client.command("replication/add", target, { query: { all: "true" } });
@@ -48,15 +44,11 @@ export async function addServerTarget(
 }
 
 /** Removes one of several rules of a bucket, and keeps the rule's target. */
-export async function removeRule(
-  client: Client,
-  bucket: string,
-  { id }: ReplicationRule,
-): Promise<void> {
-  const document = await readSetting(client, bucket, "replication");
+export async function removeRule(bucket: string, { id }: ReplicationRule): Promise<void> {
+  const document = await readSetting(bucket, "replication");
   if (document === undefined) return;
   const kept = Array.from(parseXml(document).children)
     .filter((child) => textOf(child, "ID") !== id)
     .map((child) => new XMLSerializer().serializeToString(child));
-  await writeSetting(client, bucket, "replication", element("ReplicationConfiguration", ...kept));
+  await writeSetting(bucket, "replication", element("ReplicationConfiguration", ...kept));
 }

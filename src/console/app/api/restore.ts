@@ -1,31 +1,42 @@
-/** Restores a file or a folder from the server's copies. */
+/** Calls the endpoints that read the server's copies. Only the administrator may use them. */
 
-import type {
-  FolderRequest,
-  RestoreEvent,
-  RestoreReport,
-} from "../../../jobs/restore/restore_contract.ts";
-import type { Client } from "./client.ts";
+import type { TargetReport } from "../../../jobs/replication/sync/target_report.ts";
+import type { RestoreEvent } from "../../../jobs/restore/plan/restore_contract.ts";
+import { client } from "./client.ts";
+import { listTargets } from "./replication.ts";
+import { hasCode } from "./server_error.ts";
 
-/** Calls `onChange` for each file. Aborting the signal stops the restore. */
-export async function restoreFolder(
-  client: Client,
-  request: FolderRequest,
-  signal: AbortSignal,
-  onChange: (key: string, action: string) => void,
-): Promise<RestoreReport> {
-  const response = await client.command("restore", request, { signal });
+let mayRestore = true;
+
+/** Returns the copies of a bucket from which the user may restore. */
+export async function findCopies(bucket: string): Promise<readonly TargetReport[]> {
+  if (!mayRestore) return [];
+  const list = await listTargets()
+    .catch((error) => hasCode(error, "403", "404") ? undefined : Promise.reject(error));
+  mayRestore = list?.canChange === true;
+  return list?.targets.filter((target) => mayRestore && target.bucket === bucket) ?? [];
+}
+
+/** Yields the events of a response in batches. Aborting the signal stops the server's work. */
+export async function* readEvents(
+  name: "restore" | "restore/list",
+  request: object,
+  signal?: AbortSignal,
+): AsyncGenerator<readonly RestoreEvent[]> {
+  const response = await client.command(name, request, { signal });
   const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
-  for (let rest = "";;) {
-    const piece = (await reader?.read())?.value;
-    if (piece === undefined) throw new Error("The server stopped. Restore again to resume.");
-    const lines = (rest + piece).split("\n");
-    rest = lines.pop() ?? "";
-    for (const line of lines.filter(Boolean)) {
-      const event: RestoreEvent = JSON.parse(line);
-      if (event.kind === "done") return event.report;
-      if (event.kind === "error") throw new Error(event.message);
-      if (event.kind === "change") onChange(event.key, event.action);
+  try {
+    for (let rest = "";;) {
+      const piece = (await reader?.read())?.value;
+      if (piece === undefined) throw new Error("The server stopped. Try again.");
+      const lines = (rest + piece).split("\n");
+      rest = lines.pop() ?? "";
+      const events = lines.filter(Boolean).map((line): RestoreEvent => JSON.parse(line));
+      for (const event of events) if (event.kind === "error") throw new Error(event.message);
+      yield events;
+      if (events.some(({ kind }) => kind === "done" || kind === "listed")) return;
     }
+  } finally {
+    reader?.cancel().catch(() => {});
   }
 }

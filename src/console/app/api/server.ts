@@ -2,7 +2,7 @@
 
 import type { LIMITS } from "../../../base/limits.ts";
 
-type Limits = Pick<typeof LIMITS, "zipEntriesMax" | "zipManifestBytesMax" | "consoleObjectsMax">;
+type Limit = "zipEntriesMax" | "zipManifestBytesMax" | "consoleObjectsMax" | "pastPreviewBytesMax";
 
 const { port, url, region = "us-east-1", version = "", base = "", provider, limits = "{}" } =
   document.documentElement.dataset;
@@ -16,5 +16,5 @@ export const SERVER = {
   basePath: base,
   /** The name of the identity provider, or undefined without single sign-on. */
   provider: provider || undefined,
-  limits: JSON.parse(limits) as Limits,
+  limits: JSON.parse(limits) as Pick<typeof LIMITS, Limit>,
 } as const;

@@ -1,7 +1,7 @@
 /** The application shell: sign-in state, navigation, routing and the upload panel. */
 
 import { useEffect, useState } from "preact/hooks";
-import { Client } from "../api/client.ts";
+import { client } from "../api/client.ts";
 import { SERVER } from "../api/server.ts";
 import {
   endSession,
@@ -12,8 +12,7 @@ import {
 } from "../api/session.ts";
 import { isCallback } from "../api/sign_on.ts";
 import { Button } from "../parts/button.tsx";
-import { ClientContext } from "../parts/client_context.ts";
-import { Icon, type IconName } from "../parts/icon.tsx";
+import { Icon } from "../parts/icon.tsx";
 import { lazy } from "../parts/states.tsx";
 import { Notices } from "../parts/notices.tsx";
 import { linkTo, type PageName, type Route, useRoute } from "../parts/route.ts";
@@ -34,6 +33,15 @@ const ReplicationPage = lazy(async () =>
   (await import("./replication/replication_page.tsx")).ReplicationPage
 );
 
+const LINKS = [
+  ["buckets", "bucket", "Buckets"],
+  ["caches", "cache", "Caches"],
+  ["status", "status", "Status"],
+  ["users", "users", "Users"],
+  ["replication", "copy", "Replication"],
+  ["keys", "key", "My keys"],
+] as const;
+
 /** The navigation link that is current on each screen that has no link of its own. */
 const SECTIONS: Partial<Record<Route["page"], PageName>> = {
   objects: "buckets",
@@ -44,36 +52,36 @@ const SECTIONS: Partial<Record<Route["page"], PageName>> = {
 };
 
 export function App() {
-  const [client, setClient] = useState(() => {
-    const session = isCallback() ? undefined : findSession();
-    return session && new Client(session);
+  const [session, setSession] = useState(() => {
+    const saved = isCallback() ? undefined : findSession();
+    if (saved !== undefined) client.signIn(saved);
+    return saved;
   });
   const signIn = (session: Session) => {
     saveSession(session);
-    setClient(new Client(session));
+    client.signIn(session);
+    setSession(session);
   };
-  useEffect(() => client && watchSession(client.session), [client]);
+  useEffect(() => session && watchSession(session), [session]);
   return (
     <>
-      {client === undefined ? <SignIn onSignIn={signIn} /> : (
-        <ClientContext.Provider value={client}>
-          <Frame
-            user={client.session.signOn?.user ?? client.session.accessKeyId}
-            onSignOut={() => endSession(client.session, "signedOut")}
-          />
+      {session === undefined ? <SignIn onSignIn={signIn} /> : (
+        <>
+          <Frame />
           <UploadPanel />
           <ConflictDialog />
-        </ClientContext.Provider>
+        </>
       )}
       <Notices />
     </>
   );
 }
 
-function Frame(
-  { user, onSignOut }: { readonly user: string; readonly onSignOut: () => void },
-) {
+function Frame() {
+  const { session } = client;
+  const user = session.signOn?.user ?? session.accessKeyId;
   const route = useRoute();
+  const here = SECTIONS[route.page] ?? route.page;
   useEffect(() => {
     document.title = titleOf(route);
   }, [route]);
@@ -83,15 +91,19 @@ function Frame(
         <a class="brand" href={linkTo({ page: "buckets" })} title={`zs3 ${SERVER.version}`}>
           <img src={import.meta.resolve("./icon.svg")} alt="" />zs3
         </a>
-        <NavLink page="buckets" icon="bucket" text="Buckets" route={route} />
-        <NavLink page="caches" icon="cache" text="Caches" route={route} />
-        <NavLink page="status" icon="status" text="Status" route={route} />
-        <NavLink page="users" icon="users" text="Users" route={route} />
-        <NavLink page="replication" icon="copy" text="Replication" route={route} />
-        <NavLink page="keys" icon="key" text="My keys" route={route} />
+        {LINKS.map(([page, icon, text]) => (
+          <a key={page} href={linkTo({ page })} aria-current={page === here ? "page" : undefined}>
+            <Icon name={icon} />
+            {text}
+          </a>
+        ))}
         <span class="user">
           <span title={`Signed in as ${user}`}>{user}</span>
-          <Button icon="signOut" label="Sign out" onPress={onSignOut} />
+          <Button
+            icon="signOut"
+            label="Sign out"
+            onPress={() => endSession(session, "signedOut")}
+          />
         </span>
       </nav>
       <main>
@@ -103,35 +115,13 @@ function Frame(
   );
 }
 
-interface NavLinkProps {
-  readonly page: PageName;
-  readonly icon: IconName;
-  readonly text: string;
-  readonly route: Route;
-}
-
-function NavLink({ page, icon, text, route }: NavLinkProps) {
-  const isHere = page === (SECTIONS[route.page] ?? route.page);
-  return (
-    <a href={linkTo({ page })} aria-current={isHere ? "page" : undefined}>
-      <Icon name={icon} />
-      {text}
-    </a>
-  );
-}
-
 function Page({ route }: { readonly route: Route }) {
   switch (route.page) {
     case "buckets":
       return <BucketsPage />;
     case "objects": {
-      const { bucket, prefix, key: openKey, at } = route;
-      return (
-        <ObjectsPage
-          key={linkTo({ page: "objects", bucket, prefix, at })}
-          {...{ bucket, prefix, openKey, at }}
-        />
-      );
+      const { key: openKey, ...folder } = route;
+      return <ObjectsPage key={linkTo(folder)} {...folder} openKey={openKey} />;
     }
     case "settings":
       return <SettingsPage key={route.bucket} bucket={route.bucket} />;

@@ -1,9 +1,8 @@
 /** The facts that the list of buckets shows about each: its access, versions, copies and quota. */
 
-import type { TargetReport } from "../../../jobs/replication/target_report.ts";
+import type { TargetReport } from "../../../jobs/replication/sync/target_report.ts";
 import { quotaOf, readSetting, type SettingName } from "../api/bucket_settings.ts";
 import type { BucketTotal } from "../api/buckets.ts";
-import type { Client } from "../api/client.ts";
 import { textAt } from "../api/xml.ts";
 import { formatBytes } from "../parts/format.ts";
 
@@ -15,9 +14,9 @@ export interface BucketFacts {
   readonly quotaBytes: number | "unknown";
 }
 
-export async function readFacts(client: Client, bucket: string): Promise<BucketFacts> {
+export async function readFacts(bucket: string): Promise<BucketFacts> {
   const read = <Fact,>(name: SettingName, parse: (document: string | undefined) => Fact) =>
-    readSetting(client, bucket, name).then(parse).catch(() => "unknown" as const);
+    readSetting(bucket, name).then(parse).catch(() => "unknown" as const);
   const [byAcl, byPolicy, isVersioned, quotaBytes] = await Promise.all([
     read("acl", (acl) => acl?.includes("/groups/global/AllUsers") === true),
     read("policyStatus", (status) => textAt(status, "IsPublic") === "true"),

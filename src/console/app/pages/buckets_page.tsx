@@ -1,6 +1,7 @@
 /** The list of the buckets that the user can see, with their object counts and sizes. */
 
 import { useState } from "preact/hooks";
+import type { TargetReport } from "../../../jobs/replication/sync/target_report.ts";
 import {
   type Bucket,
   type BucketTotal,
@@ -10,22 +11,19 @@ import {
   listBuckets,
   readTotals,
 } from "../api/buckets.ts";
-import type { Client } from "../api/client.ts";
+import { listTargets } from "../api/replication.ts";
 import { hasCode, messageOf } from "../api/server_error.ts";
 import { Button } from "../parts/button.tsx";
-import { useClient } from "../parts/client_context.ts";
 import { Dialog } from "../parts/dialog.tsx";
-import { Field, Switch } from "../parts/field.tsx";
+import { Field, Switch, useField } from "../parts/field.tsx";
 import { formatCount, formatDate, formatDateTime } from "../parts/format.ts";
 import { Icon } from "../parts/icon.tsx";
 import { goTo, linkTo } from "../parts/route.ts";
 import { Empty, Loading, Pending } from "../parts/states.tsx";
 import { useLoad } from "../parts/use_load.ts";
+import { BucketBadges, type BucketFacts, BucketSize, readFacts } from "./bucket_facts.tsx";
 import { findFolders, FolderList } from "./folder_list.tsx";
 import { formatAge } from "./status/time.tsx";
-import type { TargetReport } from "../../../jobs/replication/target_report.ts";
-import { listTargets } from "../api/replication.ts";
-import { BucketBadges, type BucketFacts, BucketSize, readFacts } from "./bucket_facts.tsx";
 
 /** The number of buckets above which a search field is shown. */
 const SEARCH_THRESHOLD = 8;
@@ -35,16 +33,15 @@ const COUNTED_MAX = 50;
 const STALE_SECONDS = 5;
 
 export function BucketsPage() {
-  const client = useClient();
   const [search, setSearch] = useState("");
   const [isCreating, setCreating] = useState(false);
-  const { value: buckets, error, reload } = useLoad((signal) => listBuckets(client, signal), []);
+  const { value: buckets, error, reload } = useLoad(listBuckets, []);
   const names = buckets?.map(({ name }) => name).join() ?? "";
-  const totals = useLoad((signal) => findTotals(client, buckets ?? [], signal), [names]).value;
-  const named = useLoad((signal) => findFolders(client, signal), []).value;
+  const totals = useLoad((signal) => findTotals(buckets ?? [], signal), [names]).value;
+  const named = useLoad(findFolders, []).value;
   const shown = (buckets ?? []).filter(({ name }) => name.includes(search.trim().toLowerCase()));
   const facts = useFacts(shown.slice(0, COUNTED_MAX));
-  const replication = useLoad((signal) => listTargets(client, signal), []);
+  const replication = useLoad(listTargets, []);
   const targets = replication.value?.targets ?? [];
   if (error !== undefined) return <Pending error={error} onRetry={reload} />;
   if (buckets === undefined || (buckets.length === 0 && named === undefined)) return <Loading />;
@@ -110,12 +107,11 @@ interface BucketTableProps {
  * Loads the facts of one bucket after the other, so that the next screen need not wait for them.
  */
 function useFacts(buckets: readonly Bucket[]): ReadonlyMap<string, BucketFacts> {
-  const client = useClient();
   const [facts, setFacts] = useState<ReadonlyMap<string, BucketFacts>>(new Map());
   useLoad(async (signal) => {
     for (const { name } of buckets.filter(({ name }) => !facts.has(name))) {
       if (signal.aborted) return;
-      const found = await readFacts(client, name);
+      const found = await readFacts(name);
       setFacts((known) => new Map(known).set(name, found));
     }
   }, [buckets.map(({ name }) => name).join()]);
@@ -178,14 +174,13 @@ function BucketTable({ buckets, totals, facts, targets }: BucketTableProps) {
 
 /** Returns the server's totals. A bucket without them is counted from its first list page. */
 async function findTotals(
-  client: Client,
   buckets: readonly Bucket[],
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, BucketTotal>> {
-  const known = await readTotals(client, signal).catch(() => new Map<string, BucketTotal>());
+  const known = await readTotals(signal).catch(() => new Map<string, BucketTotal>());
   const missing = buckets.filter(({ name }) => !known.has(name)).slice(0, COUNTED_MAX);
   const counts = missing.map(async ({ name }) =>
-    [name, await countObjects(client, name, signal).catch(() => undefined)] as const
+    [name, await countObjects(name, signal).catch(() => undefined)] as const
   );
   const counted = (await Promise.all(counts)).flatMap(([name, total]) =>
     total === undefined ? [] : [[name, total] as const]
@@ -194,21 +189,19 @@ async function findTotals(
 }
 
 function CreateBucket({ onClose }: { readonly onClose: () => void }) {
-  const client = useClient();
-  const [name, setName] = useState("");
+  const [name, nameField] = useField();
   const [hasLock, setLock] = useState(false);
   const submit = async () => {
     const fault = findNameError(name);
     if (fault !== undefined) throw new Error(fault);
-    await createBucket(client, name, { hasLock });
+    await createBucket(name, hasLock);
     goTo({ page: "objects", bucket: name, prefix: "" });
   };
   return (
     <Dialog title="Create bucket" action="Create" onClose={onClose} onSubmit={submit}>
       <Field
         label="Name"
-        value={name}
-        onChange={setName}
+        {...nameField}
         placeholder="photos"
         hint="Use lowercase letters, digits and hyphens. The name cannot be changed later."
         fault={name.length < 3 ? undefined : findNameError(name)}

@@ -1,21 +1,16 @@
 /** Links to the folders that a user may open without being allowed to list their parents. */
 
-import type { Client } from "../api/client.ts";
+import { client } from "../api/client.ts";
 import { hasCode } from "../api/server_error.ts";
-import { useClient } from "../parts/client_context.ts";
 import { Icon } from "../parts/icon.tsx";
 import { linkTo } from "../parts/route.ts";
 import { Loading, Pending } from "../parts/states.tsx";
 import { useLoad } from "../parts/use_load.ts";
 import { Table } from "../parts/table.tsx";
-
-interface Folder {
-  readonly bucket: string;
-  readonly prefix: string;
-}
+import type { Folder } from "./objects/selection.ts";
 
 /** Returns the folders that the user's policies name, or none if the server cannot report them. */
-export async function findFolders(client: Client, signal: AbortSignal): Promise<readonly Folder[]> {
+export async function findFolders(signal: AbortSignal): Promise<readonly Folder[]> {
   const request = client.readAdmin<{ folders: Folder[] }>("folders", signal);
   return await request.then(({ folders }) => folders, () => []);
 }
@@ -44,10 +39,9 @@ interface ListingFailureProps extends Folder {
 
 /** Reports a failed listing. If access was denied, it offers the bucket's permitted folders. */
 export function ListingFailure({ bucket, prefix, error, onRetry }: ListingFailureProps) {
-  const client = useClient();
   const isDenied = hasCode(error, "AccessDenied");
   const { value } = useLoad(
-    (signal) => isDenied ? findFolders(client, signal) : Promise.resolve([]),
+    (signal) => isDenied ? findFolders(signal) : Promise.resolve([]),
     [isDenied],
   );
   if (value === undefined) return <Loading />;

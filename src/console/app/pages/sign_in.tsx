@@ -1,17 +1,16 @@
 /** The sign-in screen. It verifies typed credentials with a ListBuckets request. */
 
 import { useState } from "preact/hooks";
-import { listBuckets } from "../api/buckets.ts";
 import { Client } from "../api/client.ts";
 import { SERVER } from "../api/server.ts";
 import { hasCode, messageOf } from "../api/server_error.ts";
 import type { Session } from "../api/session.ts";
-import { Field } from "../parts/field.tsx";
+import { Field, useField } from "../parts/field.tsx";
 import { SignOn } from "./sign_on.tsx";
 
 export function SignIn({ onSignIn }: { readonly onSignIn: (session: Session) => void }) {
-  const [accessKeyId, setAccessKeyId] = useState("");
-  const [secretAccessKey, setSecretAccessKey] = useState("");
+  const [accessKeyId, accessKeyIdField] = useField();
+  const [secretAccessKey, secretAccessKeyField] = useField();
   const [sessionToken, setSessionToken] = useState<string>();
   const [state, setState] = useState<{ isBusy: boolean; fault?: string }>({ isBusy: false });
   const [usesKeys, setUsesKeys] = useState(SERVER.provider === undefined);
@@ -24,7 +23,7 @@ export function SignIn({ onSignIn }: { readonly onSignIn: (session: Session) => 
       ...(sessionToken && { sessionToken: sessionToken.trim() }),
     };
     try {
-      await listBuckets(new Client(session));
+      await new Client(session).read({ path: "/" });
     } catch (error) {
       // AccessDenied means that the credentials are valid but may not list buckets.
       if (!hasCode(error, "AccessDenied")) {
@@ -36,18 +35,11 @@ export function SignIn({ onSignIn }: { readonly onSignIn: (session: Session) => 
   };
   const keyFields = (
     <>
-      <Field
-        label="Access key"
-        value={accessKeyId}
-        onChange={setAccessKeyId}
-        autoComplete="username"
-        isFocused
-      />
+      <Field label="Access key" {...accessKeyIdField} autoComplete="username" isFocused />
       <Field
         label="Secret key"
         type="password"
-        value={secretAccessKey}
-        onChange={setSecretAccessKey}
+        {...secretAccessKeyField}
         autoComplete="current-password"
         fault={state.fault}
       />

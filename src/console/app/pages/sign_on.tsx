@@ -1,9 +1,10 @@
 /** The single sign-on part of the sign-in screen. */
 
 import { useEffect, useState } from "preact/hooks";
-import { messageOf } from "../api/server_error.ts";
 import { type Session, takeEnding } from "../api/session.ts";
 import { finishSignOn, isCallback, NoAccessError, startSignOn } from "../api/sign_on.ts";
+import { Button } from "../parts/button.tsx";
+import { Fault } from "../parts/states.tsx";
 
 export interface SignOnProps {
   /** The name of the identity provider. */
@@ -23,7 +24,7 @@ export function SignOn({ provider, onSignIn }: SignOnProps) {
     : ending?.kind === "signedOut" && ending.signOutUrl;
   return (
     <div class="sign-on">
-      {error !== undefined && <p class="fault" role="alert">{messageOf(error)}</p>}
+      <Fault error={error} />
       {error === undefined && ending !== undefined && (
         <p role="status">
           {ending.kind === "expired"
@@ -36,14 +37,13 @@ export function SignOn({ provider, onSignIn }: SignOnProps) {
           <a href={signOutUrl}>Sign out of {provider}</a>
         </p>
       )}
-      <button
-        type="button"
-        class="button main"
-        disabled={isFinishing}
-        onClick={() => startSignOn().catch(setError)}
+      <Button
+        kind="main"
+        isDisabled={isFinishing}
+        onPress={() => void startSignOn().catch(setError)}
       >
         {isFinishing ? "Signing in…" : `Sign in with ${provider}`}
-      </button>
+      </Button>
     </div>
   );
 }

@@ -3,19 +3,21 @@
  * on the first field, and returns to the control that opened the dialog.
  */
 
-import type { ComponentChildren } from "preact";
-import { useId, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { type ComponentChildren, createContext } from "preact";
+import { useContext, useId, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { messageOf } from "../api/server_error.ts";
+import { Button, type ButtonProps } from "./button.tsx";
 import { focusDialog, rememberFocus } from "./focus.ts";
-import { Icon } from "./icon.tsx";
 import { Notices } from "./notices.tsx";
 
 export interface DialogProps {
   readonly title: string;
-  readonly onClose: () => void;
+  /** The function that closes the dialog. Defaults to that of the nearest `Closer`. */
+  readonly onClose?: () => void;
   /** The label of the submit button. Without a label, the dialog has no footer. */
   readonly action?: string;
   readonly isDanger?: boolean;
+  readonly isDisabled?: boolean;
   /**
    * The submit handler. The dialog closes on success, and shows the error if the handler throws.
    * The signal aborts when the dialog closes.
@@ -27,8 +29,16 @@ export interface DialogProps {
   readonly children?: ComponentChildren;
 }
 
+/** Provides the function that closes the dialog inside it. */
+export const Closer = createContext(() => {});
+
+export function useClose(): () => void {
+  return useContext(Closer);
+}
+
 export function Dialog(props: DialogProps) {
-  const { title, onClose, action, isDanger, onSubmit, isWide, footer, children } = props;
+  const close = useClose();
+  const { title, onClose = close, action, isDanger, onSubmit, isWide, footer, children } = props;
   const element = useRef<HTMLDialogElement>(null);
   const [state, setState] = useState<{ isBusy: boolean; fault?: string }>({ isBusy: false });
   const titleId = useId();
@@ -76,20 +86,18 @@ export function Dialog(props: DialogProps) {
       <form onSubmit={submit}>
         <header>
           <h2 id={titleId}>{title}</h2>
-          <button type="button" class="button quiet bare" aria-label="Close" onClick={onClose}>
-            <Icon name="close" />
-          </button>
+          <Button icon="close" label="Close" onPress={onClose} />
         </header>
         <div class="dialog-body">{children}</div>
         {state.fault && <p class="fault" role="alert">{state.fault}</p>}
         {footer && <footer>{footer}</footer>}
         {action && (
           <footer>
-            <button type="button" class="button plain" onClick={onClose}>Cancel</button>
+            <Button onPress={onClose}>Cancel</Button>
             <button
               type="submit"
               class={`button ${isDanger ? "danger" : "main"}`}
-              disabled={state.isBusy}
+              disabled={state.isBusy || props.isDisabled}
             >
               {action}
             </button>
@@ -99,5 +107,39 @@ export function Dialog(props: DialogProps) {
       {/* The page's own notices are inert and dimmed behind a modal dialog. */}
       <Notices />
     </dialog>
+  );
+}
+
+type OpenerProps = Omit<ButtonProps, "onPress">;
+
+/** A button that opens `dialog`, which is mounted only while it is open. */
+export function DialogButton({ dialog, ...button }: OpenerProps & { dialog: ComponentChildren }) {
+  const [isOpen, setOpen] = useState(false);
+  return (
+    <>
+      <Button {...button} onPress={() => setOpen(true)} />
+      {isOpen && <Closer.Provider value={() => setOpen(false)}>{dialog}</Closer.Provider>}
+    </>
+  );
+}
+
+interface ConfirmButtonProps extends OpenerProps {
+  /** The visible text of the button. An icon-only button has a `label` instead. */
+  readonly text?: string;
+  /** The title of the dialog. Its first word is the label of the submit button. */
+  readonly question: string;
+  readonly onConfirm: () => unknown;
+}
+
+/** A button for a destructive action. The children describe its consequences in a dialog. */
+export function ConfirmButton(props: ConfirmButtonProps) {
+  const { text, question, onConfirm, children, ...button } = props;
+  const dialog = (
+    <Dialog title={question} action={question.replace(/ .*/s, "")} isDanger onSubmit={onConfirm}>
+      <p>{children}</p>
+    </Dialog>
+  );
+  return (
+    <DialogButton kind={text ? "danger" : "quiet"} {...button} dialog={dialog}>{text}</DialogButton>
   );
 }

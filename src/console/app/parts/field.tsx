@@ -1,6 +1,6 @@
 /** Form controls with a label, a hint and a validation message. */
 
-import { useId } from "preact/hooks";
+import { useId, useState } from "preact/hooks";
 
 export interface FieldProps {
   readonly label: string;
@@ -19,24 +19,18 @@ export interface FieldProps {
   readonly isFocused?: boolean;
 }
 
-export function Field(props: FieldProps) {
-  const {
-    label,
-    value,
-    onChange,
-    hint,
-    fault,
-    type = "text",
-    rows,
-    isFocused,
-    suggestions,
-    ...rest
-  } = props;
+/** Returns the value of a `Field` or `Choice`, and the properties that bind the control to it. */
+export function useField(initial = "") {
+  const [value, onChange] = useState(initial);
+  return [value, { value, onChange }] as const;
+}
+
+export function Field({ label, hint, fault, rows, suggestions, ...props }: FieldProps) {
+  const { onChange, type = "text", isFocused, ...rest } = props;
   const id = useId();
   const common = {
     ...rest,
     id,
-    value,
     spellcheck: false,
     "aria-invalid": fault !== undefined,
     "aria-describedby": `${id}-hint`,

@@ -5,15 +5,17 @@ import type { ComponentChildren } from "preact";
 interface FigureProps {
   readonly name: string;
   readonly value: ComponentChildren;
+  readonly hint?: ComponentChildren;
   /** Further `dd` elements. */
   readonly children?: ComponentChildren;
 }
 
-export function Figure({ name, value, children }: FigureProps) {
+export function Figure({ name, value, hint, children }: FigureProps) {
   return (
     <div>
       <dt>{name}</dt>
       <dd>{value}</dd>
+      {hint && <dd class="hint">{hint}</dd>}
       {children}
     </div>
   );

@@ -42,6 +42,16 @@ export function formatDateTime(date: Date): string {
   return date.toLocaleString("en-GB", { dateStyle: "medium", timeStyle: "medium" });
 }
 
+/**
+ * Formats the time of a state so that `--at` selects that state, also in another time zone. An
+ * example is "1 May 2026, 14:05:09.250 +02:00".
+ */
+export function formatMoment(date: Date): string {
+  const fraction = date.toISOString().slice(-5, -1).replace(".000", "");
+  const zone = date.toLocaleString("en-GB", { timeZoneName: "longOffset" }).split("GMT")[1];
+  return `${formatDateTime(date)}${fraction} ${zone && zone !== "+00:00" ? zone : "UTC"}`;
+}
+
 /** Formats a duration, such as "3 min" or "2 h". */
 export function formatSeconds(seconds: number): string {
   if (seconds < 60) return `${Math.round(seconds)} s`;

@@ -1,8 +1,10 @@
-/** Shows the progress of a long operation in a dialog. */
+/** Runs a long operation in a dialog, and shows its progress. */
 
-import { useLeaveWarning } from "./use_window_event.ts";
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
+import { Dialog, type DialogProps } from "./dialog.tsx";
+import { notifyError } from "./notices.tsx";
+import { useLeaveWarning } from "./use_window_event.ts";
 
 export interface Progress {
   readonly text: string;
@@ -10,11 +12,14 @@ export interface Progress {
   readonly share?: number;
 }
 
-/** Reports progress. `undefined` means that no operation is running. */
-export type Report = (progress: Progress | undefined) => void;
+export interface Task {
+  readonly signal: AbortSignal;
+  /** Reports progress. `undefined` means that no operation is running. */
+  readonly report: (progress: Progress | undefined) => void;
+}
 
 /** Returns the progress bar and its setter. The browser warns before the tab closes meanwhile. */
-export function useProgress(): readonly [bar: ComponentChildren, report: Report] {
+export function useProgress(): readonly [bar: ComponentChildren, report: Task["report"]] {
   const [progress, report] = useState<Progress>();
   useLeaveWarning(progress !== undefined);
   const bar = progress && (
@@ -24,4 +29,29 @@ export function useProgress(): readonly [bar: ComponentChildren, report: Report]
     </div>
   );
   return [bar, report];
+}
+
+interface TaskDialogProps extends Omit<DialogProps, "onSubmit"> {
+  readonly onSubmit: (task: Task) => Promise<void>;
+}
+
+/** A dialog whose action is a long operation, which Cancel stops. */
+export function TaskDialog({ onSubmit, children, ...props }: TaskDialogProps) {
+  const [bar, report] = useProgress();
+  const submit = async (signal: AbortSignal) => {
+    try {
+      await onSubmit({ signal, report });
+    } catch (error) {
+      if (signal.aborted) notifyError(error); // The dialog is closed and cannot show the error.
+      throw error;
+    } finally {
+      report(undefined);
+    }
+  };
+  return (
+    <Dialog {...props} onSubmit={submit}>
+      {children}
+      {bar}
+    </Dialog>
+  );
 }

@@ -36,6 +36,11 @@ export function Pending(
   );
 }
 
+/** Shows the message of an error, if there is one. */
+export function Fault({ error }: { readonly error: unknown }) {
+  return error === undefined ? null : <p class="fault" role="alert">{messageOf(error)}</p>;
+}
+
 export function Loading() {
   return <div class="loading" role="status" aria-label="Loading" />;
 }

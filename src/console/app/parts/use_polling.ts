@@ -1,9 +1,9 @@
 /** A hook that keeps a value up to date. */
 
 import { useEffect, useState } from "preact/hooks";
+import { client } from "../api/client.ts";
 import { hasCode } from "../api/server_error.ts";
 import type { Loaded } from "./use_load.ts";
-import { useClient } from "./client_context.ts";
 
 /**
  * Calls `poll` with the previous value every `everyMs` while the tab is visible. After an error,
@@ -41,10 +41,9 @@ export function usePolling<Value>(
 
 /** Polls an endpoint below `/_zs3/`. `bucket` limits a report to one bucket. */
 export function useReport<Report>(name: string, everyMs: number, bucket?: string): Loaded<Report> {
-  const client = useClient();
   return usePolling<Report>((signal) => client.readAdmin(name, signal, { bucket }), everyMs);
 }
 
 export function isRefusal(error: unknown): boolean {
-  return hasCode(error, "AccessDenied", "InvalidAccessKeyId");
+  return hasCode(error, "AccessDenied", "InvalidAccessKeyId", "403");
 }

@@ -3,8 +3,7 @@
  * decides what happens when its key is taken.
  */
 
-import type { Client } from "../api/client.ts";
-import type { RequestHeaders } from "../api/copy.ts";
+import type { RequestHeaders } from "../api/client.ts";
 import { type ObjectDetails, readDetails } from "../api/object_details.ts";
 import { hasCode } from "../api/server_error.ts";
 import { Store } from "../parts/store.ts";
@@ -39,14 +38,12 @@ const ATTEMPTS_MAX = 100;
 /** The key of one write. It remembers the user's decision, so that a paused upload can resume. */
 export class Destination {
   readonly bucket: string;
-  readonly #client: Client;
   readonly #batch: Batch;
   readonly #wantedKey: string;
   #copyNumber = 1;
   #condition: RequestHeaders = IF_ABSENT;
 
-  constructor(client: Client, batch: Batch, bucket: string, key: string) {
-    this.#client = client;
+  constructor(batch: Batch, bucket: string, key: string) {
     this.#batch = batch;
     this.bucket = bucket;
     this.#wantedKey = key;
@@ -86,7 +83,7 @@ export class Destination {
     if (resolution === undefined || resolution === "replace") {
       let existing: ObjectDetails | undefined;
       try {
-        existing = await readDetails(this.#client, this.bucket, { key });
+        existing = await readDetails(this.bucket, { key });
       } catch (error) {
         if (!hasCode(error, "403", "404", "400")) throw error;
         this.#condition = IF_ABSENT;
@@ -105,7 +102,7 @@ export class Destination {
   }
 
   #isVersioned(): Promise<boolean | undefined> {
-    return readVersioning(this.#client, this.bucket)
+    return readVersioning(this.bucket)
       .then((status) => status === "Enabled", () => undefined);
   }
 }

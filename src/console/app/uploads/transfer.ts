@@ -3,8 +3,7 @@
  * parts survive a pause or a lost connection.
  */
 
-import { type Client, pathOf, type RequestOptions } from "../api/client.ts";
-import type { RequestHeaders } from "../api/copy.ts";
+import { client, pathOf, type RequestHeaders, type RequestOptions } from "../api/client.ts";
 import {
   abortUpload,
   beginUpload,
@@ -24,15 +23,13 @@ const CONCURRENT_PARTS = 3;
 export class Transfer {
   readonly destination: Destination;
   readonly file: File;
-  readonly #client: Client;
   /** The bytes sent so far, by zero-based part index. */
   readonly #sent = new Map<number, number>();
   /** The ETags of the finished parts, by zero-based part index. */
   #etags: string[] = [];
   #upload: MultipartUpload | undefined;
 
-  constructor(client: Client, destination: Destination, file: File) {
-    this.#client = client;
+  constructor(destination: Destination, file: File) {
     this.destination = destination;
     this.file = file;
   }
@@ -58,9 +55,9 @@ export class Transfer {
         return await this.#send(0, { path, query: condition }, file, signal, onProgress);
       }
       if (this.#upload?.path !== path) await this.discard();
-      const upload = this.#upload ??= await beginUpload(this.#client, path, type, condition);
+      const upload = this.#upload ??= await beginUpload(path, type, condition);
       await this.#sendParts(upload, signal, onProgress);
-      await completeUpload(this.#client, upload, this.#etags, condition);
+      await completeUpload(upload, this.#etags, condition);
       this.#upload = undefined;
     });
     if (!isWritten) await this.discard();
@@ -73,7 +70,7 @@ export class Transfer {
     this.#upload = undefined;
     this.#etags = [];
     this.#sent.clear();
-    if (upload !== undefined) await abortUpload(this.#client, upload);
+    if (upload !== undefined) await abortUpload(upload);
   }
 
   async #sendParts(
@@ -109,7 +106,7 @@ export class Transfer {
     onProgress: () => void,
   ): Promise<void> {
     try {
-      this.#etags[at] = await sendBody(this.#client, options, body, signal, (bytes) => {
+      this.#etags[at] = await sendBody(options, body, signal, (bytes) => {
         this.#sent.set(at, bytes);
         onProgress();
       });
@@ -125,7 +122,6 @@ export class Transfer {
  * Content-Type. Throws ServerError, or AbortError if `signal` aborts.
  */
 async function sendBody(
-  client: Client,
   options: Pick<RequestOptions, "path" | "query">,
   body: Blob,
   signal: AbortSignal,

@@ -1,6 +1,5 @@
 /** The upload queue of this tab. Uploads continue while the user navigates between screens. */
 
-import type { Client } from "../api/client.ts";
 import { messageOf } from "../api/server_error.ts";
 import { notifyError } from "../parts/notices.tsx";
 import { Store } from "../parts/store.ts";
@@ -41,7 +40,6 @@ function isOpen({ state }: Upload): boolean {
 
 /** Queues files for upload into the folder `prefix`. */
 export async function addUploads(
-  client: Client,
   bucket: string,
   prefix: string,
   files: AsyncIterable<FoundFile> | Iterable<FoundFile>,
@@ -52,8 +50,8 @@ export async function addUploads(
   for await (const { path, file } of files) {
     if (signal.aborted) return;
     batch.hasSeveral = ++count > 1;
-    const destination = new Destination(client, batch, bucket, prefix + path);
-    const upload: Upload = { transfer: new Transfer(client, destination, file), state: "waiting" };
+    const destination = new Destination(batch, bucket, prefix + path);
+    const upload: Upload = { transfer: new Transfer(destination, file), state: "waiting" };
     uploads.value.push(upload);
     resume([upload]);
   }

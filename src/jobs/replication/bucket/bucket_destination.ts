@@ -9,7 +9,7 @@ import { isKey } from "../../../store/names.ts";
 import type { ObjectInfo } from "../../../store/object_store.ts";
 import { targetsOf } from "../../../store/rules/replication_targets.ts";
 import type { Store } from "../../../store/store.ts";
-import { readBack } from "../../import/read_back.ts";
+import { readBackCurrent } from "../../restore/read_back.ts";
 import { ARCHIVED, isOffline } from "../../remote/archived.ts";
 import { compareContent } from "../../remote/compare_content.ts";
 import {
@@ -19,17 +19,16 @@ import {
   type CopyResult,
   deleteCopy,
   findObstacle,
-  findOrigin,
+  requireBucket,
 } from "../../remote/copy_object.ts";
 import { findChange } from "../../remote/find_change.ts";
 import { findMarker, isReplica, originOf } from "../../remote/marker.ts";
-import { openCopy } from "../../remote/read_copy.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
-import { findTransportError, RemoteError } from "../../remote/remote_error.ts";
+import { RemoteError } from "../../remote/remote_error.ts";
 import { type Finding, VERIFIED } from "../../finding.ts";
 import {
   type BucketTarget,
-  type ConsumeCopy,
+  type CopyOptions,
   type Depth,
   type Destination,
   type ExtrasPage,
@@ -37,8 +36,8 @@ import {
   INSPECT_CONCURRENCY,
   type KeyRange,
   type PingOptions,
-} from "../destination.ts";
-import type { LocalKey } from "../local_keys.ts";
+} from "../targets/destination.ts";
+import type { LocalKey } from "../format/local_keys.ts";
 import { RangeListing } from "./range_listing.ts";
 
 /** MinIO stores each object as a directory, and its listings do not descend into one. */
@@ -51,7 +50,6 @@ const GONE_AT_ORIGIN = {
 const MISSING = { kind: "missing", reason: "the target does not have this object" } as const;
 
 export class BucketDestination implements Destination<RangeListing> {
-  readonly url: string;
   readonly remote: RemoteBucket;
   readonly target: BucketTarget["target"];
   readonly #store: Store<unknown>;
@@ -61,7 +59,6 @@ export class BucketDestination implements Destination<RangeListing> {
 
   /** Takes ownership of `remote`. */
   constructor(store: Store<unknown>, { bucket, target }: BucketTarget, remote: RemoteBucket) {
-    this.url = target.url;
     this.remote = remote;
     this.target = target;
     this.#store = store;
@@ -84,15 +81,10 @@ export class BucketDestination implements Destination<RangeListing> {
     return this.remote.within(timeoutMs, operations);
   }
 
-  copy(key: string, mayDelete: boolean, isResend = false): Promise<CopyResult> {
-    return this.replace(key, mayDelete, isResend);
-  }
-
-  /** Works like `copy`, and lets the caller save an existing copy first. */
-  async replace(
+  /** `before` lets the caller save an existing copy first. */
+  async copy(
     key: string,
-    mayDelete: boolean,
-    isResend: boolean,
+    { mayDelete, isResend }: CopyOptions,
     before?: BeforeReplace,
   ): Promise<CopyResult> {
     const address = { bucket: this.#bucket, key };
@@ -115,7 +107,7 @@ export class BucketDestination implements Destination<RangeListing> {
 
   /** Costs a HEAD request, because listings show neither metadata nor tags. */
   async inspect(local: LocalKey, depth: Depth, listing?: RangeListing): Promise<Finding> {
-    const read = () => readBack(this.remote, local.key);
+    const read = () => readBackCurrent(this.remote, local.key);
     return await compareAndRead(
       local,
       depth,
@@ -156,18 +148,6 @@ export class BucketDestination implements Destination<RangeListing> {
     return { keys: keys.filter((key) => found.has(key)), token: page.token };
   }
 
-  async read({ key, size, meta: { encryption } }: ObjectInfo, consume: ConsumeCopy): Promise<void> {
-    if ((encryption?.kind ?? "AES256") !== "AES256") {
-      throw new Error("no hash of the plaintext is recorded for SSE-KMS and SSE-C objects");
-    }
-    const insecure = encryption && findTransportError(this.remote.client.origin);
-    if (insecure) throw insecure;
-    using opened = await openCopy(this.remote, key);
-    if (opened === undefined) throw new Error("it does not exist");
-    if (opened.size !== size) throw new Error("it does not have the recorded size");
-    await consume(opened.body, false);
-  }
-
   async #compare(listed: ObjectInfo, depth: Depth, listing?: RangeListing): Promise<Finding> {
     const { remote } = this;
     const { bucket, key } = listed;
@@ -185,7 +165,8 @@ export class BucketDestination implements Destination<RangeListing> {
       const obstacle = listing && await findObstacle(info, remote);
       if (obstacle !== undefined) throw obstacle;
       if (copy === undefined) return MISSING;
-      const change = await findChange(info, await findOrigin(this.#store, bucket), copy, remote);
+      const origin = originOf(await requireBucket(this.#store, bucket));
+      const change = await findChange(info, origin, copy, remote);
       if (change !== undefined) {
         return { kind: change.kind === "newer" ? "newer" : "different", reason: change.reason };
       }
@@ -199,9 +180,9 @@ export class BucketDestination implements Destination<RangeListing> {
 
   /** Returns whether `origin` is another bucket of this server that has the same target. */
   async #isSibling(origin: string): Promise<boolean> {
-    if (origin === await findOrigin(this.#store, this.#bucket)) return false;
+    if (origin === originOf(await requireBucket(this.#store, this.#bucket))) return false;
     const other = (await this.#store.listBuckets()).find((each) => originOf(each) === origin);
-    return targetsOf(other?.settings).some(({ url }) => url === this.url);
+    return targetsOf(other?.settings).some(({ url }) => url === this.target.url);
   }
 
   /** Returns whether MinIO omits the key from listings. An escaped name hides nothing. */

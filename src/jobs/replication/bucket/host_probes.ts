@@ -6,7 +6,7 @@
 
 import type { Timers } from "../../../base/async/timers.ts";
 import { isServerDown } from "../../remote/remote_error.ts";
-import { reasonOf } from "../key_copier.ts";
+import { reasonOf } from "../sync/key_copier.ts";
 
 /** The interval between the rounds for a server. After a failure, each `runIfDue` starts one. */
 export const PROBE_INTERVAL_MS = 15_000;

@@ -6,7 +6,7 @@
 import { KeyedQueue } from "../../../base/async/keyed_queue.ts";
 import { compareUtf8 } from "../../../store/names.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
-import type { KeyRange } from "../destination.ts";
+import type { KeyRange } from "../targets/destination.ts";
 
 export class RangeListing {
   readonly #remote: RemoteBucket;

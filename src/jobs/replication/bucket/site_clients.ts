@@ -4,7 +4,7 @@ import { LRUCache } from "lru-cache";
 import { S3Error } from "../../../base/errors.ts";
 import type { ReplicationTarget } from "../../../store/rules/replication_targets.ts";
 import { RemoteBucket } from "../../remote/remote_bucket.ts";
-import type { CredentialCipher, TargetSpec } from "../target_store.ts";
+import type { CredentialCipher, TargetSpec } from "../targets/target_store.ts";
 
 type TargetAccess = Pick<
   ReplicationTarget,

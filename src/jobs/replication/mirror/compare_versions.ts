@@ -5,7 +5,7 @@ import { findContentHash } from "../../../store/etag_hash.ts";
 import type { Version } from "../../../store/model.ts";
 import type { ObjectInfo, VersionAddress } from "../../../store/object_store.ts";
 import { versionIdOf } from "../../../store/version_id.ts";
-import type { Versions } from "../local_keys.ts";
+import type { Versions } from "../format/local_keys.ts";
 
 export function addressOf({ info }: Version): VersionAddress {
   return { bucket: info.bucket, key: info.key, versionId: versionIdOf(info) };

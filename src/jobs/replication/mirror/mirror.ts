@@ -12,24 +12,22 @@ import { diskFiles } from "../../../base/disk/files.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { SYSTEM_BUCKET } from "../../../store/names.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
+import { matchRemovals, removalsOf } from "../../../store/rules/replication_queue.ts";
 import { ruleTargets, targetsOf } from "../../../store/rules/replication_targets.ts";
 import type { Store } from "../../../store/store.ts";
 import { RemoteError } from "../../remote/remote_error.ts";
 import { keepPast } from "../past/past_keeper.ts";
-import { readQueue } from "../lost_copies.ts";
-import { targetIdOf } from "../server/server_target.ts";
+import { readQueue } from "../sync/lost_copies.ts";
+import { targetIdOf } from "../targets/server_target.ts";
 import { setCompleteMs } from "./complete_times.ts";
 import { setIncomplete } from "./incomplete_buckets.ts";
 import { removeKey } from "./mirror_key.ts";
-import { expireDeletedBuckets, MirrorPast } from "./mirror_past.ts";
+import { DELETED, type DeletedBucketRecord, MirrorPast } from "./mirror_past.ts";
 import { MirrorStore, type MirrorStoreOptions, type OpenMirror } from "./mirror_store.ts";
-import {
-  masterKeyFile,
-  mirrorTargetsFile,
-  type ServerFile,
-  serverTargetsFile,
-  usersFile,
-} from "./server_files.ts";
+import { masterKeyFile, type ServerFile, systemFiles } from "./server_files.ts";
+import { findBucketPast } from "../past/past_storage.ts";
+import { unlessStalled } from "../../../base/disk/disk_channel.ts";
+import { encodeDocument } from "../format/reserved_objects.ts";
 
 /** The large objects that are copied concurrently. More would only make the disks seek. */
 const MIRROR_STREAMS = 8;
@@ -62,19 +60,13 @@ export class Mirror {
   /** The creation times of the buckets that this process has written to any disk at this path. */
   readonly #createdMs = new Map<string, number>();
   #written: Written | undefined;
-  /** The time at which the past of a deleted bucket may next expire. */
-  #expiryMs = -Infinity;
 
   constructor(options: MirrorOptions) {
     this.#options = options;
     this.path = options.path;
     this.disk = new MirrorStore(options);
     this.#masterKey = masterKeyFile(options.dataDir, options.path);
-    this.#records = [
-      usersFile(options.store),
-      serverTargetsFile(options.store),
-      mirrorTargetsFile(options.store),
-    ];
+    this.#records = systemFiles(options.store);
   }
 
   /** Copies the master key, the users and the server-wide targets, if they have changed. */
@@ -153,7 +145,7 @@ export class Mirror {
 
   /** Makes the next `syncBucket` create the bucket again if its directory was removed by hand. */
   checkDirectory(name: string): void {
-    if (diskFiles.stat(`${this.path}/${name}`) !== undefined) return;
+    if (!unlessStalled(() => diskFiles.stat(`${this.path}/${name}`) === undefined)) return;
     const records = name === SYSTEM_BUCKET ? this.#records : [];
     for (const lost of [{ name }, ...records]) this.#written?.states.delete(lost.name);
   }
@@ -177,9 +169,6 @@ export class Mirror {
         states.delete(name);
       });
     }
-    const nowMs = this.#options.timers.now();
-    if (nowMs < this.#expiryMs) return;
-    this.#expiryMs = await this.disk.use((open) => expireDeletedBuckets(open, this.path, nowMs));
   }
 
   async #syncFile({ name, readState, write }: ServerFile): Promise<void> {
@@ -238,6 +227,10 @@ export class Mirror {
     if (!isDeepStrictEqual(old, wanted)) {
       await mirror.index.changeBucket(name, () => ({ ...wanted, isMissing: false }));
     }
+    // A recent listing would hide the loss from the comparison, but a lookup records it.
+    for await (const key of (old?.isMissing && mirror.index.listStaleKeys?.(name, "")) || []) {
+      await mirror.index.find({ bucket: name, key });
+    }
   }
 
   /** Applies the deletions that were queued until `untilMs`. Returns whether the bucket is gone. */
@@ -247,21 +240,27 @@ export class Mirror {
     const found = await mirror.findBucket(bucket);
     if (found === undefined) return true;
     const past = new MirrorPast(open, this.path, found);
-    const keepMs = await past.findKeepMs();
+    const record = await findBucketPast(past);
+    const keepMs = typeof record === "object" && record.keepMs;
+    const kinds = keepMs && record.expiresRemovals ? ["delete", "missing"] : ["delete"];
     const usage = { objects: 0, bytes: 0 };
-    this.#expiryMs = -Infinity;
     const queued = found.isMissing
       ? []
       : await readQueue(store, bucket, { id: targetIdOf(this.path) });
     await eachLimited([...queued], MIRROR_STREAMS, async ([key, entries]) => {
       const changesMs = entries.map(({ timeMs }) => timeMs).filter((ms) => ms <= untilMs);
-      if (!entries.some(({ kind, timeMs }) => kind === "delete" && timeMs <= untilMs)) return;
+      if (!entries.some(({ kind, timeMs }) => kinds.includes(kind) && timeMs <= untilMs)) return;
       await this.keys.run(`${bucket}/${key}`, async () => {
         const change = { key, next: undefined, isDestructive: true };
         if (keepMs) await keepPast(past, change, { keepMs, nowMs: timers.now(), changesMs, usage });
-        await removeKey(mirror, { bucket, key });
+        const isNamed = matchRemovals(removalsOf(entries), kinds.includes("missing"));
+        await removeKey(mirror, { bucket, key }, found.versioning && isNamed);
       });
     });
+    if (keepMs && await past.read(DELETED) === undefined) {
+      const [{ isMissing: _, ...info }, deletedMs] = [found, Math.min(untilMs, timers.now())];
+      await past.write(DELETED, encodeDocument({ info, deletedMs } satisfies DeletedBucketRecord));
+    }
     return await mirror.deleteBucket(bucket).then(() => true, (error) => {
       if (error instanceof S3Error && error.code === "BucketNotEmpty") return false;
       throw error;

@@ -5,7 +5,6 @@ import { isUnreadable } from "../../../base/disk/files.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { explainMissingHash, findContentHash } from "../../../store/etag_hash.ts";
-import { findObject } from "../../../store/find_object.ts";
 import { INLINE_BODY_BYTES_MAX } from "../../../store/hashed_body.ts";
 import { compareUtf8 } from "../../../store/names.ts";
 import type { Body, ObjectInfo, OpenObject } from "../../../store/object_store.ts";
@@ -14,20 +13,30 @@ import type { CopyResult } from "../../remote/copy_object.ts";
 import { RemoteError } from "../../remote/remote_error.ts";
 import { type Finding, VERIFIED } from "../../finding.ts";
 import type {
-  ConsumeCopy,
+  CopyOptions,
   Depth,
   Destination,
   ExtrasPage,
   ExtrasQuery,
   KeyRange,
-} from "../destination.ts";
-import { listVersionedKeys, type LocalKey, readVersions, type Versions } from "../local_keys.ts";
-import { type Keeping, keepPast, type KeyChange } from "../past/past_keeper.ts";
-import type { PastSource } from "../past/past_source.ts";
+  PingOptions,
+} from "../targets/destination.ts";
+import {
+  listVersionedKeys,
+  type LocalKey,
+  readVersions,
+  sizeOf,
+  type Versions,
+} from "../format/local_keys.ts";
+import { keepPast, type KeyChange } from "../past/past_keeper.ts";
 import { addressOf, findGap } from "./compare_versions.ts";
 import type { Mirror } from "./mirror.ts";
 import { areIntact, bodyOf, mirrorKey } from "./mirror_key.ts";
-import { MirrorPast, openMirrorPast } from "./mirror_past.ts";
+import { discardExpired, MirrorPast, openMirrorPast } from "./mirror_past.ts";
+import type { Horizon } from "../past/retention.ts";
+import type { CopyReader } from "../past/copy_reader.ts";
+import { DiskStalled } from "../../../base/disk/disk_channel.ts";
+import { readBack } from "../../restore/read_back.ts";
 
 const CHANGE_ATTEMPTS_MAX = 4; // attempts to copy a key that changes concurrently
 const NO_VERSIONS: Versions = new Map();
@@ -45,7 +54,6 @@ export interface MirrorDestinationOptions {
 type Listing = ReadonlyMap<string, Versions>;
 
 export class MirrorDestination implements Destination<Listing> {
-  readonly url: string;
   readonly signal: AbortSignal;
   readonly #source: Store<unknown>;
   readonly #bucket: string;
@@ -54,7 +62,6 @@ export class MirrorDestination implements Destination<Listing> {
   readonly #rate: ReadRateLimiter | undefined;
 
   constructor({ store, mirror, bucket, rate, signal }: MirrorDestinationOptions) {
-    this.url = mirror.path;
     this.#source = store;
     this.#bucket = bucket;
     this.#mirror = mirror;
@@ -66,8 +73,8 @@ export class MirrorDestination implements Destination<Listing> {
     this.#stop.abort(new RemoteError("Stopped", "the copy was stopped", { isRetryable: true }));
   }
 
-  ping(): Promise<void> {
-    return this.#mirror.disk.ping();
+  ping(options?: PingOptions): Promise<void> {
+    return options?.mayBeFull ? this.#mirror.disk.identify() : this.#mirror.disk.ping();
   }
 
   /** Ignores the timeout, because a file operation cannot be aborted. */
@@ -75,19 +82,13 @@ export class MirrorDestination implements Destination<Listing> {
     return operations;
   }
 
-  async copy(
-    key: string,
-    mayDelete: boolean,
-    isResend = false,
-    keeping?: Keeping,
-  ): Promise<CopyResult> {
+  async copy(key: string, { keeping, ...given }: CopyOptions): Promise<CopyResult> {
     const address = { bucket: this.#bucket, key };
     for (let attempt = 1;; attempt++) {
       const bucket = await this.#mirror.syncBucket(this.#bucket);
       if (bucket === undefined) throw new S3Error("NoSuchBucket");
       const options = {
-        mayDelete,
-        isResend,
+        ...given,
         source: this.#source,
         isVersioned: bucket.versioning !== undefined,
         read: (object: OpenObject) => this.#pacedBody(object),
@@ -96,7 +97,7 @@ export class MirrorDestination implements Destination<Listing> {
       try {
         this.signal.throwIfAborted();
         return await this.#mirror.disk.use((open) => {
-          const past = new MirrorPast(open, this.url, bucket);
+          const past = new MirrorPast(open, this.#mirror.path, bucket);
           const keep = keeping && ((change: KeyChange) => keepPast(past, change, keeping));
           const run = () => mirrorKey(address, { ...options, keep, mirror: open.store });
           return this.#mirror.keys.run(`${bucket.name}/${key}`, run);
@@ -108,15 +109,24 @@ export class MirrorDestination implements Destination<Listing> {
     }
   }
 
+  async makeRoom(horizon: Horizon): Promise<void> {
+    await this.#mirror.disk.identify();
+    const bucket = await this.#source.findBucket(this.#bucket);
+    if (bucket !== undefined) await discardExpired(this.#mirror.path, bucket, horizon);
+  }
+
   async usePast<T>(work: (storage: MirrorPast) => Promise<T>): Promise<T> {
     const bucket = await this.#mirror.syncBucket(this.#bucket);
     if (bucket === undefined) throw new S3Error("NoSuchBucket");
-    return await this.#mirror.disk.use((open) => work(new MirrorPast(open, this.url, bucket)));
+    const pace = (bytes: number) => this.#rate?.spend(bytes, this.signal);
+    return await this.#mirror.disk.use((open) =>
+      work(new MirrorPast(open, this.#mirror.path, bucket, pace))
+    );
   }
 
-  readPast<T>(atMs: number, work: (source: PastSource) => Promise<T>): Promise<T> {
+  readPast<T>(atMs: number, work: (source: CopyReader) => Promise<T>): Promise<T> {
     return this.#use(async (mirror) => {
-      const source = await openMirrorPast(mirror, this.url, this.#bucket, atMs);
+      const source = await openMirrorPast(mirror, this.#mirror.path, this.#bucket, atMs);
       if (source === undefined) throw new S3Error("NoSuchBucket");
       return await work(source);
     });
@@ -146,10 +156,16 @@ export class MirrorDestination implements Destination<Listing> {
       return { kind: "missing", ...DAMAGED_COPY };
     }
     if (depth === "record") return VERIFIED;
-    if (
-      depth === "bytes" && !await this.#use((mirror) => areIntact(mirror, [...versions.values()]))
-    ) {
-      return { kind: "different", ...DAMAGED_COPY };
+    if (depth === "bytes") await this.#rate?.spend(sizeOf({ key, versions }), this.signal);
+    const read = depth !== "bytes"
+      ? undefined
+      : await this.usePast(async (storage) =>
+        readBack(await (await storage.findKey(key)).listRestorable(Infinity))
+      );
+    if (read?.kind === "different") {
+      // A second read excludes a concurrent write, and makes the mirror record the damage.
+      const isIntact = await this.#use((mirror) => areIntact(mirror, [...versions.values()]));
+      return isIntact ? { ...read, kind: "unverified" } : { ...read, ...DAMAGED_COPY };
     }
     if (copies.size > versions.size) {
       return { kind: "extra", reason: "only the mirror has some of its versions" };
@@ -171,14 +187,6 @@ export class MirrorDestination implements Destination<Listing> {
         if (++listed === LIMITS.listKeysMax - 1) return { keys, token: key };
       }
       return { keys, token: undefined };
-    });
-  }
-
-  read({ bucket, key }: ObjectInfo, consume: ConsumeCopy): Promise<void> {
-    return this.#use(async (mirror) => {
-      if (!await findObject(mirror, { bucket, key })) throw new Error("it does not exist");
-      using copy = await mirror.openStored({ bucket, key });
-      await consume(bodyOf(copy), true);
     });
   }
 
@@ -224,6 +232,7 @@ async function hasFiles(store: Store<unknown>, versions: Versions): Promise<bool
     }
     return true;
   } catch (error) {
+    if (error instanceof DiskStalled) throw error;
     if (error instanceof S3Error || isUnreadable(error)) return false;
     throw error;
   }

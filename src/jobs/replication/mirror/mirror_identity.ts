@@ -6,6 +6,7 @@
 
 import { hash } from "node:crypto";
 import { dirname } from "node:path";
+import { findMissingFeature } from "../../../base/disk/catalog_support.ts";
 import { catalogPath } from "../../../base/disk/data_dir.ts";
 import { SYSTEM_FOLDERS } from "../../../base/disk/disk_names.ts";
 import { PRIVATE_FOLDER } from "../../../base/disk/file_access.ts";
@@ -76,7 +77,9 @@ export async function requireOwnMirror(source: SourcePaths, path: string): Promi
   }
   const id = readId(path);
   if (id === undefined && wasServed(path)) {
-    throw refusal(`a server has been started on ${path}, so it is no longer a mirror`);
+    throw refusal(
+      `a server has been started on ${path}, so it is no longer a mirror: remove this target, and add an empty directory`,
+    );
   }
   if (id === undefined) {
     const message = `${path} does not hold the mirror: mount its disk, or allow a new mirror ` +
@@ -106,6 +109,11 @@ export async function createMirror(source: SourcePaths, path: string): Promise<v
   // The mirror does not have the permissions of the source's folders, so it starts out private.
   if (diskFiles.realPath(path) === undefined) diskFiles.makeDirectory(path, PRIVATE_FOLDER);
   diskFiles.makeDirectory(`${path}/.index`, PRIVATE_FOLDER);
+  const missing = await findMissingFeature(diskFiles, `${path}/.index/mirror.probe`);
+  if (missing !== undefined) {
+    diskFiles.removeDirectory(`${path}/.index`);
+    throw refusal(`${path} cannot hold a mirror, because ${missing}`);
+  }
   const id = crypto.randomUUID();
   await writeJson(markPath(path), { id });
   for (const folder of [path, dirname(path)]) await diskFiles.sync(folder);

@@ -6,30 +6,29 @@
 import { isUnreadable } from "../../../base/disk/files.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { recycleChunks } from "../../../base/http/chunk_stream.ts";
-import { findContentHash } from "../../../store/etag_hash.ts";
+import { EtagHash, findContentHash, withHashState } from "../../../store/etag_hash.ts";
 import { INLINE_BODY_BYTES_MAX } from "../../../store/hashed_body.ts";
 import type { Change, Version } from "../../../store/model.ts";
 import type { Body, KeyAddress, ObjectInfo, OpenObject } from "../../../store/object_store.ts";
 import { WrongHash } from "../../../store/restore.ts";
 import { withMeta } from "../../../store/rules/changes.ts";
+import { REUSED_BYTES_MIN } from "../../../store/rules/replication_queue.ts";
 import type { Store } from "../../../store/store.ts";
 import { NULL_VERSION, versionIdOf } from "../../../store/version_id.ts";
 import { ContentCheck, ObjectProblem } from "../../import/source_content.ts";
-import { storeSource } from "../../import/store_sink.ts";
+import { storeSource } from "../../import/store_source.ts";
 import type { CopyResult } from "../../remote/copy_object.ts";
 import { sourceChanged, sourceDamaged } from "../../remote/source_bytes.ts";
-import { readVersions, type Versions } from "../local_keys.ts";
+import { readVersions, type Versions } from "../format/local_keys.ts";
 import type { KeyChange } from "../past/past_keeper.ts";
+import type { CopyOptions } from "../targets/destination.ts";
 import { addressOf, compareVersion, currentId } from "./compare_versions.ts";
+import { DiskStalled } from "../../../base/disk/disk_channel.ts";
 
-export interface KeyMirroring {
+export interface KeyMirroring extends Omit<CopyOptions, "keeping"> {
   readonly source: Store<unknown>;
   readonly mirror: Store<unknown>;
   readonly isVersioned: boolean;
-  /** Whether versions that the source does not have are deleted. Delete markers always are. */
-  readonly mayDelete: boolean;
-  /** Whether the copies are read, and replaced if they are damaged. */
-  readonly isResend?: boolean;
   /** Runs before any change, with the object that will be current. */
   readonly keep?: ((change: KeyChange) => Promise<void>) | undefined;
   /** Waits until the object may be copied. The result is disposed of afterwards. */
@@ -40,12 +39,19 @@ export interface KeyMirroring {
 
 /** Throws the first failure, but only after it has copied the versions that it can. */
 export async function mirrorKey(address: KeyAddress, options: KeyMirroring): Promise<CopyResult> {
-  const { source, mirror, isVersioned, mayDelete, isResend } = options;
+  const { source, mirror, isVersioned, isDeleted = () => false, isResend } = options;
   const versions = await readVersions(source, address, isVersioned);
   const copies = await readVersions(mirror, address, isVersioned);
   const [current] = versions.values();
   const next = current?.kind === "object" ? current.info : undefined;
-  await options.keep?.({ key: address.key, next, isDestructive: mayDelete || versions.size > 0 });
+  await options.keep?.({
+    isNew: copies.size === 0,
+    key: address.key,
+    next,
+    isDestructive: versions.size > 0 || copies.values().some(isDeleted),
+    sparesVersions: isVersioned && versions.size === 0 &&
+      copies.values().some((copy) => copy.kind === "object" && !isDeleted(copy)),
+  });
   const missing: Version[] = [];
   for (const [id, version] of versions) {
     const copy = copies.get(id);
@@ -62,7 +68,9 @@ export async function mirrorKey(address: KeyAddress, options: KeyMirroring): Pro
   if (failures.length > 0) throw failures[0];
   // Deletions come last, so that a failed copy never leaves the mirror without the key.
   for (const [id, copy] of [...copies].toReversed()) {
-    if (versions.has(id) || !(mayDelete || copy.kind === "marker")) continue;
+    // A marker has no content to lose, but in an absent key it still hides the remaining versions.
+    const isSpare = copy.kind === "marker" && versions.size > 0;
+    if (versions.has(id) || !(isSpare || isDeleted(copy))) continue;
     if (await source.index.find(addressOf(copy)) === undefined) await remove(mirror, copy);
   }
   if (current === undefined) return { outcome: "gone", bytes };
@@ -74,10 +82,14 @@ export async function mirrorKey(address: KeyAddress, options: KeyMirroring): Pro
   return { outcome: missing.length > 0 || isHidden ? "copied" : "unchanged", bytes };
 }
 
-/** Deletes all versions of a key. */
-export async function removeKey(mirror: Store<unknown>, address: KeyAddress): Promise<void> {
+/** Deletes the selected versions of a key, by default all. */
+export async function removeKey(
+  mirror: Store<unknown>,
+  address: KeyAddress,
+  isDeleted = (_: Version) => true,
+): Promise<void> {
   const copies = await readVersions(mirror, address, true);
-  for (const copy of [...copies.values()].toReversed()) await remove(mirror, copy);
+  for (const copy of [...copies.values()].filter(isDeleted).reverse()) await remove(mirror, copy);
 }
 
 /** Yields the object's bytes for a standalone store. `pace` receives the size of each chunk. */
@@ -103,6 +115,7 @@ export async function isIntact(store: Store<unknown>, version: Version): Promise
     await new ContentCheck(object).drain(() => object.body());
     return true;
   } catch (error) {
+    if (error instanceof DiskStalled) throw error;
     if (!(error instanceof S3Error || error instanceof ObjectProblem || isUnreadable(error))) {
       throw error;
     }
@@ -157,6 +170,7 @@ async function addVersion(version: Version, options: KeyMirroring): Promise<numb
   try {
     using _admitted = await admit?.(version.info);
     const address = addressOf(version);
+    if (await linkMoved(version.info, options)) return 0;
     const isMultipart = version.info.partCount !== undefined;
     const parts = isMultipart ? await source.findParts(address) : undefined;
     using object = await source.openStored(address);
@@ -174,6 +188,36 @@ async function addVersion(version: Version, options: KeyMirroring): Promise<numb
       ["NoSuchKey", "NoSuchVersion", "MethodNotAllowed"].includes(error.code);
     throw isGone ? sourceChanged() : error;
   }
+}
+
+/** Adds a moved file as a hard link to its copy under an earlier key. Returns whether it did. */
+async function linkMoved(
+  info: ObjectInfo,
+  { source, mirror, isResend }: KeyMirroring,
+): Promise<boolean> {
+  const { bucket, size, partCount } = info;
+  if (isResend || size <= REUSED_BYTES_MIN || partCount) return false;
+  let md5 = findContentHash(info);
+  for (const key of source.index.moves?.listOldKeys(info) ?? []) {
+    const old = await mirror.index.find({ bucket, key });
+    if (old?.kind !== "object" || old.info.size !== size) continue;
+    md5 ??= await readMd5(source, info);
+    const blob = await mirror.index.tree?.link(old.info, md5);
+    if (blob === undefined) continue;
+    const hashed = withMeta(info, withHashState(info, md5));
+    const add = { kind: "object", info: hashed, parts: undefined, blob } as const;
+    await mirror.index.change(info, () => ({ change: { add }, answer: undefined }));
+    return true;
+  }
+  return false;
+}
+
+async function readMd5(source: Store<unknown>, info: ObjectInfo): Promise<string> {
+  using object = await source.openStored(info);
+  if (object.info.etag !== info.etag) throw sourceChanged();
+  const hash = new EtagHash(undefined);
+  for await (const chunk of bodyOf(object)) hash.update(chunk);
+  return hash.digest();
 }
 
 async function updateMetadata(

@@ -15,25 +15,46 @@ import type { Body, BucketInfo, ObjectInfo } from "../../../store/object_store.t
 import type { Store } from "../../../store/store.ts";
 import { versionIdOf } from "../../../store/version_id.ts";
 import type { SourceObject } from "../../import/import_contract.ts";
-import { storeSource } from "../../import/store_sink.ts";
+import { storeSource } from "../../import/store_source.ts";
 import { originOf } from "../../remote/marker.ts";
-import { listVersionedKeys, readVersions } from "../local_keys.ts";
-import { PASTS, type SavedObject, stateIdOf } from "../past/key_past.ts";
-import { openPastSource, type PastSource } from "../past/past_source.ts";
+import { listVersionedKeys, readVersions } from "../format/local_keys.ts";
+import {
+  type KeyPast,
+  PASTS,
+  recordOf,
+  retain,
+  type SavedObject,
+  stateIdOf,
+  WITNESSES,
+} from "../past/key_past.ts";
 import {
   type BucketId,
   type CopiedKey,
   type CopiedObject,
-  findBucketPast,
   findVersionOf,
   inBatches,
+  type KeyVersions,
   type PastStorage,
+  type Purge,
 } from "../past/past_storage.ts";
-import { recordedIdOf } from "../server/key_history.ts";
-import { damaged } from "../server/reserved_objects.ts";
+import { recordedIdOf } from "../format/key_history.ts";
+import { damaged, decodeDocument } from "../format/reserved_objects.ts";
 import { listIncomplete } from "./incomplete_buckets.ts";
 import type { OpenMirror } from "./mirror_store.ts";
+import { removeKey } from "./mirror_key.ts";
+import { TimeSlice } from "../../../base/async/concurrency.ts";
+import type { Horizon } from "../past/retention.ts";
+import { savedOf } from "../past/past_keeper.ts";
+import { readSmallFile } from "../../../base/disk/small_files.ts";
+import { type CopyReader, openCopyReader } from "../past/copy_reader.ts";
 
+/** The document `deleted` in a bucket's folder. */
+export interface DeletedBucketRecord {
+  readonly info: BucketInfo;
+  readonly deletedMs: number;
+}
+
+export const DELETED = "deleted";
 /** The names that are sorted in memory. The directory is read again for each such page. */
 const SORTED_NAMES_MAX = 20_000;
 
@@ -43,7 +64,7 @@ export async function openMirrorPast(
   path: string,
   name: string,
   atMs: number,
-): Promise<PastSource | undefined> {
+): Promise<CopyReader | undefined> {
   const present = (await store.findBucket(name))?.createdMs;
   const times = [...listCreations(diskFiles, path, name), present ?? []].flat()
     .sort((a, b) => a - b);
@@ -52,33 +73,24 @@ export async function openMirrorPast(
     : times.findLast((ms) => ms <= atMs) ?? times[0];
   if (createdMs === undefined) return undefined;
   const storage = new MirrorPast({ store, files: diskFiles }, path, { name, createdMs });
-  const source = await openPastSource(storage, !listIncomplete(path).includes(name));
-  return {
-    ...source,
-    find: (key, ms) => storage.noteLosses(key).then(() => source.find(key, ms)),
-    async *list(prefix, ms) {
-      await storage.noteLosses(prefix);
-      yield* source.list(prefix, ms);
-    },
-  };
+  return await openCopyReader(storage, !listIncomplete(path).includes(name));
 }
 
-/** Removes the expired past of deleted buckets. Returns the time at which more of it expires. */
-export async function expireDeletedBuckets(
-  mirror: OpenMirror,
+/** Deletes expired content without the catalog, which cannot be opened on a full disk. */
+export async function discardExpired(
   path: string,
-  nowMs: number,
-): Promise<number> {
-  const { store, files } = mirror;
-  let nextMs = Infinity;
-  for (const bucket of await listDeletedBuckets(store, files, path)) {
-    const past = new MirrorPast(mirror, path, bucket);
-    const changedMs = files.stat(past.path + PASTS)?.mtimeMs;
-    const dueMs = changedMs === undefined ? 0 : changedMs + (await past.findKeepMs() ?? Infinity);
-    if (dueMs <= nowMs) await past.remove();
-    else nextMs = Math.min(nextMs, dueMs);
+  bucket: BucketId,
+  horizon: Horizon,
+): Promise<void> {
+  const folder = `${path}/.past/${bucket.name}/${bucket.createdMs}/`;
+  for await (const { name } of diskFiles.readDirectory(folder + PASTS)) {
+    const bytes = readSmallFile(diskFiles, folder + PASTS + name);
+    const states = (bytes && decodeDocument<KeyPast>(bytes))?.states ?? [];
+    const kept = savedOf(retain(states, horizon));
+    for (const [id, saved] of savedOf(states)) {
+      if (!kept.has(id)) diskFiles.remove(folder + nameOf(saved));
+    }
   }
-  return nextMs;
 }
 
 /** Returns the buckets that have a past in the mirror, but no longer exist in `store`. */
@@ -98,6 +110,27 @@ export async function listDeletedBuckets(
   return deleted;
 }
 
+/** Returns the size of all files, and counts one with several links once. Paths end with "/". */
+export async function measureFolders(
+  files: Files,
+  [...folders]: readonly string[],
+): Promise<number> {
+  const [shared, turn] = [new Set<unknown>(), new TimeSlice()];
+  let bytes = 0;
+  for (const folder of folders) {
+    for await (const entry of files.readDirectory(folder)) {
+      if (turn.isOver) await turn.rest();
+      const path = folder + entry.name;
+      if (entry.kind === "directory" && entry.name !== "lost+found") folders.push(`${path}/`);
+      const file = entry.kind === "file" ? files.findDetails(path) : undefined;
+      if (file === undefined || shared.has(file.sharedId)) continue;
+      if (file.sharedId !== undefined) shared.add(file.sharedId);
+      bytes += file.size;
+    }
+  }
+  return bytes;
+}
+
 export class MirrorPast implements PastStorage {
   readonly origin: string;
   readonly path: string;
@@ -106,53 +139,88 @@ export class MirrorPast implements PastStorage {
   readonly #store: Store<unknown>;
   readonly #files: Files;
   readonly #bucket: BucketId;
+  readonly #mirrorPath: string;
   readonly #lost = new Set<string>();
 
-  constructor({ store, files }: OpenMirror, mirrorPath: string, bucket: BucketId) {
+  constructor(
+    { store, files }: OpenMirror,
+    mirrorPath: string,
+    bucket: BucketId,
+    readonly pace?: PastStorage["pace"],
+  ) {
     this.path = `${mirrorPath}/.past/${bucket.name}/${bucket.createdMs}/`;
     this.#store = store;
     this.#files = files;
     this.origin = originOf(bucket);
     this.#bucket = bucket;
+    this.#mirrorPath = mirrorPath;
   }
 
-  /** Finds the lost and modified files, which the store would take for deliberate changes. */
   async noteLosses(prefix: string): Promise<void> {
     if (await this.#findBucket() === undefined) return;
     const keys = this.#store.index.listStaleKeys?.(this.#bucket.name, prefix) ?? [];
     for await (const key of keys) this.#lost.add(key);
   }
 
-  async findKeepMs(): Promise<number | undefined> {
-    const record = await findBucketPast(this);
-    return record === "damaged" ? undefined : record?.keepMs;
+  async purge(key: string, { deletesCopy }: Purge): Promise<boolean> {
+    const address = { bucket: this.#bucket.name, key };
+    if (deletesCopy) await removeKey(this.#store, address);
+    return true;
   }
 
-  async remove(): Promise<void> {
-    for (const folder of ["versions/", PASTS, ""].map((name) => this.path + name)) {
-      for await (const { name } of this.#files.readDirectory(folder)) {
-        await this.#files.discard(folder + name);
-      }
-      this.#files.removeDirectory(folder.slice(0, -1));
+  async measure(includesCurrent: boolean): Promise<number> {
+    const { name } = this.#bucket;
+    const own = includesCurrent && await this.#findBucket() ? [name, `.versions/${name}`] : [];
+    const folders = [this.path, ...own.map((it) => `${this.#mirrorPath}/${it}/`)];
+    return await measureFolders(this.#files, folders);
+  }
+
+  async *listSaved(): AsyncGenerator<string> {
+    for await (const { name } of this.#files.readDirectory(`${this.path}versions`)) {
+      if (/^\w{32}$/.test(name)) yield `versions/${name}`;
     }
   }
 
+  async findUndeleted(): Promise<string | undefined> {
+    for await (const key of this.listKeys("")) return key;
+    return undefined;
+  }
+
+  async remove(): Promise<void> {
+    const { name: bucket } = this.#bucket;
+    for await (const key of this.listKeys("")) await removeKey(this.#store, { bucket, key });
+    if (await this.#findBucket()) await this.#store.deleteBucket(bucket);
+    await this.#removeFolder(this.path);
+  }
+
   async read(name: string): Promise<Uint8Array | undefined> {
-    if (this.#files.stat(this.path + name) === undefined) return undefined;
-    return Buffer.concat(await Array.fromAsync(this.#readFile(name)));
+    if (this.#files.stat(this.path + fileOf(name)) === undefined) return undefined;
+    return Buffer.concat(await Array.fromAsync(this.#readFile(fileOf(name))));
   }
 
   write(name: string, bytes: Uint8Array): Promise<void> {
-    return this.#writeFile(name, () => bytes);
+    return this.#writeFile(fileOf(name), () => bytes);
   }
 
   async delete(name: string): Promise<void> {
-    if (this.#files.stat(this.path + name)) await this.#files.discard(this.path + name);
+    const path = this.path + fileOf(name);
+    if (this.#files.stat(path)) await this.#files.discard(path);
+    let folder = parentOf(path);
+    while (folder.startsWith(this.path + WITNESSES) && this.#files.removeDirectory(folder)) {
+      folder = parentOf(folder);
+    }
   }
 
   async *listNames(start: string): AsyncGenerator<string> {
+    if (start.startsWith(WITNESSES)) return yield* this.#listWitnesses(start, true);
     for await (const { name } of this.#files.readDirectory(this.path + PASTS)) {
       if ((PASTS + name).startsWith(start) && /^\w+\.\w{32}$/.test(name)) yield PASTS + name;
+    }
+  }
+
+  async *listWitnessed(start: string, isRecursive: boolean): AsyncGenerator<string> {
+    for await (const name of this.#listWitnesses(start.replace(PASTS, WITNESSES), isRecursive)) {
+      yield recordOf(name);
     }
   }
 
@@ -170,13 +238,18 @@ export class MirrorPast implements PastStorage {
     if (await this.#findBucket() === undefined) return;
     yield* this.#lost.values().filter((key) => key.startsWith(prefix));
     const keys = listVersionedKeys(this.#store, this.#bucket.name, { prefix, after: undefined });
-    for await (const { key } of keys) yield key;
+    for await (const { key } of keys) if (!this.#lost.has(key)) yield key;
   }
 
   async findKey(key: string): Promise<CopiedKey> {
     if (this.#lost.has(key)) {
       const problem = "its file in the mirror is missing or was modified";
-      return { current: undefined, problem, listVersions: () => Promise.resolve([]) };
+      return {
+        current: undefined,
+        problem,
+        listVersions: () => Promise.resolve([]),
+        listRestorable: () => this.#listRestorable(key, problem),
+      };
     }
     const address = { bucket: this.#bucket.name, key };
     const bucket = await this.#findBucket();
@@ -185,11 +258,13 @@ export class MirrorPast implements PastStorage {
     return {
       current: info && {
         id: stateIdOf(info),
+        bytes: info.size,
         // A file can be dated in the future.
         fromMs: info.modifiedMs > Date.now() ? this.#bucket.createdMs : info.modifiedMs,
         describe: () => this.#describe(info),
         save: () => this.#save(info),
       },
+      listRestorable: () => this.#listRestorable(key),
       listVersions: async () => {
         if (bucket?.versioning === undefined) return [];
         return Array.from((await readVersions(this.#store, address, true)).values(), (it) => ({
@@ -216,6 +291,46 @@ export class MirrorPast implements PastStorage {
 
   discard(saved: SavedObject): Promise<void> {
     return this.delete(nameOf(saved));
+  }
+
+  async *#listWitnesses(start: string, isRecursive: boolean): AsyncGenerator<string> {
+    const folder = parentOf(`${fileOf(start)}.`);
+    const head = WITNESSES + folder.slice(WITNESSES.length).replaceAll("/", "");
+    for await (const { name } of this.#files.readDirectory(this.path + folder)) {
+      if (!(head + name).startsWith(start)) continue;
+      if (/^\w*\.\w{32}\.\d+$/.test(name)) yield head + name;
+      else if (!/^(?:(?!2f)[\da-f]{2})*2f$/.test(name)) continue;
+      else if (isRecursive) yield* this.#listWitnesses(head + name, true);
+      else yield `${head}${name}..`;
+    }
+  }
+
+  /** Deletes the files last, so that an interrupted removal still has the bucket's settings. */
+  async #removeFolder(path: string): Promise<void> {
+    for await (const { name, kind } of this.#files.readDirectory(path)) {
+      if (kind === "directory") await this.#removeFolder(`${path}${name}/`);
+    }
+    for await (const { name } of this.#files.readDirectory(path)) {
+      await this.#files.discard(path + name);
+    }
+    this.#files.removeDirectory(path.slice(0, -1));
+  }
+
+  /** `loss` is the problem of the current version, which leaves only the noncurrent ones. */
+  async #listRestorable(key: string, loss?: string): Promise<KeyVersions> {
+    const bucket = await this.#findBucket();
+    const problem = loss === undefined ? undefined : { outcome: "failed", reason: loss } as const;
+    if (bucket === undefined || (problem && !bucket.versioning)) return { versions: [], problem };
+    const found = await readVersions(
+      this.#store,
+      { bucket: bucket.name, key },
+      !!bucket.versioning,
+    );
+    const versions = await Array.fromAsync(
+      found.values(),
+      async (it) => it.kind === "marker" ? it : { kind: it.kind, ...await this.#describe(it.info) },
+    );
+    return { versions, problem };
   }
 
   async #openVersion(saved: SavedObject): Promise<SourceObject | undefined> {
@@ -247,10 +362,11 @@ export class MirrorPast implements PastStorage {
     });
     if (object === undefined) return undefined;
     const { info, parts, evidence } = object;
-    const saved = { kind: "object", info, parts, evidence } as const;
     // The store replaces a large file by renaming another one, so a link keeps the old content.
     const isLinkable = info.size > INLINE_BODY_BYTES_MAX && info.meta.encryption === undefined;
     const original = isLinkable ? this.#store.index.tree?.findPath(info) : undefined;
+    const isShared = original && this.#files.findDetails(original)?.sharedId && { isShared: true };
+    const saved = { kind: "object", info, parts, evidence, ...isShared } as const;
     await this.#writeFile(nameOf(saved), () => object.body(), original);
     return saved;
   }
@@ -296,6 +412,14 @@ export class MirrorPast implements PastStorage {
     this.#files.makeDirectory(path, PRIVATE_FOLDER);
     await this.#files.sync(parentOf(path));
   }
+}
+
+/** Gives the witnesses a directory for each folder, so that a folder is listed by itself. */
+function fileOf(name: string): string {
+  const [, hex] = name.startsWith(WITNESSES) && /\/(\w*)/.exec(name) || [];
+  if (hex === undefined) return name;
+  const nested = hex.replace(/../g, (byte) => byte === "2f" ? "2f/" : byte);
+  return WITNESSES + nested + name.slice(WITNESSES.length + hex.length);
 }
 
 function nameOf(saved: SavedObject): string {

@@ -4,14 +4,14 @@ import { TimeSlice } from "../../../base/async/concurrency.ts";
 import { ReadRateLimiter } from "../../../base/async/read_rate_limiter.ts";
 import { diskFiles } from "../../../base/disk/files.ts";
 import { S3Error } from "../../../base/errors.ts";
-import { SYSTEM_BUCKET } from "../../../store/names.ts";
+import { isOperatorBucketName, SYSTEM_BUCKET } from "../../../store/names.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import { type Finding, VERIFIED } from "../../finding.ts";
-import type { BucketTarget, Destination } from "../destination.ts";
-import { reasonOf } from "../key_copier.ts";
-import { recordLostBucket } from "../lost_copies.ts";
+import type { BucketTarget, Destination } from "../targets/destination.ts";
+import { reasonOf } from "../sync/key_copier.ts";
+import { recordLostBucket } from "../sync/lost_copies.ts";
 import type { BucketId, PastStorage } from "../past/past_storage.ts";
-import { covers, type ServerTarget } from "../server/server_target.ts";
+import { covers, type ServerTarget } from "../targets/server_target.ts";
 import type {
   AcceptedSpec,
   Addition,
@@ -20,12 +20,12 @@ import type {
   Site,
   SiteContext,
   SiteUsage,
-} from "../site.ts";
-import type { TargetSpec } from "../target_store.ts";
+} from "../targets/site.ts";
+import type { TargetSpec } from "../targets/target_store.ts";
 import { Mirror, type MirrorOptions } from "./mirror.ts";
 import { MirrorDestination } from "./mirror_destination.ts";
 import { hasGrant, MIRROR_REQUEST } from "./mirror_identity.ts";
-import { listDeletedBuckets, MirrorPast } from "./mirror_past.ts";
+import { listDeletedBuckets, measureFolders, MirrorPast } from "./mirror_past.ts";
 
 export const NO_MIRRORS = "a cluster cannot be mirrored to a directory: use an S3 server as its " +
   "target, or zs3 backup";
@@ -58,6 +58,7 @@ export class MirrorSite implements ServerSite {
   #buckets: readonly string[] | undefined;
   /** The last check's outages by bucket. SYSTEM_BUCKET stands for the whole mirror. */
   #outages = new Map<string, string | undefined>();
+  #server: ServerTarget | undefined;
   #bucketCount: number | undefined;
   #wake: (() => void) | undefined;
 
@@ -86,8 +87,9 @@ export class MirrorSite implements ServerSite {
     await this.#context.onChange();
     // A mirror that has targets is replaced only on request, because its disk may be unmounted.
     const isUsed = this.#buckets !== undefined && hasGrant(this.#context.dataDir, path);
-    if (!isUsed || replacesOwner) await disk.ping().catch(() => disk.create());
-    await disk.ping();
+    // A full mirror is accepted, because a shorter --keep is the way to free it.
+    if (!isUsed || replacesOwner) await disk.identify().catch(() => disk.create());
+    await disk.identify();
     return {
       ...spec,
       // A mirror always copies deletions.
@@ -100,11 +102,7 @@ export class MirrorSite implements ServerSite {
     { bucket, target: { bytesPerSecond } }: BucketTarget,
     signal?: AbortSignal,
   ): Promise<Destination> {
-    const { store, timers } = this.#context;
-    const create = (limit: number) => new ReadRateLimiter(limit, timers);
-    const rate = bytesPerSecond
-      ? this.#rates.getOrInsertComputed(bytesPerSecond, create)
-      : undefined;
+    const [{ store }, rate] = [this.#context, this.#rateOf(bytesPerSecond)];
     return Promise.resolve(
       new MirrorDestination({ store, bucket, mirror: this.#mirror, rate, signal }),
     );
@@ -112,6 +110,7 @@ export class MirrorSite implements ServerSite {
 
   /** Also deletes the buckets from the mirror that the server has deleted. */
   async update({ server, places, buckets }: SiteUsage): Promise<void> {
+    this.#server = server;
     this.#buckets = server || places.length > 0 ? places.map(({ bucket }) => bucket) : undefined;
     // The next check reports a mirror that is down.
     const isDown = this.#outages.get(SYSTEM_BUCKET) !== undefined;
@@ -144,25 +143,45 @@ export class MirrorSite implements ServerSite {
   }
 
   async verifyState(): Promise<Finding> {
-    const reason = await this.#mirror.disk.ping()
+    const reason = await this.#mirror.disk.identify()
       .then(() => this.#mirror.verifyServer(this.#buckets ?? [])).catch(reasonOf);
     return reason === undefined ? VERIFIED : { kind: "different", reason };
   }
 
-  listDeleted(): Promise<BucketId[]> {
-    return listDeletedBuckets(this.#context.store, diskFiles, this.#mirror.path);
+  async listDeleted(): Promise<BucketId[]> {
+    await this.#mirror.disk.identify();
+    return await listDeletedBuckets(this.#context.store, diskFiles, this.#mirror.path);
   }
 
   usePast<T>(
-    _server: ServerTarget,
     bucket: BucketId,
     work: (storage: PastStorage) => Promise<T>,
   ): Promise<T> {
-    return this.#mirror.disk.use((open) => work(new MirrorPast(open, this.#mirror.path, bucket)));
+    const { path, disk } = this.#mirror;
+    const rate = this.#rateOf(this.#server?.bytesPerSecond);
+    const pace = (bytes: number) => rate?.spend(bytes, this.#context.background.signal);
+    return disk.use((open) => work(new MirrorPast(open, path, bucket, pace)));
+  }
+
+  async measureOthers(counted: readonly BucketId[]): Promise<number> {
+    const { path, disk } = this.#mirror;
+    await disk.identify();
+    const names = new Set(counted.map(({ name }) => name));
+    const folders = [path, `${path}/.versions`, `${path}/.past`].flatMap((parent) =>
+      diskFiles.readDirectorySync(parent)
+        .filter(({ name }) => isOperatorBucketName(name) && !names.has(name))
+        .map(({ name }) => `${parent}/${name}/`)
+    );
+    return await measureFolders(diskFiles, folders);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#mirror.disk[Symbol.asyncDispose]();
+  }
+
+  #rateOf(bytesPerSecond: number | undefined): ReadRateLimiter | undefined {
+    const create = (limit: number) => new ReadRateLimiter(limit, this.#context.timers);
+    return bytesPerSecond ? this.#rates.getOrInsertComputed(bytesPerSecond, create) : undefined;
   }
 
   async #check(): Promise<void> {

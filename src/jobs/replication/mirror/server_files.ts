@@ -11,8 +11,8 @@ import {
   listServerTargets,
   SERVER_TARGETS_KEY,
   type ServerTarget,
-} from "../server/server_target.ts";
-import { changeSystemRecord, findSystemRecord } from "../server/system_record.ts";
+} from "../targets/server_target.ts";
+import { changeSystemRecord, findSystemRecord } from "../targets/system_record.ts";
 import { bodyOf, isIntact, mirrorKey, removeKey } from "./mirror_key.ts";
 import type { OpenMirror } from "./mirror_store.ts";
 
@@ -53,10 +53,10 @@ export function masterKeyFile(dataDir: string, path: string): ServerFile {
   };
 }
 
-export function usersFile(source: Store<unknown>): ServerFile {
+function usersFile(source: Store<unknown>): ServerFile {
   const address = { bucket: SYSTEM_BUCKET, key: IDENTITIES_KEY };
   const readState = async () => (await findObject(source, address))?.etag;
-  const options = { source, isVersioned: false, mayDelete: false, isResend: true, read: bodyOf };
+  const options = { source, isVersioned: false, isResend: true, read: bodyOf };
   return {
     name: `${SYSTEM_BUCKET}/${IDENTITIES_KEY}`,
     readState,
@@ -68,14 +68,13 @@ export function usersFile(source: Store<unknown>): ServerFile {
   };
 }
 
-/** Describes the targets for `--all`. A server on the mirror gets only those on S3 servers. */
-export function serverTargetsFile(source: Store<unknown>): ServerFile {
-  return targetsFile(source, SERVER_TARGETS_KEY, (server) => !isDirectory(server));
-}
-
-/** Describes the mirrors for `--all`, so that a restored server continues with their options. */
-export function mirrorTargetsFile(source: Store<unknown>): ServerFile {
-  return targetsFile(source, MIRROR_TARGETS_KEY, isDirectory);
+/**
+ * Describes the files of the system bucket. A server on the mirror gets only the `--all` targets on
+ * S3 servers. The mirrors are stored apart, so that a restored server continues with their options.
+ */
+export function systemFiles(source: Store<unknown>): ServerFile[] {
+  const remotes = targetsFile(source, SERVER_TARGETS_KEY, (server) => !isDirectory(server));
+  return [usersFile(source), remotes, targetsFile(source, MIRROR_TARGETS_KEY, isDirectory)];
 }
 
 function targetsFile(

@@ -1,14 +1,17 @@
 /**
  * Defines the document that a copy has once for each bucket. It says how far back the copy reaches,
- * and records the folders that are empty, or that have unusual modes or times.
+ * and records the folders that are empty, or that have links or unusual attributes.
  */
 
 import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import {
   type FileAttributes,
+  type Folder,
   type FolderTree,
+  type Link,
   type ListedFolder,
+  type Omission,
   USUAL_FILE_MODE,
   USUAL_FOLDER_MODE,
 } from "../../../store/folder_tree.ts";
@@ -30,6 +33,13 @@ export interface BucketPast {
   /** The time since which replaced states have been kept. */
   readonly sinceMs: number;
   readonly keepMs: number;
+  readonly expiresRemovals?: boolean | undefined;
+  /** The time up to which states may have expired. Release 0.5.0 went by the clock alone. */
+  readonly horizonMs?: number | undefined;
+  /** The time before which a manifest may list keys that were removed and have expired since. */
+  readonly purgedMs?: number | undefined;
+  /** The time since which records have got witnesses, which release 0.5.0 did not write. */
+  readonly witnessedMs?: number | undefined;
   readonly coverage?: Coverage | undefined;
   /** The bucket's `dir=`. Only a mirror has it here, because S3 targets encrypt their settings. */
   readonly servedFolder?: ReturnType<FolderTree["findServedFolder"]>;
@@ -47,17 +57,17 @@ export interface Coverage {
 
 export type Folders = Readonly<Record<string, readonly FolderState[]>>;
 
-export interface FolderState extends Period {
+export interface FolderState extends Period, Pick<ListedFolder, "gid" | "extras"> {
   readonly mode: number;
   readonly content: "some" | "none" | "gone";
-  /** The mode of the files that `files` does not name. */
+  /** The mode and group of the files that `files` does not name. */
   readonly fileMode: number;
+  readonly fileGid?: number;
   /** The exceptions. Those of removed files remain, because a copy may still have the files. */
   readonly files: readonly FileAttributes[];
 }
 
-export interface PastFolder {
-  readonly prefix: string;
+export interface PastFolder extends Folder {
   readonly mode: number;
   readonly isEmpty: boolean;
 }
@@ -65,6 +75,9 @@ export interface PastFolder {
 export interface PastAttributes {
   readonly mtimeMs: number;
   readonly mode: number | undefined;
+  readonly gid?: number;
+  /** Whether the object stands for a symbolic link, which `extrasAt` returns. */
+  readonly isLink?: boolean;
   /** The reason why the mode may not be the one of the selected time. */
   readonly doubt?: string | undefined;
 }
@@ -81,8 +94,11 @@ const USUAL: FolderState = {
 };
 
 /** Returns the earliest time for which the copy knows all keys. */
-export function reachOf(past: Pick<BucketPast, "sinceMs" | "keepMs">, nowMs: number): number {
-  return Math.max(past.sinceMs, nowMs - past.keepMs);
+export function reachOf(
+  past: Pick<BucketPast, "sinceMs" | "keepMs" | "horizonMs">,
+  nowMs: number,
+): number {
+  return Math.max(past.sinceMs, past.horizonMs ?? nowMs - past.keepMs);
 }
 
 /** Returns whether keys may have appeared or vanished at that time without leaving a record. */
@@ -95,11 +111,12 @@ export function isInGap({ sinceMs, coverage }: BucketPast, atMs: number): boolea
 /** Returns a hash that changes whenever `updateFolders` has something to record. */
 export async function hashFolders(listed: AsyncIterable<ListedFolder>): Promise<string> {
   const hash = createHash("sha256");
-  for await (const { prefix, mode, isEmpty, files } of listed) {
-    if (mode !== USUAL_FOLDER_MODE || (isEmpty && prefix !== "")) {
-      hash.update(JSON.stringify([prefix, mode, isEmpty]));
+  for await (const { prefix, mode, gid, isEmpty, files, extras } of listed) {
+    if (mode !== USUAL_FOLDER_MODE || gid !== undefined || (isEmpty && prefix !== "")) {
+      hash.update(JSON.stringify([prefix, mode, isEmpty, gid]));
     }
-    if (files.every((file) => file.mode === USUAL_FILE_MODE && !file.times)) continue;
+    if (extras?.length) hash.update(JSON.stringify(extras));
+    if (files.every((file) => isPlain(file, USUAL_FILE_MODE, undefined))) continue;
     for (const file of files) hash.update(JSON.stringify(file));
   }
   return hash.digest("base64");
@@ -134,8 +151,7 @@ export async function updateFolders(
     folders[prefix] = states.filter((it, at) =>
       kept.has(it) || (at < 2 && next.content === "gone")
     );
-    for (const { files } of folders[prefix]) size += files.length;
-    size++;
+    size += sizeOf(folders[prefix]) - folders[prefix].length + 1;
   };
   for await (const folder of listed) {
     add(folder.prefix, nextState(old[folder.prefix]?.[0], folder));
@@ -157,11 +173,43 @@ export function foldersAt(folders: Folders, start: string, atMs: number): PastFo
     if (!prefix.startsWith(start) || state.content === "gone") return [];
     const isEmpty = state.content === "none";
     const mode = state.mode & (findBeforeGap(states, atMs) ?? state).mode;
-    const isWanted = isEmpty ? state.fromMs <= atMs : mode !== USUAL_FOLDER_MODE;
-    return isWanted ? [{ prefix, mode, isEmpty }] : [];
+    const { gid } = state;
+    const isWanted = isEmpty
+      ? state.fromMs <= atMs
+      : mode !== USUAL_FOLDER_MODE || gid !== undefined;
+    return isWanted ? [{ prefix, mode, isEmpty, ...(gid !== undefined && { gid }) }] : [];
   });
 }
 
+/** Returns the links and omissions whose keys have a prefix. Infinity includes removed folders. */
+export function extrasAt(folders: Folders, start: string, atMs: number): (Link | Omission)[] {
+  return Object.values(folders).flatMap((states) => extrasIn(folderAt(states, atMs)))
+    .filter(({ key }) => key.startsWith(start));
+}
+
+/** Returns the links of all kept states, newest first, each with the latest time of its object. */
+export function listKeptLinks(folders: Folders): Link[] {
+  return Object.values(folders).flat().flatMap((state) =>
+    extrasIn(state).filter((it) => "target" in it).map((it) => ({
+      modifiedMs: state.fromMs,
+      ...it,
+    }))
+  );
+}
+
+/** Returns whether the folders of that time were recorded by release 0.5.0, which omitted links. */
+export function predatesLinks(record: BucketPast | undefined, atMs: number): boolean {
+  return record?.folders !== undefined &&
+    (record.witnessedMs === undefined || record.witnessedMs > atMs);
+}
+
+/** Returns whether the latest record has this link. */
+export function hasLink(folders: Folders | undefined, { key, target }: Link): boolean {
+  const state = folders?.[key.slice(0, key.lastIndexOf("/") + 1)]?.[0];
+  return state !== undefined && linkIn(state, key)?.target === target;
+}
+
+const linkIndexes = new WeakMap<FolderState, ReadonlyMap<string, Link>>();
 const fileIndexes = new WeakMap<FolderState, ReadonlyMap<string, FileAttributes>>();
 
 export function attributesAt(
@@ -183,8 +231,13 @@ export function attributesAt(
   const mtimeMs = timeIn(state) ?? modifiedMs;
   const modeIn = (it: FolderState): number => fileIn(it, key)?.mode ?? it.fileMode;
   const earlier = state === then ? findBeforeGap(states, atMs) : undefined;
-  if (earlier === undefined) return { mtimeMs, mode: modeIn(state) };
-  return { mtimeMs, mode: modeIn(earlier) & modeIn(state), doubt: MODE_NOT_KEPT };
+  const { gid } = fileIn(state, key) ?? { gid: state.fileGid };
+  const link = linkIn(then, key);
+  // The record lags behind the objects, so a later object may be a file that replaced the link.
+  const isLink = link !== undefined && modifiedMs <= (link.modifiedMs ?? then.fromMs);
+  const common = { mtimeMs, ...(gid !== undefined && { gid }), ...(isLink && { isLink }) };
+  if (earlier === undefined) return { ...common, mode: modeIn(state) };
+  return { ...common, mode: modeIn(earlier) & modeIn(state), doubt: MODE_NOT_KEPT };
 }
 
 /** Returns the last kept state before that time, if the state of that time has been dropped. */
@@ -194,7 +247,17 @@ function findBeforeGap(states: readonly FolderState[], atMs: number): FolderStat
 }
 
 function sizeOf(states: readonly FolderState[]): number {
-  return states.reduce((sum, { files }) => sum + 1 + files.length, 0);
+  return states.reduce((sum, it) => sum + 1 + it.files.length + extrasIn(it).length, 0);
+}
+
+function extrasIn({ content, extras = [] }: FolderState): readonly (Link | Omission)[] {
+  return content === "gone" ? [] : extras;
+}
+
+function linkIn(state: FolderState, key: string): Link | undefined {
+  const index = () =>
+    new Map(extrasIn(state).flatMap((it) => "target" in it ? [[it.key, it]] : []));
+  return linkIndexes.getOrInsertComputed(state, index).get(key);
 }
 
 function fileIn(state: FolderState, key: string): FileAttributes | undefined {
@@ -210,21 +273,33 @@ function folderAt(states: readonly FolderState[], atMs: number): FolderState {
 
 function nextState(last: FolderState | undefined, folder: ListedFolder): FolderState {
   const { fromMs, fileMode: lastMode, files: lastFiles } = last ?? USUAL;
-  const fileMode = chooseFileMode(folder.files, lastMode);
+  const fileMode = chooseCommon(folder.files.map((it) => it.mode), lastMode, USUAL_FILE_MODE);
+  const fileGid = chooseCommon(folder.files.map((it) => it.gid), last?.fileGid, folder.gid);
   const files = new Map(lastFiles.map((file) => [file.key, file]));
   for (const file of folder.files) {
-    if (file.mode !== fileMode || file.times !== undefined) files.set(file.key, file);
+    if (!isPlain(file, fileMode, fileGid)) files.set(file.key, file);
     else files.delete(file.key);
   }
   const content = folder.isEmpty && folder.prefix !== "" ? "none" : "some";
-  return { fromMs, mode: folder.mode, content, fileMode, files: [...files.values()] };
+  const { mode, gid, extras = [] } = folder;
+  return {
+    ...{ fromMs, mode, content, fileMode, files: [...files.values()] },
+    ...(gid !== undefined && { gid }),
+    ...(fileGid !== undefined && { fileGid }),
+    ...(extras.length > 0 && { extras }),
+  };
 }
 
-/** Prefers the last mode, because the files that were removed rely on it. */
-function chooseFileMode(files: readonly FileAttributes[], lastMode: number): number {
-  const groups = Map.groupBy(files, ({ mode }) => mode);
+/** Returns whether the file needs no entry in a folder whose files have this mode and group. */
+function isPlain(file: FileAttributes, mode: number, gid: number | undefined): boolean {
+  return file.mode === mode && file.gid === gid && file.times === undefined;
+}
+
+/** Prefers the last value, because the files that were removed rely on it. */
+function chooseCommon<T>(values: readonly T[], last: T, usual: T): T {
+  const groups = Map.groupBy(values, (value) => value);
   const [commonest] = [...groups].sort(([, a], [, b]) => b.length - a.length);
-  if (commonest === undefined) return lastMode;
+  if (commonest === undefined) return last;
   if (commonest[1].length >= COMMON_FILES_MIN) return commonest[0];
-  return groups.has(lastMode) ? lastMode : USUAL_FILE_MODE;
+  return groups.has(last) ? last : usual;
 }

@@ -6,12 +6,12 @@
 
 import { Buffer } from "node:buffer";
 import { hash } from "node:crypto";
-import { DAY_MS } from "../../../base/quantities.ts";
+import { crc32 } from "node:zlib";
 import type { ObjectInfo } from "../../../store/object_store.ts";
 import type { Evidence } from "../../import/import_contract.ts";
 import { originalOf } from "../../remote/marker.ts";
-import type { RecordedObject } from "../server/key_history.ts";
-import { HOURLY_MS, type Period, thin } from "./retention.ts";
+import type { RecordedObject } from "../format/key_history.ts";
+import { type Horizon, HOURLY_MS, type Period, thinTo } from "./retention.ts";
 
 export interface KeyPast {
   /** The bucket's identity, from `originOf`. */
@@ -21,11 +21,34 @@ export interface KeyPast {
   readonly copy?: string | undefined;
   /** Whether a listing of the copy omits the key, so that this document must not expire. */
   readonly isUnlisted?: true | undefined;
+  /** The id of its witness, which is an empty object that reveals the loss of this document. */
+  readonly witness?: number | undefined;
   /** The states, newest first. A time that none of them covers is no longer kept. */
   readonly states: readonly KeyState[];
+  /** The size of the copy's current object, if that has outlived the removal of the key. */
+  readonly copyBytes?: number | undefined;
+  /** The deleted versions that the key's history still has. */
+  readonly removed?: readonly RemovedVersion[] | undefined;
 }
 
-export interface KeyState extends Period {
+export interface RemovedVersion extends Pick<Removal, "isUnexplained"> {
+  /** The result of `recordedIdOf`. */
+  readonly id: string;
+  readonly bytes: number;
+  readonly removedMs: number;
+}
+
+/** The cause of an absence. A deletion through S3 has none of these fields. */
+export interface Removal {
+  /** Whether the file vanished, so that a restore without a time brings it back. */
+  readonly isLost?: boolean | undefined;
+  /** Whether the file now has another key. */
+  readonly isMoved?: boolean | undefined;
+  /** Whether no queued change explains the absence, so that its expiry needs a confirmation. */
+  readonly isUnexplained?: boolean | undefined;
+}
+
+export interface KeyState extends Period, Removal {
   /** The object's identity, from `stateIdOf`, or undefined if the key was absent. */
   readonly id?: string | undefined;
   /** The time from which a change of unknown time may have ended the state. */
@@ -35,7 +58,7 @@ export interface KeyState extends Period {
 }
 
 /** The known facts about the changes that have led to a key's present state. */
-export interface Timing {
+export interface Timing extends Pick<Removal, "isLost" | "isMoved"> {
   /** The times of the queued changes. A change that a comparison found has none. */
   readonly changesMs?: readonly number[] | undefined;
   /** The time from which other changes may have missed the queue. */
@@ -51,6 +74,8 @@ export interface Timing {
 /** An object in `versions/`. It is a history's chunks if it has `savedHash`, and else one file. */
 export interface SavedObject extends RecordedObject {
   readonly evidence: Evidence;
+  /** Whether the file had another hard link when it was saved, as a moved file has. */
+  readonly isShared?: boolean;
 }
 
 /** The object that a copy holds as the current one of a key. */
@@ -79,8 +104,10 @@ export type StateAt =
 
 /** The folder of these documents inside a bucket's folder. */
 export const PASTS = "past/";
+export const WITNESSES = "witnesses/";
 /** The bytes of a key in its document's name, which must fit into a file name. */
 const NAMED_BYTES_MAX = 100;
+const LAST_STATES_KEPT = 3;
 
 /** Returns the start that the names of all keys with this prefix share. */
 export function pastPrefixOf(prefix: string): string {
@@ -89,6 +116,27 @@ export function pastPrefixOf(prefix: string): string {
 
 export function pastNameOf(key: string): string {
   return `${pastPrefixOf(key)}.${hash("sha256", key).slice(0, 32)}`;
+}
+
+/**
+ * Returns the id for a new document. A retry gets the same id, and a lost one's successor another.
+ */
+export function newWitnessOf({ states }: KeyPast): number {
+  return crc32(states.findLast(({ id }) => id !== undefined)?.id ?? "");
+}
+
+export function witnessNameOf({ key, witness }: KeyPast): string {
+  return `${pastNameOf(key).replace(PASTS, WITNESSES)}.${Number(witness)}`;
+}
+
+/** Returns the name of the document that a witness stands for. */
+export function recordOf(witness: string): string {
+  return PASTS + witness.slice(WITNESSES.length, witness.lastIndexOf("."));
+}
+
+/** Returns the part of the key that a document's name contains. */
+export function keyStartOf(name: string): string {
+  return Buffer.from(name.slice(PASTS.length, name.indexOf(".")), "hex").toString();
 }
 
 /** Identifies a write. The result equals the `identityOf` its ordinary copy. */
@@ -175,22 +223,23 @@ export function isReadable({ id, saved }: KeyState, current: CurrentCopy | undef
 }
 
 /**
- * Returns the states that are due to be kept. The last content of a deleted key always is, and so
- * is the absence that follows kept content, because it takes no space.
+ * Returns the states that are due to be kept. Until they expire, the last three replaced objects
+ * always are, and so is the absence that follows kept content, because it takes no space.
  */
-export function retain(states: readonly KeyState[], keepMs: number, nowMs: number): KeyState[] {
+export function retain(states: readonly KeyState[], horizon: Horizon): KeyState[] {
   const objects = states.filter(({ id }) => id !== undefined);
-  const groups = [objects, objects.slice(0, 1), states.filter(({ id }) => id === undefined)];
-  const kept = new Set(groups.flatMap((group) => thin(group, keepMs, nowMs)));
+  const last = objects.filter(({ untilMs }) => untilMs !== undefined).slice(0, LAST_STATES_KEPT);
+  const groups = [objects, ...last.map((it) => [it]), states.filter(({ id }) => id === undefined)];
+  const kept = new Set(groups.flatMap((group) => thinTo(group, horizon)));
   const followsContent = ({ id }: KeyState, earlier: KeyState | undefined): boolean =>
     id === undefined && earlier?.id !== undefined && kept.has(earlier);
   return states.filter((state, at) => kept.has(state) || followsContent(state, states[at + 1]));
 }
 
 /** Returns the time from which `retain` may drop another state. */
-export function findDueMs(states: readonly KeyState[], keepMs: number, nowMs: number): number {
+export function findDueMs(states: readonly KeyState[], keepMs: number): number {
   const ends = states.flatMap(({ untilMs }) => untilMs ?? []);
-  const laterMs = nowMs + HOURLY_MS + DAY_MS;
-  const willThin = retain(states, Infinity, laterMs).length < states.length;
+  const willThin =
+    retain(states, { expiredMs: -Infinity, dailyMs: Infinity }).length < states.length;
   return Math.min(...ends.map((ms) => ms + (willThin ? Math.min(HOURLY_MS, keepMs) : keepMs)));
 }

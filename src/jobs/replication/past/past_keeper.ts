@@ -5,13 +5,15 @@
 
 import { storedBytesOf } from "../../../store/etag_hash.ts";
 import type { ObjectInfo } from "../../../store/object_store.ts";
-import { recordedIdOf } from "../server/key_history.ts";
-import { encodeDocument } from "../server/reserved_objects.ts";
+import { recordedIdOf } from "../format/key_history.ts";
+import { encodeDocument } from "../format/reserved_objects.ts";
+import type { Census } from "./census.ts";
 import {
   findDueMs,
   isReadable,
   type KeyPast,
   type KeyState,
+  newWitnessOf,
   pastNameOf,
   retain,
   type SavedObject,
@@ -19,13 +21,18 @@ import {
   statesOf,
   type Timing,
   withState,
+  witnessNameOf,
 } from "./key_past.ts";
 import { type CurrentObject, findPast, type PastStorage } from "./past_storage.ts";
+import { type PastClock, redate } from "./past_clock.ts";
+import { AGELESS } from "./retention.ts";
 
 /** The cost of the past. Each change adjusts it, and each expiry counts it again. */
 export interface PastUsage {
   objects: number;
   bytes: number;
+  /** The part of `bytes` that has stayed in place after a removal. */
+  removedBytes?: number | undefined;
   /** The time at which the next state can be dropped. */
   dueMs?: number | undefined;
 }
@@ -33,10 +40,14 @@ export interface PastUsage {
 /** The settings and the circumstances of one key's update. */
 export interface Keeping extends Timing {
   readonly keepMs: number;
+  readonly expiresRemovals?: boolean | undefined;
+  /** Returns the clock with which wrong recorded times are corrected. */
+  readonly readClock?: () => PastClock;
   readonly nowMs: number;
   /** Whether the changes are known to have left an object, which may be gone by now. */
   readonly isWrite?: boolean;
   readonly usage: PastUsage;
+  readonly census?: Census | undefined;
 }
 
 export interface KeyChange {
@@ -47,9 +58,14 @@ export interface KeyChange {
   readonly next: ObjectInfo | "copied" | undefined;
   /** Whether the current copy is about to be replaced or deleted. */
   readonly isDestructive: boolean;
+  /** Whether the copy is known to have no version of the key, which spares a lookup. */
+  readonly isNew?: boolean;
   /** The content of `next`, if it is saved because it can have no ordinary copy. */
   readonly saved?: SavedObject | undefined;
   readonly isUnlisted?: boolean;
+  /** Whether the copy retains versions of the absent key, because no deletion has named them. */
+  readonly sparesVersions?: boolean;
+  readonly removed?: KeyPast["removed"];
 }
 
 /** The tolerated difference between a file's modification time and the time of its upload. */
@@ -58,33 +74,47 @@ const FILE_TIME_STEP_MS = 2_000;
 /** Records a change before it is applied. The caller serializes the work on each key. */
 export async function keepPast(
   storage: PastStorage,
-  { key, next, isDestructive, saved, isUnlisted }: KeyChange,
+  { key, next, isDestructive, saved, isUnlisted, isNew, removed, sparesVersions }: KeyChange,
   keeping: Keeping,
 ): Promise<void> {
   const found = await findPast(storage, pastNameOf(key));
   const timesMs = timesOf(next, keeping);
   const wasMissed = (next === undefined || keeping.wasDisplaced) && new Set(timesMs).size > 1;
   // A key that was written only once needs no record.
-  if (found === undefined && next === "copied" && !wasMissed) return;
-  const { current, listVersions } = await storage.findKey(key);
+  const mayLackRecord = found === undefined && !wasMissed && !removed?.length;
+  if (mayLackRecord && (next === "copied" || isNew)) return;
+  const { current: copy, listVersions } = await storage.findKey(key);
+  // The storage distrusts a time that is ahead of the system clock, which may itself be behind.
+  const writtenMs = parseFloat(copy?.id ?? "");
+  const current = copy && writtenMs > Date.now() && writtenMs <= keeping.nowMs
+    ? { ...copy, fromMs: writtenMs }
+    : copy;
   const id = next === "copied" ? current?.id : next && stateIdOf(next);
-  if (found === undefined && !isUnlisted && !wasMissed && (current?.id ?? id) === id) return;
+  if (mayLackRecord && !isUnlisted && (current?.id ?? id) === id) return;
   const { origin } = storage;
-  const old = found === "damaged" ? { origin, key, states: [] } : found;
+  const old: KeyPast | undefined = found === "damaged" ? { origin, key, states: [] } : found;
   const unqueuedMs = keeping.unqueuedMs ?? (keeping.changesMs?.length ? undefined : 0);
   // A deleted key can return with an old object, whose own time would date the return too early.
   const hasReturned = next === "copied" && old !== undefined && old.states[0]?.id === undefined &&
     (current?.fromMs ?? 0) <= Math.max(...timesMs);
-  let states = withState(statesOf(old, hasReturned ? undefined : current), id, timesMs, {
-    ...keeping,
-    unqueuedMs,
-  });
+  const before = redate(
+    statesOf(old, hasReturned ? undefined : current),
+    keeping.readClock?.(),
+  );
+  let states = withState(before, id, timesMs, { ...keeping, unqueuedMs });
+  if (id === undefined) {
+    states = withCause(states, before[0]?.id !== undefined, keeping, sparesVersions);
+  }
   if (old === undefined) states = withVersions(states, (await listVersions()).at(-1)?.modifiedMs);
   states = states.filter((state, index) => index === 0 || isReadable(state, current));
-  states = retain(states, keeping.keepMs, keeping.nowMs);
+  states = retain(states, AGELESS);
   if (saved !== undefined) states = withSaved(states, id, saved);
   if (isDestructive && current && current.id !== id) states = await secure(states, current);
-  const past = { origin, key, copy: current?.id, isUnlisted: isUnlisted || undefined, states };
+  const past: KeyPast = {
+    ...{ origin, key, copy: current?.id, isUnlisted: isUnlisted || undefined, states },
+    copyBytes: id === undefined && !isDestructive ? current?.bytes : undefined,
+    removed: removed?.length === 0 ? undefined : removed ?? old?.removed,
+  };
   await replacePast(storage, old, past, keeping);
 }
 
@@ -99,40 +129,46 @@ export async function keepArrival(
   if (old === "damaged" || old?.states[0]?.id !== undefined) return;
   const { current, listVersions } = await storage.findKey(key);
   if (current !== undefined || (await listVersions()).length > 0) return;
-  const all = withState(statesOf(old, undefined), stateIdOf(info), timesOf(info, keeping), keeping);
-  const states = retain(all, keeping.keepMs, keeping.nowMs);
-  await replacePast(storage, old, { origin: storage.origin, key, states }, keeping);
+  const before = redate(statesOf(old, undefined), keeping.readClock?.());
+  const all = withState(before, stateIdOf(info), timesOf(info, keeping), keeping);
+  const states = retain(all, AGELESS);
+  await replacePast(
+    storage,
+    old,
+    { origin: storage.origin, key, states, removed: old?.removed },
+    keeping,
+  );
 }
 
-/** Drops the states of a key that are no longer due, and adds the others to the usage. */
-export async function expirePast(
-  storage: PastStorage,
-  key: string,
-  keeping: Keeping,
-): Promise<void> {
-  const old = await findPast(storage, pastNameOf(key));
-  if (typeof old !== "object") return;
-  addUsage(keeping, old.states, 1);
-  const states = retain(old.states, keeping.keepMs, keeping.nowMs);
-  const [last, other] = states;
-  // The record of a file that was removed by hand is the only evidence of that removal.
-  const isNeeded = other !== undefined || (old.isUnlisted && keeping.keepMs > 0) ||
-    (keeping.keepMs > 0 && last?.id === undefined && await isCopied(storage, key));
-  await replacePast(storage, old, { ...old, states: isNeeded ? states : [] }, keeping);
+/** Adds the earlier content of a key to the usage, or with a `sign` of -1 subtracts it. */
+export function addUsage(usage: PastUsage, past: KeyPast, sign: 1 | -1): void {
+  const saved = savedOf(past.states.slice(1));
+  const inPlace = (past.removed ?? []).filter(({ id, bytes }) => bytes > 0 && !saved.has(id))
+    .map(({ bytes }) => bytes).concat(past.copyBytes || []);
+  // The earlier name of a moved file takes no space if its new name is a link to the same file.
+  const own = savedOf(
+    past.states.slice(1).filter((it, newer) =>
+      !(it.saved?.isShared && past.states[newer]?.isMoved)
+    ),
+  );
+  const sizes = saved.entries().map(([id, { info }]) => own.has(id) ? storedBytesOf(info).size : 0);
+  const all = [...sizes, ...inPlace];
+  const add = (total: number, amount: number): number => Math.max(0, total + sign * amount);
+  usage.objects = add(usage.objects, all.length);
+  usage.bytes = all.reduce(add, usage.bytes);
+  usage.removedBytes = inPlace.reduce(add, usage.removedBytes ?? 0);
 }
 
-/** Adds the saved states to the usage, or with a `sign` of -1 subtracts them. */
-export function addUsage(keeping: Keeping, states: readonly KeyState[], sign: 1 | -1): void {
-  const { usage } = keeping;
-  for (const { info } of savedOf(states.slice(1)).values()) {
-    usage.objects = Math.max(0, usage.objects + sign);
-    usage.bytes = Math.max(0, usage.bytes + sign * storedBytesOf(info).size);
-  }
-}
-
-export function scheduleExpiry({ usage, keepMs, nowMs }: Keeping, past: KeyPast): void {
-  const dueMs = findDueMs(past.states, keepMs, nowMs);
+export function scheduleExpiry({ usage, keepMs, expiresRemovals }: Keeping, past: KeyPast): void {
+  const removedMs = expiresRemovals ? findFirstRemovalMs(past) : Infinity;
+  const dueMs = Math.min(findDueMs(past.states, keepMs), removedMs + keepMs);
   if (dueMs < (usage.dueMs ?? Infinity)) usage.dueMs = dueMs;
+}
+
+/** Returns the time of the first removal whose content is still in place, or Infinity. */
+export function findFirstRemovalMs({ states: [last], copyBytes, removed = [] }: KeyPast): number {
+  const copyMs = last && copyBytes !== undefined ? last.fromMs : Infinity;
+  return removed.reduce((ms, { removedMs }) => Math.min(ms, removedMs), copyMs);
 }
 
 export function savedOf(states: readonly KeyState[]): Map<string, SavedObject> {
@@ -163,6 +199,24 @@ function timesOf(
   return isLater ? [...changesMs, writtenMs] : changesMs;
 }
 
+/** Records why a key is absent. A queued change knows that better than a comparison. */
+function withCause(
+  states: readonly KeyState[],
+  isNew: boolean,
+  { changesMs = [], isWrite, ...told }: Keeping,
+  sparesVersions = false,
+): readonly KeyState[] {
+  const [last, ...older] = states;
+  if (last === undefined) return states;
+  const isQueued = changesMs.length > 0 && !isWrite;
+  const isMoved = told.isMoved || last.isMoved;
+  const isLost = !isMoved && (told.isLost || (!isQueued && last.isLost));
+  const isUnexplained = (sparesVersions && told.expiresRemovals) ||
+    (changesMs.length === 0 && !isMoved && (isNew || last.isUnexplained));
+  const cause = { isMoved, isLost: isLost || undefined, isUnexplained: isUnexplained || undefined };
+  return [{ ...last, ...cause }, ...older];
+}
+
 /** Ends the assumed first absence at the oldest version. */
 function withVersions(states: readonly KeyState[], oldestMs = Infinity): readonly KeyState[] {
   return states.map((state) =>
@@ -188,22 +242,32 @@ function withSaved(
   return states.map((state) => state.id === id && !state.saved ? { ...state, saved } : state);
 }
 
-async function replacePast(
+export async function replacePast(
   storage: PastStorage,
   old: KeyPast | undefined,
   past: KeyPast,
   keeping: Keeping,
 ): Promise<void> {
   scheduleExpiry(keeping, past);
-  if (JSON.stringify(old) === JSON.stringify(past)) return;
+  if (JSON.stringify(old) === JSON.stringify({ ...past, witness: old?.witness })) return;
   // Content goes first, because nothing would find it after the record has forgotten it.
   const kept = savedOf(past.states);
   for (const [id, saved] of savedOf(old?.states ?? [])) {
     if (!kept.has(id)) await storage.discard(saved);
   }
   const name = pastNameOf(past.key);
-  if (past.states.length === 0) await storage.delete(name);
-  else await storage.write(name, encodeDocument(past));
-  addUsage(keeping, old?.states ?? [], -1);
-  addUsage(keeping, past.states, 1);
+  if (past.states.length === 0) {
+    if (old !== undefined) await keeping.census?.subtract(storage, name);
+    if (old?.witness !== undefined) await storage.delete(witnessNameOf(old));
+    await storage.delete(name);
+  } else {
+    const stored = { ...past, witness: old?.witness ?? newWitnessOf(past) };
+    if (old?.witness === undefined) await storage.write(witnessNameOf(stored), new Uint8Array());
+    const write = () => storage.write(name, encodeDocument(stored));
+    await (old === undefined && keeping.census ? keeping.census.add(name, write) : write());
+  }
+  // An expiry that started meanwhile has cleared the schedule, and may have missed this record.
+  scheduleExpiry(keeping, past);
+  if (old !== undefined) addUsage(keeping.usage, old, -1);
+  addUsage(keeping.usage, past, 1);
 }

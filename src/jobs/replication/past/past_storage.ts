@@ -2,12 +2,19 @@
 
 import { eachLimited } from "../../../base/async/concurrency.ts";
 import { LIMITS } from "../../../base/limits.ts";
-import type { Body, BucketInfo, ObjectInfo } from "../../../store/object_store.ts";
+import type { Body, BucketInfo, DeleteMarker, ObjectInfo } from "../../../store/object_store.ts";
 import type { SourceObject } from "../../import/import_contract.ts";
-import { decodeDocument } from "../server/reserved_objects.ts";
-import { type CurrentCopy, type KeyPast, pastNameOf, PASTS, type SavedObject } from "./key_past.ts";
+import { decodeDocument } from "../format/reserved_objects.ts";
+import {
+  type CurrentCopy,
+  type KeyPast,
+  pastNameOf,
+  pastPrefixOf,
+  type SavedObject,
+} from "./key_past.ts";
 import { versionIdOf } from "../../../store/version_id.ts";
 import { BUCKET_PAST, type BucketPast } from "./bucket_past.ts";
+import type { AccountItem } from "../../account.ts";
 
 /** The number of records that are read concurrently. */
 const RECORD_CONCURRENCY = 16;
@@ -23,18 +30,53 @@ export interface PastStorage {
   readonly readsVersions?: boolean;
   /** Whether the copy may hold the server's paths, which an S3 target gets only encrypted. */
   readonly holdsPaths?: boolean;
+  /** Waits until --bandwidth allows a verification to read `bytes`. S3 clients do that themselves. */
+  readonly pace?: ((bytes: number) => Promise<void> | undefined) | undefined;
   read(name: string): Promise<Uint8Array | undefined>;
   write(name: string, bytes: Uint8Array): Promise<void>;
   delete(name: string): Promise<void>;
-  /** Yields the names in `past/` that start with `start`. */
-  listNames(start: string): AsyncIterable<string>;
+  /** Yields the names in `past/` that start with `start`. Only sorted listings use `after`. */
+  listNames(start: string, after?: string, pageSize?: number): AsyncIterable<string>;
+  /**
+   * Finds the names of a folder's records by their witnesses, if `listNames` would read all names.
+   * Unless `isRecursive`, one name stands for each subfolder, and no record has that name.
+   */
+  listWitnessed?(start: string, isRecursive: boolean): AsyncIterable<string>;
+  /** Yields the keys of the ordinary copies. Only an S3 target has them, and sorted listings. */
+  listCopied?(prefix: string, after?: string, pageSize?: number): AsyncIterable<string>;
   /** Yields the names in `past/` that sort after `after`, in order. */
   listNamesAfter(after: string): AsyncIterable<string>;
-  /** Yields the keys that have a current object or versions, at least once each. */
-  listKeys(prefix: string): AsyncIterable<string>;
+  /** Yields the keys that have a current object or versions, once each. */
+  listKeys(
+    prefix: string,
+    onDamaged?: (name: string) => void,
+    hasLostRecords?: () => Promise<boolean>,
+  ): AsyncIterable<string>;
+  /** Finds the lost and modified files, which would otherwise pass for deliberate changes. */
+  noteLosses?(prefix: string): Promise<void>;
   findKey(key: string): Promise<CopiedKey>;
   readSaved(saved: SavedObject): Body;
   discard(saved: SavedObject): Promise<void>;
+  /** Deletes expired content that stayed in place. Returns false if the target refuses that. */
+  purge(key: string, purge: Purge): Promise<boolean>;
+  /** Returns a key that has content whose deletion is not recorded. */
+  findUndeleted(): Promise<string | undefined>;
+  /** Deletes everything of a deleted bucket. `isReused` tells whether another one has its name. */
+  remove(isReused: () => Promise<boolean>): Promise<void>;
+  /** Returns the size of everything that the target has of the bucket. */
+  measure(includesCurrent: boolean): Promise<number>;
+  /** Returns the size of the ordinary copies below a prefix. Only an S3 target has them. */
+  measureCopies?(prefix: string): Promise<number>;
+  /** Yields the names in `versions/` that only a record in `past/` can refer to. */
+  listSaved(): AsyncIterable<string>;
+}
+
+export interface Purge {
+  readonly deletesCopy: boolean;
+  /** Selects among the deleted versions, by `recordedIdOf`. */
+  readonly isExpired: (id: string) => boolean;
+  /** The saved content that the remaining states use. */
+  readonly used: ReadonlyMap<string, unknown>;
 }
 
 export interface CopiedKey {
@@ -43,7 +85,19 @@ export interface CopiedKey {
   readonly problem?: string | undefined;
   /** Returns the versions of a versioned key, newest first. */
   listVersions(): Promise<readonly CopiedVersion[]>;
+  /** Returns what a restore of the whole key writes, undoing the deletions since `sinceMs`. */
+  listRestorable(sinceMs: number): Promise<KeyVersions>;
 }
+
+export interface KeyVersions {
+  /** The versions, newest first. An object's metadata may be incomplete until it is opened. */
+  readonly versions: readonly RestorableVersion[];
+  readonly problem?: Omit<AccountItem, "subject"> | undefined;
+}
+
+export type RestorableVersion =
+  | { readonly kind: "marker"; readonly info: DeleteMarker }
+  | ({ readonly kind: "object" } & CopiedObject);
 
 export interface CopiedVersion {
   readonly versionId: string;
@@ -53,6 +107,10 @@ export interface CopiedVersion {
 }
 
 export interface CurrentObject extends CurrentCopy {
+  /** The bytes that a purge frees, or undefined for the object of another writer. */
+  readonly bytes: number | undefined;
+  /** The time at which an S3 target received the object, rounded down to a second. */
+  readonly copiedMs?: number | undefined;
   describe(): Promise<CopiedObject>;
   /** Saves the content in `versions/`. Returns undefined if the copy has lost that content. */
   save(): Promise<SavedObject | undefined>;
@@ -87,9 +145,12 @@ export async function findBucketPast(
 export async function eachPast(
   storage: PastStorage,
   signal: AbortSignal,
-  visit: (past: KeyPast) => Promise<void>,
+  visit: (past: KeyPast) => unknown,
+  prefix = "",
 ): Promise<void> {
-  for await (const names of inBatches(storage.listNames(PASTS), LIMITS.listKeysMax)) {
+  for await (
+    const names of inBatches(storage.listNames(pastPrefixOf(prefix)), LIMITS.listKeysMax)
+  ) {
     await eachLimited(names, RECORD_CONCURRENCY, async (name) => {
       signal.throwIfAborted();
       const past = await findPast(storage, name);

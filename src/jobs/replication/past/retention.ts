@@ -4,6 +4,7 @@ import { DAY_MS } from "../../../base/quantities.ts";
 import {
   hasOptionalDeletions,
   type ReplicationRule,
+  type ReplicationTarget,
 } from "../../../store/rules/replication_targets.ts";
 
 export interface Period {
@@ -12,14 +13,29 @@ export interface Period {
   readonly untilMs?: number | undefined;
 }
 
-interface KeepRequest {
+/** The ages that decide which states are kept, as times at which a state has ended. */
+export interface Horizon {
+  /** The time up to which states have expired. */
+  readonly expiredMs: number;
+  /** The time up to which one state is kept for each day, rather than for each hour. */
+  readonly dailyMs: number;
+}
+
+export type KeepSettings = Pick<ReplicationTarget, "keepMs" | "expiresRemovals">;
+
+interface KeepRequest extends KeepSettings {
   readonly url: string;
-  readonly keepMs?: number | undefined;
   readonly rules: readonly Pick<ReplicationRule, "copiesDeletions">[];
 }
 
 const DEFAULT_KEEP_MS = 30 * DAY_MS;
-const HOUR_MS = 3_600_000;
+/**
+ * The `keepMs` of `--keep=forever`. It is finite, so that JSON and earlier releases can hold it.
+ */
+export const FOREVER_MS = 365_000 * DAY_MS;
+/** The horizon of a write and of a held expiry, neither of which drops a state for its age. */
+export const AGELESS: Horizon = { expiredMs: -Infinity, dailyMs: -Infinity };
+export const HOUR_MS = 3_600_000;
 /** The age up to which one state is kept for each hour, rather than for each day. */
 export const HOURLY_MS = 2 * DAY_MS;
 
@@ -37,13 +53,19 @@ export function chooseKeepMs(
  * Keeps the first state that ended in each hour, or after two days in each day of UTC. A later
  * state therefore never displaces an earlier one. `states` and the result are newest first.
  */
-export function thin<T extends Period>(states: readonly T[], keepMs: number, nowMs: number): T[] {
+export function thinTo<T extends Period>(
+  states: readonly T[],
+  { expiredMs, dailyMs }: Horizon,
+): T[] {
   return states.filter(({ untilMs }, index) => {
     if (untilMs === undefined) return true;
-    const slotMs = nowMs - untilMs < HOURLY_MS ? HOUR_MS : DAY_MS;
+    const slotMs = untilMs > dailyMs ? HOUR_MS : DAY_MS;
     const earlierMs = states[index + 1]?.untilMs ?? -Infinity;
-    const isFirst = Math.ceil(earlierMs / slotMs) !== Math.ceil(untilMs / slotMs) ||
-      nowMs - earlierMs >= keepMs;
-    return isFirst && nowMs - untilMs < keepMs;
+    const isFirst = Math.ceil(earlierMs / slotMs) !== Math.ceil(untilMs / slotMs);
+    return (isFirst || earlierMs <= expiredMs) && untilMs > expiredMs;
   });
+}
+
+export function thin<T extends Period>(states: readonly T[], keepMs: number, nowMs: number): T[] {
+  return thinTo(states, { expiredMs: nowMs - keepMs, dailyMs: nowMs - HOURLY_MS });
 }

@@ -4,25 +4,18 @@ import { hash } from "node:crypto";
 import { SYSTEM_BUCKET } from "../../../store/names.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import { ownTargets, targetsOf } from "../../../store/rules/replication_targets.ts";
-import type { Store } from "../../../store/store.ts";
 import { findObject } from "../../../store/find_object.ts";
 import { mirrorPathsOf } from "../mirror/server_files.ts";
-import type { CredentialCipher } from "../target_store.ts";
-import { manifestRecordKeyOf, withManifests } from "./manifest_record.ts";
-import { IDENTITIES_KEY, type ServerState, type StateSecrets } from "./server_state.ts";
+import type { SiteContext } from "../targets/site.ts";
+import { manifestRecordKeyOf, withManifests } from "../targets/manifest_record.ts";
+import { IDENTITIES_KEY, type ServerState } from "../format/server_state.ts";
 import {
   covers,
   listServerTargets,
   SERVER_TARGETS_KEY,
   type ServerTarget,
-} from "./server_target.ts";
-import { findSystemRecord } from "./system_record.ts";
-
-export interface CaptureOptions {
-  readonly store: Store<unknown>;
-  readonly cipher: CredentialCipher;
-  readonly secrets: StateSecrets;
-}
+} from "../targets/server_target.ts";
+import { findSystemRecord } from "../targets/system_record.ts";
 
 export interface CapturedState {
   /** A hash that changes with the state. It covers no plaintext secret. */
@@ -32,12 +25,12 @@ export interface CapturedState {
 }
 
 export async function captureState(
-  { store, cipher, secrets }: CaptureOptions,
+  { store, cipher, secrets }: Pick<SiteContext, "store" | "cipher" | "secrets">,
   server: ServerTarget,
   all: readonly BucketInfo[],
 ): Promise<CapturedState> {
-  const { bytesPerSecond, keepMs, copiesDeletions, excluded, included } = server;
-  const options = { bytesPerSecond, keepMs, copiesDeletions, excluded, included };
+  const { bytesPerSecond, keepMs, expiresRemovals, copiesDeletions, excluded, included } = server;
+  const options = { bytesPerSecond, keepMs, expiresRemovals, copiesDeletions, excluded, included };
   const buckets = all.filter(({ name }) => name !== SYSTEM_BUCKET)
     .map((info) => ({
       info: withOwnTargets(info),

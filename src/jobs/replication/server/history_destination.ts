@@ -1,33 +1,32 @@
 /** The destination of one bucket on a server-wide target: ordinary copies, and their histories. */
 
 import { eachLimited } from "../../../base/async/concurrency.ts";
-import { S3Error } from "../../../base/errors.ts";
-import { isKey } from "../../../store/names.ts";
 import type { BucketInfo, ObjectInfo } from "../../../store/object_store.ts";
 import type { Store } from "../../../store/store.ts";
-import type { CopyResult } from "../../remote/copy_object.ts";
+import { NULL_VERSION } from "../../../store/version_id.ts";
+import { Unsupported } from "../../import/import_contract.ts";
+import { type CopyResult, requireBucket } from "../../remote/copy_object.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
 import { BUCKET_LOCKED, RemoteError } from "../../remote/remote_error.ts";
 import { type BucketDestination, compareAndRead } from "../bucket/bucket_destination.ts";
 import type { RangeListing } from "../bucket/range_listing.ts";
 import { type Finding, VERIFIED } from "../../finding.ts";
 import {
-  type ConsumeCopy,
+  type CopyOptions,
   type Depth,
   type Destination,
   type ExtrasPage,
   type ExtrasQuery,
   INSPECT_CONCURRENCY,
   type KeyRange,
+  listExtras,
   type PingOptions,
-} from "../destination.ts";
-import type { LocalKey } from "../local_keys.ts";
+} from "../targets/destination.ts";
+import type { LocalKey } from "../format/local_keys.ts";
 import { pastNameOf } from "../past/key_past.ts";
-import { type Keeping, keepPast } from "../past/past_keeper.ts";
-import type { PastSource } from "../past/past_source.ts";
-import type { HistoryFolder } from "./history_folder.ts";
-import { readBackVersions } from "./history_source.ts";
-import { findCopy, HistoryWriter, readRecorded } from "./history_writer.ts";
+import { keepPast } from "../past/past_keeper.ts";
+import type { HistoryFolder } from "../format/history_folder.ts";
+import { findCopy, HistoryWriter, readRecorded } from "../format/history_writer.ts";
 import {
   existingVersions,
   hasVersions,
@@ -36,13 +35,15 @@ import {
   isPlain,
   isSaved,
   type KeyHistory,
-  recordedIdOf,
+  type RecordedObject,
   type RecordedVersion,
   toRecorded,
-} from "./key_history.ts";
-import { type ManifestDraft, type ManifestName, Manifests } from "./manifest.ts";
+} from "../format/key_history.ts";
+import { type ManifestDraft, type ManifestName, Manifests } from "../format/manifest.ts";
 import { openRemotePast, pastHooksOf, RemotePast } from "./remote_past.ts";
-import { refusesOverwrites } from "./revisions.ts";
+import { refusesOverwrites } from "../format/revisions.ts";
+import { readBackRemote } from "../../restore/read_back.ts";
+import type { CopyReader } from "../past/copy_reader.ts";
 
 export interface HistoryDestinationOptions {
   readonly store: Store<unknown>;
@@ -70,13 +71,11 @@ const OBSTACLES = [
 const CONTENT_LOST = "the saved content of one of its versions is damaged or missing";
 
 export class HistoryDestination implements Destination<Listing> {
-  readonly url: string;
   readonly #options: HistoryDestinationOptions;
   readonly #ordinary: BucketDestination;
 
   /** Takes ownership of `ordinary` and `root`. */
   constructor(options: HistoryDestinationOptions) {
-    this.url = options.ordinary.url;
     this.#options = options;
     this.#ordinary = options.ordinary;
     this.signal.addEventListener("abort", () => options.root[Symbol.dispose]());
@@ -103,12 +102,8 @@ export class HistoryDestination implements Destination<Listing> {
     return this.#ordinary.findExtras(query);
   }
 
-  async copy(
-    key: string,
-    mayDelete: boolean,
-    isResend = false,
-    keeping?: Keeping,
-  ): Promise<CopyResult> {
+  async copy(key: string, options: CopyOptions): Promise<CopyResult> {
+    const { mayDelete = false, isDeleted = () => false, isResend = false, keeping } = options;
     const { store, root, copiesDeletions } = this.#options;
     const bucket = await this.#findBucket();
     const address = { bucket: bucket.name, key };
@@ -117,26 +112,29 @@ export class HistoryDestination implements Destination<Listing> {
       ((next?: ObjectInfo) => keepPast(storage, { key, next, isDestructive: true }, keeping));
     const openWriter = () =>
       HistoryWriter.open({
-        ...{ store, address, copiesDeletions, remote: this.#ordinary.remote },
+        ...{ store, address, copiesDeletions, isDeleted, remote: this.#ordinary.remote },
         folder: storage.folder,
+        isVersioned: bucket.versioning !== undefined,
+        describeCopy: () => describeCopy(storage, key),
         past: keeping && pastHooksOf(storage, key, keeping),
         isResend,
       });
     let writer = bucket.versioning === undefined ? undefined : await openWriter();
-    await writer?.prepare();
+    await writer?.prepare(mayDelete);
+    let deletesCopy = mayDelete;
     if (keep && mayDelete) {
       // A deletion that follows this check has its own queue entry.
-      mayDelete = (await store.index.find(address))?.kind !== "object";
-      if (mayDelete) await keep();
+      deletesCopy = (await store.index.find(address))?.kind !== "object";
+      if (deletesCopy) await keep();
     }
-    const result = await this.#ordinary.replace(key, mayDelete, isResend, keep)
+    const result = await this.#ordinary.copy(key, { mayDelete: deletesCopy, isResend }, keep)
       .catch((error): CopyResult => {
         if (!(error instanceof RemoteError && OBSTACLES.includes(error.code))) throw error;
         return { outcome: "unchanged", bytes: 0 };
       });
     // A new ordinary copy has a new identity, which outdates any history.
     const isDone = writer === undefined && result.outcome === "copied" && !isResend &&
-      isPlain(await readRecorded(store, address));
+      isPlain(await readRecorded(store, address, false));
     // Without a copy to replace, nothing has recorded the return of a deleted key yet.
     if (isDone && keeping && copiesDeletions) {
       await keepPast(storage, { key, next: "copied", isDestructive: false }, keeping);
@@ -155,7 +153,7 @@ export class HistoryDestination implements Destination<Listing> {
     return work(await this.#openPast());
   }
 
-  async readPast<T>(_atMs: number, work: (source: PastSource) => Promise<T>): Promise<T> {
+  async readPast<T>(_atMs: number, work: (source: CopyReader) => Promise<T>): Promise<T> {
     const bucket = await this.#findBucket();
     return work(await openRemotePast(this.#options.root, this.#ordinary.remote, bucket));
   }
@@ -167,19 +165,8 @@ export class HistoryDestination implements Destination<Listing> {
   }
 
   inspect(local: LocalKey, depth: Depth, listing?: Listing): Promise<Finding> {
-    const { root, ordinary: { remote } } = this.#options;
-    const read = async () => readBackVersions(root, remote, await this.#findBucket(), local.key);
+    const read = () => this.#readBack(local.key);
     return compareAndRead(local, depth, listing, (at) => this.#compare(local, at, listing), read);
-  }
-
-  async read(info: ObjectInfo, consume: ConsumeCopy): Promise<void> {
-    const { folder } = await this.#openPast();
-    const history = await folder.find(info.key);
-    const id = recordedIdOf({ kind: "object", info });
-    const saved = existingVersions(history === "damaged" ? undefined : history).filter(isSaved)
-      .find((version) => recordedIdOf(version) === id);
-    if (saved === undefined) await this.#ordinary.read(info, consume);
-    else await consume(folder.readContent(saved), true);
   }
 
   async complete(sync: (key: string) => Promise<void>, hasGap: boolean): Promise<void> {
@@ -194,10 +181,15 @@ export class HistoryDestination implements Destination<Listing> {
     return new Manifests(this.#options.root, await this.#findBucket()).write(draft);
   }
 
-  async #findBucket(): Promise<BucketInfo> {
-    const bucket = await this.#options.store.findBucket(this.#options.bucket);
-    if (bucket === undefined) throw new S3Error("NoSuchBucket");
-    return bucket;
+  /** Reads all versions of a key as a restore does, and discards their bytes. */
+  async #readBack(key: string): Promise<Finding | undefined> {
+    const storage = await this.#openPast();
+    const list = async () => (await storage.findKey(key)).listRestorable(Infinity);
+    return await readBackRemote(() => findCopy(this.#ordinary.remote, key), list);
+  }
+
+  #findBucket(): Promise<BucketInfo> {
+    return requireBucket(this.#options.store, this.#options.bucket);
   }
 
   async #openPast(): Promise<RemotePast> {
@@ -266,17 +258,14 @@ export class HistoryDestination implements Destination<Listing> {
     sync: (key: string) => Promise<void>,
     includesOwn: boolean,
   ): Promise<void> {
-    let token: string | undefined;
-    do {
-      const page = await this.findExtras({ prefix: "", covers: isKey, token });
-      await eachLimited(page.keys, INSPECT_CONCURRENCY, async (key) => {
+    for await (const keys of listExtras(this, this.#ordinary.target)) {
+      await eachLimited(keys, INSPECT_CONCURRENCY, async (key) => {
         const copy = await findCopy(this.#ordinary.remote, key);
         if (copy === undefined || (copy.marker?.origin === origin && !includesOwn)) return;
         const history = await folder.find(key);
         if (typeof history !== "object" || history.copy !== identityOf(copy)) await sync(key);
       });
-      token = page.token;
-    } while (token !== undefined);
+    }
   }
 
   /**
@@ -298,5 +287,16 @@ export class HistoryDestination implements Destination<Listing> {
         (needsPasts && copy === undefined && await storage.read(pastNameOf(key)) === undefined);
       if (isDue) await sync(key);
     }
+  }
+}
+
+async function describeCopy(storage: RemotePast, key: string): Promise<RecordedObject | undefined> {
+  try {
+    using object = await (await (await storage.findKey(key)).current?.describe())?.open();
+    const info = object && { ...object.info, versionId: NULL_VERSION };
+    return info && { kind: "object", info, parts: object?.parts };
+  } catch (error) {
+    if (error instanceof Unsupported) return undefined; // The copy is archived.
+    throw error;
   }
 }

@@ -8,6 +8,7 @@ import { isDeepStrictEqual } from "node:util";
 import { backoffMs } from "../../../base/async/backoff.ts";
 import { KeyedQueue } from "../../../base/async/keyed_queue.ts";
 import { S3Error } from "../../../base/errors.ts";
+import { LIMITS } from "../../../base/limits.ts";
 import { SYSTEM_BUCKET } from "../../../store/names.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import { copiesDeletions } from "../../../store/rules/replication_targets.ts";
@@ -17,8 +18,8 @@ import { RemoteError } from "../../remote/remote_error.ts";
 import { BucketDestination } from "../bucket/bucket_destination.ts";
 import { openNewTarget, SiteClients } from "../bucket/site_clients.ts";
 import { type Finding, VERIFIED } from "../../finding.ts";
-import type { BucketTarget, Destination } from "../destination.ts";
-import { reasonOf } from "../key_copier.ts";
+import type { BucketTarget, Destination } from "../targets/destination.ts";
+import { isFull, reasonOf } from "../sync/key_copier.ts";
 import type { BucketId, PastStorage } from "../past/past_storage.ts";
 import type {
   AcceptedSpec,
@@ -28,21 +29,17 @@ import type {
   Site,
   SiteContext,
   SiteUsage,
-} from "../site.ts";
-import type { TargetSpec } from "../target_store.ts";
+} from "../targets/site.ts";
+import type { TargetSpec } from "../targets/target_store.ts";
 import { captureState } from "./capture_state.ts";
-import {
-  expireDeleted,
-  type PastBucket,
-  pauseMsOf,
-  reschedule,
-  trackBuckets,
-} from "./deleted_pasts.ts";
+import { bucketFolderOf } from "../format/key_history.ts";
 import { HistoryDestination } from "./history_destination.ts";
-import { forgetManifests } from "./manifest_record.ts";
+import { forgetManifests } from "../targets/manifest_record.ts";
 import {
   allowOwner,
+  AWAITING_ORIGINAL,
   claim,
+  CLUSTER_TOKEN_MS,
   findOwner,
   ProgressRecord,
   requireOutsideOtherCopies,
@@ -50,11 +47,12 @@ import {
   serverProgressKeyOf,
   TAKEN,
   withTokens,
-} from "./ownership.ts";
+} from "../targets/ownership.ts";
 import { RemotePast } from "./remote_past.ts";
-import { listGenerations, readState, saveState } from "./server_state.ts";
-import { bucketUrlOf, type ServerTarget, targetIdOf } from "./server_target.ts";
-import { findSystemRecord } from "./system_record.ts";
+import { listGenerations, readState, saveState, type ServerState } from "../format/server_state.ts";
+import { bucketUrlOf, covers, type ServerTarget, targetIdOf } from "../targets/server_target.ts";
+import { findSystemRecord } from "../targets/system_record.ts";
+import type { Capabilities } from "../../remote/capabilities.ts";
 
 /** The interval of the check, which makes 60 requests an hour. */
 export const OWNER_CHECK_MS = 60_000;
@@ -63,6 +61,9 @@ const OWNER_STALE_MS = 3 * OWNER_CHECK_MS;
 const RETRY_MS = 1_000;
 const RETRY_MS_MAX = 40_000;
 const UPDATE_TIMEOUT_MS = 30_000;
+const SAVE_ATTEMPTS_MAX = 4;
+/** Matches the folder of a bucket's records, or that of its ordinary copies. */
+const BUCKET_FOLDER = /^(?:\.zs3\/buckets\/[^/]+\/[^/]+|[^./][^/]*)\//;
 
 export class HistorySite implements ServerSite {
   readonly #url: string;
@@ -74,8 +75,8 @@ export class HistorySite implements ServerSite {
   #checkedMs: number | undefined;
   /** The number of consecutive failures, and the elapsed time of the next check. */
   #schedule = { failures: 0, dueMs: -Infinity };
+  #claimedMs = 0;
   #isRunning = false;
-  #isExpiring = false;
   /** The number of buckets at the last update. */
   #bucketCount = 0;
 
@@ -96,16 +97,23 @@ export class HistorySite implements ServerSite {
       const message = "A server cannot be replicated to one of its own buckets.";
       throw new S3Error("InvalidArgument", { message });
     }
-    await this.#updates.run("", async () => {
+    const isOwned = await this.#updates.run("", async () => {
       const id = targetIdOf(this.#url);
       const owner = await findOwner(root);
       const { tokens } = (await ProgressRecord.open(store, id)).value;
-      if (owner === undefined || tokens.includes(owner)) return;
+      if (owner === undefined || tokens.includes(owner)) return owner !== undefined;
       if (!replacesOwner) throw new S3Error("InvalidRequest", { message: `Refused: ${TAKEN}.` });
       await allowOwner(store, id, owner);
+      return true;
     });
     if (!replacesOwner && !isKnown) await requireOutsideOtherCopies(store, spec, root);
-    return { ...spec, capabilities: await root.check() };
+    const capabilities = await root.check().catch(async (error) => {
+      if (!isOwned || !isFull(error)) throw error;
+      // A full target cannot be tested, but a shorter --keep is the way to free it.
+      const old = (await this.#context.serverTargets.list()).find(({ url }) => url === this.#url);
+      return { ...old?.capabilities } as Capabilities;
+    });
+    return { ...spec, capabilities };
   }
 
   /** Claims the target, and saves the state. */
@@ -145,12 +153,12 @@ export class HistorySite implements ServerSite {
       const server = (await serverTargets.list()).find(({ url }) => url === this.#url);
       if (server === undefined) return { kind: "unverified", reason: "the target was removed" };
       try {
-        const state = await captureState(this.#context, server, await store.listBuckets());
+        const wanted = await this.#captureSaved(server);
         using root = await this.#clients.open(server, background.signal);
         await root.features();
         const newest = (await listGenerations(root)).at(-1);
         const saved = newest && await readState(root, newest, secrets);
-        if (isDeepStrictEqual(saved, JSON.parse(JSON.stringify(await state.complete())))) {
+        if (isDeepStrictEqual(saved, JSON.parse(JSON.stringify(wanted)))) {
           return VERIFIED;
         }
         throw new RemoteError("Outdated", "the target does not have the present ones yet");
@@ -166,6 +174,9 @@ export class HistorySite implements ServerSite {
     const { store, timers, isOwn } = this.#context;
     const record = await findSystemRecord<ServerProgress>(store, serverProgressKeyOf(server.id));
     const { claimedFor, isTaken, outage, savedMs, stateHash, stateKeys } = record?.value ?? {};
+    if (claimedFor !== undefined && this.#context.mayBeImage?.()) {
+      return { mayWrite: false, outage: AWAITING_ORIGINAL, savedMs, isSaved: false };
+    }
     const checkedMs = (isOwn(SYSTEM_BUCKET) ? this.#checkedMs : record?.value.checkedMs) ??
       -Infinity;
     const mayWrite = claimedFor === server.addedMs && !isTaken &&
@@ -178,23 +189,72 @@ export class HistorySite implements ServerSite {
     return { mayWrite, outage: isTaken ? TAKEN : outage, savedMs, isSaved };
   }
 
-  async listDeleted(server: ServerTarget): Promise<BucketId[]> {
-    const { store, timers } = this.#context;
-    const { pastBuckets } = (await ProgressRecord.open(store, server.id)).value;
-    const tracked = trackBuckets(pastBuckets, server, await store.listBuckets(), timers.now());
-    return tracked?.filter(({ dueMs }) => dueMs !== undefined) ?? [];
+  async listDeleted(): Promise<BucketId[]> {
+    const { store } = this.#context;
+    const { pastBuckets = [] } = (await ProgressRecord.open(store, targetIdOf(this.#url))).value;
+    const existing = new Set((await store.listBuckets()).map(originOf));
+    return pastBuckets.filter((bucket) => !existing.has(originOf(bucket)));
   }
 
-  async usePast<T>(
-    server: ServerTarget,
-    bucket: BucketId,
-    work: (storage: PastStorage) => Promise<T>,
-  ): Promise<T> {
+  forget(bucket: BucketId): Promise<void> {
+    return this.#updates.run("", async () => {
+      const progress = await ProgressRecord.open(this.#context.store, targetIdOf(this.#url));
+      const { pastBuckets } = progress.value;
+      await progress.patch({
+        pastBuckets: pastBuckets?.filter((it) => originOf(it) !== originOf(bucket)),
+      });
+    });
+  }
+
+  async usePast<T>(bucket: BucketId, work: (storage: PastStorage) => Promise<T>): Promise<T> {
+    const server = await this.#requireServer();
     const { signal } = this.#context.background;
     const url = bucketUrlOf(server, bucket.name);
     using root = await this.#clients.open(server, signal);
     using remote = await this.#clients.open({ ...server, url }, signal);
     return await work(new RemotePast(root, remote, bucket));
+  }
+
+  async measureOthers(counted: readonly BucketId[]): Promise<number> {
+    const server = await this.#requireServer();
+    using root = await this.#clients.open(server, this.#context.background.signal);
+    const known = new Set(
+      counted.flatMap((it) => [`${it.name}/`, bucketFolderOf(it.name, originOf(it))]),
+    );
+    const starts = new Set([""]);
+    let bytes = 0;
+    for (const after of starts) {
+      let listed = 0;
+      for await (const { key, size } of root.list("", after)) {
+        const folder = BUCKET_FOLDER.exec(key)?.[0];
+        if (folder !== undefined && !known.has(folder)) bytes += size;
+        // At the end of a list page, the listing resumes after a folder that is counted elsewhere.
+        const end = `${folder}\u{10fffd}`;
+        if (++listed < LIMITS.listKeysMax || !known.has(folder ?? "") || starts.has(end)) continue;
+        starts.add(end);
+        break;
+      }
+    }
+    return bytes;
+  }
+
+  async #requireServer(): Promise<ServerTarget> {
+    const server = (await this.#context.serverTargets.list()).find(({ url }) => url === this.#url);
+    return server ?? Promise.reject(new S3Error("ReplicationConfigurationNotFoundError"));
+  }
+
+  /**
+   * Returns the present state. A change that is still waiting, such as a manifest, is saved first.
+   */
+  async #captureSaved(server: ServerTarget): Promise<ServerState> {
+    const { store, isOwn } = this.#context;
+    for (let attempt = 1;; attempt++) {
+      const buckets = await store.listBuckets();
+      const state = await (await captureState(this.#context, server, buckets)).complete();
+      const { isSaved } = await this.findHealth(server, buckets);
+      if (isSaved || !isOwn(SYSTEM_BUCKET) || attempt === SAVE_ATTEMPTS_MAX) return state;
+      await this.#updateIfDue(server, buckets);
+    }
   }
 
   async #maintain(server: ServerTarget, buckets: readonly BucketInfo[]): Promise<void> {
@@ -211,17 +271,15 @@ export class HistorySite implements ServerSite {
     const isDue = timers.elapsed() >= schedule.dueMs;
     if (!isDue && schedule.failures > 0) return;
     const progress = await ProgressRecord.open(store, server.id);
-    const { stateHash, stateKeys, outage } = progress.value;
+    const { stateHash, stateKeys, outage, claimedFor } = progress.value;
+    if (claimedFor !== undefined && this.#context.mayBeImage?.()) return;
     if (buckets.length !== this.#bucketCount) await forgetManifests(store, server.id);
     this.#bucketCount = buckets.length;
     const state = await captureState(this.#context, server, buckets);
     const key = await secrets.requireStateKey(stateKeys);
     const isChanged = state.hash !== stateHash || key.wrapped.join() !== stateKeys?.join();
-    const pastBuckets = trackBuckets(progress.value.pastBuckets, server, buckets, timers.now());
-    const expired = this.#isExpiring
-      ? undefined
-      : pastBuckets?.find(({ dueMs = Infinity }) => dueMs <= timers.now());
-    if (!isDue && !isChanged && expired === undefined) return;
+    if (!isDue && !isChanged) return;
+    const pastBuckets = trackBuckets(progress.value.pastBuckets, server, buckets);
     const isCurrent = (await serverTargets.list())
       .some(({ id, addedMs }) => id === server.id && addedMs === server.addedMs);
     if (!isCurrent) return;
@@ -229,12 +287,16 @@ export class HistorySite implements ServerSite {
       using root = await this.#clients.open(server, background.signal);
       await root.within(UPDATE_TIMEOUT_MS, this.#check(server, root, progress));
       if (isChanged) {
-        const saving = saveState(root, await state.complete(), key, timers.now());
+        const saving = saveState(
+          root,
+          await state.complete(),
+          key,
+          this.#context.holds.clock.nowMs,
+        );
         const { savedMs } = await root.within(UPDATE_TIMEOUT_MS, saving);
         await progress.patch({ stateHash: state.hash, stateKeys: key.wrapped, savedMs });
       }
       await progress.patch({ outage: undefined, pastBuckets });
-      if (expired !== undefined) this.#startExpiry(server, expired);
       Object.assign(schedule, { failures: 0, dueMs: timers.elapsed() + OWNER_CHECK_MS });
       if (outage !== undefined) log.notice(`replication to ${server.url} has resumed`);
     } catch (error) {
@@ -252,32 +314,6 @@ export class HistorySite implements ServerSite {
     }
   }
 
-  /** Runs in the background, because a long expiry must not delay the check of the owner. */
-  #startExpiry(server: ServerTarget, bucket: PastBucket): void {
-    const { store, background, timers } = this.#context;
-    const setDue = (dueMs: number | undefined) =>
-      this.#updates.run("", async () => {
-        const progress = await ProgressRecord.open(store, server.id);
-        await progress.patch({
-          pastBuckets: reschedule(progress.value.pastBuckets, bucket, dueMs),
-        });
-      });
-    this.#isExpiring = true;
-    background.run("replication state", async () => {
-      try {
-        // The retry is scheduled first, so that a failure is not repeated immediately.
-        await setDue(timers.now() + pauseMsOf(server));
-        await setDue(
-          await this.usePast(server, bucket, (past) => expireDeleted(this.#context, server, past)),
-        );
-      } catch (error) {
-        if (!background.isStopping) throw error;
-      } finally {
-        this.#isExpiring = false;
-      }
-    });
-  }
-
   /** Throws RemoteError unless this server owns the target. */
   async #check(server: ServerTarget, root: RemoteBucket, progress: ProgressRecord): Promise<void> {
     const { serverTargets, timers, isAlone } = this.#context;
@@ -291,11 +327,16 @@ export class HistorySite implements ServerSite {
       await serverTargets.restart(server.id);
     }
     const isOurs = (): boolean => owner !== undefined && progress.value.tokens.includes(owner);
-    if (owner === undefined || (isOurs() && !(hasClaimed && wasClaimed))) {
+    const isFresh = isAlone || timers.elapsed() - this.#claimedMs < CLUSTER_TOKEN_MS;
+    if (owner === undefined || (isOurs() && !(hasClaimed && wasClaimed && isFresh))) {
+      this.#claimedMs = timers.elapsed();
       const token = crypto.randomUUID();
       // The token is stored here first, so that a crash cannot leave an unknown one on the target.
       await progress.patch(withTokens(progress.value, token, ...owner ? [owner] : []));
-      owner = await claim(root, token);
+      // A full target keeps the old token, because only its owner can free it.
+      owner = await claim(root, token).catch((error) =>
+        isOurs() && isFull(error) ? owner : Promise.reject(error)
+      );
     }
     if (!isOurs()) {
       await progress.patch({ isTaken: true });
@@ -307,4 +348,17 @@ export class HistorySite implements ServerSite {
     await progress.patch({ isTaken: undefined, claimedFor: server.addedMs, ...shared });
     this.#checkedMs = checkedMs;
   }
+}
+
+function trackBuckets(
+  known: readonly BucketId[] | undefined,
+  server: ServerTarget,
+  buckets: readonly BucketInfo[],
+): readonly BucketId[] | undefined {
+  if (!server.keepMs) return known;
+  const all = [...known ?? [], ...buckets.filter((bucket) => covers(server, bucket))];
+  return [
+    ...new Map(all.map(({ name, createdMs }) => [`${name}/${createdMs}`, { name, createdMs }]))
+      .values(),
+  ];
 }

@@ -1,7 +1,7 @@
 /** Stores the past of one bucket on a server-wide S3 target, next to the histories of its keys. */
 
 import { findContentHash } from "../../../store/etag_hash.ts";
-import type { Body, ObjectInfo } from "../../../store/object_store.ts";
+import type { Body, BucketInfo, ObjectInfo } from "../../../store/object_store.ts";
 import { NULL_VERSION, versionIdOf } from "../../../store/version_id.ts";
 import {
   type Evidence,
@@ -17,8 +17,7 @@ import { originOf } from "../../remote/marker.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
 import type { RemoteObject } from "../../remote/remote_object.ts";
 import { pastNameOf, PASTS, type SavedObject, stateIdOf } from "../past/key_past.ts";
-import { type Keeping, keepPast } from "../past/past_keeper.ts";
-import { openPastSource, type PastSource } from "../past/past_source.ts";
+import { isCopied, type Keeping, keepPast } from "../past/past_keeper.ts";
 import {
   type BucketId,
   type CopiedKey,
@@ -28,23 +27,35 @@ import {
   findPast,
   inBatches,
   type PastStorage,
+  type Purge,
+  type RestorableVersion,
 } from "../past/past_storage.ts";
-import { HistoryFolder } from "./history_folder.ts";
-import { HistoryProof, UNPROVEN_HISTORY } from "./history_proof.ts";
-import { findCopy, type PastHooks } from "./history_writer.ts";
+import { HistoryFolder } from "../format/history_folder.ts";
+import { HistoryProof, UNPROVEN_HISTORY } from "../format/history_proof.ts";
+import { findCopy, type PastHooks } from "../format/history_writer.ts";
 import {
   bucketFolderOf,
   existingVersions,
   HISTORIES,
+  historyNameOf,
   identityOf,
   isInCopy,
   isSaved,
   type KeyHistory,
   recordedIdOf,
   type RecordedObject,
-} from "./key_history.ts";
-import { type ManifestName, Manifests } from "./manifest.ts";
-import { damaged, deleteBytes, findBytes, putBytes } from "./reserved_objects.ts";
+  type RecordedVersion,
+} from "../format/key_history.ts";
+import { type ManifestName, Manifests } from "../format/manifest.ts";
+import {
+  damaged,
+  deleteBytes,
+  deleteInOrder,
+  findBytes,
+  putBytes,
+} from "../format/reserved_objects.ts";
+import { selectVersions, type UnrecordedCopy } from "../format/select_versions.ts";
+import { type CopyReader, openCopyReader } from "../past/copy_reader.ts";
 
 /** `root` is the server-wide target, and `remote` the place of the bucket's ordinary copies. */
 export async function openRemotePast(
@@ -52,29 +63,35 @@ export async function openRemotePast(
   remote: RemoteBucket,
   bucket: BucketId,
   manifest?: ManifestName,
-): Promise<PastSource> {
+  retainedMs?: number,
+): Promise<CopyReader> {
   await root.features();
   const storage = new RemotePast(root, remote, bucket, manifest);
-  const source = await openPastSource(storage, await storage.folder.isComplete());
-  storage.isIndexed = source.reachMs !== undefined;
-  return source;
+  const reader = await openCopyReader(storage, await storage.folder.isComplete(), retainedMs);
+  storage.isIndexed = Boolean(reader.record?.keepMs) && reader.record?.witnessedMs !== undefined;
+  return reader;
 }
 
 export function pastHooksOf(storage: RemotePast, key: string, keeping: Keeping): PastHooks {
   return {
-    record([newest], copy) {
+    nowMs: keeping.nowMs,
+    expiresRemovals: keeping.expiresRemovals,
+    record([newest], copy, deleted) {
       const isUnlisted = copy === undefined && newest !== undefined;
+      const removed = deleted.map((it) => ({
+        id: recordedIdOf(it),
+        removedMs: it.removedMs ?? keeping.nowMs,
+        isUnexplained: it.isUnexplained,
+        bytes: isSaved(it) ? it.info.size : 0,
+      }));
       if (newest?.kind !== "object") {
-        return keepPast(
-          storage,
-          { key, next: undefined, isDestructive: false, isUnlisted },
-          keeping,
-        );
+        const change = { key, next: undefined, isDestructive: false, isUnlisted, removed };
+        return keepPast(storage, change, keeping);
       }
       const change = isInCopy(newest.info, copy)
         ? { next: "copied", isDestructive: false } as const
         : { next: newest.info, isDestructive: true, saved: savedVersionOf(newest) };
-      return keepPast(storage, { key, isUnlisted, ...change }, keeping);
+      return keepPast(storage, { key, isUnlisted, removed, ...change }, keeping);
     },
     async listUsed() {
       const past = await findPast(storage, pastNameOf(key));
@@ -97,11 +114,20 @@ export class RemotePast implements PastStorage {
   readonly #root: RemoteBucket;
   readonly #remote: RemoteBucket;
   readonly #bucket: string;
+  readonly #versioning: BucketInfo["versioning"];
   readonly #path: string;
   readonly #proof: HistoryProof;
   readonly #attributes = new RemoteAttributes({ hasLock: false, hasAcls: false });
+  /** The digests of all histories, once they are listed, and whether their keys have been. */
+  #histories: Map<number, boolean> | undefined;
 
-  constructor(root: RemoteBucket, remote: RemoteBucket, bucket: BucketId, manifest?: ManifestName) {
+  constructor(
+    root: RemoteBucket,
+    remote: RemoteBucket,
+    bucket: BucketId & Partial<BucketInfo>,
+    manifest?: ManifestName,
+  ) {
+    this.#versioning = bucket.versioning;
     this.#proof = new HistoryProof(new Manifests(root, bucket), manifest);
     this.#root = root;
     this.#remote = remote;
@@ -124,31 +150,60 @@ export class RemotePast implements PastStorage {
     return deleteBytes(this.#root, this.#path + name);
   }
 
-  async *listNames(start: string, after?: string): AsyncGenerator<string> {
-    for await (const { key } of this.#root.list(this.#path + start, after && this.#path + after)) {
-      yield key.slice(this.#path.length);
-    }
+  async *listNames(start: string, after?: string, pageSize?: number): AsyncGenerator<string> {
+    const objects = this.#root.list(this.#path + start, after && this.#path + after, pageSize);
+    for await (const { key } of objects) yield key.slice(this.#path.length);
+  }
+
+  async *listCopied(prefix: string, after?: string, pageSize?: number): AsyncGenerator<string> {
+    for await (const { key } of this.#remote.list(prefix, after, pageSize)) yield key;
   }
 
   listNamesAfter(after: string): AsyncIterable<string> {
     return this.listNames(PASTS, after || undefined);
   }
 
-  async *listKeys(prefix: string): AsyncGenerator<string> {
-    for await (const { key } of this.#remote.list(prefix)) yield key;
-    if (this.isIndexed) return;
-    for await (const { key } of this.listHistories()) if (key.startsWith(prefix)) yield key;
+  async *listKeys(
+    prefix: string,
+    onDamaged?: (name: string) => void,
+    hasLostRecords?: () => Promise<boolean>,
+  ): AsyncGenerator<string> {
+    const histories = new Map<number, boolean>();
+    if (prefix === "" || !this.isIndexed || await hasLostRecords?.()) {
+      for await (const name of this.listNames(HISTORIES)) histories.set(digestOf(name), false);
+      this.#histories = histories;
+    }
+    for await (const { key } of this.#remote.list(prefix)) {
+      const digest = digestOf(historyNameOf(key));
+      if (histories.has(digest)) histories.set(digest, true);
+      yield key;
+    }
+    if (histories.values().every(Boolean)) return;
+    const others = this.listHistories((name) => histories.get(digestOf(name)) === false, onDamaged);
+    for await (const { key } of others) if (key.startsWith(prefix)) yield key;
   }
 
-  async *listHistories(): AsyncGenerator<KeyHistory> {
+  async *listHistories(
+    isWanted = (_name: string): boolean => true,
+    onDamaged?: (name: string) => void,
+  ): AsyncGenerator<KeyHistory> {
     for await (const names of inBatches(this.listNames(HISTORIES), IMPORT_CONCURRENCY)) {
-      const found = await Promise.all(names.map((name) => this.folder.findByName(name)));
+      const found = await Promise.all(
+        names.map((it) => isWanted(it) && this.folder.findByName(it)),
+      );
+      for (const [index, name] of names.entries()) {
+        if (found[index] === "damaged") onDamaged?.(name);
+      }
       yield* found.filter((history) => typeof history === "object");
     }
   }
 
   async findKey(key: string): Promise<CopiedKey> {
-    const [found, copy] = await Promise.all([this.folder.find(key), findCopy(this.#remote, key)]);
+    const mayHaveHistory = this.#histories?.has(digestOf(historyNameOf(key))) ?? true;
+    const [found, copy] = await Promise.all([
+      mayHaveHistory ? this.folder.find(key) : undefined,
+      findCopy(this.#remote, key),
+    ]);
     const history = found === "damaged" ? undefined : found;
     const isInDoubt = async (): Promise<boolean> =>
       history !== undefined &&
@@ -158,6 +213,15 @@ export class RemotePast implements PastStorage {
     return {
       current: this.#findCurrent(key, history, copy),
       problem: found === "damaged" ? "its history is damaged" : doubt,
+      listRestorable: async (sinceMs) => {
+        const selected = selectVersions(this.#versioning, history, copy, sinceMs);
+        const versions = selected.map((version) => this.#toRestorable(key, version, copy));
+        const reason = "its history is damaged, so only its ordinary copy is restored";
+        if (found === "damaged") return { versions, problem: { outcome: "failed", reason } };
+        const used = selected.filter((it) => it.kind !== "copy");
+        if (!history || !await this.#proof.isInDoubt(history, copy, used)) return { versions };
+        return { versions, problem: { outcome: "notVerified", reason: UNPROVEN_HISTORY } };
+      },
       listVersions: async () => {
         const versions = this.#versionsOf(history);
         if (versions.length > 0 && await isInDoubt()) throw new Error(UNPROVEN_HISTORY);
@@ -183,6 +247,80 @@ export class RemotePast implements PastStorage {
     if (!isUsed) await this.folder.deleteContent(saved);
   }
 
+  /** The history goes last, because without it a restore would bring the ordinary copy back. */
+  async purge(key: string, { deletesCopy, isExpired, used }: Purge): Promise<boolean> {
+    if (deletesCopy && !await this.#deleteCopy(key)) return false;
+    const history = await this.folder.find(key);
+    if (typeof history !== "object") return true;
+    const versions = history.versions.filter((it, index) => {
+      const wasCurrent = it.kind === "object" && (!it.savedHash || (index === 0 && !it.removedMs));
+      return !(deletesCopy && wasCurrent) && !(it.removedMs && isExpired(recordedIdOf(it)));
+    });
+    for (
+      const version of [...new Set(history.versions).difference(new Set(versions))].filter(isSaved)
+    ) {
+      if (!used.has(recordedIdOf(version))) await this.folder.deleteContent(version);
+    }
+    const isGone = deletesCopy || (versions.length === 0 && !await findCopy(this.#remote, key));
+    const copy = isGone ? undefined : history.copy;
+    if (versions.length === 0 && copy === undefined) await this.folder.delete(key);
+    else if (copy !== history.copy || versions.length < history.versions.length) {
+      await this.folder.put({ key, copy, deletedMs: history.deletedMs, versions });
+    }
+    return true;
+  }
+
+  async findUndeleted(): Promise<string | undefined> {
+    for await (const history of this.listHistories()) {
+      const undeleted = history.versions.filter((it) => !it.removedMs || it.isUnexplained);
+      if (undeleted.some(isSaved)) return history.key;
+    }
+    for await (const { key } of this.#remote.list("")) {
+      const isOwn = (await findCopy(this.#remote, key))?.marker?.origin === this.origin;
+      if (isOwn && await isCopied(this, key)) return key;
+    }
+    return undefined;
+  }
+
+  async remove(isReused: () => Promise<boolean>): Promise<void> {
+    for await (const copies of inBatches(this.#remote.list(""), IMPORT_CONCURRENCY)) {
+      // A later bucket with this name records the remaining copies, and expires them itself.
+      if (await isReused()) break;
+      await Promise.all(copies.map(({ key }) => this.#deleteCopy(key, this.origin)));
+    }
+    for await (const names of inBatches(this.listNames(""), IMPORT_CONCURRENCY)) {
+      await Promise.all(names.map((name) => this.delete(name)));
+    }
+  }
+
+  async measure(includesCurrent: boolean): Promise<number> {
+    let bytes = 0;
+    for await (const { size } of this.#root.list(this.#path)) bytes += size;
+    return includesCurrent ? bytes + await this.measureCopies("") : bytes;
+  }
+
+  async measureCopies(prefix: string): Promise<number> {
+    let bytes = 0;
+    for await (const { size } of this.#remote.list(prefix)) bytes += size;
+    return bytes;
+  }
+
+  async *listSaved(): AsyncGenerator<string> {
+    // A name with a dot is a chunk, which a history may use.
+    for await (const name of this.listNames("versions/")) if (!name.includes(".")) yield name;
+  }
+
+  /** Spares the objects of other writers. Returns whether the copy is gone. */
+  async #deleteCopy(key: string, origin?: string): Promise<boolean> {
+    const copy = await findCopy(this.#remote, key);
+    if (copy === undefined) return true;
+    if (copy.marker === undefined || copy.marker.origin !== (origin ?? copy.marker.origin)) {
+      return false;
+    }
+    if (!await deleteInOrder(this.#remote, [key])) return false;
+    return !this.#remote.forget(key) || await this.#deleteCopy(key, origin);
+  }
+
   #fileOf(saved: SavedObject): string {
     return `${this.#path}versions/${recordedIdOf(saved)}`;
   }
@@ -199,6 +337,32 @@ export class RemotePast implements PastStorage {
     }));
   }
 
+  #toRestorable(
+    key: string,
+    version: RecordedVersion | UnrecordedCopy,
+    copy: RemoteObject | undefined,
+  ): RestorableVersion {
+    if (version.kind === "marker") return version;
+    if (version.kind === "copy") {
+      const { copy, versionId } = version;
+      const open = () => this.#describe(key, copy, undefined, versionId);
+      return { kind: "object", info: this.#infoOf(key, copy, versionId), open };
+    }
+    // If the server was lost before it updated the history, the content is saved without a hash.
+    const { info, savedHash = findContentHash(info) } = version;
+    if (copy !== undefined && version.savedHash === undefined && isInCopy(info, copy)) {
+      return { kind: "object", info, open: () => this.#describe(key, copy, version) };
+    }
+    const saved = savedVersionOf({ ...version, savedHash });
+    const evidence = { kind: "none", reason: "the source recorded no hash" } as const;
+    return { kind: "object", ...describeSaved(this, savedHash ? saved : { ...saved, evidence }) };
+  }
+
+  #infoOf(key: string, copy: RemoteObject, versionId: string | undefined): ObjectInfo {
+    const [bucket, { size }, { modifiedMs, etag }] = [this.#bucket, copy, copy.marker ?? copy];
+    return { bucket, key, size, modifiedMs, etag, versionId, meta: NO_META, partCount: undefined };
+  }
+
   #findCurrent(
     key: string,
     stored: KeyHistory | undefined,
@@ -210,6 +374,7 @@ export class RemotePast implements PastStorage {
       const saved = savedVersionOf(newest);
       return {
         id: stateIdOf(newest.info),
+        bytes: 0,
         fromMs: newest.info.modifiedMs,
         describe: () => Promise.resolve(describeSaved(this, saved)),
         save: () => Promise.resolve(saved),
@@ -221,6 +386,8 @@ export class RemotePast implements PastStorage {
     const { modifiedMs } = copy.marker ?? copy;
     return {
       id: identityOf(copy),
+      bytes: copy.marker && copy.size,
+      copiedMs: copy.modifiedMs,
       // A file can be dated in the future.
       fromMs: modifiedMs > Date.now() ? copy.modifiedMs : modifiedMs,
       deletedMs: newest?.kind === "marker" ? newest.info.modifiedMs : history?.deletedMs,
@@ -235,19 +402,14 @@ export class RemotePast implements PastStorage {
   /** Combines the ordinary copy, which is plaintext, with the metadata in its history. */
   async #describe(
     key: string,
-    { size, modifiedMs, etag, marker }: RemoteObject,
+    copy: RemoteObject,
     recorded: RecordedObject | undefined,
+    versionId?: string,
   ): Promise<SourceObject> {
     const place = { remote: this.#remote, key, versionId: undefined };
-    const listed: ObjectInfo = {
-      ...{ bucket: this.#bucket, key, size, modifiedMs, etag },
-      ...{ meta: NO_META, partCount: undefined, versionId: undefined },
-    };
-    const findNone = () => Promise.resolve(undefined);
-    const object = await describeRemote(place, listed, this.#attributes, findNone);
-    if (
-      object.info.size !== size || object.info.modifiedMs !== (marker?.modifiedMs ?? modifiedMs)
-    ) {
+    const listed = this.#infoOf(key, copy, versionId);
+    const object = await describeRemote(place, listed, this.#attributes);
+    if (object.info.size !== listed.size || object.info.modifiedMs !== listed.modifiedMs) {
       throw new Error("it changed on the target while it was read");
     }
     // A lock that the history does not record is the target's own.
@@ -255,12 +417,12 @@ export class RemotePast implements PastStorage {
     if (recorded === undefined) return { ...object, info: { ...object.info, meta: own } };
     const { info, parts } = recorded;
     const hash = info.meta.encryption === undefined ? findContentHash(info) : undefined;
-    if (hash !== undefined) return { ...object, info, parts, evidence: { kind: "hash", hash } };
-    const { encryption: _key, contentHash: _hash, checksum: _checksum, ...meta } = info.meta;
-    return {
-      ...object,
-      info: { ...object.info, versionId: info.versionId, meta: { ...own, ...meta } },
-    };
+    const evidence: Evidence = hash === undefined ? withOwnParts(object) : { kind: "hash", hash };
+    const { encryption: stored, contentHash: _hash, ...meta } = info.meta;
+    if (stored === undefined) return { ...object, info, parts, evidence };
+    // Without `bytes`, the store encrypts the plaintext again.
+    const { bytes: _bytes, ...encryption } = stored;
+    return { ...object, info: { ...info, meta: { ...meta, encryption } }, parts, evidence };
   }
 
   async #save(
@@ -289,4 +451,18 @@ export class RemotePast implements PastStorage {
       throw error;
     }
   }
+}
+
+/** Returns the evidence of a copy in a form that does not depend on the parts that are restored. */
+function withOwnParts({ evidence, parts = [] }: SourceObject): Evidence {
+  const partSizes = parts.map(({ size }) => size);
+  if (evidence.kind === "hash") return { ...evidence, partSizes: evidence.partSizes ?? partSizes };
+  const candidate = evidence.candidate &&
+    { candidate: { ...evidence.candidate, partSizes: evidence.candidate.partSizes ?? partSizes } };
+  return { ...evidence, ...candidate };
+}
+
+/** Shortens a history's name to a number, so that millions of them fit into memory. */
+function digestOf(name: string): number {
+  return parseInt(name.slice(-13), 16);
 }

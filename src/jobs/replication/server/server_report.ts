@@ -2,10 +2,10 @@
 
 import { type Problem, type ProblemReport, reportProblems } from "../../../base/problem.ts";
 import { count } from "../../../base/quantities.ts";
-import type { ServerHealth } from "../site.ts";
-import { RETRY_REMEDY, type TargetReport, UNKNOWN_REMEDY } from "../target_report.ts";
-import type { BucketChoice, ServerTarget } from "./server_target.ts";
-import { type PastReport, sumPasts } from "../past/past_report.ts";
+import type { ServerHealth } from "../targets/site.ts";
+import { outageRemedyOf, type TargetReport, unknownState } from "../sync/target_report.ts";
+import type { BucketChoice, ServerTarget } from "../targets/server_target.ts";
+import { type DeletedPast, type PastReport, sumPasts } from "../sync/past_report.ts";
 import type { TargetSummary } from "../../../store/rules/replication_targets.ts";
 
 /**
@@ -23,7 +23,7 @@ export interface ServerTargetReport extends ProblemReport, TargetSummary, Bucket
   /** The time at which a restore drill last succeeded, in ISO 8601. */
   readonly provedAt: string | null;
   readonly hasFailedDrill: boolean;
-  /** The past of all buckets. It is absent if the copy keeps none. */
+  /** The past of all buckets. It is absent if the copy keeps none, and none is left. */
   readonly past?: PastReport | undefined;
 }
 
@@ -35,6 +35,7 @@ export function reportServerTarget(
   server: ServerTarget,
   { mayWrite, outage, savedMs, isSaved }: ServerHealth,
   reports: readonly TargetReport[],
+  deleted: readonly DeletedPast[],
 ): ServerTargetReport {
   const { id, url, region, bytesPerSecond, isDeclared, copiesDeletions, excluded, included } =
     server;
@@ -47,6 +48,7 @@ export function reportServerTarget(
     ? "current"
     : "copying";
   const states = new Set([own, ...buckets.map(({ state }) => state)]);
+  const pasts = buckets.flatMap(({ past }) => past ?? []);
   const name = `replication of the server to ${url}`;
   const waiting = count(buckets.reduce((sum, { backlog }) => sum + backlog, 0), "change");
   const problems = own === "down"
@@ -54,22 +56,18 @@ export function reportServerTarget(
       kind: "target-down",
       subject: url,
       message: `${name} is interrupted, with ${waiting} waiting: ${outage}`,
-      remedy: RETRY_REMEDY,
+      remedy: outageRemedyOf(server, outage),
     }]
     : own === "unknown"
-    ? [{
-      kind: "target-unknown",
-      subject: url,
-      message: `the state of ${name} is unknown: the target has not been checked recently`,
-      remedy: UNKNOWN_REMEDY,
-    }]
+    ? [unknownState(url, name, "the target has not been checked recently")]
     : summarize(url, name, buckets);
   return {
     ...{ id, url, region, bytesPerSecond, isDeclared, copiesDeletions, excluded, included },
     state: WORST_FIRST.find((state) => states.has(state)) ?? "current",
     buckets: buckets.length,
     keepMs: server.keepMs,
-    past: server.keepMs ? sumPasts(buckets.flatMap(({ past }) => past ?? [])) : undefined,
+    expiresRemovals: server.expiresRemovals,
+    past: server.keepMs || pasts.length > 0 ? sumPasts(pasts, deleted) : undefined,
     savedAt: savedMs === undefined ? null : new Date(savedMs).toISOString(),
     // A bucket that is newer than the last drill has no proof.
     provedAt: buckets.find(({ provedAt }) => provedAt)?.provedAt ?? null,
@@ -87,6 +85,8 @@ function summarize(url: string, name: string, buckets: readonly TargetReport[]):
     const others = count(group.length - NAMED_MAX, "more bucket");
     const message = `${name} needs attention for ${others}`;
     const remedy = "See zs3 replication status";
-    return [...named, { kind: `more-buckets-${state}`, subject: url, message, remedy }];
+    const isExpected = group.flatMap((it) => it.problemDetails).every((it) => it.isExpected);
+    const kind = `more-buckets-${state}`;
+    return [...named, { kind, subject: url, message, remedy, ...(isExpected && { isExpected }) }];
   });
 }

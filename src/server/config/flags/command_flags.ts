@@ -1,7 +1,14 @@
 /** The section of the flag table in flags.ts for the commands other than `serve`. */
 
+import { TOOL_NAMES } from "../../../api/admin/caches/tool_settings.ts";
 import { FILE, type Flag } from "./flag.ts";
-import { integer, parseBandwidth, parseLinkDurationMs, parseRemoteRegion } from "./values.ts";
+import {
+  integer,
+  oneOf,
+  parseBandwidth,
+  parseLinkDurationMs,
+  parseRemoteRegion,
+} from "./values.ts";
 import { ARTIFACT_DAYS_MAX } from "../../../api/admin/caches/cache_types.ts";
 
 export const COMMAND_FLAGS = {
@@ -33,7 +40,7 @@ export const COMMAND_FLAGS = {
   },
   "keep": {
     help:
-      "How long a copy of the whole server or a mirror keeps replaced and deleted content, or off. A new target without --deletions keeps it for 30d.",
+      "How long a copy of the whole server or a mirror keeps replaced and deleted content: a duration such as 90d or 1y, forever, or off. A new target without --deletions keeps it for 30d.",
     placeholder: "VALUE",
   },
   "to": {
@@ -76,14 +83,17 @@ export const COMMAND_FLAGS = {
   },
   "at": {
     help:
-      "Time to return to: yesterday, an age such as 3h or 2d, or 2026-05-01T12:00Z. Without it, only missing files are restored.",
+      'Time to return to, such as 3h, "yesterday 18:00", monday or 2026-05-01T12:00Z. Without it, only missing files are restored.',
     placeholder: "TIME",
+  },
+  "list": {
+    help: "Print the kept states of a file, or the times at which a folder changed.",
   },
   "dry-run": {
     help: "Show what would be restored, and change nothing.",
   },
   "yes": {
-    help: "Restore without asking for confirmation.",
+    help: "Do not ask for confirmation.",
   },
   "prefix": {
     help: "Copy only the keys that start with this prefix.",
@@ -99,9 +109,9 @@ export const COMMAND_FLAGS = {
     help: "Delete the copies of keys and versions that the server no longer has.",
   },
   "bandwidth": {
-    help: "Maximum number of bytes to send per second, such as 10M.",
+    help: "Maximum number of bytes to send per second, such as 10M, or off.",
     placeholder: "SIZE",
-    parse: parseBandwidth,
+    parse: (text: string): number => text === "off" ? 0 : parseBandwidth(text),
   },
   "remote-region": {
     help: "Region of the other server. By default it is discovered.",
@@ -138,6 +148,11 @@ export const COMMAND_FLAGS = {
     help: "Number of days after its upload at which an artifact expires.",
     placeholder: "DAYS",
     parse: integer(1, ARTIFACT_DAYS_MAX),
+  },
+  "tool": {
+    help: `Print the settings of one tool only: ${TOOL_NAMES.join(", ")}.`,
+    placeholder: "NAME",
+    parse: oneOf(...TOOL_NAMES),
   },
   "rotate": {
     help: "Replace both tokens. The old tokens stop working immediately.",

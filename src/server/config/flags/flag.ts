@@ -1,6 +1,13 @@
 /** The definition of one flag in the flag table. */
 
-import { parseDurationMs, type Parser, parseSecretKey } from "./values.ts";
+import {
+  parseBytes,
+  parseCount,
+  parseDurationMs,
+  parseObject,
+  type Parser,
+  parseSecretKey,
+} from "./values.ts";
 
 export interface Flag {
   /**
@@ -31,6 +38,13 @@ export interface Flag {
 
 // The kinds of value that several flags take.
 export const DURATION = { placeholder: "DURATION", parse: parseDurationMs };
+export const INTERVAL = {
+  placeholder: "DURATION",
+  parse: (text: string) => text === "off" ? Infinity : parseDurationMs(text),
+};
+export const COUNT = { placeholder: "NUMBER", parse: parseCount };
+export const SIZE = { placeholder: "SIZE", parse: parseBytes };
+export const OBJECT = { placeholder: "JSON", parse: parseObject };
 export const FILE = { placeholder: "FILE", path: "one" } as const;
 export const SECRET = { placeholder: "SECRET", parse: parseSecretKey, isSecret: true } as const;
 

@@ -3,39 +3,9 @@
 import { LIMITS } from "../../../base/limits.ts";
 import { CLUSTER_FLAGS } from "./cluster_flags.ts";
 import { COMMAND_FLAGS } from "./command_flags.ts";
-import { DURATION, FILE, type Flag, SECRET } from "./flag.ts";
+import { COUNT, DURATION, FILE, type Flag, INTERVAL, OBJECT, SECRET, SIZE } from "./flag.ts";
 import { OPENID_FLAGS } from "./openid_flags.ts";
-import {
-  integer,
-  oneOf,
-  parseAcl,
-  parseAddresses,
-  parseBytes,
-  parseConsolePort,
-  parseConsoleUrl,
-  parseCorsOrigins,
-  parseCount,
-  parseDailyWindow,
-  parseDirectory,
-  parseDomains,
-  parseDurationMs,
-  parseEncryptionKeys,
-  parseHost,
-  parseObject,
-  parseOrigin,
-  parsePort,
-  type Parser,
-  parseRegion,
-  parseRootAccessKey,
-  parseRunAs,
-  parseSecretKey,
-  parseSwitch,
-  parseText,
-  parseThreads,
-  parseWebhookTokens,
-  parseWebhookUrl,
-  parseWebhookUrls,
-} from "./values.ts";
+import * as values from "./values.ts";
 import { parseReplicate } from "../replication.ts";
 import { BUCKET_SYNTAX, parseBuckets } from "./bucket_specs.ts";
 
@@ -51,48 +21,48 @@ const SERVER_FLAGS = {
     help:
       "Address on which the server listens. The default is 0.0.0.0, or 127.0.0.1 with the default credentials.",
     placeholder: "ADDRESS",
-    parse: parseHost,
+    parse: values.parseHost,
   },
   "port": {
     help: "Port of the S3 API. 0 selects a free port.",
     placeholder: "PORT",
-    parse: parsePort,
+    parse: values.parsePort,
     fallback: "9000",
   },
   "console-port": {
     help:
       "Port of the web console, or off. The default is 9001 if it is free, and off with --port=0.",
     placeholder: "PORT",
-    parse: parseConsolePort,
+    parse: values.parseConsolePort,
     aliases: ["MINIO_CONSOLE_ADDRESS"],
   },
   "console-url": {
     help: "Public URL of the web console, if it is behind a proxy. It may have a path.",
     placeholder: "URL",
-    parse: parseConsoleUrl,
+    parse: values.parseConsoleUrl,
     aliases: ["MINIO_BROWSER_REDIRECT_URL"],
   },
   "server-url": {
     help: "Public URL of the S3 API, for the console, shared links and the settings of caches.",
     placeholder: "URL",
-    parse: parseOrigin,
+    parse: values.parseOrigin,
     aliases: ["MINIO_SERVER_URL"],
   },
   "domain": {
     help: "Domains for virtual-hosted-style requests, which address a bucket as BUCKET.NAME.",
     placeholder: "NAME,…",
-    parse: parseDomains,
+    parse: values.parseDomains,
     aliases: ["MINIO_DOMAIN"],
   },
   "website-domain": {
     help: "Domains under which the static website of a bucket is served as BUCKET.NAME.",
     placeholder: "NAME,…",
-    parse: parseDomains,
+    parse: values.parseDomains,
   },
   "region": {
     help: "Region that signatures must use. By default every region is accepted.",
     placeholder: "NAME",
-    parse: parseRegion,
+    parse: values.parseRegion,
     // AWS_REGION is not an alias, because it configures clients that run in the same shell.
     aliases: ["MINIO_SITE_REGION", "MINIO_REGION", "MINIO_REGION_NAME"],
   },
@@ -110,19 +80,18 @@ const SERVER_FLAGS = {
         LIMITS.memoryBytesPerThread / 1024 / 1024
       } MiB of memory. With --distributed, the default is 1.`,
     placeholder: "NUMBER",
-    parse: parseThreads,
+    parse: values.parseThreads,
   },
   "http": {
     help:
       "HTTP listener: deno or node. Use node for clients that send Upgrade: h2c. The default is deno, unless the command is minio server, or --testing or one of the next four settings is given.",
     placeholder: "LISTENER",
-    parse: oneOf("deno", "node"),
+    parse: values.oneOf("deno", "node"),
   },
   "max-connections": {
     help:
       "Maximum number of open connections. At the limit, a new connection replaces the one that has been idle longest. Selects --http=node.",
-    placeholder: "NUMBER",
-    parse: parseCount,
+    ...COUNT,
     fallback: String(LIMITS.connectionsMax),
   },
   "header-timeout": {
@@ -143,15 +112,13 @@ const SERVER_FLAGS = {
   },
   "max-requests": {
     help: "Maximum number of concurrent requests. Further requests get 503 SlowDown.",
-    placeholder: "NUMBER",
-    parse: parseCount,
+    ...COUNT,
     fallback: String(LIMITS.requestsMax),
   },
   "max-body-memory": {
     help:
       "Memory for request bodies in transit. When it is used up, a request waits up to 5 seconds and then gets 503 SlowDown. The caches grow and shrink with this value.",
-    placeholder: "SIZE",
-    parse: parseBytes,
+    ...SIZE,
     fallback: `${LIMITS.bodyMemoryBytesMax / 1024 / 1024}M`,
   },
   "body-timeout": {
@@ -164,21 +131,21 @@ const SERVER_FLAGS = {
   "log": {
     help: "Format of the log on stderr: text, json or off.",
     placeholder: "FORMAT",
-    parse: oneOf("text", "json", "off"),
+    parse: values.oneOf("text", "json", "off"),
     fallback: "text",
   },
   "log-level": {
     help:
       "What to log: error for failures only, info to add configuration reloads, or access to add every request.",
     placeholder: "LEVEL",
-    parse: oneOf("error", "info", "access"),
+    parse: values.oneOf("error", "info", "access"),
     fallback: "access",
   },
   "run-as": {
     help:
       "User to switch to if zs3 starts as root. The server first gives that user the entries of the data directory that belong to root. With owner, the user is the directory's owner, or 65532 if that is root. The supplementary groups of root remain, unless zs3 is started with setpriv --clear-groups.",
     placeholder: "UID:GID",
-    parse: parseRunAs,
+    parse: values.parseRunAs,
   },
 } satisfies Record<string, Flag>;
 
@@ -186,7 +153,7 @@ const ACCESS_FLAGS = {
   "metrics": {
     help: "Who may read /_zs3/metrics: private (this machine and administrators) or public.",
     placeholder: "MODE",
-    parse: oneOf("private", "public"),
+    parse: values.oneOf("private", "public"),
     fallback: "private",
   },
   "metrics-token": {
@@ -196,48 +163,44 @@ const ACCESS_FLAGS = {
   "trusted-proxy": {
     help: "IP addresses of reverse proxies that are trusted to report the client's address.",
     placeholder: "ADDRESS,…",
-    parse: parseAddresses,
+    parse: values.parseAddresses,
   },
   "cors-origins": {
     help:
       "The only origins whose web pages may send requests, in addition to the console. An origin may contain one asterisk. The CORS rules of a bucket can restrict them further.",
     placeholder: "ORIGIN,…",
-    parse: parseCorsOrigins,
+    parse: values.parseCorsOrigins,
     aliases: ["MINIO_API_CORS_ALLOW_ORIGIN"],
   },
   "access-key": {
     help:
       "Access key of the administrator. If no credentials are configured, the access key and the secret key are both minioadmin.",
     placeholder: "KEY",
-    parse: parseRootAccessKey,
+    parse: values.parseRootAccessKey,
     aliases: ["MINIO_ROOT_USER", "MINIO_ACCESS_KEY"],
   },
   "secret-key": {
     help:
       "Secret key of the administrator. Prefer the environment variable, because other users can see a command line.",
-    placeholder: "SECRET",
-    parse: parseSecretKey,
+    ...SECRET,
     aliases: ["MINIO_ROOT_PASSWORD", "MINIO_SECRET_KEY"],
-    isSecret: true,
   },
   "acl": {
     help:
       "Additional credentials, as a list of ROLE:ACCESS_KEY:SECRET_KEY. The roles are admin, writer, reader and user.",
     placeholder: "LIST",
-    parse: parseAcl,
+    parse: values.parseAcl,
     isSecret: true,
   },
   "users": {
     help:
       "Users to create or update at startup, as a JSON object by name. Each has one of secretKey, secretKeyFile and secretKeyVariable, and optionally accessKey and policies.",
-    placeholder: "JSON",
-    parse: parseObject,
+    ...OBJECT,
     isSecret: true,
   },
   "policies": {
     help: "Policies to create or update at startup, as a JSON object of policy documents by name.",
-    placeholder: "JSON",
-    parse: parseObject,
+    ...OBJECT,
   },
   ...OPENID_FLAGS,
 } satisfies Record<string, Flag>;
@@ -246,7 +209,7 @@ const STORAGE_FLAGS = {
   "data-dir": {
     help: "Directory that holds all objects and metadata.",
     placeholder: "DIR",
-    parse: parseDirectory,
+    parse: values.parseDirectory,
     path: "one",
     fallback: "data",
     aliases: ["MINIO_VOLUMES"],
@@ -269,8 +232,7 @@ const STORAGE_FLAGS = {
   "caches": {
     help:
       "Build caches to create or update at startup, as a JSON object by name. Each has a size, and optionally unused, write and read. The last two choose a secret key as in users.",
-    placeholder: "JSON",
-    parse: parseObject,
+    ...OBJECT,
     isSecret: true,
   },
   "replicate": {
@@ -283,34 +245,32 @@ const STORAGE_FLAGS = {
   "drill-interval": {
     help:
       "Time between two restore drills, which read a random sample back from a replication target, or off.",
-    placeholder: "DURATION",
-    parse: (text: string) => text === "off" ? Infinity : parseDurationMs(text),
+    ...INTERVAL,
     fallback: "7d",
   },
   "drill-size": {
     help: "Maximum number of bytes that one restore drill downloads from a replication target.",
-    placeholder: "SIZE",
-    parse: parseBytes,
+    ...SIZE,
     fallback: "256M",
   },
   "webhooks": {
     help:
       "Endpoints for event notifications. A bucket refers to one as arn:minio:sqs::NAME:webhook.",
     placeholder: "NAME=URL,…",
-    parse: parseWebhookUrls,
+    parse: values.parseWebhookUrls,
     isSecret: true, // The URLs may contain passwords.
   },
   "webhook-tokens": {
     help: "Tokens to send to webhooks in the Authorization header, as a list of NAME:TOKEN.",
     placeholder: "LIST",
-    parse: parseWebhookTokens,
+    parse: values.parseWebhookTokens,
     isSecret: true,
   },
   "durability": {
     help:
       "With strict, an acknowledged write survives a power failure. With relaxed, it survives only a crash of the process.",
     placeholder: "MODE",
-    parse: oneOf("strict", "relaxed"),
+    parse: values.oneOf("strict", "relaxed"),
     fallback: "strict",
   },
   "upload-max-age": {
@@ -322,7 +282,7 @@ const STORAGE_FLAGS = {
     help:
       "Master keys for server-side encryption, as a list of NAME:BASE64 with the newest first. Prefer the environment variable. A standalone server generates a key when it needs one; a cluster must be given one.",
     placeholder: "LIST",
-    parse: parseEncryptionKeys,
+    parse: values.parseEncryptionKeys,
     aliases: ["MINIO_KMS_SECRET_KEY"],
     isSecret: true,
   },
@@ -342,40 +302,39 @@ const STORAGE_FLAGS = {
     help:
       "Local time at which the daily work on the disks starts: lifecycle rules, the scrub, the restore drill and the search for changed files. With an end, as in 01:00-06:00, the scrub pauses then.",
     placeholder: "TIME",
-    parse: parseDailyWindow,
+    parse: values.parseDailyWindow,
     fallback: "03:00",
   },
   "scrub-interval": {
     help: "Time between two passes of the scrub, which verifies all stored data, or off.",
-    placeholder: "DURATION",
-    parse: (text: string) => text === "off" ? Infinity : parseDurationMs(text),
+    ...INTERVAL,
     fallback: "30d",
   },
   "scrub-rate": {
     help: "Maximum read rate of the scrub in megabytes per second.",
     placeholder: "MB",
-    parse: integer(1, 1_000_000),
+    parse: values.integer(1, 1_000_000),
     fallback: "50",
   },
   "alert-url": {
     help:
       "An ntfy topic or a Slack-style webhook that gets a message when a problem appears in zs3 status, and when it is resolved.",
     placeholder: "URL",
-    parse: parseWebhookUrl,
+    parse: values.parseWebhookUrl,
     isSecret: true,
   },
   "heartbeat-url": {
     help:
       "A URL that is requested every two minutes while nothing needs attention, for a service such as Healthchecks or Uptime Kuma.",
     placeholder: "URL",
-    parse: parseWebhookUrl,
+    parse: values.parseWebhookUrl,
     isSecret: true,
   },
   "disk-alert": {
     help:
       "Percentage of a disk's space or inodes in use from which zs3 status reports the disk. 100 turns the alert off.",
     placeholder: "PERCENT",
-    parse: integer(1, 100),
+    parse: values.integer(1, 100),
     fallback: "90",
   },
   "verify-reads": {
@@ -383,7 +342,8 @@ const STORAGE_FLAGS = {
       "Verify every download of a whole object against its hash. Objects up to 64 KiB, and all objects in a cluster, are always verified.",
   },
   "accept-incomplete-import": {
-    help: "Serve a MinIO volume even if some of its objects, users or settings cannot be imported.",
+    help:
+      "Serve the data of an import or restore that has not finished, or a MinIO volume of which some objects, users or settings cannot be imported.",
   },
   "testing": {
     help:
@@ -404,7 +364,7 @@ export const FLAGS = {
     ...FILE,
   },
   "force": {
-    help: "Remove the node even if it is reachable.",
+    help: "Remove the node even if it is reachable, or also confirm an unfinished import.",
   },
   "help": {
     help: "Print the usage and flags of a command.",
@@ -440,8 +400,8 @@ export function flagOf(name: FlagName): Flag {
   return FLAGS[name];
 }
 
-export function parserOf(name: FlagName): Parser<unknown> {
-  return flagOf(name).parse ?? (isSwitch(name) ? parseSwitch : parseText);
+export function parserOf(name: FlagName): values.Parser<unknown> {
+  return flagOf(name).parse ?? (isSwitch(name) ? values.parseSwitch : values.parseText);
 }
 
 export function isFlagName(text: string): text is FlagName {

@@ -55,7 +55,8 @@ const DURATION_UNITS: readonly (readonly [spelling: RegExp, ms: number])[] = [
 
 /** Accepts any string on one line. */
 export function parseText(text: string): string {
-  if (text !== "" && !hasControlCharacter(text)) return text;
+  // deno-lint-ignore no-control-regex -- the pattern must match control characters
+  if (text !== "" && !/[\x00-\x1f\x7f]/.test(text)) return text;
   throw new ValueError("must be one line of text without control characters");
 }
 
@@ -111,18 +112,17 @@ export const parseConsolePort = Object.assign((text: string): number | "off" => 
 
 /** Parses an HTTP or HTTPS origin, which consists of a scheme, a host and an optional port. */
 export function parseOrigin(text: string): string {
-  const url = URL.canParse(text) ? new URL(text) : undefined;
-  const isOrigin = url?.href === `${url?.origin}/` && /^https?:$/.test(url.protocol);
-  if (url !== undefined && isOrigin) return url.origin;
+  const url = URL.parse(text);
+  if (url?.href === `${url?.origin}/` && /^https?:$/.test(url.protocol)) return url.origin;
   throw new ValueError("must be a URL such as https://console.example.com, without a path");
 }
 
 /** Parses an origin with an optional path, and returns it without a trailing slash. */
 export function parseConsoleUrl(text: string): string {
-  const url = URL.canParse(text) ? new URL(text) : undefined;
+  const url = URL.parse(text);
   // The path is written into the console's page, so it is limited to characters that are safe
   // there.
-  const isValid = url !== undefined && url.href === url.origin + url.pathname &&
+  const isValid = url !== null && url.href === url.origin + url.pathname &&
     /^https?:$/.test(url.protocol) && /^(?:\/[\w.~%-]+)*\/?$/.test(url.pathname);
   if (isValid) return url.href.replace(/\/$/, "");
   throw new ValueError("must be a URL such as https://example.com or https://example.com/console");
@@ -352,7 +352,7 @@ export function parseLinkDurationMs(text: string): number {
   return parseDurationUpTo(text, 7 * DAY_MS);
 }
 
-function parseDurationUpTo(text: string, msMax: number): number {
+export function parseDurationUpTo(text: string, msMax: number): number {
   let ms = 0;
   const rest = text.replace(/(\d+(?:\.\d+)?) *([a-z]+) */giy, (_, number: string, unit: string) => {
     const [, unitMs = NaN] = DURATION_UNITS.find(([spelling]) => spelling.test(unit)) ?? [];
@@ -403,9 +403,4 @@ export function oneOf<Word extends string>(...words: readonly Word[]): Parser<Wo
 
 function listOf(words: readonly string[]): string {
   return `${words.slice(0, -1).join(", ")} or ${words.at(-1)}`;
-}
-
-function hasControlCharacter(text: string): boolean {
-  // deno-lint-ignore no-control-regex -- the pattern must match control characters
-  return /[\x00-\x1f\x7f]/.test(text);
 }

@@ -5,7 +5,6 @@ import { HighwayHash } from "highwayhasher";
 import { HASH_KEY } from "../../../../src/jobs/minio_drives/object_bytes.ts";
 import { Account } from "../../../../src/jobs/account.ts";
 import { importAll } from "../../../support/import_all.ts";
-import { storeSink } from "../../../../src/jobs/import/store_sink.ts";
 import { fsLayout } from "../../../../src/jobs/minio_drives/fs_layout.ts";
 import { xlLayout } from "../../../../src/jobs/minio_drives/xl_layout.ts";
 import { MinioDir } from "../../../../src/cli/import/minio/minio_dir.ts";
@@ -54,7 +53,7 @@ export async function run(
   const account = new Account((line) => void lines.push(line));
   const source = new MinioDir(openDrive(root, format), account);
   await source.adaptTo(store);
-  const { code } = await importAll(source, storeSink(store), { account, lines });
+  const { code } = await importAll(source, store, { account, lines });
   return { store, lines, code, source };
 }
 

@@ -1,12 +1,11 @@
 /** The screen of one cache: its figures, charts and access keys. */
 
-import { useState } from "preact/hooks";
 import type { CachePoint, CacheStats } from "../../../../api/admin/cache_stats.ts";
-import { Button } from "../../parts/button.tsx";
+import { DialogButton } from "../../parts/dialog.tsx";
+import { Figure } from "../../parts/figure.tsx";
 import { counted, formatBytes, formatCount, formatSeconds } from "../../parts/format.ts";
 import { Icon } from "../../parts/icon.tsx";
 import { linkTo } from "../../parts/route.ts";
-import { Figure } from "../../parts/figure.tsx";
 import { Chart } from "../status/chart.tsx";
 import { AccessKeys, CacheReport, formatShare } from "./cache_report.tsx";
 import { ClearDialog } from "./clear_dialog.tsx";
@@ -14,32 +13,25 @@ import { ClearDialog } from "./clear_dialog.tsx";
 const PERIOD_SECONDS_MIN = 3600;
 
 export function CachePage({ bucket }: { readonly bucket: string }) {
-  const [action, setAction] = useState<"clear" | "remove">();
+  const header = (_: unknown, reload: () => void) => {
+    const dialog = (action: "clear" | "remove") => (
+      <ClearDialog {...{ bucket, action }} onChange={reload} />
+    );
+    return (
+      <>
+        <h1>{bucket}</h1>
+        <div class="buttons">
+          <a class="button plain" href={linkTo({ page: "objects", bucket, prefix: "" })}>
+            <Icon name="folder" />Entries
+          </a>
+          <DialogButton icon="refresh" dialog={dialog("clear")}>Clear</DialogButton>
+          <DialogButton kind="danger" icon="trash" dialog={dialog("remove")}>Remove</DialogButton>
+        </div>
+      </>
+    );
+  };
   return (
-    <CacheReport
-      bucket={bucket}
-      header={(_, reload) => (
-        <>
-          <h1>{bucket}</h1>
-          <div class="buttons">
-            <a class="button plain" href={linkTo({ page: "objects", bucket, prefix: "" })}>
-              <Icon name="folder" />Entries
-            </a>
-            <Button icon="refresh" onPress={() => setAction("clear")}>Clear</Button>
-            <Button kind="danger" icon="trash" onPress={() => setAction("remove")}>Remove</Button>
-          </div>
-          {action && (
-            <ClearDialog
-              {...{ bucket, action }}
-              onClose={() => {
-                setAction(undefined);
-                reload();
-              }}
-            />
-          )}
-        </>
-      )}
-    >
+    <CacheReport {...{ bucket, header }}>
       {({ caches: [cache] }) =>
         cache && (
           <>
@@ -55,6 +47,8 @@ export function CachePage({ bucket }: { readonly bucket: string }) {
 function Figures({ cache }: { readonly cache: CacheStats }) {
   const { hits, misses, hitRate, usedBytes, sizeBytes, fill, unusedSeconds } = cache;
   const age = cache.evictedAgeSeconds;
+  const used = `${usedBytes === null ? "still counting, limit" : `${formatBytes(usedBytes)} of`} ` +
+    formatBytes(sizeBytes);
   return (
     <dl class="figures">
       <Figure name="Hit rate" value={hitRate === null ? "No lookups" : formatShare(hitRate)}>
@@ -66,27 +60,24 @@ function Figures({ cache }: { readonly cache: CacheStats }) {
         )}
       </Figure>
       <Figure name="Served" value={formatBytes(cache.servedBytes)} />
-      <Figure name="Fill" value={fill === null ? "Unknown" : formatShare(fill)}>
-        <dd class="hint">
-          {usedBytes === null ? "still counting, limit" : `${formatBytes(usedBytes)} of`}{" "}
-          {formatBytes(sizeBytes)}
-        </dd>
-      </Figure>
-      <Figure name="Evictions" value={formatCount(cache.evictions)}>
-        <dd class="hint">{formatBytes(cache.evictedBytes)}</dd>
+      <Figure name="Fill" value={fill === null ? "Unknown" : formatShare(fill)} hint={used} />
+      <Figure
+        name="Evictions"
+        value={formatCount(cache.evictions)}
+        hint={formatBytes(cache.evictedBytes)}
+      >
         {unusedSeconds !== null && (
           <dd class="hint">
             {formatCount(cache.expirations)} expired after {formatSeconds(unusedSeconds)} unused
           </dd>
         )}
       </Figure>
-      <Figure name="Age at eviction" value={age === null ? "No evictions" : formatSeconds(age)}>
-        {age !== null && (
-          <dd class="hint">
-            The mean time since the last use. If builds are further apart, the cache is too small.
-          </dd>
-        )}
-      </Figure>
+      <Figure
+        name="Age at eviction"
+        value={age === null ? "No evictions" : formatSeconds(age)}
+        hint={age !== null &&
+          "The mean time since the last use. If builds are further apart, the cache is too small."}
+      />
     </dl>
   );
 }

@@ -1,18 +1,19 @@
 /** The confirmation and progress of clearing or removing a cache. */
 
-import { useState } from "preact/hooks";
-import { clearCache, type Cleared } from "../../api/caches.ts";
-import { useClient } from "../../parts/client_context.ts";
-import { Dialog } from "../../parts/dialog.tsx";
+import type { ClearedBatch, RemovedBatch } from "../../../../api/admin/caches/cache_types.ts";
+import { client } from "../../api/client.ts";
 import { counted, formatBytes } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
+import { type Task, TaskDialog } from "../../parts/progress.tsx";
 import { goTo } from "../../parts/route.ts";
 
 interface ClearProps {
   readonly bucket: string;
   readonly action: "clear" | "remove";
-  readonly onClose: () => void;
+  readonly onChange: () => void;
 }
+
+type Batch = ClearedBatch & Partial<RemovedBatch>;
 
 const TEXTS = {
   clear: {
@@ -25,34 +26,42 @@ const TEXTS = {
   },
 };
 
-export function ClearDialog({ bucket, action, onClose }: ClearProps) {
-  const client = useClient();
-  const [progress, setProgress] = useState<Cleared>();
+export function ClearDialog({ bucket, action, onChange }: ClearProps) {
   const { verb, effect } = TEXTS[action];
-  const submit = async (signal: AbortSignal) => {
-    const total = await clearCache(client, bucket, action, signal, setProgress);
+  const submit = async ({ signal, report }: Task) => {
+    let batch: Batch | undefined;
+    let [objects, bytes, locked, text] = [0, 0, 0, ""];
+    const warnings: string[] = [];
+    do {
+      signal.throwIfAborted();
+      const response = await client.command(`caches/${action}`, {
+        name: bucket,
+        after: batch?.next,
+      });
+      batch = await response.json() as Batch;
+      objects += batch.objects;
+      bytes += batch.bytes;
+      locked += batch.locked;
+      warnings.push(...batch.warnings ?? []);
+      text = `Deleted ${counted(objects, "object")} (${formatBytes(bytes)}).`;
+      report({ text });
+    } while (batch.next !== undefined);
     const problems = [
-      ...(total.locked > 0 ? [`Object Lock protects ${counted(total.locked, "object")}.`] : []),
-      ...(action === "remove" && !total.isBucketDeleted ? ["No bucket was deleted."] : []),
+      ...(locked > 0 ? [`Object Lock protects ${counted(locked, "object")}.`] : []),
+      ...(action === "remove" && !batch.isBucketDeleted ? ["No bucket was deleted."] : []),
     ];
-    if (problems.length > 0) throw new Error([...problems, ...total.warnings].join(" "));
-    notify([describe(total), ...total.warnings].join(" "));
+    if (problems.length > 0) throw new Error([text, ...problems, ...warnings].join(" "));
+    notify([text, ...warnings].join(" "));
     if (action === "remove") goTo({ page: "caches" });
   };
   return (
-    <Dialog
+    <TaskDialog
       title={`${verb} ${bucket}?`}
       action={`${verb} cache`}
       isDanger
-      onClose={onClose}
-      onSubmit={submit}
+      onSubmit={(task) => submit(task).finally(action === "clear" ? onChange : undefined)}
     >
       <p>{effect}</p>
-      <p class="hint" role="status">{progress && describe(progress)}</p>
-    </Dialog>
+    </TaskDialog>
   );
-}
-
-function describe({ objects, bytes }: Cleared): string {
-  return `Deleted ${counted(objects, "object")} (${formatBytes(bytes)}).`;
 }

@@ -1,14 +1,15 @@
 /** The dialogs that create a cache, and then show its tokens and the settings for each tool. */
 
-import { useState } from "preact/hooks";
 import type { CreatedCache } from "../../../../api/admin/caches/cache_types.ts";
 import { findNameError } from "../../api/buckets.ts";
-import { createCache } from "../../api/caches.ts";
+import { client } from "../../api/client.ts";
+import { SERVER } from "../../api/server.ts";
 import { Button } from "../../parts/button.tsx";
-import { useClient } from "../../parts/client_context.ts";
 import { CopyText } from "../../parts/copy_text.tsx";
 import { Dialog } from "../../parts/dialog.tsx";
-import { Choice, Field } from "../../parts/field.tsx";
+import { Choice, Field, useField } from "../../parts/field.tsx";
+
+const LOOPBACK = /^(?:localhost|127\.[\d.]+|\[::1\])$/;
 
 interface CreateProps {
   /** The names of the existing caches, whose limits the endpoint would change. */
@@ -18,39 +19,38 @@ interface CreateProps {
 }
 
 export function CreateCacheDialog({ existing, onCreated, onClose }: CreateProps) {
-  const client = useClient();
-  const [name, setName] = useState("");
-  const [size, setSize] = useState("");
-  const [unused, setUnused] = useState("");
+  const [name, nameField] = useField();
+  const [size, sizeField] = useField();
+  const [unused, unusedField] = useField();
   const submit = async () => {
     const fault = findNameError(name);
     if (fault !== undefined) throw new Error(fault);
     if (existing.includes(name)) throw new Error("A cache with this name already exists.");
     if (size.trim() === "") throw new Error("Enter a size, such as 50G.");
     const limits = { size: size.trim(), unused: unused.trim() || undefined };
-    onCreated(await createCache(client, { name, ...limits }));
+    // Other machines cannot use a loopback address, so the server chooses one in that case.
+    const { origin, hostname } = new URL(SERVER.url);
+    const fields = { name, ...limits, ...(!LOOPBACK.test(hostname) && { origin }) };
+    onCreated(await (await client.command("caches/create", fields)).json());
   };
   return (
     <Dialog title="Create cache" action="Create" onClose={onClose} onSubmit={submit}>
       <Field
         label="Name"
-        value={name}
-        onChange={setName}
+        {...nameField}
         placeholder="ci-cache"
         hint="The name of the cache's bucket, and the end of its URL."
         isFocused
       />
       <Field
         label="Size"
-        value={size}
-        onChange={setSize}
+        {...sizeField}
         placeholder="50G"
         hint="1G is 1 GiB, or 1.07 GB. A full cache evicts the least recently used entries."
       />
       <Field
         label="Expire unused entries after"
-        value={unused}
-        onChange={setUnused}
+        {...unusedField}
         placeholder="14d"
         hint="Leave empty to keep entries until their space is needed."
       />
@@ -58,14 +58,9 @@ export function CreateCacheDialog({ existing, onCreated, onClose }: CreateProps)
   );
 }
 
-interface CreatedProps {
-  readonly cache: CreatedCache;
-  readonly onClose: () => void;
-}
-
-export function CreatedDialog({ cache, onClose }: CreatedProps) {
+export function CreatedDialog({ cache, onClose }: { cache: CreatedCache; onClose: () => void }) {
   const { name, url, writeToken, readToken, settings, warnings } = cache;
-  const [tool, setTool] = useState(settings[0]?.tool ?? "");
+  const [tool, toolField] = useField(settings[0]?.tool ?? "");
   const values = {
     "URL": url,
     "Read-write token, for trusted builds": writeToken,
@@ -91,9 +86,8 @@ export function CreatedDialog({ cache, onClose }: CreatedProps) {
       ))}
       <Choice
         label="Settings for"
-        value={tool}
+        {...toolField}
         options={Object.fromEntries(settings.map(({ tool }) => [tool, tool]))}
-        onChange={setTool}
       />
       {settings.filter((each) => each.tool === tool).map(({ place, text }) => (
         <div key={tool} class="labeled">

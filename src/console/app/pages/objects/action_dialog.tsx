@@ -1,11 +1,11 @@
 /** Selects the dialog for an action on a folder or on the selected entries. */
 
 import type { ComponentType } from "preact";
+import { Closer } from "../../parts/dialog.tsx";
 import { CopyDialog, RenameDialog } from "./copy_dialog.tsx";
 import { DeleteDialog } from "./delete_dialog.tsx";
 import { NewFolderDialog, PublicDialog, SizeDialog } from "./folder_dialogs.tsx";
-import { RestoreDialog, TimeDialog } from "./history_dialogs.tsx";
-import { RecoverDialog } from "./recover_dialog.tsx";
+import { RecoverDialog, RestoreDialog, TimeDialog } from "./history_dialogs.tsx";
 import type { SelectionDialogProps } from "./selection.ts";
 import { ZipDialog } from "./zip_dialog.tsx";
 
@@ -25,9 +25,13 @@ const DIALOGS = {
 
 export type Action = keyof typeof DIALOGS;
 
-export function ActionDialog(
-  { action, ...props }: SelectionDialogProps & { readonly action: Action },
-) {
+type ActionDialogProps = SelectionDialogProps & { action: Action; onClose: () => void };
+
+export function ActionDialog({ action, onClose, ...props }: ActionDialogProps) {
   const Chosen = DIALOGS[action];
-  return <Chosen {...props} />;
+  return (
+    <Closer.Provider value={onClose}>
+      <Chosen {...props} />
+    </Closer.Provider>
+  );
 }

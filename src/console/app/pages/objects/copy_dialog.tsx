@@ -1,18 +1,17 @@
 /** The dialogs that rename, move and copy objects and folders. */
 
 import { useState } from "preact/hooks";
+import { readVersioning } from "../../api/bucket_settings.ts";
 import { listBuckets } from "../../api/buckets.ts";
 import { listObjects } from "../../api/objects.ts";
-import { useClient } from "../../parts/client_context.ts";
 import { Dialog } from "../../parts/dialog.tsx";
-import { Field } from "../../parts/field.tsx";
+import { Field, useField } from "../../parts/field.tsx";
 import { counted, formatCount } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
 import { useLoad } from "../../parts/use_load.ts";
+import { type Task, TaskDialog } from "../../parts/progress.tsx";
 import { type CopyPlan, copySelection } from "./copy_selection.ts";
-import type { SelectionDialogProps, Task } from "./selection.ts";
-import { TaskDialog } from "./task_dialog.tsx";
-import { readVersioning } from "../../api/bucket_settings.ts";
+import type { SelectionDialogProps } from "./selection.ts";
 
 interface Question {
   readonly warnings: readonly string[];
@@ -20,10 +19,10 @@ interface Question {
 }
 
 export function RenameDialog(props: SelectionDialogProps) {
-  const { selection: { bucket, entries: [entry] }, onClose } = props;
+  const { selection: { bucket, entries: [entry] } } = props;
   const [, parent = "", oldName = "", end = ""] = /^(.*?)([^/]*)(\/?)$/s.exec(entry?.key ?? "") ??
     [];
-  const [name, setName] = useState(oldName);
+  const [name, nameField] = useField(oldName);
   const { run, confirmation } = useCopy(props);
   const submit = async (task: Task) => {
     if (name.trim() === "") throw new Error("Enter a name.");
@@ -32,8 +31,8 @@ export function RenameDialog(props: SelectionDialogProps) {
     await run({ bucket, from, to: parent + name + end, verb: "renamed" }, task);
   };
   return (
-    <TaskDialog title="Rename" action="Rename" onClose={onClose} onSubmit={submit}>
-      <Field label="New name" value={name} onChange={setName} />
+    <TaskDialog title="Rename" action="Rename" onSubmit={submit}>
+      <Field label="New name" {...nameField} />
       <MoveNotice bucket={bucket} />
       {confirmation}
     </TaskDialog>
@@ -41,15 +40,14 @@ export function RenameDialog(props: SelectionDialogProps) {
 }
 
 export function CopyDialog(props: SelectionDialogProps & { readonly action: "Move" | "Copy" }) {
-  const { selection, action, onClose } = props;
+  const { selection, action } = props;
   const { prefix, entries } = selection;
-  const client = useClient();
-  const [bucket, setBucket] = useState(selection.bucket);
-  const [folder, setFolder] = useState(prefix);
+  const [bucket, bucketField] = useField(selection.bucket);
+  const [folder, folderField] = useField(prefix);
   const parent = folder.replace(/[^/]*$/, "");
-  const { value: buckets } = useLoad((signal) => listBuckets(client, signal), []);
+  const { value: buckets } = useLoad(listBuckets, []);
   const { value: page } = useLoad(
-    (signal) => listObjects(client, { bucket, prefix: parent, signal }),
+    (signal) => listObjects({ bucket, prefix: parent, signal }),
     [bucket, parent],
   );
   const { run, confirmation } = useCopy(props);
@@ -59,21 +57,15 @@ export function CopyDialog(props: SelectionDialogProps & { readonly action: "Mov
   };
   const title = entries.length === 1 ? action : `${action} ${formatCount(entries.length)} entries`;
   return (
-    <TaskDialog {...{ title, action, onClose }} onSubmit={submit}>
+    <TaskDialog {...{ title, action }} onSubmit={submit}>
       {entries.length === 1 && <p class="key">{entries[0]?.key}</p>}
       <Field
         label="To folder"
-        value={folder}
-        onChange={setFolder}
+        {...folderField}
         suggestions={page?.entries.filter(({ isFolder }) => isFolder).map(({ key }) => key)}
         hint="Leave empty for the top of the bucket. A missing folder is created."
       />
-      <Field
-        label="In bucket"
-        value={bucket}
-        onChange={setBucket}
-        suggestions={buckets?.map(({ name }) => name)}
-      />
+      <Field label="In bucket" {...bucketField} suggestions={buckets?.map(({ name }) => name)} />
       {action === "Move" && <MoveNotice bucket={selection.bucket} />}
       {confirmation}
     </TaskDialog>
@@ -82,8 +74,7 @@ export function CopyDialog(props: SelectionDialogProps & { readonly action: "Mov
 
 /** Explains what a rename or move costs, because S3 can only copy an object and delete it. */
 function MoveNotice({ bucket }: { readonly bucket: string }) {
-  const client = useClient();
-  const { value: versioning } = useLoad(() => readVersioning(client, bucket), [bucket]);
+  const { value: versioning } = useLoad(() => readVersioning(bucket), [bucket]);
   return (
     <p class="hint">
       Each file is copied and then deleted, so its date becomes today.
@@ -98,14 +89,12 @@ function MoveNotice({ bucket }: { readonly bucket: string }) {
  * confirmation if the plan has warnings.
  */
 function useCopy({ selection, onChange }: SelectionDialogProps) {
-  const client = useClient();
   const [question, setQuestion] = useState<Question>();
   const confirm = (warnings: readonly string[]) =>
     new Promise<boolean>((resolve) => setQuestion({ warnings, resolve }))
       .finally(() => setQuestion(undefined));
   const run = async (plan: CopyPlan, task: Task): Promise<void> => {
     const { written, skipped } = await copySelection(
-      client,
       selection,
       plan,
       { ...task, confirm },

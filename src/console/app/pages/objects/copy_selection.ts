@@ -1,13 +1,14 @@
 /** Copies or moves a selection. S3 has no rename, so a move is a copy followed by a deletion. */
 
 import { readSetting, writeSetting } from "../../api/bucket_settings.ts";
-import { type Client, pathOf } from "../../api/client.ts";
-import { copyObject, deleteSource, openSource, type RequestHeaders } from "../../api/copy.ts";
+import { pathOf, type RequestHeaders } from "../../api/client.ts";
+import { copyObject, deleteSource, openSource } from "../../api/copy.ts";
 import { hasCode, messageOf } from "../../api/server_error.ts";
+import type { Task } from "../../parts/progress.tsx";
 import { type Batch, Destination } from "../../uploads/conflicts.ts";
 import { withPublicFolder } from "../settings/public_folders.ts";
 import { findMergeWarnings, findPublicWarnings, findPublicWithin } from "./copy_warnings.ts";
-import { forEachObject, listSelection, type Selection, type Task } from "./selection.ts";
+import { forEachObject, listSelection, type Selection } from "./selection.ts";
 
 export interface CopyPlan {
   /** The destination bucket. */
@@ -31,7 +32,6 @@ const SOURCE_CHANGED = "The object was changed by another client, and stays wher
  * called at the end, also after a failure.
  */
 export async function copySelection(
-  client: Client,
   selection: Selection,
   plan: CopyPlan,
   task: CopyTask,
@@ -39,7 +39,7 @@ export async function copySelection(
 ): Promise<{ readonly written: number; readonly skipped: number }> {
   const targetOf = (key: string) => plan.to + key.slice(plan.from.length);
   pathOf(plan.bucket, plan.to); // Throws for a name that a URL cannot express.
-  const objects = await listSelection(client, selection, task);
+  const objects = await listSelection(selection, task);
   const sources = { bucket: selection.bucket, keys: objects.map(({ key }) => key) };
   const targets = { bucket: plan.bucket, keys: sources.keys.map(targetOf) };
   if (plan.bucket === selection.bucket) {
@@ -57,10 +57,10 @@ export async function copySelection(
   const folders = selection.entries.flatMap(({ key, isFolder }) => isFolder ? [key] : []);
   const vacated = plan.verb === "copied"
     ? []
-    : await findPublicWithin(client, { ...sources, keys: folders });
+    : await findPublicWithin({ ...sources, keys: folders });
   const warnings = [
-    ...await findPublicWarnings(client, sources, targets, vacated),
-    ...await findMergeWarnings(client, { ...targets, keys: folders.map(targetOf) }, task.signal),
+    ...await findPublicWarnings(sources, targets, vacated),
+    ...await findMergeWarnings({ ...targets, keys: folders.map(targetOf) }, task.signal),
   ];
   if (warnings.length > 0 && !await task.confirm(warnings)) {
     throw new Error(`Nothing was ${plan.verb}.`);
@@ -69,9 +69,9 @@ export async function copySelection(
   let skipped = 0;
   await forEachObject(objects, plan.verb, task, async ({ key }) => {
     const source = { bucket: selection.bucket, key };
-    if (!await copyOne(client, source, targetOf(key), plan, batch, task.signal)) skipped++;
+    if (!await copyOne(source, targetOf(key), plan, batch, task.signal)) skipped++;
   }).finally(onChange);
-  await removePublicAccess(client, selection.bucket, vacated).catch((error) => {
+  await removePublicAccess(selection.bucket, vacated).catch((error) => {
     throw new Error(
       `The objects were ${plan.verb}, but the old name is still public. Remove it from the ` +
         `bucket policy. ${messageOf(error)}`,
@@ -81,46 +81,41 @@ export async function copySelection(
 }
 
 /** Prevents a later folder with one of these names from being public. */
-async function removePublicAccess(
-  client: Client,
-  bucket: string,
-  prefixes: readonly string[],
-): Promise<void> {
+async function removePublicAccess(bucket: string, prefixes: readonly string[]): Promise<void> {
   if (prefixes.length === 0) return;
   // The policy is read again, because it may have changed during the move.
-  let policy = await readSetting(client, bucket, "policy");
+  let policy = await readSetting(bucket, "policy");
   for (const prefix of prefixes) policy = withPublicFolder(policy, bucket, prefix, false);
-  await writeSetting(client, bucket, "policy", policy);
+  await writeSetting(bucket, "policy", policy);
 }
 
 /** Copies or moves one object. Returns false if the user skips it. */
 async function copyOne(
-  client: Client,
   from: { readonly bucket: string; readonly key: string },
   toKey: string,
   { bucket, verb }: CopyPlan,
   batch: Batch,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const source = await openSource(client, from.bucket, from);
+  const source = await openSource(from.bucket, from);
   const isMove = verb !== "copied";
   // Another bucket has its own rules for access, and may not allow ACLs.
   const keepsAcl = isMove && bucket === from.bucket;
   const isMarker = toKey.endsWith("/") && source.headers.get("content-length") === "0";
   const send = async (key: string, condition: RequestHeaders) => {
     try {
-      await copyObject(client, source, { bucket, key, condition, keepsAcl, signal });
+      await copyObject(source, { bucket, key, condition, keepsAcl, signal });
     } catch (error) {
       if (!hasCode(error, "PreconditionFailed")) throw error;
       // The server uses one error code for a changed source and for an existing destination.
-      const { headers } = await openSource(client, from.bucket, from);
+      const { headers } = await openSource(from.bucket, from);
       if (headers.get("etag") !== source.headers.get("etag")) throw new Error(SOURCE_CHANGED);
       if (!isMarker) throw error; // Folders with the same name are merged.
     }
   };
-  if (!await new Destination(client, batch, bucket, toKey).write(signal, send)) return false;
+  if (!await new Destination(batch, bucket, toKey).write(signal, send)) return false;
   if (!isMove) return true;
-  await deleteSource(client, source).catch((error) => {
+  await deleteSource(source).catch((error) => {
     throw hasCode(error, "PreconditionFailed") ? new Error(SOURCE_CHANGED) : error;
   });
   return true;

@@ -1,7 +1,6 @@
 /** Finds the consequences of a copy or a move that the user must confirm before it starts. */
 
 import { readSetting } from "../../api/bucket_settings.ts";
-import type { Client } from "../../api/client.ts";
 import { listObjects } from "../../api/objects.ts";
 import { hasCode } from "../../api/server_error.ts";
 import { formatCount } from "../../parts/format.ts";
@@ -19,14 +18,13 @@ const NAMES_SHOWN_MAX = 3;
  * has the prefixes of the source's folders that lose their public access.
  */
 export async function findPublicWarnings(
-  client: Client,
   sources: BucketKeys,
   targets: BucketKeys,
   vacated: readonly string[],
 ): Promise<readonly string[]> {
   const [from, to] = await Promise.all([
-    findPublicPaths(client, sources),
-    findPublicPaths(client, targets),
+    findPublicPaths(sources),
+    findPublicPaths(targets),
   ]);
   const ended = vacated.map((prefix) => `${sources.bucket}/${prefix}`);
   const left = from.filter((path) => !to.includes(path) && !ended.includes(path));
@@ -47,25 +45,21 @@ export async function findPublicWarnings(
 }
 
 /** Returns the prefixes of the public folders that are among the folders `keys` or below them. */
-export async function findPublicWithin(
-  client: Client,
-  { bucket, keys }: BucketKeys,
-): Promise<string[]> {
+export async function findPublicWithin({ bucket, keys }: BucketKeys): Promise<string[]> {
   if (keys.length === 0) return [];
-  const policy = await readSetting(client, bucket, "policy").catch(ignoreUnavailable);
+  const policy = await readSetting(bucket, "policy").catch(ignoreUnavailable);
   return listPublicFolders(policy, bucket)
     .filter((prefix) => keys.some((key) => prefix.startsWith(key)));
 }
 
 /** Returns a warning if any of the destination folders already exists. */
 export async function findMergeWarnings(
-  client: Client,
   { bucket, keys }: BucketKeys,
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   const existing: string[] = [];
   for (const prefix of keys) {
-    const page = await listObjects(client, { bucket, prefix, signal }).catch(ignoreUnavailable);
+    const page = await listObjects({ bucket, prefix, signal }).catch(ignoreUnavailable);
     if (page?.entries.length) existing.push(`${bucket}/${prefix}`);
   }
   if (existing.length === 0) return [];
@@ -76,8 +70,8 @@ export async function findMergeWarnings(
 }
 
 /** Returns the paths of the public folders that contain any of the keys. */
-async function findPublicPaths(client: Client, { bucket, keys }: BucketKeys): Promise<string[]> {
-  const policy = await readSetting(client, bucket, "policy").catch(ignoreUnavailable);
+async function findPublicPaths({ bucket, keys }: BucketKeys): Promise<string[]> {
+  const policy = await readSetting(bucket, "policy").catch(ignoreUnavailable);
   return listPublicFolders(policy, bucket)
     .filter((prefix) => keys.some((key) => key.startsWith(prefix)))
     .map((prefix) => `${bucket}/${prefix}`);

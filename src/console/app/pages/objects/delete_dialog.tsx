@@ -1,19 +1,17 @@
 /** Deletes a selection after confirmation. */
 
 import { deleteObjects } from "../../api/objects.ts";
-import { useClient } from "../../parts/client_context.ts";
 import { counted } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
-import { objectPages, type SelectionDialogProps, type Task } from "./selection.ts";
-import { TaskDialog } from "./task_dialog.tsx";
+import { type Task, TaskDialog } from "../../parts/progress.tsx";
+import { objectPages, type SelectionDialogProps } from "./selection.ts";
 
-export function DeleteDialog({ selection, onChange, onClose }: SelectionDialogProps) {
-  const client = useClient();
+export function DeleteDialog({ selection, onChange }: SelectionDialogProps) {
   const { bucket, entries } = selection;
   const folders = entries.filter(({ isFolder }) => isFolder);
   async function* pages() {
     yield entries.filter(({ isFolder }) => !isFolder);
-    for (const { key } of folders) yield* objectPages(client, { bucket, prefix: key });
+    for (const { key } of folders) yield* objectPages({ bucket, prefix: key });
   }
   const submit = async ({ signal, report }: Task) => {
     const refused: string[] = [];
@@ -21,7 +19,7 @@ export function DeleteDialog({ selection, onChange, onClose }: SelectionDialogPr
     try {
       for await (const page of pages()) {
         signal.throwIfAborted();
-        refused.push(...await deleteObjects(client, bucket, page.map(({ key }) => ({ key }))));
+        refused.push(...await deleteObjects(bucket, page.map(({ key }) => ({ key }))));
         count += page.length;
         report({ text: `${counted(count - refused.length, "object")} deleted…` });
       }
@@ -36,12 +34,11 @@ export function DeleteDialog({ selection, onChange, onClose }: SelectionDialogPr
       title={entries.length === 1 ? "Delete this?" : `Delete ${entries.length} entries?`}
       action="Delete"
       isDanger
-      onClose={onClose}
       onSubmit={submit}
     >
       {entries.length === 1 && <p class="key">{entries[0]?.key}</p>}
       {folders.length > 0 && <p>Everything inside the folders is deleted too.</p>}
-      <p class="hint">If versioning is enabled, deleted objects can be restored.</p>
+      <p class="hint">Deleted objects can be restored only with versioning, or from a copy.</p>
     </TaskDialog>
   );
 }

@@ -21,9 +21,7 @@ const SEARCHED_ENTRIES_MAX = 20_000;
 const USES_ARROWS = "input:not([type=checkbox]), textarea, select, audio, video, pre, form";
 
 export function Neighbors({ openKey, entries, loadMore, onOpen }: NeighborsProps) {
-  const keys = useMemo(() => entries.flatMap(({ key, isFolder }) => isFolder ? [] : key), [
-    entries,
-  ]);
+  const keys = useMemo(() => entries.filter((it) => !it.isFolder).map((it) => it.key), [entries]);
   const index = keys.indexOf(openKey);
   const [previous, next] = index < 0 ? [] : [keys[index - 1], keys[index + 1]];
   const buttonTo = (key: string | undefined, icon: "previous" | "next", label: string) => (

@@ -3,7 +3,6 @@
 import { useRef } from "preact/hooks";
 import { startDownload } from "../../api/downloads.ts";
 import { Button } from "../../parts/button.tsx";
-import { useClient } from "../../parts/client_context.ts";
 import { formatCount } from "../../parts/format.ts";
 import { Icon } from "../../parts/icon.tsx";
 import { Menu } from "../../parts/menu.tsx";
@@ -58,14 +57,13 @@ export function FolderActions({ bucket, prefix, at, onAction, onRefresh }: Folde
 }
 
 export function UploadButtons({ bucket, prefix }: Folder) {
-  const client = useClient();
   const files = useRef<HTMLInputElement>(null);
   const folder = useRef<HTMLInputElement>(null);
   const choose = (event: Event) => {
     const input = event.currentTarget as HTMLInputElement;
     const found = chosenFiles(input.files ?? new FileList());
     input.value = "";
-    return addUploads(client, bucket, prefix, found);
+    return addUploads(bucket, prefix, found);
   };
   return (
     <span class="split">
@@ -96,7 +94,6 @@ export interface SelectionActionsProps {
 }
 
 export function SelectionActions({ selection, onAction, onClear }: SelectionActionsProps) {
-  const client = useClient();
   const { bucket, entries, at } = selection;
   const only = entries.length === 1 ? entries[0] : undefined;
   return (
@@ -104,7 +101,7 @@ export function SelectionActions({ selection, onAction, onClear }: SelectionActi
       <strong>{formatCount(entries.length)} selected</strong>
       {only?.isFolder === false
         ? (
-          <Button icon="download" onPress={() => startDownload(client, bucket, only)}>
+          <Button icon="download" onPress={() => startDownload(bucket, only)}>
             Download
           </Button>
         )
@@ -115,7 +112,7 @@ export function SelectionActions({ selection, onAction, onClear }: SelectionActi
             {only && <Button icon="edit" onPress={() => onAction("rename")}>Rename</Button>}
             <Button icon="move" onPress={() => onAction("move")}>Move</Button>
             <Button icon="copy" onPress={() => onAction("copy")}>Copy</Button>
-            {only && <Button icon="history" onPress={() => onAction("recover")}>Restore…</Button>}
+            <Button icon="history" onPress={() => onAction("recover")}>Restore…</Button>
             <Button icon="trash" kind="danger" onPress={() => onAction("delete")}>Delete</Button>
           </>
         )

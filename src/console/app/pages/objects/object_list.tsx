@@ -2,13 +2,13 @@
 
 import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
 import type { Entry } from "../../api/objects.ts";
-import { formatBytes, formatDate, formatDateTime } from "../../parts/format.ts";
+import { formatBytes, formatDate, formatMoment } from "../../parts/format.ts";
 import { Icon } from "../../parts/icon.tsx";
 import { linkTo } from "../../parts/route.ts";
 import { useWindow } from "../../parts/use_window.ts";
 import type { EntryOrder, SortedBy } from "./entry_order.ts";
-import { ROW_INDEX_OFFSET, type RowFocus, useRowFocus } from "./use_row_focus.ts";
 import type { Folder } from "./selection.ts";
+import { ROW_INDEX_OFFSET, type RowFocus, useRowFocus } from "./use_row_focus.ts";
 
 export interface ObjectListProps extends Folder {
   readonly entries: readonly Entry[];
@@ -162,7 +162,7 @@ function Row(props: RowProps) {
         </a>
       </td>
       <td class="number">{isFolder ? "" : isDeleted ? "deleted" : formatBytes(sizeBytes)}</td>
-      <td class="wide-only" title={modified && formatDateTime(modified)}>
+      <td class="wide-only" title={modified && formatMoment(new Date(entry.atMs ?? modified))}>
         {modified && formatDate(modified)}
       </td>
     </tr>

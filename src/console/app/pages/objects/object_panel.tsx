@@ -3,26 +3,32 @@
  */
 
 import type { ComponentChildren } from "preact";
-import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useRef } from "preact/hooks";
 import { startDownload } from "../../api/downloads.ts";
-import { isWrittenBy } from "../../api/history.ts";
-import { listVersions, type ObjectDetails, readDetails } from "../../api/object_details.ts";
-import type { Entry } from "../../api/objects.ts";
+import {
+  findLastState,
+  findStateAt,
+  type History,
+  historyPages,
+  timeOf,
+} from "../../api/history.ts";
+import { type ObjectDetails, readDetails } from "../../api/object_details.ts";
+import type { Entry, Version } from "../../api/objects.ts";
 import { hasCode } from "../../api/server_error.ts";
 import { Button } from "../../parts/button.tsx";
-import { useClient } from "../../parts/client_context.ts";
-import { formatBytes, formatDateTime } from "../../parts/format.ts";
-import { Menu } from "../../parts/menu.tsx";
-import { useLoad } from "../../parts/use_load.ts";
+import { DialogButton } from "../../parts/dialog.tsx";
 import { Figure } from "../../parts/figure.tsx";
+import { formatBytes, formatMoment } from "../../parts/format.ts";
+import { Menu } from "../../parts/menu.tsx";
 import { Pending } from "../../parts/states.tsx";
+import { useLoad } from "../../parts/use_load.ts";
 import { useWindowEvent } from "../../parts/use_window_event.ts";
 import type { Action } from "./action_dialog.tsx";
 import { MetadataEditor, TagEditor } from "./pairs_editor.tsx";
 import { Preview } from "./preview.tsx";
+import type { ObjectProps } from "./selection.ts";
 import { ShareDialog } from "./share_dialog.tsx";
 import { VersionList } from "./version_list.tsx";
-import type { ObjectProps } from "./selection.ts";
 
 export interface ObjectPanelProps extends ObjectProps {
   /** The earlier time at which the object is shown. */
@@ -33,19 +39,24 @@ export interface ObjectPanelProps extends ObjectProps {
   readonly onAction: (action: Action, entry: Entry) => void;
 }
 
+/** The details of a version. A state in a copy has only some of them. */
+type Shown = ObjectDetails | Version;
+
 export function ObjectPanel(props: ObjectPanelProps) {
-  const { bucket, objectKey: key, at, revision, onClose, onChange } = props;
-  const client = useClient();
+  const { bucket, objectKey: key, at, revision, onClose } = props;
   const title = useRef<HTMLHeadingElement>(null);
-  const { value: details, error, reload } = useLoad(
+  const past = useLoad(() => readHistory(bucket, key), [key], revision);
+  const { history = [], problems = [] } = past.value ?? {};
+  const [state, last] = [at && findStateAt(history, at), findLastState(history)];
+  const { value: details, error, reload } = useLoad<Shown | undefined>(
     async () => {
-      if (at === undefined) return await readDetails(client, bucket, { key });
-      const version = (await listVersions(client, bucket, key)).find((one) => isWrittenBy(one, at));
-      return version?.isDeleteMarker === false ? await readDetails(client, bucket, version) : null;
+      if (at === undefined) return { ...await readDetails(bucket, { key }), versionId: undefined };
+      return state?.versionId === undefined ? state : await readDetails(bucket, state);
     },
-    [key],
+    [key, state?.versionId, state?.stateId],
     revision,
   );
+  const isDeleted = hasCode(error, "404");
   useLayoutEffect(() => title.current?.focus(), []);
   useWindowEvent("keydown", (event) => {
     const isCovered = document.querySelector("dialog[open], :popover-open") !== null;
@@ -59,71 +70,96 @@ export function ObjectPanel(props: ObjectPanelProps) {
         <Button icon="close" label="Close details" onPress={onClose} />
       </header>
       <div class="panel-body">
+        {at && <p class="hint">As of {formatMoment(at)}</p>}
         {details
-          ? <Details {...props} details={details} />
-          : details === null
+          ? <Details {...props} details={details} state={at ? state : history[0]} />
+          : at && past.value && !state
           ? <p>This object did not exist at that time.</p>
-          // In a versioned bucket, a deleted object still has versions, which are listed below.
-          : hasCode(error, "404")
+          : isDeleted
           ? <p>This object is deleted.</p>
+          : at && past.error
+          ? <Pending error={past.error} onRetry={past.reload} />
           : <Pending error={error} onRetry={reload} />}
-        {at === undefined && <VersionList {...{ bucket, revision, onChange }} objectKey={key} />}
+        {isDeleted && last && (
+          <>
+            <Preview bucket={bucket} object={last} />
+            <div class="buttons">
+              <Button kind="main" icon="history" onPress={() => props.onAction("recover", last)}>
+                Restore this file
+              </Button>
+            </div>
+          </>
+        )}
+        {problems.map((text) => <p key={text} class="fault">States may be missing: {text}</p>)}
+        <VersionList {...props} history={history} shown={state} />
       </div>
     </aside>
   );
 }
 
-function Details(props: ObjectPanelProps & { readonly details: ObjectDetails }) {
+async function readHistory(bucket: string, path: string) {
+  const problems: string[] = [];
+  const pages = historyPages({ bucket, path, depth: "file", onProblem: (it) => problems.push(it) });
+  const history: History = (await Array.fromAsync(pages)).flat(2);
+  return { history, problems };
+}
+
+interface FactsProps {
+  readonly details: Shown;
+  /** The entry of the history that the details belong to, if the user may read the history. */
+  readonly state: Version | undefined;
+}
+
+function Details(props: ObjectPanelProps & FactsProps) {
   const { bucket, objectKey, at, details, onAction } = props;
-  const client = useClient();
-  const [isSharing, setSharing] = useState(false);
-  const { sizeBytes, modified, type } = details;
-  const versionId = at && details.versionId;
-  const entry = { key: objectKey, versionId, isFolder: false, sizeBytes, modified };
+  const entry = { etag: "", ...details, key: objectKey, isFolder: false };
   const act = (action: Action) => () => onAction(action, entry);
   return (
     <>
-      <Preview {...{ bucket, objectKey, versionId, type, sizeBytes }} key={details.etag} />
+      <Preview bucket={bucket} object={entry} key={entry.etag} />
       <div class="buttons">
-        <Button icon="download" onPress={() => startDownload(client, bucket, entry)}>
+        <Button icon="download" onPress={() => startDownload(bucket, entry)}>
           Download
         </Button>
         {at === undefined
           ? (
             <>
-              <Button icon="link" onPress={() => setSharing(true)}>Share</Button>
+              <DialogButton icon="link" dialog={<ShareDialog {...props} />}>Share</DialogButton>
               <Button icon="trash" kind="danger" onPress={act("delete")}>Delete</Button>
               <Menu
                 label="More actions for this object"
-                items={[["Rename", "edit", act("rename")], ["Move", "move", act("move")], [
-                  "Copy",
-                  "copy",
-                  act("copy"),
-                ]]}
+                items={[
+                  ["Rename", "edit", act("rename")],
+                  ["Move", "move", act("move")],
+                  ["Copy", "copy", act("copy")],
+                ]}
               />
             </>
           )
           : <Button icon="history" onPress={act("restore")}>Restore</Button>}
       </div>
-      <Facts details={details} />
-      {at === undefined && (
+      <Facts {...props} />
+      {at === undefined && "etag" in details && (
         <>
-          <MetadataEditor {...props} />
+          <MetadataEditor {...props} details={details} />
           <TagEditor {...props} />
         </>
       )}
-      {isSharing && <ShareDialog {...{ bucket, objectKey }} onClose={() => setSharing(false)} />}
     </>
   );
 }
 
-function Facts({ details }: { readonly details: ObjectDetails }) {
-  const { sizeBytes, modified, etag, encryption, lock } = details;
+function Facts({ details, state }: FactsProps) {
+  const { sizeBytes, modified, etag, encryption, lock }: Shown & Partial<ObjectDetails> = details;
+  // Last-Modified has whole seconds, and a file's own date can precede its state by years.
+  const since = state && timeOf(state);
+  const isSame = since && Math.floor(+since / 1000) === Math.floor(+modified / 1000);
   const facts = {
     Size: `${formatBytes(sizeBytes)}${
       sizeBytes < 1000 ? "" : ` (${sizeBytes.toLocaleString("en")} bytes)`
     }`,
-    Modified: formatDateTime(modified),
+    Modified: formatMoment(isSame ? since : modified),
+    "Stored since": !isSame && since && formatMoment(since),
     ETag: etag,
     Encryption: encryption,
     Locked: lock,

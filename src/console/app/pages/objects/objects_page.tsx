@@ -3,19 +3,19 @@
 import { useEffect, useMemo, useState } from "preact/hooks";
 import type { Entry } from "../../api/objects.ts";
 import { Breadcrumbs, linksTo } from "../../parts/breadcrumbs.tsx";
-import { useClient } from "../../parts/client_context.ts";
 import { Switch } from "../../parts/field.tsx";
-import { formatDateTime } from "../../parts/format.ts";
+import { formatMoment } from "../../parts/format.ts";
 import { Icon } from "../../parts/icon.tsx";
 import { notifyError } from "../../parts/notices.tsx";
 import { goTo, linkTo } from "../../parts/route.ts";
 import { Empty, Loading } from "../../parts/states.tsx";
-import { useStore } from "../../parts/store.ts";
+import { Store, useStore } from "../../parts/store.ts";
 import { droppedFiles } from "../../uploads/dropped_files.ts";
 import { addUploads, arrivals } from "../../uploads/uploads.ts";
 import { ListingFailure } from "../folder_list.tsx";
 import { type Action, ActionDialog } from "./action_dialog.tsx";
 import { type EntryOrder, nextOrder, sortEntries } from "./entry_order.ts";
+import { Reach } from "./history_dialogs.tsx";
 import { Neighbors } from "./neighbors.tsx";
 import { FolderActions, SelectionActions, UploadButtons } from "./object_actions.tsx";
 import { ObjectList } from "./object_list.tsx";
@@ -31,13 +31,14 @@ export interface ObjectsPageProps extends Folder {
 
 const SEARCH_AFTER_MS = 200;
 const RELOAD_AFTER_MS = 500;
+/** The switch stays on during navigation, so that a deleted folder can be opened. */
+const showsDeleted = new Store(false);
 
 export function ObjectsPage({ bucket, prefix, at, openKey }: ObjectsPageProps) {
-  const client = useClient();
   const folder = { bucket, prefix, at };
   const [searchText, setSearchText] = useState("");
   const [isDeep, setDeep] = useState(false);
-  const [isWithDeleted, setWithDeleted] = useState(false);
+  const isWithDeleted = useStore(showsDeleted);
   const [order, setOrder] = useState<EntryOrder>({ by: "name", isDescending: false });
   const [selected, setSelected] = useState<ReadonlySet<string>>(new Set());
   const [dialog, setDialog] = useState<{ action: Action; entries: readonly Entry[] }>();
@@ -58,7 +59,7 @@ export function ObjectsPage({ bucket, prefix, at, openKey }: ObjectsPageProps) {
 
   const { dropping, ...drop } = useDrop((data) => {
     if (at !== undefined) notifyError(new Error("Go back to the present to upload files."));
-    else addUploads(client, bucket, prefix, droppedFiles(data)).catch(notifyError);
+    else addUploads(bucket, prefix, droppedFiles(data)).catch(notifyError);
   });
   const refresh = () => setChanges((count) => count + 1);
   const closePanel = () => goTo({ page: "objects", ...folder });
@@ -84,9 +85,14 @@ export function ObjectsPage({ bucket, prefix, at, openKey }: ObjectsPageProps) {
         </header>
         {at && (
           <p class="earlier">
-            <span>This is the state of {formatDateTime(at)}.</span>
+            <span>
+              This is the state of {formatMoment(at)}. <Reach bucket={bucket} />
+            </span>
             <a href={linkTo({ page: "objects", bucket, prefix })}>Back to the present</a>
           </p>
+        )}
+        {list.problem && (
+          <p class="earlier" role="alert">This list may be inaccurate: {list.problem}</p>
         )}
         <div class="toolbar">
           {chosen.length === 0
@@ -97,7 +103,11 @@ export function ObjectsPage({ bucket, prefix, at, openKey }: ObjectsPageProps) {
                   <Switch label="In subfolders" isOn={isDeep} onChange={setDeep} />
                 )}
                 {!at && (
-                  <Switch label="Show deleted" isOn={isWithDeleted} onChange={setWithDeleted} />
+                  <Switch
+                    label="Show deleted"
+                    isOn={isWithDeleted}
+                    onChange={(isOn) => showsDeleted.change(() => isOn)}
+                  />
                 )}
               </>
             )
@@ -105,8 +115,7 @@ export function ObjectsPage({ bucket, prefix, at, openKey }: ObjectsPageProps) {
               <SelectionActions
                 selection={{ ...folder, entries: chosen }}
                 onAction={(action) => setDialog({ action, entries: chosen })}
-                onClear={() =>
-                  setSelected(new Set())}
+                onClear={() => setSelected(new Set())}
               />
             )}
         </div>

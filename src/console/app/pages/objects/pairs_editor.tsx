@@ -9,7 +9,6 @@ import {
   writeMetadata,
   writeTags,
 } from "../../api/object_details.ts";
-import { useClient } from "../../parts/client_context.ts";
 import { useLoad } from "../../parts/use_load.ts";
 import { Button } from "../../parts/button.tsx";
 import { Figure } from "../../parts/figure.tsx";
@@ -94,14 +93,10 @@ function PairRows({ pairs, onChange }: PairRowsProps) {
   );
 }
 
-interface MetadataEditorProps extends ObjectProps {
-  readonly details: ObjectDetails;
-}
-
 const TYPE = "content-type";
 
-export function MetadataEditor({ bucket, objectKey, details, onChange }: MetadataEditorProps) {
-  const client = useClient();
+export function MetadataEditor(props: ObjectProps & { readonly details: ObjectDetails }) {
+  const { bucket, objectKey, details, onChange } = props;
   return (
     <PairsEditor
       title="Metadata"
@@ -111,7 +106,7 @@ export function MetadataEditor({ bucket, objectKey, details, onChange }: Metadat
         const { [TYPE]: type = details.type, ...metadata } = Object.fromEntries(
           pairs.map(([name, value]) => [name.trim().toLowerCase(), value]),
         );
-        await writeMetadata(client, bucket, objectKey, { type, metadata });
+        await writeMetadata(bucket, objectKey, { type, metadata });
         onChange();
       }}
     />
@@ -119,12 +114,8 @@ export function MetadataEditor({ bucket, objectKey, details, onChange }: Metadat
 }
 
 export function TagEditor({ bucket, objectKey, revision }: ObjectProps) {
-  const client = useClient();
-  const { value: tags, reload } = useLoad(
-    () => readTags(client, bucket, objectKey),
-    [objectKey],
-    revision,
-  );
+  const load = () => readTags(bucket, objectKey);
+  const { value: tags, reload } = useLoad(load, [objectKey], revision);
   if (tags === undefined) return null;
   return (
     <PairsEditor
@@ -132,7 +123,7 @@ export function TagEditor({ bucket, objectKey, revision }: ObjectProps) {
       pairs={tags}
       hint="No tags. Lifecycle rules and policies can filter by tags."
       onSave={async (pairs) => {
-        await writeTags(client, bucket, objectKey, pairs);
+        await writeTags(bucket, objectKey, pairs);
         reload();
       }}
     />

@@ -3,33 +3,35 @@
  * access the console. Text is rendered as plain text.
  */
 
-import { pathOf } from "../../api/client.ts";
-import { useClient } from "../../parts/client_context.ts";
+import { useState } from "preact/hooks";
+import { client } from "../../api/client.ts";
+import { contentRequest, type Entry } from "../../api/objects.ts";
+import { SERVER } from "../../api/server.ts";
+import { messageOf } from "../../api/server_error.ts";
 import { formatBytes } from "../../parts/format.ts";
 import { useLoad } from "../../parts/use_load.ts";
 
 export interface PreviewProps {
   readonly bucket: string;
-  readonly objectKey: string;
-  readonly versionId?: string | undefined;
-  readonly type: string;
-  readonly sizeBytes: number;
+  readonly object: Entry & { readonly type?: string };
 }
 
 const TEXT_BYTES_MAX = 256 * 1024;
 
 export function Preview(props: PreviewProps) {
-  const { bucket, objectKey, versionId, type, sizeBytes } = props;
-  const client = useClient();
+  const { bucket, object, object: { key: objectKey, stateId, type = "", sizeBytes } } = props;
+  const [hasFailed, setFailed] = useState(false);
   const kind = sizeBytes === 0 ? undefined : findPreviewKind(objectKey, type);
-  const { value: link } = useLoad(() =>
-    client.link({
-      path: pathOf(bucket, objectKey),
-      query: { versionId, "response-content-type": typeForPreview(objectKey, type) },
-    }), [objectKey, versionId]);
+  const query = { "response-content-type": typeForPreview(objectKey, type) ?? (stateId && type) };
+  const sign = async () => await client.link(contentRequest(bucket, object, query));
+  const { value: link } = useLoad(sign, [objectKey, object.versionId, stateId]);
   if (kind === undefined || link === undefined) return null;
+  // The server sends the start of a larger state before it has verified the end.
+  if (stateId && (hasFailed || sizeBytes > SERVER.limits.pastPreviewBytesMax)) {
+    return <p class="hint">This state cannot be previewed. Download it instead.</p>;
+  }
   return (
-    <div class={`preview ${kind}`}>
+    <div class={`preview ${kind}`} onErrorCapture={() => setFailed(true)}>
       {kind === "text" ? <TextPreview {...props} /> : <Media {...{ kind, link, objectKey }} />}
     </div>
   );
@@ -54,17 +56,16 @@ function Media({ kind, link, objectKey }: MediaProps) {
   }
 }
 
-function TextPreview({ bucket, objectKey, versionId, sizeBytes }: PreviewProps) {
-  const client = useClient();
-  const { value: text } = useLoad(async (signal) => {
+function TextPreview({ bucket, object, object: { sizeBytes } }: PreviewProps) {
+  const { value: text, error } = useLoad(async (signal) => {
     const reply = await client.send({
-      path: pathOf(bucket, objectKey),
-      query: { versionId },
+      ...contentRequest(bucket, object),
       headers: { range: `bytes=0-${TEXT_BYTES_MAX - 1}` },
       signal,
     });
-    return await reply.text();
-  }, [objectKey, versionId]);
+    return await (await reply.blob()).slice(0, TEXT_BYTES_MAX).text();
+  }, []);
+  if (error !== undefined) return <p class="fault">{messageOf(error)}</p>;
   return (
     <>
       <pre tabIndex={0} role="region" aria-label="Object content">{text}</pre>

@@ -1,12 +1,11 @@
 /** Lists the objects that a selection contains, and runs an operation on each of them. */
 
-import type { Client } from "../../api/client.ts";
 import { objectPagesAt } from "../../api/history.ts";
 import { SERVER } from "../../api/server.ts";
 import { type Entry, entryPages } from "../../api/objects.ts";
 import { messageOf } from "../../api/server_error.ts";
 import { counted, formatCount } from "../../parts/format.ts";
-import type { Report } from "../../parts/progress.tsx";
+import type { Task } from "../../parts/progress.tsx";
 
 /** A folder, as it is now or as it was at the time `at`. */
 export interface Folder {
@@ -24,7 +23,6 @@ export interface SelectionDialogProps {
   readonly selection: Selection;
   /** Called after objects were modified, also if the operation failed halfway. */
   readonly onChange: () => void;
-  readonly onClose: () => void;
 }
 
 /** The properties that the parts of an object's details panel share. */
@@ -37,24 +35,18 @@ export interface ObjectProps {
   readonly onChange: () => void;
 }
 
-export interface Task {
-  readonly signal: AbortSignal;
-  readonly report: Report;
-}
-
 /** Browsers allow six connections per server. */
 const CONCURRENT_OBJECTS = 5;
 
 /** Yields the objects in a folder and its subfolders, one list page at a time. */
-export function objectPages(client: Client, { bucket, prefix, at }: Folder) {
+export function objectPages({ bucket, prefix, at }: Folder) {
   return at === undefined
-    ? entryPages(client, { bucket, prefix, delimiter: "" })
-    : objectPagesAt(client, bucket, prefix, at);
+    ? entryPages({ bucket, prefix, delimiter: "" })
+    : objectPagesAt({ bucket, path: prefix, depth: "all" }, at);
 }
 
 /** Returns the selected objects and those in the selected folders. Throws beyond `countMax`. */
 export async function listSelection(
-  client: Client,
   selection: Selection,
   { signal, report }: Task,
   countMax: number = SERVER.limits.consoleObjectsMax,
@@ -62,9 +54,7 @@ export async function listSelection(
   // A search can find both a folder and the objects in it.
   const objects = new Map<string, Entry>();
   for (const entry of selection.entries) {
-    const pages = entry.isFolder
-      ? objectPages(client, { ...selection, prefix: entry.key })
-      : [[entry]];
+    const pages = entry.isFolder ? objectPages({ ...selection, prefix: entry.key }) : [[entry]];
     for await (const page of pages) {
       signal.throwIfAborted();
       for (const object of page) objects.set(object.key, object);

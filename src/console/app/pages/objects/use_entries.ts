@@ -1,10 +1,9 @@
 /** Loads the entries of a folder one list page at a time, and filters them for a search. */
 
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import type { Client } from "../../api/client.ts";
 import { objectPagesAt } from "../../api/history.ts";
-import { type Entry, listObjects, listWithDeleted } from "../../api/objects.ts";
-import { useClient } from "../../parts/client_context.ts";
+import { type Entry, listObjects, versionPages } from "../../api/objects.ts";
+import { findCopies } from "../../api/restore.ts";
 import type { Folder } from "./selection.ts";
 
 export interface EntryQuery extends Folder {
@@ -23,6 +22,8 @@ interface State {
   /** Whether the first page is still loading and there are no earlier results to show. */
   readonly isLoading: boolean;
   readonly error?: unknown;
+  /** The first remark of the server, such as a part of a copy that could not be read. */
+  readonly problem?: string;
 }
 
 export interface Entries extends State {
@@ -44,7 +45,6 @@ const INITIAL: State = { entries: [], scanned: 0, isComplete: false, isLoading: 
  * whole folder. Otherwise it loads further pages on demand.
  */
 export function useEntries(query: EntryQuery, revision: number, needsAll: boolean): Entries {
-  const client = useClient();
   const [state, setState] = useState(INITIAL);
   const [entriesMax, setEntriesMax] = useState(SCAN_ENTRIES_MAX);
   const loadMore = useRef(() => {});
@@ -55,7 +55,7 @@ export function useEntries(query: EntryQuery, revision: number, needsAll: boolea
     setEntriesMax(SCAN_ENTRIES_MAX);
   }, [queryText]);
   useLayoutEffect(() => {
-    const states = listStates(client, query);
+    const states = listStates(query);
     let isBusy = false;
     let isCurrent = true;
     loadMore.current = async () => {
@@ -66,7 +66,10 @@ export function useEntries(query: EntryQuery, revision: number, needsAll: boolea
       if (isCurrent && value !== undefined) setState(value);
     };
     loadMore.current();
-    return () => void (isCurrent = false);
+    return () => {
+      isCurrent = false;
+      states.return(undefined);
+    };
   }, [queryText, revision]);
 
   const isScanning = needsAll && !state.isComplete && state.error === undefined &&
@@ -81,17 +84,18 @@ export function useEntries(query: EntryQuery, revision: number, needsAll: boolea
 }
 
 /** Yields the state after each page. */
-async function* listStates(client: Client, query: EntryQuery): AsyncGenerator<State, undefined> {
+async function* listStates(query: EntryQuery): AsyncGenerator<State, undefined> {
   const { prefix, search, isRecursive } = query;
   const wanted = fold(search);
   let state = { ...INITIAL, isLoading: false };
-  let lastKey = prefix; // The marker object of the folder itself is not listed.
+  const folders = new Set([prefix]); // The marker object of the folder itself is not listed.
+  const onProblem = (problem: string) => state = { problem, ...state };
   try {
-    for await (const { entries, isLast } of listPages(client, query)) {
+    for await (const { entries, isLast } of listPages(query, onProblem)) {
       const found = entries.map((entry) => asChild(entry, prefix, isRecursive)).filter(
-        ({ key }) => {
-          const isNew = key !== lastKey && key !== prefix;
-          lastKey = key;
+        ({ key, isFolder }) => {
+          const isNew = !folders.has(key);
+          if (isFolder) folders.add(key);
           return isNew && fold(key.slice(prefix.length)).includes(wanted);
         },
       );
@@ -104,23 +108,30 @@ async function* listStates(client: Client, query: EntryQuery): AsyncGenerator<St
   }
 }
 
-async function* listPages(client: Client, query: EntryQuery) {
+async function* listPages(query: EntryQuery, onProblem: (message: string) => void) {
   const { bucket, prefix, at, isRecursive, isWithDeleted } = query;
-  if (at !== undefined) {
-    // Only the objects in a subfolder show whether it existed at the time.
-    for await (const entries of objectPagesAt(client, bucket, prefix, at)) {
-      yield { entries, isLast: false };
+  const delimiter = isRecursive ? "" : "/";
+  // In the present, an action applies to the object, and not to one of its versions.
+  const asObject = (entry: Entry): Entry => ({ ...entry, versionId: undefined });
+  if (at !== undefined || (isWithDeleted && (await findCopies(bucket)).length > 0)) {
+    const depth = isRecursive ? "all" : "level";
+    for await (const page of objectPagesAt({ bucket, path: prefix, depth, onProblem }, at)) {
+      yield { entries: at ? page : page.map(asObject), isLast: false };
     }
     yield { entries: [], isLast: true };
-    return;
+  } else if (isWithDeleted) {
+    for await (const page of versionPages(bucket, prefix, delimiter || undefined)) {
+      const newest = page.versions.filter(({ isLatest }) => isLatest).map(asObject);
+      yield { entries: [...page.folders, ...newest], isLast: page.isLast };
+    }
+  } else {
+    let token: string | undefined;
+    do {
+      const page = await listObjects({ bucket, prefix, delimiter, token });
+      token = page.next;
+      yield { entries: page.entries, isLast: token === undefined };
+    } while (token !== undefined);
   }
-  const list = isWithDeleted ? listWithDeleted : listObjects;
-  let token: string | undefined;
-  do {
-    const page = await list(client, { bucket, prefix, delimiter: isRecursive ? "" : "/", token });
-    token = page.next;
-    yield { entries: page.entries, isLast: token === undefined };
-  } while (token !== undefined);
 }
 
 /** Returns the row for an entry, which is its subfolder if subfolders are not expanded. */

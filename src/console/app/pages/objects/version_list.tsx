@@ -1,80 +1,90 @@
-/**
- * Lists an object's versions and delete markers. Renders nothing for an object with one version.
- */
+/** Lists the history of an object. Renders nothing if the current object is its only state. */
 
-import type { ObjectProps } from "./selection.ts";
+import { useState } from "preact/hooks";
 import { restoreVersion } from "../../api/copy.ts";
 import { startDownload } from "../../api/downloads.ts";
-import { listVersions, type Version } from "../../api/object_details.ts";
-import { deleteObjects } from "../../api/objects.ts";
+import { type History, timeOf } from "../../api/history.ts";
+import { deleteAll, type Version } from "../../api/objects.ts";
 import { Button } from "../../parts/button.tsx";
-import { useClient } from "../../parts/client_context.ts";
-import { formatBytes, formatDateTime } from "../../parts/format.ts";
+import { Closer, ConfirmButton } from "../../parts/dialog.tsx";
+import { formatBytes, formatMoment } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
-import { useLoad } from "../../parts/use_load.ts";
-import { ConfirmButton } from "../../parts/confirm_button.tsx";
+import { linkTo } from "../../parts/route.ts";
+import { RestoreDialog } from "./history_dialogs.tsx";
+import type { ObjectProps } from "./selection.ts";
 
-export function VersionList({ bucket, objectKey, revision, onChange }: ObjectProps) {
-  const client = useClient();
-  const { value: versions = [] } = useLoad(
-    () => listVersions(client, bucket, objectKey),
-    [objectKey],
-    revision,
-  );
-  if (versions.length < 2 && !versions[0]?.isDeleteMarker) return null;
+interface VersionListProps extends ObjectProps {
+  readonly history: History;
+  /** The earlier state that the panel shows. */
+  readonly shown: Version | undefined;
+}
+
+export function VersionList(props: VersionListProps) {
+  const { bucket, objectKey: key, history, shown, onChange } = props;
+  const [restoring, setRestoring] = useState<Version>();
+  if (history.every(({ isLatest, isDeleted }) => isLatest && !isDeleted)) return null;
+  const folder = { bucket, prefix: key.replace(/[^/]*$/, "") };
+  const isVersioned = history.some(({ versionId = "null" }) => versionId !== "null");
   const restore = async (version: Version) => {
+    if (version.stateId !== undefined) return setRestoring(version);
     // Removing the delete marker makes the previous version current again.
-    const isUndo = version.isDeleteMarker;
+    const isUndo = version.isDeleted;
     if (isUndo) await remove(version);
-    else await restoreVersion(client, bucket, version);
+    else await restoreVersion(bucket, version);
     notify(isUndo ? "Object restored" : "Version restored");
     onChange();
   };
-  const remove = async (version: Version) => {
-    const [refused] = await deleteObjects(client, bucket, [version]);
-    if (refused !== undefined) throw new Error(refused);
-  };
+  const remove = (version: Version) => deleteAll(bucket, [version]);
   return (
     <section>
       <h3>Versions</h3>
       <ul class="versions">
-        {versions.map((version) => (
-          <li key={version.versionId}>
+        {history.map((version) => (
+          <li key={version.versionId ?? version.atMs} aria-current={version === shown}>
             <span>
-              {formatDateTime(version.modified)}
+              <a href={linkTo({ page: "objects", ...folder, key, at: timeOf(version) })}>
+                {formatMoment(timeOf(version))}
+              </a>
               <small>
-                {version.isDeleteMarker ? "deleted" : formatBytes(version.sizeBytes)}
+                {version.isDeleted ? "deleted" : formatBytes(version.sizeBytes)}
                 {version.isLatest && " · current"}
+                {version.stateId && " · in a copy"}
               </small>
             </span>
             <span class="buttons">
-              {version.isDeleteMarker === version.isLatest && (
+              {version.isDeleted === version.isLatest && (
                 <Button
                   icon="history"
                   label="Restore"
                   onPress={() => restore(version)}
                 />
               )}
-              {!version.isDeleteMarker && (
+              {!version.isDeleted && (
                 <Button
                   icon="download"
                   label="Download this version"
-                  onPress={() => startDownload(client, bucket, version)}
+                  onPress={() => startDownload(bucket, version)}
                 />
               )}
-              <ConfirmButton
-                icon="trash"
-                label="Permanently delete this version"
-                question="Permanently delete this version?"
-                action="Delete"
-                onConfirm={() => remove(version).then(onChange)}
-              >
-                {formatDateTime(version.modified)}. This cannot be undone.
-              </ConfirmButton>
+              {version.versionId && isVersioned && (
+                <ConfirmButton
+                  icon="trash"
+                  label="Permanently delete this version"
+                  question="Delete this version permanently?"
+                  onConfirm={() => remove(version).then(onChange)}
+                >
+                  {formatMoment(timeOf(version))}. This cannot be undone.
+                </ConfirmButton>
+              )}
             </span>
           </li>
         ))}
       </ul>
+      {restoring && (
+        <Closer.Provider value={() => setRestoring(undefined)}>
+          <RestoreDialog selection={{ ...folder, entries: [restoring] }} onChange={onChange} />
+        </Closer.Provider>
+      )}
     </section>
   );
 }

@@ -1,11 +1,12 @@
 /** The dialog that adds a replication rule, together with its target. */
 
 import { useState } from "preact/hooks";
+import type { ServerTargetReport } from "../../../../jobs/replication/server/server_report.ts";
 import { listBuckets } from "../../api/buckets.ts";
 import { addRule, addServerTarget } from "../../api/replication.ts";
-import { useClient } from "../../parts/client_context.ts";
 import { Dialog } from "../../parts/dialog.tsx";
-import { Field, Switch } from "../../parts/field.tsx";
+import { Choice, Field, Switch } from "../../parts/field.tsx";
+import { counted, formatSeconds } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
 import { useLoad } from "../../parts/use_load.ts";
 
@@ -18,20 +19,41 @@ const EMPTY = {
   excluded: "",
   region: "",
   bandwidth: "",
+  keep: "",
+  deletions: "",
+};
+
+const DAY_MS = 86_400_000;
+const KEEP_DAYS = {
+  "": "30 days, or the target's present setting",
+  "7d": "7 days",
+  "90d": "90 days",
+  "366d": "1 year",
+  "365000d": "Forever",
+};
+const DELETIONS = {
+  "": "Keep its copy, or the target's present setting",
+  false: "Keep its copy",
+  true: "Delete its copy permanently",
 };
 
 export interface AddRuleDialogProps {
   /** Whether the target receives the whole server instead of one bucket. */
   readonly isWhole: boolean;
-  readonly onClose: () => void;
+  /** The existing targets for the whole server. */
+  readonly known: readonly ServerTargetReport[];
   readonly onAdded: () => void;
 }
 
-export function AddRuleDialog({ isWhole, onClose, onAdded }: AddRuleDialogProps) {
-  const client = useClient();
-  const { value: buckets = [] } = useLoad((signal) => listBuckets(client, signal), []);
+export function AddRuleDialog({ isWhole, known, onAdded }: AddRuleDialogProps) {
+  const { value: buckets = [] } = useLoad(listBuckets, []);
   const [form, setForm] = useState(EMPTY);
-  const [copiesDeletions, setCopiesDeletions] = useState(false);
+  const [isConfirmed, setConfirmed] = useState(false);
+  const keepMs = parseInt(form.keep) * DAY_MS || undefined;
+  const copiesDeletions = form.deletions === "" ? undefined : form.deletions === "true";
+  const shortened = known.find((it) =>
+    keepMs && keepMs < (it.keepMs ?? 0) && mayName(form.url, it.url)
+  );
   const bind = (name: keyof typeof EMPTY) => ({
     value: form[name],
     onChange: (value: string) => setForm((old) => ({ ...old, [name]: value })),
@@ -44,12 +66,12 @@ export function AddRuleDialog({ isWhole, onClose, onAdded }: AddRuleDialogProps)
       secretKey: form.secretKey,
       region: form.region.trim() || undefined,
       bytesPerSecond: parseBandwidth(form.bandwidth),
-      copiesDeletions,
+      ...(isWhole ? { keepMs } : { copiesDeletions }),
     };
     const excluded = form.excluded.split(/[\s,]+/).filter(Boolean);
     const fallbacks = isWhole
-      ? await addServerTarget(client, { ...target, excluded })
-      : await addRule(client, form.bucket.trim(), { ...target, prefix: form.prefix || undefined });
+      ? await addServerTarget({ ...target, excluded })
+      : await addRule(form.bucket.trim(), { ...target, prefix: form.prefix || undefined });
     const notes = fallbacks.map((text) => `${text.charAt(0).toUpperCase()}${text.slice(1)}.`);
     notify([isWhole ? "Added the target." : "Added the rule.", ...notes].join(" "));
     onAdded();
@@ -58,7 +80,7 @@ export function AddRuleDialog({ isWhole, onClose, onAdded }: AddRuleDialogProps)
     <Dialog
       title={isWhole ? "Copy the whole server" : "Add a replication rule"}
       action="Add"
-      onClose={onClose}
+      isDisabled={shortened !== undefined && !isConfirmed}
       onSubmit={submit}
     >
       {isWhole && (
@@ -82,7 +104,7 @@ export function AddRuleDialog({ isWhole, onClose, onAdded }: AddRuleDialogProps)
         isFocused={isWhole}
         placeholder={`https://s3.example.com/${isWhole ? "my-backup" : "photos-copy"}`}
         hint={"The URL includes the name of the target bucket, which must exist. " +
-          "Adding a URL again replaces its credentials, region and limit."}
+          "Adding a URL again replaces its credentials, and keeps the settings that you leave empty."}
       />
       <Field label="Target access key" {...bind("accessKeyId")} autoComplete="off" />
       <Field
@@ -111,14 +133,39 @@ export function AddRuleDialog({ isWhole, onClose, onAdded }: AddRuleDialogProps)
         <Field label="Region" {...bind("region")} placeholder="Automatic" />
         <Field label="Limit in MB/s" {...bind("bandwidth")} placeholder="Unlimited" />
       </div>
-      <Switch
-        label="Copy deletions"
-        hint="Deleting an object here then also deletes its copy."
-        isOn={copiesDeletions}
-        onChange={setCopiesDeletions}
-      />
+      {isWhole
+        ? <Choice label="Keep earlier states for" {...bind("keep")} options={KEEP_DAYS} />
+        : (
+          <Choice
+            label="When an object is deleted"
+            {...bind("deletions")}
+            options={DELETIONS}
+            hint="This target keeps no earlier states, so an overwrite replaces the copy too. To keep them, copy the whole server instead."
+          />
+        )}
+      {shortened && (
+        <Switch
+          label={`Permanently delete the states older than ${formatKeep(keepMs ?? 0)}`}
+          hint={`${shortened.url} keeps them for ${formatKeep(shortened.keepMs ?? 0)} now.`}
+          isOn={isConfirmed}
+          onChange={setConfirmed}
+        />
+      )}
     </Dialog>
   );
+}
+
+/** Compares loosely, because the server also accepts other spellings, such as `BUCKET.HOST`. */
+function mayName(typed: string, url: string): boolean {
+  const text = (URL.parse(typed)?.href ?? typed).toLowerCase();
+  return (url.toLowerCase().match(/\w+/g) ?? []).every((word) => text.includes(word));
+}
+
+export function formatKeep(keepMs: number): string {
+  if (keepMs >= 365_000 * DAY_MS) return "an unlimited time";
+  return keepMs < DAY_MS
+    ? formatSeconds(keepMs / 1000)
+    : counted(Math.round(keepMs / DAY_MS), "day");
 }
 
 /** Converts megabytes per second to bytes per second. An empty string means no limit. */

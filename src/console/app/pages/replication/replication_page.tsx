@@ -1,63 +1,44 @@
 /** The screen that shows the replication targets of all buckets, and refreshes their state. */
 
-import { useEffect, useState } from "preact/hooks";
 import { listTargets, type TargetList } from "../../api/replication.ts";
 import { hasCode } from "../../api/server_error.ts";
-import { Button } from "../../parts/button.tsx";
-import { useClient } from "../../parts/client_context.ts";
+import { DialogButton } from "../../parts/dialog.tsx";
 import { Empty, Pending, Refused } from "../../parts/states.tsx";
-import { type Loaded, useLoad } from "../../parts/use_load.ts";
+import type { Loaded } from "../../parts/use_load.ts";
+import { usePolling } from "../../parts/use_polling.ts";
 import { AddRuleDialog } from "./add_rule_dialog.tsx";
-import { ServerTargetCard } from "./server_target_card.tsx";
-import { TargetCard } from "./target_card.tsx";
+import { ServerTargetCard, TargetCard } from "./target_card.tsx";
 
 const REFRESH_MS = 2_000;
 
 export function ReplicationPage() {
-  const client = useClient();
-  const [adding, setAdding] = useState<"bucket" | "server">();
-  const { value, error, reload } = useLoad((signal) => listTargets(client, signal), []);
-  const { targets, canChange = false } = value ?? {};
-  const isDenied = hasCode(error, "403");
-  useEffect(() => {
-    if (isDenied || (targets ?? error) === undefined) return;
-    const timer = setTimeout(reload, REFRESH_MS);
-    return () => clearTimeout(timer);
-  }, [targets, error]);
+  const { value, error, reload } = usePolling(listTargets, REFRESH_MS);
+  const dialog = (isWhole: boolean) => (
+    <AddRuleDialog isWhole={isWhole} known={value?.serverTargets ?? []} onAdded={reload} />
+  );
   return (
     <>
       <header class="page-head">
         <h1>Replication</h1>
-        {canChange && (
+        {value?.canChange && (
           <div class="buttons">
-            <Button icon="plus" onPress={() => setAdding("bucket")}>Add rule</Button>
-            <Button kind="main" icon="copy" onPress={() => setAdding("server")}>
+            <DialogButton icon="plus" dialog={dialog(false)}>Add rule</DialogButton>
+            <DialogButton kind="main" icon="copy" dialog={dialog(true)}>
               Copy the server
-            </Button>
+            </DialogButton>
           </div>
         )}
       </header>
-      <Targets {...{ value, isDenied, error, reload }} />
-      {adding && (
-        <AddRuleDialog
-          isWhole={adding === "server"}
-          onClose={() => setAdding(undefined)}
-          onAdded={reload}
-        />
-      )}
+      <Targets {...{ value, error, reload }} />
     </>
   );
 }
 
-interface TargetsProps extends Loaded<TargetList> {
-  readonly isDenied: boolean;
-}
-
-function Targets({ value, isDenied, error, reload }: TargetsProps) {
-  if (isDenied) {
+function Targets({ value, error, reload }: Loaded<TargetList>) {
+  if (hasCode(error, "403")) {
     return <Refused>You do not have permission to see the state of replication.</Refused>;
   }
-  if (value === undefined) return <Pending error={error} onRetry={reload} />;
+  if (value === undefined || error) return <Pending error={error} onRetry={reload} />;
   const { targets, serverTargets = [], bucketsWithoutTarget = [], canChange } = value;
   const adminHint = !canChange && (
     <p class="hint">Only an administrator from the server's configuration can change targets.</p>

@@ -2,20 +2,23 @@
 
 import type { ComponentChildren } from "preact";
 import type { ServerTargetReport } from "../../../../jobs/replication/server/server_report.ts";
-import type { TargetReport } from "../../../../jobs/replication/target_report.ts";
+import type { TargetReport } from "../../../../jobs/replication/sync/target_report.ts";
 import type { ReplicationRule } from "../../../../store/rules/replication_targets.ts";
+import { client } from "../../api/client.ts";
 import { removeRule } from "../../api/replication.ts";
-import { useClient } from "../../parts/client_context.ts";
-import { ConfirmButton } from "../../parts/confirm_button.tsx";
+import { ConfirmButton, DialogButton } from "../../parts/dialog.tsx";
 import {
   counted,
   formatBytes,
   formatCount,
   formatDateTime,
+  formatMoment,
   formatSeconds,
 } from "../../parts/format.ts";
+import { formatKeep } from "./add_rule_dialog.tsx";
+import { VerifyDialog } from "./verify_dialog.tsx";
 
-export const STATES: Readonly<Record<TargetReport["state"], string>> = {
+const STATES: Readonly<Record<TargetReport["state"], string>> = {
   current: "Up to date",
   unknown: "Unknown",
   copying: "Copying",
@@ -24,7 +27,7 @@ export const STATES: Readonly<Record<TargetReport["state"], string>> = {
   off: "No enabled rule",
 };
 
-export interface TargetCardProps {
+interface TargetCardProps {
   readonly target: TargetReport;
   /** Whether the user may remove the target. */
   readonly canChange: boolean;
@@ -32,17 +35,13 @@ export interface TargetCardProps {
 }
 
 export function TargetCard({ target, canChange, onChange }: TargetCardProps) {
-  const { bucket, state, problems, failures, failedObjects } = target;
-  const hasFailed = state === "current" && failedObjects > 0;
-  const facts = {
-    State: hasFailed ? "Incomplete" : STATES[state],
-    Lag: formatSeconds(target.lagSeconds),
-    Backlog: counted(target.backlog, "change"),
-    Failed: counted(failedObjects, "object"),
-    Copied: `${counted(target.copiedObjects, "object")}, ${formatBytes(target.copiedBytes)}`,
-  };
+  const { bucket, problems, failures, failedObjects } = target;
+  const buckets = [target];
   return (
-    <Card {...{ target, facts, bucket, onChange }} canChange={canChange && !target.serverTargetId}>
+    <Card
+      {...{ target, buckets, bucket, onChange }}
+      canChange={canChange && !target.serverTargetId}
+    >
       {target.drillNote && <p class="hint">Last restore drill: {target.drillNote}</p>}
       {target.searchNote && <p class="hint">Files: {target.searchNote}</p>}
       {problems.map((text, at) => <p key={at} class="problem">{text}</p>)}
@@ -64,35 +63,56 @@ export function TargetCard({ target, canChange, onChange }: TargetCardProps) {
   );
 }
 
+interface ServerTargetCardProps extends Omit<TargetCardProps, "target"> {
+  readonly server: ServerTargetReport;
+  /** The targets of the buckets that this target receives. */
+  readonly buckets: readonly TargetReport[];
+}
+
+export function ServerTargetCard({ server, buckets, canChange, onChange }: ServerTargetCardProps) {
+  const { url, savedAt, excluded } = server;
+  const facts = {
+    Buckets: counted(server.buckets, "bucket"),
+    ...(/^https?:/.test(url) && { "Users and settings copied": formatTime(savedAt) }),
+  };
+  return (
+    <Card target={server} {...{ buckets, facts, canChange, onChange }}>
+      {server.problems.map((text, at) => <p key={at} class="problem">{text}</p>)}
+      <p>
+        All buckets except caches{excluded.length > 0 && ` and ${excluded.join(", ")}`}
+        {!server.past && `, ${server.copiesDeletions ? "with" : "without"} deletions`}
+      </p>
+    </Card>
+  );
+}
+
 interface CardProps extends Omit<TargetCardProps, "target"> {
   readonly target: TargetReport | ServerTargetReport;
   /** The source bucket. A target for the whole server has none. */
   readonly bucket?: string;
-  readonly facts: Readonly<Record<string, string>>;
+  /** The reports of the buckets that the target receives. */
+  readonly buckets: readonly TargetReport[];
+  readonly facts?: Readonly<Record<string, string>>;
   readonly children: ComponentChildren;
 }
 
 /** Renders the heading, the button and the facts that every kind of target has. */
-export function Card({ target, bucket, facts, canChange, onChange, children }: CardProps) {
-  const { id, url, isDeclared, provedAt, bytesPerSecond } = target;
-  const client = useClient();
+function Card({ target, bucket, buckets, facts, canChange, onChange, children }: CardProps) {
+  const { id, url, isDeclared } = target;
+  const hasSettings = bucket === undefined || !/^https?:/.test(url);
   const query = bucket === undefined ? { all: "true", id } : { bucket, id };
   const remove = () => client.command("replication/remove", undefined, { query }).then(onChange);
-  const allFacts = {
-    ...facts,
-    "Proved restorable": provedAt ? formatDateTime(new Date(provedAt)) : "Not yet",
-    ...(bytesPerSecond && { Limit: `${formatBytes(bytesPerSecond)}/s` }),
-  };
+  const verify = <VerifyDialog {...{ url, hasSettings, buckets }} />;
   return (
     <article class="target">
       <header class="section-head">
         <h3>{url}</h3>
+        {canChange && <DialogButton icon="check" dialog={verify}>Verify…</DialogButton>}
         {canChange && !isDeclared && (
           <ConfirmButton
             icon="trash"
             label={`Remove the target ${url} of ${bucket ?? "the server"}`}
             question="Remove the target?"
-            action="Remove"
             onConfirm={remove}
           >
             {bucket === undefined
@@ -103,7 +123,7 @@ export function Card({ target, bucket, facts, canChange, onChange, children }: C
       </header>
       {isDeclared && <p class="hint">This target is set in the server's configuration.</p>}
       <dl>
-        {Object.entries(allFacts).map(([name, text]) => (
+        {Object.entries({ ...factsOf(target, buckets), ...facts }).map(([name, text]) => (
           <div key={name}>
             <dt class="hint">{name}</dt>
             <dd>{text}</dd>
@@ -115,15 +135,39 @@ export function Card({ target, bucket, facts, canChange, onChange, children }: C
   );
 }
 
+function factsOf(target: CardProps["target"], buckets: CardProps["buckets"]) {
+  const { state, past, provedAt, hasFailedDrill, bytesPerSecond } = target;
+  const sum = (valueOf: (report: TargetReport) => number | undefined) =>
+    buckets.reduce((total, report) => total + (valueOf(report) ?? 0), 0);
+  const [failed, copied] = [sum((it) => it.failedObjects), sum((it) => it.copiedObjects)];
+  const [done, total] = [sum((it) => it.firstCopy?.bytes), sum((it) => it.firstCopy?.totalBytes)];
+  const proved = provedAt ? formatDateTime(new Date(provedAt)) : "Not yet";
+  return {
+    State: state === "current" && failed > 0 ? "Incomplete" : STATES[state],
+    ...(total > 0 && { "First copy": `${formatBytes(done)} of ${formatBytes(total)}` }),
+    "Reaches back to": past ? formatTime(past.reachesBackTo) : "Keeps no past",
+    "Proved restorable": hasFailedDrill ? "No, the last check failed" : proved,
+    ...(past && {
+      "Keeps states for": formatKeep(target.keepMs ?? 0),
+      "Size, counted daily": past.storedBytes ? formatBytes(past.storedBytes) : "Not yet",
+      "Earlier states": `${counted(past.objects, "state")}, ${formatBytes(past.bytes)}`,
+    }),
+    Lag: formatSeconds(buckets.reduce((max, { lagSeconds }) => Math.max(max, lagSeconds), 0)),
+    Backlog: counted(sum((it) => it.backlog), "change"),
+    Failed: counted(failed, "object"),
+    Copied: `${counted(copied, "object")}, ${formatBytes(sum((it) => it.copiedBytes))}`,
+    ...(bytesPerSecond && { Limit: `${formatBytes(bytesPerSecond)}/s` }),
+  };
+}
+
+function formatTime(time?: string | null): string {
+  return time ? formatMoment(new Date(time)) : "Not yet";
+}
+
 /** Lists the rules. A target's only rule is removed together with the target. */
 function RuleList(
   { target: { bucket, url, rules, isDeclared }, onChange }: Omit<TargetCardProps, "canChange">,
 ) {
-  const client = useClient();
-  const remove = async (rule: ReplicationRule) => {
-    await removeRule(client, bucket, rule);
-    onChange();
-  };
   return (
     <ul class="rules">
       {rules.map((rule) => (
@@ -134,8 +178,7 @@ function RuleList(
               icon="trash"
               label={`Remove the rule: ${describe(rule)}`}
               question="Remove the rule?"
-              action="Remove"
-              onConfirm={() => remove(rule)}
+              onConfirm={() => removeRule(bucket, rule).then(onChange)}
             >
               Objects that only this rule selects will no longer be copied to{" "}
               {url}. The objects there are kept.

@@ -1,12 +1,11 @@
 /** The settings for a bucket's public access and its bucket policy. */
 
-import { useState } from "preact/hooks";
 import { Dialog } from "../../parts/dialog.tsx";
-import { Choice, Field } from "../../parts/field.tsx";
+import { Choice, Field, useField } from "../../parts/field.tsx";
 import { findPlaceholderFault, PLACEHOLDERS } from "./placeholders.ts";
 import { findPolicyFaults } from "./policy_faults.ts";
 import { listPublicFolders, publicReadStatement } from "./public_folders.ts";
-import { type EditorProps, Setting, useSetting } from "./setting.tsx";
+import type { EditorProps, SettingKind } from "./setting.tsx";
 
 type Access = "private" | "read" | "list" | "policy";
 
@@ -16,55 +15,42 @@ const TEXTS = {
   list: "Public: anyone can read and list objects",
 } as const;
 
-export function AccessSettings({ bucket }: { readonly bucket: string }) {
-  const setting = useSetting(bucket, "policy");
-  const { document } = setting;
-  const access = accessOf(document, bucket);
-  const folders = listPublicFolders(document, bucket).filter((prefix) => prefix !== "");
-  return (
-    <>
-      <Setting
-        title="Public access"
-        hint="Allows reading without credentials, for example for website images or downloads."
-        setting={setting}
-        state={access === "policy"
-          ? folders.length === 0 ? "Custom policy" : `Public folders: ${folders.join(", ")}`
-          : access === "private"
-          ? "Private"
-          : <span class="badge">Public</span>}
-        editor={(props) => <AccessDialog {...props} />}
-      />
-      <Setting
-        title="Policy"
-        hint="Controls access by user, prefix, IP address and more, in AWS's policy language."
-        setting={setting}
-        state={document === undefined ? "None" : "Set"}
-        action="Edit"
-        editor={(props) => <PolicyDialog {...props} />}
-      />
-    </>
-  );
-}
+export const ACCESS: SettingKind = {
+  title: "Public access",
+  hint: "Allows reading without credentials, for example for website images or downloads.",
+  describe(document, bucket) {
+    const access = accessOf(document, bucket);
+    if (access !== "policy") {
+      return access === "private" ? "Private" : <span class="badge">Public</span>;
+    }
+    const folders = listPublicFolders(document, bucket).filter((prefix) => prefix !== "");
+    return folders.length === 0 ? "Custom policy" : `Public folders: ${folders.join(", ")}`;
+  },
+  Editor: AccessDialog,
+};
 
-function AccessDialog({ setting: { bucket, document, write }, onClose }: EditorProps) {
+export const POLICY: SettingKind = {
+  title: "Policy",
+  hint: "Controls access by user, prefix, IP address and more, in AWS's policy language.",
+  describe: (document) => document === undefined ? "None" : "Set",
+  action: "Edit",
+  Editor: PolicyDialog,
+};
+
+function AccessDialog({ bucket, document, write }: EditorProps) {
   const access = accessOf(document, bucket);
-  const [chosen, setChosen] = useState<string>(access === "policy" ? "private" : access);
+  const [chosen, chosenField] = useField(access === "policy" ? "private" : access);
   const policy = chosen === "private" ? undefined : publicPolicy(bucket, chosen === "list");
   return (
-    <Dialog
-      title="Public access"
-      action="Save"
-      onClose={onClose}
-      onSubmit={() => write(policy)}
-    >
-      <Choice label="Who can read" value={chosen} options={TEXTS} onChange={setChosen} />
+    <Dialog title="Public access" action="Save" onSubmit={() => write(policy)}>
+      <Choice label="Who can read" {...chosenField} options={TEXTS} />
       {access === "policy" && <p class="fault">This replaces the current bucket policy.</p>}
     </Dialog>
   );
 }
 
-function PolicyDialog({ setting: { bucket, document, write }, onClose }: EditorProps) {
-  const [text, setText] = useState(document === undefined ? example(bucket) : pretty(document));
+function PolicyDialog({ bucket, document, write }: EditorProps) {
+  const [text, textField] = useField(document === undefined ? example(bucket) : pretty(document));
   const faults = text.trim() === "" ? [] : findPolicyFaults(text, bucket);
   const placeholder = findPlaceholderFault(text);
   const submit = async () => {
@@ -72,17 +58,10 @@ function PolicyDialog({ setting: { bucket, document, write }, onClose }: EditorP
     await write(text.trim() === "" ? undefined : text);
   };
   return (
-    <Dialog
-      title={`Policy for ${bucket}`}
-      action="Save"
-      isWide
-      onClose={onClose}
-      onSubmit={submit}
-    >
+    <Dialog title={`Policy for ${bucket}`} action="Save" isWide onSubmit={submit}>
       <Field
         label="Policy"
-        value={text}
-        onChange={setText}
+        {...textField}
         rows={18}
         hint={placeholder === undefined
           ? "Leave empty to delete the policy."

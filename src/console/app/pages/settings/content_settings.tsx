@@ -1,12 +1,11 @@
 /** The settings for a bucket's quota, default encryption and website hosting. */
 
-import { useState } from "preact/hooks";
+import { quotaOf } from "../../api/bucket_settings.ts";
 import { element, leaf, textAt } from "../../api/xml.ts";
 import { Dialog } from "../../parts/dialog.tsx";
-import { Choice, Field } from "../../parts/field.tsx";
+import { Choice, Field, useField } from "../../parts/field.tsx";
 import { formatBytes } from "../../parts/format.ts";
-import { type EditorProps, Setting, useSetting } from "./setting.tsx";
-import { quotaOf } from "../../api/bucket_settings.ts";
+import type { EditorProps, SettingKind } from "./setting.tsx";
 
 const ALGORITHMS = {
   "": "Only on client request",
@@ -19,78 +18,57 @@ const WHEN_FULL = {
 };
 const GB = 1e9;
 
-export function QuotaSetting({ bucket }: { readonly bucket: string }) {
-  const setting = useSetting(bucket, "quota");
-  const { bytes, whenFull } = quotaOf(setting.document);
-  const end = whenFull === "evict" ? ", with eviction" : "";
-  return (
-    <Setting
-      title="Size limit"
-      hint="The maximum size of the bucket, including noncurrent versions."
-      setting={setting}
-      state={bytes === 0 ? "Off" : formatBytes(bytes) + end}
-      editor={(props) => <QuotaDialog {...props} />}
-    />
-  );
-}
+export const QUOTA: SettingKind = {
+  title: "Size limit",
+  hint: "The maximum size of the bucket, including noncurrent versions.",
+  describe(document) {
+    const { bytes, whenFull } = quotaOf(document);
+    return bytes === 0
+      ? "Off"
+      : formatBytes(bytes) + (whenFull === "evict" ? ", with eviction" : "");
+  },
+  Editor: QuotaDialog,
+};
 
-function QuotaDialog({ setting, onClose }: EditorProps) {
-  const before = quotaOf(setting.document);
-  const [size, setSize] = useState(before.bytes === 0 ? "" : String(before.bytes / GB));
-  const [whenFull, setWhenFull] = useState(before.whenFull);
+function QuotaDialog({ document, write }: EditorProps) {
+  const before = quotaOf(document);
+  const [size, sizeField] = useField(before.bytes === 0 ? "" : String(before.bytes / GB));
+  const [whenFull, whenFullField] = useField(before.whenFull);
   const submit = async () => {
     const bytes = Math.round(Number(size) * GB);
     if (!(bytes >= 0)) throw new Error("The size must be a number.");
     const limit = leaf("StorageQuota", String(bytes));
     const keepsExpiry = whenFull === "evict" && before.unusedSeconds !== "";
     const expiry = keepsExpiry ? [leaf("UnusedSeconds", before.unusedSeconds)] : [];
-    await setting.write(element("Quota", limit, leaf("WhenFull", whenFull), ...expiry));
+    await write(element("Quota", limit, leaf("WhenFull", whenFull), ...expiry));
   };
   return (
-    <Dialog title="Size limit" action="Save" onClose={onClose} onSubmit={submit}>
-      <Field
-        label="GB"
-        value={size}
-        onChange={setSize}
-        hint="Leave empty for no limit."
-        isFocused
-      />
-      <Choice
-        label="When the bucket is full"
-        value={whenFull}
-        options={WHEN_FULL}
-        onChange={setWhenFull}
-      />
+    <Dialog title="Size limit" action="Save" onSubmit={submit}>
+      <Field label="GB" {...sizeField} hint="Leave empty for no limit." isFocused />
+      <Choice label="When the bucket is full" {...whenFullField} options={WHEN_FULL} />
     </Dialog>
   );
 }
 
-export function EncryptionSetting({ bucket }: { readonly bucket: string }) {
-  const setting = useSetting(bucket, "encryption");
-  const algorithm = algorithmOf(setting.document);
-  return (
-    <Setting
-      title="Encryption"
-      hint="Objects are unreadable on the disk without the server's master key."
-      setting={setting}
-      state={algorithm === "" ? "Only on client request" : `All new objects (${algorithm})`}
-      editor={(props) => <EncryptionDialog {...props} />}
-    />
-  );
-}
+export const ENCRYPTION: SettingKind = {
+  title: "Encryption",
+  hint: "Objects are unreadable on the disk without the server's master key.",
+  describe: (document) =>
+    algorithmOf(document) ? `All new objects (${algorithmOf(document)})` : ALGORITHMS[""],
+  Editor: EncryptionDialog,
+};
 
-function EncryptionDialog({ setting, onClose }: EditorProps) {
-  const [algorithm, setAlgorithm] = useState(algorithmOf(setting.document) && "AES256");
+function EncryptionDialog({ document, write }: EditorProps) {
+  const [algorithm, algorithmField] = useField(algorithmOf(document) && "AES256");
   const byDefault = element("ApplyServerSideEncryptionByDefault", leaf("SSEAlgorithm", algorithm));
-  const document = element("ServerSideEncryptionConfiguration", element("Rule", byDefault));
+  const next = element("ServerSideEncryptionConfiguration", element("Rule", byDefault));
   return (
     <Dialog
       title="Encryption"
       action="Save"
-      onClose={onClose}
-      onSubmit={() => setting.write(algorithm === "" ? undefined : document)}
+      onSubmit={() => write(algorithm === "" ? undefined : next)}
     >
-      <Choice label="Encrypt" value={algorithm} options={ALGORITHMS} onChange={setAlgorithm} />
+      <Choice label="Encrypt" {...algorithmField} options={ALGORITHMS} />
       <p class="hint">Existing objects are not changed.</p>
     </Dialog>
   );
@@ -100,25 +78,19 @@ function algorithmOf(document: string | undefined): string {
   return textAt(document, "Rule", "ApplyServerSideEncryptionByDefault", "SSEAlgorithm");
 }
 
-export function WebsiteSetting({ bucket }: { readonly bucket: string }) {
-  const setting = useSetting(bucket, "website");
-  const index = textAt(setting.document, "IndexDocument", "Suffix");
-  return (
-    <Setting
-      title="Website"
-      hint="Serves the bucket as a website. Requires public access and --website-domain."
-      setting={setting}
-      state={setting.document === undefined ? "Off" : index || "On, with custom rules"}
-      editor={(props) => <WebsiteDialog {...props} />}
-    />
-  );
-}
+export const WEBSITE: SettingKind = {
+  title: "Website",
+  hint: "Serves the bucket as a website. Requires public access and --website-domain.",
+  describe: (document) =>
+    document ? textAt(document, "IndexDocument", "Suffix") || "On, with custom rules" : "Off",
+  Editor: WebsiteDialog,
+};
 
-function WebsiteDialog({ setting, onClose }: EditorProps) {
-  const oldIndex = textAt(setting.document, "IndexDocument", "Suffix");
-  const [index, setIndex] = useState(oldIndex || "index.html");
-  const [error, setError] = useState(textAt(setting.document, "ErrorDocument", "Key"));
-  const document = element(
+function WebsiteDialog({ document, write }: EditorProps) {
+  const oldIndex = textAt(document, "IndexDocument", "Suffix");
+  const [index, indexField] = useField(oldIndex || "index.html");
+  const [error, errorField] = useField(textAt(document, "ErrorDocument", "Key"));
+  const next = element(
     "WebsiteConfiguration",
     element("IndexDocument", leaf("Suffix", index)),
     error === "" ? undefined : element("ErrorDocument", leaf("Key", error)),
@@ -127,19 +99,16 @@ function WebsiteDialog({ setting, onClose }: EditorProps) {
     <Dialog
       title="Website"
       action="Save"
-      onClose={onClose}
-      onSubmit={() => setting.write(index === "" ? undefined : document)}
+      onSubmit={() => write(index === "" ? undefined : next)}
     >
       <Field
         label="Index document"
-        value={index}
-        onChange={setIndex}
+        {...indexField}
         hint="Leave empty to disable website hosting."
       />
       <Field
         label="Error document"
-        value={error}
-        onChange={setError}
+        {...errorField}
         placeholder="404.html"
         hint="Served for errors, including missing pages."
       />

@@ -3,11 +3,11 @@
 import { useState } from "preact/hooks";
 import { childrenOf, element, leaf } from "../../api/xml.ts";
 import { Button } from "../../parts/button.tsx";
-import { Field, Switch } from "../../parts/field.tsx";
+import { Field, Switch, useField } from "../../parts/field.tsx";
 import type { RuleFormProps, RuleKind } from "./rule_setting.tsx";
 
 function CorsForm({ onAdd }: RuleFormProps) {
-  const [origin, setOrigin] = useState("");
+  const [origin, originField] = useField();
   const [canWrite, setWrite] = useState(false);
   const methods = ["GET", "HEAD", ...(canWrite ? ["PUT", "POST", "DELETE"] : [])];
   const rule = element(
@@ -21,8 +21,7 @@ function CorsForm({ onAdd }: RuleFormProps) {
     <div class="rule-form">
       <Field
         label="Allowed origin"
-        value={origin}
-        onChange={setOrigin}
+        {...originField}
         placeholder="https://app.example.com"
         hint="Do not include a path. One * wildcard is allowed."
       />
@@ -42,7 +41,6 @@ function describe(rule: Element): string {
 }
 
 export const CORS: RuleKind = {
-  name: "cors",
   title: "CORS",
   hint: "The origins that may access this bucket from a browser.",
   root: "CORSConfiguration",

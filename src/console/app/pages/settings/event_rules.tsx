@@ -1,9 +1,8 @@
 /** The editor for event notification rules, which send bucket events to webhooks. */
 
-import { useState } from "preact/hooks";
 import { childOf, childrenOf, element, leaf, textOf } from "../../api/xml.ts";
 import { Button } from "../../parts/button.tsx";
-import { Choice, Field } from "../../parts/field.tsx";
+import { Choice, Field, useField } from "../../parts/field.tsx";
 import type { RuleFormProps, RuleKind } from "./rule_setting.tsx";
 
 const EVENTS = {
@@ -12,10 +11,10 @@ const EVENTS = {
 };
 
 function EventForm({ onAdd }: RuleFormProps) {
-  const [target, setTarget] = useState("");
-  const [event, setEvent] = useState("s3:ObjectCreated:*");
-  const [prefix, setPrefix] = useState("");
-  const [suffix, setSuffix] = useState("");
+  const [target, targetField] = useField();
+  const [event, eventField] = useField("s3:ObjectCreated:*");
+  const [prefix, prefixField] = useField();
+  const [suffix, suffixField] = useField();
   const arn = target.startsWith("arn:") ? target : `arn:minio:sqs::${target.trim()}:webhook`;
   const rules = Object.entries({ prefix, suffix }).flatMap(([name, value]) =>
     value === "" ? [] : [element("FilterRule", leaf("Name", name), leaf("Value", value))]
@@ -30,19 +29,13 @@ function EventForm({ onAdd }: RuleFormProps) {
     <div class="rule-form">
       <Field
         label="Webhook"
-        value={target}
-        onChange={setTarget}
+        {...targetField}
         placeholder="thumbnails"
         hint="The name of a webhook in the server's --webhooks setting."
       />
-      <Choice label="Event type" value={event} options={EVENTS} onChange={setEvent} />
-      <Field label="Key prefix" value={prefix} onChange={setPrefix} />
-      <Field
-        label="Key suffix"
-        value={suffix}
-        onChange={setSuffix}
-        placeholder=".jpg"
-      />
+      <Choice label="Event type" {...eventField} options={EVENTS} />
+      <Field label="Key prefix" {...prefixField} />
+      <Field label="Key suffix" {...suffixField} placeholder=".jpg" />
       <Button kind="main" isDisabled={target.trim() === ""} onPress={() => onAdd(rule)}>
         Add rule
       </Button>
@@ -70,7 +63,6 @@ function describe(rule: Element): string {
 }
 
 export const EVENT_RULES: RuleKind = {
-  name: "notification",
   title: "Events",
   hint: "Notifies webhooks when objects are created or deleted.",
   root: "NotificationConfiguration",

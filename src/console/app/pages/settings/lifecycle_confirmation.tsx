@@ -1,12 +1,11 @@
 /** States what a new lifecycle rule will delete, and asks for confirmation. */
 
-import { useState } from "preact/hooks";
-import { entryPages } from "../../api/objects.ts";
-import { useClient } from "../../parts/client_context.ts";
+import { readVersioning } from "../../api/bucket_settings.ts";
+import type { Entry } from "../../api/objects.ts";
 import { Dialog } from "../../parts/dialog.tsx";
 import { counted, formatBytes } from "../../parts/format.ts";
 import { useLoad } from "../../parts/use_load.ts";
-import { readVersioning } from "../../api/bucket_settings.ts";
+import { useTotal } from "../objects/use_total.ts";
 
 /** The data that each lifecycle action deletes, and the event from which it counts the days. */
 const EFFECTS = {
@@ -22,22 +21,17 @@ interface NewRule {
   readonly action: keyof typeof EFFECTS;
   readonly prefix: string;
   readonly days: number;
-}
-
-export interface LifecycleConfirmationProps extends NewRule {
   readonly onConfirm: () => Promise<void>;
-  readonly onClose: () => void;
 }
 
-export function LifecycleConfirmation(props: LifecycleConfirmationProps) {
-  const { bucket, action, prefix, days, onConfirm, onClose } = props;
+export function LifecycleConfirmation(props: NewRule) {
+  const { bucket, action, prefix, days, onConfirm } = props;
   const [noun, event] = EFFECTS[action];
   return (
     <Dialog
       title={`Delete ${noun}s automatically?`}
       action="Add this rule"
       isDanger
-      onClose={onClose}
       onSubmit={onConfirm}
     >
       <p>
@@ -54,22 +48,14 @@ export function LifecycleConfirmation(props: LifecycleConfirmationProps) {
 
 /** Counts the objects that are already old enough, and says whether they can be restored. */
 function ExpiredObjects({ bucket, prefix, days }: NewRule) {
-  const client = useClient();
-  const [{ count, bytes }, setTotal] = useState({ count: 0, bytes: 0 });
-  const { value: versioning } = useLoad(() => readVersioning(client, bucket), []);
-  const { value: isComplete, error } = useLoad(async (signal) => {
-    const oldest = new Date(Date.now() - days * DAY_MS);
-    for await (const page of entryPages(client, { bucket, prefix, delimiter: "", signal })) {
-      const old = page.filter(({ modified }) => modified !== undefined && modified <= oldest);
-      const oldBytes = old.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
-      setTotal(({ count, bytes }) => ({ count: count + old.length, bytes: bytes + oldBytes }));
-    }
-    return true;
-  }, []);
+  const { value: versioning } = useLoad(() => readVersioning(bucket), []);
+  const oldest = new Date(Date.now() - days * DAY_MS);
+  const isOld = ({ modified }: Entry) => modified !== undefined && modified <= oldest;
+  const { count, bytes, error, isComplete, isCounting } = useTotal({ bucket, prefix }, isOld);
   const total = `${counted(count, "object")} (${formatBytes(bytes)})`;
   return (
     <>
-      <p role="status" aria-busy={!isComplete && error === undefined}>
+      <p role="status" aria-busy={isCounting}>
         {error !== undefined
           ? "The existing objects could not be counted."
           : !isComplete

@@ -2,8 +2,8 @@
 
 import { useState } from "preact/hooks";
 import { childOf, element, leaf, textOf } from "../../api/xml.ts";
-import { Button } from "../../parts/button.tsx";
-import { Choice, Field } from "../../parts/field.tsx";
+import { DialogButton } from "../../parts/dialog.tsx";
+import { Choice, Field, useField } from "../../parts/field.tsx";
 import { LifecycleConfirmation } from "./lifecycle_confirmation.tsx";
 import type { RuleFormProps, RuleKind } from "./rule_setting.tsx";
 
@@ -24,9 +24,8 @@ type Action = keyof typeof ACTIONS;
 
 function LifecycleForm({ bucket, onAdd }: RuleFormProps) {
   const [action, setAction] = useState<Action>("Expiration");
-  const [days, setDays] = useState("30");
-  const [prefix, setPrefix] = useState("");
-  const [isConfirming, setConfirming] = useState(false);
+  const [days, daysField] = useField("30");
+  const [prefix, prefixField] = useField();
   const isValid = /^[1-9]\d*$/.test(days);
   const rule = element(
     "Rule",
@@ -37,6 +36,13 @@ function LifecycleForm({ bucket, onAdd }: RuleFormProps) {
   );
   const options = Object.fromEntries(
     Object.entries(ACTIONS).map(([name, { text }]) => [name, text]),
+  );
+  const confirmation = (
+    <LifecycleConfirmation
+      {...{ bucket, action, prefix }}
+      days={+days}
+      onConfirm={() => onAdd(rule)}
+    />
   );
   return (
     <div class="rule-form">
@@ -49,28 +55,16 @@ function LifecycleForm({ bucket, onAdd }: RuleFormProps) {
       <Field
         label="After days"
         type="number"
-        value={days}
-        onChange={setDays}
+        {...daysField}
         fault={isValid ? undefined : "Enter a whole number of at least 1."}
       />
       <Field
         label="Key prefix"
-        value={prefix}
-        onChange={setPrefix}
+        {...prefixField}
         placeholder="logs/"
         hint="Leave empty to apply the rule to the whole bucket."
       />
-      <Button kind="main" isDisabled={!isValid} onPress={() => setConfirming(true)}>
-        Add rule
-      </Button>
-      {isConfirming && (
-        <LifecycleConfirmation
-          {...{ bucket, action, prefix }}
-          days={Number(days)}
-          onConfirm={() => onAdd(rule)}
-          onClose={() => setConfirming(false)}
-        />
-      )}
+      <DialogButton kind="main" isDisabled={!isValid} dialog={confirmation}>Add rule</DialogButton>
     </div>
   );
 }
@@ -103,7 +97,6 @@ function describe(rule: Element): string {
 }
 
 export const LIFECYCLE: RuleKind = {
-  name: "lifecycle",
   title: "Lifecycle",
   hint: "Deletes old objects automatically.",
   root: "LifecycleConfiguration",

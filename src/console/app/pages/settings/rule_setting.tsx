@@ -5,11 +5,10 @@
 
 import type { ComponentType } from "preact";
 import { useState } from "preact/hooks";
-import type { SettingName } from "../../api/bucket_settings.ts";
 import { element, parseXml } from "../../api/xml.ts";
 import { Button } from "../../parts/button.tsx";
 import { Dialog } from "../../parts/dialog.tsx";
-import { type EditorProps, Setting, useSetting } from "./setting.tsx";
+import type { EditorProps, SettingKind } from "./setting.tsx";
 
 export interface RuleFormProps {
   readonly bucket: string;
@@ -17,10 +16,7 @@ export interface RuleFormProps {
   readonly onAdd: (rule: string) => Promise<void>;
 }
 
-export interface RuleKind {
-  readonly name: SettingName;
-  readonly title: string;
-  readonly hint: string;
+export interface RuleKind extends Pick<SettingKind, "title" | "hint"> {
   /** The name of the XML document's root element. */
   readonly root: string;
   /** The text to show when there are no rules. */
@@ -34,26 +30,18 @@ export interface RuleKind {
   readonly Form: ComponentType<RuleFormProps>;
 }
 
-export function RuleSetting(
-  { bucket, kind }: { readonly bucket: string; readonly kind: RuleKind },
-) {
-  const setting = useSetting(bucket, kind.name);
-  const { title, hint, none, describe } = kind;
-  const rules = rulesOf(setting.document);
-  return (
-    <Setting
-      {...{ title, hint, setting }}
-      state={rules.length === 0 ? none : <Rules texts={rules.map(describe)} />}
-      editor={(props) => <RulesDialog {...props} kind={kind} />}
-    />
-  );
+export function ruleSetting(kind: RuleKind): SettingKind {
+  return {
+    ...kind,
+    describe(document) {
+      const items = rulesOf(document).map(kind.describe).map((text) => <li key={text}>{text}</li>);
+      return items.length === 0 ? kind.none : <ul>{items}</ul>;
+    },
+    Editor: (props) => <RulesDialog {...props} kind={kind} />,
+  };
 }
 
-function Rules({ texts }: { readonly texts: readonly string[] }) {
-  return <ul>{texts.map((text) => <li key={text}>{text}</li>)}</ul>;
-}
-
-function RulesDialog({ kind, setting, onClose }: EditorProps & { readonly kind: RuleKind }) {
+function RulesDialog({ kind, ...setting }: EditorProps & { readonly kind: RuleKind }) {
   const rules = rulesOf(setting.document);
   const [isAdding, setAdding] = useState(rules.length === 0);
   const { title, root, isDeletable, describe, Form } = kind;
@@ -65,7 +53,7 @@ function RulesDialog({ kind, setting, onClose }: EditorProps & { readonly kind: 
     setAdding(false);
   };
   return (
-    <Dialog title={title} onClose={onClose}>
+    <Dialog title={title}>
       <ul class="rules">
         {rules.map((rule, at) => (
           <li key={texts[at]}>

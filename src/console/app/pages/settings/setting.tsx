@@ -1,82 +1,66 @@
-/** One row of the settings screen, with a description, the current value and an edit button. */
+/** The rows of the settings screen, with a description, the current value and an edit button. */
 
-import type { ComponentChildren } from "preact";
-import { useState } from "preact/hooks";
+import type { ComponentChildren, ComponentType } from "preact";
 import { readSetting, type SettingName, writeSetting } from "../../api/bucket_settings.ts";
 import { hasCode, messageOf } from "../../api/server_error.ts";
-import { Button } from "../../parts/button.tsx";
-import { useClient } from "../../parts/client_context.ts";
+import { DialogButton } from "../../parts/dialog.tsx";
 import { notify } from "../../parts/notices.tsx";
 import { useLoad } from "../../parts/use_load.ts";
 
-export interface BucketSetting {
+export interface EditorProps {
   readonly bucket: string;
-  /** The setting's document, or undefined if it is still loading or is not configured. */
+  /** The setting's document, or undefined if it is not configured. */
   readonly document: string | undefined;
-  readonly isLoaded: boolean;
-  readonly error: unknown;
   /** Saves the document, or deletes the setting if `document` is undefined. */
   readonly write: (document: string | undefined) => Promise<void>;
 }
 
-export function useSetting(bucket: string, name: SettingName): BucketSetting {
-  const client = useClient();
-  const { value, error, reload } = useLoad(
-    async () => ({ document: await readSetting(client, bucket, name) }),
-    [bucket, name],
-  );
-  return {
-    bucket,
-    document: value?.document,
-    isLoaded: value !== undefined,
-    error,
-    write: async (document) => {
-      await writeSetting(client, bucket, name, document);
-      notify("Saved");
-      reload();
-    },
-  };
-}
-
-export interface EditorProps {
-  readonly setting: BucketSetting;
-  readonly onClose: () => void;
-}
-
-export interface SettingProps {
+export interface SettingKind {
   readonly title: string;
   /** A short explanation of the setting's purpose. */
   readonly hint: string;
-  readonly setting: BucketSetting;
-  /** A summary of the current value. */
-  readonly state: ComponentChildren;
+  /** Summarizes the current value. */
+  readonly describe: (document: string | undefined, bucket: string) => ComponentChildren;
   /** The button label. Defaults to "Change". */
   readonly action?: string;
-  /** Renders the edit dialog, which calls `onClose` when it is finished. */
-  readonly editor: (props: EditorProps) => ComponentChildren;
+  readonly Editor: ComponentType<EditorProps>;
 }
 
-/** Renders a setting's row, or nothing if the server does not support the setting. */
-export function Setting(props: SettingProps) {
-  const { title, hint, setting, state, action = "Change", editor } = props;
-  const [isOpen, setOpen] = useState(false);
-  if (hasCode(setting.error, "NotImplemented")) return null;
-  return (
-    <section class="setting">
+interface SettingProps {
+  readonly bucket: string;
+  readonly name: SettingName;
+  /** The rows that show and edit this document. */
+  readonly kinds: readonly SettingKind[];
+}
+
+/** Renders a setting's rows, or nothing if the server does not support the setting. */
+export function Setting({ bucket, name, kinds }: SettingProps) {
+  const load = async () => ({ document: await readSetting(bucket, name) });
+  const { value, error, reload } = useLoad(load, [bucket, name]);
+  const write = async (document: string | undefined) => {
+    await writeSetting(bucket, name, document);
+    notify("Saved");
+    reload();
+  };
+  if (hasCode(error, "NotImplemented")) return null;
+  return kinds.map(({ title, hint, describe, action = "Change", Editor }) => (
+    <section key={title} class="setting">
       <div>
         <h2>{title}</h2>
         <p class="hint">{hint}</p>
       </div>
       <div class="state">
-        {setting.error === undefined
-          ? setting.isLoaded && state
-          : <span class="fault">{messageOf(setting.error)}</span>}
+        {error === undefined
+          ? value && describe(value.document, bucket)
+          : <span class="fault">{messageOf(error)}</span>}
       </div>
-      <Button isDisabled={!setting.isLoaded} onPress={() => setOpen(true)}>
+      <DialogButton
+        isDisabled={value === undefined}
+        dialog={<Editor {...{ bucket, write }} document={value?.document} />}
+      >
         {action}
         <span class="unseen">{title}</span>
-      </Button>
-      {isOpen && editor({ setting, onClose: () => setOpen(false) })}
+      </DialogButton>
     </section>
-  );
+  ));
 }

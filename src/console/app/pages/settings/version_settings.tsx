@@ -1,44 +1,32 @@
 /** The settings for versioning and Object Lock. */
 
-import { useState } from "preact/hooks";
 import { element, leaf, textAt } from "../../api/xml.ts";
 import { Dialog } from "../../parts/dialog.tsx";
-import { Choice, Field } from "../../parts/field.tsx";
-import { type EditorProps, Setting, useSetting } from "./setting.tsx";
+import { Choice, Field, useField } from "../../parts/field.tsx";
+import type { EditorProps, SettingKind } from "./setting.tsx";
 
-export function VersionSettings({ bucket }: { readonly bucket: string }) {
-  const versioning = useSetting(bucket, "versioning");
-  const lock = useSetting(bucket, "object-lock");
-  const status = textAt(versioning.document, "Status");
-  return (
-    <>
-      <Setting
-        title="Versioning"
-        hint="Keeps overwritten and deleted objects, so that they can be restored."
-        setting={versioning}
-        state={status === "Enabled" ? "Enabled" : status === "Suspended" ? "Suspended" : "Off"}
-        editor={(props) => <VersioningDialog {...props} />}
-      />
-      <Setting
-        title="Object lock"
-        hint="Protects new versions from deletion for a retention period."
-        setting={lock}
-        state={describeLock(lock.document)}
-        editor={(props) => <LockDialog {...props} />}
-      />
-    </>
-  );
-}
+export const VERSIONING: SettingKind = {
+  title: "Versioning",
+  hint: "Keeps overwritten and deleted objects, so that they can be restored.",
+  describe: (document) => textAt(document, "Status") || "Off",
+  Editor: VersioningDialog,
+};
 
-function VersioningDialog({ setting, onClose }: EditorProps) {
-  const isOn = textAt(setting.document, "Status") === "Enabled";
+export const LOCK: SettingKind = {
+  title: "Object lock",
+  hint: "Protects new versions from deletion for a retention period.",
+  describe: describeLock,
+  Editor: LockDialog,
+};
+
+function VersioningDialog({ document, write }: EditorProps) {
+  const isOn = textAt(document, "Status") === "Enabled";
   const status = isOn ? "Suspended" : "Enabled";
   return (
     <Dialog
       title={isOn ? "Suspend versioning?" : "Enable versioning?"}
       action={isOn ? "Suspend" : "Enable versioning"}
-      onClose={onClose}
-      onSubmit={() => setting.write(element("VersioningConfiguration", leaf("Status", status)))}
+      onSubmit={() => write(element("VersioningConfiguration", leaf("Status", status)))}
     >
       <p>
         {isOn
@@ -55,26 +43,26 @@ const MODES = {
   COMPLIANCE: "Compliance: no user can delete",
 };
 
-function LockDialog({ setting, onClose }: EditorProps) {
-  const { mode: before, days: daysBefore } = defaultLock(setting.document);
-  const [mode, setMode] = useState(before);
-  const [days, setDays] = useState(daysBefore || "30");
+function LockDialog({ document, write }: EditorProps) {
+  const { mode: before, days: daysBefore } = defaultLock(document);
+  const [mode, modeField] = useField(before);
+  const [days, daysField] = useField(daysBefore || "30");
   const retention = element("DefaultRetention", leaf("Mode", mode), leaf("Days", days));
   const submit = () =>
-    setting.write(element(
+    write(element(
       "ObjectLockConfiguration",
       leaf("ObjectLockEnabled", "Enabled"),
       mode === "" ? undefined : element("Rule", retention),
     ));
   return (
-    <Dialog title="Object lock" action="Save" onClose={onClose} onSubmit={submit}>
-      {setting.document === undefined && (
+    <Dialog title="Object lock" action="Save" onSubmit={submit}>
+      {document === undefined && (
         <p class="fault">
           Object lock cannot be turned off again. It requires versioning, so enable that first.
         </p>
       )}
-      <Choice label="New versions" value={mode} options={MODES} onChange={setMode} />
-      {mode !== "" && <Field label="Days" type="number" value={days} onChange={setDays} />}
+      <Choice label="New versions" {...modeField} options={MODES} />
+      {mode !== "" && <Field label="Days" type="number" {...daysField} />}
     </Dialog>
   );
 }

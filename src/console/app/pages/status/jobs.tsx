@@ -2,8 +2,8 @@
 
 import type { PassStatus, ScrubStatus } from "../../../../jobs/maintenance/integrity.ts";
 import type { JobStatus } from "../../../../jobs/scheduler.ts";
+import { client } from "../../api/client.ts";
 import { Button } from "../../parts/button.tsx";
-import { useClient } from "../../parts/client_context.ts";
 import { counted, formatBytes, formatCount } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
 import { RelativeTime } from "./time.tsx";
@@ -33,7 +33,6 @@ const PURPOSES: Readonly<Record<string, string>> = {
 export function Scrub(
   { scrub, onStart }: { readonly scrub: ScrubStatus; readonly onStart: () => void },
 ) {
-  const client = useClient();
   const { running, lastPass, nextPass, damaged, damagedCount, repairedCount } = scrub;
   const start = async () => {
     try {
@@ -56,9 +55,8 @@ export function Scrub(
         <Figure
           name="Last scrub"
           value={lastPass === null ? "None yet" : <RelativeTime time={lastPass.ended} />}
-        >
-          {lastPass !== null && <dd class="hint">{resultOf(lastPass)}</dd>}
-        </Figure>
+          hint={lastPass && resultOf(lastPass)}
+        />
         {running === null
           ? (
             <Figure
@@ -66,17 +64,12 @@ export function Scrub(
               value={nextPass === null ? "Not scheduled" : <RelativeTime time={nextPass} />}
             />
           )
-          : (
-            <Figure name="Current scrub" value={`${running.percent}%`}>
-              <dd class="hint">{resultOf(running)}</dd>
-            </Figure>
-          )}
+          : <Figure name="Current scrub" value={`${running.percent}%`} hint={resultOf(running)} />}
         <Figure
           name="Damaged objects"
           value={damagedCount === 0 && lastPass === null ? "Unknown" : formatCount(damagedCount)}
-        >
-          <dd class="hint">{formatCount(repairedCount)} repaired since the server started</dd>
-        </Figure>
+          hint={`${formatCount(repairedCount)} repaired since the server started`}
+        />
       </dl>
       {damaged.length > 0 && (
         <ul aria-label="Damaged objects">

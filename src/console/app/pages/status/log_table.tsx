@@ -1,9 +1,8 @@
 /** A table of recent requests and server messages, newest first. */
 
 import { useState } from "preact/hooks";
-import type { Client } from "../../api/client.ts";
+import { client } from "../../api/client.ts";
 import type { LogLine, LogPage } from "../../../../api/admin/recent_log.ts";
-import { useClient } from "../../parts/client_context.ts";
 import { Switch } from "../../parts/field.tsx";
 import { formatDate, formatDateTime } from "../../parts/format.ts";
 import { isRefusal, usePolling } from "../../parts/use_polling.ts";
@@ -23,11 +22,10 @@ const RETAINED_MAX = 200;
 const SHOWN_MAX = 100;
 
 export function LogTable() {
-  const client = useClient();
   const [isFaultsOnly, setFaultsOnly] = useState(false);
   const [showsConsole, setShowsConsole] = useState(false);
   const { value: log, error } = usePolling<LogPage>(
-    (signal, previous) => readMore(client, previous, signal),
+    (signal, previous) => readMore(previous, signal),
     EVERY_MS,
   );
   if (isRefusal(error)) {
@@ -59,11 +57,7 @@ export function LogTable() {
 }
 
 /** Merges the server's new lines into `previous`, oldest first. */
-async function readMore(
-  client: Client,
-  previous: LogPage | undefined,
-  signal: AbortSignal,
-): Promise<LogPage> {
+async function readMore(previous: LogPage | undefined, signal: AbortSignal): Promise<LogPage> {
   const readAfter = (after: number) => client.readAdmin<LogPage>("log", signal, { after });
   const { count, lines } = await readAfter(previous?.count ?? 0);
   // The count decreases if the server has restarted.

@@ -7,6 +7,7 @@ import { Icon } from "../../parts/icon.tsx";
 import { Chart } from "./chart.tsx";
 import { Jobs, Scrub } from "./jobs.tsx";
 import { LogTable } from "./log_table.tsx";
+import { MassChange } from "./mass_change.tsx";
 import { Nodes } from "./nodes.tsx";
 import { formatAge, RelativeTime, withLocalTimes } from "./time.tsx";
 import { isRefusal, useReport } from "../../parts/use_polling.ts";
@@ -19,7 +20,7 @@ export function StatusPage() {
   const { value: status, error, reload } = useReport<Status>("status", EVERY_MS);
   if (isRefusal(error)) return <Refused />;
   if (status === undefined) return <Pending error={error} onRetry={reload} />;
-  const { problems, nodes, nodeId, version, indexing, scrub, jobs } = status;
+  const { nodes, nodeId, version, indexing, scrub, jobs } = status;
   return (
     <>
       <header class="page-head">
@@ -29,7 +30,7 @@ export function StatusPage() {
       <div class="status-page">
         {nodes !== undefined && <Nodes nodes={nodes} ownId={nodeId} />}
         {error === undefined
-          ? <Problems problems={problems} />
+          ? <Problems status={status} onChange={reload} />
           : <p class="health bad" role="alert">This screen is out of date. {messageOf(error)}</p>}
         {indexing !== undefined && (
           <p class="hint">
@@ -50,7 +51,8 @@ export function StatusPage() {
   );
 }
 
-function Problems({ problems }: { readonly problems: readonly string[] }) {
+function Problems({ status, onChange }: { status: Status; onChange: () => void }) {
+  const { problems, problemDetails } = status;
   if (problems.length === 0) {
     return (
       <p class="health good">
@@ -60,7 +62,12 @@ function Problems({ problems }: { readonly problems: readonly string[] }) {
   }
   return (
     <ul class="health bad" aria-label="Problems">
-      {problems.map((problem) => <li key={problem}>{withLocalTimes(problem)}</li>)}
+      {problemDetails.map((problem, at) => (
+        <li key={`${problem.kind} ${problem.subject}`}>
+          {withLocalTimes(problems[at] ?? "")}
+          {problem.kind === "mass-change" && <MassChange {...{ problem, onChange }} />}
+        </li>
+      ))}
     </ul>
   );
 }
@@ -87,25 +94,20 @@ function Totals({ status }: { readonly status: Status }) {
   const { buckets = 0, objects, bytes = 0, olderVersions = 0, olderBytes = 0 } = status;
   const { countedAgeSeconds: age, indexing, recordsBehind = 0 } = status;
   if (objects === undefined) {
-    return (
-      <Figure name="Objects" value="Unknown">
-        <dd class="hint">{age === null ? "not counted yet" : "not counted with PostgreSQL"}</dd>
-      </Figure>
-    );
+    const hint = age === null ? "not counted yet" : "not counted with PostgreSQL";
+    return <Figure name="Objects" value="Unknown" hint={hint} />;
   }
   const soFar = indexing !== undefined || recordsBehind > 0 ? " so far" : "";
+  const scope = `in ${counted(buckets, "bucket")}, counted ${formatAge(age ?? 0)}`;
+  const older = olderVersions === 0 ? "no" : `and ${formatBytes(olderBytes)} of`;
   return (
     <>
-      <Figure name="Objects" value={`${formatCount(objects)}${soFar}`}>
-        <dd class="hint">in {counted(buckets, "bucket")}, counted {formatAge(age ?? 0)}</dd>
-      </Figure>
-      <Figure name="Stored" value={`${formatBytes(bytes)}${soFar}`}>
-        <dd class="hint">
-          {olderVersions === 0
-            ? "no noncurrent versions"
-            : `and ${formatBytes(olderBytes)} of noncurrent versions`}
-        </dd>
-      </Figure>
+      <Figure name="Objects" value={formatCount(objects) + soFar} hint={scope} />
+      <Figure
+        name="Stored"
+        value={formatBytes(bytes) + soFar}
+        hint={`${older} noncurrent versions`}
+      />
     </>
   );
 }

@@ -1,8 +1,9 @@
 /** Shows the server's timestamps in the user's time zone. */
 
-import { formatDateTime, formatSeconds } from "../../parts/format.ts";
+import { formatDateTime, formatMoment, formatSeconds } from "../../parts/format.ts";
 
-const ISO_TIME = /\b\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z\b/g;
+/** Omits the value of a flag, so that a command can be copied. */
+const ISO_TIME = /(?<!=)\b\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z\b/g;
 
 /** Shows a time as "3 min ago" or "in 2 d", with the exact time as its tooltip. */
 export function RelativeTime({ time }: { readonly time: string }) {
@@ -23,6 +24,6 @@ export function formatAge(seconds: number): string {
 export function withLocalTimes(message: string): string {
   return message.replace(ISO_TIME, (time) => {
     const date = new Date(time);
-    return isNaN(date.getTime()) ? time : formatDateTime(date);
+    return isNaN(date.getTime()) ? time : formatMoment(date);
   });
 }

@@ -1,9 +1,9 @@
 /** A list of checkboxes for memberships or attachments. Each change is saved immediately. */
 
 import { useId, useRef, useState } from "preact/hooks";
-import { messageOf } from "../../api/server_error.ts";
-import { Field, Switch } from "../../parts/field.tsx";
+import { Field, Switch, useField } from "../../parts/field.tsx";
 import { formatCount } from "../../parts/format.ts";
+import { Fault } from "../../parts/states.tsx";
 import { useLoad } from "../../parts/use_load.ts";
 
 interface Option {
@@ -31,7 +31,7 @@ export function Checklist({ title, loadOptions, loadChecked, onChange }: Checkli
   const titleId = useId();
   const { value, error } = useLoad(() => Promise.all([loadOptions(), loadChecked()]), []);
   const { changes, change, isSaving, fault = error } = useChanges(onChange);
-  const [filter, setFilter] = useState("");
+  const [filter, filterField] = useField();
   const [options = [], checked = []] = value ?? [];
   const matches = options
     .filter(({ name }) => name.toLowerCase().includes(filter.trim().toLowerCase()))
@@ -47,9 +47,7 @@ export function Checklist({ title, loadOptions, loadChecked, onChange }: Checkli
   return (
     <section role="group" aria-labelledby={titleId} aria-busy={isLoading || isSaving}>
       <h3 id={titleId}>{title}</h3>
-      {options.length > UNCHECKED_SHOWN_MAX && (
-        <Field label="Filter by name" value={filter} onChange={setFilter} />
-      )}
+      {options.length > UNCHECKED_SHOWN_MAX && <Field label="Filter by name" {...filterField} />}
       <div class="checklist">
         {shown.map(({ name, id, description }) => (
           <Switch
@@ -63,7 +61,7 @@ export function Checklist({ title, loadOptions, loadChecked, onChange }: Checkli
       </div>
       {value && matches.length === 0 && <p class="hint">There are none to choose from.</p>}
       {hidden > 0 && <p class="hint">Use the filter to find {formatCount(hidden)} more.</p>}
-      {fault !== undefined && <p class="fault" role="alert">{messageOf(fault)}</p>}
+      <Fault error={fault} />
     </section>
   );
 }

@@ -1,20 +1,17 @@
 /** The parts that the dialogs for a user, a group and a policy share. */
 
 import type { ComponentChildren } from "preact";
-import { ConfirmButton } from "../../parts/confirm_button.tsx";
-import { Dialog } from "../../parts/dialog.tsx";
+import { ConfirmButton, Dialog, useClose } from "../../parts/dialog.tsx";
 import { notify } from "../../parts/notices.tsx";
 
-export interface DetailsProps {
+interface DetailsProps {
   readonly name: string;
-  readonly onClose: () => void;
+  readonly children: ComponentChildren;
 }
 
-export function DetailsDialog(
-  { name, onClose, children }: DetailsProps & { readonly children: ComponentChildren },
-) {
+export function DetailsDialog({ name, children }: DetailsProps) {
   return (
-    <Dialog title={name} isWide onClose={onClose}>
+    <Dialog title={name} isWide>
       <div class="user-parts">{children}</div>
     </Dialog>
   );
@@ -23,24 +20,18 @@ export function DetailsDialog(
 interface DeleteSectionProps extends DetailsProps {
   readonly noun: string;
   readonly remove: () => Promise<void>;
-  /** The description of the consequences. */
-  readonly children: string;
 }
 
-/** Renders the button that deletes the subject of a dialog, and then closes the dialog. */
-export function DeleteSection({ noun, name, remove, onClose, children }: DeleteSectionProps) {
-  const confirm = async () => {
-    await remove();
-    notify(`Deleted ${name}`);
-    onClose();
-  };
+/** Renders the button that deletes a dialog's subject. The children describe the consequences. */
+export function DeleteSection({ noun, name, remove, children }: DeleteSectionProps) {
+  const close = useClose();
+  const confirm = () => remove().then(() => notify(`Deleted ${name}`)).then(close);
   return (
     <section>
       <ConfirmButton
         icon="trash"
         text={`Delete ${noun}`}
         question={`Delete ${name}?`}
-        action="Delete"
         onConfirm={confirm}
       >
         {children}

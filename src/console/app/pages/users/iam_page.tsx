@@ -1,21 +1,18 @@
 /** The screen for users, groups and policies. Each tab has a list whose rows open dialogs. */
 
-import type { ComponentChildren, ComponentType } from "preact";
+import type { ComponentType } from "preact";
 import { useState } from "preact/hooks";
-import type { Client } from "../../api/client.ts";
 import { createEntity, type Entity, listEntities } from "../../api/iam.ts";
 import { listPolicies, type Policy } from "../../api/policies.ts";
 import { hasCode } from "../../api/server_error.ts";
-import { Button } from "../../parts/button.tsx";
-import { useClient } from "../../parts/client_context.ts";
-import { Dialog } from "../../parts/dialog.tsx";
-import { Field } from "../../parts/field.tsx";
+import { Closer, Dialog, DialogButton } from "../../parts/dialog.tsx";
+import { Field, useField } from "../../parts/field.tsx";
 import { formatCount, formatDate } from "../../parts/format.ts";
 import { Icon, type IconName } from "../../parts/icon.tsx";
 import { linkTo } from "../../parts/route.ts";
 import { Empty, Pending, Refused } from "../../parts/states.tsx";
-import { type Loaded, useLoad } from "../../parts/use_load.ts";
 import { Table } from "../../parts/table.tsx";
+import { type Loaded, useLoad } from "../../parts/use_load.ts";
 import { GroupDialog, UserDialog } from "./entity_dialogs.tsx";
 import { CreatePolicy, type CreateProps, PolicyDialog } from "./policy_dialogs.tsx";
 
@@ -26,10 +23,10 @@ interface ListKind<Item> {
   readonly icon: IconName;
   /** The explanation that an empty list shows. */
   readonly purpose: string;
-  readonly load: (client: Client) => Promise<readonly Item[]>;
+  readonly load: () => Promise<readonly Item[]>;
   readonly columns: readonly (readonly [title: string, cell: (item: Item) => string])[];
   readonly Create: ComponentType<CreateProps>;
-  readonly details: (item: Item, onClose: () => void) => ComponentChildren;
+  readonly Details: ComponentType<Item>;
 }
 
 const USERS: ListKind<Entity> = {
@@ -37,10 +34,10 @@ const USERS: ListKind<Entity> = {
   noun: "user",
   icon: "key",
   purpose: "Create a user for each person or application, with only the permissions it needs.",
-  load: (client) => listEntities(client, "User"),
+  load: () => listEntities("User"),
   columns: [["Created", ({ created }) => formatDate(created)]],
   Create: (props) => <CreateEntity kind="User" {...props} />,
-  details: ({ name }, onClose) => <UserDialog name={name} onClose={onClose} />,
+  Details: UserDialog,
 };
 
 const GROUPS: ListKind<Entity> = {
@@ -49,9 +46,9 @@ const GROUPS: ListKind<Entity> = {
   noun: "group",
   icon: "users",
   purpose: "The policies of a group apply to all of its members.",
-  load: (client) => listEntities(client, "Group"),
+  load: () => listEntities("Group"),
   Create: (props) => <CreateEntity kind="Group" {...props} />,
-  details: ({ name }, onClose) => <GroupDialog name={name} onClose={onClose} />,
+  Details: GroupDialog,
 };
 
 const POLICIES: ListKind<Policy> = {
@@ -65,7 +62,7 @@ const POLICIES: ListKind<Policy> = {
     ["Attached", ({ attachments }) => formatCount(attachments)],
   ],
   Create: CreatePolicy,
-  details: (policy, onClose) => <PolicyDialog policy={policy} onClose={onClose} />,
+  Details: PolicyDialog,
 };
 
 const TABS = [["users", USERS], ["groups", GROUPS], ["policies", POLICIES]] as const;
@@ -92,18 +89,12 @@ export function IamPage({ page }: { readonly page: (typeof TABS)[number][0] }) {
 }
 
 function List<Item extends { readonly name: string }>({ kind }: { readonly kind: ListKind<Item> }) {
-  const { title, noun, load, Create, details } = kind;
-  const client = useClient();
+  const { title, noun, load, Create, Details } = kind;
   const [open, setOpen] = useState<Item | string>();
-  const [isCreating, setCreating] = useState(false);
-  const { value: items, error, reload } = useLoad(() => load(client), []);
+  const { value: items, error, reload } = useLoad(() => load(), []);
   // A new item is known only by its name until the list has been loaded again.
   const opened = typeof open === "string" ? items?.find(({ name }) => name === open) : open;
-  const close = () => {
-    setOpen(undefined);
-    reload();
-  };
-  const showCreated = (name: string) => {
+  const show = (name?: string) => {
     setOpen(name);
     reload();
   };
@@ -112,12 +103,13 @@ function List<Item extends { readonly name: string }>({ kind }: { readonly kind:
       <header class="page-head">
         <h1>{title}</h1>
         {items && (
-          <Button kind="main" icon="plus" onPress={() => setCreating(true)}>Create {noun}</Button>
+          <DialogButton kind="main" icon="plus" dialog={<Create onCreated={show} />}>
+            Create {noun}
+          </DialogButton>
         )}
       </header>
       <ListBody {...{ kind, items, error, reload }} onOpen={setOpen} />
-      {isCreating && <Create onClose={() => setCreating(false)} onCreated={showCreated} />}
-      {opened && details(opened, close)}
+      <Closer.Provider value={() => show()}>{opened && <Details {...opened} />}</Closer.Provider>
     </>
   );
 }
@@ -161,27 +153,18 @@ function ListBody<Item extends { readonly name: string }>(
   );
 }
 
-function CreateEntity(
-  { kind, onClose, onCreated }: CreateProps & { readonly kind: "User" | "Group" },
-) {
-  const client = useClient();
-  const [name, setName] = useState("");
+function CreateEntity({ kind, onCreated }: CreateProps & { readonly kind: "User" | "Group" }) {
+  const [name, nameField] = useField();
   const submit = async () => {
-    await createEntity(client, { kind, name: name.trim() });
+    await createEntity({ kind, name: name.trim() });
     onCreated(name.trim());
   };
   const parts = kind === "User" ? "access keys" : "members";
   return (
-    <Dialog
-      title={`Create ${kind.toLowerCase()}`}
-      action="Create"
-      onClose={onClose}
-      onSubmit={submit}
-    >
+    <Dialog title={`Create ${kind.toLowerCase()}`} action="Create" onSubmit={submit}>
       <Field
         label="Name"
-        value={name}
-        onChange={setName}
+        {...nameField}
         hint={`You can add ${parts} and policies next.`}
         isFocused
       />

@@ -4,8 +4,7 @@ import { useState } from "preact/hooks";
 import { type Holder, readInlinePolicies, writeInlinePolicy } from "../../api/policies.ts";
 import { messageOf } from "../../api/server_error.ts";
 import { Button } from "../../parts/button.tsx";
-import { useClient } from "../../parts/client_context.ts";
-import { ConfirmButton } from "../../parts/confirm_button.tsx";
+import { ConfirmButton } from "../../parts/dialog.tsx";
 import { useLoad } from "../../parts/use_load.ts";
 import { FOLDER_TEMPLATE, PolicyEditor } from "./policy_editor.tsx";
 
@@ -13,15 +12,14 @@ import { FOLDER_TEMPLATE, PolicyEditor } from "./policy_editor.tsx";
 const NAME = "console";
 
 export function InlinePolicies({ holder }: { readonly holder: Holder }) {
-  const client = useClient();
   const [isAdding, setAdding] = useState(false);
-  const { value: stored, error, reload } = useLoad(() => readInlinePolicies(client, holder), []);
+  const { value: stored, error, reload } = useLoad(() => readInlinePolicies(holder), []);
   if (error !== undefined) return <p class="fault">{messageOf(error)}</p>;
   if (stored === undefined) return <section aria-busy />;
   const hasOwn = stored.some(({ name }) => name === NAME);
   const draft = isAdding && !hasOwn ? [{ name: NAME, document: FOLDER_TEMPLATE }] : [];
   const write = async (name: string, document: string | undefined) => {
-    await writeInlinePolicy(client, holder, name, document);
+    await writeInlinePolicy(holder, name, document);
     if (name === NAME && document === undefined) setAdding(false);
     reload();
   };
@@ -38,7 +36,6 @@ export function InlinePolicies({ holder }: { readonly holder: Holder }) {
             <ConfirmButton
               text="Delete inline policy"
               question="Delete the inline policy?"
-              action="Delete"
               onConfirm={() => write(name, undefined)}
             >
               It will no longer apply to {holder.name}. This cannot be undone.

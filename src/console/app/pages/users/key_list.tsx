@@ -1,6 +1,7 @@
 /** Lists a user's access keys. The secret key of a new access key is shown once. */
 
 import { useState } from "preact/hooks";
+import { client } from "../../api/client.ts";
 import {
   type AccessKey,
   createKey,
@@ -9,13 +10,12 @@ import {
   type NewAccessKey,
   switchKey,
 } from "../../api/iam.ts";
-import { messageOf } from "../../api/server_error.ts";
 import { endSession } from "../../api/session.ts";
 import { Button } from "../../parts/button.tsx";
-import { useClient } from "../../parts/client_context.ts";
-import { ConfirmButton } from "../../parts/confirm_button.tsx";
 import { CopyText } from "../../parts/copy_text.tsx";
+import { ConfirmButton } from "../../parts/dialog.tsx";
 import { formatDate } from "../../parts/format.ts";
+import { Fault } from "../../parts/states.tsx";
 import { useLoad } from "../../parts/use_load.ts";
 
 export interface KeyListProps {
@@ -25,11 +25,10 @@ export interface KeyListProps {
 }
 
 export function KeyList({ user, isScreen = false }: KeyListProps) {
-  const client = useClient();
   const [newKey, setNewKey] = useState<NewAccessKey>();
-  const { value: keys, error, reload } = useLoad(() => listKeys(client, user), [user]);
+  const { value: keys, error, reload } = useLoad(() => listKeys(user), [user]);
   const create = async () => {
-    setNewKey(await createKey(client, user));
+    setNewKey(await createKey(user));
     reload();
   };
   const forget = (id: string) => {
@@ -51,7 +50,7 @@ export function KeyList({ user, isScreen = false }: KeyListProps) {
           <CopyText label="Secret key" text={newKey.secret} />
         </div>
       )}
-      {error !== undefined && <p class="fault" role="alert">{messageOf(error)}</p>}
+      <Fault error={error} />
       {keys?.length === 0 && <p class="hint">No access keys. This user cannot sign in yet.</p>}
       <ul class="rules keys">
         {keys?.map((key) => (
@@ -71,14 +70,13 @@ interface KeyRowProps {
 
 function KeyRow({ user, accessKey, onChange, onDelete }: KeyRowProps) {
   const { id, created, isActive } = accessKey;
-  const client = useClient();
   const isInUse = id === client.session.accessKeyId;
   const toggle = async () => {
-    await switchKey(client, user, accessKey);
+    await switchKey(user, accessKey);
     onChange();
   };
   const remove = async () => {
-    await deleteKey(client, user, id);
+    await deleteKey(user, id);
     if (isInUse) return endSession(client.session, "signedOut");
     onDelete(id);
     onChange();
@@ -101,7 +99,6 @@ function KeyRow({ user, accessKey, onChange, onDelete }: KeyRowProps) {
           icon="trash"
           label={`Delete ${id}`}
           question="Delete the access key?"
-          action="Delete"
           onConfirm={remove}
         >
           Applications that use <code>{id}</code> lose their access. This cannot be undone.

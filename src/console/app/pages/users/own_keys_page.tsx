@@ -1,9 +1,8 @@
 /** The screen on which users manage their own access keys, if their policies allow that. */
 
-import type { Client } from "../../api/client.ts";
+import { client } from "../../api/client.ts";
 import { findOwnUser, listKeys } from "../../api/iam.ts";
 import { hasCode } from "../../api/server_error.ts";
-import { useClient } from "../../parts/client_context.ts";
 import { Empty, Pending } from "../../parts/states.tsx";
 import { useLoad } from "../../parts/use_load.ts";
 import { KeyList } from "./key_list.tsx";
@@ -30,8 +29,7 @@ const OBSTACLES = {
 type Owner = { readonly user: string } | (typeof OBSTACLES)[keyof typeof OBSTACLES];
 
 export function OwnKeysPage() {
-  const client = useClient();
-  const { value: owner, error, reload } = useLoad(() => findOwner(client), []);
+  const { value: owner, error, reload } = useLoad(findOwner, []);
   return (
     <>
       <header class="page-head">
@@ -55,12 +53,12 @@ export function OwnKeysPage() {
   );
 }
 
-async function findOwner(client: Client): Promise<Owner> {
+async function findOwner(): Promise<Owner> {
   if (client.session.sessionToken !== undefined) return OBSTACLES.temporary;
-  const user = await findOwnUser(client);
+  const user = await findOwnUser();
   if (user === undefined) return OBSTACLES.configured;
   try {
-    await listKeys(client, user);
+    await listKeys(user);
     return { user };
   } catch (error) {
     if (hasCode(error, "AccessDenied")) return OBSTACLES.denied;

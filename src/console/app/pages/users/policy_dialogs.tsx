@@ -11,11 +11,9 @@ import {
   setAttached,
   writePolicy,
 } from "../../api/policies.ts";
-import { messageOf } from "../../api/server_error.ts";
-import { useClient } from "../../parts/client_context.ts";
 import { Dialog } from "../../parts/dialog.tsx";
-import { Choice, Field } from "../../parts/field.tsx";
-import { Loading } from "../../parts/states.tsx";
+import { Choice, Field, useField } from "../../parts/field.tsx";
+import { Fault, Loading } from "../../parts/states.tsx";
 import { useLoad } from "../../parts/use_load.ts";
 import { PLACEHOLDERS } from "../settings/placeholders.ts";
 import { Checklist } from "./checklist.tsx";
@@ -29,15 +27,13 @@ import {
 } from "./policy_editor.tsx";
 
 export interface CreateProps {
-  readonly onClose: () => void;
   readonly onCreated: (name: string) => void;
 }
 
-export function CreatePolicy({ onClose, onCreated }: CreateProps) {
-  const client = useClient();
+export function CreatePolicy({ onCreated }: CreateProps) {
   const titles = Object.keys(TEMPLATES);
-  const [name, setName] = useState("");
-  const [description, setDescription] = useState("");
+  const [name, nameField] = useField();
+  const [description, descriptionField] = useField();
   const [template, setTemplate] = useState(titles[0] ?? "");
   const [document, setDocument] = useState(FOLDER_TEMPLATE);
   const choose = (title: string) => {
@@ -45,13 +41,13 @@ export function CreatePolicy({ onClose, onCreated }: CreateProps) {
     setDocument(TEMPLATES[title] ?? "");
   };
   const submit = async () => {
-    await createPolicy(client, name.trim(), description.trim(), requireCompleted(document));
+    await createPolicy(name.trim(), description.trim(), requireCompleted(document));
     onCreated(name.trim());
   };
   return (
-    <Dialog title="Create policy" action="Create" isWide onClose={onClose} onSubmit={submit}>
-      <Field label="Name" value={name} onChange={setName} isFocused />
-      <Field label="Description" value={description} onChange={setDescription} />
+    <Dialog title="Create policy" action="Create" isWide onSubmit={submit}>
+      <Field label="Name" {...nameField} isFocused />
+      <Field label="Description" {...descriptionField} />
       <Choice
         label="Template"
         value={template}
@@ -65,24 +61,17 @@ export function CreatePolicy({ onClose, onCreated }: CreateProps) {
   );
 }
 
-export function PolicyDialog(
-  { policy, onClose }: { readonly policy: Policy; readonly onClose: () => void },
-) {
-  const { name, arn, description, isBuiltIn } = policy;
-  const client = useClient();
-  const { value, error } = useLoad(
-    () => Promise.all([readPolicy(client, arn), listHolders(client, arn)]),
-    [],
-  );
+export function PolicyDialog({ name, arn, description, isBuiltIn }: Policy) {
+  const { value, error } = useLoad(() => Promise.all([readPolicy(arn), listHolders(arn)]), []);
   const [document, holders = []] = value ?? [];
   const namesOf = (wanted: string) =>
     holders.filter(({ kind }) => kind === wanted).map(({ name }) => name);
   const roles = namesOf("Role");
   return (
-    <DetailsDialog name={name} onClose={onClose}>
+    <DetailsDialog name={name}>
       {value === undefined && error === undefined && <Loading />}
       {description && <p class="hint">{description}</p>}
-      {error !== undefined && <p class="fault" role="alert">{messageOf(error)}</p>}
+      <Fault error={error} />
       {document !== undefined && (
         <>
           {isBuiltIn
@@ -96,16 +85,16 @@ export function PolicyDialog(
               <PolicyEditor
                 label="Document"
                 document={document}
-                onSave={(document) => writePolicy(client, arn, document)}
+                onSave={(document) => writePolicy(arn, document)}
               />
             )}
           {(["User", "Group"] as const).map((kind) => (
             <Checklist
               key={kind}
               title={`Attached ${kind.toLowerCase()}s`}
-              loadOptions={() => listEntities(client, kind)}
+              loadOptions={() => listEntities(kind)}
               loadChecked={() => Promise.resolve(namesOf(kind))}
-              onChange={(name, isOn) => setAttached(client, { kind, name }, arn, isOn)}
+              onChange={(name, isOn) => setAttached({ kind, name }, arn, isOn)}
             />
           ))}
           {roles.length > 0 && (
@@ -115,11 +104,7 @@ export function PolicyDialog(
             </section>
           )}
           {!isBuiltIn && (
-            <DeleteSection
-              noun="policy"
-              {...{ name, onClose }}
-              remove={() => deletePolicy(client, arn)}
-            >
+            <DeleteSection noun="policy" name={name} remove={() => deletePolicy(arn)}>
               The policy will be detached from all users, groups and roles, so that neither its
               Allow nor its Deny statements apply. This cannot be undone.
             </DeleteSection>

@@ -1,0 +1,40 @@
+import type { Statement } from "./database.ts";
+import { openScratchDatabase } from "./scratch_database.ts";
+
+const PAGE_ROWS = 1000;
+
+/** A set of strings that may not fit in memory. JSON escapes a NUL, which node:sqlite cuts off. */
+export class ScratchSet implements Disposable {
+  readonly #database = openScratchDatabase();
+  readonly #add: Statement;
+  readonly #delete: Statement;
+
+  constructor() {
+    this.#database.exec("CREATE TEMP TABLE items (item PRIMARY KEY) WITHOUT ROWID");
+    this.#add = this.#database.prepare("INSERT OR IGNORE INTO items VALUES (?) RETURNING 1");
+    this.#delete = this.#database.prepare("DELETE FROM items WHERE item = ? RETURNING 1");
+  }
+
+  [Symbol.dispose](): void {
+    this.#database.close();
+  }
+
+  /** Returns whether the item is new. */
+  add(item: string): boolean {
+    return this.#add.all(JSON.stringify(item)).length > 0;
+  }
+
+  /** Returns whether the item was in the set. */
+  delete(item: string): boolean {
+    return this.#delete.all(JSON.stringify(item)).length > 0;
+  }
+
+  async *values(): AsyncGenerator<string> {
+    const list = this.#database.prepare("SELECT * FROM items WHERE item > ? ORDER BY item LIMIT ?");
+    for (let after: string | undefined = ""; after !== undefined;) {
+      const rows = list.all(after, PAGE_ROWS) as { item: string }[];
+      for (const { item } of rows) yield JSON.parse(item);
+      after = rows.at(-1)?.item;
+    }
+  }
+}

@@ -1,0 +1,197 @@
+/** The image's `mc`: the commands of MinIO's client with which Compose files prepare a server. */
+
+import { setTimeout } from "node:timers/promises";
+import { parseArgs } from "node:util";
+import { systemReason } from "../../base/start_error.ts";
+import { RemoteError } from "../../jobs/remote/remote_error.ts";
+import { S3Client } from "../../jobs/remote/s3_client.ts";
+import type { Environment } from "../../server/config/flags/flag.ts";
+import { send } from "../commands/admin_client.ts";
+import { printLine, printOut } from "../print.ts";
+import { type Alias, parseOrigin, requireAlias, saveAlias } from "./aliases.ts";
+import { withAccess } from "./anonymous_policy.ts";
+
+interface Call {
+  readonly flags: Readonly<Record<string, string | boolean | undefined>>;
+  /** The directory of config.json. */
+  readonly dir: string;
+  readonly environment: Environment;
+}
+
+const FLAGS = {
+  "config-dir": { type: "string", short: "C" },
+  "quiet": { type: "boolean", short: "q" },
+  "no-color": { type: "boolean" },
+  "disable-pager": { type: "boolean" },
+  "debug": { type: "boolean" },
+  "recursive": { type: "boolean", short: "r" },
+  "insecure": { type: "boolean" },
+  "api": { type: "string" },
+  "path": { type: "string" },
+  "lookup": { type: "string" },
+  "region": { type: "string" },
+  "ignore-existing": { type: "boolean", short: "p" },
+  "with-lock": { type: "boolean", short: "l" },
+  "with-versioning": { type: "boolean" },
+} as const;
+
+const UNSUPPORTED =
+  "mc: this stand-in supports only alias set, config host add, mb, anonymous set, " +
+  `policy set and ready, with the flags --${Object.keys(FLAGS).join(", --")}. Use zs3 user and ` +
+  "zs3 policy instead of mc admin, and the AWS CLI, rclone or the real mc for anything else.";
+const ACCESS = ["private", "download", "upload", "public"] as const;
+const READY_POLL_MS = 1000;
+
+/** Returns 1 for a failure, as mc does, and 2 for a command line that is not supported. */
+export async function runMc(args: string[], environment: Environment): Promise<number> {
+  const steps = planSteps(args, environment);
+  if (steps === undefined) printLine(Deno.stderr, UNSUPPORTED);
+  let code = steps === undefined ? 2 : 0;
+  for (const step of steps ?? []) {
+    await step().then(printOut, (error) => {
+      printLine(Deno.stderr, `mc: <ERROR> ${systemReason(error)}`);
+      code = 1;
+    });
+  }
+  return code;
+}
+
+/** Returns one step for each target, which resolves to the message of its success. */
+function planSteps(
+  args: string[],
+  environment: Environment,
+): (() => Promise<string>)[] | undefined {
+  let flags: Call["flags"], words: string[];
+  try {
+    ({ values: flags, positionals: words } = parseArgs({
+      args,
+      options: FLAGS,
+      allowPositionals: true,
+    }));
+  } catch {
+    return undefined; // The parser's message could quote a secret key.
+  }
+  const dir = `${
+    flags["config-dir"] ?? environment["MC_CONFIG_DIR"] ?? `${environment["HOME"] ?? "."}/.mc`
+  }`;
+  const call = { flags, dir, environment };
+  const after = (...command: string[]) =>
+    command.every((word, index) => words[index] === word) ? words.slice(command.length) : undefined;
+  const alias = after("alias", "set") ?? after("config", "host", "add");
+  if (alias) return [() => setAlias(alias, call)];
+  const access = after("anonymous", "set") ?? after("policy", "set");
+  if (access) return [() => setAccess(access, call)];
+  if (words.length < 2) return undefined;
+  return after("mb")?.map((target) => () => makeBucket(target, call)) ??
+    after("ready")?.map((target) => () => waitUntilReady(target, call));
+}
+
+async function setAlias(operands: readonly string[], { flags, dir }: Call): Promise<string> {
+  const [word = "", url = "", accessKey = "", secretKey = ""] = operands;
+  const name = word.replace(/\/$/, "");
+  if (operands.length !== 4 || !/^[a-z][\w-]*$/i.test(name)) {
+    throw new Error("usage: mc alias set NAME URL ACCESS_KEY SECRET_KEY");
+  }
+  const alias = { url: parseOrigin(url), accessKey, secretKey };
+  // Scripts repeat this command to wait for the server. With --api, mc sends no request.
+  if (flags["api"] === undefined) {
+    using client = openClient(alias, flags);
+    await client.call({ method: "GET" }).catch(ignoreCode("AccessDenied"));
+  }
+  saveAlias(name, alias, dir);
+  return `Added \`${name}\` successfully.`;
+}
+
+async function makeBucket(target: string, call: Call): Promise<string> {
+  const { alias, bucket, prefix } = parseTarget(target, call);
+  const { flags } = call;
+  using client = openClient(alias, flags);
+  const region = encodeURIComponent(flags["region"] ?? "us-east-1");
+  const created = client.call({
+    method: "PUT",
+    bucket,
+    headers: flags["with-lock"] ? { "x-amz-bucket-object-lock-enabled": "true" } : {},
+    body: region === "us-east-1"
+      ? ""
+      : xml("CreateBucketConfiguration", xml("LocationConstraint", region)),
+  });
+  const mayExist = flags["ignore-existing"] || prefix !== "";
+  await (mayExist ? created.catch(ignoreCode("BucketAlreadyOwnedByYou")) : created);
+  if (prefix) {
+    await client.call({
+      method: "PUT",
+      bucket,
+      key: prefix.replace(/\/?$/, "/"),
+      body: new Uint8Array(),
+    });
+  }
+  if (flags["with-versioning"]) {
+    const body = xml("VersioningConfiguration", xml("Status", "Enabled"));
+    await client.call({ method: "PUT", bucket, query: { versioning: "" }, body });
+  }
+  return `Bucket created successfully \`${target}\`.`;
+}
+
+async function setAccess([word, target, ...rest]: readonly string[], call: Call): Promise<string> {
+  const access = word === "none" ? "private" : ACCESS.find((known) => known === word);
+  if (access === undefined || target === undefined || rest.length > 0) {
+    throw new Error(`usage: mc anonymous set ${ACCESS.join("|")} ALIAS/BUCKET[/PREFIX]`);
+  }
+  const { alias, bucket, prefix } = parseTarget(target, call);
+  using client = openClient(alias, call.flags);
+  const request = { bucket, query: { policy: "" } };
+  const old = await client.call({ ...request, method: "GET" }).catch(
+    ignoreCode("NoSuchBucketPolicy"),
+  );
+  const policy = old ? JSON.parse(old.text) : { Version: "2012-10-17", Statement: [] };
+  const Statement = withAccess([policy.Statement].flat(), bucket, prefix, access);
+  if (Statement.length === 0) await client.call({ ...request, method: "DELETE" });
+  else {await client.call({
+      ...request,
+      method: "PUT",
+      body: JSON.stringify({ ...policy, Statement }),
+    });}
+  // The remaining statements may still grant access.
+  const shown = access === "private" && Statement.length > 0 ? "custom" : access;
+  return `Access permission for \`${target}\` is set to \`${shown}\``;
+}
+
+/** Waits indefinitely, as mc does. The request has no credentials, so any certificate will do. */
+async function waitUntilReady(target: string, { dir, environment }: Call): Promise<string> {
+  const name = target.replace(/\/$/, "");
+  const url = new URL("/minio/health/cluster", withIpv4(requireAlias(name, dir, environment).url));
+  const probe = () => send({ url, method: "GET", headers: {}, isLocal: true }).catch(() => {});
+  while ((await probe())?.status !== 200) {
+    printOut(`The cluster '${name}' is not ready`);
+    await setTimeout(READY_POLL_MS);
+  }
+  return `The cluster '${name}' is ready`;
+}
+
+function parseTarget(target: string, call: Call): { alias: Alias; bucket: string; prefix: string } {
+  const [name = "", bucket, ...path] = target.split("/");
+  if (!bucket) throw new Error(`${target} must have the form ALIAS/BUCKET`);
+  return { alias: requireAlias(name, call.dir, call.environment), bucket, prefix: path.join("/") };
+}
+
+function openClient({ url, accessKey, secretKey }: Alias, flags: Call["flags"]): S3Client {
+  if (!accessKey) throw new Error(`the alias of ${url} has no credentials: run mc alias set`);
+  const isInsecure = flags["insecure"] === true;
+  const origin = isInsecure || url.startsWith("http:") ? withIpv4(url) : url;
+  return new S3Client({ origin, accessKeyId: accessKey, secretKey, isInsecure });
+}
+
+/** Replaces `localhost`, which a container may resolve to ::1, where the server does not listen. */
+function withIpv4(origin: string): string {
+  return origin.replace(/\/\/localhost(?=:|$)/, "//127.0.0.1");
+}
+
+function ignoreCode(code: string): (error: unknown) => undefined {
+  return (error) => {
+    if (!(error instanceof RemoteError && error.code === code)) throw error;
+  };
+}
+
+function xml(name: string, content: string): string {
+  return `<${name}>${content}</${name}>`;
+}

@@ -1,0 +1,50 @@
+/**
+ * Keeps images of running machines away from the whole-server target of their original. At the same
+ * addresses, they look exactly like the original after a power failure, and have its owner token.
+ * A running original soon replaces that token, so the nodes wait that long before they use it.
+ */
+
+import type { Timers } from "../../base/async/timers.ts";
+import type { JsonObject } from "../../base/json.ts";
+import { CLUSTER_TOKEN_MS } from "../../jobs/replication/targets/ownership.ts";
+import { isCount } from "../transport/message_fields.ts";
+
+/** Leaves time for the original's next check, and for the age of the image's last saved state. */
+const IMAGE_WAIT_MS = CLUSTER_TOKEN_MS + 120_000;
+
+export class ImageWait {
+  readonly #timers: Timers;
+  #endMs = 0;
+
+  /** `interruptedMs` is the last known time of a run that did not stop normally. */
+  constructor(timers: Timers, interruptedMs = -Infinity) {
+    this.#timers = timers;
+    this.#set(IMAGE_WAIT_MS - Math.max(0, timers.now() - interruptedMs));
+  }
+
+  get remainingMs(): number {
+    return Math.max(0, Math.floor(this.#endMs - this.#timers.elapsed()));
+  }
+
+  get isActive(): boolean {
+    return this.remainingMs > 0;
+  }
+
+  /**
+   * Follows the view of a settled member. Nodes that start together share the longest wait. A node
+   * that joins a running cluster adopts its wait, which afterwards can only get shorter.
+   */
+  follow({ imageWaitMs, isChecked }: JsonObject, isStarting: boolean): void {
+    const theirs = isCount(imageWaitMs) ? imageWaitMs : 0;
+    if (isChecked !== false) this.#set(isStarting ? theirs : Math.min(this.remainingMs, theirs));
+    else if (isStarting) this.#set(Math.max(this.remainingMs, theirs));
+  }
+
+  end(): void {
+    this.#set(0);
+  }
+
+  #set(remainingMs: number): void {
+    this.#endMs = this.#timers.elapsed() + remainingMs;
+  }
+}

@@ -1,0 +1,81 @@
+/** Stores the conditions that all nodes report until the operator runs `zs3 nodes confirm`. */
+
+import { blake3Hex } from "../../../base/hashes/blake3.ts";
+import type { Problem } from "../../../base/problem.ts";
+import { SYSTEM_BUCKET } from "../../../store/names.ts";
+import type { Database } from "./database.ts";
+import { HOLDS, insertState } from "./state_rows.ts";
+import { bindQuery, statement } from "./statement.ts";
+
+export interface Hold {
+  readonly kind: keyof typeof TEXTS;
+  readonly subject: string;
+  /** Whether garbage collection, lifecycle rules, events and replication wait meanwhile. */
+  readonly pausesJobs: boolean;
+  /** Whether clients get 503 meanwhile, because all of the cluster's data is incomplete. */
+  readonly refusesClients?: boolean;
+}
+
+export const ROLLED_BACK: Hold = { kind: "database-rolled-back", subject: "", pausesJobs: true };
+
+const TEXTS = {
+  "database-rolled-back": [
+    "the database was rolled back, by a restore or by a failover that lost commits",
+    "If a later state of the database exists, put it in place first. Then run zs3 nodes confirm, " +
+    "which gives up the data that the database does not know",
+  ],
+  "cluster-unconfirmed": [
+    "no running node has used this database before, so this cluster may be a copy of another one",
+    "Start one of the earlier nodes. If they are gone and this is not a trial, run zs3 nodes confirm",
+  ],
+  "commits-unverified": [
+    "a node stopped around a failover or restore of the database, which may have lost its last " +
+    "commits. Garbage collection is paused",
+    "If a later state of the database exists, put it in place first. Then run zs3 nodes confirm",
+  ],
+  "import-unfinished": [
+    "has not finished",
+    "If it was interrupted, run it again, or accept the incomplete data with zs3 nodes confirm --force",
+  ],
+} as const;
+const PAUSED = ". Garbage collection, lifecycle rules, events and replication are paused";
+const REFUSED = ". S3 requests get 503";
+
+const ADD = statement(`${insertState(HOLDS)} DO NOTHING`);
+const LIST = statement(`SELECT etag FROM objects WHERE bucket = ${HOLDS} ORDER BY key`);
+const REMOVE = statement(`DELETE FROM objects WHERE bucket = ${HOLDS} AND key = $1`);
+const FIND_OBJECT = statement(
+  `SELECT 1 FROM buckets WHERE name <> '${SYSTEM_BUCKET}'
+    AND EXISTS(SELECT 1 FROM objects WHERE bucket = id OFFSET 0) LIMIT 1`,
+);
+
+/**
+ * Records an import before its first write. A cluster that is already in use keeps serving, because
+ * the restore of one bucket must not stop the others. A repeated command keeps its first record.
+ */
+export async function addImportHold(database: Database, hold: Hold): Promise<void> {
+  const refusesClients = (await database.read(bindQuery(FIND_OBJECT))).length === 0;
+  await addHold(database, { ...hold, refusesClients });
+}
+
+export async function addHold(database: Database, hold: Hold): Promise<void> {
+  await database.read(bindQuery(ADD, keyOf(hold), 0, JSON.stringify(hold)));
+}
+
+export async function listHolds(database: Database): Promise<Hold[]> {
+  return (await database.read(bindQuery(LIST))).map(({ etag }) => JSON.parse(String(etag)));
+}
+
+export async function removeHold(database: Database, hold: Hold): Promise<void> {
+  await database.read(bindQuery(REMOVE, keyOf(hold)));
+}
+
+export function holdProblem({ kind, subject, pausesJobs, refusesClients }: Hold): Problem {
+  const [text, remedy] = TEXTS[kind] ?? [`a later release reports ${kind}`, "Ask an upgraded node"];
+  const effects = (pausesJobs ? PAUSED : "") + (refusesClients ? REFUSED : "");
+  return { kind, subject, message: `${subject} ${text}${effects}`.trim(), remedy };
+}
+
+function keyOf({ kind, subject }: Hold): string {
+  return blake3Hex(`${kind} ${subject}`);
+}

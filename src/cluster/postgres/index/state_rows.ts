@@ -1,0 +1,20 @@
+/**
+ * The cluster's own state is stored in `objects`, under ids that no bucket has. It is therefore
+ * part of every dump that has the objects, and is rolled back exactly when they are. A table of its
+ * own would survive `pg_restore --clean` of a dump of an earlier release.
+ */
+
+export const MARKS = -2;
+export const HOLDS = -3;
+/** The one row whose `revision` is the id below which receipts may have expired. */
+export const RECEIPT_HORIZON = -4;
+/** The one row that identifies the last census that found no lost block. */
+export const CENSUS = -5;
+/** The one row with the last background count of the deduplicated bytes, as JSON. */
+export const TOTALS = -6;
+
+/** Returns the start of an upsert, whose parameters are `key`, `revision` and `etag`. */
+export function insertState(bucket: number): string {
+  return `INSERT INTO objects(bucket, key, revision, etag, modified, size, meta)
+    VALUES (${bucket}, $1, $2, $3, 0, 0, '') ON CONFLICT (bucket, key)`;
+}

@@ -1,0 +1,54 @@
+/**
+ * Wraps a transport so that calls agree with the database:
+ *
+ * - A node works only with nodes whose heartbeat it has seen arrive in its own database, because a
+ *   copy of the database lists the nodes of the original cluster too.
+ * - If a node is not at its known address, the call is retried once at its new one.
+ */
+
+import { sleep, type Timers } from "../../base/async/timers.ts";
+import { ignoreUnavailable } from "../members/unavailable.ts";
+import { type Contact, type NodeId, PeerError, type Transport } from "../transport/transport.ts";
+import { HEARTBEAT_MS, type Registry } from "./registry.ts";
+
+const POLL_MS = 200;
+
+export function registryTransport(
+  inner: Transport,
+  registry: Pick<Registry, "refresh" | "hasReported" | "nodes">,
+  timers: Timers,
+): Transport {
+  /** The heartbeat requests that are in progress or were answered. A failed one is repeated. */
+  const requests = new Map<NodeId, Promise<void>>();
+  let refreshing: Promise<void> | undefined;
+  const requestHeartbeat = async (to: Contact, timeoutMs: number): Promise<void> => {
+    const { data } = await inner.call(to, { kind: "node.moved", data: {} }, timeoutMs);
+    // A node before 0.6.0 writes only its regular heartbeats.
+    const endMs = timers.elapsed() + (data["hasReported"] === true ? 0 : 2 * HEARTBEAT_MS);
+    for (;; await sleep(timers, POLL_MS)) {
+      await registry.refresh().catch(ignoreUnavailable);
+      if (registry.hasReported(to.id) || timers.elapsed() >= endMs) return;
+    }
+  };
+  const call: Transport["call"] = async (to, message, timeoutMs) => {
+    if (!registry.hasReported(to.id)) {
+      await requests.getOrInsertComputed(to.id, () => requestHeartbeat(to, timeoutMs))
+        .catch((error) => (requests.delete(to.id), Promise.reject(error)));
+    }
+    if (registry.hasReported(to.id)) return await inner.call(to, message, timeoutMs);
+    throw new PeerError("unreachable", `${to.address} uses another copy of the database`);
+  };
+  return {
+    identify: (address, timeoutMs) => inner.identify(address, timeoutMs),
+    call: (to, message, timeoutMs) =>
+      call(to, message, timeoutMs).catch(async (error) => {
+        const reason = error instanceof PeerError && error.reason;
+        if (reason !== "unreachable" && reason !== "otherNode") throw error;
+        refreshing ??= registry.refresh().finally(() => refreshing = undefined);
+        await refreshing.catch(ignoreUnavailable);
+        const now = registry.nodes.find(({ id }) => id === to.id);
+        if (now === undefined || now.address === to.address) throw error;
+        return await call(now, message, timeoutMs);
+      }),
+  };
+}

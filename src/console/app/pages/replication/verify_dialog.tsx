@@ -1,0 +1,54 @@
+/** The dialog that reads a copy back, as `zs3 replication verify --read` does. */
+
+import type { VerifiedBatch } from "../../../../jobs/replication/verify/verify_batch.ts";
+import { client } from "../../api/client.ts";
+import { counted } from "../../parts/format.ts";
+import { notify } from "../../parts/notices.tsx";
+import { type Task, TaskDialog } from "../../parts/progress.tsx";
+
+interface VerifyDialogProps {
+  readonly url: string;
+  /** Whether the copy also holds the users and the settings. */
+  readonly hasSettings: boolean;
+  readonly buckets: readonly { bucket: string; url: string; origin?: string }[];
+}
+
+type Settings = { states?: { problem?: string }[]; deletedBuckets?: VerifyDialogProps["buckets"] };
+
+const LINES_MAX = 10;
+
+export function VerifyDialog({ url, hasSettings, buckets }: VerifyDialogProps) {
+  const submit = async ({ signal, report }: Task) => {
+    const ask = <Result,>(query: object) =>
+      client.readAdmin<Result>("replication/verify", signal, { ...query, read: "true" });
+    const settings = hasSettings ? await ask<Settings>({ all: "true", id: url }) : {};
+    const problems = settings.states?.flatMap(({ problem }) => problem ?? []) ?? [];
+    let [objects, states, text] = [0, 0, "Verified 0 objects"];
+    for (const { bucket, url: id, origin } of [...buckets, ...settings.deletedBuckets ?? []]) {
+      let after: string | undefined;
+      do {
+        const batch: VerifiedBatch = await ask({ bucket, id, origin, after });
+        for (const it of [...batch.differences, ...batch.unverified, ...batch.omissions ?? []]) {
+          problems.push(`${bucket}/${it.key}: ${it.reason}`);
+        }
+        objects += batch.verified;
+        states += batch.pastStates ?? 0;
+        text = `Verified ${counted(objects, "object")} and ${counted(states, "earlier state")}`;
+        report({ text });
+        after = batch.next;
+      } while (after !== undefined);
+    }
+    if (problems.length === 0) return notify(text);
+    const lines = problems.slice(0, LINES_MAX).join("\n");
+    throw new Error(`${text}, and found ${counted(problems.length, "problem")}.\n${lines}`);
+  };
+  return (
+    <TaskDialog title="Verify this copy?" action="Verify" onSubmit={submit}>
+      <p class="key">{url}</p>
+      <p>
+        The server reads the whole copy back, and sends damaged objects again. A provider may charge
+        for that traffic. Keep this tab open.
+      </p>
+    </TaskDialog>
+  );
+}

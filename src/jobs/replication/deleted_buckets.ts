@@ -1,0 +1,163 @@
+/** Counts and expires the copies of deleted buckets, and counts all others that nothing updates. */
+
+import { type Background, storeBackground } from "../../base/async/background.ts";
+import { DAY_MS } from "../../base/quantities.ts";
+import { SYSTEM_BUCKET } from "../../store/names.ts";
+import { RemoteError } from "../remote/remote_error.ts";
+import { encodeDocument } from "./format/reserved_objects.ts";
+import { BUCKET_PAST } from "./past/bucket_past.ts";
+import { CENSUS, Census } from "./past/census.ts";
+import { expireKeys } from "./past/expiry.ts";
+import { correctRecorded } from "./past/past_clock.ts";
+import { type BucketId, findBucketPast, type PastStorage } from "./past/past_storage.ts";
+import type { KeepSettings } from "./past/retention.ts";
+import type { Sites, SitesOptions } from "./sites.ts";
+import { type Holds, unexplainedRemoval } from "./targets/holds.ts";
+import { covers, type ServerTarget } from "./targets/server_target.ts";
+import { changeSystemRecord, findRebuildable } from "./targets/system_record.ts";
+import { isFull } from "./sync/key_copier.ts";
+
+/** A deleted bucket. The entry without a name stands for the excluded and unknown ones. */
+interface Entry extends BucketId {
+  readonly url: string;
+  /** The time at which the deletion was noticed. */
+  readonly deletedMs: number;
+  readonly bytes: number;
+}
+
+interface DeletedBucketsOptions extends Pick<SitesOptions, "store" | "timers" | "log" | "isOwn"> {
+  readonly sites: Sites;
+  readonly holds: Holds;
+}
+
+const KEY = "replication/deleted";
+const RETRY_MS = 60_000;
+
+export class DeletedBuckets implements AsyncDisposable {
+  readonly #options: DeletedBucketsOptions;
+  readonly #background: Background;
+  /** The circumstances of the last run for each URL, and the elapsed time of the next run. */
+  readonly #runs = new Map<string, { readonly state: string; dueMs?: number }>();
+  /** The result of `measureOthers` for each URL, which is reused for a day. */
+  readonly #others = new Map<string, { readonly state: string; readonly bytes: number }>();
+
+  constructor(options: DeletedBucketsOptions) {
+    this.#options = options;
+    this.#background = storeBackground(options.timers, options.log);
+  }
+
+  async list(): Promise<readonly Entry[]> {
+    return (await findRebuildable<Entry[]>(this.#options.store, KEY))?.value ?? [];
+  }
+
+  /** Starts the runs that are due, for the mirrors and for the targets that may be written to. */
+  update(servers: readonly ServerTarget[], buckets: readonly BucketId[]): void {
+    const { sites, holds, timers, isOwn } = this.#options;
+    if (!isOwn(SYSTEM_BUCKET)) return;
+    for (const url of new Set([...servers.map(({ url }) => url), ...sites.directories])) {
+      const server = servers.find((it) => it.url === url);
+      const state = [holds.revision, server?.addedMs, buckets.map((it) => it.createdMs)].join();
+      const last = this.#runs.get(url) ?? { state, dueMs: -Infinity };
+      if (last.dueMs === undefined || (last.state === state && timers.elapsed() < last.dueMs)) {
+        continue;
+      }
+      this.#runs.set(url, { state });
+      this.#background.run("replication past", async () => {
+        let pauseMs = RETRY_MS;
+        try {
+          pauseMs = await this.#run(url, server)
+            ? Math.min(server?.keepMs || DAY_MS, DAY_MS)
+            : Infinity;
+        } catch (error) {
+          // The site reports an outage.
+          if (!(error instanceof RemoteError)) throw error;
+        } finally {
+          this.#runs.set(url, { state, dueMs: timers.elapsed() + pauseMs });
+        }
+      });
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#background[Symbol.asyncDispose]();
+  }
+
+  /** Returns whether any deleted bucket remains. */
+  async #run(url: string, server: ServerTarget | undefined): Promise<boolean> {
+    const { store, sites, holds } = this.#options;
+    const site = sites.ofServer({ url });
+    const known = (await this.list()).filter((it) => it.url === url);
+    const left: Entry[] = [];
+    for (const { name, createdMs } of await site.listDeleted?.() ?? []) {
+      const old = known.find((it) => it.name === name && it.createdMs === createdMs);
+      const deletedMs = correctRecorded(holds.clock, old?.deletedMs ?? holds.clock.nowMs);
+      const entry = { url, name, createdMs, deletedMs, bytes: 0 };
+      const bytes = await site.usePast?.(entry, (storage) => this.#expire(storage, entry, server));
+      if (bytes) left.push({ ...entry, bytes });
+      else await site.forget?.(entry);
+    }
+    const bytes = server?.keepMs && await this.#measureOthers(server, left);
+    if (bytes) left.push({ url, name: "", createdMs: 0, deletedMs: 0, bytes });
+    const edit = (all: Entry[] = []): Entry[] => [...all.filter((it) => it.url !== url), ...left];
+    if (known.length + left.length > 0) await changeSystemRecord(store, KEY, edit, findRebuildable);
+    return left.some(({ name }) => name !== "");
+  }
+
+  async #measureOthers(server: ServerTarget, deleted: readonly BucketId[]): Promise<number> {
+    const { store, sites, timers } = this.#options;
+    const state = [server.addedMs, Math.floor(timers.elapsed() / DAY_MS)].join();
+    const last = this.#others.get(server.url);
+    if (last?.state === state) return last.bytes;
+    const covered = (await store.listBuckets()).filter((bucket) => covers(server, bucket));
+    const bytes = await sites.ofServer(server).measureOthers?.([...covered, ...deleted]) ?? 0;
+    this.#others.set(server.url, { state, bytes });
+    return bytes;
+  }
+
+  /** Returns the bytes that remain. A bucket's own mirror has its settings only in the record. */
+  async #expire(
+    storage: PastStorage,
+    { url, name, deletedMs }: Entry,
+    server: KeepSettings | undefined,
+  ): Promise<number> {
+    const { store, holds } = this.#options;
+    const isReused = async (): Promise<boolean> => await store.findBucket(name) !== undefined;
+    const found = await findBucketPast(storage);
+    const record = found === "damaged" ? undefined : found;
+    const { keepMs = Infinity, expiresRemovals } = server ?? record ?? {};
+    const horizon = () => holds.horizonOf(name, keepMs);
+    const horizonMs = horizon().expiredMs;
+    const confirm = (key: string) => holds.confirm(deletedMs, unexplainedRemoval(name, key, url));
+    const mayDelete = expiresRemovals && record?.keepMs !== 0;
+    // A mirror without any object of the bucket has only its past, which always expires.
+    const isDue = deletedMs <= horizonMs && (mayDelete || storage.holdsPaths);
+    const key = isDue ? await storage.findUndeleted() : undefined;
+    if (isDue && (key === undefined || (mayDelete && await confirm(key)))) {
+      // A concurrent verification would otherwise report the records as lost.
+      await storage.delete(CENSUS);
+      await storage.remove(isReused);
+    } else if (record !== undefined && horizonMs > record.sinceMs) {
+      const unlessFull = (error: unknown) => isFull(error) || Promise.reject(error);
+      const census = new Census();
+      await census.save(storage, holds.clock.nowMs).catch(unlessFull);
+      if (horizonMs > (record.horizonMs ?? 0)) {
+        await storage.write(
+          BUCKET_PAST,
+          encodeDocument({ ...record, horizonMs, purgedMs: horizonMs }),
+        )
+          .catch(unlessFull);
+      }
+      await expireKeys(storage, {
+        ...{ keepMs, expiresRemovals, horizon, confirm, nowMs: holds.clock.nowMs },
+        usage: { objects: 0, bytes: 0 },
+        count: { objects: 0, bytes: 0 },
+        signal: this.#background.signal,
+        exists: isReused,
+        exclusively: (_key, work) => work(),
+        census,
+      });
+      await census.recount(storage, holds.clock.nowMs).catch(unlessFull);
+    }
+    return await storage.measure(storage.holdsPaths || !await isReused());
+  }
+}

@@ -1,0 +1,308 @@
+/** Reads one bucket of a copy as it was at any time. The cost depends only on the selected keys. */
+
+import { ScratchSet } from "../../../base/disk/scratch_set.ts";
+import { IMPORT_CONCURRENCY } from "../../import/import_contract.ts";
+import { BUCKET_PAST, type BucketPast, reachOf } from "./bucket_past.ts";
+import { checkCensus, findLoss } from "./census.ts";
+import {
+  isReadable,
+  type KeyPast,
+  keyStartOf,
+  type KeyState,
+  pastNameOf,
+  pastPrefixOf,
+  type StateAt,
+  stateAt,
+  statesOf,
+} from "./key_past.ts";
+import {
+  type CopiedKey,
+  type CopiedObject,
+  type CurrentObject,
+  describeSaved,
+  eachPast,
+  findBucketPast,
+  findPast,
+  inBatches,
+  type KeyVersions,
+  type PastStorage,
+} from "./past_storage.ts";
+import type { KeyScope } from "./key_scope.ts";
+import { findLostRecords } from "./lost_records.ts";
+
+export interface CopyReader {
+  /** The earliest time for which all keys are known, or undefined if the copy keeps no past. */
+  readonly reachMs: number | undefined;
+  /** Whether the first copy of the bucket had finished. */
+  readonly isComplete: boolean;
+  /** The bucket's folders, and the periods in which the copy missed changes. */
+  readonly record: BucketPast | undefined;
+  /** Returns an upper bound for the size of a restore, without a request for each object. */
+  measure(prefix: string): Promise<number>;
+  /** Yields each key once, in any order. `onDamaged` receives the records that name no key. */
+  listKeys(prefix: string, onDamaged: (name: string) => void): AsyncIterable<KeyReader>;
+  openKey(key: string): Promise<KeyReader>;
+  /** Yields the keys that have a record of their past. */
+  scanRecorded(scope: KeyScope): AsyncIterable<string>;
+  /**
+   * Yields the keys of a copy that keeps no past, and so may have deleted ones without a record.
+   */
+  scanUnrecorded(scope: KeyScope): AsyncIterable<string>;
+  /** Returns undefined only if the copy has every record of this prefix and time. */
+  checkRecords(prefix: string, atMs: number): Promise<RecordDoubt | undefined>;
+  /** Returns the folders that have provably lost records. It lists all records of the bucket. */
+  findShortFolders(prefix: string, atMs: number): Promise<string[]>;
+}
+
+/** "lost" has a trace among the selected keys, and the others are the results of the census. */
+export type RecordDoubt = "lost" | "short" | "uncounted";
+
+/** Reads the records of a key on first use. The methods throw if the copy cannot answer. */
+export interface KeyReader {
+  readonly key: string;
+  /**
+   * Returns the newest kept state from that time or before. Infinity selects the latest copy, even
+   * if the file was then lost by hand.
+   */
+  at(atMs: number): Promise<KeptState>;
+  /** Returns all versions, including those that were deleted since `sinceMs` and are still kept. */
+  listVersions(sinceMs: number): Promise<KeyVersions & { readonly isRemoved?: boolean }>;
+  /** Returns the kept states, newest first. */
+  listStates(): Promise<ListedState[]>;
+}
+
+export interface ListedState extends Pick<KeyState, "id" | "fromMs"> {
+  /** A time of the state, which is within the copy's reach if possible. */
+  readonly atMs: number;
+  /** Undefined if the key was absent. */
+  readonly describe: (() => Promise<CopiedObject>) | undefined;
+}
+
+export type KeptState = KeptObject | Exclude<StateAt, { kind: "present" }>;
+
+export interface KeptObject extends CopiedObject, Pick<CurrentObject, "copiedMs"> {
+  readonly kind: "object";
+  /** The last time at which the state is known to have held, if that precedes the selected one. */
+  readonly knownMs?: number | undefined;
+  /** Whether the copy has recorded the end of the state, so that no missed change affects it. */
+  readonly hasEnded?: boolean;
+}
+
+type FoundPast = KeyPast | "damaged" | undefined;
+
+const ABSENT = { kind: "absent" } as const;
+
+/**
+ * `retainedMs` is the time as of which the target's own versions show a copy that keeps no past.
+ */
+export async function openCopyReader(
+  storage: PastStorage,
+  isComplete: boolean,
+  retainedMs?: number,
+): Promise<CopyReader> {
+  const found = await findBucketPast(storage);
+  const record = found === "damaged" ? undefined : found;
+  const reachMs = record?.keepMs ? reachOf(record, Date.now()) : retainedMs;
+  const witnessedMs = record?.witnessedMs ?? Infinity;
+  const searches = new Map<string, Promise<string[]>>();
+  const hasTraces = async (prefix: string): Promise<boolean> =>
+    (await searches.getOrInsertComputed(prefix, () => findLostRecords(storage, prefix))).length > 0;
+  return {
+    ...{ reachMs, isComplete, record },
+    async measure(prefix) {
+      if (prefix === "") return await storage.measure(true);
+      if (storage.measureCopies === undefined) return Infinity;
+      let bytes = await storage.measureCopies(prefix);
+      await eachPast(storage, new AbortController().signal, ({ states }) => {
+        bytes += Math.max(0, ...states.map(({ saved }) => saved?.info.size ?? 0));
+      }, prefix);
+      return bytes;
+    },
+    async checkRecords(prefix, atMs) {
+      // The traces tell whether a loss concerns this folder, and reveal that of a recent record.
+      if (await hasTraces(witnessedMs <= atMs ? prefix : "")) return "lost";
+      // A time beyond the copy's reach is reported anyway.
+      return record?.keepMs && (reachMs ?? 0) <= atMs
+        ? await checkCensus(storage, prefix, atMs)
+        : undefined;
+    },
+    async findShortFolders(prefix, atMs) {
+      const loss = await findLoss(storage, {}, atMs);
+      const folders: string[] = [];
+      for (const folder of typeof loss === "object" ? loss.folders : []) {
+        // An enclosing folder's loss concerns other keys if it has left traces only there.
+        const isAround = prefix.startsWith(folder) && !await hasTraces(folder);
+        if (isAround || folder.startsWith(prefix.replace(/(?<=[^/])$/, "/"))) folders.push(folder);
+      }
+      return folders;
+    },
+    async openKey(key) {
+      await storage.noteLosses?.(key);
+      return readKey(storage, key, () => findPast(storage, pastNameOf(key)), reachMs);
+    },
+    scanRecorded: (scope) => scanRecorded(storage, scope, witnessedMs <= (reachMs ?? 0)),
+    async *scanUnrecorded(scope) {
+      const list = storage.listCopied?.bind(storage, scope.prefix);
+      if (list !== undefined && !record?.keepMs) yield* scope.scan(list);
+    },
+    async *listKeys(prefix, onDamaged) {
+      if (found === "damaged") onDamaged(BUCKET_PAST);
+      await storage.noteLosses?.(prefix);
+      using recorded = new ScratchSet();
+      let hasRecords = false;
+      for await (const name of storage.listNames(pastPrefixOf(prefix))) {
+        hasRecords = recorded.add(name) || hasRecords;
+      }
+      for await (const key of storage.listKeys(prefix, onDamaged, () => hasTraces(prefix))) {
+        const isListed = hasRecords && recorded.delete(pastNameOf(key));
+        const read = (isLater: boolean) =>
+          isListed || isLater ? findPast(storage, pastNameOf(key)) : undefined;
+        yield readKey(storage, key, read, reachMs);
+      }
+      for await (const names of inBatches(recorded.values(), IMPORT_CONCURRENCY)) {
+        const pasts = await Promise.all(names.map((name) => findPast(storage, name)));
+        for (const [index, past] of pasts.entries()) {
+          if (past === "damaged") onDamaged(names[index] ?? "");
+          else if (past?.key.startsWith(prefix)) {
+            yield readKey(storage, past.key, () => past, reachMs);
+          }
+        }
+      }
+    },
+  };
+}
+
+/** `hasWitnesses` means that the records which release 0.5.0 wrote have expired. */
+async function* scanRecorded(
+  storage: PastStorage,
+  scope: KeyScope,
+  hasWitnesses: boolean,
+): AsyncGenerator<string> {
+  const start = pastPrefixOf(scope.prefix);
+  const list = hasWitnesses && storage.listWitnessed
+    ? storage.listWitnessed.bind(storage, start, scope.isRecursive)
+    : storage.listNames.bind(storage, start);
+  // "g" follows all hexadecimal digits.
+  const endOf = (folder: string) => storage.listCopied && `${pastPrefixOf(folder)}g`;
+  for await (const name of scope.scan(list, { keyOf: keyStartOf, endOf })) {
+    const key = keyStartOf(name);
+    const past = pastNameOf(key) === name ? { key } : await findPast(storage, name);
+    if (past === "damaged") throw new Error(`the record ${name} is damaged`);
+    if (past?.key.startsWith(scope.prefix)) yield past.key;
+  }
+}
+
+function readKey(
+  storage: PastStorage,
+  key: string,
+  readPast: (isLater: boolean) => Promise<FoundPast> | FoundPast,
+  reachMs = Infinity,
+): KeyReader {
+  let finding: Promise<CopiedKey> | undefined;
+  let reading: ReturnType<typeof readPast>;
+  // A key may change during the listing. Its past is written first, so it is read last.
+  const load = async (atMs: number): Promise<[CopiedKey, FoundPast]> => {
+    const copied = await (finding ??= storage.findKey(key));
+    return [copied, await (reading ??= readPast((copied.current?.fromMs ?? Infinity) > atMs))];
+  };
+  const states = new Map<number, Promise<KeptState>>();
+  return {
+    key,
+    at: (atMs) =>
+      states.getOrInsertComputed(atMs, async () => {
+        const [copied, past] = await load(atMs);
+        if (atMs === Infinity) return findLatest(storage, copied, past);
+        if (past === "damaged") throw new Error("the record of its past is damaged");
+        return findState(storage, copied, past, atMs, reachMs);
+      }),
+    async listStates() {
+      const [copied, past] = await load(0);
+      if (past === "damaged") throw new Error("the record of its past is damaged");
+      const kept = statesOf(past, copied.current).filter((it) => isReadable(it, copied.current));
+      if (copied.problem && !kept.some(({ saved }) => saved)) throw new Error(copied.problem);
+      return kept.map((state) => {
+        const { id, fromMs, untilMs = Date.now(), uncertainMs = untilMs } = state;
+        const isTooEarly = fromMs < reachMs && reachMs < uncertainMs;
+        const describe = id === undefined ? undefined : () => describeState(storage, copied, state);
+        return { id, fromMs, atMs: isTooEarly ? uncertainMs - 1 : fromMs, describe };
+      });
+    },
+    async listVersions(sinceMs) {
+      const [copied, past] = await load(Infinity);
+      const listed = await copied.listRestorable(sinceMs);
+      const [last] = typeof past === "object" ? statesOf(past, copied.current) : [];
+      if (last === undefined || last.id !== undefined) return listed;
+      const isEmpty = listed.versions.length === 0 && listed.problem === undefined;
+      const lost = isEmpty ? await findLatest(storage, copied, past) : ABSENT;
+      const versions = lost.kind === "object" ? [lost] : listed.versions;
+      return { ...listed, versions, isRemoved: last.isLost || versions[0]?.kind === "object" };
+    },
+  };
+}
+
+async function findLatest(
+  storage: PastStorage,
+  copied: CopiedKey,
+  past: FoundPast,
+): Promise<KeptState> {
+  const { current, problem } = copied;
+  if (problem !== undefined) throw new Error(problem);
+  const states = typeof past === "object" ? statesOf(past, current) : [];
+  if (states[0]?.isMoved) return ABSENT;
+  const lost = states[0]?.isLost && states.find(({ id }) => id !== undefined);
+  if (lost) return await describeState(storage, copied, lost);
+  if (current === undefined || current.deletedMs !== undefined) return ABSENT;
+  return { kind: "object", ...await current.describe() };
+}
+
+async function findState(
+  storage: PastStorage,
+  copied: CopiedKey,
+  past: KeyPast | undefined,
+  atMs: number,
+  reachMs: number,
+): Promise<KeptState> {
+  const states = statesOf(past, copied.current);
+  const nearest = states.find(({ fromMs }) => fromMs <= atMs);
+  const state = stateAt(past, copied.current, atMs, reachMs);
+  if (
+    nearest?.id !== undefined && (state.kind === "present" || !isReadable(nearest, copied.current))
+  ) {
+    return await describeState(storage, copied, nearest);
+  }
+  if (copied.problem !== undefined && !nearest?.saved) throw new Error(copied.problem);
+  if (state.kind !== "notKept" && past !== undefined) return ABSENT;
+  const { nearestMs, isUncertain } = state.kind === "notKept" ? state : {};
+  const version = (await copied.listVersions()).find(({ modifiedMs }) => modifiedMs <= atMs);
+  if (version !== undefined && version.modifiedMs > (nearestMs ?? -Infinity)) {
+    // In a gap of the record, the version that was current may have been removed.
+    const isInGap = isUncertain || past?.states.some((it) => it.fromMs > 0 && it.fromMs <= atMs);
+    const object = await version.describe?.();
+    return object
+      ? { kind: "object", ...object, knownMs: isInGap ? version.modifiedMs : undefined }
+      : ABSENT;
+  }
+  if (nearest?.id === undefined) return state.kind === "notKept" ? state : ABSENT;
+  return await describeState(storage, copied, nearest, nearestMs ?? nearest.fromMs);
+}
+
+/** Throws if the record promises content that the copy does not have. */
+async function describeState(
+  storage: PastStorage,
+  { current, problem }: CopiedKey,
+  { id, saved, untilMs }: KeyState,
+  knownMs?: number,
+): Promise<KeptObject> {
+  if (saved !== undefined) {
+    return {
+      kind: "object",
+      ...describeSaved(storage, saved),
+      knownMs,
+      hasEnded: untilMs !== undefined,
+    };
+  }
+  if (problem !== undefined || current === undefined || current.id !== id) {
+    throw new Error(problem ?? "its content of that time is missing from the copy");
+  }
+  return { kind: "object", ...await current.describe(), knownMs, copiedMs: current.copiedMs };
+}

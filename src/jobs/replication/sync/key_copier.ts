@@ -1,0 +1,336 @@
+/**
+ * Brings single keys up to date on one target, and decides what a failure means. An outage of
+ * either side pauses all work. A failure of one object is recorded and retried with backoff.
+ */
+
+import { backoffMs } from "../../../base/async/backoff.ts";
+import { eachLimited } from "../../../base/async/concurrency.ts";
+import { KeyedQueue } from "../../../base/async/keyed_queue.ts";
+import { sleep, type Timers } from "../../../base/async/timers.ts";
+import { messageOf, S3Error } from "../../../base/errors.ts";
+import { LIMITS } from "../../../base/limits.ts";
+import type { Log } from "../../../base/log.ts";
+import { DamagedBytes } from "../../../store/encryption/decrypt_range.ts";
+import {
+  type ChangeKind,
+  matchRemovals,
+  mergeKinds,
+} from "../../../store/rules/replication_queue.ts";
+import { findRule } from "../../../store/rules/replication_targets.ts";
+import { RemoteError } from "../../remote/remote_error.ts";
+import type { OpenTarget } from "../targets/destination.ts";
+import { type DirtyKey, type Failure, hasDeletion, type Progress } from "../targets/progress.ts";
+import { Census } from "../past/census.ts";
+import { earliest, type Timing } from "../past/key_past.ts";
+import { loadCoverage, openGap } from "./queue_gaps.ts";
+import { keepArrival, type Keeping, keepPast, type PastUsage } from "../past/past_keeper.ts";
+import type { Holds } from "../targets/holds.ts";
+import { correctReading, correctTiming, isInDoubt } from "../past/past_clock.ts";
+
+export const REPLICATION_CONCURRENCY = 32; // objects copied at the same time
+const REPLICATION_REASON_CHARS_MAX = 300;
+/** The removals that one failure retains. The versions of earlier ones stay on the target. */
+const FAILED_REMOVALS_MAX = 1000;
+export const REPLICATION_RETRY_MS = 250; // the first delay of each exponential backoff
+/** The longest delay between probes of a target that is down. */
+export const REPLICATION_PROBE_MS_MAX = 10_000;
+const REPLICATION_OBJECT_RETRY_MS_MAX = 900_000;
+
+/** The state that the components of one `Replicator` share. */
+export interface TargetContext extends OpenTarget {
+  readonly progress: Progress;
+  readonly holds: Holds;
+  readonly timers: Timers;
+  readonly log: Log;
+  readonly signal: AbortSignal;
+  /** Returns whether this node is still responsible for the bucket. */
+  readonly isOwn?: (bucket: string) => boolean;
+}
+
+const NOT_OWN = "this node is no longer responsible for the bucket";
+const SUPERSEDED = "the target has another object that is not older, and it was left in place: " +
+  "upload the object again to replace that one, or restore it from the target";
+
+export class KeyCopier {
+  readonly #context: TargetContext;
+  /** Serializes the work on each key, so that an older state never lands after a newer one. */
+  readonly #keys = new KeyedQueue();
+  /** Excludes the expiry from a transfer. Unlike `#keys`, it is not held during an outage. */
+  readonly #transfers = new KeyedQueue();
+  #loading: Promise<void> | undefined;
+  #probing: Promise<string | undefined> | undefined;
+  #pausing: Promise<void> | undefined;
+  /** The number of pauses since the last success, which determines the backoff. */
+  #pauses = 0;
+  /** The number of transfers that have ended. */
+  transfers = 0;
+  readonly census: Census;
+
+  constructor(context: TargetContext, saveProgress: () => Promise<void>) {
+    this.#context = context;
+    this.census = new Census(context.progress.past, saveProgress);
+  }
+
+  /** Resolves when no outage is known. */
+  async ready(): Promise<void> {
+    await this.#pausing;
+  }
+
+  /** Reads the coverage of the past once, because it determines how changes are dated. */
+  loadCoverage(): Promise<void> {
+    return this.#loading ??= loadCoverage(this.#context).catch((error) => {
+      this.#loading = undefined;
+      throw error;
+    });
+  }
+
+  /**
+   * Makes the target match the key's current state, or records a failure in the progress. Returns
+   * false if it did neither, and the caller must try again. Never rejects.
+   */
+  async sync(dirty: DirtyKey): Promise<boolean> {
+    const { store: { index }, bucket } = this.#context;
+    const mayBeMoved = dirty.kind === "missing" || (dirty.wasDisplaced && dirty.kind !== "delete");
+    const key = mayBeMoved ? index.moves?.findNewKey({ bucket, key: dirty.key }) : undefined;
+    if (key === undefined) return await this.#sync(dirty);
+    // The new key goes first, because it takes its content from the copy of the old one.
+    const arrival = {
+      key,
+      kind: "found",
+      changesMs: dirty.changesMs?.slice(-1),
+      unseenMs: dirty.unseenMs,
+    } as const;
+    const has = async (key: string) =>
+      (await index.find({ bucket, key }).catch(() => {}))?.kind === "object";
+    const isMoved = await has(key) && !await has(dirty.key);
+    return (!isMoved || await this.#sync(arrival)) && await this.#sync({ ...dirty, isMoved });
+  }
+
+  #sync(dirty: DirtyKey): Promise<boolean> {
+    const { progress, signal } = this.#context;
+    return this.#keys.run(dirty.key, async () => {
+      // The key may change again during an outage, so the caller must read its entries again.
+      const isOutdated = this.#pausing !== undefined && progress.past !== undefined;
+      await this.#pausing;
+      if (signal.aborted || isOutdated) return false;
+      const failed = progress.failures.find(({ key }) => key === dirty.key);
+      // An update must not cancel a deletion that is still waiting for its retry.
+      const kind = failed && (failed.kind === "delete" || dirty.kind === "missing")
+        ? mergeKinds(failed.kind, dirty.kind)
+        : dirty.kind;
+      const changesMs = [...failed?.changesMs ?? [], ...dirty.changesMs ?? []];
+      const wasDisplaced = failed?.wasDisplaced || dirty.wasDisplaced;
+      let work: DirtyKey = {
+        key: dirty.key,
+        kind,
+        isDamaged: failed?.isDamaged,
+        changesMs,
+        wasDisplaced,
+        removals: [...new Set([...failed?.removals ?? [], ...dirty.removals ?? []])],
+        isMoved: dirty.isMoved,
+        unseenMs: earliest([failed?.unseenMs, dirty.unseenMs]),
+        writtenMs: (dirty.changesMs?.length ? dirty : failed)?.writtenMs,
+      };
+      try {
+        await this.loadCoverage();
+        const unqueuedMs = earliest([failed, dirty, progress.past].map((it) => it?.unqueuedMs));
+        work = { ...work, unqueuedMs };
+        await this.exclusively(work.key, () => this.#transfer(work)).finally(() =>
+          this.transfers++
+        );
+        // Damage that was reported during the transfer has replaced `failed`, and stays.
+        if (failed !== undefined) {
+          progress.failures = progress.failures.filter((it) => it !== failed);
+        }
+        this.#pauses = 0;
+        return true;
+      } catch (error) {
+        return !signal.aborted && await this.#noteError(work, error, failed?.attempts ?? 0);
+      }
+    });
+  }
+
+  /** Runs `work` while the key is not being copied. */
+  exclusively(key: string, work: () => Promise<void>): Promise<void> {
+    const { bucket, isOwn } = this.#context;
+    const refuse = () => Promise.reject(new S3Error("ServiceUnavailable", { message: NOT_OWN }));
+    return this.#transfers.run(key, () => isOwn?.(bucket) === false ? refuse() : work());
+  }
+
+  /** Returns the settings for changing the past now. The times in `timing` are corrected. */
+  keepingOf(usage: PastUsage, timing: Timing = {}): Keeping {
+    const { target: { keepMs = 0, expiresRemovals }, holds } = this.#context;
+    const { clock, readClock } = holds;
+    return {
+      ...correctTiming(clock, timing),
+      keepMs,
+      expiresRemovals,
+      nowMs: clock.nowMs,
+      readClock,
+      usage,
+      census: this.census,
+    };
+  }
+
+  /** Retries the recorded failures whose backoff has expired. */
+  async retryFailures(): Promise<void> {
+    const { progress, timers } = this.#context;
+    const due = progress.failures.filter((failure) => isRetryDue(failure, timers.now()));
+    await eachLimited(due, REPLICATION_CONCURRENCY, async (failure) => {
+      if (progress.failures.includes(failure)) await this.sync(failure);
+    });
+  }
+
+  /** Probes both sides. If one is unavailable, pauses all work until it is back. */
+  async pauseIfDown(): Promise<boolean> {
+    const outage = await this.#probe();
+    if (outage !== undefined) this.#pause(outage);
+    return outage !== undefined;
+  }
+
+  async #transfer({ key, kind, isDamaged, removals = [], ...timing }: DirtyKey): Promise<void> {
+    const { store, bucket, target, destination, progress } = this.#context;
+    const rule = findRule(target, key);
+    if (rule === undefined) return;
+    const { past: usage } = progress;
+    // Several changes keep the kind of a write even if the file disappeared last.
+    const isWrite = (kind === "write" || kind === "found") && timing.changesMs?.length === 1;
+    const isLost = !isWrite && kind !== "delete" && (kind === "missing" || timing.wasDisplaced);
+    const keeping = usage?.keepMs
+      ? { ...this.keepingOf(usage, timing), isWrite, isLost }
+      : undefined;
+    // A removal by hand counts as a deletion if it was seen, and if the past keeps its content.
+    const isFollowed = keeping?.expiresRemovals === true && Boolean(timing.changesMs?.length);
+    const isGone = isFollowed && isLost === true && !await this.#exists(key);
+    if (kind === "missing" && !isGone) return keeping && await this.#recordMissing(key, keeping);
+    if (keeping && !isGone) await this.#recordArrival(key, kind, keeping);
+    const mayDelete = (kind === "delete" || isGone) && rule.copiesDeletions;
+    // Without versioning, all writes share one id, so only the last change counts.
+    const namesVersions = (mayDelete || removals.length > 0) &&
+      (await store.findBucket(bucket))?.versioning !== undefined;
+    const isDeleted = namesVersions ? matchRemovals(removals, isFollowed) : () => mayDelete;
+    const options = { mayDelete, isDeleted, isResend: isDamaged === true, keeping };
+    const { outcome, bytes } = await destination.copy(key, options);
+    if (outcome === "newer") throw new RemoteError("Superseded", SUPERSEDED);
+    if (outcome === "copied") progress.copiedObjects++;
+    progress.copiedBytes += bytes;
+  }
+
+  /** Dates a new key after the first copy, unless the time of its object is known to do that. */
+  async #recordArrival(key: string, kind: ChangeKind, keeping: Keeping): Promise<void> {
+    const { store, bucket, destination, progress, holds } = this.#context;
+    const { changesMs = [], unqueuedMs } = keeping;
+    const firstMs = Math.min(unqueuedMs ?? Infinity, ...changesMs);
+    const completeMs = progress.past?.coverage?.completeMs ?? Infinity;
+    // A sync without any time replaces a lost copy.
+    if (firstMs === Infinity || firstMs < completeMs || (kind === "update" && !unqueuedMs)) return;
+    const found = await store.index.find({ bucket, key });
+    if (found?.kind !== "object") return;
+    const { clock } = holds;
+    const { modifiedMs } = found.info;
+    const isDated = modifiedMs <= firstMs && correctReading(clock, modifiedMs) === modifiedMs &&
+      !isInDoubt(clock);
+    if (kind !== "found" && unqueuedMs === undefined && isDated) return;
+    await destination.usePast?.((storage) => keepArrival(storage, found.info, keeping));
+  }
+
+  /** Records the absence in the past. The copy stays, because the file may have been lost. */
+  async #recordMissing(key: string, keeping: Keeping): Promise<void> {
+    const { destination } = this.#context;
+    // The entry of the return follows that of the removal, and ends the absence.
+    if (!keeping.changesMs?.length && await this.#exists(key)) return;
+    const change = { key, next: undefined, isDestructive: false };
+    await destination.usePast?.((storage) => keepPast(storage, change, keeping));
+  }
+
+  async #exists(key: string): Promise<boolean> {
+    const { store, bucket } = this.#context;
+    return (await store.index.find({ bucket, key }))?.kind === "object";
+  }
+
+  async #noteError(dirty: DirtyKey, error: unknown, attempts: number): Promise<boolean> {
+    const { key, kind } = dirty;
+    const { store, bucket, progress, timers, signal } = this.#context;
+    const isDamaged = error instanceof DamagedBytes ||
+      (error instanceof RemoteError && error.code === "SourceDamaged");
+    // The store records the damage when it sees it, and then stops serving the object.
+    if (isDamaged) await store.verify({ bucket, key }).catch(() => {});
+    const isPermanent = error instanceof RemoteError && !error.isRetryable;
+    if ((!isPermanent && await this.pauseIfDown()) || signal.aborted) return false;
+    const reason = reasonOf(error);
+    progress.failures = progress.failures.filter((failure) => failure.key !== key);
+    if (progress.failures.length < LIMITS.replicationFailuresMax) {
+      const retryAtMs = timers.now() +
+        backoffMs(attempts, REPLICATION_RETRY_MS, REPLICATION_OBJECT_RETRY_MS_MAX);
+      const changesMs = dirty.changesMs?.filter((_, at, all) => at === 0 || at === all.length - 1);
+      const removals = dirty.removals?.slice(-FAILED_REMOVALS_MAX) ?? [];
+      const details = { changesMs, removals, reason, ...(isFull(error) && { isFull: true }) };
+      progress.failures.push({ ...dirty, ...details, attempts: attempts + 1, retryAtMs });
+      return true;
+    }
+    // So many temporary failures suggest a target that answers reads but refuses writes.
+    if (!isPermanent) this.#pause(reason);
+    if (hasDeletion(dirty) && !isPermanent) return false;
+    if (hasDeletion(dirty)) progress.lostDeletions++;
+    if (kind !== "delete") progress.unlistedFailures++;
+    if (dirty.changesMs?.[0] !== undefined) {
+      openGap(progress.past, dirty.unseenMs ?? dirty.changesMs[0]);
+    }
+    return true;
+  }
+
+  #pause(reason: string): void {
+    this.#pausing ??= this.#awaitRecovery(reason).finally(() => this.#pausing = undefined);
+  }
+
+  async #awaitRecovery(first: string): Promise<void> {
+    const { bucket, target, progress, timers, log, signal } = this.#context;
+    const name = `replication of ${bucket} to ${target.url}`;
+    let isLogged = false;
+    for (let reason: string | undefined = first; reason !== undefined;) {
+      progress.outage = reason;
+      await sleep(
+        timers,
+        backoffMs(this.#pauses++, REPLICATION_RETRY_MS, REPLICATION_PROBE_MS_MAX),
+        signal,
+      );
+      reason = await this.#probe();
+      if (signal.aborted) return;
+      if (reason !== undefined && !isLogged) log.notice(`${name} is interrupted: ${reason}`);
+      isLogged ||= reason !== undefined;
+    }
+    progress.outage = undefined;
+    if (isLogged) log.notice(`${name} has resumed`);
+  }
+
+  /** Returns the reason why nothing can be copied, if any. Concurrent calls share one probe. */
+  #probe(): Promise<string | undefined> {
+    return this.#probing ??= this.#findOutage().catch(reasonOf)
+      .finally(() => this.#probing = undefined);
+  }
+
+  async #findOutage(): Promise<string | undefined> {
+    const { store, bucket, destination } = this.#context;
+    if (this.#context.isOwn?.(bucket) === false) return NOT_OWN;
+    const found = await store.findBucket(bucket);
+    if (found === undefined || found.isMissing) return "the source bucket's directory is missing";
+    await destination.ping({ isSingleAttempt: true });
+    return await store.findOutage("reads");
+  }
+}
+
+/** Counts a time beyond the longest backoff as due, because a wrong clock has set it. */
+export function isRetryDue({ retryAtMs }: Failure, nowMs: number): boolean {
+  return retryAtMs <= nowMs || retryAtMs > nowMs + 2 * REPLICATION_OBJECT_RETRY_MS_MAX;
+}
+
+export function reasonOf(error: unknown): string {
+  return messageOf(error).slice(0, REPLICATION_REASON_CHARS_MAX);
+}
+
+/** Recognizes a full disk or an exceeded quota. */
+export function isFull(error: unknown): boolean {
+  if (!(error instanceof RemoteError || error instanceof S3Error)) return false;
+  return error.status === 507 || /StorageFull|Quota/.test(error.code) ||
+    /quota is reached|storage cap exceeded/i.test(error.message);
+}

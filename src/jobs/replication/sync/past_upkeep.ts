@@ -1,0 +1,318 @@
+/** Maintains the past of one target in the background: the bucket's record, and the expiry. */
+
+import { isDeepStrictEqual } from "node:util";
+import { backoffMs } from "../../../base/async/backoff.ts";
+import { DAY_MS } from "../../../base/quantities.ts";
+import type { FolderTree, ListedFolder } from "../../../store/folder_tree.ts";
+import { findRule } from "../../../store/rules/replication_targets.ts";
+import { admits, type DailyWindow, windowFor } from "../../daily_window.ts";
+import {
+  type KeyCopier,
+  reasonOf,
+  REPLICATION_PROBE_MS_MAX,
+  type TargetContext,
+} from "./key_copier.ts";
+import type { PastProgress, Progress } from "../targets/progress.ts";
+import { encodeDocument } from "../format/reserved_objects.ts";
+import { BUCKET_PAST, type BucketPast, updateFolders } from "../past/bucket_past.ts";
+import { pastNameOf, stateIdOf } from "../past/key_past.ts";
+import { isCopied, keepPast } from "../past/past_keeper.ts";
+import { findBucketPast, findPast, type PastStorage } from "../past/past_storage.ts";
+import { type Holds, unexplainedRemoval } from "../targets/holds.ts";
+import { expireKeys, type Expiry } from "../past/expiry.ts";
+import {
+  correctReading,
+  correctRecorded,
+  type PastClock,
+  redate,
+  timeAtAge,
+} from "../past/past_clock.ts";
+import { AGELESS, HOUR_MS } from "../past/retention.ts";
+import { readQueue } from "./lost_copies.ts";
+import { INSPECT_CONCURRENCY, listExtras } from "../targets/destination.ts";
+import { eachLimited } from "../../../base/async/concurrency.ts";
+import type { Version } from "../../../store/model.ts";
+import { parseEntry, queueOf } from "../../../store/rules/replication_queue.ts";
+
+const COUNT_BYTES_MIN = 1_000_000;
+const RETRY_MS = 1_000;
+const RETRY_MS_MAX = 900_000;
+/** The interval at which the census is saved while changes are queued. */
+const CENSUS_MS = 10_000;
+
+export interface PastUpkeepOptions extends TargetContext {
+  readonly copier: KeyCopier;
+  readonly past: PastProgress;
+  readonly window?: DailyWindow | undefined;
+}
+
+/** Returns whether the bucket's record must be written, the copy counted, or states dropped. */
+export function isUpkeepDue(
+  progress: Progress,
+  window: DailyWindow | undefined,
+  holds: Holds,
+): boolean {
+  return isRecordDue(progress) || isCountDue(progress) || isExpiryDue(progress, window, holds);
+}
+
+export function isRecordDue({ past }: Readonly<Progress>): boolean {
+  return past !== undefined && (past.hasUncounted === true || hasNewRecord(past));
+}
+
+function hasNewRecord({ sinceMs, hasNewCoverage, foldersChangedMs }: PastProgress): boolean {
+  return sinceMs === undefined || hasNewCoverage === true || foldersChangedMs !== undefined;
+}
+
+/** Each count lists the whole copy, so it waits for a pause and for a growth of a tenth. */
+function isCountDue({ past, copiedBytes, isBehind, outage }: Progress): boolean {
+  if (!past?.keepMs || isBehind || outage !== undefined) return false;
+  const { bytes, storedBytes = 0, countedBytes = Infinity } = past;
+  return bytes + copiedBytes - countedBytes > Math.max(storedBytes / 10, COUNT_BYTES_MIN);
+}
+
+/** A crash can lose `dueMs`, so each comparison is followed by an expiry too. */
+function isExpiryDue(
+  { past, comparedMs, syncedMs }: Progress,
+  window: DailyWindow | undefined,
+  holds: Holds,
+): boolean {
+  if (past === undefined) return false;
+  const [{ expiredMs, keepMs }, { nowMs }] = [past, holds.clock];
+  if (expiredMs === undefined || past.revision !== holds.revision) return true;
+  if (expiredMs < comparedMs && comparedMs <= nowMs) return true;
+  // A run starts after the window opens, so a full day would skip every other opening.
+  const pauseMs = window === undefined ? DAY_MS : DAY_MS / 2;
+  // New objects are counted once a day, even if nothing expires.
+  const dueMs = Math.min(
+    past.dueMs ?? Infinity,
+    keepMs && syncedMs > expiredMs ? expiredMs + pauseMs : Infinity,
+  );
+  if (dueMs === Infinity) return false;
+  const nextMs = Math.max(dueMs, expiredMs + Math.min(keepMs || pauseMs, pauseMs));
+  return admits(window && windowFor(window, keepMs), nextMs, nowMs);
+}
+
+export class PastUpkeep {
+  readonly #options: PastUpkeepOptions;
+  /** The record that the target has, once it has been read. */
+  #record: BucketPast | undefined;
+  #retry = { failures: 0, atMs: -Infinity };
+  /** The horizon up to which `makeRoom` has deleted. */
+  #roomMs = -Infinity;
+  #censusMs = -Infinity;
+
+  constructor(options: PastUpkeepOptions) {
+    this.#options = options;
+  }
+
+  /** Does the work that is due, and sends no request otherwise. */
+  async run(): Promise<void> {
+    const { timers, progress, past, window, copier, destination, holds, signal } = this.#options;
+    if (timers.elapsed() < this.#retry.atMs) return;
+    try {
+      // The expiry comes first and ignores outages, because only it makes room on a full target.
+      if (isExpiryDue(progress, window, holds)) {
+        const { revision } = holds;
+        const expiry = await this.#planExpiry();
+        if (progress.outage !== undefined) await this.#makeRoom(expiry);
+        await destination.usePast?.((storage) => this.#expire(storage, expiry));
+        Object.assign(past, { expiredMs: expiry.nowMs, revision });
+      }
+      if (hasNewRecord(past) && progress.outage === undefined) {
+        await destination.usePast?.((storage) => this.#writeRecord(storage));
+      }
+      if (past.hasUncounted && progress.outage === undefined && await this.#isCensusDue()) {
+        await destination.usePast?.((storage) => this.#saveCensus(storage));
+      }
+      if (isCountDue(progress) && await this.#findQueuedMs() === Infinity) {
+        await destination.usePast?.((storage) => this.#count(storage));
+      }
+      past.error = undefined;
+      this.#retry.failures = 0;
+    } catch (error) {
+      if (signal.aborted) return;
+      const isDown = await copier.pauseIfDown();
+      if (!isDown) past.error = reasonOf(error);
+      const msMax = isDown ? REPLICATION_PROBE_MS_MAX : RETRY_MS_MAX;
+      this.#retry.atMs = timers.elapsed() + backoffMs(this.#retry.failures++, RETRY_MS, msMax);
+    }
+  }
+
+  async #isCensusDue(): Promise<boolean> {
+    return this.#options.timers.elapsed() - this.#censusMs >= CENSUS_MS ||
+      await this.#findQueuedMs() === Infinity;
+  }
+
+  async #saveCensus(storage: PastStorage, method: "save" | "recount" = "save"): Promise<void> {
+    const { past, copier: { census }, holds: { clock }, timers } = this.#options;
+    if (past.keepMs) await census[method](storage, clock.nowMs);
+    else past.hasUncounted = undefined;
+    this.#censusMs = timers.elapsed();
+  }
+
+  async #writeRecord(storage: PastStorage): Promise<void> {
+    const { store: { index: { tree } }, bucket, target, past, progress, holds, copier } =
+      this.#options;
+    await copier.loadCoverage();
+    const { keepMs, foldersChangedMs, coverage } = past;
+    const { clock } = holds;
+    const nowMs = correctReading(clock, foldersChangedMs ?? clock.nowMs);
+    const found = this.#record ?? await findBucketPast(storage);
+    const old = typeof found === "object" ? correctTimes(found, clock) : undefined;
+    const knownMs = old && (old.horizonMs ?? timeAtAge(clock, old.keepMs));
+    const horizonMs = Math.max(past.horizonMs ?? 0, knownMs ?? 0);
+    const update = (hasTimes: boolean) =>
+      tree &&
+      updateFolders(
+        old?.folders,
+        this.#covered(tree, hasTimes),
+        keepMs && nowMs - horizonMs,
+        nowMs,
+      );
+    // A search reports every change of the folders, so only their expiry needs another walk.
+    const isUnchanged = foldersChangedMs === undefined && !past.hasTooManyFolders &&
+      horizonMs <= Math.max(old?.sinceMs ?? 0, knownMs ?? 0);
+    // After an import, every file's time can differ from its object's. The latter then suffices.
+    const folders = (isUnchanged ? old?.folders : undefined) ?? await update(true) ??
+      await update(false);
+    const servedFolder = storage.holdsPaths ? tree?.findServedFolder(bucket) : undefined;
+    const kept = folders ?? old?.folders;
+    const syncedMs = correctReading(clock, progress.syncedMs);
+    const purgedMs = target.expiresRemovals && horizonMs > 0
+      ? Math.max(old?.purgedMs ?? 0, Math.min(horizonMs, syncedMs + 1))
+      : old?.purgedMs;
+    const record: BucketPast = {
+      origin: storage.origin,
+      sinceMs: old && (old.keepMs || !keepMs) ? old.sinceMs : nowMs,
+      keepMs,
+      horizonMs,
+      ...(purgedMs !== undefined && { purgedMs }),
+      witnessedMs: old?.witnessedMs ?? (found ? nowMs : 0),
+      ...(target.expiresRemovals && { expiresRemovals: true }),
+      ...(coverage && { coverage }),
+      ...(servedFolder && { servedFolder }),
+      ...(kept && { folders: kept }),
+    };
+    if (!isDeepStrictEqual(found, record)) await storage.write(BUCKET_PAST, encodeDocument(record));
+    this.#record = record;
+    past.sinceMs = record.sinceMs;
+    past.horizonMs = horizonMs;
+    if (past.coverage === coverage) past.hasNewCoverage = undefined;
+    past.hasTooManyFolders = (tree && !folders) || undefined;
+    if (past.foldersChangedMs === foldersChangedMs) past.foldersChangedMs = undefined;
+  }
+
+  /** Yields the folders and files that the target's rules cover. */
+  async *#covered(tree: FolderTree, hasTimes: boolean): AsyncGenerator<ListedFolder> {
+    const { bucket, target, signal } = this.#options;
+    for await (const folder of tree.listFolders(bucket)) {
+      signal.throwIfAborted();
+      const files = folder.files.filter(({ key }) => findRule(target, key))
+        .map(({ times, ...file }) => hasTimes && times ? { ...file, times } : file);
+      const extras = folder.extras?.filter(({ key }) => findRule(target, key));
+      const isCovered = files.length > 0 || extras?.length || findRule(target, folder.prefix);
+      if (isCovered) yield { ...folder, files, extras };
+    }
+  }
+
+  /** Thins out and expires all keys, and counts what remains. */
+  async #expire(storage: PastStorage, expiry: Expiry): Promise<void> {
+    const { progress, past, copier } = this.#options;
+    const followsComparison = past.revision === undefined ||
+      (past.expiredMs ?? 0) < progress.comparedMs;
+    const { expiredMs: horizonMs } = expiry.horizon();
+    if (horizonMs > (past.sinceMs ?? 0)) past.horizonMs = Math.max(horizonMs, past.horizonMs ?? 0);
+    await this.#saveCensus(storage).catch(() => past.hasUncounted = true);
+    // The target may have lost the record.
+    this.#record = undefined;
+    // A restore must learn of the new horizon first, unless the target has no room for that yet.
+    await this.#writeRecord(storage).catch(() => past.hasNewCoverage = true);
+    // Concurrent changes set `dueMs` again. Without `expiredMs`, an interrupted run is repeated.
+    past.dueMs = past.expiredMs = undefined;
+    const [{ transfers }, { removedBytes = 0 }] = [copier, past];
+    await expireKeys(storage, expiry);
+    await this.#saveCensus(storage, "recount");
+    // The count corrects the usage after a crash, but it misses concurrent changes.
+    const isExact = await this.#findQueuedMs() === Infinity && copier.transfers === transfers;
+    if (isExact || past.revision === undefined) Object.assign(past, expiry.count);
+    if (past.keepMs && followsComparison && !progress.isBehind) {
+      await recordExtras(this.#options, storage);
+    }
+    if (past.keepMs) await this.#count(storage);
+    // A restore takes a deletion since the last manifest for a loss.
+    if (progress.manifestMs && (past.removedBytes ?? 0) < removedBytes) progress.manifestMs = 0;
+  }
+
+  async #count(storage: PastStorage): Promise<void> {
+    const { progress, past } = this.#options;
+    const countedBytes = past.bytes + progress.copiedBytes;
+    Object.assign(past, { storedBytes: await storage.measure(true), countedBytes });
+  }
+
+  /** Reads all records, so it is not repeated with each retry. */
+  async #makeRoom({ horizon }: Expiry): Promise<void> {
+    if (horizon().expiredMs <= this.#roomMs + HOUR_MS) return;
+    await this.#options.destination.makeRoom?.(horizon());
+    this.#roomMs = horizon().expiredMs;
+  }
+
+  async #findQueuedMs(): Promise<number> {
+    const { store, bucket, target } = this.#options;
+    const [oldest] = await store.index.listEvents(queueOf(bucket, target.id), 1);
+    return oldest ? parseEntry(oldest).timeMs : Infinity;
+  }
+
+  async #planExpiry(): Promise<Expiry> {
+    const { store, bucket, target, past: { keepMs }, holds, copier, signal } = this.#options;
+    if ((await store.findBucket(bucket))?.isMissing) throw new Error("its directory is missing");
+    const { expiredMs, dailyMs } = holds.horizonOf(bucket, keepMs);
+    // The changes that are still queued may turn out to be a mass change.
+    const queuedMs = keepMs ? await this.#findQueuedMs() - 1 : Infinity;
+    const horizon = { expiredMs: Math.min(expiredMs, queuedMs), dailyMs };
+    return {
+      ...copier.keepingOf(this.#options.past),
+      count: { objects: 0, bytes: 0, removedBytes: 0 },
+      signal,
+      horizon: () => holds.horizonOf(bucket, keepMs) === AGELESS ? AGELESS : horizon,
+      exists: async (key) => (await store.index.find({ bucket, key }))?.kind === "object",
+      exclusively: (key, work) => copier.exclusively(key, work),
+      confirm: (key, sinceMs) =>
+        holds.confirm(sinceMs, unexplainedRemoval(bucket, key, target.url)),
+    };
+  }
+}
+
+/** Records the copies that only the target has, so that they are counted and can expire. */
+async function recordExtras(
+  { store, bucket, target, destination, progress, past, copier }: PastUpkeepOptions,
+  storage: PastStorage,
+): Promise<void> {
+  const record = async (key: string): Promise<void> => {
+    const old = await findPast(storage, pastNameOf(key));
+    const { states: [last] = [], copy } = typeof old === "object" ? old : {};
+    const isRecorded = last !== undefined && last.id === undefined && !last.isUnexplained;
+    const isDue = target.expiresRemovals && isRecorded && findRule(target, key)?.copiesDeletions;
+    if ((await store.index.find({ bucket, key }))?.kind === "object") return;
+    const keeping = { ...copier.keepingOf(past), isLost: await isCopied(storage, key) };
+    const isDeleted = ({ kind, info }: Version) => kind === "object" && stateIdOf(info) === copy;
+    if (isDue) await destination.copy(key, { mayDelete: true, isDeleted, keeping });
+    else await keepPast(storage, { key, next: undefined, isDestructive: false }, keeping);
+  };
+  for await (const keys of listExtras(destination, target)) {
+    const queued = await readQueue(store, bucket, target);
+    await eachLimited(keys, INSPECT_CONCURRENCY, async (key) => {
+      const isPending = queued.has(key) || progress.failures.some((it) => it.key === key);
+      if (!isPending) await copier.exclusively(key, () => record(key));
+    });
+  }
+}
+
+function correctTimes(record: BucketPast, clock: PastClock): BucketPast {
+  const correct = (ms: number): number => correctRecorded(clock, ms);
+  const { sinceMs, horizonMs, folders } = record;
+  const entries = Object.entries(folders ?? {}).map((
+    [prefix, states],
+  ) => [prefix, redate(states, clock)]);
+  const times = { sinceMs: correct(sinceMs), horizonMs: horizonMs && correct(horizonMs) };
+  return { ...record, ...times, folders: folders && Object.fromEntries(entries) };
+}

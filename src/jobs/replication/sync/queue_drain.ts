@@ -1,0 +1,233 @@
+/**
+ * Processes the queue of one target. Keys are copied concurrently and independently of the batch
+ * that they came in, so a large object does not delay the keys behind it.
+ */
+
+import type { Background } from "../../../base/async/background.ts";
+import { yieldToEventLoop } from "../../../base/async/concurrency.ts";
+import { Semaphore } from "../../../base/async/semaphore.ts";
+import { sleep } from "../../../base/async/timers.ts";
+import { MiB } from "../../../base/limits.ts";
+import type { EventQueue, QueuedEvent } from "../../../store/model.ts";
+import { type KeyCopier, REPLICATION_CONCURRENCY, type TargetContext } from "./key_copier.ts";
+import { EditBackoff } from "./edit_backoff.ts";
+import type { DirtyKey } from "../targets/progress.ts";
+import type { FileScan } from "./file_scan.ts";
+import { countChanges } from "../targets/mass_change.ts";
+import { earliest } from "../past/key_past.ts";
+import {
+  mergeKinds,
+  parseEntry,
+  type QueueEntry,
+  queueOf,
+  removalsOf,
+  REUSED_BYTES_MIN,
+} from "../../../store/rules/replication_queue.ts";
+import { REMOTE_OPTIMISTIC_BYTES_MAX } from "../../remote/copy_object.ts";
+
+/** Collects changes into bursts, which share commits on both sides. */
+const REPLICATION_SWEEP_MS_MIN = 100;
+export const REPLICATION_BATCH_MAX = 500; // entries read from a queue per batch
+// The number of small objects that count as one for the concurrency. Each copy waits for a
+// commit on the target, so 32 at a time cannot keep up with a high write rate.
+const REPLICATION_SMALL_PER_SLOT = 4;
+/** Large objects that may wait for their turn without delaying small ones. They use no memory. */
+const REPLICATION_LARGE_WAITING_MAX = 256;
+export const REPLICATION_LARGE_BYTES_MIN = 1 * MiB;
+/**
+ * The rest after a sweep for each key that waits for a search, because every sweep reads it again.
+ */
+const WAITING_KEY_REST_MS = 0.05;
+/** A change that lies further in the future was dated by a wrong clock. */
+const CLOCK_SKEW_MS_MAX = 3_600_000;
+
+export interface QueueDrainOptions extends TargetContext {
+  readonly copier: KeyCopier;
+  readonly background: Background;
+  /** The searches of the bucket, if its objects are files. */
+  readonly scan: FileScan | undefined;
+  readonly catchUp: { readonly coveredSequence: number };
+  /** Makes the progress durable. */
+  readonly save: () => Promise<void>;
+}
+
+/** Combines the entries of one key, which are oldest first. */
+export function mergeEntries(key: string, entries: readonly QueueEntry[]): DirtyKey {
+  const kind = entries.map(({ kind }) => kind).reduce(mergeKinds);
+  const changes = entries.filter((entry) => entry.kind !== "update" || kind === "update");
+  const wasDisplaced = entries.some((it) => it.kind === "missing" || it.replacedMs !== undefined);
+  const unseenMs = earliest(entries.map((entry) => entry.unseenMs));
+  const last = entries.at(-1);
+  const isWrite = last?.kind === "write" || last?.kind === "found";
+  const writtenMs = isWrite ? last.writtenMs ?? last.timeMs : undefined;
+  const changesMs = changes.map(({ timeMs }) => timeMs);
+  return { key, kind, changesMs, wasDisplaced, unseenMs, writtenMs, removals: removalsOf(entries) };
+}
+
+export class QueueDrain {
+  readonly #options: QueueDrainOptions;
+  readonly #queue: EventQueue;
+  /** A small new object takes one slot. Others take several, because they may use more memory. */
+  readonly #slots = new Semaphore(REPLICATION_CONCURRENCY * REPLICATION_SMALL_PER_SLOT);
+  /** The slots of large objects, most of which wait for one of the target's few streams. */
+  readonly #largeSlots = new Semaphore(REPLICATION_LARGE_WAITING_MAX);
+  /** The keys that are being copied, or whose entries have not been removed yet. */
+  readonly #busy = new Set<string>();
+  /** The keys whose entries have been counted, but must be processed again. */
+  readonly #retried = new Set<string>();
+  readonly #backoff = new EditBackoff();
+  /** The entries that have been processed and can be removed. */
+  #finished: QueuedEvent[] = [];
+  /** The time of the latest change that has been processed. */
+  #latestMs = 0;
+  /** Whether entries were seen since `syncedMs` was last computed. */
+  #hasSeenEntries = true;
+
+  constructor(options: QueueDrainOptions) {
+    this.#options = options;
+    this.#queue = queueOf(options.bucket, options.target.id);
+  }
+
+  /** Starts to copy every queued key. Resolves when no entry is left to start. */
+  async run(): Promise<void> {
+    const { timers, signal } = this.#options;
+    for (let hasStarted = true; hasStarted && !signal.aborted;) {
+      const [startMs, waiting] = [timers.elapsed(), new Set<string>()];
+      hasStarted = await this.#sweep(waiting);
+      const leftMs = hasStarted ? startMs + REPLICATION_SWEEP_MS_MIN - timers.elapsed() : 0;
+      const restMs = Math.max(leftMs, Math.floor(waiting.size * WAITING_KEY_REST_MS));
+      if (restMs > 0) await sleep(timers, restMs, signal);
+    }
+  }
+
+  /** Advances `Progress.syncedMs` up to the oldest entry that is still queued. */
+  async updateSyncedTime(): Promise<void> {
+    const { store: { index }, progress, timers } = this.#options;
+    if (!this.#hasSeenEntries) return;
+    this.#latestMs = Math.max(this.#latestMs, progress.syncedMs);
+    if (this.#latestMs > timers.now() + CLOCK_SKEW_MS_MAX) this.#latestMs = timers.now();
+    const latestMs = this.#latestMs;
+    const [oldest] = await index.listEvents(this.#queue, 1);
+    progress.syncedMs = Math.min(latestMs, oldest ? parseEntry(oldest).timeMs - 1 : Infinity);
+    progress.hasBacklog = oldest !== undefined;
+    this.#hasSeenEntries = oldest !== undefined || this.#latestMs > latestMs;
+  }
+
+  /**
+   * Reads the queue from the front, where skipped and failed entries remain. Returns whether it has
+   * started a key. `waiting` receives the keys that wait for a search.
+   */
+  async #sweep(waiting: Set<string>): Promise<boolean> {
+    const { store: { index }, copier, timers, signal } = this.#options;
+    // The edits of one file can fill several batches, and must share one copy.
+    const edited = new Map<string, QueuedEvent[]>();
+    let hasStarted = false;
+    let after: QueuedEvent | undefined;
+    while (!signal.aborted) {
+      await this.#removeFinished();
+      await copier.ready();
+      const events = await index.listEvents(this.#queue, REPLICATION_BATCH_MAX, after);
+      this.#hasSeenEntries ||= events.length > 0;
+      const idle = events.filter(({ key }) => !this.#busy.has(key) && !waiting.has(key));
+      for (const [key, ofKey] of Map.groupBy(idle, ({ key }) => key)) {
+        if (this.#isLeftToComparison(ofKey)) this.#finished.push(...ofKey);
+        else if (this.#awaitsSearch(ofKey)) waiting.add(key);
+        else if (this.#backoff.has(key)) edited.getOrInsert(key, []).push(...ofKey);
+        else hasStarted = await this.#start(key, ofKey);
+      }
+      if (events.length < REPLICATION_BATCH_MAX) break;
+      after = events.at(-1);
+      await yieldToEventLoop();
+    }
+    for (const [key, events] of edited) {
+      const isDue = !waiting.has(key) &&
+        this.#backoff.isDue(key, events.map(parseEntry), timers.elapsed());
+      if (isDue) hasStarted = await this.#start(key, events);
+    }
+    return hasStarted;
+  }
+
+  #isLeftToComparison(events: readonly QueuedEvent[]): boolean {
+    const { coveredSequence } = this.#options.catchUp;
+    return events.every((it) =>
+      parseInt(it.sequencer, 16) <= coveredSequence && isDiscovery(parseEntry(it))
+    );
+  }
+
+  /** Returns whether the key may be one half of a move, whose other half only a search can find. */
+  #awaitsSearch(events: readonly QueuedEvent[]): boolean {
+    const { scan, progress } = this.#options;
+    for (const event of events) {
+      const entry = parseEntry(event);
+      if (entry.kind !== "missing" && !isDiscovery(entry)) continue;
+      const mayWait = entry.kind === "missing" || entry.size > REUSED_BYTES_MIN;
+      if (!mayWait && progress.comparedMs === 0) continue;
+      const isPending = scan?.ensureSearched(event) === false;
+      progress.hasFoundFiles ||= isPending && entry.kind === "found";
+      if (entry.kind === "missing" || (isPending && mayWait)) {
+        return isPending;
+      }
+    }
+    return false;
+  }
+
+  /** Counts the changes for the detection of mass changes. A move destroys nothing. */
+  #count(key: string, entries: readonly QueueEntry[]): void {
+    const { store: { index: { moves } }, bucket, progress } = this.#options;
+    const isMove = ({ kind, replacedMs }: QueueEntry): boolean =>
+      kind === "missing" &&
+      (moves?.findNewKey({ bucket, key }) !== undefined ||
+        entries.at(-1)?.writtenMs === replacedMs);
+    countChanges(progress, entries.filter((entry) => !isMove(entry)), key);
+  }
+
+  /** Waits for a free slot, and then copies the key in the background. */
+  async #start(key: string, events: readonly QueuedEvent[]): Promise<true> {
+    const { copier, background, progress, timers, signal } = this.#options;
+    const entries = events.map(parseEntry);
+    if (!this.#retried.delete(key)) this.#count(key, entries);
+    const dirty = mergeEntries(key, entries);
+    if (entries.some((it) => it.kind === "found" && !isDiscovery(it))) {
+      progress.hasFoundFiles = true;
+    }
+    const isLarge = entries.some(({ size }) => size > REPLICATION_LARGE_BYTES_MIN);
+    const isSmall = dirty.kind === "write" &&
+      entries.every(({ size }) => size <= REMOTE_OPTIMISTIC_BYTES_MAX);
+    const slot = isLarge
+      ? await this.#largeSlots.acquire(1, signal)
+      : await this.#slots.acquire(isSmall ? 1 : REPLICATION_SMALL_PER_SLOT, signal);
+    this.#busy.add(key);
+    background.run("replication copies", async () => {
+      using _slot = slot;
+      if (!await copier.sync(dirty)) {
+        this.#retried.add(key);
+        return void this.#busy.delete(key);
+      }
+      this.#backoff.noteCopy(key, entries.at(-1), timers.elapsed());
+      this.#finished.push(...events);
+      this.#latestMs = Math.max(this.#latestMs, ...entries.map(({ timeMs }) => timeMs));
+    });
+    return true;
+  }
+
+  async #removeFinished(): Promise<void> {
+    const { store: { index }, progress, save } = this.#options;
+    const finished = this.#finished;
+    if (finished.length === 0) return;
+    this.#finished = [];
+    try {
+      // A failure must be durable before its entry is removed, or a crash would lose the change.
+      const keys = new Set(finished.map(({ key }) => key));
+      const hasFailures = progress.failures.some(({ key }) => keys.has(key)) ||
+        progress.unlistedFailures + progress.lostDeletions > 0;
+      if (hasFailures) await save();
+      await index.removeEvents(finished);
+    } finally {
+      for (const { key } of finished) this.#busy.delete(key);
+    }
+  }
+}
+
+function isDiscovery({ kind, replacedMs }: QueueEntry): boolean {
+  return kind === "found" && replacedMs === undefined;
+}

@@ -1,0 +1,97 @@
+/** Runs the background tasks that keep one target of one bucket up to date. */
+
+import { type Background, storeBackground } from "../../../base/async/background.ts";
+import { CatchUp } from "./catch_up.ts";
+import { CompleteTime } from "./complete_time.ts";
+import type { FileScan } from "./file_scan.ts";
+import { KeyCopier, type TargetContext } from "./key_copier.ts";
+import { detectMassChange } from "../targets/mass_change.ts";
+import { type Progress, ProgressWriter } from "../targets/progress.ts";
+import { QueueDrain } from "./queue_drain.ts";
+import { REPLICATION_SAVE_MS } from "./object_status.ts";
+import { PastUpkeep } from "./past_upkeep.ts";
+import { findUnaccepted } from "../targets/holds.ts";
+
+/** The polling interval of an idle queue, which bounds the usual lag. */
+export const REPLICATION_POLL_MS = 250;
+/** The time for writes in a cluster to see a changed rule. */
+export const REPLICATION_SETTLE_MS = 3_000;
+
+export interface ReplicatorOptions extends Omit<TargetContext, "signal"> {
+  /** Whether this is a single server, whose objects are files that other programs can change. */
+  readonly isAlone: boolean;
+  readonly scan: FileScan;
+}
+
+export class Replicator implements AsyncDisposable {
+  readonly #options: ReplicatorOptions;
+  readonly #background: Background;
+  readonly #drain: QueueDrain;
+  readonly #completeTime: CompleteTime;
+  /** Stores the progress now. It also works after disposal. */
+  readonly save: () => Promise<void>;
+
+  /** Starts the work, and takes ownership of `options.destination`. */
+  constructor(options: ReplicatorOptions) {
+    this.#options = options;
+    this.#completeTime = new CompleteTime(options);
+    const writer = new ProgressWriter(options.store, options.bucket, options.target.id);
+    this.save = () => writer.save(options.progress);
+    const background = this.#background = storeBackground(options.timers, options.log);
+    const context = { ...options, signal: background.signal };
+    const copier = new KeyCopier(context, this.save);
+    const settleMs = options.isAlone ? 0 : REPLICATION_SETTLE_MS;
+    const catchUp = new CatchUp({ ...context, copier, settleMs });
+    const drain = this.#drain = new QueueDrain({
+      ...{ ...context, copier, catchUp, background, save: this.save },
+      scan: options.isAlone ? options.scan : undefined,
+    });
+    options.progress.outage = undefined;
+    background.every("replication queue", REPLICATION_POLL_MS, () => drain.run());
+    background.every("replication retries", REPLICATION_POLL_MS, () => copier.retryFailures());
+    background.every("replication catch-up", REPLICATION_POLL_MS, () => catchUp.compare());
+    const { past } = options.progress;
+    if (past !== undefined) {
+      const upkeep = new PastUpkeep({ ...context, copier, past });
+      background.every("replication past", REPLICATION_POLL_MS, () => upkeep.run());
+    }
+    if (options.isAlone) {
+      background.every(
+        "replication search",
+        REPLICATION_SAVE_MS,
+        () => options.scan.runIfDue(context),
+      );
+    }
+    background.every(
+      "replication progress",
+      REPLICATION_SAVE_MS,
+      () => this.#update(),
+    );
+  }
+
+  get progress(): Readonly<Progress> {
+    return this.#options.progress;
+  }
+
+  /** Stops the work, and stores the final progress. */
+  async finish(): Promise<void> {
+    await this[Symbol.asyncDispose]();
+    await this.#update();
+  }
+
+  /** Aborts the requests in flight. Their entries stay in the queue. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    const stopped = this.#background[Symbol.asyncDispose]();
+    this.#options.destination[Symbol.dispose]();
+    await stopped;
+  }
+
+  async #update(): Promise<void> {
+    const { store, bucket, progress, timers, scan, holds } = this.#options;
+    await this.#drain.updateSyncedTime();
+    await detectMassChange(store, bucket, progress.changes, timers.now()).finally(this.save);
+    const change = findUnaccepted(holds, bucket, progress, timers.now());
+    if (change && progress.past?.keepMs) await holds.confirm(change.sinceMs, change.problem);
+    if (scan.hasScanned) await this.#completeTime.update();
+  }
+}

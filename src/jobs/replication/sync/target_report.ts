@@ -1,0 +1,225 @@
+/** Describes the state of a target for the operator. A report never contains credentials. */
+
+import { count, formatBytes, formatDuration } from "../../../base/quantities.ts";
+import { type Problem, type ProblemReport, reportProblems } from "../../../base/problem.ts";
+import { countFailures, type FirstCopy, type Progress } from "../targets/progress.ts";
+import type { LostTarget } from "../targets/target_store.ts";
+import {
+  isActive,
+  type ReplicationTarget,
+  type TargetSummary,
+} from "../../../store/rules/replication_targets.ts";
+import { ATTRIBUTES_MAX } from "../past/bucket_past.ts";
+import { type PastReport, reportPast } from "./past_report.ts";
+import { describeFirstCopy } from "./first_copy.ts";
+import { isRecordDue } from "./past_upkeep.ts";
+
+/** Scripts depend on this type, so fields are added but never changed. */
+export interface TargetReport
+  extends ProblemReport, TargetSummary, Pick<ReplicationTarget, "rules" | "serverTargetId"> {
+  readonly bucket: string;
+  /**
+   * - `current`: nothing is waiting, and the target's server has recently answered. Objects may
+   *   have failed nevertheless.
+   * - `unknown`: nothing is known to be waiting, but the evidence for `current` is missing.
+   * - `copying`: queued changes are being copied.
+   * - `behind`: some changes are not in the queue, and a comparison has to find them.
+   * - `down`: nothing can be copied at the moment.
+   * - `off`: the target has no enabled rule.
+   */
+  readonly state: "current" | "unknown" | "copying" | "behind" | "down" | "off";
+  /** The explanation of the states `unknown`, `behind` and `down`. */
+  readonly reason?: string | undefined;
+  /** Whether the target is behind, which it can also be while it is down. */
+  readonly isBehind: boolean;
+  /** The number of queued changes. */
+  readonly backlog: number;
+  /** The age of the oldest queued change. */
+  readonly lagSeconds: number;
+  readonly copiedObjects: number;
+  readonly copiedBytes: number;
+  readonly failedObjects: number;
+  /** The progress of the first copy, while that runs. */
+  readonly firstCopy?: FirstCopy;
+  /** The past that the copy keeps. It is absent if the copy keeps none, and none is left. */
+  readonly past?: PastReport | undefined;
+  /** The first LIMITS.replicationFailuresMax of the failed objects. */
+  readonly failures: readonly { readonly key: string; readonly reason: string }[];
+  /** The end of the last restore drill or `verify --read` that passed, in ISO 8601. */
+  readonly provedAt?: string | null;
+  /** Whether a copy could not be restored, and has not been read back successfully since. */
+  readonly hasFailedDrill?: boolean;
+  /** The gaps of the last drill, or the reason why it reached no result. */
+  readonly drillNote?: string | undefined;
+  /** The reason why changes by other programs are found late, and the delay. */
+  readonly searchNote?: string | undefined;
+}
+
+export interface Backlog {
+  readonly waiting: number;
+  readonly lagMs: number;
+  /** Whether a change has waited too long, even if the backoff for edited files is deducted. */
+  readonly isOverdue: boolean;
+  /** The reason why an empty queue does not show that the target is current. */
+  readonly doubt?: string | undefined;
+}
+
+export function reportTarget(
+  bucket: string,
+  target: ReplicationTarget,
+  progress: Readonly<Progress>,
+  { waiting, lagMs, isOverdue, doubt }: Backlog,
+): TargetReport {
+  const { id, url, region, bytesPerSecond, isDeclared, rules } = target;
+  const report = {
+    ...{ bucket, id, url, region, bytesPerSecond, isDeclared, rules },
+    ...(target.serverTargetId !== undefined && { serverTargetId: target.serverTargetId }),
+    ...(target.keepMs !== undefined && { keepMs: target.keepMs }),
+    ...(target.expiresRemovals && { expiresRemovals: true }),
+    ...(progress.past?.keepMs || progress.past?.bytes ? { past: reportPast(progress.past) } : {}),
+    ...stateOf(target, progress, waiting, doubt),
+    isBehind: isActive(target) && findBehindReason(target, progress) !== undefined,
+    ...(progress.comparison?.firstCopy && { firstCopy: progress.comparison.firstCopy }),
+    backlog: waiting,
+    lagSeconds: lagMs / 1000,
+    copiedObjects: progress.copiedObjects,
+    copiedBytes: progress.copiedBytes,
+    failedObjects: countFailures(progress),
+    failures: progress.failures.map(({ key, reason }) => ({ key, reason })),
+  };
+  const isExpected = progress.comparedMs === 0 ||
+    !(progress.isBehind || target.isOverflowed || isOverdue);
+  return {
+    ...report,
+    ...reportProblems(
+      report.state === "off" ? [] : [...problemsOf(report, progress, isOverdue, isExpected)],
+    ),
+  };
+}
+
+export const RETRY_REMEDY = "Remove that cause, and zs3 tries again by itself";
+export const UNKNOWN_REMEDY = "Run zs3 status again in a minute";
+
+const FULL_REMEDY =
+  "Add space, or run zs3 replication add again with a shorter --keep. After a mass change, " +
+  "that frees nothing until you run zs3 replication accept";
+
+export function unknownState(subject: string, name: string, reason: string | undefined): Problem {
+  const message = `the state of ${name} is unknown: ${reason}`;
+  return { kind: "target-unknown", subject, message, remedy: UNKNOWN_REMEDY };
+}
+
+export function outageRemedyOf({ keepMs }: TargetSummary, reason = ""): string {
+  return keepMs !== undefined && /disk is full|no space|StorageFull|quota|storage cap/i.test(reason)
+    ? FULL_REMEDY
+    : RETRY_REMEDY;
+}
+
+/** Reports a target whose rules and credentials were lost with the catalog. */
+export function reportLostTarget({ bucket, id, url }: LostTarget): TargetReport {
+  const reason = "its rules were lost with the bucket's settings";
+  const message = `replication of ${bucket} to ${url} has stopped, because ${reason}`;
+  const remedy = "Use zs3 replication add to resume it, or zs3 replication remove to end it";
+  return {
+    ...{ bucket, id, url, isDeclared: false, rules: [], state: "down", reason, isBehind: true },
+    ...{ backlog: 0, lagSeconds: 0, copiedObjects: 0, copiedBytes: 0, failedObjects: 0 },
+    failures: [],
+    ...reportProblems([{ kind: "target-lost", subject: `${bucket} to ${url}`, message, remedy }]),
+  };
+}
+
+/** Says how long ago the copy was last proved restorable. */
+export function describeProof({ provedAt }: Pick<TargetReport, "provedAt">): string {
+  if (!provedAt) return "not yet";
+  return `${formatDuration(Math.max(0, Date.now() - Date.parse(provedAt)))} ago`;
+}
+
+/** Returns why changes are missing from the queue, or undefined if none are. */
+function findBehindReason(
+  target: ReplicationTarget,
+  progress: Readonly<Progress>,
+): string | undefined {
+  if (target.isOverflowed) return "the queue is full, and a comparison will follow when it drains";
+  const { firstCopy } = progress.comparison ?? {};
+  const done = firstCopy ? ` (${describeFirstCopy(firstCopy)})` : "";
+  if (progress.isBehind) return `existing objects are being compared and copied${done}`;
+  return progress.hasFoundFiles ? "files were changed by hand, and are being copied" : undefined;
+}
+
+/** Returns whether every unsent change is either in the queue or among the listed failures. */
+export function isProgressComplete(
+  target: ReplicationTarget,
+  progress: Readonly<Progress>,
+): boolean {
+  return findBehindReason(target, progress) === undefined &&
+    countFailures(progress) === progress.failures.length;
+}
+
+function stateOf(
+  target: ReplicationTarget,
+  progress: Readonly<Progress>,
+  waiting: number,
+  doubt: string | undefined,
+): Pick<TargetReport, "state" | "reason"> {
+  if (!isActive(target)) return { state: "off" };
+  if (progress.outage !== undefined) return { state: "down", reason: progress.outage };
+  const reason = findBehindReason(target, progress);
+  if (reason !== undefined) return { state: "behind", reason };
+  if (waiting === 0 && doubt !== undefined) return { state: "unknown", reason: doubt };
+  const isCopying = waiting > 0 || progress.hasBacklog || isRecordDue(progress);
+  return { state: isCopying ? "copying" : "current" };
+}
+
+function* problemsOf(
+  report: Omit<TargetReport, keyof ProblemReport>,
+  progress: Readonly<Progress>,
+  isOverdue: boolean,
+  isExpected: boolean,
+): Generator<Problem> {
+  const { comparison, lostDeletions, past } = progress;
+  const { bucket, url, state, reason, backlog, lagSeconds, failedObjects, failures } = report;
+  const subject = `${bucket} to ${url}`;
+  const name = `replication of ${subject}`;
+  const problem = (kind: string, text: string, remedy = RETRY_REMEDY): Problem => {
+    return { kind, subject, message: `${name} ${text}`, remedy };
+  };
+  const expected = isExpected && { isExpected };
+  const waiting = `${count(backlog, "change")} waiting`;
+  if (state === "down") {
+    const remedy = outageRemedyOf(report, reason);
+    yield problem("target-down", `is interrupted, with ${waiting}: ${reason}`, remedy);
+  } else if (state === "behind") {
+    const remedy = "Keep the server running until it has caught up";
+    yield { ...problem("target-behind", `is behind: ${reason}`, remedy), ...expected };
+  } else if (state === "unknown") yield unknownState(subject, name, reason);
+  if (state !== "down" && isOverdue) {
+    const text = `lags by ${formatDuration(lagSeconds * 1000)}, with ${waiting}`;
+    const remedy = "If the lag grows, check the target's speed and --bandwidth";
+    yield { ...problem("target-lag", text, remedy), ...expected };
+  }
+  if (comparison?.error !== undefined) {
+    yield problem("target-comparison", `cannot compare: ${comparison.error}`);
+  }
+  if (past?.keepMs && progress.failures.some(({ isFull }) => isFull)) {
+    const text = `has filled its target, where the past takes ${formatBytes(past.bytes)}`;
+    yield problem("target-full", text, FULL_REMEDY);
+  }
+  if (past?.error !== undefined) {
+    yield problem("past-upkeep", `cannot record folders or expire old content: ${past.error}`);
+  }
+  if (past?.hasTooManyFolders) {
+    const text =
+      `no longer records modes and empty folders, because more than ${ATTRIBUTES_MAX} are unusual`;
+    yield problem("past-folders", text, "Divide the bucket");
+  }
+  if (failedObjects > 0) {
+    const [first] = failures;
+    const example = first ? `, such as ${JSON.stringify(first.key)}: ${first.reason}` : "";
+    yield problem("copy-failed", `could not copy ${count(failedObjects, "object")}${example}`);
+  }
+  if (lostDeletions > 0) {
+    const remedy =
+      "zs3 replication verify names the objects, and adding the target again clears this message";
+    yield problem("deletions-dropped", `dropped ${count(lostDeletions, "deletion")}`, remedy);
+  }
+}

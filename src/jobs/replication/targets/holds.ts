@@ -1,0 +1,232 @@
+/**
+ * Decides how far the past of all copies may expire. It follows the clock, and remembers the
+ * changes that the owner has not accepted yet. Its record outlives targets and buckets.
+ */
+
+import type { Timers } from "../../../base/async/timers.ts";
+import type { Problem } from "../../../base/problem.ts";
+import { formatDuration } from "../../../base/quantities.ts";
+import { SYSTEM_BUCKET } from "../../../store/names.ts";
+import type { ObjectStore } from "../../../store/object_store.ts";
+import {
+  correctReading,
+  correctRecorded,
+  observeClock,
+  type PastClock,
+  setBack,
+  timeAtAge,
+} from "../past/past_clock.ts";
+import { AGELESS, type Horizon, HOUR_MS, HOURLY_MS } from "../past/retention.ts";
+import { findProgress, listProgress, type Progress } from "./progress.ts";
+import { changeSystemRecord, findRebuildable, type SystemRecord } from "./system_record.ts";
+import { findMassChange } from "./mass_change.ts";
+
+export interface Hold {
+  readonly sinceMs: number;
+  readonly problem: Problem;
+}
+
+interface HoldsRecord {
+  readonly clock?: PastClock | undefined;
+  /** The number of calls to `accept`, and the number of the last one that covered the clock. */
+  readonly answers: number;
+  readonly clockAnswer?: number | undefined;
+  readonly held: readonly Hold[];
+  /** The time up to which the problems with each `idOf` are accepted. */
+  readonly accepted: readonly (readonly [id: string, timeMs: number])[];
+}
+
+interface HoldsOptions {
+  readonly store: ObjectStore;
+  readonly timers: Timers;
+  readonly isOwn: (bucket: string) => boolean;
+}
+
+const KEY = "replication/holds";
+const NONE: HoldsRecord = { answers: 0, held: [], accepted: [] };
+const LOST: Problem = {
+  kind: "holds-lost",
+  subject: "",
+  message: "the record of unanswered mass changes was damaged, so no copy's past expires",
+  remedy: "Check your buckets, restore what you need, and then run zs3 replication accept",
+};
+/** The interval for storing the clock. It is long, so that an idle disk can sleep. */
+const STORE_INTERVAL_MS = 12 * HOUR_MS;
+
+export class Holds {
+  readonly #options: HoldsOptions;
+  #record = NONE;
+  #clock: PastClock | undefined;
+  /** The elapsed time of the last reading of the clock. */
+  #observedMs = 0;
+
+  constructor(options: HoldsOptions) {
+    this.#options = options;
+  }
+
+  get clock(): PastClock {
+    const { timers } = this.#options;
+    if (this.#clock === undefined) return { nowMs: timers.now(), skips: [] };
+    const ranMs = Math.floor(timers.elapsed() - this.#observedMs);
+    this.#observedMs += ranMs;
+    return this.#clock = observeClock(this.#clock, timers.now(), ranMs);
+  }
+
+  /** A value that changes when an answer or a corrected clock calls for another expiry. */
+  get revision(): string {
+    return `${this.#record.answers} ${this.#clock?.ahead?.untilMs ?? 0}`;
+  }
+
+  readonly readClock = (): PastClock => this.clock;
+
+  /** Reads the record, which any node can change, and stores the clock if that is due. */
+  async update(): Promise<void> {
+    const { store, timers } = this.#options;
+    const old = this.#record;
+    const { clock: stored, clockAnswer } = this.#record = (await this.#find())?.value ?? old;
+    if (this.#clock === undefined) {
+      this.#clock = stored ?? { nowMs: await findLastActivityMs(store) || timers.now(), skips: [] };
+      this.#observedMs = timers.elapsed();
+    } else if (clockAnswer !== old.clockAnswer && this.clock.isBehind) {
+      this.#clock = setBack(this.clock, timers.now());
+    }
+    const { nowMs, isBehind } = this.clock;
+    const isStale = Math.abs(nowMs - (stored?.nowMs ?? -Infinity)) > STORE_INTERVAL_MS;
+    if (isStale || isBehind !== stored?.isBehind) await this.storeClock();
+  }
+
+  /** Ignores a failure, because an older stored time only delays the expiry. */
+  async storeClock(): Promise<void> {
+    if (this.#clock === undefined || !this.#options.isOwn(SYSTEM_BUCKET)) return;
+    await this.#change(() => ({ clock: this.clock })).catch(() => {});
+  }
+
+  horizonOf(bucket: string, keepMs: number): Horizon {
+    const { clock } = this;
+    if (
+      clock.isBehind ||
+      this.#record.held.some(({ problem }) => [bucket, LOST.subject].includes(problem.subject))
+    ) {
+      return AGELESS;
+    }
+    return { expiredMs: timeAtAge(clock, keepMs), dailyMs: timeAtAge(clock, HOURLY_MS) };
+  }
+
+  isAccepted(problem: Problem, sinceMs: number): boolean {
+    return this.#record.accepted.some(([name, ms]) =>
+      name === idOf(problem) && sinceMs <= correctRecorded(this.clock, ms)
+    );
+  }
+
+  /**
+   * Returns whether the owner has accepted a change that began at `sinceMs`. If not, holds the
+   * bucket that is the problem's subject. The first problem stays, because it has the time to undo.
+   */
+  async confirm(sinceMs: number, problem: Problem): Promise<boolean> {
+    if (this.isAccepted(problem, sinceMs)) return true;
+    if (this.#record.held.some((it) => idOf(it.problem) === idOf(problem))) return false;
+    const add = ({ held }: HoldsRecord) => ({ held: withHold(held, { sinceMs, problem }) });
+    this.#record = { ...this.#record, ...add(this.#record) };
+    await this.#change(add);
+    return false;
+  }
+
+  /** Ends the hold of a bucket, or all holds. Returns the messages of their problems. */
+  async accept(bucket: string | undefined): Promise<string[]> {
+    await this.update();
+    const ended = this.listProblems().filter(({ subject }) => subject === (bucket ?? subject));
+    const names = ended.map(idOf);
+    const { nowMs } = this.clock;
+    await this.#change(({ answers, clockAnswer, held, accepted }) => ({
+      answers: answers + 1,
+      clockAnswer: bucket === undefined ? answers + 1 : clockAnswer,
+      held: held.filter(({ problem }) => !names.includes(idOf(problem))),
+      accepted: [...new Map([...accepted, ...names.map((name) => [name, nowMs] as const)])],
+    }));
+    await this.update();
+    return ended.map(({ message }) => message);
+  }
+
+  /** Returns the problems of the holds, and of the recent mass changes. */
+  listProblems(recent: readonly Hold[] = []): Problem[] {
+    const others = new Map(recent.map((it) => [idOf(it.problem), it]));
+    const problems = this.#record.held.map(({ sinceMs, problem }): Problem => {
+      if (problem.kind === LOST.kind) return problem;
+      const [{ subject }, id] = [problem, idOf(problem)];
+      const later = others.get(id);
+      if (later && later.sinceMs - sinceMs < HOUR_MS && others.delete(id)) problem = later.problem;
+      // Another subject gives a second mass change its own alert.
+      else if (later) {
+        others.set(id, { ...later, problem: { ...later.problem, subject: `${subject} again` } });
+      }
+      const remedy =
+        `Nothing in its past expires until you run zs3 replication accept ${subject}, ` +
+        "which is the only step left if you have already restored it";
+      return { ...problem, remedy: `${remedy}. ${problem.remedy}` };
+    });
+    problems.push(...others.values().map(({ problem }) => problem));
+    const { isBehind, behind } = this.clock;
+    if (!isBehind || behind === undefined) return problems;
+    return [...problems, {
+      kind: "clock-behind",
+      subject: "",
+      message: `the clock went back by ${formatDuration(behind.byMs)}, so no copy's past expires`,
+      remedy: "Set the clock. If it is right now, run zs3 replication accept",
+    }];
+  }
+
+  /** Fails closed: a damaged record may have held any bucket, so it holds all of them. */
+  async #find(): Promise<SystemRecord<HoldsRecord | undefined> | undefined> {
+    const found = await findRebuildable<HoldsRecord>(this.#options.store, KEY);
+    if (found === undefined || Array.isArray(found.value?.held)) return found;
+    const held = withHold(this.#record.held, { sinceMs: 0, problem: LOST });
+    return { ...found, value: { ...this.#record, held } };
+  }
+
+  #change(edit: (old: HoldsRecord) => Partial<HoldsRecord>): Promise<void> {
+    const apply = (old = this.#record): HoldsRecord => ({ ...old, ...edit(old) });
+    return changeSystemRecord(this.#options.store, KEY, apply, () => this.#find());
+  }
+}
+
+/** Returns a recent mass change, unless the owner has accepted it. */
+export function findUnaccepted(
+  holds: Holds,
+  bucket: string,
+  { changes }: Progress,
+  nowMs: number,
+): Hold | undefined {
+  const problem = findMassChange(bucket, changes, nowMs);
+  if (problem === undefined) return undefined;
+  const sinceMs = correctReading(holds.clock, changes?.found.at(-1)?.sinceMs ?? nowMs);
+  return holds.isAccepted(problem, sinceMs) ? undefined : { sinceMs, problem };
+}
+
+export function unexplainedRemoval(bucket: string, key: string, url: string): Problem {
+  return {
+    kind: "unexplained-removal",
+    subject: bucket,
+    message: `only ${url} still has objects of ${bucket} whose deletion zs3 did not see, such as ${
+      JSON.stringify(key)
+    }`,
+    remedy: "Restore them first if you need them",
+  };
+}
+
+/** Returns the last time that release 0.5.0, which stored no clock, is known to have seen. */
+async function findLastActivityMs(store: ObjectStore): Promise<number> {
+  let lastMs = 0;
+  for (const stored of await listProgress(store)) {
+    const { syncedMs = 0, past } = await findProgress(store, stored) ?? {};
+    lastMs = Math.max(lastMs, syncedMs, past?.expiredMs ?? 0);
+  }
+  return lastMs;
+}
+
+function withHold(held: readonly Hold[], hold: Hold): Hold[] {
+  return [...held.filter(({ problem }) => idOf(problem) !== idOf(hold.problem)), hold];
+}
+
+function idOf({ kind, subject }: Problem): string {
+  return `${kind} ${subject}`;
+}

@@ -1,0 +1,68 @@
+/**
+ * Remembers when a server stopped sending its changes to a copy that keeps a past, in case the
+ * target is added again.
+ */
+
+import { parseEntry, queueOf } from "../../../store/rules/replication_queue.ts";
+import type { ObjectStore } from "../../../store/object_store.ts";
+import type { ReplicationTarget } from "../../../store/rules/replication_targets.ts";
+import type { Store } from "../../../store/store.ts";
+import { loadProgress } from "./progress.ts";
+import { changeSystemRecord, deleteSystemRecord, findRebuildable } from "./system_record.ts";
+
+export interface RemovedTarget {
+  readonly keepMs: number;
+  readonly expiresRemovals?: boolean | undefined;
+  /** The time from which the copy may lack changes. */
+  readonly unsentMs: number;
+}
+
+const DETACHED_KEY = "replication/detached";
+
+/** Records that a restored server runs without the copies of its predecessor from now on. */
+export function recordDetachment(store: ObjectStore): Promise<void> {
+  return changeSystemRecord(store, DETACHED_KEY, () => Date.now(), findRebuildable);
+}
+
+export async function findDetachedMs(store: ObjectStore): Promise<number | undefined> {
+  return (await findRebuildable<number>(store, DETACHED_KEY))?.value;
+}
+
+/** Records a removal. The target's progress and queue must still exist. */
+export async function recordRemoval(
+  store: Store<unknown>,
+  bucket: string,
+  target: ReplicationTarget,
+): Promise<void> {
+  const { id, keepMs, expiresRemovals } = target;
+  if (!keepMs) return;
+  const { past, failures } = await loadProgress(store, bucket, target);
+  const oldest = await store.index.listEvents(queueOf(bucket, id), 1);
+  const unsentMs = Math.min(
+    past?.unqueuedMs ?? Date.now(),
+    ...oldest.map(parseEntry).map(({ timeMs, unseenMs }) => unseenMs ?? timeMs),
+    ...failures.flatMap(({ changesMs, unseenMs }) => unseenMs ?? changesMs ?? []),
+  );
+  const edit = (old?: RemovedTarget): RemovedTarget => ({
+    keepMs,
+    expiresRemovals,
+    unsentMs: Math.min(unsentMs, old?.unsentMs ?? Infinity),
+  });
+  await changeSystemRecord(store, keyOf(bucket, id), edit, findRebuildable);
+}
+
+export async function findRemoval(
+  store: ObjectStore,
+  bucket: string,
+  id: string,
+): Promise<RemovedTarget | undefined> {
+  return (await findRebuildable<RemovedTarget>(store, keyOf(bucket, id)))?.value;
+}
+
+export async function forgetRemoval(store: ObjectStore, bucket: string, id: string): Promise<void> {
+  if (await findRemoval(store, bucket, id)) await deleteSystemRecord(store, keyOf(bucket, id));
+}
+
+function keyOf(bucket: string, targetId: string): string {
+  return `replication/${bucket}.${targetId}.removed`;
+}

@@ -1,0 +1,178 @@
+/** Changes the list of server-wide targets. */
+
+import { isDeepStrictEqual } from "node:util";
+import { S3Error } from "../../../base/errors.ts";
+import { LIMITS } from "../../../base/limits.ts";
+import type { ObjectStore } from "../../../store/object_store.ts";
+import { targetsOf } from "../../../store/rules/replication_targets.ts";
+import {
+  type CredentialCipher,
+  credentialsText,
+  declaredError,
+  idOfName,
+  normalizeUrl,
+  type TargetSpec,
+} from "./target_store.ts";
+import {
+  type BucketChoice,
+  bucketUrlOf,
+  listServerTargets,
+  SERVER_TARGETS_KEY,
+  type ServerTarget,
+  targetIdOf,
+} from "./server_target.ts";
+import { changeSystemRecord } from "./system_record.ts";
+import { findRemoval } from "./removed_targets.ts";
+import { chooseKeepMs, type KeepSettings } from "../past/retention.ts";
+
+/** A server-wide target as an administrator describes it. Its one rule has no prefix. */
+export type ServerTargetSpec = TargetSpec & Partial<BucketChoice>;
+
+type Targets = readonly ServerTarget[];
+
+export class ServerTargetStore {
+  readonly #store: ObjectStore;
+  readonly #cipher: CredentialCipher;
+
+  constructor(store: ObjectStore, cipher: CredentialCipher) {
+    this.#store = store;
+    this.#cipher = cipher;
+  }
+
+  list(): Promise<Targets> {
+    return listServerTargets(this.#store);
+  }
+
+  /**
+   * Adds a target or replaces the one with the same URL, and returns its id. A command keeps the
+   * earlier exclusions, so that the target never receives an excluded bucket by accident.
+   */
+  async add(spec: ServerTargetSpec, isDeclared = false): Promise<string> {
+    const url = normalizeUrl(spec.url);
+    const id = targetIdOf(url);
+    const sealed = await this.#cipher.encrypt(credentialsText(spec));
+    const longest = await this.#findLongestKeep(url);
+    await this.#change((targets) => {
+      const old = targets.find((target) => target.id === id);
+      if (old?.isDeclared && !isDeclared) throw declaredError(old);
+      const others = targets.filter((target) => target !== old);
+      requireRoom(others, url);
+      const options = optionsOf(spec, isDeclared ? undefined : old);
+      const keepMs = chooseKeepMs(spec, old ?? longest);
+      const { expiresRemovals } = old ?? longest ?? spec;
+      const addedMs = Math.max(Date.now(), (old?.addedMs ?? 0) + 1);
+      return [...others, {
+        id,
+        url,
+        sealed,
+        isDeclared,
+        addedMs,
+        keepMs,
+        expiresRemovals,
+        ...options,
+      }];
+    });
+    return id;
+  }
+
+  /** Removes the target with this id or URL, or all targets. Returns the URLs that it removed. */
+  async remove(name: string | undefined): Promise<string[]> {
+    let removed: Targets = [];
+    await this.#change((targets) => {
+      removed = targets.filter(({ id }) => name === undefined || id === idOfName(name));
+      if (removed.length === 0) {
+        const message = `The server has no ${name === undefined ? "" : "such "}target for --all.`;
+        throw new S3Error("ReplicationConfigurationNotFoundError", { message });
+      }
+      const declared = removed.find(({ isDeclared }) => isDeclared);
+      if (declared !== undefined) throw declaredError(declared);
+      return targets.filter((target) => !removed.includes(target));
+    });
+    return removed.map(({ url }) => url);
+  }
+
+  /** Adds the configured targets that are new or have changed. */
+  async declare(specs: readonly ServerTargetSpec[]): Promise<void> {
+    for (const spec of specs) {
+      const old = (await this.list()).find(({ url }) => url === normalizeUrl(spec.url));
+      const isSame = old?.isDeclared && chooseKeepMs(spec, old) === old.keepMs &&
+        isDeepStrictEqual(old, JSON.parse(JSON.stringify({ ...old, ...optionsOf(spec) }))) &&
+        (await this.#cipher.decrypt(old.sealed))?.text === credentialsText(spec);
+      if (!isSame) await this.add({ ...spec, expiresRemovals: true }, true);
+    }
+  }
+
+  /** Removes the declared targets that are not among `specs`, and returns their URLs. */
+  async undeclare(specs: readonly ServerTargetSpec[]): Promise<string[]> {
+    const isWanted = ({ isDeclared, url }: ServerTarget): boolean =>
+      !isDeclared || specs.some((spec) => normalizeUrl(spec.url) === url);
+    const removed = (await this.list()).filter((target) => !isWanted(target));
+    if (removed.length > 0) await this.#change((targets) => targets.filter(isWanted));
+    return removed.map(({ url }) => url);
+  }
+
+  /** Has the effect of adding the target again, which compares all buckets with their copies. */
+  async restart(id: string, settings?: KeepSettings): Promise<void> {
+    const restarted = (target: ServerTarget): ServerTarget => ({
+      ...target,
+      ...settings,
+      addedMs: Math.max(Date.now(), target.addedMs + 1),
+    });
+    await this.#change((all) => all.map((each) => each.id === id ? restarted(each) : each));
+  }
+
+  /** Encrypts the credentials again if the server's secret has changed. */
+  async renewCredentials({ sealed: old }: ServerTarget): Promise<void> {
+    const opened = await this.#cipher.decrypt(old);
+    if (!opened?.isOutdated) return;
+    const sealed = await this.#cipher.encrypt(opened.text);
+    await this.#change((all) =>
+      all.map((each) => each.sealed === old ? { ...each, sealed } : each)
+    );
+  }
+
+  /** Finds the longest past that an earlier target has left at the URL, which must not expire early. */
+  async #findLongestKeep(url: string): Promise<KeepSettings | undefined> {
+    let [keepMs, expiresRemovals] = [0, true];
+    for (const { name, settings } of await this.#store.listBuckets()) {
+      const id = targetIdOf(bucketUrlOf({ url }, name));
+      const earlier = targetsOf(settings).find((target) => target.id === id) ??
+        await findRemoval(this.#store, name, id);
+      keepMs = Math.max(keepMs, earlier?.keepMs ?? 0);
+      if (earlier?.keepMs && !earlier.expiresRemovals) expiresRemovals = false;
+    }
+    return keepMs > 0 ? { keepMs, expiresRemovals } : undefined;
+  }
+
+  #change(edit: (targets: Targets) => Targets): Promise<void> {
+    return changeSystemRecord<Targets>(this.#store, SERVER_TARGETS_KEY, (old) => edit(old ?? []));
+  }
+}
+
+function optionsOf(
+  { region, bytesPerSecond, capabilities, rules, excluded = [], included = [] }: ServerTargetSpec,
+  old?: BucketChoice,
+): Omit<ServerTarget, "id" | "url" | "sealed" | "isDeclared" | "addedMs"> {
+  const merge = (kept: readonly string[] = [], added = excluded, dropped = included): string[] =>
+    [...new Set([...kept.filter((name) => !dropped.includes(name)), ...added])].sort();
+  return {
+    region,
+    bytesPerSecond,
+    ...(capabilities && { capabilities }),
+    copiesDeletions: rules.some(({ copiesDeletions }) => copiesDeletions),
+    excluded: merge(old?.excluded, excluded, included),
+    included: merge(old?.included, included, excluded),
+  };
+}
+
+function requireRoom(others: Targets, url: string): void {
+  const outer = others.find((other) =>
+    url.startsWith(`${other.url}/`) || other.url.startsWith(`${url}/`)
+  );
+  const max = LIMITS.replicationServerTargetsMax;
+  if (outer === undefined && others.length < max) return;
+  const message = outer === undefined
+    ? `A server can have at most ${max} targets for --all.`
+    : `The target overlaps with ${outer.url}. Use another bucket or prefix.`;
+  throw new S3Error("InvalidArgument", { message });
+}

@@ -1,0 +1,201 @@
+/** Schedules the restore drills, and adds their results to the reports of the targets. */
+
+import { type Background, storeBackground } from "../../../base/async/background.ts";
+import { reportProblems } from "../../../base/problem.ts";
+import { count, formatDuration } from "../../../base/quantities.ts";
+import { admits, type DailyWindow, nextOpeningMs, windowFor } from "../../daily_window.ts";
+import type { BucketTarget } from "../targets/destination.ts";
+import { type DrillResult, runDrill } from "./drill.ts";
+import { reasonOf } from "../sync/key_copier.ts";
+import {
+  changeProof,
+  deleteProof,
+  loadProof,
+  type Proof,
+  proofNameOf,
+  proofSince,
+  type UnrestorableCopy,
+} from "../targets/proof.ts";
+import type { Sites, SitesOptions } from "../sites.ts";
+import type { TargetReport } from "../sync/target_report.ts";
+
+/** The delay of a target's first drill, and of the retry of one that reached no result. */
+export const DRILL_RETRY_MS = 3_600_000;
+
+export interface DrillSettings {
+  /** The time between the drills of a target, or Infinity if they are off. */
+  readonly intervalMs: number;
+  readonly bytesMax: number;
+}
+
+export interface DrillsOptions extends Pick<SitesOptions, "store" | "timers" | "log"> {
+  readonly sites: Pick<Sites, "open" | "proveState">;
+  /** Selects the buckets and the server-wide targets that this node is responsible for. */
+  readonly isOwn: (name: string) => boolean;
+  readonly drill?: DrillSettings | undefined;
+  /** The time of day for every drill of a target but its first. */
+  readonly window?: DailyWindow | undefined;
+}
+
+/** Takes the place of a key in a failure. */
+const STATE_NAME = "the users and settings";
+const OFF: DrillSettings = { intervalMs: Infinity, bytesMax: 0 };
+
+export class Drills implements AsyncDisposable {
+  readonly #options: DrillsOptions;
+  readonly #settings: DrillSettings;
+  readonly #background: Background;
+  /**
+   * The time before which the stored proof need not be read again, by the name of the proof. An
+   * entry becomes invalid when its target is added again, which changes `addedMs`.
+   */
+  readonly #schedule = new Map<string, { readonly addedMs: number; readonly dueMs: number }>();
+  #running: Promise<void> | undefined;
+
+  constructor(options: DrillsOptions) {
+    this.#options = options;
+    this.#settings = options.drill ?? OFF;
+    this.#background = storeBackground(options.timers, options.log);
+  }
+
+  /** Runs the drills that are due, one at a time. Never rejects, and need not be awaited. */
+  update(active: readonly BucketTarget[]): Promise<void> {
+    return this.#running ??= new Promise<void>((resolve) => {
+      if (this.#background.isStopping) resolve();
+      this.#background.run("restore drills", () => this.#runDue(active).finally(resolve));
+    }).finally(() => this.#running = undefined);
+  }
+
+  /** Returns a function that adds the proof to reports. It reads each proof only once. */
+  reporter(): (place: BucketTarget, report: TargetReport) => Promise<TargetReport> {
+    const proofs = new Map<string, Proof>();
+    return async ({ bucket, target }, report) => {
+      const name = proofNameOf(bucket, target);
+      const isFirst = !proofs.has(name);
+      const proof = proofs.get(name) ?? await loadProof(this.#options.store, name);
+      proofs.set(name, proof);
+      const { provedMs } = proofSince(proof, target.addedMs);
+      const failures = (proof.failures ?? []).filter((failure) => failure.bucket === bucket);
+      const overdue = isFirst ? this.#findOverdue(proof, target.addedMs) : undefined;
+      const subject = `${bucket} at ${target.url}`;
+      const problemOf = (kind: string, text: string | undefined, remedy: string) =>
+        text === undefined
+          ? []
+          : [{ kind, subject, message: `the copy of ${subject} ${text}`, remedy }];
+      const verify = `zs3 replication verify ${target.serverTargetId ? "--all" : bucket} --read`;
+      const resend = `Damaged copies are sent again; then run ${verify}`;
+      const problems = [
+        ...problemOf("drill-failed", describeFailures(failures), resend),
+        ...problemOf("drill-overdue", overdue, `Run ${verify}`),
+      ];
+      return {
+        ...report,
+        provedAt: provedMs === undefined ? null : new Date(provedMs).toISOString(),
+        hasFailedDrill: failures.length > 0,
+        drillNote: proof.note,
+        ...reportProblems(report.state === "off" ? [] : [...report.problemDetails, ...problems]),
+      };
+    };
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#background[Symbol.asyncDispose]();
+  }
+
+  async #runDue(active: readonly BucketTarget[]): Promise<void> {
+    const { store, timers, isOwn } = this.#options;
+    const groups = Map.groupBy(active, ({ bucket, target }) => proofNameOf(bucket, target));
+    for (const name of this.#schedule.keys()) {
+      if (!groups.has(name) && this.#schedule.delete(name)) await deleteProof(store, name);
+    }
+    for (const [name, places] of groups) {
+      const [first] = places;
+      if (first === undefined || !isOwn(first.target.serverTargetId ?? first.bucket)) continue;
+      const addedMs = places.reduce((ms, { target }) => Math.min(ms, target.addedMs), Infinity);
+      const known = this.#schedule.get(name);
+      if (known?.addedMs === addedMs && timers.now() < known.dueMs) continue;
+      const proof = proofSince(await loadProof(store, name), addedMs);
+      const dueMs = this.#dueMsOf(proof, addedMs);
+      const { window } = this.#options;
+      const daily = window && proof.startedMs !== undefined
+        ? windowFor(window, this.#settings.intervalMs)
+        : undefined;
+      const isDue = admits(daily, dueMs, timers.now());
+      const isWaiting = daily !== undefined && !isDue && dueMs < Infinity;
+      this.#schedule.set(name, {
+        addedMs,
+        dueMs: isWaiting ? nextOpeningMs(daily, Math.max(dueMs, timers.now())) : dueMs,
+      });
+      if (isDue) await this.#drill(name, places, proof.failures ?? []);
+    }
+  }
+
+  #dueMsOf({ startedMs, drilledMs }: Proof, addedMs: number): number {
+    const { intervalMs } = this.#settings;
+    if (intervalMs === Infinity) return Infinity;
+    const retryMs = (startedMs ?? addedMs) + Math.min(intervalMs, DRILL_RETRY_MS);
+    const dueMs = Math.max(retryMs, drilledMs === undefined ? 0 : drilledMs + intervalMs);
+    // A time that was stored under a wrong clock must not postpone the drills for years.
+    return dueMs > this.#options.timers.now() + 2 * intervalMs ? 0 : dueMs;
+  }
+
+  async #drill(
+    name: string,
+    places: readonly BucketTarget[],
+    suspects: readonly UnrestorableCopy[],
+  ): Promise<void> {
+    const { store, sites, timers, log } = this.#options;
+    const { signal } = this.#background;
+    // The start is stored first, so that a server that keeps restarting does not keep downloading.
+    await changeProof(store, name, () => ({ startedMs: timers.now() }));
+    let result: DrillResult;
+    try {
+      result = await runDrill(places, { ...this.#settings, store, sites, suspects, signal });
+      result = await this.#addState(result, places);
+    } catch (error) {
+      if (signal.aborted) return;
+      log.loops?.noteError("restore drills", reasonOf(error));
+      return await changeProof(store, name, () => ({ note: reasonOf(error) }));
+    }
+    const { verified, note, isEarly } = result;
+    for (const { bucket, key, reason } of result.failures) {
+      log.notice(`the restore drill failed for ${JSON.stringify(`${bucket}/${key}`)}: ${reason}`);
+    }
+    if (verified + result.failures.length === 0) {
+      const why = note ?? (isEarly ? "the target has not caught up yet" : undefined);
+      const drilled = !isEarly && note !== undefined && { drilledMs: timers.now() };
+      return await changeProof(store, name, () => ({ note: why, ...drilled }));
+    }
+    const unresolved = result.unresolved.filter(({ key }) => key !== STATE_NAME);
+    const failures = [...result.failures, ...unresolved];
+    const proved = failures.length === 0 && { provedMs: timers.now() };
+    await changeProof(store, name, () => ({ drilledMs: timers.now(), failures, note, ...proved }));
+  }
+
+  async #addState(result: DrillResult, [first]: readonly BucketTarget[]): Promise<DrillResult> {
+    const id = first?.target.serverTargetId;
+    const verdict = id === undefined ? undefined : await this.#options.sites.proveState(id);
+    if (first === undefined || verdict === undefined) return result;
+    if (verdict.kind !== "verified") {
+      const failure = { bucket: first.bucket, key: STATE_NAME, reason: verdict.reason };
+      return { ...result, failures: [failure, ...result.failures] };
+    }
+    // The state alone proves the copy only if there is no object to read.
+    return result.isEarly || result.note ? result : { ...result, verified: result.verified + 1 };
+  }
+
+  /** Describes drills that keep ending without a result. Empty buckets leave no note. */
+  #findOverdue({ drilledMs, note }: Proof, addedMs: number): string | undefined {
+    const ageMs = this.#options.timers.now() - (drilledMs ?? addedMs);
+    const limitMs = 2 * Math.max(this.#settings.intervalMs, DRILL_RETRY_MS);
+    if (note === undefined || ageMs < limitMs) return undefined;
+    return `has had no restore drill for ${formatDuration(ageMs)}: ${note}`;
+  }
+}
+
+function describeFailures(failures: readonly UnrestorableCopy[]): string | undefined {
+  const [first] = failures;
+  return first &&
+    `failed a restore drill for ${count(failures.length, "object")}, such as ` +
+      `${JSON.stringify(first.key)}: ${first.reason}`;
+}

@@ -1,0 +1,352 @@
+/** Runs one step of `zs3 replication verify`: the local keys, the target's, and their past. */
+
+import { eachLimited } from "../../../base/async/concurrency.ts";
+import type { Omission } from "../../../store/folder_tree.ts";
+import { isKey } from "../../../store/names.ts";
+import {
+  commonPrefix,
+  copiesDeletions,
+  findRule,
+  holdsVersions,
+} from "../../../store/rules/replication_targets.ts";
+import { type DifferenceKind, preventsRestore } from "../../finding.ts";
+import { type Depth, INSPECT_CONCURRENCY, type OpenTarget } from "../targets/destination.ts";
+import { DRILL_OBJECTS_MAX } from "./drill.ts";
+import { readVersions, sizeOf } from "../format/local_keys.ts";
+import { CHANGING, isLost, readQueue, resendLost } from "../sync/lost_copies.ts";
+import { type PastPage, verifyPastPage } from "./verify_past.ts";
+import { changeProof, proofNameOf } from "../targets/proof.ts";
+import {
+  batchBytesOf,
+  type InspectedKey,
+  inspectKeys,
+  type KeyFinding,
+  walk,
+} from "../sync/walk.ts";
+import { sleep, type Timers } from "../../../base/async/timers.ts";
+import { LIMITS } from "../../../base/limits.ts";
+import { countFailures, loadProgress } from "../targets/progress.ts";
+import { REPLICATION_RETRY_MS } from "../sync/key_copier.ts";
+import { findPast } from "../past/past_storage.ts";
+import { pastNameOf } from "../past/key_past.ts";
+import { queueOf } from "../../../store/rules/replication_queue.ts";
+
+export interface VerifyQuery {
+  readonly depth: Exclude<Depth, "record">;
+  /** The `next` of the previous step. */
+  readonly after?: string | undefined;
+  /** Whether to delete the copies of the keys and versions that the server no longer has. */
+  readonly deletesExtra?: boolean;
+}
+
+/** The response of the endpoint. Each compared key is verified, unverified or a difference. */
+export interface VerifiedBatch {
+  readonly differences: readonly Difference[];
+  /** The keys without a difference whose content could not be compared. */
+  readonly unverified: readonly Omit<Difference, "kind">[];
+  readonly verified: number;
+  readonly compared: number;
+  /** The number of earlier states that were read back intact. They do not count as keys. */
+  readonly pastStates?: number;
+  /** The entries of the directory that the copy does not hold. Only the last step has them. */
+  readonly omissions?: readonly Omission[];
+  /** The keys whose extra copies were deleted. */
+  readonly deleted?: readonly string[];
+  /** The position to pass as `after`, or undefined at the end. */
+  readonly next?: string | undefined;
+  /** Whether a rule copies deletions. */
+  readonly deletes: boolean;
+}
+
+interface Difference {
+  readonly key: string;
+  readonly kind: DifferenceKind;
+  readonly reason: string;
+}
+
+interface VerifiedTarget extends OpenTarget {
+  readonly timers: Timers;
+  /** Has the replicator retry the failures that were just stored. */
+  readonly adoptFailures: () => Promise<void>;
+}
+
+interface Step {
+  readonly findings: readonly (KeyFinding & { readonly isRepaired?: boolean })[];
+  readonly next: string | undefined;
+}
+
+/** Precedes a continuation token of the target in a position. No key starts with it. */
+const TARGET_POSITION = "../";
+/** Precedes the name of a record of the past in a position. */
+const PAST_POSITION = "../../";
+/**
+ * The state of `verify --read`, which is the first character of its positions. It only increases.
+ */
+const [NOTHING_READ, PASSING, FAILED] = [0, 1, 2];
+const EXTRA_REMEDY =
+  ". Restore what you need, and then run zs3 replication verify with --delete-extra";
+const REPAIRED = ". It was sent again, and is now intact";
+const STUCK = {
+  kind: "uncopyable",
+  reason: "its change is queued, but replication is failing or behind: see zs3 replication status",
+} as const;
+/** The time for which a comparison waits for the queued changes of keys that differ. */
+const QUEUE_MS_MAX = 10_000;
+/** The attempts that a repair waits for, so that a transient failure does not end it. */
+const REPAIR_ATTEMPTS = 3;
+/** The patience with a repair: the time for it to start, and its lowest speed. */
+const [REPAIR_START_MS_MAX, REPAIR_BYTES_PER_MS_MIN] = [60_000, 100];
+
+/** Has lost copies sent again. At the depth "bytes", also records the result in the proof. */
+export async function verifyBatch(
+  open: VerifiedTarget,
+  { depth, after = "", deletesExtra = false }: VerifyQuery,
+): Promise<VerifiedBatch> {
+  const position = (depth === "bytes" ? after.slice(1) : after) || undefined;
+  const pastAfter = position?.startsWith(PAST_POSITION) ? position.slice(PAST_POSITION.length) : "";
+  const step = pastAfter
+    ? { findings: [], next: undefined }
+    : await inspectNext(open, { depth, deletesExtra }, position);
+  const { findings: present, deleted } = deletesExtra
+    ? await deleteExtras(open, step.findings, depth)
+    : { ...step, deleted: undefined };
+  const past = depth === "bytes" && step.next === undefined && open.target.keepMs
+    ? await open.destination.usePast?.(async (storage) =>
+      verifyPastPage(storage, pastAfter, {
+        known: (await loadProgress(open.store, open.bucket, open.target)).past,
+        bytesMax: batchBytesOf(open.target),
+        deletesOrphans: deletesExtra,
+        isBusy: () => isBusy(open),
+      })
+    )
+    : undefined;
+  const findings = [...present, ...past?.findings ?? []];
+  const next = past?.next ? PAST_POSITION + past.next : step.next;
+  const state = depth === "bytes"
+    ? await recordProof(open, { findings, next }, Number(after[0]) || NOTHING_READ)
+    : "";
+  return {
+    ...(past ? tallyPast(past, present) : tally(present)),
+    ...(deleted && { deleted }),
+    next: next && state + next,
+    deletes: copiesDeletions(open.target),
+  };
+}
+
+/** Counts a page of the past, together with the findings for present keys. */
+export function tallyPast(
+  { findings }: PastPage,
+  present: readonly KeyFinding[] = [],
+): Omit<VerifiedBatch, "deletes"> {
+  const others = findings.filter(({ kind }) => kind !== "verified");
+  return { ...tally([...present, ...others]), pastStates: findings.length - others.length };
+}
+
+export function tally(findings: readonly KeyFinding[]): Omit<VerifiedBatch, "deletes"> {
+  const differences: Difference[] = [];
+  const unverified: Omit<Difference, "kind">[] = [];
+  for (const found of findings) {
+    if (found.kind === "verified") continue;
+    const { key, kind, reason } = found;
+    if (kind === "unverified") unverified.push({ key, reason });
+    else differences.push({ key, kind, reason: kind === "extra" ? reason + EXTRA_REMEDY : reason });
+  }
+  const verified = findings.length - differences.length - unverified.length;
+  return { differences, unverified, verified, compared: findings.length };
+}
+
+async function inspectNext(
+  open: VerifiedTarget,
+  { depth, deletesExtra }: VerifyQuery,
+  position?: string,
+): Promise<Step> {
+  const { target, destination } = open;
+  const token = position?.startsWith(TARGET_POSITION)
+    ? position.slice(TARGET_POSITION.length)
+    : undefined;
+  if (token === undefined) {
+    for await (const inspected of walk(open, depth, position)) {
+      const next = inspected.at(-1)?.key;
+      if (depth === "bytes") return { findings: await repair(open, inspected), next };
+      const queued = await awaitQueued(open, inspected.filter(isLost).map(({ key }) => key));
+      const findings = await resendLost(open, inspected);
+      await open.adoptFailures();
+      if (!queued.isStuck) return { findings, next };
+      const isOutdated = ({ key, kind }: KeyFinding) =>
+        kind === "different" && queued.keys.has(key);
+      return { findings: inspected.map((it) => isOutdated(it) ? { ...it, ...STUCK } : it), next };
+    }
+    // A walk of an empty bucket sends no request, and so would pass during an outage.
+    await destination.ping({ mayBeFull: true });
+  }
+  // An object that only the target has is expected unless its rule copies deletions.
+  const takesAll = deletesExtra === true && holdsVersions(target);
+  if (!takesAll && !copiesDeletions(target)) return { findings: [], next: undefined };
+  const covers = (key: string): boolean => {
+    const rule = findRule(target, key);
+    return rule !== undefined && (takesAll || rule.copiesDeletions);
+  };
+  const findExtras = () => destination.findExtras({ prefix: commonPrefix(target), covers, token });
+  const page = await findExtras();
+  const extras = new Set(page.keys);
+  // A removal that the past has recorded is no difference, although its content is still in place.
+  await eachLimited(
+    target.keepMs && !takesAll ? page.keys : [],
+    INSPECT_CONCURRENCY,
+    async (key) => {
+      const past = await destination.usePast?.((it) => findPast(it, pastNameOf(key)));
+      const [last] = typeof past === "object" ? past.states : [];
+      if (last && last.id === undefined && !last.isUnexplained) extras.delete(key);
+    },
+  );
+  const queued = await awaitQueued(open, deletesExtra ? [] : [...extras]);
+  // A change may have left the queue since the listing, so the other keys are listed again.
+  const isRechecked = !deletesExtra && extras.size > queued.keys.size;
+  const remaining = isRechecked ? new Set((await findExtras()).keys) : extras;
+  const requeued = isRechecked ? await readQueue(open.store, open.bucket, target) : undefined;
+  const extra = { kind: "extra", reason: "only the target has this object" } as const;
+  const classify = (key: string) => {
+    if (queued.keys.has(key)) return queued.isStuck ? STUCK : CHANGING;
+    return remaining.has(key) && !requeued?.has(key) ? extra : CHANGING;
+  };
+  return {
+    findings: Array.from(extras, (key) => ({ key, ...classify(key) })),
+    next: page.token && TARGET_POSITION + page.token,
+  };
+}
+
+/**
+ * Waits until the changes that are now queued for these keys have been processed, and returns the
+ * keys that had any. A queue that is merely slow ends the wait, but does not count as stuck.
+ */
+async function awaitQueued(
+  { store, bucket, target, timers }: VerifiedTarget,
+  keys: readonly string[],
+): Promise<{ keys: ReadonlySet<string>; isStuck: boolean }> {
+  if (keys.length === 0) return { keys: new Set(), isStuck: false };
+  const first = await readQueue(store, bucket, target);
+  const changed = new Set(keys.filter((key) => first.has(key)));
+  if (changed.size === 0) return { keys: changed, isStuck: false };
+  const endMs = timers.elapsed() + QUEUE_MS_MAX;
+  for (let queued = first;; queued = await readQueue(store, bucket, target)) {
+    const { outage, isBehind, failures } = await loadProgress(store, bucket, target);
+    const isStuck = Boolean(outage) || isBehind || failures.some(({ key }) => changed.has(key));
+    const isWaiting = (key: string): boolean =>
+      (queued.get(key)?.[0]?.timeMs ?? Infinity) <= (first.get(key)?.at(-1)?.timeMs ?? 0);
+    if (isStuck || !changed.values().some(isWaiting) || timers.elapsed() > endMs) {
+      return { keys: changed, isStuck };
+    }
+    await sleep(timers, REPLICATION_RETRY_MS);
+  }
+}
+
+/** Has the lost copies sent again, and reads them back. A key that is changing is unverified. */
+async function repair(
+  open: VerifiedTarget,
+  inspected: readonly InspectedKey[],
+): Promise<Step["findings"]> {
+  const findings = new Map<string, Step["findings"][number]>(inspected.map((it) => [it.key, it]));
+  for (const waiting = inspected.filter(isLost); waiting.length > 0;) {
+    const settled = await resendLost(open, waiting.splice(0, LIMITS.replicationFailuresMax));
+    for (const found of settled) findings.set(found.key, found);
+    await open.adoptFailures();
+    const lost = settled.filter(isLost);
+    if (!await awaitAttempts(open, lost)) continue;
+    for (const again of await inspectKeys(open.destination, lost, "bytes")) {
+      const first = findings.get(again.key);
+      if (again.kind !== "verified" || first === undefined || first.kind === "verified") continue;
+      const repaired = { ...first, reason: first.reason + REPAIRED, isRepaired: true };
+      findings.set(again.key, first.kind === "unverified" ? again : repaired);
+    }
+  }
+  return [...findings.values()];
+}
+
+/** Waits until the replicator has tried to send the keys. Returns false if it cannot. */
+async function awaitAttempts(
+  { store, bucket, target, timers }: VerifiedTarget,
+  lost: readonly InspectedKey[],
+): Promise<boolean> {
+  const keys = new Set(lost.map(({ key }) => key));
+  const endMs = lost.reduce(
+    (ms, it) => ms + sizeOf(it) / REPAIR_BYTES_PER_MS_MIN,
+    timers.elapsed() + REPAIR_START_MS_MAX,
+  );
+  for (; timers.elapsed() < endMs; await sleep(timers, REPLICATION_RETRY_MS)) {
+    const { failures, outage } = await loadProgress(store, bucket, target);
+    if (outage !== undefined) break;
+    if (!failures.some(({ key, attempts }) => attempts < REPAIR_ATTEMPTS && keys.has(key))) {
+      return true;
+    }
+  }
+  return false;
+}
+
+async function isBusy({ store, bucket, target }: OpenTarget): Promise<boolean> {
+  return (await store.index.listEvents(queueOf(bucket, target.id), 1)).length > 0 ||
+    countFailures(await loadProgress(store, bucket, target)) > 0;
+}
+
+/** Deletes the extra copies, and replaces their findings with the state afterwards. */
+async function deleteExtras(
+  { store, bucket, destination, target: { keepMs, expiresRemovals } }: OpenTarget,
+  before: readonly KeyFinding[],
+  depth: Depth,
+): Promise<{ findings: KeyFinding[]; deleted: string[] }> {
+  const findings = before.filter(({ kind }) => kind !== "extra");
+  const deleted: string[] = [];
+  await eachLimited(before, INSPECT_CONCURRENCY, async ({ key, kind }) => {
+    if (kind !== "extra") return;
+    // The extra copy may be the only content of a state that is due. The next expiry counts it.
+    const usage = { objects: 0, bytes: 0 };
+    const past = keepMs
+      ? await destination.usePast?.((it) => findPast(it, pastNameOf(key)))
+      : undefined;
+    // An expired state needs no record, for which a full target would have no room.
+    const isExpired = typeof past === "object" && past.states.every(({ id }) => id === undefined);
+    const keeping = keepMs && !isExpired
+      ? { keepMs, expiresRemovals, nowMs: Date.now(), usage }
+      : undefined;
+    const options = { mayDelete: true, isDeleted: () => true, keeping };
+    if (!isKey(key) || (await destination.copy(key, options)).outcome === "kept") {
+      const reason =
+        "only the target has this object, and another writer stored it: delete it there";
+      return void findings.push({ key, kind: "newer", reason });
+    }
+    deleted.push(key);
+    const versions = await readVersions(store, { bucket, key }, true);
+    if (versions.size === 0) return;
+    // The replicator does not serialize this deletion, which may have hit a concurrent copy.
+    await destination.copy(key, { keeping });
+    findings.push({ key, ...await destination.inspect({ key, versions }, depth) });
+  });
+  return { findings, deleted };
+}
+
+/** Stores failures immediately, and a success at the end. Returns the new state of the run. */
+async function recordProof(
+  { store, bucket, target }: OpenTarget,
+  { findings, next }: Step,
+  earlier: number,
+): Promise<number> {
+  const { differences, verified } = tally(
+    findings.map((it) => it.isRepaired ? { key: it.key, kind: "verified" } : it),
+  );
+  const failures = differences.filter(preventsRestore).map(({ key, reason }) => ({
+    bucket,
+    key,
+    reason,
+  }));
+  const found = failures.length > 0 ? FAILED : verified > 0 ? PASSING : NOTHING_READ;
+  const state = Math.max(earlier, found);
+  if (found === FAILED || (next === undefined && state !== FAILED)) {
+    await changeProof(store, proofNameOf(bucket, target), (proof) => {
+      const others = (proof.failures ?? []).filter((failure) => failure.bucket !== bucket);
+      return {
+        failures: [...others, ...failures.slice(0, DRILL_OBJECTS_MAX)],
+        ...(state === PASSING && others.length === 0 && { provedMs: Date.now() }),
+      };
+    });
+  }
+  return state;
+}

@@ -1,0 +1,61 @@
+/** Verifies the past of deleted buckets, which only a server-wide target can still reach. */
+
+import { S3Error } from "../../../base/errors.ts";
+import { originOf } from "../../remote/marker.ts";
+import type { ServerTarget } from "../targets/server_target.ts";
+import type { ServerTargetStore } from "../targets/server_target_store.ts";
+import type { Sites } from "../sites.ts";
+import { idOfName } from "../targets/target_store.ts";
+import { tallyPast, type VerifiedBatch } from "./verify_batch.ts";
+import type { BucketId } from "../past/past_storage.ts";
+import { verifyPastPage } from "./verify_past.ts";
+import { batchBytesOf } from "../sync/walk.ts";
+
+export interface DeletedBucket {
+  readonly url: string;
+  readonly bucket: string;
+  /** The value that distinguishes the buckets that have had this name. */
+  readonly origin: string;
+}
+
+interface Copies {
+  readonly sites: Sites;
+  readonly serverTargets: ServerTargetStore;
+}
+
+/** Returns the deleted buckets of all server-wide targets, or of the one with this id or URL. */
+export function listDeleted(copies: Copies, name: string | undefined): Promise<DeletedBucket[]> {
+  return Array.fromAsync(
+    eachDeleted(copies, name),
+    ([{ url }, bucket]) => ({ url, bucket: bucket.name, origin: originOf(bucket) }),
+  );
+}
+
+/** Runs one step of `verify --read` for a deleted bucket. Throws NoSuchBucket and RemoteError. */
+export async function verifyDeleted(
+  copies: Copies,
+  name: string | undefined,
+  origin: string,
+  after = "",
+): Promise<VerifiedBatch> {
+  for await (const [server, bucket] of eachDeleted(copies, name)) {
+    if (originOf(bucket) !== origin) continue;
+    const options = { isDeleted: true, bytesMax: batchBytesOf(server) };
+    const page = await copies.sites.ofServer(server)
+      .usePast?.(bucket, (storage) => verifyPastPage(storage, after, options));
+    if (page) return { ...tallyPast(page), next: page.next, deletes: server.copiesDeletions };
+  }
+  throw new S3Error("NoSuchBucket");
+}
+
+async function* eachDeleted(
+  { sites, serverTargets }: Copies,
+  name: string | undefined,
+): AsyncGenerator<[ServerTarget, BucketId]> {
+  for (const server of await serverTargets.list()) {
+    if (!server.keepMs || server.id !== idOfName(name ?? server.id)) continue;
+    for (const bucket of await sites.ofServer(server).listDeleted?.() ?? []) {
+      yield [server, bucket];
+    }
+  }
+}

@@ -1,0 +1,177 @@
+/** The preset for whole buckets, whose versions return with their ids and times. */
+
+import { count } from "../../base/quantities.ts";
+import { type FolderEntry, NO_LINKS_RECORDED, UNSEEN_ATTRIBUTES } from "../../store/folder_tree.ts";
+import { SYSTEM_BUCKET } from "../../store/names.ts";
+import type { BucketInfo } from "../../store/object_store.ts";
+import type { Account } from "../account.ts";
+import type { ImportDestination } from "../import/import_contract.ts";
+import {
+  type ImportRun,
+  type ImportTotals,
+  NO_TOTALS,
+  stopAtOutage,
+} from "../import/import_report.ts";
+import {
+  extrasAt,
+  type Folders,
+  foldersAt,
+  isInGap,
+  predatesLinks,
+} from "../replication/past/bucket_past.ts";
+import { describeOlder, type Emit, type ServerSelection } from "./plan/restore_contract.ts";
+import { EMPTY_DESTINATION } from "./plan/task.ts";
+import { Restore } from "./restore.ts";
+import { claimFolder } from "./served_folders.ts";
+import { type Copy, UNCERTAIN } from "./sources/source.ts";
+import { Sources } from "./sources/sources.ts";
+import { VersionTasks } from "./version_tasks.ts";
+import { type MakeBucket, mergeBucket, openBucket } from "./writers/open_bucket.ts";
+
+export interface CopiedBucket {
+  readonly info: BucketInfo;
+  /** The objects' copy. A bucket that was excluded has only its settings. */
+  readonly copy: Copy | undefined;
+}
+
+export interface BucketsRestore extends ServerSelection {
+  readonly buckets: readonly CopiedBucket[];
+  /** The store to write to. A dry run has none, and plans for an empty one. */
+  readonly destination: ImportDestination | undefined;
+  /** Creates the bucket. By default, an existing one only gains the settings that it lacks. */
+  readonly createBucket?: MakeBucket;
+}
+
+const UNRECORDED = "the copy keeps no past, so it also returns the files that were deleted or " +
+  "renamed by hand, except in folders that have survived";
+
+export async function restoreBuckets(
+  request: BucketsRestore,
+  run: ImportRun,
+): Promise<ImportTotals> {
+  const totals: ImportTotals = { ...NO_TOTALS, ...(!request.destination && { isDryRun: true }) };
+  const times: (string | undefined)[] = [];
+  for (const bucket of request.buckets) {
+    const isSystem = bucket.info.name === SYSTEM_BUCKET;
+    const isLater = bucket.info.createdMs > (request.atMs ?? Infinity);
+    const latest = { ...request, atMs: undefined, beforeMs: undefined };
+    if (isSystem) await restoreOne({ ...latest, omitsRemoved: false }, bucket, run, { ...totals });
+    else {
+      if (isLater) {
+        run.account.add(
+          "notVerified",
+          bucket.info.name,
+          "it did not exist then, so it has its latest state",
+        );
+      }
+      const time = await restoreOne(isLater ? latest : request, bucket, run, totals).catch(
+        stopAtOutage,
+      );
+      if (bucket.copy !== undefined) times.push(time);
+    }
+  }
+  run.bar.erase();
+  const isComplete = run.account.exitCode === 0 && !times.includes(undefined);
+  return { ...totals, completeAsOf: isComplete ? times.sort()[0] : undefined };
+}
+
+/**
+ * Returns the buckets of an earlier time and those that were created since. A later bucket that has
+ * taken the name of an earlier one is entered in the account.
+ */
+export function withLaterBuckets<Bucket extends Pick<CopiedBucket, "info">>(
+  earlier: readonly Bucket[],
+  latest: readonly Bucket[],
+  account: Account,
+): Bucket[] {
+  const buckets = new Map(earlier.map((bucket) => [bucket.info.name, bucket]));
+  for (const bucket of latest) {
+    const { name, createdMs, versioning } = bucket.info;
+    const old = buckets.get(name) ?? bucket;
+    if (old.info.createdMs !== createdMs) {
+      account.add("leftOut", name, "a later bucket has this name too: restore it without --at");
+    } else {
+      // The later versions return too, and they need versioning.
+      buckets.set(name, {
+        ...old,
+        info: { ...old.info, versioning: old.info.versioning ?? versioning },
+      });
+    }
+  }
+  return [...buckets.values()];
+}
+
+/** Adds the bucket to the totals, and returns the time as of which it is complete. */
+async function restoreOne(
+  request: BucketsRestore,
+  { info, info: { name }, copy }: CopiedBucket,
+  run: ImportRun,
+  totals: ImportTotals,
+): Promise<string | undefined> {
+  const { destination, atMs, beforeMs = Infinity } = request;
+  const { account, print } = run;
+  const isSurvivor = request.isSuccession && destination !== undefined &&
+    await claimFolder(destination, name);
+  const writer = destination
+    ? await openBucket(destination, info, request.createBucket ?? mergeBucket, run, totals)
+    : EMPTY_DESTINATION;
+  totals.buckets++;
+  if (copy === undefined) return undefined;
+  const emit: Emit = () => Promise.resolve(run.bar.showText?.(`${name}: ${describeWork(restore)}`));
+  const restore = new Restore({
+    bucket: name,
+    account,
+    emit,
+    isDryRun: !destination,
+    stopsOnError: true,
+  });
+  await using sources = new Sources([copy], { bucket: name, path: "", atMs });
+  const planner = new VersionTasks({ ...request, sources, bucket: info, isSurvivor });
+  let folders: Folders = {};
+  const keys = sources.listKeys(async ({ record }) => {
+    folders = record?.folders ?? {};
+    if (request.omitsRemoved && !record?.keepMs && !isSurvivor && destination?.files) {
+      print(`${name}: ${UNRECORDED}`);
+    }
+    if (destination?.files?.findServed(name) && !isSurvivor) {
+      print(`${name}: ${UNSEEN_ATTRIBUTES}`);
+      if (predatesLinks(record, beforeMs)) print(`${name}: ${NO_LINKS_RECORDED}`);
+    }
+    if (atMs === undefined && record && isInGap(record, beforeMs)) {
+      account.add("notVerified", name, UNCERTAIN);
+    }
+    // With `atMs`, the listing checks the records.
+    const source = atMs === undefined && beforeMs < Infinity ? sources.all[0] : undefined;
+    for (const { outcome, subject, reason } of await source?.checkRecords(beforeMs) ?? []) {
+      account.add(outcome, subject, reason);
+    }
+    // The later files are restored too, and they need their folders.
+    const later = foldersAt(folders, "", Infinity).filter(({ isEmpty }) => !isEmpty);
+    await restore.makeEntries(writer, merged(later, foldersAt(folders, "", beforeMs)));
+  });
+  await restore.run(writer, keys, (key) => planner.tasksOf(key));
+  for (const { outage } of sources.all) if (outage !== undefined) throw outage;
+  await restore.makeEntries(
+    writer,
+    merged(extrasAt(folders, "", Infinity), extrasAt(folders, "", beforeMs)),
+  );
+  await restore.finishFolders(writer);
+  restore.addTo(totals);
+  if (name !== SYSTEM_BUCKET && (destination === undefined || beforeMs < Infinity)) {
+    const later = planner.later === 0
+      ? ""
+      : `, and kept ${count(planner.later, "object")} from a later time`;
+    print(`${name}: ${describeWork(restore)}${later}`);
+  }
+  const completeAsOf = sources.finish(account, info.versioning !== undefined);
+  return restore.lacksContent ? undefined : completeAsOf;
+}
+
+/** Returns the entries of both lists. For the same name, the second list wins. */
+function merged(...lists: (readonly FolderEntry[])[]): FolderEntry[] {
+  return [...new Map(lists.flat().map((it) => ["prefix" in it ? it.prefix : it.key, it])).values()];
+}
+
+function describeWork({ totals, totals: { added, replaced, bytes } }: Restore): string {
+  return `${count(added + replaced, "object")} of ${count(bytes, "byte")}${describeOlder(totals)}`;
+}

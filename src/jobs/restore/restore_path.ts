@@ -1,0 +1,156 @@
+/** The presets for a file or a folder: in place, and as plain files. */
+
+import {
+  type FolderEntry,
+  type Link,
+  NO_LINKS_RECORDED,
+  UNSEEN_ATTRIBUTES,
+} from "../../store/folder_tree.ts";
+import type { Store } from "../../store/store.ts";
+import {
+  extrasAt,
+  foldersAt,
+  listKeptLinks,
+  predatesLinks,
+} from "../replication/past/bucket_past.ts";
+import {
+  type Emit,
+  type FolderRequest,
+  isSelected,
+  type RestoreReport,
+} from "./plan/restore_contract.ts";
+import type { Offer, Task, Writer } from "./plan/task.ts";
+import { Restore } from "./restore.ts";
+import type { ListedKey, Sources } from "./sources/sources.ts";
+import { PLAIN_FILES } from "./writers/plain_writer.ts";
+
+export interface PathRestore {
+  readonly request: FolderRequest;
+  readonly sources: Sources;
+  readonly writer: Writer;
+  /** The store of a running server, whose other keys are visited too. */
+  readonly store?: Store<unknown> | undefined;
+  readonly emit?: Emit;
+  /** Returns the file name that a key gets while a directory has taken its own. */
+  readonly findAlias?: ((key: string) => string | undefined) | undefined;
+}
+
+const UNPROVED_LINK = "this link stays, because no copy proves that it was absent then";
+
+/** Runs the tasks of the selected keys. Folders come first, and links last. */
+export async function restorePath(
+  { request, sources, writer, store, emit, findAlias }: PathRestore,
+): Promise<RestoreReport> {
+  const { bucket, path, atMs = Infinity, isDryRun, isDownload, removes = false } = request;
+  const restore = new Restore({ bucket, isDryRun, emit });
+  const policy = isDownload
+    ? PLAIN_FILES
+    : { existing: atMs === Infinity ? "keep" : "replace", atMs, removes } as const;
+  const [prefixes, extras] = [new Set<string>(), new Map<string, FolderEntry>()];
+  const removed = new Map<string, Link>();
+  const links = removes && !isDownload ? await listLinks(request, store) : undefined;
+  const [unchecked, unlinked] = [[...links?.values() ?? []], new Set<string>()];
+  const taskOf = (listed: ListedKey): Task => {
+    const task = sources.taskOf(listed, policy);
+    return links?.has(listed.key) === false ? { ...task, offers: makeWayForLink(task) } : task;
+  };
+  const keys = sources.listKeys(async ({ record }) => {
+    for (const extra of extrasAt(record?.folders ?? {}, path, atMs)) {
+      const entry = policy.existing === "replace" ? { ...extra, existing: policy.existing } : extra;
+      if (isSelected(path, extra.key)) extras.getOrInsert(extra.key, entry);
+    }
+    for (const link of unchecked.splice(0).filter(({ key }) => !extras.has(key))) {
+      const { key } = link;
+      let offer: Offer | undefined;
+      for await (offer of sources.taskOf({ key, readers: new Map() }, policy).offers) break;
+      // The key's task deals with a file of that time.
+      if (offer?.kind === "object") continue;
+      const isProved = offer?.kind === "absent" && offer.knownMs === undefined;
+      if (isProved && record?.folders && !predatesLinks(record, atMs)) {
+        await restore.removeLink(writer, link, atMs);
+        unlinked.add(key);
+      } else restore.account.add("notVerified", `${bucket}/${key}`, UNPROVED_LINK);
+    }
+    // The enclosing folders count too, because their permissions protect the files.
+    const folders = foldersAt(record?.folders ?? {}, "", atMs)
+      .filter(({ prefix }) => isSelected(path, prefix) || path.startsWith(prefix));
+    await restore.makeEntries(writer, folders.filter(({ prefix }) => !prefixes.has(prefix)));
+    for (const { prefix } of folders) prefixes.add(prefix);
+    for (const link of atMs === Infinity ? listKeptLinks(record?.folders ?? {}) : []) {
+      if (!isSelected(path, link.key) || extras.has(link.key)) continue;
+      removed.getOrInsert(link.key, { ...link, existing: "keep" });
+    }
+  }, store);
+  let isOneFile = false;
+  const displaced: ListedKey[] = [];
+  await restore.run(writer, keys, async (listed) => {
+    isOneFile ||= listed.key === path && !path.endsWith("/");
+    if (unlinked.has(listed.key)) return [];
+    const link = removed.get(listed.key);
+    if (link && await isLostLink(link, listed).catch(() => false)) return [];
+    removed.delete(listed.key);
+    if (findAlias?.(listed.key) === undefined) return [taskOf(listed)];
+    displaced.push(listed);
+    return [];
+  });
+  // These files come last, because the removal of later files may free their names.
+  const inspect: Writer["inspect"] = async (wanted, task) => {
+    const place = await writer.inspect(wanted, task);
+    const isWritten = wanted.kind === "object" && place.present === undefined;
+    const alias = isWritten && !(isDryRun && removes) && findAlias?.(task.key);
+    const doubt = `it is now a directory, so the file is named ${alias} on disk`;
+    return alias ? { ...place, doubt } : place;
+  };
+  const last = { inspect, makeEntries: writer.makeEntries };
+  await restore.run(last, displaced, (listed) => [taskOf(listed)]);
+  if (!isOneFile && sources.all.some(({ reader }) => reader?.record?.folders)) {
+    await emit?.({ kind: "remark", message: UNSEEN_ATTRIBUTES });
+  }
+  if (!isOneFile && predatesLinks(sources.all.find((it) => it.reader)?.reader?.record, atMs)) {
+    await emit?.({ kind: "remark", message: NO_LINKS_RECORDED });
+  }
+  await restore.makeEntries(writer, [...extras.values(), ...removed.values()]);
+  await restore.finishFolders(writer);
+  const completeAsOf = sources.finish(restore.account, isOneFile && restore.isFound);
+  const hasFolder = prefixes.values().some((prefix) => prefix !== "" && isSelected(path, prefix));
+  if (!restore.isFound && !hasFolder && restore.account.exitCode === 0) {
+    const reason = atMs === Infinity
+      ? "no copy has it now: check the name, or use --at for an earlier time"
+      : "no copy has it for that time: check the name and the time";
+    restore.account.add("failed", `${bucket}/${path}`, reason);
+  }
+  return restore.report(completeAsOf);
+}
+
+/** Returns the selected links that are on the disk, which the copies may not have recorded yet. */
+async function listLinks(
+  { bucket, path }: FolderRequest,
+  store: Store<unknown> | undefined,
+): Promise<Map<string, Link> | undefined> {
+  const tree = store?.index.tree;
+  if (tree === undefined) return undefined;
+  await tree.flush();
+  const links = new Map<string, Link>();
+  for await (const { extras = [] } of tree.listFolders(bucket)) {
+    for (const it of extras) if ("target" in it && isSelected(path, it.key)) links.set(it.key, it);
+  }
+  return links;
+}
+
+/** Removes, like any later file, a plain file that has taken the name of a link. */
+async function* makeWayForLink({ offers }: Task): AsyncGenerator<Offer> {
+  for await (const it of offers) {
+    const isLink = it.kind === "object" && it.file?.isLink && it.knownMs === undefined;
+    yield isLink ? { kind: "absent" } : it;
+  }
+}
+
+/**
+ * Returns false if the link's object was deleted through S3, or if a file has replaced the link.
+ */
+async function isLostLink({ modifiedMs = 0 }: Link, { readers }: ListedKey): Promise<boolean> {
+  const [found] = readers.values();
+  const state = await found?.at(Infinity);
+  return state?.kind === "object" && state.info.modifiedMs <= modifiedMs &&
+    (await found?.listVersions(Infinity))?.isRemoved === true;
+}

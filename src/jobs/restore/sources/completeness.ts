@@ -1,0 +1,198 @@
+/**
+ * Compares a server-wide target with its manifests. A restore verifies the content of everything
+ * that the target lists, and this check reports what the target no longer lists.
+ */
+
+import { type CheckedCopy, HiddenCopies, isInPast } from "./hidden_copies.ts";
+import { eachLimited } from "../../../base/async/concurrency.ts";
+import { compareUtf8 } from "../../../store/names.ts";
+import { NULL_VERSION, versionIdOf } from "../../../store/version_id.ts";
+import type { Account } from "../../account.ts";
+import type { RemoteBucket } from "../../remote/remote_bucket.ts";
+import { RemoteError } from "../../remote/remote_error.ts";
+import type { RemoteObject } from "../../remote/remote_object.ts";
+import { findCopy } from "../../replication/format/history_writer.ts";
+import { identityOf, type KeyHistory } from "../../replication/format/key_history.ts";
+import {
+  type ManifestEntry,
+  type ManifestName,
+  Manifests,
+  type ManifestVersion,
+} from "../../replication/format/manifest.ts";
+import type { SavedBucket } from "../../replication/format/server_state.ts";
+import type { CopyReader } from "../../replication/past/copy_reader.ts";
+import { RemotePast } from "../../replication/server/remote_past.ts";
+import { INSPECT_CONCURRENCY } from "../../replication/targets/destination.ts";
+import { isSelected, timeOf } from "../plan/restore_contract.ts";
+import { findBucketPast, findPast } from "../../replication/past/past_storage.ts";
+import { pastNameOf } from "../../replication/past/key_past.ts";
+
+export interface CompletenessOptions {
+  readonly root: RemoteBucket;
+  /** The place of the bucket's ordinary copies. */
+  readonly remote: RemoteBucket;
+  readonly bucket: SavedBucket;
+  readonly reader: CopyReader;
+  /** The selected key or folder. The default is the whole bucket. */
+  readonly path?: string;
+  /** The time of the saved state that named the buckets. A running server needs none. */
+  readonly savedMs?: number | undefined;
+  /** The time that is restored. The default is the present. */
+  readonly atMs?: number | undefined;
+  /** Whether the target receives deletions, which leave no trace unless it keeps a past. */
+  readonly copiesDeletions: boolean;
+}
+
+const UNVERIFIED = "completeness is not verified";
+
+/** Enters each missing or hidden item in the account, and returns the manifest's time. */
+export async function checkCompleteness(
+  options: CompletenessOptions,
+  account: Account,
+): Promise<string | undefined> {
+  const { root, remote, reader, path = "", atMs = Infinity, savedMs, copiesDeletions } = options;
+  const { info: bucket, manifest } = options.bucket;
+  const hidden = await HiddenCopies.open(root, [bucket.name], atMs, account);
+  if (savedMs !== undefined) await hidden?.checkStates(savedMs);
+  const reachMs = reader.record?.keepMs ? reader.reachMs : undefined;
+  const tracelessMs = copiesDeletions ? reachMs ?? Infinity : -Infinity;
+  const copy = { remote, bucket, path, copiesDeletions, tracelessMs, sinceMs: bucket.createdMs };
+  try {
+    const chosen = manifest && await new Manifests(root, bucket).choose(manifest, atMs);
+    if (chosen === undefined) {
+      account.add("notVerified", bucket.name, `the copy has no manifest, so ${UNVERIFIED}`);
+    } else {
+      await checkManifest(options, copy, chosen, account);
+      copy.sinceMs = chosen.timeMs;
+    }
+  } catch (error) {
+    if (!(error instanceof RemoteError && error.code === "Damaged")) throw error;
+    account.add("notVerified", bucket.name, `its manifest is damaged or gone, so ${UNVERIFIED}`);
+  }
+  await hidden?.checkCopies(copy);
+  await hidden?.checkRecords(copy);
+  return timeOf(copy.sinceMs);
+}
+
+async function checkManifest(
+  { root, atMs = Infinity, copiesDeletions }: CompletenessOptions,
+  { remote, bucket: info, path, tracelessMs }: CheckedCopy & {
+    readonly bucket: SavedBucket["info"];
+  },
+  manifest: ManifestName,
+  account: Account,
+): Promise<void> {
+  const report = (item: string, what: string, isLost = !copiesDeletions): void => {
+    const reason = `${what} existed at ${timeOf(manifest.timeMs)}, but is missing from the copy`;
+    if (isLost) return account.add("failed", `${info.name}/${item}`, reason);
+    account.add("notVerified", `${info.name}/${item}`, `${reason}: it was deleted since, or lost`);
+  };
+  const storage = new RemotePast(root, remote, info);
+  const check = async (entry: ManifestEntry): Promise<void> => {
+    const { key } = entry;
+    const found = await storage.folder.find(key);
+    const history = found === "damaged" ? undefined : found;
+    const unrecorded = listUnrecorded(entry, history, manifest.timeMs)
+      .filter(([, modifiedMs]) => modifiedMs <= atMs);
+    if (unrecorded.length === 0) return;
+    const copy = await findCopy(remote, key);
+    for (const version of unrecorded) {
+      const [id, modifiedMs] = version;
+      if (id !== NULL_VERSION) report(`${key} (version of ${timeOf(modifiedMs)})`, "it");
+      else if (copy === undefined || !hasContent(copy, version)) {
+        const isReplaced = copy !== undefined && isLaterWrite(copy, version, manifest.timeMs);
+        if (isReplaced && (copy.marker ?? copy).modifiedMs <= atMs) continue;
+        // The past dates a write even if the clock was wrong. A later write needs its copy.
+        if (
+          await isInPast(storage, key, atMs) ||
+          (copy && await isRecordedSince(storage, copy, key, manifest.timeMs))
+        ) continue;
+        // An expiry announces itself in this record, and may have begun during the restore.
+        const record = await findBucketPast(storage);
+        const purgedMs = typeof record === "object" ? record.purgedMs ?? 0 : 0;
+        const isLost = manifest.timeMs >= Math.max(tracelessMs, purgedMs);
+        report(key, copy ? "other content" : "it", isLost);
+      } else if (entry.needsHistory && !found && !isLaterWrite(copy, version, manifest.timeMs)) {
+        report(key, "its history");
+      }
+    }
+  };
+  const pages = new Manifests(root, info).read(manifest, path);
+  for await (const entries of withoutListed(pages, remote, path)) {
+    await eachLimited(
+      entries.filter(({ key }) => isSelected(path, key)),
+      INSPECT_CONCURRENCY,
+      check,
+    );
+  }
+}
+
+/**
+ * Omits the entries that the target's listing confirms. The others are looked up individually, so a
+ * listing in another order only costs more requests.
+ */
+async function* withoutListed(
+  pages: AsyncIterable<ManifestEntry[]>,
+  remote: RemoteBucket,
+  prefix: string,
+): AsyncGenerator<ManifestEntry[]> {
+  const listing = remote.list(prefix);
+  let listed;
+  for await (const page of pages) {
+    const open: ManifestEntry[] = [];
+    for (const entry of page) {
+      listed ??= await listing.next();
+      while (!listed.done && compareUtf8(listed.value.key, entry.key) < 0) {
+        listed = await listing.next();
+      }
+      const [, , size, etag] = entry.versions[0] ?? [];
+      const isListed = !listed.done && listed.value.key === entry.key &&
+        listed.value.size === size && listed.value.etag === etag;
+      if (entry.needsHistory || !isListed) open.push(entry);
+    }
+    yield open;
+  }
+}
+
+/** Returns the versions that the history lacks, unless it describes a later state of the key. */
+function listUnrecorded(
+  { versions }: ManifestEntry,
+  history: KeyHistory | undefined,
+  manifestMs: number,
+): readonly ManifestVersion[] {
+  if (history === undefined) return versions;
+  const newestMs = Math.min(versions[0]?.[1] ?? manifestMs, manifestMs);
+  const isLater = (history.deletedMs ?? 0) >= manifestMs ||
+    history.versions.some(({ info, removedMs = 0 }) =>
+      info.modifiedMs > newestMs || removedMs >= manifestMs
+    );
+  // A history without an origin is older than any manifest.
+  if (isLater && !history.lacksOrigin) return [];
+  const recorded = new Map(
+    history.versions.map(({ info }) => [versionIdOf(info), info.modifiedMs]),
+  );
+  return versions.filter(([id, modifiedMs]) => recorded.get(id) !== modifiedMs);
+}
+
+function hasContent(copy: RemoteObject, [, , size, etag]: ManifestVersion): boolean {
+  return copy.size === size && (copy.marker ?? copy).etag === etag;
+}
+
+/** Returns whether replication has replaced the version since the manifest. */
+function isLaterWrite(copy: RemoteObject, version: ManifestVersion, manifestMs: number): boolean {
+  if (copy.marker === undefined) return false;
+  // A file that is put in place by hand may have any time. Last-Modified has whole seconds.
+  return copy.marker.modifiedMs > version[1] ||
+    (!hasContent(copy, version) && copy.modifiedMs + 1000 > manifestMs);
+}
+
+async function isRecordedSince(
+  storage: RemotePast,
+  copy: RemoteObject,
+  key: string,
+  sinceMs: number,
+): Promise<boolean> {
+  const past = await findPast(storage, pastNameOf(key));
+  const [newest] = typeof past === "object" ? past.states : [];
+  return newest?.id === identityOf(copy) && newest.fromMs >= sinceMs;
+}

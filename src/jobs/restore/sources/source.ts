@@ -1,0 +1,213 @@
+/** One copy of a bucket during a restore. It is opened on first use, and knows what it may lack. */
+
+import { count, formatDuration } from "../../../base/quantities.ts";
+import { systemReason } from "../../../base/start_error.ts";
+import { Account, type AccountItem } from "../../account.ts";
+import { Unsupported } from "../../import/import_contract.ts";
+import { RemoteError } from "../../remote/remote_error.ts";
+import { attributesAt, isInGap } from "../../replication/past/bucket_past.ts";
+import type { CopyReader, KeyReader, RecordDoubt } from "../../replication/past/copy_reader.ts";
+import type { StateAt } from "../../replication/past/key_past.ts";
+import type { CopiedObject } from "../../replication/past/past_storage.ts";
+import type { Wanted } from "../plan/plan_step.ts";
+import { isSelected, type Selection, timeOf } from "../plan/restore_contract.ts";
+import type { ObjectOffer, Offer } from "../plan/task.ts";
+import type { UnsentChanges } from "./unsent_changes.ts";
+
+/** A mirror or an S3 target. */
+export interface Copy {
+  readonly url: string;
+  /** The selected changes that the copy lacks. Only a running server knows them. */
+  readonly unsent?: UnsentChanges;
+  open(cleanup: AsyncDisposableStack): Promise<CheckedReader>;
+}
+
+export interface CheckedReader extends CopyReader {
+  /** Enters the selected items that the copy should have but lacks. Returns the manifest's time. */
+  check?(account: Account): Promise<string | undefined>;
+}
+
+export const UNCERTAIN =
+  "the copy was not notified of every change at that time, so files may be missing or extra";
+const RECORD_DOUBTS: Record<RecordDoubt, string> = {
+  lost: "may have lost a record of its past",
+  short: "has lost records of its past, which may concern only other files",
+  uncounted: "cannot prove that it has all records of that time",
+};
+
+export class Source implements AsyncDisposable {
+  readonly url: string;
+  /** The problems that the check and the listing have found, by subject. */
+  readonly gaps = new Map<string, AccountItem[]>();
+  reader: CheckedReader | undefined;
+  /** The error that has made the whole copy unusable. */
+  outage: unknown;
+  completeAsOf: string | undefined;
+  readonly #copy: Copy;
+  readonly #selection: Selection;
+  readonly #cleanup = new AsyncDisposableStack();
+  #opening: Promise<unknown> | undefined;
+  #checking: Promise<void> | undefined;
+  #searching: Promise<void> | undefined;
+  #mayLackRecords = false;
+
+  constructor(copy: Copy, selection: Selection) {
+    this.url = copy.url;
+    this.#copy = copy;
+    this.#selection = selection;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#cleanup.disposeAsync();
+  }
+
+  get isReached(): boolean {
+    return (this.reader?.reachMs ?? Infinity) <= (this.#selection.atMs ?? Infinity);
+  }
+
+  /** Whether a key that the copy neither lists nor misses did not exist. */
+  get knowsAllKeys(): boolean {
+    const hasDoubt = this.gaps.has(this.#selection.bucket) || this.#findDoubt() !== undefined;
+    return this.outage === undefined && this.isReached && !hasDoubt;
+  }
+
+  /** Returns undefined if the copy is down. */
+  async open(): Promise<CheckedReader | undefined> {
+    await (this.#opening ??= this.#copy.open(this.#cleanup)
+      .then((reader) => this.reader = reader, (error) => this.outage = error));
+    return this.outage === undefined ? this.reader : undefined;
+  }
+
+  /** Checks the copy, and yields the selected keys, including those that it has yet to receive. */
+  async *listKeys(reader: CheckedReader): AsyncGenerator<KeyReader> {
+    const { bucket, path, atMs } = this.#selection;
+    const onDamaged = (name: string): void => {
+      const subject = `${bucket} (${name})`;
+      this.gaps.set(subject, [{ outcome: "failed", subject, reason: "this record is damaged" }]);
+    };
+    try {
+      await (this.#checking ??= this.#check(reader));
+      const unsent = atMs === undefined ? undefined : this.#copy.unsent?.keys;
+      for (const key of unsent?.keys() ?? []) yield await reader.openKey(key);
+      for await (const found of reader.listKeys(path, onDamaged)) {
+        if (this.outage !== undefined) return;
+        if (isSelected(path, found.key) && !unsent?.has(found.key)) yield found;
+      }
+    } catch (error) {
+      this.outage = error;
+    }
+  }
+
+  /** Returns the key's state at the selected time, with the limits of what the copy knows. */
+  async offerState(found: KeyReader): Promise<Offer> {
+    const { bucket, atMs = Infinity } = this.#selection;
+    const { keys, hasOthers } = (atMs < Infinity && this.#copy.unsent) || {};
+    const unsent = keys?.get(found.key);
+    if (unsent?.isDeleted) return { kind: "absent" };
+    const state = await found.at(atMs).catch((error) => this.explain(error));
+    if (state.kind === "missing") return state;
+    // A key that has lost its record looks like a new one, or like an old one that was copied late.
+    if (state.kind !== "object" || (state.copiedMs ?? 0) > atMs) {
+      await (this.#searching ??= this.#findLostRecords());
+    }
+    if (state.kind === "object") {
+      const isSent = unsent === undefined || state.info.modifiedMs >= unsent.lastMs;
+      const knownMs = state.knownMs ?? (isSent ? undefined : unsent.firstMs - 1);
+      const offer = this.offerObject({ ...state, knownMs }, atMs);
+      const hasLosses = this.#mayLackRecords ||
+        this.gaps.get(bucket)?.some(({ outcome }) => outcome === "failed");
+      const isUnproved = hasOthers || hasLosses || !this.isReached ||
+        this.gaps.has(`${bucket}/${found.key}`);
+      return isUnproved && !state.hasEnded && knownMs === undefined
+        ? { ...offer, knownMs: 0 }
+        : offer;
+    }
+    if (state.kind === "notKept") return explainNotKept(state);
+    if (unsent !== undefined) {
+      return { kind: "missing", outcome: "leftOut", reason: `it has not reached ${this.url} yet` };
+    }
+    const isProved = this.knowsAllKeys && !this.gaps.has(`${bucket}/${found.key}`);
+    return isProved ? state : { kind: "absent", knownMs: 0 };
+  }
+
+  /** Offers an object with the attributes that its file had at that time. */
+  offerObject(
+    { info, open, knownMs }: CopiedObject & Pick<Wanted, "knownMs">,
+    atMs: number,
+  ): ObjectOffer {
+    const file = attributesAt(this.reader?.record?.folders, info, knownMs ?? atMs);
+    const onError = (error: unknown): void => void this.explain(error);
+    const offer = { kind: "object", url: this.url, info, open, file, onError } as const;
+    if (knownMs === undefined) return { ...offer, doubt: file.doubt };
+    const olderMs = Math.ceil((atMs - knownMs) / 1000) * 1000 || 1000;
+    const doubt = `its nearest kept state is from ${timeOf(knownMs)}, which is ` +
+      `${formatDuration(olderMs)} older than asked`;
+    return { ...offer, knownMs, olderMs, doubt };
+  }
+
+  /** Converts the failure to read one key, and notes whether the whole copy is down. */
+  explain(error: unknown): Offer & { kind: "missing" } {
+    if (error instanceof RemoteError && error.isRetryable) this.outage ??= error;
+    const outcome = error instanceof Unsupported ? "leftOut" : "failed";
+    return { kind: "missing", outcome, reason: systemReason(error) };
+  }
+
+  /** Returns the losses of records that concern this time, or the reason why there may be some. */
+  async checkRecords(atMs: number): Promise<AccountItem[]> {
+    const [{ reader, url }, { bucket, path }] = [this, this.#selection];
+    const doubt = await reader?.checkRecords(path, atMs);
+    if (reader === undefined || doubt === undefined) return [];
+    const explain = (cause: string) =>
+      `${url} ${cause}, so files may be missing or keep later content`;
+    const folders = await reader.findShortFolders(path, atMs);
+    if (folders.length > 0) {
+      const reason = explain("has lost records of this folder's past");
+      return folders.map((it) => ({ outcome: "failed", subject: `${bucket}/${it}`, reason }));
+    }
+    // A change that is being copied saves the content before it writes the record.
+    const isLost = doubt === "lost" && !this.#copy.unsent?.isBusy;
+    const reason = explain(isLost ? "has lost a record of its past" : RECORD_DOUBTS[doubt]);
+    return [{ outcome: isLost ? "failed" : "notVerified", subject: bucket, reason }];
+  }
+
+  async #check(reader: CheckedReader): Promise<void> {
+    const { bucket } = this.#selection;
+    const [account, doubt] = [new Account(), this.#findDoubt()];
+    this.completeAsOf = await reader.check?.(account);
+    await (this.#searching ??= this.#findLostRecords());
+    const { items: named, failed, notVerified, leftOut } = account.toJSON();
+    const [items, others] = [[...named], failed + notVerified + leftOut - named.length];
+    if (doubt !== undefined) items.push({ outcome: "notVerified", subject: bucket, reason: doubt });
+    if (others > 0) {
+      const reason = `${this.url} lacks ${count(others, "more item")}`;
+      items.push({ outcome: failed > 0 ? "failed" : "notVerified", subject: bucket, reason });
+    }
+    for (const item of items) this.gaps.getOrInsert(item.subject, []).push(item);
+  }
+
+  async #findLostRecords(): Promise<void> {
+    const { bucket, atMs } = this.#selection;
+    for (const item of atMs === undefined ? [] : await this.checkRecords(atMs)) {
+      this.#mayLackRecords = true;
+      this.gaps.getOrInsert(bucket, []).push(item);
+    }
+  }
+
+  #findDoubt(): string | undefined {
+    const { url, unsent } = this.#copy;
+    const { record, isComplete } = this.reader ?? {};
+    if (!isComplete) return "its first copy had not finished, so files may be missing";
+    if (unsent?.hasOthers) return `${url} is behind, so files may be missing or outdated`;
+    if (unsent?.isPartial) return `${url} has only some prefixes, so files may be missing`;
+    return record && isInGap(record, this.#selection.atMs ?? Infinity) ? UNCERTAIN : undefined;
+  }
+}
+
+/** Describes a key that has no kept content from that time or before. */
+export function explainNotKept({ contentMs, isUncertain }: StateAt & { kind: "notKept" }): Offer {
+  const remedy = contentMs === undefined ? "" : `: try --at=${timeOf(contentMs)}`;
+  const [outcome, cause] = isUncertain
+    ? ["notVerified", "uncertain, because it appeared at an unknown time"] as const
+    : ["leftOut", "no longer kept"] as const;
+  return { kind: "missing", outcome, reason: `its state at that time is ${cause}${remedy}` };
+}

@@ -1,0 +1,209 @@
+/** Chooses among the sources of one bucket. Each is asked only for what the nearer ones lack. */
+
+import { ScratchSet } from "../../../base/disk/scratch_set.ts";
+import { systemReason } from "../../../base/start_error.ts";
+import { allVersions, infoOf } from "../../../store/all_versions.ts";
+import type { ObjectInfo, VersionAddress } from "../../../store/object_store.ts";
+import type { Store } from "../../../store/store.ts";
+import { isMadeAfter, NULL_VERSION, versionIdOf } from "../../../store/version_id.ts";
+import type { Account } from "../../account.ts";
+import { storeSource } from "../../import/store_source.ts";
+import { readVersions } from "../../replication/format/local_keys.ts";
+import type { CopyReader, KeyReader } from "../../replication/past/copy_reader.ts";
+import { stateIdOf } from "../../replication/past/key_past.ts";
+import type { Policy } from "../plan/plan_step.ts";
+import { isSelected, type Selection, timeOf } from "../plan/restore_contract.ts";
+import type { ObjectOffer, Offer, Task } from "../plan/task.ts";
+import { type Copy, Source } from "./source.ts";
+
+/** A key, with its readers in the copies that have been asked for it. */
+export interface ListedKey {
+  readonly key: string;
+  readonly readers: Map<Source, KeyReader | undefined>;
+}
+
+const LOCAL_VERSIONS = "local versions";
+const UNCONFIRMED = "no copy confirms the local versions of that time, which omit versions " +
+  "that were deleted or changed by hand";
+
+export class Sources implements AsyncDisposable {
+  /** The copies, nearest first. */
+  readonly all: readonly Source[];
+  readonly #selection: Selection;
+  readonly #versions: Store<unknown> | undefined;
+  readonly #listed = new Set<Source>();
+
+  /** `versions` is the server's store, if the bucket's own versions are a source. */
+  constructor(copies: readonly Copy[], selection: Selection, versions?: Store<unknown>) {
+    this.all = copies.map((copy) => new Source(copy, selection));
+    this.#selection = selection;
+    this.#versions = versions;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const source of this.all) await source[Symbol.asyncDispose]();
+  }
+
+  /**
+   * Lists the copies until one lacks nothing, and then the keys that only `store` has. `onOpen`
+   * precedes the keys of each copy.
+   */
+  async *listKeys(
+    onOpen: (reader: CopyReader) => Promise<void>,
+    store?: Store<unknown>,
+  ): AsyncGenerator<ListedKey> {
+    const { bucket, path } = this.#selection;
+    using seen = this.all.length > 1 || store ? new ScratchSet() : undefined;
+    for (const source of this.all) {
+      const reader = await source.open();
+      if (reader === undefined) continue;
+      await onOpen(reader);
+      this.#listed.add(source);
+      for await (const found of source.listKeys(reader)) {
+        const { key } = found;
+        if (seen?.add(key) !== false) yield { key, readers: new Map([[source, found]]) };
+      }
+      if (source.knowsAllKeys && source.gaps.size === 0) break;
+    }
+    if (store === undefined) return;
+    const readers = new Map(this.all.map((source) => [source, undefined]));
+    for await (const [entry] of allVersions(store, bucket, { prefix: path, skipsHashing: true })) {
+      const key = entry && infoOf(entry).key;
+      if (key && isSelected(path, key) && seen?.add(key)) yield { key, readers };
+    }
+  }
+
+  /** Returns an upper bound for the bytes from the nearest copy. The restore reports any error. */
+  async measure(): Promise<number> {
+    const reader = await this.all[0]?.open();
+    return await reader?.measure(this.#selection.path).catch(() => Infinity) ?? 0;
+  }
+
+  /** Returns the task that gives a key its state at the selected time. */
+  taskOf(listed: ListedKey, policy: Policy): Task {
+    const isCopied = async (info: ObjectInfo): Promise<boolean> => {
+      for (const [{ reader }, found] of listed.readers) {
+        const latest = reader?.record?.keepMs && await found?.at(Infinity).catch(() => undefined);
+        if (latest && "info" in latest && stateIdOf(latest.info) === stateIdOf(info)) return true;
+      }
+      return false;
+    };
+    return { key: listed.key, policy, offers: this.#offerStates(listed), isCopied };
+  }
+
+  /** Offers the copies of one version whose records fit. */
+  async *offerVersion(
+    { key, versionId = NULL_VERSION }: VersionAddress,
+    fits: (copy: ObjectInfo) => boolean,
+  ): AsyncGenerator<Offer> {
+    let problem: Offer | undefined;
+    for (const source of this.all) {
+      try {
+        const found = await (await source.open())?.openKey(key);
+        const listed = await found?.listVersions(Infinity);
+        for (const version of listed?.versions ?? []) {
+          // A copy without a history does not know the id.
+          const isCandidate = [versionId, NULL_VERSION].includes(versionIdOf(version.info));
+          if (version.kind !== "object" || !isCandidate) continue;
+          using object = await version.open();
+          if (fits(object.info)) yield source.offerObject(version, Infinity);
+        }
+        if (listed?.problem?.outcome === "failed") {
+          problem ??= { kind: "missing", ...listed.problem };
+        }
+      } catch (error) {
+        const failure = source.explain(error);
+        problem ??= failure;
+      }
+    }
+    if (problem !== undefined) yield problem;
+  }
+
+  /**
+   * Enters what no source could supply. Returns the time as of which the selection is complete.
+   * `isCovered` means that a past which is too short need not have lost anything.
+   */
+  finish(account: Account, isCovered: boolean): string | undefined {
+    const { bucket, atMs = Infinity } = this.#selection;
+    const down = this.all.filter(({ outage }) => outage !== undefined);
+    for (const { url, outage } of down) {
+      const outcome = down.length === this.all.length ? "failed" : "notVerified";
+      account.add(outcome, url, `this copy could not be read: ${systemReason(outage)}`);
+    }
+    if (this.all.length === 0) account.add("notVerified", bucket, UNCONFIRMED);
+    const listed = [...this.#listed];
+    const whole = listed.find(({ knowsAllKeys, gaps }) => knowsAllKeys && gaps.size === 0);
+    if (whole !== undefined || listed.length === 0) return whole?.completeAsOf;
+    const gaps = new Map(listed.toReversed().flatMap((source) => [...source.gaps]));
+    if (listed.some(({ knowsAllKeys }) => knowsAllKeys)) gaps.delete(bucket);
+    for (const it of gaps.values().flatMap((items) => items)) {
+      account.add(it.outcome, it.subject, it.reason);
+    }
+    const reachMs = Math.min(...listed.map(({ reader }) => reader?.reachMs ?? Infinity));
+    if (reachMs > atMs) {
+      const reach = reachMs === Infinity ? "keep no past" : `reach back to ${timeOf(reachMs)}`;
+      const reason = `its copies ${reach}, so files may be missing or have later content`;
+      account.add(isCovered || this.#versions ? "notVerified" : "leftOut", bucket, reason);
+    }
+    return undefined;
+  }
+
+  /** Offers the exact state. Only if no copy should have it, offers the nearest earlier one. */
+  async *#offerStates(listed: ListedKey): AsyncGenerator<Offer> {
+    const local = await this.#findLocal(listed.key);
+    const inexact: Offer[] = [];
+    let isExpected = false;
+    for (const source of this.all) {
+      const offer = await askFor(listed, source).catch((error) => source.explain(error));
+      if (offer === undefined || offer.kind === "marker") continue;
+      if (offer.kind === "missing" || offer.knownMs !== undefined) inexact.push(offer);
+      else if (offer.kind === "object") yield* withLocal(offer, local);
+      else if (!isExpected) return yield offer;
+      isExpected ||= offer.kind === "missing"
+        ? offer.outcome === "failed"
+        : offer.knownMs === undefined;
+    }
+    const missing = inexact.filter((offer) => offer.kind === "missing");
+    if (isExpected) return yield* missing.filter(({ outcome }) => outcome === "failed");
+    const objects = inexact.filter((offer) => offer.kind === "object")
+      .sort((a, b) => (b.knownMs ?? 0) - (a.knownMs ?? 0));
+    for (const offer of objects) {
+      if (offer.info.etag === objects[0]?.info.etag) yield* withLocal(offer, local);
+    }
+    if (objects.length > 0) return;
+    // A key that a complete copy does not list was absent, even if it has an older version.
+    const isAbsent = inexact.length === 0 && this.#listed.values().some((it) => it.knowsAllKeys);
+    if (isAbsent) yield { kind: "absent" };
+    else if (local) yield { ...local, doubt: missing.length > 0 ? UNCONFIRMED : undefined };
+    else yield missing[0] ?? { kind: "absent", knownMs: 0 };
+  }
+
+  async #findLocal(key: string): Promise<ObjectOffer | undefined> {
+    const [store, { bucket, atMs }] = [this.#versions, this.#selection];
+    if (store === undefined || atMs === undefined) return undefined;
+    const version = (await readVersions(store, { bucket, key }, true)).entries()
+      .find(([id, { info }]) =>
+        id === NULL_VERSION ? info.modifiedMs <= atMs : !isMadeAfter(id, atMs)
+      )?.[1];
+    if (version?.kind !== "object") return undefined;
+    return { ...version, url: LOCAL_VERSIONS, open: () => storeSource(store).open(version.info) };
+  }
+}
+
+async function askFor({ key, readers }: ListedKey, source: Source): Promise<Offer | undefined> {
+  if (!readers.has(source)) readers.set(source, await (await source.open())?.openKey(key));
+  const found = readers.get(source);
+  if (found === undefined) return undefined;
+  return source.outage === undefined
+    ? await source.offerState(found)
+    : source.explain(source.outage);
+}
+
+/** Prefers a local version that has the same content, or that the copy does not know. */
+function withLocal(offer: ObjectOffer, local: ObjectOffer | undefined): ObjectOffer[] {
+  if (local === undefined) return [offer];
+  if (local.info.etag === offer.info.etag) return [{ ...offer, ...local }, offer];
+  const isLater = versionIdOf(local.info) !== NULL_VERSION &&
+    local.info.modifiedMs > offer.info.modifiedMs;
+  return isLater ? [{ ...local, doubt: offer.doubt && UNCONFIRMED }] : [offer];
+}

@@ -1,0 +1,78 @@
+/** Determines what a copy has not received. The copy itself would present older states as valid. */
+
+import type { QueuedEvent } from "../../../store/model.ts";
+import { type ChangeKind, parseEntry, queueOf } from "../../../store/rules/replication_queue.ts";
+import { findRule } from "../../../store/rules/replication_targets.ts";
+import type { Store } from "../../../store/store.ts";
+import { REPLICATION_BATCH_MAX } from "../../replication/sync/queue_drain.ts";
+import type { TargetReport } from "../../replication/sync/target_report.ts";
+import type { BucketTarget } from "../../replication/targets/destination.ts";
+import { countFailures, loadProgress } from "../../replication/targets/progress.ts";
+import { isSelected } from "../plan/restore_contract.ts";
+
+export interface UnsentChanges {
+  /** The keys with unsent changes. The limits of the queue bound their number. */
+  readonly keys: ReadonlyMap<string, UnsentKey>;
+  /** Whether the copy may also lack changes whose keys or times are unknown. */
+  readonly hasOthers: boolean;
+  /** Whether the target's rules exclude some of the selected keys. */
+  readonly isPartial: boolean;
+  /** Whether any change of the bucket, at any time, may be partly copied. */
+  readonly isBusy: boolean;
+}
+
+export interface UnsentKey {
+  readonly firstMs: number;
+  readonly lastMs: number;
+  readonly isDeleted: boolean;
+}
+
+/** Returns the unsent changes of content that were made to a key or folder up to `atMs`. */
+export async function findUnsentChanges(
+  store: Store<unknown>,
+  { bucket, target, report }: BucketTarget & { readonly report: TargetReport | undefined },
+  path: string,
+  atMs: number,
+): Promise<UnsentChanges> {
+  const covers = (key: string): boolean => isSelected(path, key);
+  const keys = new Map<string, UnsentKey>();
+  const add = (key: string, kind: ChangeKind, timeMs: number): void => {
+    if (kind === "update" || timeMs > atMs || !covers(key)) return;
+    const old = keys.get(key);
+    const change = { lastMs: timeMs, isDeleted: kind === "delete" || kind === "missing" };
+    const firstMs = Math.min(timeMs, old?.firstMs ?? Infinity);
+    keys.set(key, { ...(old && old.lastMs > timeMs ? old : change), firstMs });
+  };
+  // A failure is stored before its entry leaves the queue, so the queue is read first.
+  const queue = queueOf(bucket, target.id);
+  let events: readonly QueuedEvent[] = [];
+  do {
+    events = await store.index.listEvents(queue, REPLICATION_BATCH_MAX, events.at(-1));
+    for (const event of events) {
+      const { kind, timeMs, unseenMs } = parseEntry(event);
+      if (unseenMs !== undefined) add(event.key, "write", unseenMs);
+      add(event.key, kind, timeMs);
+    }
+  } while (events.length === REPLICATION_BATCH_MAX);
+  // The stored progress has the details, but the report knows sooner that a gap has been closed.
+  const progress = await loadProgress(store, bucket, target);
+  const failures = report?.failedObjects === 0 ? [] : progress.failures;
+  for (const { key, kind, changesMs = [], unseenMs } of failures) {
+    if (unseenMs !== undefined) add(key, "write", unseenMs);
+    // A failure records only the kind of its last change.
+    for (const ms of changesMs) add(key, ms === changesMs.at(-1) ? kind : "write", ms);
+  }
+  const isBehind = report?.isBehind !== false && (progress.isBehind || target.isOverflowed);
+  const hasOthers = isBehind || report?.state === "off" ||
+    countFailures(progress) > progress.failures.length ||
+    failures.some(({ key, changesMs, isDamaged }) =>
+      covers(key) && !changesMs?.length && !isDamaged
+    );
+  const isPartial = !findRule(target, path) && !(path !== "" && findRule(target, `${path}/`));
+  return {
+    keys,
+    hasOthers,
+    isPartial,
+    isBusy: report?.state !== "current" || report.failedObjects > 0,
+  };
+}

@@ -1,0 +1,61 @@
+/** Records the imports and restores that have begun to write to a store, and have not ended. */
+
+import { diskFiles } from "../../base/disk/files.ts";
+import { readJsonFile, replaceFile } from "../../base/disk/small_files.ts";
+import { resolveAbsolute } from "../../base/disk/system_paths.ts";
+import type { Log } from "../../base/log.ts";
+import { StartError } from "../../base/start_error.ts";
+import type { Config } from "../config/config.ts";
+
+/** A set of command lines, which contain no secrets. Changes are durable when they resolve. */
+export interface UnfinishedImports {
+  list(): Promise<readonly string[]> | readonly string[];
+  add(command: string): Promise<void>;
+  remove(command: string): Promise<void>;
+}
+
+export function unfinishedImportsOf(dataDir: string): UnfinishedImports {
+  const folder = `${resolveAbsolute(dataDir)}/.index`;
+  const path = `${folder}/unfinished_imports.json`;
+  const list = (): string[] => readJsonFile<string[]>(path) ?? [];
+  const save = async (commands: readonly string[]): Promise<void> => {
+    if (commands.length > 0) return await replaceFile(diskFiles, path, JSON.stringify(commands));
+    diskFiles.remove(path);
+    await diskFiles.sync(folder);
+  };
+  return {
+    list,
+    add: (command) => save([...new Set([...list(), command])]),
+    remove: (command) => save(list().filter((other) => other !== command)),
+  };
+}
+
+/** Throws StartError unless the operator accepts the data. The directory must be locked. */
+export async function requireFinishedImports(config: Config, log: Log): Promise<void> {
+  const imports = unfinishedImportsOf(config.dataDir);
+  for (const command of await imports.list()) {
+    const state = `${config.dataDir} is incomplete, because \`${command}\` has not finished`;
+    if (!config.acceptsIncompleteImport) {
+      throw new StartError(
+        `${state}: run that command again with --data-dir=${config.dataDir} and its other ` +
+          "settings, or start once with --accept-incomplete-import to serve and replicate the data as it is",
+      );
+    }
+    log.notice(`${state}: --accept-incomplete-import accepts the data as it is`);
+    await imports.remove(command);
+  }
+}
+
+/** Throws StartError if the source of a copy is incomplete, and is not accepted. */
+export async function requireCompleteSource(
+  path: string,
+  config: Config,
+  imports = unfinishedImportsOf(path),
+): Promise<void> {
+  const [command] = await imports.list();
+  if (command === undefined || config.acceptsIncompleteImport) return;
+  throw new StartError(
+    `${path} is incomplete, because \`${command}\` has not finished: use a complete source, or ` +
+      "add --accept-incomplete-import to read this one as it is",
+  );
+}

@@ -1,0 +1,226 @@
+/** Lists and reads the earlier states of a running server's objects. It writes nothing. */
+
+import { eachLimited } from "../../base/async/concurrency.ts";
+import { systemTimers, waitAtMost } from "../../base/async/timers.ts";
+import { diskFiles } from "../../base/disk/files.ts";
+import { ScratchSet } from "../../base/disk/scratch_set.ts";
+import { S3Error } from "../../base/errors.ts";
+import { LIMITS } from "../../base/limits.ts";
+import { systemReason } from "../../base/start_error.ts";
+import { IMPORT_CONCURRENCY } from "../../jobs/import/import_contract.ts";
+import { ContentCheck } from "../../jobs/import/source_content.ts";
+import { requireBucket } from "../../jobs/remote/copy_object.ts";
+import { readVersions } from "../../jobs/replication/format/local_keys.ts";
+import type { CopyReader } from "../../jobs/replication/past/copy_reader.ts";
+import { KeyScope } from "../../jobs/replication/past/key_scope.ts";
+import { inBatches } from "../../jobs/replication/past/past_storage.ts";
+import { mergeStates } from "../../jobs/restore/key_timeline.ts";
+import type {
+  Emit,
+  ListRequest,
+  PastState,
+  SendState,
+  StateAddress,
+} from "../../jobs/restore/plan/restore_contract.ts";
+import type { Copy } from "../../jobs/restore/sources/source.ts";
+import { decrypt } from "../../jobs/restore/writers/plain_writer.ts";
+import { allVersions, infoOf } from "../../store/all_versions.ts";
+import { openMasterKeys } from "../../store/encryption/key_file.ts";
+import type { Body, BucketInfo } from "../../store/object_store.ts";
+import type { Store } from "../../store/store.ts";
+import type { RunningServer } from "./destination.ts";
+import { listCopies } from "./restore_online.ts";
+
+/** The time after which a listing continues without a copy that does not answer. */
+const OPEN_MS_MAX = 30_000;
+const CANDIDATE_CONCURRENCY = 4;
+const CANDIDATE_PAGE_KEYS = 100;
+/** The maximum number of keys read in a subfolder, so that a large one does not slow a listing. */
+const CANDIDATES_MAX = 64;
+
+/** The open copies of one bucket. */
+interface Browsing {
+  readonly store: Store<unknown>;
+  readonly info: BucketInfo;
+  readonly copies: readonly (Copy & { readonly reader: CopyReader })[];
+  readonly remark: (subject: string, error: unknown) => Promise<void>;
+}
+
+/** Emits the history of each key in any order, and a remark for whatever could not be read. */
+export async function listPast(
+  server: RunningServer,
+  { atMs, ...request }: ListRequest,
+  emit: Emit,
+): Promise<void> {
+  const [{ store }, { bucket, path, depth }] = [server, request];
+  const info = await requireBucket(server.store, bucket);
+  const scope = new KeyScope(path, depth !== "level");
+  await using cleanup = new AsyncDisposableStack();
+  // The copies are asked only for the keys that have changed. The others have no earlier state.
+  const [keys, changed] = [cleanup.use(new ScratchSet()), cleanup.use(new ScratchSet())];
+  const addChanged = (key: string): void => void (changed.add(key) && keys.add(key));
+  const remark = (subject: string, error: unknown): Promise<void> =>
+    emit({ kind: "remark", message: `${subject} could not be read: ${systemReason(error)}` });
+  // This listing comes first, because it queues the changes by hand that no search has found yet.
+  if (depth === "file") addChanged(path);
+  else for await (const key of scanStore(store, bucket, scope)) keys.add(key);
+  const copies: Browsing["copies"][number][] = [];
+  for (const copy of await listCopies(server, info, request)) {
+    try {
+      const reader = await openCopy(copy, cleanup);
+      copies.push({ ...copy, reader });
+      if (depth === "file") continue;
+      copy.unsent?.keys.keys().forEach(addChanged);
+      for await (const key of reader.scanRecorded(scope)) addChanged(key);
+      for await (const key of reader.scanUnrecorded(scope)) if (keys.add(key)) changed.add(key);
+    } catch (error) {
+      await remark(copy.url, error);
+    }
+  }
+  const browsing = { store, info, copies, remark };
+  for await (const batch of inBatches(keys.values(), IMPORT_CONCURRENCY)) {
+    await Promise.all(
+      batch.filter((key) => scope.admits(key)).map(async (key) => {
+        const states = await readHistory(browsing, key, changed.delete(key) ? copies : []);
+        if (states.length > 0) await emit({ kind: "history", key, states });
+      }),
+    );
+  }
+  await eachLimited([...scope.skipped], IMPORT_CONCURRENCY, async (key) => {
+    const isShown = atMs === undefined || await hadFile(browsing, key, atMs, emit);
+    if (isShown) await emit({ kind: "subfolder", key });
+  });
+}
+
+async function readHistory(
+  { store, info: { name: bucket, versioning }, remark }: Browsing,
+  key: string,
+  copies: Browsing["copies"],
+): Promise<PastState[]> {
+  const versions = await readVersions(store, { bucket, key }, versioning !== undefined);
+  const listed = await Array.fromAsync(copies, async ({ url, reader }) => {
+    const listing = reader.openKey(key).then((found) => found.listStates());
+    return await listing.catch((error) => remark(`${key} at ${url}`, error)) ?? [];
+  });
+  return await mergeStates(versions, listed);
+}
+
+/**
+ * Returns whether any key below the folder had content at that time. The first candidate usually
+ * settles that. A large folder that the first candidates leave in doubt is shown with a remark.
+ */
+async function hadFile(
+  browsing: Browsing,
+  folder: string,
+  atMs: number,
+  emit: Emit,
+): Promise<boolean> {
+  const reaching = browsing.copies.findIndex(({ reader }) => (reader.reachMs ?? Infinity) <= atMs);
+  const copies = browsing.copies.slice(0, reaching + 1 || undefined);
+  const existed = async (key: string): Promise<boolean> =>
+    (await readHistory(browsing, key, copies)).find(({ fromMs }) => fromMs <= atMs)?.size !==
+      undefined;
+  try {
+    const candidates = listCandidates({ ...browsing, copies }, folder, atMs);
+    let readCount = 1;
+    for await (const key of candidates) {
+      if (await existed(key)) return true;
+      for await (const keys of inBatches(candidates, CANDIDATE_CONCURRENCY)) {
+        if ((readCount += keys.length) > CANDIDATES_MAX) {
+          const message = `${folder} may have been empty at that time: open it to find out`;
+          await emit({ kind: "remark", message });
+          return true;
+        }
+        if ((await Promise.all(keys.map(existed))).includes(true)) return true;
+        // This throws if the client has left.
+        await emit({ kind: "progress", bytes: 0 });
+      }
+    }
+    return false;
+  } catch (error) {
+    await browsing.remark(folder, error);
+    return true;
+  }
+}
+
+/** Yields the keys that may have existed then: those with an older version, or with a record. */
+async function* listCandidates(
+  { store, info, copies }: Browsing,
+  prefix: string,
+  atMs: number,
+): AsyncGenerator<string> {
+  async function* listChanged(): AsyncGenerator<string> {
+    const scope = new KeyScope(prefix, true);
+    for (const { reader } of copies) {
+      yield* reader.scanRecorded(scope);
+      yield* reader.scanUnrecorded(scope);
+    }
+  }
+  await using changed = listChanged();
+  const query = { prefix, limit: CANDIDATE_PAGE_KEYS, skipsHashing: true };
+  for await (const versions of allVersions(store, info.name, query)) {
+    const old = versions.find((it) => it.kind === "object" && it.object.modifiedMs <= atMs);
+    // If all files were overwritten, a record settles the question sooner than this listing.
+    const key = old ? infoOf(old).key : (await changed.next()).value;
+    if (key !== undefined) yield key;
+  }
+  yield* changed;
+}
+
+/** Sends the plaintext of a state from the nearest copy that has it intact. Throws S3Error. */
+export async function readPast(
+  server: RunningServer,
+  { bucket, key, stateId }: StateAddress,
+  send: SendState,
+): Promise<void> {
+  const { dataDir, encryptionKeys } = server.config;
+  const info = await requireBucket(server.store, bucket);
+  let failure = new S3Error("NoSuchKey", { message: "No copy has this state any longer." });
+  for (const copy of await listCopies(server, info, { bucket, path: key })) {
+    await using cleanup = new AsyncDisposableStack();
+    try {
+      const found = await (await openCopy(copy, cleanup)).openKey(key);
+      const state = await (await found.listStates()).find(({ id }) => id === stateId)?.describe?.();
+      if (state === undefined) continue;
+      using object = await state.open();
+      const masterKeys = openMasterKeys(dataDir, encryptionKeys, diskFiles);
+      const stored = withholdEnd(new ContentCheck(object));
+      return await send(object.info, decrypt(object.info, stored, masterKeys));
+    } catch (error) {
+      const message = `${copy.url} cannot supply this state: ${systemReason(error)}`;
+      failure = new S3Error("InvalidRequest", { message });
+    }
+  }
+  throw failure;
+}
+
+/** Yields the last bytes only once all are verified, so that a damaged download never completes. */
+async function* withholdEnd(check: ContentCheck): Body {
+  const held: Uint8Array[] = [];
+  let heldBytes = 0;
+  for await (const chunk of check.transfer()) {
+    const first = heldBytes > LIMITS.pastPreviewBytesMax ? held.shift() : undefined;
+    // A source may reuse its buffer.
+    held.push(new Uint8Array(chunk));
+    heldBytes += chunk.length - (first?.length ?? 0);
+    if (first !== undefined) yield first;
+  }
+  if (check.doubt) throw new Error(`it cannot be verified, because ${check.doubt}`);
+  yield* held;
+}
+
+function scanStore(store: Store<unknown>, bucket: string, scope: KeyScope) {
+  return scope.scan(async function* (key, limit = LIMITS.listKeysMax) {
+    const after = key === undefined ? undefined : { key, versionId: undefined };
+    const query = { prefix: scope.prefix, after, limit, skipsHashing: true };
+    for await (const [entry] of allVersions(store, bucket, query)) {
+      if (entry !== undefined) yield infoOf(entry).key;
+    }
+  });
+}
+
+async function openCopy(copy: Copy, cleanup: AsyncDisposableStack): Promise<CopyReader> {
+  const reader = await waitAtMost(systemTimers, OPEN_MS_MAX, copy.open(cleanup));
+  if (reader === undefined) throw new Error("it does not answer");
+  return reader;
+}

@@ -1,0 +1,78 @@
+/**
+ * Pairs the files that have appeared with missing ones of the same size, time and hash. Either half of
+ * a move can be noticed first, so an arrival is remembered until a whole search has followed it.
+ */
+
+import type { ObjectRow } from "../../store/rows/catalog_rows.ts";
+import type { CatalogStatements } from "./catalog_statements.ts";
+
+type Arrival = Pick<ObjectRow, "key" | "size" | "mtime" | "etag"> & { readonly seq: number };
+
+/** Bounds the work for many files with one size and time, and for a file that keeps moving. */
+const CANDIDATES_MAX = 32;
+const BATCH = 256;
+
+export class CatalogMoves {
+  readonly #rows: CatalogStatements;
+
+  constructor(rows: CatalogStatements) {
+    this.#rows = rows;
+  }
+
+  noteArrival(bucket: string, key: string, seq: number): void {
+    this.#rows.run("REPLACE INTO arrived VALUES(?, ?, ?)", bucket, key, seq);
+  }
+
+  listArrivals(bucket: string, after: string): Arrival[] {
+    const sql =
+      "SELECT key, seq, size, mtime, etag FROM arrived LEFT JOIN objects USING(bucket, key) " +
+      `WHERE bucket = ? AND key > ? ORDER BY key LIMIT ${BATCH}`;
+    return this.#rows.all(sql, bucket, after);
+  }
+
+  /** Forgets the arrival if it finds its origin, or if it preceded the search at `searchedSeq`. */
+  pair(bucket: string, arrival: Arrival, searchedSeq: number): void {
+    const { key, seq } = arrival;
+    const origin = this.#findOrigin(bucket, arrival);
+    if (origin === undefined && seq > searchedSeq) return;
+    const sql = "DELETE FROM arrived WHERE bucket = ? AND key = ? AND seq = ?";
+    // The search for another target may have paired it in the meantime.
+    if (this.#rows.run(sql, bucket, key, seq) === 0 || origin === undefined) return;
+    // The earlier names follow the file, because a copy may still have it under one of them.
+    for (const name of [origin, ...this.listOldKeys(bucket, origin)]) {
+      this.#rows.run(
+        "UPDATE missing SET moved_to = ? WHERE bucket = ? AND key = ?",
+        key,
+        bucket,
+        name,
+      );
+    }
+  }
+
+  findNewKey(bucket: string, key: string): string | undefined {
+    const sql = "SELECT moved_to AS key FROM missing WHERE bucket = ? AND missing.key = ?";
+    return this.#rows.get<{ key: string | null }>(sql, bucket, key)?.key ?? undefined;
+  }
+
+  listOldKeys(bucket: string, key: string): string[] {
+    return this.#listMissing("moved_to = ?", bucket, key).map((row) => row.key);
+  }
+
+  #findOrigin(bucket: string, { key, size, mtime, etag }: Arrival): string | undefined {
+    const alike = "moved_to IS NULL AND size = ? AND mtime = ?";
+    const equal = this.#listMissing(`${alike} AND etag = ?`, bucket, size, mtime, etag ?? "");
+    const candidates = equal.length > 0 ? equal : this.#listMissing(alike, bucket, size, mtime)
+      .filter((row) => !isMd5(row.etag) || !isMd5(etag));
+    const others = candidates.map((row) => row.key).filter((other) => other !== key);
+    return others.find((other) => other.split("/").at(-1) === key.split("/").at(-1)) ?? others[0];
+  }
+
+  #listMissing(where: string, ...values: (string | number)[]): Pick<ObjectRow, "key" | "etag">[] {
+    const sql = "SELECT key, etag FROM missing INDEXED BY missing_by_move WHERE bucket = ?";
+    return this.#rows.all(`${sql} AND ${where} LIMIT ${CANDIDATES_MAX}`, ...values);
+  }
+}
+
+function isMd5(etag: string | null): boolean {
+  return etag?.includes("-") === false;
+}

@@ -1,0 +1,102 @@
+/** Runs the same commands with the real mc and with the image's stand-in, each on its own server. */
+
+import { assertEquals, assertMatch, assertNotMatch } from "@std/assert";
+import { findMc, Mc } from "../support/mc.ts";
+import { Program, runProgram } from "../support/program.ts";
+import { TempDir } from "../support/temp_dir.ts";
+import { clientOf } from "../support/whole_server.ts";
+
+const found = findMc();
+const KEYS = { accessKeyId: "minioadmin", secretAccessKey: "minioadmin" };
+const LINES = [
+  "alias set z URL minioadmin wrong-secret",
+  "alias set z URL/path minioadmin minioadmin",
+  "alias set z URL minioadmin wrong-secret --api S3v4",
+  "--quiet alias set z URL/ minioadmin minioadmin",
+  "ready z",
+  "mb z/site",
+  "mb z/site z/x z/second/",
+  "mb z/site",
+  "mb -p z/site --with-versioning",
+  "mb --with-lock --region=eu-west-1 z/locked",
+  "--debug mb z/site/folder",
+  "anonymous set download z/site/a/",
+  "anonymous set upload z/site/b",
+  "anonymous set none z/site/a/",
+  "anonymous set private z/site/b",
+  "--disable-pager anonymous set public z/site --recursive",
+  "anonymous set download z/site/",
+  "anonymous set none z/site",
+  "anonymous set open z/site",
+  "anonymous set public z/absent",
+];
+
+/** Returns the buckets' settings, and the statuses of anonymous requests. */
+async function observe(url: string): Promise<unknown[]> {
+  const seen = [];
+  for (
+    const path of [
+      "/site?versioning",
+      "/second?location",
+      "/locked?object-lock",
+      "/locked?location",
+      "/site/folder/",
+    ]
+  ) {
+    const { status, text } = await clientOf(url, KEYS).send("GET", path);
+    seen.push([path, status === 200 ? text : status]);
+  }
+  const objects = ["a", "b", "c"].flatMap((name) => [`PUT /${name}/1`, `GET /${name}/1`]);
+  for (const line of [...objects, "GET /", "GET ?prefix=a/", "GET ?uploads"]) {
+    const [method, path] = line.split(" ");
+    if (objects.includes(line)) await clientOf(url, KEYS).send("PUT", `/site${path}`, "");
+    const response = await fetch(`${url}/site${path}`, { method });
+    await response.body?.cancel();
+    seen.push([line, response.status]);
+  }
+  return seen;
+}
+
+Deno.test("the stand-in has mc's exit codes, output and effects", { ignore: !found }, async (t) => {
+  await using temp = await TempDir.make();
+  await using theirs = await Program.start();
+  await using ours = await Program.start();
+  const real = new Mc(found, temp.path);
+  const standIn = (line: string) =>
+    runProgram(["mc", ...line.replace("URL", ours.url).split(" ")], { HOME: temp.path });
+  await real.run("alias", "list"); // The first run announces its new configuration.
+  for (const line of LINES) {
+    await t.step(line, async () => {
+      const expected = await real.try(...line.replace("URL", theirs.url).split(" "));
+      const { code, stdout, stderr } = await standIn(line);
+      assertEquals(code, expected.code, stderr + expected.stderr);
+      if (code === 0) assertEquals(stdout, expected.stdout);
+      assertNotMatch(stderr, /wrong-secret/);
+      assertEquals(await observe(ours.url), await observe(theirs.url));
+    });
+  }
+  await t.step("mc reads the alias and the policy of the older spellings", async () => {
+    await standIn("config host add old URL minioadmin minioadmin");
+    await standIn("policy set public old/site");
+    assertMatch(
+      await real.run("-C", `${temp.path}/.mc`, "anonymous", "get", "old/site"),
+      /`public`/,
+    );
+  });
+  await t.step("anything else names an alternative", async () => {
+    for (const line of ["admin user add z a b", "mb --json z/other"]) {
+      const { code, stderr } = await standIn(line);
+      assertEquals(code, 2);
+      assertMatch(stderr, /Use zs3 user/);
+    }
+  });
+  await t.step("an unknown certificate needs --insecure, and a stopped server fails", async () => {
+    await using secure = await Program.start({ isTls: true });
+    const line = `alias set tls ${secure.url} minioadmin minioadmin`;
+    assertEquals((await standIn(line)).code, 1);
+    const { code, stderr } = await standIn(`${line} --insecure`);
+    assertEquals(code, 0, stderr);
+    await secure.stop();
+    assertEquals((await standIn(`${line} --insecure`)).code, 1);
+  });
+});

@@ -1,0 +1,412 @@
+/** Tests the detection of rolled-back and copied data directories. */
+
+import { assert, assertEquals, assertMatch, assertThrows } from "@std/assert";
+import { systemRandom } from "../../../src/base/async/clock.ts";
+import { Marks, RUNS_REMEMBERED_MAX } from "../../../src/cluster/peers/marks.ts";
+import { PeerFault } from "../../../src/cluster/transport/transport.ts";
+import {
+  changeSystemRecord,
+  findSystemRecord,
+} from "../../../src/jobs/replication/targets/system_record.ts";
+import { SeededRandom } from "../../support/seed.ts";
+import { contactOf, keyOf } from "./bench.ts";
+import { NodeBench } from "./node_bench.ts";
+
+async function run(disk = new Map(), rounds = 1): Promise<Marks> {
+  const marks = new Marks({
+    getValue: (name) => disk.get(name),
+    setValue: (name, value) => Promise.resolve(void disk.set(name, value)),
+  }, systemRandom);
+  for (let round = 0; round < rounds; round++) await marks.advance();
+  return marks;
+}
+
+Deno.test("marks: a rollback stays visible after the count has caught up, and restarts are none", async () => {
+  const [disk, witness] = [new Map(), await run()];
+  const node = await run(disk);
+  const [snapshot, late] = [new Map(disk), node.describeFor("")];
+  await node.advance();
+  witness.remember(keyOf(0), node.describeFor(""));
+  const findLoss = (marks) =>
+    marks.compare(keyOf(0), keyOf(1), witness.describeFor(contactOf(0).id)).lost?.incarnation;
+  assert(witness.compare(keyOf(1), keyOf(0), late).isOutdated);
+  assertEquals(findLoss(node), undefined);
+  assertEquals(findLoss(await run(snapshot, 100)), 1);
+  for (let start = 0; start < 2 * RUNS_REMEMBERED_MAX; start++) {
+    assertEquals(findLoss(await run(disk)), undefined);
+  }
+  assert(!witness.compare(keyOf(1), keyOf(0), {}).isOutdated, "a view of an earlier release");
+  for (const view of [{ marks: 1 }, { marks: [{ run: "x" }] }, { seenMark: null }]) {
+    assertThrows(() => witness.compare(keyOf(1), keyOf(0), view), PeerFault);
+  }
+});
+
+async function restart(bench: NodeBench, index: number, content, options = {}): Promise<void> {
+  await bench.drive(bench.node(index)[Symbol.asyncDispose]());
+  bench.contents[index] = content;
+  await bench.start(index, { random: new SeededRandom(bench.loop.events), ...options });
+}
+
+Deno.test("a rolled-back node does not vote, and reuses its blocks when it has rejoined", async () => {
+  await using bench = await NodeBench.open(3, { goneAfterMs: 900_000 });
+  await bench.createBucket(0);
+  await bench.put(0, "large", "x".repeat(10_000));
+  await bench.put(0, "key", "old");
+  await bench.sleep(3_000);
+  const snapshot = bench.content(2).snapshot();
+  await bench.sleep(3_000);
+  bench.isolate(1);
+  await bench.put(0, "key", "new");
+  bench.isolate(0);
+  await restart(bench, 2, snapshot);
+  bench.heal();
+  bench.isolate(0);
+  const kinds = new Set();
+  bench.gate = (_from, _to, { kind }) => void kinds.add(kind);
+  for (let round = 0; round < 10; round++) {
+    assertEquals(await bench.get(1, "key").catch(({ code }) => code), "ServiceUnavailable");
+    await bench.sleep(1_000);
+  }
+  bench.heal();
+  await bench.ready();
+  assertEquals(await bench.get(2, "key"), "new");
+  assertEquals((await bench.get(2, "large")).length, 10_000);
+  assert(!kinds.has("block.get") && !kinds.has("block.put"));
+});
+
+Deno.test("nodes that each remember a lost mark of the other do not merge", async () => {
+  await using bench = await NodeBench.open(2);
+  await bench.sleep(3_000);
+  const snapshots = bench.contents.map((content) => content.snapshot());
+  await bench.sleep(5_000);
+  const original = bench.content(1).snapshot();
+  bench.isolate(0);
+  for (const index of [0, 1]) await restart(bench, index, snapshots[index]);
+  bench.heal();
+  await bench.ready();
+  await bench.sleep(5_000);
+  await restart(bench, 1, original);
+  await bench.sleep(10_000);
+  assertMatch(bench.node(1).obstacle, /different copies of one cluster/);
+  assertEquals(bench.node(0).members().length, 2);
+});
+
+Deno.test("a restored node is accepted by its cluster, and a restored cluster needs a confirmation", async () => {
+  await using bench = await NodeBench.open(3, { origin: { directory: "a", settings: "" } });
+  const move = (index, directory) =>
+    restart(bench, index, bench.content(index), { origin: { directory, settings: "" } });
+  const clones = () => bench.nodes.filter(({ standing }) => standing.isClone).length;
+  await move(0, "b");
+  await bench.ready();
+  assertEquals(clones(), 0);
+  for (const index of [0, 1, 2]) bench.isolate(index);
+  for (const index of [0, 1, 2]) await move(index, "c");
+  bench.heal();
+  await bench.start(3);
+  await bench.ready();
+  await bench.sleep(5_000);
+  assertEquals(clones(), 4);
+  assert(!bench.nodes.some((node) => node.isNearestReachableTo("bucket")));
+  await bench.drive(bench.node(1).confirm());
+  assertEquals(clones(), 0);
+});
+
+Deno.test("records of another cluster are not dropped because the joined one lacks them", async () => {
+  await using bench = await NodeBench.open(2, { tombstoneAgeMs: 5_000 });
+  await bench.createBucket(0);
+  await bench.put(0, "key", "only copy");
+  await bench.sleep(20_000);
+  await bench.drive((await bench.start(2, { bootstrap: [] })).ready);
+  bench.contents[3] = bench.content(0).snapshot();
+  await bench.drive((await bench.start(3, { bootstrap: [contactOf(2).address] })).ready);
+  assertEquals(await bench.get(2, "key"), "only copy");
+  assertEquals(bench.node(0).members().length, 2);
+});
+
+const ORIGINAL = { origin: { directory: "a", settings: "" } };
+
+for (const [upMs, downMs] of [[0, 11_000], [70_000, 0], [0, 200_000]]) {
+  Deno.test(`a snapshot from before the cluster grew serves nothing stale after ${downMs} ms away`, async () => {
+    await using bench = await NodeBench.open(1, { ...ORIGINAL, gossipIntervalMs: 30_000 });
+    await bench.createBucket(0);
+    await bench.put(0, "key", "old");
+    const snapshot = bench.content(0).snapshot();
+    for (const index of [1, 2]) await bench.start(index);
+    await bench.ready();
+    await bench.put(0, "key", "new");
+    await bench.sleep(upMs);
+    await bench.drive(bench.node(0)[Symbol.asyncDispose]());
+    await bench.sleep(downMs);
+    await restart(bench, 0, snapshot);
+    await bench.ready();
+    assertEquals(await bench.get(0, "key"), "new");
+  });
+}
+
+Deno.test("an empty cluster that a clone joins does not confirm it", async () => {
+  await using bench = await NodeBench.open(1, ORIGINAL);
+  await bench.drive((await bench.start(1, { bootstrap: [] })).ready);
+  const origin = { directory: "b", settings: "" };
+  await restart(bench, 0, bench.content(0), { origin, bootstrap: [contactOf(1).address] });
+  await bench.sleep(10_000);
+  const clones = () => bench.nodes.map(({ standing }) => standing.isClone);
+  assertEquals(clones(), [true, true]);
+  await bench.drive(bench.node(1).confirm());
+  assertEquals(clones(), [false, false]);
+});
+
+Deno.test("two restored nodes of three serve after the removal that status advises", async () => {
+  await using bench = await NodeBench.open(3, { goneAfterMs: 900_000 });
+  await bench.createBucket(0);
+  await bench.put(0, "key", "kept");
+  const snapshot = bench.content(0).snapshot();
+  await bench.sleep(5_000);
+  bench.isolate(2);
+  await restart(bench, 0, snapshot);
+  await restart(bench, 1, bench.content(1));
+  await bench.sleep(30_000);
+  assertMatch(bench.node(1).obstacle, /zs3 nodes remove 127.0.0.1:9002 .*--port=9001/);
+  await bench.drive(bench.node(1).remove(contactOf(2).address, false));
+  await bench.ready(60_000);
+  assertEquals(await bench.get(0, "key"), "kept");
+});
+
+Deno.test("directories without fingerprints are clones if all start at new addresses", async () => {
+  for (const moved of [0, 1, 3]) {
+    await using bench = await NodeBench.open(3);
+    for (const node of bench.nodes) await bench.drive(node[Symbol.asyncDispose]());
+    const bootstrap = [0, 1, 2].map((index) =>
+      contactOf(index < moved ? 10 + index : index).address
+    );
+    for (const [index, address] of bootstrap.entries()) {
+      await bench.start(index, { ...ORIGINAL, bootstrap, self: { ...contactOf(index), address } });
+    }
+    await bench.ready();
+    await bench.sleep(3_000);
+    for (const { standing } of bench.nodes) assertEquals(standing.isClone, moved === 3);
+  }
+});
+
+const elsewhere = (index) => ({ ...contactOf(index), address: `127.0.1.${index + 1}:9000` });
+
+for (const [name, directory] of [["copy", "b"], ["machine image", "a"]]) {
+  Deno.test(`a ${name} at a new address joins the live cluster only when confirmed`, async () => {
+    await using bench = await NodeBench.open(3, { ...ORIGINAL, goneAfterMs: 900_000 });
+    await bench.createBucket(0);
+    const snapshot = bench.content(2).snapshot();
+    await bench.put(0, "key", "live");
+    await bench.sleep(5_000);
+    const options = { self: elsewhere(2), origin: { directory, settings: "" } };
+    for (let start = 0; start < 2; start++) {
+      await restart(bench, 2, snapshot, options);
+      await bench.sleep(20_000);
+      assertMatch(bench.node(2).obstacle ?? "joined", /If it replaces that member/);
+      assertEquals(bench.node(0).addressOf(contactOf(2).id), contactOf(2).address);
+    }
+    await bench.drive(bench.node(2).confirm());
+    await bench.ready();
+    assertEquals(await bench.get(2, "key"), "live");
+  });
+}
+
+Deno.test("nodes on new hosts run no jobs unless one member has kept its address", async () => {
+  for (const moved of [2, 3]) {
+    await using bench = await NodeBench.open(3, ORIGINAL);
+    for (const node of bench.nodes) await bench.drive(node[Symbol.asyncDispose]());
+    const contacts = [0, 1, 2].map((index) => index < moved ? elsewhere(index) : contactOf(index));
+    const bootstrap = contacts.map(({ address }) => address);
+    for (const [index, self] of contacts.entries()) await bench.start(index, { self, bootstrap });
+    await bench.ready();
+    await bench.sleep(3_000);
+    for (const { standing } of bench.nodes) assertEquals(standing.isClone, moved === 3);
+    await bench.drive(bench.node(0).confirm());
+    assert(bench.nodes.every(({ standing }) => !standing.isClone));
+  }
+});
+
+Deno.test("a node whose memory went back neither votes nor serves before any gossip", async () => {
+  await using bench = await NodeBench.open(3, { goneAfterMs: 900_000 });
+  await bench.createBucket(0);
+  await bench.put(0, "key", "old");
+  await bench.sleep(3_000);
+  // Node 1 has seen a mark that the running process of node 2 does not have.
+  const frozen = bench.node(2);
+  bench.gate = (from, to) => from === 2 || to === 2 ? new Promise(() => {}) : undefined;
+  await bench.sleep(3_000);
+  const { marks } = frozen.standing.marks.describeFor("");
+  const later = { marks: marks.map((mark) => ({ ...mark, count: mark.count + 1 })) };
+  bench.node(1).standing.marks.remember(keyOf(2), later);
+  await bench.sleep(30_000);
+  bench.isolate(0);
+  bench.gate = (_from, _to, { kind }) =>
+    kind === "cluster.view" ? new Promise(() => {}) : undefined;
+  for (const index of [1, 2]) {
+    assertEquals(await bench.get(index, "key").catch(({ code }) => code), "ServiceUnavailable");
+  }
+  bench.gate = () => undefined;
+  bench.heal();
+  await bench.sleep(30_000);
+  assertEquals(await bench.get(2, "key"), "old");
+  assertEquals(bench.node(0).members().length, 4);
+});
+
+Deno.test("the snapshot of a lone node waits for the members in --bootstrap", async () => {
+  await using bench = await NodeBench.open(1, ORIGINAL);
+  await bench.createBucket(0);
+  const snapshot = bench.content(0).snapshot();
+  for (const index of [1, 2]) await bench.start(index);
+  await bench.ready();
+  await bench.put(0, "key", "new");
+  bench.isolate(0);
+  await restart(bench, 0, snapshot, { bootstrap: [contactOf(1).address] });
+  await bench.sleep(60_000);
+  assert(!bench.node(0).isReady);
+  bench.heal();
+  await bench.ready();
+  assertEquals(await bench.get(0, "key"), "new");
+});
+
+const REPLACED = ["expired", "tagged", "overwritten"];
+const codeOf = (reading) => reading.catch(({ code }) => code);
+
+/** Opens three nodes, of which the first serves a snapshot from the time when it was alone. */
+async function openWithLoneSnapshot(): Promise<NodeBench> {
+  const bench = await NodeBench.open(1, { ...ORIGINAL, tombstoneAgeMs: 20_000 });
+  await bench.createBucket(0);
+  for (const key of ["deleted", ...REPLACED]) await bench.put(0, key, "old");
+  const snapshot = bench.content(0).snapshot();
+  for (const index of [1, 2]) await bench.start(index);
+  await bench.ready();
+  await bench.drive(bench.node(0).store.delete({ bucket: "bucket", key: "deleted" }));
+  for (const key of REPLACED) await bench.put(1, key, "new");
+  await bench.sleep(30_000);
+  bench.isolate(0);
+  await restart(bench, 0, snapshot);
+  await bench.ready();
+  await bench.put(0, "alone", "acknowledged");
+  await bench.sleep(120_000);
+  return bench;
+}
+
+/** Blocks the transfers of records that `isBlocked` selects, and returns a check for the first. */
+function blockTransfers(bench: NodeBench, isBlocked): () => boolean {
+  let isMet = false;
+  bench.gate = (from, to, { kind }) => {
+    if (!/^record\.(changes|digest)$/.test(kind) || !isBlocked(from, to, kind)) return;
+    isMet = true;
+    return new Promise(() => {});
+  };
+  return () => isMet;
+}
+
+for (
+  const [when, isBlocked, awayMs] of [
+    ["it reconciles", (from, _to, kind) => from === 0 && kind === "record.digest", 0],
+    ["the others pull from it, and is evicted again", (_from, to) => to === 0, 60_000],
+  ]
+) {
+  Deno.test(`a snapshot that served alone keeps its writes if it stops while ${when}`, async () => {
+    await using bench = await openWithLoneSnapshot();
+    const isInterrupted = blockTransfers(bench, isBlocked);
+    bench.heal();
+    await bench.loop.runUntil(isInterrupted, bench.loop.nowMs + 60_000);
+    bench.isolate(0);
+    await restart(bench, 0, bench.content(0));
+    await bench.sleep(awayMs);
+    bench.gate = () => undefined;
+    bench.heal();
+    await bench.sleep(60_000);
+    assertEquals(await bench.get(1, "alone"), "acknowledged");
+    assertEquals(await codeOf(bench.get(0, "deleted")), "NoSuchKey");
+  });
+}
+
+Deno.test("a snapshot that served alone changes its cluster only by its uploads", async () => {
+  await using bench = await openWithLoneSnapshot();
+  const { store } = bench.node(0);
+  await bench.drive(store.delete({ bucket: "bucket", key: "expired" }));
+  await bench.drive(store.update({ bucket: "bucket", key: "tagged" }, { tags: { a: "b" } }));
+  await bench.put(0, "overwritten", "newest");
+  for (const index of [1, 0]) {
+    await bench.drive(changeSystemRecord(bench.node(index).store, "state", () => ({ index })));
+    await bench.sleep(1_000);
+  }
+  bench.heal();
+  await bench.sleep(60_000);
+  for (const index of [0, 1]) {
+    for (const key of ["expired", "tagged"]) assertEquals(await bench.get(index, key), "new");
+    assertEquals(await bench.get(index, "overwritten"), "newest");
+    const state = await bench.drive(findSystemRecord(bench.node(index).store, "state"));
+    assertEquals(state.value, { index: 1 });
+    assertEquals(await bench.get(index, "alone"), "acknowledged");
+    assertEquals(await codeOf(bench.get(index, "deleted")), "NoSuchKey");
+  }
+});
+
+Deno.test("a lone node keeps its objects if a cluster evicts it before it has pulled them", async () => {
+  await using bench = await NodeBench.open(1, { tombstoneAgeMs: 20_000 });
+  await bench.createBucket(0);
+  await bench.put(0, "key", "only copy");
+  await bench.start(1, { bootstrap: [] });
+  await bench.start(2, { bootstrap: [contactOf(1).address] });
+  await bench.sleep(30_000);
+  const isInterrupted = blockTransfers(bench, (_from, to) => to === 0);
+  bench.node(0).discovered(contactOf(1).address);
+  await bench.loop.runUntil(isInterrupted, bench.loop.nowMs + 60_000);
+  bench.isolate(0);
+  await bench.sleep(60_000);
+  bench.gate = () => undefined;
+  bench.heal();
+  await bench.sleep(60_000);
+  assertEquals(await bench.get(1, "key"), "only copy");
+});
+
+Deno.test("a member that a restored majority has evicted does not stop it", async () => {
+  await using bench = await NodeBench.open(3);
+  await bench.createBucket(0);
+  await bench.sleep(3_000);
+  const snapshots = bench.contents.map((content) => content.snapshot());
+  await bench.sleep(5_000);
+  for (const index of [0, 1, 2]) bench.isolate(index);
+  for (const index of [0, 1]) await restart(bench, index, snapshots[index]);
+  bench.heal();
+  bench.isolate(2);
+  await bench.sleep(60_000);
+  await bench.put(0, "key", "restored");
+  await restart(bench, 2, bench.content(2));
+  bench.heal();
+  await bench.sleep(60_000);
+  assertEquals(await bench.get(1, "key"), "restored");
+  assertMatch(bench.node(2).obstacle, /different copies of one cluster/);
+});
+
+Deno.test("nodes wait as images do only if all were interrupted a short time ago", async () => {
+  await using bench = await NodeBench.open(3, ORIGINAL);
+  const waiting = () => bench.nodes.map(({ imageWait }) => imageWait.isActive);
+  const restartAll = async (crashed: readonly number[], downMs = 0) => {
+    const images = bench.contents.map((content) => content.snapshot());
+    for (const node of bench.nodes) await bench.drive(node[Symbol.asyncDispose]());
+    await bench.sleep(downMs);
+    for (const [index, image] of images.entries()) {
+      await restart(bench, index, crashed.includes(index) ? image : bench.content(index));
+    }
+    await bench.ready();
+    await bench.sleep(3_000);
+  };
+  await restart(bench, 0, bench.content(0).snapshot());
+  await bench.ready();
+  assertEquals(waiting(), [false, false, false]);
+  await restartAll([]);
+  assertEquals(waiting(), [false, false, false]);
+  await restartAll([0, 1, 2], 720_000);
+  assertEquals(waiting(), [false, false, false]);
+  await restartAll([1, 2], 700_000);
+  assertEquals(waiting(), [true, true, true]);
+  await bench.sleep(20_000);
+  assertEquals(waiting(), [false, false, false]);
+  await restartAll([0, 1, 2]);
+  await restartAll([]);
+  assertEquals(waiting(), [true, true, true]);
+  await bench.drive(bench.node(1).confirm());
+  assertEquals(waiting(), [false, false, false]);
+});

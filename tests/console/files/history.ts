@@ -1,0 +1,195 @@
+/** Finds, previews and restores earlier states that only a mirror or MinIO has. */
+
+import { existsSync } from "node:fs";
+import { assert, assertEquals, assertMatch } from "@std/assert";
+import { allow, endpointOf, makeUserAs, TestUser } from "../../support/actions.ts";
+import { DESKTOP, PHONE } from "../../support/console_visit.ts";
+import { createRemoteBucket, findTarget } from "../../support/remote_targets.ts";
+import { runInProcess } from "../../support/run_in_process.ts";
+import { until } from "../../support/until.ts";
+import { clientOf } from "../../support/whole_server.ts";
+import { type FileVisit, MARKUP, ROOT } from "./file_visit.ts";
+
+const startMinio = findTarget("MinIO");
+const SHOTS = Deno.env.get("ZS3_TEST_SCREENSHOTS");
+const DRAFT = `The first draft ${MARKUP}`;
+
+type Server = ReturnType<typeof clientOf>;
+
+/** Needs a server without other buckets, because all of them are copied. */
+export async function testHistory(files: FileVisit): Promise<void> {
+  const { step, visit, page, temp } = files;
+  const server = clientOf(visit.program.url, ROOT);
+  const session = await page.createCDPSession();
+  await session.send("Browser.setDownloadBehavior", { behavior: "allow", downloadPath: temp.path });
+  await using minio = await startMinio?.();
+  if (minio) await createRemoteBucket(minio, "backup");
+  const urls = { mirror: `${temp.path}/disk`, ...(minio && { minio: `${minio.url}/backup` }) };
+  for (const [kind, url] of Object.entries(urls)) {
+    await step(`${kind}: the copy is added with a time to keep`, async () => {
+      for (const size of ["desktop", "phone"]) await files.fill(`${kind}-${size}`);
+      if (kind === "minio") {
+        await visit.press("Copy the server");
+        await visit.fill("Target URL", url);
+        await visit.fill("Target access key", minio.accessKey);
+        await visit.fill("Target secret key", minio.secretKey);
+        await visit.choose("Keep earlier states for", "90d");
+        await files.confirm("Add");
+        await visit.sees("Added the target");
+      } else await server.replication({}, "add", "--all", `--to=${url}`, "--keep=90d");
+      await server.settle();
+      assertEquals((await server.status()).serverTargets[0].keepMs, 90 * 86_400_000);
+    });
+    for (const [size, viewport] of Object.entries({ phone: PHONE, desktop: DESKTOP })) {
+      await page.setViewport(viewport);
+      const name = `${kind}, ${size}: a deleted photo and an earlier draft return`;
+      await step(name, () => findAndRestore(files, server, `${kind}-${size}`));
+    }
+    if (kind === "mirror") {
+      await step("only the administrator sees the past", () => hideFromUsers(files, server));
+      await step("a mass change is undone", () => undo(files, server));
+    }
+    await step(`${kind}: the copy is verified`, async () => {
+      await server.settle();
+      await files.open("replication", "Replication");
+      await visit.press("Verify…");
+      await files.confirm("Verify");
+      await files.closed();
+      await visit.seesNo("Proved restorable\nNot yet");
+      assertMatch(await page.$eval("dl", (it) => it.innerText), /Reaches back to\n\d/);
+      await look(files, `${kind}-replication`);
+      await server.must("POST", "/_zs3/replication/remove?all=true", "", { "x-zs3-command": "1" });
+    });
+  }
+}
+
+export async function findAndRestore(
+  files: FileVisit,
+  server: Server,
+  bucket: string,
+): Promise<void> {
+  const { visit, page } = files;
+  const photo = await page.screenshot({ clip: { x: 0, y: 0, width: 300, height: 200 } });
+  await server.must("PUT", `/${bucket}/trip/photo.png`, photo);
+  await files.put(bucket, "draft.html", DRAFT, { ContentType: "text/html" });
+  await server.settle();
+  await server.must("DELETE", `/${bucket}/trip/photo.png`);
+  await files.put(bucket, "draft.html", "Ruined");
+  await server.settle();
+  const restore = async (button: string, line: string) => {
+    await visit.press(button);
+    await visit.sees(line);
+    await look(files, `${bucket}-dialog`);
+    await files.confirm("Restore");
+    await files.closed();
+  };
+  const download = async (button: string, name: string) => {
+    const path = `${files.temp.path}/${name}`;
+    await visit.press(button);
+    await until(() => existsSync(path) && Deno.statSync(path).size > 0, name);
+    return await Deno.readFile(path).finally(() => Deno.remove(path));
+  };
+
+  await files.open(`objects/${bucket}/`, bucket);
+  await files.seesRows("draft.html");
+  await visit.toggle("Show deleted");
+  await files.seesRows("trip/", "draft.html");
+  await visit.follow("trip/");
+  await visit.follow("photo.png");
+  await page.waitForFunction(`document.querySelector(".preview img")?.naturalWidth === 300`);
+  await look(files, `${bucket}-photo`);
+  assertEquals(await download("Download this version", "photo.png"), new Uint8Array(photo));
+  await restore("Restore this file", "trip/photo.png will be added");
+  assertEquals(
+    (await server.must("GET", `/${bucket}/trip/photo.png`)).bytes,
+    new Uint8Array(photo),
+  );
+  await visit.toggle("Show deleted");
+
+  await files.open(`objects/${bucket}/`, bucket);
+  await visit.follow("draft.html");
+  const link = await page.waitForSelector(".versions li:nth-child(2) a");
+  const printed = await link.evaluate((it) => it.textContent);
+  await link.click();
+  await visit.sees(DRAFT);
+  const to = `${files.temp.path}/${bucket}`;
+  const port = new URL(visit.program.url).port;
+  await runInProcess(
+    ["restore", `${bucket}/draft.html`, `--at=${printed}`, `--to=${to}`, "--yes", `--port=${port}`],
+    { ZS3_ACCESS_KEY: ROOT.accessKeyId, ZS3_SECRET_KEY: ROOT.secretAccessKey },
+  );
+  assertEquals(await Deno.readTextFile(`${to}/draft.html`), DRAFT);
+  await look(files, `${bucket}-draft`);
+  await restore("Restore", "draft.html will be replaced");
+  assertEquals(await files.read(bucket, "draft.html"), DRAFT);
+  await files.seesRows("trip/", "draft.html");
+  await visit.press("More actions");
+  const zip = new TextDecoder().decode(await download("Download as ZIP", `${bucket}.zip`));
+  assert(zip.includes(DRAFT) && zip.includes("PNG") && !zip.includes("_MISSING_FILES"));
+}
+
+/** Signs in as a user whose policy allows everything, but who may not restore. */
+async function hideFromUsers(files: FileVisit, server: Server): Promise<void> {
+  const { visit, page } = files;
+  await files.fill("diary", { kept: "kept", gone: "secret" });
+  await until(() => existsSync(`${files.temp.path}/disk/diary/gone`), "the copy");
+  await server.must("DELETE", "/diary/gone");
+  await server.settle();
+  const command = { "x-zs3-command": "1" };
+  const body = JSON.stringify({ bucket: "diary", path: "gone", depth: "file" });
+  const { text } = await server.must("POST", "/_zs3/restore/list", body, command);
+  const stateId = encodeURIComponent(/"stateId":"([^"]+)"/.exec(text)[1]);
+  const content = `/_zs3/restore/content?bucket=diary&key=gone&stateId=${stateId}`;
+  assertEquals((await server.must("GET", content)).text, "secret");
+
+  const endpoint = endpointOf(visit.program);
+  const root = new TestUser(endpoint, { ...ROOT, secretKey: ROOT.secretAccessKey });
+  const { keys } = await makeUserAs(root, endpoint, "almighty", allow("*"));
+  const credentials = { accessKeyId: keys.accessKeyId, secretAccessKey: keys.secretKey };
+  const { send } = clientOf(visit.program.url, credentials);
+  assertEquals((await send("POST", "/_zs3/restore/list", body, command)).status, 403);
+  assertEquals((await send("GET", content)).status, 403);
+  for (const [session, rows] of [[credentials, ["kept"]], [ROOT, ["gone", "kept"]]]) {
+    await page.evaluate((it) => sessionStorage.setItem("zs3-session", JSON.stringify(it)), session);
+    await files.open("objects/diary/", "diary");
+    await page.reload();
+    await visit.toggle("Show deleted");
+    await files.seesRows(...rows);
+  }
+  await visit.toggle("Show deleted");
+}
+
+async function undo(files: FileVisit, server: Server): Promise<void> {
+  const { visit } = files;
+  const originals = Object.fromEntries(Array.from({ length: 20 }, (_, n) => [`f${n}`, `${n}`]));
+  await files.fill("papers", originals);
+  const isCopied = async () =>
+    (await server.status()).replication.find((it) => it.bucket === "papers")?.state === "current";
+  await until(isCopied, "the originals");
+  for (const key of Object.keys(originals)) {
+    await server.must("DELETE", `/papers/${key}`);
+    await files.put("papers", `${key}.locked`, "garbage");
+  }
+  await until(isCopied, "the damage");
+  await files.open("status", "Status");
+  await visit.press("Undo…");
+  assertMatch(await files.page.$eval(".health", (it) => it.innerText), /--at=\d{4}-\S+Z/);
+  await visit.sees("adds 20 files");
+  await visit.toggle("Also delete objects that did not exist then");
+  await visit.sees("It removes 20");
+  await visit.sees("and 30 more");
+  await look(files, "undo");
+  await files.confirm("Restore");
+  await visit.sees("20 files restored, 20 newer objects deleted");
+  assertEquals(await files.contents("papers"), originals);
+  await look(files, "status");
+  await visit.press("Accept…");
+  await files.confirm("Accept");
+  await visit.seesNo("unusually large share");
+}
+
+async function look({ page }: FileVisit, name: string): Promise<void> {
+  if (SHOTS) await page.screenshot({ path: `${SHOTS}/${name}.png` });
+  const width = await page.evaluate("document.documentElement.scrollWidth");
+  assert(width <= page.viewport().width, `${name} is too wide`);
+}

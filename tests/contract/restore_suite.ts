@@ -1,0 +1,293 @@
+/** The contract of restores: every preset, against every kind of copy that supports it. */
+
+import { hash } from "node:crypto";
+import { existsSync, readdirSync } from "node:fs";
+import { assertEquals, assertMatch, assertNotMatch } from "@std/assert";
+import { pastNameOf } from "../../src/jobs/replication/past/key_past.ts";
+import { flipByte } from "../support/flip_byte.ts";
+import { until } from "../support/until.ts";
+import { type CopyKind, earlier, KEYS, openRestoreWorld, OWN_FILE } from "./restore_world.ts";
+import { openFileStore } from "../../src/standalone/file_store.ts";
+
+const SSE = "x-amz-server-side-encryption-customer";
+const CUSTOMER_KEY = {
+  [`${SSE}-algorithm`]: "AES256",
+  [`${SSE}-key`]: btoa("k".repeat(32)),
+  [`${SSE}-key-md5`]: hash("md5", "k".repeat(32), "base64"),
+};
+
+const read = (path: string) => Deno.readTextFileSync(path);
+
+export async function testRestores(kind: CopyKind, step): Promise<void> {
+  await using world = await openRestoreWorld(kind);
+  const { root, zs3, from, at } = world;
+  const folder = `${root}/folder`;
+  const assertLatest = (path: string) => {
+    if (kind.hasPast && !kind.commit) assertEquals(Deno.readLinkSync(`${path}/link`), "nowhere");
+    assertEquals([read(`${path}/${OWN_FILE}`), read(`${path}/uploaded`)], [
+      "the owner's file",
+      "uploaded",
+    ]);
+    if (kind.hasPast) {
+      assertEquals([read(`${path}/edited`), existsSync(`${path}/deleted`)], ["after", false]);
+    }
+  };
+  const assertEarlier = (path: string) => {
+    assertEquals(KEYS.map((key) => read(`${path}/${key}`)), KEYS.map(earlier));
+    assertEquals(Deno.statSync(`${path}/${OWN_FILE}`).mode & 0o777, 0o600);
+  };
+  /** Runs a restore, whose numbers must be those of its dry run. */
+  const planAndRun = async (line: string) => {
+    const numbers = [];
+    for (const flag of [" --dry-run", ""]) {
+      const report = JSON.parse(/^\{.*/m.exec(await zs3(`${line} ${from} --json${flag}`))[0]);
+      numbers.push(
+        ["added", "replaced", "bytes", "imported", "importedBytes"].map((it) => report[it]),
+      );
+    }
+    assertEquals(numbers[0], numbers[1]);
+  };
+  const times = [
+    ["latest", "", assertLatest],
+    ...kind.hasPast ? [["earlier", ` ${at}`, assertEarlier]] : [],
+  ];
+
+  for (const [name, flag, assertState] of times) {
+    await step(`--to gives the ${name} state`, async () => {
+      await planAndRun(`restore folder${flag} --to=${root}/to-${name}`);
+      assertState(`${root}/to-${name}`);
+    });
+    if (!kind.isWhole) continue;
+    await step(`--all gives the ${name} state, and writes nothing twice`, async () => {
+      const dataDir = `${root}/all-${name}`;
+      const line = `restore --all --detached${flag} --data-dir=${dataDir}`;
+      await planAndRun(line);
+      assertState(`${dataDir}/folder`);
+      assertMatch(await zs3(`${line} ${from}`), /^restored 0 objects/m);
+      assertEquals(existsSync(`${dataDir}/.replaced`), false);
+      if (kind.commit) return;
+      assertEquals([read(`${dataDir}/later/a`), existsSync(`${dataDir}/gone/a`)], [
+        "a",
+        flag !== "",
+      ]);
+      await using store = await openFileStore({ dataDir, durability: "relaxed" });
+      for (const bucket of ["gone", "empty"]) {
+        assertEquals((await store.findBucket(bucket))?.tags?.team, flag ? "blue" : undefined);
+      }
+    });
+  }
+
+  await step("replication restore gives the latest state", async () => {
+    const scope = !kind.isWhole || kind.isMirror ? "folder" : "--all --detached";
+    await zs3(`replication restore ${scope} ${from} --data-dir=${root}/released`);
+    assertLatest(`${root}/released/folder`);
+  });
+
+  await world.start();
+  const file = `${folder}/${OWN_FILE}`;
+  const { mtime } = Deno.statSync(file);
+  const assertRepaired = async () => {
+    await until(() => read(file) === "the owner's file", "the file");
+    assertEquals(Deno.statSync(file).mtime, mtime);
+  };
+
+  await step("the drill's checks pass", async () => {
+    await zs3(`replication verify ${kind.commit ? "photos" : "folder"} --read`);
+  });
+
+  await step("a restore without a time replaces a decayed file", async () => {
+    await world.whileStopped(() => flipByte(file, 0));
+    assertMatch(await zs3(`restore folder/2023 --yes ${from}`), /1 replaced, 0 unchanged, 0 newer/);
+    await assertRepaired();
+  });
+
+  await step("a repair keeps the file's date", async () => {
+    await world.whileStopped(() => flipByte(file, 0));
+    // The preview reads the file, which reveals the damage.
+    await zs3(`restore folder/2023 --dry-run ${from}`);
+    const path = `/_zs3/repair?bucket=folder&key=${encodeURIComponent(OWN_FILE)}&keep=copy`;
+    await world.client.must("POST", path, "", { "x-zs3-command": "1" });
+    await assertRepaired();
+  });
+
+  await step("one refill returns the folder", async () => {
+    await world.settle();
+    Deno.renameSync(folder, `${root}/dead`);
+    Deno.mkdirSync(folder);
+    const preview = await zs3(`restore folder --dry-run ${from}`);
+    if (kind.hasPast) {
+      assertEquals(preview.match(/folder\/.*(?=: not verified: .*stays out)/g), [
+        "folder/removed by hand",
+      ]);
+    }
+    await planAndRun("restore folder --yes");
+    assertLatest(folder);
+  });
+
+  if (!kind.hasPast) return;
+  await step(
+    "a restore in place saves nothing that the copy keeps, and can be undone",
+    async () => {
+      const before = await world.settle();
+      Deno.removeSync(`${root}/home/.replaced`, { recursive: true });
+      await planAndRun(`restore folder ${at} --yes`);
+      await world.settle();
+      assertEarlier(folder);
+      assertEquals(existsSync(`${root}/home/.replaced`), false);
+      await zs3(`restore folder/edited ${before} --yes ${from}`);
+      assertEquals((await world.client.must("GET", "/folder/edited")).text, "after");
+    },
+  );
+
+  if (kind.commit) {
+    return await step("a release's records were never counted, so they prove nothing", async () => {
+      const output = await zs3(`restore folder/2023 ${at} --dry-run ${from}`);
+      assertMatch(output, /not verified: .* cannot prove that it has all records/);
+      assertNotMatch(output, /complete as of|no problems/);
+      assertMatch(output, /recorded no symbolic links at that time/);
+    });
+  }
+  await step("links are counted, and a folder with another mode is named", async () => {
+    assertMatch(await zs3(`restore folder ${at} --dry-run`), /includes 1 symbolic link/);
+    Deno.chmodSync(`${folder}/2023`, 0o755);
+    assertMatch(
+      await zs3(`restore folder ${at} --yes`),
+      /2023\/: not verified: it had the mode 750/,
+    );
+  });
+
+  await step("--delete removes later links, and returns a link that a file replaced", async () => {
+    const links = `${folder}/links`;
+    await world.client.must("PUT", "/folder/links/file", "content");
+    await world.whileStopped(() => {
+      for (const name of ["kept", "replaced"]) Deno.symlinkSync("file", `${links}/${name}`);
+      Deno.mkdirSync(`${links}/closed`);
+      Deno.writeTextFileSync(`${links}/closed/a`, "a");
+      Deno.chmodSync(`${links}/closed`, 0o555);
+    });
+    await world.client.must("GET", "/folder");
+    await zs3(`replication add ${kind.isWhole ? "--all" : "folder"} --to=${world.url}`);
+    const isRecorded = async () => /2 symbolic/.test(await zs3("restore folder/links --dry-run"));
+    await until(isRecorded, "the links");
+    const before = await world.settle();
+    await world.whileStopped(() => {
+      Deno.removeSync(`${links}/replaced`);
+      Deno.writeTextFileSync(`${links}/replaced`, "garbage");
+      Deno.symlinkSync("../2023", `${links}/to folder`);
+      Deno.symlinkSync("file", `${links}/to file`);
+    });
+    await world.client.must("GET", "/folder");
+    await world.settle();
+    const line = `restore folder/links ${before} --delete`;
+    assertMatch(await zs3(`${line} --dry-run`), /remove folder\/links\/to folder[^]* 3 removed/);
+    assertMatch(await zs3(`${line} --yes`), /to folder, which led to \.\.\/2023[^]* 3 removed/);
+    assertEquals(readdirSync(links).sort(), ["closed", "file", "kept", "replaced"]);
+    for (const name of ["kept", "replaced"]) {
+      assertEquals(Deno.readLinkSync(`${links}/${name}`), "file");
+    }
+    assertEquals([read(`${links}/file`), read(file)], ["content", "the owner's file"]);
+  });
+
+  await step("a new read-only folder gets its mode last", async () => {
+    const closed = `${root}/to-closed/links/closed`;
+    assertNotMatch(await zs3(`restore folder/links --to=${root}/to-closed`), /chmod/);
+    assertEquals([Deno.statSync(closed).mode & 0o777, read(`${closed}/a`)], [0o555, "a"]);
+    for (const path of [closed, `${folder}/links/closed`]) Deno.chmodSync(path, 0o755);
+  });
+
+  const saves = [];
+  await step("a thinned state gives way to the nearest earlier one", async () => {
+    for (let draft = 0; draft < 7; draft++) {
+      await world.client.must("PUT", "/folder/draft", String(draft));
+      saves.push(await world.settle());
+    }
+    // One of the two drafts is kept if an hour has just ended.
+    let output = "";
+    for (const draft of [1, 2]) {
+      const line = `restore folder/draft ${saves[draft]} --yes`;
+      const preview = await zs3(`${line} --dry-run`);
+      if (!preview.includes("older than asked")) continue;
+      output = preview + await zs3(line);
+      assertEquals((await world.client.must("GET", "/folder/draft")).text, String(draft - 1));
+      break;
+    }
+    assertEquals(
+      output.match(/draft: .*older than asked|1 older than asked by/g)?.length,
+      4,
+      output,
+    );
+  });
+
+  await step("a record that is lost without a trace fails the restore", async () => {
+    await world.client.must("PUT", "/folder/traceless/a", "wanted");
+    await world.client.must("PUT", "/folder/traceless/c", "unchanged");
+    const before = await world.settle();
+    const line = `restore folder/traceless ${before} --dry-run`;
+    await world.client.must("PUT", "/folder/traceless/b", "later");
+    await world.client.must("PUT", "/folder/traceless/a", "garbage");
+    await world.settle();
+    assertMatch(await zs3(line), /complete as of [^]*no problems/);
+    const hash = pastNameOf("traceless/a").split(".")[1];
+    await world.whileStopped(() => {
+      const names = readdirSync(world.copyDir, { recursive: true }).filter((it) =>
+        it.includes(hash)
+      );
+      assertEquals(names.length, 2);
+      for (const name of names) Deno.removeSync(`${world.copyDir}/${name}`);
+    });
+    const assertUnproved = async (cause: RegExp) => {
+      const output = await zs3(line, 1);
+      assertNotMatch(output, /complete as of|no problems/);
+      assertMatch(output, cause);
+    };
+    const lost = /^folder\/traceless\/: .* has lost records/m;
+    await assertUnproved(lost);
+    assertMatch(await zs3(`restore folder ${before} --dry-run`, 1), lost);
+    // Neither a new record nor a new count hides the loss.
+    await world.client.must("PUT", "/folder/traceless/b", "changed");
+    await world.settle();
+    await assertUnproved(lost);
+    await zs3(`replication add ${kind.isWhole ? "--all" : "folder"} --to=${world.url}`);
+    await until(async () => {
+      const output = await zs3(line.replace(before, await world.settle())).catch(() => "");
+      return /complete as of [^]*no problems/.test(output);
+    }, "the next count");
+    await assertUnproved(lost);
+  });
+
+  await step("a lost record of the past is a failure", async () => {
+    await world.client.must("PUT", "/folder/sub/new", "wanted");
+    await world.client.must("PUT", "/folder/backdated", "wanted");
+    await world.client.must("PUT", "/folder/sse/plain", "wanted");
+    // On S3, this key has no ordinary copy, and it is newer than the manifest.
+    await world.client.must("PUT", "/folder/sse/secret", "wanted", CUSTOMER_KEY);
+    const before = await world.settle();
+    await world.client.must("PUT", "/folder/sub/new", "garbage");
+    await world.client.must("PUT", "/folder/sse/secret", "garbage", CUSTOMER_KEY);
+    await world.whileStopped(async () => {
+      const second = Math.floor(Date.parse(before.slice("--at=".length)) / 1000);
+      await until(() => Date.now() >= (second + 1) * 1000, "the next Last-Modified");
+      Deno.writeTextFileSync(`${folder}/backdated`, "garbage");
+      Deno.utimeSync(`${folder}/backdated`, 1.55e9, 1.55e9);
+    });
+    await world.client.must("GET", "/folder/backdated");
+    await world.settle();
+    await world.whileStopped(() => {
+      const names = readdirSync(world.copyDir, { recursive: true });
+      for (const key of ["sub/new", "backdated", "sse/secret"]) {
+        Deno.removeSync(`${world.copyDir}/${names.find((it) => it.endsWith(pastNameOf(key)))}`);
+      }
+    });
+    const assertLost = async (path: string) =>
+      assertMatch(await zs3(`restore ${path} ${before} --dry-run`, 1), /lost .*record/);
+    await Promise.all(["folder/sub", "folder/backdated", "folder/sse", "folder"].map(assertLost));
+    // The key's next change gives it a new record, which lacks the earlier states.
+    await world.client.must("PUT", "/folder/sub/new", "more garbage");
+    await world.client.must("PUT", "/folder/2023/later", "later");
+    await world.settle();
+    assertMatch(await zs3(`restore folder/sub ${before} --yes`, 1), /lost .*record/);
+    // Neither another folder nor the latest state needs those records.
+    await zs3(`restore folder/2023 ${before} --dry-run`);
+    assertMatch(await zs3("restore folder/sse --dry-run"), /2 unchanged/);
+  });
+}

@@ -1,0 +1,135 @@
+/** A stopped server and one of its copies, written by this program or by a release. */
+
+import { rm } from "node:fs/promises";
+import { fileURLToPath } from "node:url";
+import { assertEquals } from "@std/assert";
+import { parseConfig } from "../../src/server/config/config.ts";
+import { startServer } from "../../src/server/start_server.ts";
+import { DISKS_ROOT, DISKS_SERVERS, RELEASE_ENVIRONMENT } from "../support/release_data.ts";
+import { runInProcess } from "../support/run_in_process.ts";
+import { TempDir } from "../support/temp_dir.ts";
+import { runTool } from "../support/tools.ts";
+import { until } from "../support/until.ts";
+import { clientOf } from "../support/whole_server.ts";
+
+export interface CopyKind {
+  readonly isMirror: boolean;
+  readonly isWhole: boolean;
+  readonly hasPast: boolean;
+  /** The release whose fixture is used. Only one test at a time can have it. */
+  readonly commit?: string;
+}
+
+export const OWN_FILE = "2023/by hand.txt";
+export const KEYS = ["edited", "deleted", "removed by hand"];
+export const earlier = (key: string) => `before: ${key}`;
+
+const ADMIN = { accessKeyId: "minioadmin", secretAccessKey: "minioadmin" };
+const ENVIRONMENT = {
+  ...RELEASE_ENVIRONMENT,
+  ...{ ZS3_REMOTE_ACCESS_KEY: ADMIN.accessKeyId, ZS3_REMOTE_SECRET_KEY: ADMIN.secretAccessKey },
+  ...{ ZS3_HOST: "127.0.0.1", ZS3_DURABILITY: "relaxed", ZS3_THREADS: "1" },
+};
+
+export async function openRestoreWorld(kind: CopyKind) {
+  const stack = new AsyncDisposableStack();
+  const root = kind.commit
+    ? await extractDisks(kind.commit, stack)
+    : stack.use(await TempDir.make()).path;
+  const serve = (name: string, flags: readonly string[]) =>
+    startServer(
+      parseConfig([`--data-dir=${root}/${name}`, "--console-port=off", ...flags], ENVIRONMENT),
+    );
+  const offsite = stack.use(
+    await serve(
+      "offsite",
+      kind.commit ? DISKS_SERVERS.offsite.flags : ["--port=0", "--buckets=copy"],
+    ),
+  );
+  const url = kind.isMirror ? `${root}/mirror` : `${offsite.url}/copy`;
+  let server;
+  stack.defer(() => server?.close());
+  const world = {
+    ...{ root, url, from: `--from=${url}`, at: "", client: undefined },
+    copyDir: `${root}/${kind.isMirror ? "mirror" : "offsite"}`,
+    async start() {
+      server = await serve("home", ["--port=0", `--buckets=folder:dir=${root}/folder`]);
+      world.client = clientOf(server.url, ADMIN);
+      await world.settle();
+    },
+    async whileStopped(work: () => unknown) {
+      await world.settle();
+      await server.close();
+      await work();
+      await world.start();
+    },
+    async zs3(line: string, wanted = 0): Promise<string> {
+      const words = [...line.split(" "), `--port=${server ? new URL(server.url).port : 0}`];
+      const { code, output } = await runInProcess(words, ENVIRONMENT);
+      assertEquals(code, wanted, `zs3 ${line}: ${output}`);
+      return output;
+    },
+    /** Waits for all copies, and returns a flag for that time. */
+    async settle(): Promise<string> {
+      let all;
+      await until(async () => {
+        const { replication = [], serverTargets = [] } = await world.client.status();
+        return (all = [...replication, ...serverTargets]).every(({ state }) => state === "current");
+      }, () => JSON.stringify(all));
+      const now = new Date();
+      await until(() => Date.now() > +now, "the clock");
+      return `--at=${now.toISOString()}`;
+    },
+    [Symbol.asyncDispose]: () => stack.disposeAsync(),
+  };
+  if (kind.commit === undefined) await fill(world, kind).finally(() => server.close());
+  else if (kind.hasPast) {
+    world.at = `--at=${JSON.parse(Deno.readTextFileSync(`${root}/past.json`)).at}`;
+  }
+  return world;
+}
+
+/**
+ * Extracts a release's archive where it was written. Unlike `unpack`, tar keeps modes and times.
+ */
+export async function extractDisks(commit: string, cleanup: AsyncDisposableStack): Promise<string> {
+  const remove = () => rm(DISKS_ROOT, { recursive: true, force: true });
+  await remove();
+  await Deno.mkdir(DISKS_ROOT);
+  cleanup.defer(remove);
+  const archive = fileURLToPath(new URL(`../fixtures/${commit}_disks.tar.gz`, import.meta.url));
+  await runTool({ path: "tar", version: "" }, ["xpf", archive, "-C", DISKS_ROOT]);
+  return DISKS_ROOT;
+}
+
+/**
+ * Writes what the fixtures have, two buckets that are deleted later, and one that is created later.
+ */
+async function fill(world, { isWhole }: CopyKind): Promise<void> {
+  const folder = `${world.root}/folder`;
+  Deno.mkdirSync(`${folder}/2023`, { recursive: true });
+  Deno.writeTextFileSync(`${folder}/${OWN_FILE}`, "the owner's file", { mode: 0o600 });
+  Deno.utimeSync(`${folder}/${OWN_FILE}`, 1.55e9, 1.55e9);
+  Deno.chmodSync(`${folder}/2023`, 0o750);
+  Deno.symlinkSync("nowhere", `${folder}/link`);
+  for (const key of KEYS) Deno.writeTextFileSync(`${folder}/${key}`, earlier(key));
+  await world.start();
+  const { must, send } = world.client;
+  await must("PUT", "/folder/uploaded", "uploaded");
+  await must("PUT", "/gone");
+  await must("PUT", "/empty");
+  const tags = "<Tagging><TagSet><Tag><Key>team</Key><Value>blue</Value></Tag></TagSet></Tagging>";
+  for (const name of ["gone", "empty"]) await must("PUT", `/${name}?tagging`, tags);
+  await must("PUT", "/gone/a", "a");
+  await world.zs3(`replication add ${isWhole ? "--all" : "folder"} --to=${world.url}`);
+  world.at = await world.settle();
+  await must("PUT", "/folder/edited", "after");
+  for (const path of ["/folder/deleted", "/gone/a"]) await must("DELETE", path);
+  Deno.removeSync(`${folder}/removed by hand`);
+  await send("HEAD", encodeURI("/folder/removed by hand"));
+  await world.settle();
+  for (const path of ["/gone", "/empty"]) await must("DELETE", path);
+  await must("PUT", "/later");
+  await must("PUT", "/later/a", "a");
+  await world.settle();
+}

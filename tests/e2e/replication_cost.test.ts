@@ -1,0 +1,148 @@
+/**
+ * Counts what the first copy of a served folder and later moves cost, with the default settings.
+ */
+
+import { assert, assertEquals, assertMatch } from "@std/assert";
+import { hash, randomBytes } from "node:crypto";
+import { existsSync } from "node:fs";
+import { KiB, MiB } from "../../src/base/limits.ts";
+import { trackProblems } from "../../src/jobs/alerts/problem_tracker.ts";
+import { bothCopies, settleCopies } from "../support/past_copies.ts";
+import { startProviderMock } from "../support/provider_mock.ts";
+import { errorReply } from "../support/provider_quirks.ts";
+import { createRemoteBucket } from "../support/remote_targets.ts";
+import { TempDir } from "../support/temp_dir.ts";
+import { until } from "../support/until.ts";
+import { startSource } from "../support/whole_server.ts";
+
+const LARGE = { photo: 200 * KiB, film: 17 * MiB };
+const SMALL = Array.from({ length: 30 }, (_, at) => [`${at}.txt`, 10]);
+
+Deno.test("the first copy takes about one request for each small file", async () => {
+  await using temp = await TempDir.make();
+  await using target = await startProviderMock();
+  await createRemoteBucket(target, "copy");
+  const folder = `${temp.path}/folder`;
+  Deno.mkdirSync(folder);
+  for (let at = 0; at < 300; at++) Deno.writeTextFileSync(`${folder}/${at}`, `${at}`);
+  const [offSite] = bothCopies(target, "").split(",");
+  await using source = await startSource({
+    dataDir: `${temp.path}/data`,
+    buckets: [`own:dir=${folder}`],
+    flags: [`--replicate=${offSite}`],
+  });
+  await source.settle();
+  const { length } = target.requests.filter(({ key }) => key.startsWith("own/"));
+  assert(length >= 300 && length < 500, `${length} requests`);
+});
+
+Deno.test("the cost of copying a served folder", async ({ step }) => {
+  await using temp = await TempDir.make();
+  await using target = await startProviderMock();
+  await createRemoteBucket(target, "copy");
+  const [folder, mirror] = [`${temp.path}/folder`, `${temp.path}/mirror`];
+  Deno.mkdirSync(`${folder}/m`, { recursive: true });
+  for (const [name, size] of [...Object.entries(LARGE), ...SMALL]) {
+    Deno.writeFileSync(`${folder}/m/${name}`, randomBytes(size));
+  }
+  const gate = Promise.withResolvers<void>();
+  let [uploaded, refused] = [0, ""];
+  target.faults.add(async (request, next) => {
+    if (request.key === "own/m/photo") await gate.promise;
+    if (request.body.length > 64 * KiB) uploaded += request.body.length;
+    return request.headers[refused] ? errorReply(501, "NotImplemented") : await next(request);
+  });
+  await using source = await startSource({
+    dataDir: `${temp.path}/data`,
+    buckets: [`own:dir=${folder}`],
+    flags: [`--replicate=${bothCopies(target, mirror)}`],
+  });
+  const inodesIn = async (name: string) => {
+    const paths = Object.keys(LARGE).map((file) => `${mirror}/own/${name}/${file}`);
+    await until(() => paths.every(existsSync), "the files in the mirror");
+    return paths.map((path) => Deno.statSync(path).ino);
+  };
+  /** The request lets the server notice one half of the move before the other. */
+  const settle = async (prefix: string): Promise<void> => {
+    uploaded = 0;
+    await source.must("GET", `/own?prefix=${prefix}/`);
+    await settleCopies(source);
+  };
+
+  await step("the first copy shows its progress, and raises no alert", async () => {
+    let report;
+    await until(async () => {
+      report = (await source.status()).replication?.find(({ url }) => url !== mirror);
+      return report?.firstCopy?.objects === 31;
+    }, "all files but one").finally(gate.resolve);
+    assertMatch(report.problems.join(), /31 of 32 objects, \S+ \w+ of \S+ \w+, about .+ left/);
+    const tracked = [];
+    trackProblems(tracked, report.problemDetails, 0, true);
+    assertEquals(tracked, []);
+    await settleCopies(source);
+    assertEquals(uploaded, LARGE.photo + LARGE.film);
+  });
+
+  await step("a moved folder is neither sent nor stored again", async () => {
+    const inodes = await inodesIn("m");
+    for (const [from, to, noticed] of ["maa", "aza", "zmm"]) {
+      Deno.renameSync(`${folder}/${from}`, `${folder}/${to}`);
+      await settle(noticed);
+      assertEquals([uploaded, await inodesIn(to)], [0, inodes]);
+    }
+  });
+
+  await step("without CopyObject, a large file is copied in parts", async () => {
+    refused = "x-amz-metadata-directive";
+    Deno.renameSync(`${folder}/m/film`, `${folder}/m/renamed`);
+    await settle("m");
+    assertEquals(uploaded, 0);
+    refused = "";
+  });
+
+  await step("another file with the same size and time is no move", async () => {
+    const { mtime } = Deno.statSync(`${folder}/m/photo`);
+    Deno.removeSync(`${folder}/m/photo`);
+    Deno.writeFileSync(`${folder}/m/other`, randomBytes(LARGE.photo));
+    Deno.utimeSync(`${folder}/m/other`, mtime, mtime);
+    await settle("m");
+    assertEquals(uploaded, LARGE.photo);
+  });
+
+  await step("a moved encrypted file is neither sent nor stored again", async () => {
+    const headers = { "x-amz-server-side-encryption": "AES256" };
+    await source.must("PUT", "/own/m/sealed", randomBytes(LARGE.photo), headers);
+    await settle("m");
+    await until(
+      () => [folder, `${mirror}/own`].every((it) => existsSync(`${it}/m/sealed`)),
+      "both files",
+    );
+    const { ino } = Deno.statSync(`${mirror}/own/m/sealed`);
+    Deno.renameSync(`${folder}/m/sealed`, `${folder}/m/hidden`);
+    await settle("m");
+    await until(() => existsSync(`${mirror}/own/m/hidden`), "the file in the mirror");
+    assertEquals([uploaded, Deno.statSync(`${mirror}/own/m/hidden`).ino], [0, ino]);
+    const copy = target.requests.findLast((it) => it.key === "own/m/hidden" && it.method === "PUT");
+    assertEquals(copy.headers["x-amz-server-side-encryption"], "AES256");
+  });
+
+  await step("the copies are intact, and no move counted as a mass change", async () => {
+    const { code, output } = await source.replication(target, "verify", "--all", "--read");
+    assertEquals(code, 0, output);
+    assert(!JSON.stringify(await source.status()).includes("mass-change"));
+  });
+
+  await step("a copied SSE-C object is reported as completed", async () => {
+    const [key, name] = [randomBytes(32), "x-amz-server-side-encryption-customer"];
+    const headers = {
+      [`${name}-algorithm`]: "AES256",
+      [`${name}-key`]: key.toString("base64"),
+      [`${name}-key-md5`]: hash("md5", key, "base64"),
+    };
+    await source.must("PUT", "/own/secret", "text", headers);
+    await until(async () => {
+      const reply = await source.must("HEAD", "/own/secret", undefined, headers);
+      return reply.headers.get("x-amz-replication-status") === "COMPLETED";
+    }, "the status COMPLETED");
+  });
+});

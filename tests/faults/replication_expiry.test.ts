@@ -1,0 +1,430 @@
+/** Tests the cases of expiry that an ordinary year does not have, on a simulated clock. */
+
+import { assert, assertEquals, assertMatch, assertNotMatch, assertRejects } from "@std/assert";
+import { ReadRateLimiter } from "../../src/base/async/read_rate_limiter.ts";
+import { deleteBytes } from "../../src/jobs/replication/format/reserved_objects.ts";
+import { DAY, HOUR, openAgingCopies } from "../support/aging_copies.ts";
+import { mayMount, Mount } from "../support/mount.ts";
+import { settleCopies } from "../support/past_copies.ts";
+import { Program } from "../support/program.ts";
+import { errorReply } from "../support/provider_quirks.ts";
+import { findRelease } from "../support/releases.ts";
+import { openRemote } from "../support/remote_targets.ts";
+import { until } from "../support/until.ts";
+import { ADMIN, clientOf } from "../support/whole_server.ts";
+
+const BYTES = 100_000;
+const VERSIONING = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
+const main = await findRelease("19cf3e73");
+
+const put = ({ server }, path: string, text = path) => server.must("PUT", path, text.padEnd(BYTES));
+
+/** Returns the number of objects in the mirror and on S3, including earlier ones. */
+async function countContent(world, bucket = "photos"): Promise<number[]> {
+  return (await world.listStored(bucket)).map((all) =>
+    all.filter(({ size }) => size === BYTES).length
+  );
+}
+
+function untilContent(world, counts: number[], bucket?: string) {
+  return world.until(
+    async () => `${await countContent(world, bucket)}` === `${counts}`,
+    `${counts} objects`,
+  );
+}
+
+Deno.test(
+  "the copies of 0.5.0 keep their removals until they are switched",
+  { ignore: !main },
+  async () => {
+    await using world = await openAgingCopies();
+    const { dataDir, folder, clock } = world;
+    for (const key of ["kept", "deleted", "removed"]) {
+      await Deno.writeTextFile(
+        `${folder}/${key}`,
+        key.padEnd(BYTES),
+      );
+    }
+    {
+      const environment = {
+        ZS3_ACCESS_KEY: ADMIN.accessKeyId,
+        ZS3_SECRET_KEY: ADMIN.secretAccessKey,
+      };
+      await using old = await Program.start({
+        main,
+        dataDir,
+        environment,
+        flags: [`--buckets=photos:dir=${folder}`, "--threads=1"],
+      });
+      const server = world.server = { ...clientOf(old.url), [Symbol.asyncDispose]() {} };
+      await server.must("PUT", "/project");
+      await put(world, "/project/plan");
+      await world.add();
+      await settleCopies(server);
+      for (const path of ["/photos/deleted", "/project/plan"]) await server.must("DELETE", path);
+      await Deno.remove(`${folder}/removed`);
+      await world.notice("removed");
+      await settleCopies(server);
+      await server.must("DELETE", "/project");
+      await old.stop();
+    }
+    await world.start();
+    await world.add("--keep=30d");
+    await world.until(
+      (it) => it.serverTargets.every(({ past }) => past.deletedBuckets.length),
+      "a count",
+    );
+    clock.advance(40 * DAY);
+    await untilContent(world, [2, 3]);
+    await world.until(
+      async () =>
+        /100 kB, run zs3 replication expire --all[^]*up to 30\d kB/.test(await world.run("status")),
+      "the advice",
+    );
+    await untilContent(world, [0, 1], "project");
+    await world.run("verify", "--all", "--read");
+    await world.run("expire", "--all");
+    await untilContent(world, [1, 1]);
+    await untilContent(world, [0, 0], "project");
+    await world.settle();
+    await world.run("verify", "--all", "--read");
+  },
+);
+
+Deno.test("deleted versions expire, and an unseen removal only after an answer", async () => {
+  await using world = await openAgingCopies();
+  await world.start();
+  const { must } = world.server;
+  await must("PUT", "/docs");
+  await must("PUT", "/docs?versioning", VERSIONING);
+  const { headers } = await put(world, "/docs/a", "first");
+  for (const path of ["/docs/a", "/docs/b", "/photos/unseen"]) await put(world, path);
+  await world.add();
+  await world.settle();
+  await must("DELETE", `/docs/a?versionId=${headers.get("x-amz-version-id")}`);
+  await must("DELETE", "/docs/b");
+  await world.settle();
+  await world.run("remove", "--all");
+  await must("DELETE", "/photos/unseen");
+  await world.add();
+  await world.settle();
+  world.clock.advance(32 * DAY);
+  await world.settle("unexplained-removal");
+  await untilContent(world, [2, 2], "docs");
+  assertEquals(await countContent(world), [1, 1]);
+  await world.run("accept");
+  await untilContent(world, [0, 0]);
+  await world.settle();
+  await world.run("verify", "--all", "--read");
+});
+
+Deno.test("verify --read finds that a mirror has lost the record of a key", async () => {
+  await using world = await openAgingCopies();
+  await world.start();
+  await world.add();
+  for (const text of ["good", "garbage"]) {
+    await put(world, "/photos/a", text);
+    await world.settle();
+  }
+  const [files] = await world.listStored("photos");
+  await Deno.remove(`${world.mirror}/${files.find(({ key }) => key.includes("/past/")).key}`);
+  const { code, output } = await world.server.replication(
+    world.target,
+    "verify",
+    "--all",
+    "--read",
+  );
+  assert(code === 1 && /the record of a key's past is lost/.test(output), output);
+  await world.run("verify", "--all", "--read", "--delete-extra");
+  assertEquals(await countContent(world), [1, 2]);
+});
+
+Deno.test("adding a target again changes only what is named", async () => {
+  await using world = await openAgingCopies();
+  await world.start();
+  const add = async (...flags: string[]) => {
+    const { target } = JSON.parse(
+      await world.run("add", "--all", `--to=${world.copies[1]}`, "--json", ...flags),
+    );
+    return [target.copiesDeletions, target.bytesPerSecond, target.keepMs / DAY];
+  };
+  await add("--deletions", "--bandwidth=1M", "--keep=1y");
+  assertEquals(await add(), [true, 1 << 20, 366]);
+  assertEquals(await add("--deletions=false", "--bandwidth=off"), [false, undefined, 366]);
+  await add("--keep=forever");
+  assertMatch(await world.run("list"), /kept forever/);
+  assertMatch(await world.run("expire", "--all"), /nothing to expire/);
+  assertMatch(await world.run("status"), /keeps the past forever/);
+  const [{ confirm }, answers] = [globalThis, [false, true]];
+  world.stack.defer(() => {
+    globalThis.confirm = confirm;
+    delete Deno.stdin.isTerminal;
+  });
+  [Deno.stdin.isTerminal, globalThis.confirm] = [() => true, () => answers.shift()];
+  const shorten = (...flags) => world.run("add", "--all", `--to=${world.copies[1]}`, ...flags);
+  await world.until((it) => it.serverTargets[0].past.reachesBackTo, "the start of the past");
+  assertNotMatch(await shorten("--keep=1y"), /deletes/);
+  await shorten("--keep=forever");
+  world.clock.advance(3 * DAY);
+  await assertRejects(() => shorten("--keep=2d"), Error, "nothing was changed");
+  assertMatch(await world.run("status"), /keeps the past forever/);
+  assertMatch(await shorten("--keep=2d"), /is kept for 2 days/);
+  assertMatch(await shorten("--keep=1h", "--yes"), /is kept for 1 hour[^]*provider can read/);
+});
+
+Deno.test("the total of a copy includes a bucket that was excluded later", async () => {
+  await using world = await openAgingCopies();
+  await world.start();
+  await put(world, "/photos/a");
+  await world.add();
+  await world.settle();
+  await world.add("--exclude=photos");
+  const isCounted = ({ buckets, past }) =>
+    buckets + past.deletedBuckets.length === 0 && past.storedBytes > BYTES;
+  await world.until(({ serverTargets }) => serverTargets.every(isCounted), "both totals");
+});
+
+Deno.test("the total of a copy includes a bucket that was deleted while it kept no past", async () => {
+  await using world = await openAgingCopies();
+  await world.start();
+  await world.server.must("PUT", "/project");
+  await put(world, "/project/plan");
+  await world.add("--keep=off");
+  await world.settle();
+  await world.run("remove", "--all");
+  for (const path of ["/project/plan", "/project"]) await world.server.must("DELETE", path);
+  await world.add("--keep=30d");
+  const isCounted = ({ past }) => past.storedBytes >= BYTES && past.storedBytes < 2 * BYTES;
+  await world.until(({ serverTargets }) => serverTargets.every(isCounted), "both totals");
+  assertMatch(await world.run("status"), /unknown buckets take 10\d kB/);
+});
+
+Deno.test("the totals follow a move, and count what a mass change holds", async () => {
+  await using world = await openAgingCopies();
+  await world.start();
+  const keys = Array.from({ length: 20 }, (_, at) => `${at}`);
+  for (const key of keys) await world.writeFile(`a/${key}`, key.padEnd(BYTES));
+  await world.add();
+  await world.settle();
+  const hasFiles = ({ serverTargets }, field: string, counts: number[]) =>
+    world.copies.every((url, at) =>
+      Math.floor(serverTargets.find((it) => it.url === url).past[field] / BYTES) === counts[at]
+    );
+  await world.until((it) => hasFiles(it, "storedBytes", [20, 20]), "the first totals");
+  await Deno.rename(`${world.folder}/a`, `${world.folder}/b`);
+  await world.notice("a/0");
+  // Skipping time can outdate the check of the target's owner, which aborts the writes in flight.
+  // Only the next daily count would include their records.
+  let status;
+  await until(async () => {
+    status = await world.server.status();
+    return hasFiles(status, "storedBytes", [20, 40]) && hasFiles(status, "bytes", [0, 20]);
+  }, () => `the totals after the move: ${JSON.stringify(status.serverTargets)}`);
+  for (const key of keys) await put(world, `/photos/b/${key}`);
+  await world.settle("mass-change");
+  const output = await world.run("add", "--all", `--to=${world.mirror}`, "--keep=off");
+  assertMatch(output, /until you run zs3 replication accept photos/);
+  await world.settle("mass-change");
+  assertMatch(await world.run("status"), /keeps no past, but still has \d+ earlier objects of 2/);
+  await world.run("accept");
+  await world.until(async () => /keeps no past$/m.test(await world.run("status")), "the expiry");
+});
+
+Deno.test("verify passes while keys are written and deleted", async () => {
+  await using world = await openAgingCopies();
+  await world.start();
+  await world.add("--deletions");
+  await world.settle();
+  let isDone = false;
+  const writers = ["a", "b", "c"].map(async (key) => {
+    for (let round = 0; !isDone; round++) {
+      if (round % 3 === 2) await world.server.must("DELETE", `/photos/${key}`);
+      else await world.server.must("PUT", `/photos/${key}`, `${round}`);
+    }
+  });
+  try {
+    for (let round = 0; round < 8; round++) await world.run("verify", "--all");
+  } finally {
+    isDone = true;
+    await Promise.all(writers);
+  }
+});
+
+Deno.test("verify leaves the keys of a slow queue unverified", async () => {
+  await using world = await openAgingCopies();
+  await world.start();
+  await world.add("--deletions");
+  for (const key of "ab") await put(world, `/photos/${key}`);
+  await world.settle();
+  const gate = Promise.withResolvers<void>();
+  world.target.faults.add(async (request, next) => {
+    if (/PUT|DELETE/.test(request.method) && request.key.includes("photos/")) await gate.promise;
+    return await next(request);
+  });
+  const ticking = setInterval(() => world.clock.advance(1000), 100);
+  try {
+    await put(world, "/photos/a", "changed");
+    await world.server.must("DELETE", "/photos/b");
+    const output = await world.run("verify", "--all", `--to=${world.copies[1]}`);
+    // The verified item is the saved state of the server.
+    assertMatch(output, /^a: not verified[^]*^b: not verified[^]*\(1 verified, 2 not verified/m);
+  } finally {
+    clearInterval(ticking);
+    gate.resolve();
+  }
+});
+
+Deno.test("--bandwidth limits the verification of a mirror's past", async () => {
+  await using world = await openAgingCopies();
+  await world.start();
+  await world.add();
+  await put(world, "/photos/a").then(() => world.settle());
+  await world.server.must("DELETE", "/photos/a").then(() => world.settle());
+  await world.run("add", "--all", `--to=${world.mirror}`, "--bandwidth=1M");
+  await world.settle();
+  const { spend } = ReadRateLimiter.prototype;
+  world.stack.defer(() => void (ReadRateLimiter.prototype.spend = spend));
+  const spent = [];
+  ReadRateLimiter.prototype.spend = (bytes) => Promise.resolve(void spent.push(bytes));
+  await world.run("verify", "--all", "--read");
+  assertEquals(spent, [BYTES]);
+});
+
+const ignore = !await mayMount();
+for (const isRemoved of [false, true]) {
+  Deno.test(
+    `a full mirror can be freed${isRemoved ? " after its removal" : ""}`,
+    { ignore },
+    async () => {
+      await using world = await openAgingCopies();
+      const to = `--to=${world.mirror}`;
+      await Deno.mkdir(world.mirror);
+      world.stack.use(await Mount.at(world.mirror, ["-t", "tmpfs", "-o", "size=96m", "zs3-test"]));
+      await world.start();
+      await world.run("add", "--all", to);
+      const settle = () =>
+        world.until(
+          (it) => it.serverTargets[0].state === "current" && it.problems.length === 0,
+          "a current mirror",
+        );
+      const write = (text: string) => world.server.must("PUT", "/photos/a", text.padEnd(8 << 20));
+      for (const text of "abcd") await write(text).then(settle);
+      await world.stop();
+      await Deno.writeFile(`${world.mirror}/.filler`, new Uint8Array(96 << 20)).catch(() => {});
+      await world.start();
+      await write("last");
+      await world.until(({ problems }) => /cannot be written/.test(problems), "an alert");
+      world.clock.advance(2 * HOUR);
+      if (isRemoved) await world.run("remove", "--all");
+      await world.run("add", "--all", to, isRemoved ? "--keep=off" : "--keep=1h");
+      await settle();
+      await world.run("verify", "--all", "--read", "--delete-extra");
+    },
+  );
+}
+
+Deno.test("an expired key is no loss while the newest manifest still lists it", async () => {
+  await using world = await openAgingCopies();
+  await world.start();
+  for (const key of "ab") await put(world, `/photos/${key}`, key);
+  await world.add();
+  await world.settle();
+  world.target.faults.add(async (request, next) =>
+    request.method === "PUT" && request.key.includes("/manifest")
+      ? errorReply(403, "AccessDenied")
+      : await next(request)
+  );
+  await world.server.must("DELETE", "/photos/a").then(() => world.settle());
+  world.clock.advance(32 * DAY);
+  await world.until(
+    async () => !(await world.listRemote()).some(({ key }) => key.includes("/past/")),
+    "the expiry of the record",
+  );
+  assertEquals(await world.restore(world.copies[1], "photos", world.clock.now()), { b: "b" });
+});
+
+Deno.test("an expiry that stops after deleting a copy leaves no history behind", async () => {
+  await using world = await openAgingCopies();
+  await world.start();
+  await world.add();
+  await put(world, "/photos/a").then(() => world.settle());
+  await world.server.must("DELETE", "/photos/a").then(() => world.settle());
+  let refusals = 0;
+  world.target.faults.add(async (request, next) =>
+    request.method === "DELETE" && request.key.includes("/keys/") && ++refusals
+      ? errorReply(403, "AccessDenied")
+      : await next(request)
+  );
+  world.clock.advance(32 * DAY);
+  await world.until(() => refusals > 0, "a refused deletion");
+  await world.stop();
+  world.target.faults.clear();
+  await world.start();
+  const count = async (part: string) =>
+    (await world.listRemote()).filter(({ key }) => key.includes(part)).length;
+  await world.until(async () => await count("/past/") === 0, "the expiry of the record");
+  assertEquals(await count("/keys/"), 0);
+});
+
+for (const isStopped of [true, false]) {
+  Deno.test(`verify reports a past that was lost ${isStopped ? "in a stop" : "in use"}`, async () => {
+    await using world = await openAgingCopies();
+    await world.start();
+    await world.add();
+    for (const text of "ab") await put(world, "/photos/x/file", text).then(() => world.settle());
+    await world.run("verify", "--all", "--read");
+    if (isStopped) await world.stop();
+    await Deno.remove(`${world.mirror}/.past`, { recursive: true });
+    using remote = openRemote(world.target.direct, "copy");
+    for (const { key } of await world.listRemote()) {
+      if (/\/(past|witnesses|versions|census|folders)\b/.test(key)) await deleteBytes(remote, key);
+    }
+    if (isStopped) await world.start();
+    const assertLost = async () => {
+      for (const to of world.copies) {
+        const words = ["verify", "--all", "--read", `--to=${to}`];
+        const { code, output } = await world.server.replication(world.target, ...words);
+        assertEquals(code, 1, output);
+        assertMatch(output, /has lost the past of 1 key/);
+      }
+    };
+    await assertLost();
+    // Neither the next count nor the next drill hides the loss.
+    await put(world, "/photos/other");
+    world.clock.advance(8 * DAY);
+    await world.settle("drill-failed", "drill-failed");
+    await assertLost();
+    await world.run("verify", "--all", "--read", "--delete-extra");
+    await put(world, "/photos/other", "edited");
+    await world.settle();
+    await world.run("verify", "--all", "--read");
+  });
+}
+
+Deno.test("--delete-extra frees a mirror that has filled itself", { ignore }, async () => {
+  await using world = await openAgingCopies();
+  await Deno.mkdir(world.mirror);
+  world.stack.use(await Mount.at(world.mirror, ["-t", "tmpfs", "-o", "size=48m", "zs3-test"]));
+  await world.start();
+  await world.run("add", "--all", `--to=${world.mirror}`, "--keep=off");
+  const settle = () =>
+    world.until(
+      (it) => it.serverTargets[0].state === "current" && it.problems.length === 0,
+      "a current mirror",
+    );
+  await world.writeFile("old", "old".padEnd(30 << 20)).then(settle);
+  await Deno.remove(`${world.folder}/old`);
+  for (let index = 0; index < 22; index++) {
+    await world.writeFile(`${index}`, `${index}`.padEnd(1 << 20));
+  }
+  await world.until(({ problems }) => /space|full|cannot be written/.test(problems), "an alert");
+  const { output } = await world.server.replication(
+    world.target,
+    "verify",
+    "--all",
+    "--delete-extra",
+  );
+  assertMatch(output, /deleted: old/);
+  await settle();
+  await world.run("verify", "--all", "--read");
+});

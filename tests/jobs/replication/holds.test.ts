@@ -1,0 +1,32 @@
+import { assertEquals } from "@std/assert";
+import { systemTimers } from "../../../src/base/async/timers.ts";
+import { NO_META } from "../../../src/jobs/import/remote_source.ts";
+import { AGELESS } from "../../../src/jobs/replication/past/retention.ts";
+import { Holds } from "../../../src/jobs/replication/targets/holds.ts";
+import { openFileStore } from "../../../src/standalone/file_store.ts";
+import { SYSTEM_BUCKET } from "../../../src/store/names.ts";
+import { TempDir } from "../../support/temp_dir.ts";
+
+Deno.test("a damaged record holds every bucket until the owner accepts that", async () => {
+  await using dir = await TempDir.make();
+  await using store = await openFileStore({
+    dataDir: dir.path,
+    durability: "relaxed",
+    onFault() {},
+  });
+  const restart = async (...kinds: string[]) => {
+    const holds = new Holds({ store, timers: systemTimers, isOwn: () => true });
+    await holds.update();
+    assertEquals(holds.listProblems().map(({ kind }) => kind), kinds);
+    assertEquals(holds.horizonOf("photos", 1000) === AGELESS, kinds.length > 0);
+    return holds;
+  };
+  await restart();
+  for (const text of ["{", "{}"]) {
+    const body = new Blob([text]).stream();
+    await store.put({ bucket: SYSTEM_BUCKET, key: "replication/holds", body, seal: () => NO_META });
+    await (await restart("holds-lost")).accept("photos");
+    await (await restart("holds-lost")).accept(undefined);
+    await restart();
+  }
+});

@@ -1,0 +1,161 @@
+/** An operator who changes the cluster while the clients and all background jobs run. */
+
+import { STAGE } from "../../src/cluster/peers/stages.ts";
+import { ArchiveClient, listObjects } from "./archive_client.ts";
+import { SIM_TERMS, SIM_TIMES } from "./cluster_nodes.ts";
+import { simulate, type SimulationOptions, type SimulationReport } from "./cluster_sim.ts";
+import { GuaranteeViolation } from "./history.ts";
+import { addressOf, type SimCluster } from "./sim_cluster.ts";
+import { ARCHIVE, SimJobs } from "./sim_jobs.ts";
+
+const ACTIONS = { grow, remove, replace, rollBack, restoreAll, clone };
+const NODES_MAX = 5;
+const STEADY_MS_MAX = 240_000;
+
+export type OperatorAction = keyof typeof ACTIONS | "any";
+
+/** Runs a simulation in which the actions follow each other as soon as the cluster is healthy. */
+export async function simulateOperator(
+  options: SimulationOptions,
+  actions: readonly OperatorAction[],
+): Promise<SimulationReport> {
+  using jobs = new SimJobs();
+  let client: ArchiveClient;
+  return await simulate({
+    ...options,
+    openNode: jobs.addTo(options.openNode),
+    clockOffsetMsMax: 5_000, // Tombstones must outlast the skew by far.
+    workload: { bodySizes: [10, 8_000], stepsEach: 20 * actions.length, thinkMsMax: 8_000 },
+    async ordeal(cluster, random, contents) {
+      client = new ArchiveClient(cluster, random, contents);
+      await client.prepare();
+      let isOver = false;
+      const operate = async () => {
+        for (const action of actions) {
+          const name = action === "any" ? random.pick(Object.keys(ACTIONS)) : action;
+          const recovery = Promise.withResolvers<void>();
+          jobs.pause = () => recovery.promise;
+          for (let count = 0; count < 40; count++) await client.write();
+          cluster.trace.note("operator", name);
+          await cluster.loop.sleep(1_000);
+          // The webhook recovers when the voters change, so that its queue drains at the worst time.
+          untilVotersChange(cluster).then(recovery.resolve);
+          await ACTIONS[name](client);
+          await untilSteady(cluster);
+        }
+      };
+      await Promise.all([client.run(() => isOver), operate().finally(() => isOver = true)]);
+    },
+    aftermath: () => client.check(jobs),
+  });
+}
+
+async function untilVotersChange(cluster: SimCluster): Promise<void> {
+  const { peer } = cluster.node(cluster.names[0]);
+  const isChanging = () => peer.members().some(({ stage }) => stage === STAGE.voting);
+  for (let polls = 0; polls < 200 && !isChanging(); polls++) await cluster.loop.sleep(20);
+}
+
+/** Adds two nodes at once, behind slow links. */
+async function grow({ cluster, random }: ArchiveClient): Promise<void> {
+  const count = Math.min(2, NODES_MAX - cluster.names.length);
+  const names = Array.from({ length: count }, () => `n${1_000 + random.below(1e6)}`);
+  for (const name of names) {
+    cluster.add(name);
+    cluster.network.setExtraDelay(addressOf(name), 50 + random.below(300));
+    cluster.start(name);
+  }
+  await cluster.loop.sleep(20_000);
+  for (const name of names) cluster.network.setExtraDelay(addressOf(name), 0);
+}
+
+async function remove({ cluster, random }: ArchiveClient): Promise<void> {
+  if (cluster.names.length <= SIM_TERMS.replicas) return;
+  const name = random.pick(cluster.names);
+  const others = cluster.names.filter((other) => other !== name);
+  await cluster.node(random.pick(others)).peer.remove(addressOf(name), true);
+  await untilSteady(cluster, others);
+  cluster.scrap(name);
+}
+
+async function replace({ cluster, random }: ArchiveClient): Promise<void> {
+  const name = random.pick(cluster.names);
+  cluster.crash(name, "silent", "lost");
+  await cluster.loop.sleep(random.below(10_000));
+  cluster.start(name);
+}
+
+/** Rolls a node back to before purged tombstones, then by some gossip rounds, then by a moment. */
+async function rollBack(client: ArchiveClient): Promise<void> {
+  const { cluster, random } = client;
+  const name = random.pick(cluster.names);
+  for (const ageMs of [SIM_TIMES.tombstoneAgeMs + 30_000, random.below(10_000), 0]) {
+    const snapshot = cluster.disk(name).snapshot();
+    await client.delete();
+    await client.write();
+    await cluster.loop.sleep(ageMs);
+    cluster.crash(name, "reset");
+    cluster.restore(name, snapshot);
+    await cluster.loop.sleep(random.below(3_000));
+    cluster.start(name);
+    await untilSteady(cluster);
+  }
+}
+
+/** Rolls back all nodes but the one that stops last, as backups of different times do. */
+async function restoreAll({ cluster, random }: ArchiveClient): Promise<void> {
+  const { names, loop } = cluster;
+  // Writes after the first backup would be lost, so the clients stay away.
+  cluster.isClosed = true;
+  await loop.sleep(15_000);
+  const snapshots = [];
+  for (const name of names) {
+    await loop.sleep(random.below(4_000));
+    snapshots.push(cluster.disk(name).snapshot());
+  }
+  for (const name of names) cluster.crash(name, "reset");
+  for (const [index, name] of names.entries()) {
+    cluster.restore(name, snapshots[index]);
+    cluster.start(name);
+    await loop.sleep(random.below(3_000));
+  }
+  await untilSteady(cluster);
+  cluster.isClosed = false;
+}
+
+/** Starts copies of all nodes on the same network, and deletes the objects there. */
+async function clone({ cluster, random }: ArchiveClient): Promise<void> {
+  const clones = [];
+  for (const name of cluster.names) {
+    clones.push(cluster.clone(name));
+    await cluster.loop.sleep(random.below(2_000));
+  }
+  const isClone = ({ address }) => clones.map(addressOf).includes(address);
+  for (const name of clones) cluster.start(name);
+  for (let polls = 0; polls < 100; polls++) {
+    await cluster.loop.sleep(20);
+    const joined = cluster.names.find((name) => cluster.node(name).peer.members().some(isClone));
+    if (joined) throw new GuaranteeViolation(`a clone has joined ${joined}`);
+  }
+  await untilSteady(cluster, clones);
+  const door = cluster.door(random.pick(clones));
+  for (const { key } of await listObjects(door, ARCHIVE)) {
+    await door.request((store) => store.delete({ bucket: ARCHIVE, key }));
+  }
+  await cluster.loop.sleep(20_000);
+  for (const name of clones) cluster.scrap(name);
+}
+
+/** Waits until exactly these nodes are members. A clone may lack the latest blocks. */
+async function untilSteady(cluster: SimCluster, names = cluster.names): Promise<void> {
+  const isSteady = (name: string) => {
+    if (!cluster.isReady(name)) return false;
+    const { peer } = cluster.node(name);
+    const members = peer.members().filter(({ stage }) => stage !== STAGE.gone);
+    return (peer.knownMissing === 0 || peer.standing?.isClone) && members.length === names.length &&
+      members.every(({ stage }) => stage === STAGE.settled);
+  };
+  const late = () =>
+    new GuaranteeViolation(`${names.filter((name) => !isSteady(name))} do not become healthy`);
+  await cluster.until(() => names.every(isSteady), STEADY_MS_MAX, late);
+}

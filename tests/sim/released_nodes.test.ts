@@ -1,0 +1,57 @@
+/** Runs the nodes of release 0.5.0 in the simulator, whose quorums differ from today's. */
+
+import { S3Error } from "../../src/base/errors.ts";
+import { PeerError, PeerFault } from "../../src/cluster/transport/transport.ts";
+import { findRelease } from "../support/releases.ts";
+import { environmentNumber } from "../support/seed.ts";
+import { clusterNodes, SIM_TERMS } from "./cluster_nodes.ts";
+import { simulate } from "./cluster_sim.ts";
+import { addressOf } from "./sim_cluster.ts";
+
+const main = await findRelease("19cf3e73");
+const SEEDS = environmentNumber("ZS3_TEST_SEEDS_FACTOR", 1);
+
+Deno.test("simulator: six nodes of 0.5.0 stay linearizable in an upgrade with partitions", {
+  ignore: main === undefined,
+}, async () => {
+  const [openOld, openNew] = [clusterNodes({ Node: await loadReleasedNode() }), clusterNodes()];
+  for (let seed = 1; seed <= SEEDS; seed++) {
+    const upgraded = new Set<string>();
+    await simulate({
+      seed,
+      nodes: 6,
+      replicas: SIM_TERMS.replicas,
+      workload: { bodySizes: [10, 5_000], stepsEach: 120 },
+      openNode: (parts, fail) =>
+        (upgraded.has(parts.contact.address) ? openNew : openOld)(parts, fail),
+      async ordeal(cluster, random) {
+        for (const name of cluster.names) {
+          cluster.crash(name, "reset");
+          upgraded.add(addressOf(name));
+          cluster.start(name);
+          await cluster.loop.sleep(random.below(2_000));
+          const sides = Object.groupBy(cluster.names.map(addressOf), () => random.oneIn(3));
+          cluster.network.partition(Object.values(sides));
+          await cluster.loop.sleep(random.below(6_000));
+          cluster.network.healAll();
+        }
+      },
+    });
+  }
+});
+
+/** Loads the release's node, and makes its error classes interchangeable with the current ones. */
+async function loadReleasedNode() {
+  const load = (path: string) => import(new URL(`src/${path}.ts`, new URL(main, "file:")).href);
+  const released = { ...await load("base/errors"), ...await load("cluster/transport/transport") };
+  for (const current of [S3Error, PeerError, PeerFault]) {
+    const old = released[current.name];
+    Object.setPrototypeOf(old.prototype, current.prototype);
+    Object.defineProperty(old, Symbol.hasInstance, {
+      value(error) {
+        return Function.prototype[Symbol.hasInstance].call(this === old ? current : this, error);
+      },
+    });
+  }
+  return (await load("cluster/peers/cluster_node")).ClusterNode;
+}
