@@ -4,15 +4,18 @@ import type { Benchmark } from "./harness/run.ts";
 
 export const BENCHMARKS: Readonly<Record<string, () => Promise<{ benchmark: Benchmark }>>> = {
   jobs: () => import("./jobs.ts"),
+  "slow-jobs": () => import("./slow_jobs.ts"),
   configurations: () => import("./configurations.ts"),
   requests: () => import("./requests.ts"),
   restore: () => import("./restore.ts"),
   replication: () => import("./replication.ts"),
+  "first-copy": () => import("./first_copy.ts"),
   mirror: () => import("./mirror.ts"),
   "build-cache": () => import("./build_cache.ts"),
   "full-cache": () => import("./full_cache.ts"),
   cluster: () => import("./cluster.ts"),
   large: () => import("./large.ts"),
+  upkeep: () => import("./upkeep.ts"),
   growth: () => import("./growth.ts"),
   memory: () => import("./memory.ts"),
   idle: () => import("./idle.ts"),

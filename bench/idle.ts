@@ -7,8 +7,11 @@ import type { Benchmark } from "./harness/run.ts";
 import { findServers, startAll } from "./harness/servers.ts";
 import { memoryMb } from "./harness/usage.ts";
 
+/** SeaweedFS is left out, because its start includes a fixed wait. */
+const PEERS = PEER_NAMES.filter((name) => name !== "weed");
+
 export const benchmark: Benchmark = {
-  flags: { ...BUILD_FLAGS, servers: ["bare", "zs3", ...PEER_NAMES].join(), rounds: 5, idle: 2 },
+  flags: { ...BUILD_FLAGS, servers: ["bare", "zs3", ...PEERS].join(), rounds: 5, idle: 2 },
   async measure(run): Promise<void> {
     const idleMs = run.flags.nonNegative("idle") * 1000;
     const servers = await findServers(run);

@@ -39,8 +39,9 @@ const SERVER_TITLES: Readonly<Record<string, string>> = {
   peers: "zs3, three peers",
   "garage-cluster": "Garage, three nodes",
 };
-/** Matches the single zs3 servers. The others receive only the administrator's GETs. */
+/** Matches the single zs3 servers. The others receive only GETs. */
 const SINGLE_ZS3 = /^(zs3|before|quiet|relaxed|two|four|node|small|source)/;
+const CLUSTER_ZS3 = /^(peers|postgres)/;
 /** A cache stores the last use of its entries every five seconds. */
 const LAST_USE_REST_MS = 5500;
 const CONNECTIONS = 16;
@@ -111,7 +112,10 @@ async function prepare(
   const administrator = signedCaller(subject, subject.credentials, count);
   await send(subject, administrator("PUT", "read"));
   const turns = new Map<Kind, () => Uint8Array[]>();
-  for (const kind of kinds.filter(({ name }) => name === "get" || SINGLE_ZS3.test(subject.name))) {
+  const applies = ({ name }: Kind) =>
+    name === "get" || SINGLE_ZS3.test(subject.name) ||
+    (name === "get-user" && CLUSTER_ZS3.test(subject.name));
+  for (const kind of kinds.filter(applies)) {
     let caller = administrator;
     if (kind.caller === "user") {
       caller = signedCaller(subject, await addUser(subject, kind.name, BUCKET), count);

@@ -13,7 +13,7 @@ import { divideRounds, medianOf, type Results, type Sample, valuesOf } from "./h
 import type { Benchmark } from "./harness/run.ts";
 import { BUCKET, type Subject } from "./harness/subject.ts";
 import { caption, formatNumber, formatRatios, markdownTable, titleOf } from "./harness/tables.ts";
-import { memoryMb } from "./harness/usage.ts";
+import { cpuMsOf, memoryMb } from "./harness/usage.ts";
 import { fill, putOf, rcloneRemote, startQuiet, untilCurrent } from "./replication/setup.ts";
 
 interface Restore {
@@ -107,7 +107,7 @@ async function writeCopy(build: Build, dir: string, objects: number): Promise<vo
   await Deno.writeTextFile(`${dir}/complete`, "");
 }
 
-/** Runs a command, and returns its time and its peak memory with and without mapped files. */
+/** Runs a command, and returns its times and its peak memory with and without mapped files. */
 async function runMeasured([program = "", ...args]: readonly string[]): Promise<Sample> {
   const env = { ...ENVIRONMENT, ...REMOTE_ENVIRONMENT };
   const startMs = performance.now();
@@ -118,9 +118,10 @@ async function runMeasured([program = "", ...args]: readonly string[]): Promise<
     stdout: "piped",
     signal: interruption,
   }).spawn();
-  let [peakMb, anonymousMb] = [0, 0];
+  let [peakMb, anonymousMb, cpuSeconds] = [0, 0, 0];
   const timer = setInterval(() => {
     try {
+      cpuSeconds = cpuMsOf(child) / 1000;
       peakMb = memoryMb(child.pid, "VmHWM");
       anonymousMb = Math.max(anonymousMb, memoryMb(child.pid, "RssAnon"));
     } catch {
@@ -133,7 +134,7 @@ async function runMeasured([program = "", ...args]: readonly string[]): Promise<
   if (!success) throw new Error(`${program} failed: ${output}`);
   // The summary says whether the restore was verified against a manifest.
   Deno.stderr.writeSync(stdout);
-  return { seconds, peakMb, anonymousMb };
+  return { seconds, cpuSeconds, peakMb, anonymousMb };
 }
 
 function countFiles(dir: string): number {

@@ -4,18 +4,21 @@ import { randomFillSync } from "node:crypto";
 import { eachLimited } from "../../src/base/async/concurrency.ts";
 import { GiB, KiB, MiB } from "../../src/base/limits.ts";
 import { Connection } from "../harness/connection.ts";
-import { type Draft, type Payload, toPayload } from "../harness/requests.ts";
-import { BUCKET, type Subject } from "../harness/subject.ts";
+import { type Draft, type Endpoint, type Payload, toPayload } from "../harness/requests.ts";
+import { BUCKET } from "../harness/subject.ts";
 
 export interface Load {
   readonly name: string;
   /** The amount of work that the CPU time is divided by. */
   readonly unit: string;
-  warmUp(subject: Subject, scale: number): Promise<unknown>;
+  warmUp(endpoint: Endpoint, scale: number): Promise<unknown>;
   /** Returns the number of units done. Throws if a request fails. */
-  run(subject: Subject, scale: number): Promise<number>;
+  run(endpoint: Endpoint, scale: number): Promise<number>;
 }
 
+const UPLOADED_BYTES = GiB / 2;
+const READ_KEYS = 100;
+const READS = 12_000; // Fewer reads would mostly measure the JIT compiler.
 const UPLOADS = 3;
 const PARTS_IN_FLIGHT = 4; // per upload
 const PART_BYTES = 16 * MiB;
@@ -25,11 +28,20 @@ export const LOADS: readonly Load[] = [
   {
     name: "upload",
     unit: "GiB",
-    warmUp: (subject, scale) => uploadInParts(subject, scale / 8),
+    warmUp: (endpoint, scale) => uploadInParts(endpoint, scale / 8),
     run: uploadInParts,
   },
-  putLoad("put-1k", KiB, 2000),
-  putLoad("put-8k", 8 * KiB, 1000),
+  putLoad("put-1k", KiB, 1000),
+  putLoad("put-8k", 8 * KiB, 500),
+  {
+    name: "get-1k",
+    unit: "request",
+    async warmUp(endpoint, scale) {
+      await repeat(endpoint, READ_KEYS, (n) => put(`read-${n}`, KiB));
+      await read(endpoint, scale);
+    },
+    run: read,
+  },
 ];
 
 function putLoad(name: string, bytes: number, count: number): Load {
@@ -37,9 +49,14 @@ function putLoad(name: string, bytes: number, count: number): Load {
   return {
     name,
     unit: "request",
-    warmUp: (subject, scale) => repeat(subject, count * scale, draft),
-    run: (subject, scale) => repeat(subject, count * scale, draft),
+    warmUp: (endpoint, scale) => repeat(endpoint, count * scale, draft),
+    run: (endpoint, scale) => repeat(endpoint, count * scale, draft),
   };
+}
+
+function read(endpoint: Endpoint, scale: number): Promise<number> {
+  const draft = (n: number): Draft => ({ method: "GET", path: `/${BUCKET}/read-${n % READ_KEYS}` });
+  return repeat(endpoint, READS * scale, draft);
 }
 
 function put(key: string, bytes: number): Draft {
@@ -52,29 +69,29 @@ function randomPayload(bytes: number): Payload {
 
 /** Sends `count` requests over concurrent connections, and returns their number. */
 async function repeat(
-  subject: Subject,
+  endpoint: Endpoint,
   count: number,
   draft: (n: number) => Draft,
 ): Promise<number> {
   let sent = 0;
   await Promise.all(Array.from({ length: CONNECTIONS }, async () => {
-    using connection = await Connection.open(subject);
+    using connection = await Connection.open(endpoint);
     while (sent < count) await connection.ask(draft(sent++));
   }));
   return sent;
 }
 
-async function uploadInParts(subject: Subject, scale: number): Promise<number> {
-  const parts = Math.ceil(scale * GiB / PART_BYTES / UPLOADS);
+async function uploadInParts(endpoint: Endpoint, scale: number): Promise<number> {
+  const parts = Math.ceil(scale * UPLOADED_BYTES / PART_BYTES / UPLOADS);
   await Promise.all(
-    Array.from({ length: UPLOADS }, () => upload(subject, `large-${crypto.randomUUID()}`, parts)),
+    Array.from({ length: UPLOADS }, () => upload(endpoint, `large-${crypto.randomUUID()}`, parts)),
   );
   return UPLOADS * parts * PART_BYTES / GiB;
 }
 
-async function upload(subject: Subject, key: string, parts: number): Promise<void> {
+async function upload(endpoint: Endpoint, key: string, parts: number): Promise<void> {
   const ask = async (draft: Omit<Draft, "path">): Promise<string> => {
-    using connection = await Connection.open(subject);
+    using connection = await Connection.open(endpoint);
     return await connection.ask({ ...draft, path: `/${BUCKET}/${key}` });
   };
   const created = await ask({ method: "POST", query: [["uploads", ""]] });

@@ -2,6 +2,8 @@
 
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
+import { isCurrentBuild } from "../../scripts/build/build_id.ts";
+import { VERSION_NUMBER } from "../../src/base/version.ts";
 import { DENO_FLAGS, HEAP_FLAG } from "../../scripts/build/compile.ts";
 import { UsageError } from "../../src/server/config/usage_error.ts";
 
@@ -27,10 +29,25 @@ export function bundleCommand(path: string): string[] {
   return [Deno.execPath(), "run", "--no-config", ...DENO_FLAGS, resolve(path)];
 }
 
-/** Throws UsageError if the build does not run. */
-export async function readVersion({ name, command }: Build): Promise<string> {
+/** Returns the version without its commit. Throws UsageError if the build does not run. */
+export async function readVersion(build: Build): Promise<string> {
+  return (await readFullVersion(build)).replace(/\+(?!dev).*/, "");
+}
+
+/** Throws UsageError for a stale build, whose figures would be recorded under the wrong commit. */
+export async function requireCurrent(build: Build): Promise<void> {
+  const version = await readFullVersion(build);
+  const [number, buildId = ""] = version.split("+");
+  if (number === VERSION_NUMBER && await isCurrentBuild(ROOT, buildId)) return;
+  throw new UsageError(
+    `--record needs a build of the current sources, but --zs3 is ${version}: ` +
+      "commit your changes, and run deno task build --bundle",
+  );
+}
+
+async function readFullVersion({ name, command }: Build): Promise<string> {
   const { stdout } = await new Deno.Command("env", { args: [...command, "--version"] }).output();
-  const version = /\d+\.\d+\.\d+(?:[+-]dev)?/.exec(new TextDecoder().decode(stdout))?.[0];
+  const version = /\d+\.\d+\.\d+\S*/.exec(new TextDecoder().decode(stdout))?.[0];
   if (version !== undefined) return version;
   throw new UsageError(`--${name} must start zs3, but "${command.join(" ")} --version" failed`);
 }

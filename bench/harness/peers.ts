@@ -2,10 +2,12 @@
 
 import { findFreePort } from "../../scripts/free_port.ts";
 import { UsageError } from "../../src/server/config/usage_error.ts";
+import { findFreePorts } from "../../tests/support/free_ports.ts";
 import { configureGarage, initializeGarage } from "../../tests/support/other_servers.ts";
 import { CREDENTIALS } from "../../tests/support/raw_request.ts";
 import type { Tool } from "../../tests/support/tools.ts";
 import { Child, type ChildOptions } from "./child.ts";
+import { delay } from "./delay.ts";
 import { Subject } from "./subject.ts";
 
 export interface Peer {
@@ -28,7 +30,11 @@ const KINDS: readonly PeerKind[] = [
     start: startVersitygw,
   },
   { name: "garage", install: "install conda-forge's garage", start: startGarage },
+  { name: "weed", install: "install conda-forge's seaweedfs", start: startWeed },
 ];
+
+/** SeaweedFS 4.18 can fail concurrent uploads for 15 seconds after its port opens. */
+const WEED_SETTLE_MS = 20_000;
 
 export const PEER_NAMES: readonly string[] = KINDS.map(({ name }) => name);
 
@@ -65,7 +71,7 @@ async function startMinio(program: string, dir: string): Promise<Subject> {
 }
 
 async function startVersitygw(program: string, dir: string): Promise<Subject> {
-  await Deno.mkdir(`${dir}/data`);
+  await Deno.mkdir(`${dir}/data`, { recursive: true });
   const port = findFreePort();
   const words = [
     ...[program, "--port", `127.0.0.1:${port}`, "--keep-alive"],
@@ -83,6 +89,30 @@ async function startGarage(program: string, dir: string): Promise<Subject> {
   const keys = await initializeGarage({ path: program, version: "" }, environment);
   started.move();
   return new Subject("garage", port, { ...keys, region }, [child]);
+}
+
+/** Starts `weed mini` without its web interface, WebDAV and Iceberg catalog. */
+async function startWeed(program: string, dir: string): Promise<Subject> {
+  await Deno.mkdir(`${dir}/data`);
+  // Its worker always looks for the admin service on the default gRPC port, 10,000 higher.
+  const portFlags = ["s3", "master", "volume", "filer"]
+    .flatMap((service) => [`-${service}.port`, `-${service}.port.grpc`]).concat("-admin.port");
+  const port = findFreePorts(portFlags.length);
+  const words = [
+    ...[program, "mini", `-dir=${dir}/data`, "-ip=127.0.0.1", "-ip.bind=127.0.0.1"],
+    ...portFlags.map((flag, index) => `${flag}=${port + index}`),
+    ...["s3", "filer"].map((service) => `-${service}.localSocket=${dir}/${service}.sock`),
+    ...["-master.telemetry=false", "-admin.ui=false", "-webdav=false", "-s3.port.iceberg=0"],
+  ];
+  const environment = {
+    HOME: dir,
+    TMPDIR: dir,
+    AWS_ACCESS_KEY_ID: CREDENTIALS.accessKey,
+    AWS_SECRET_ACCESS_KEY: CREDENTIALS.secretKey,
+  };
+  const child = await listen(port, { words, environment, dir });
+  await delay(WEED_SETTLE_MS);
+  return new Subject("weed", port, CREDENTIALS, [child]);
 }
 
 /** Starts a child and waits until it accepts connections on `port`. */

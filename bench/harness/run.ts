@@ -2,7 +2,7 @@
 
 import { printLine } from "../../src/cli/print.ts";
 import { UsageError } from "../../src/server/config/usage_error.ts";
-import { type Build, parseCommand, readVersion } from "./builds.ts";
+import { type Build, parseCommand, readVersion, requireCurrent } from "./builds.ts";
 import { type FlagDefaults, Flags } from "./flags.ts";
 import { describeMachine } from "./machine.ts";
 import { type Pages, recordResults } from "./pages.ts";
@@ -33,7 +33,7 @@ export async function runBenchmark(
 ): Promise<string> {
   const defaults = { ...benchmark.flags, out: "", record: false };
   const flags = new Flags(words, defaults, benchmark.positional);
-  if (flags.isOn("record")) checkRecordable(flags, benchmark);
+  if (flags.isOn("record")) await checkRecordable(flags, benchmark);
   await using stack = new AsyncDisposableStack();
   const dir = await Deno.makeTempDir({ prefix: "zs3-bench-" });
   stack.defer(() => Deno.remove(dir, { recursive: true }));
@@ -60,12 +60,15 @@ export async function runBenchmark(
   return text ?? mediansTable(run.results);
 }
 
-function checkRecordable({ given }: Flags, benchmark: Benchmark): void {
+async function checkRecordable(flags: Flags, benchmark: Benchmark): Promise<void> {
+  const { given } = flags;
   const partial = PARTIAL_FLAGS.find((flag) => flag in given);
   if (partial !== undefined) throw new UsageError(`--record cannot be combined with --${partial}`);
-  if ("zs3" in benchmark.flags && !given["zs3"]) {
+  if (!("zs3" in benchmark.flags)) return;
+  if (!given["zs3"]) {
     throw new UsageError("--record needs the bundled program, for example --zs3=dist/zs3.js");
   }
+  await requireCurrent({ name: "zs3", command: parseCommand(flags.string("zs3")) });
 }
 
 export class Run {

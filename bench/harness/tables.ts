@@ -3,7 +3,11 @@
 import { median } from "./median.ts";
 import { divideRounds, medianOf, type Results, valuesOf } from "./results.ts";
 
-const TITLES: Readonly<Record<string, string>> = { minio: "MinIO", garage: "Garage" };
+const TITLES: Readonly<Record<string, string>> = {
+  minio: "MinIO",
+  garage: "Garage",
+  weed: "SeaweedFS",
+};
 
 /** Shows the median of every figure for every server, and the ratio of zs3 to its baseline. */
 export function mediansTable(results: Results): string {

@@ -63,7 +63,7 @@ export async function runRound(
 }
 
 /** Returns the running time of s5cmd, and the number of files that it reported. */
-async function runJob(
+export async function runJob(
   job: Job,
   subject: Subject,
   s5cmd: Tool,
@@ -95,7 +95,7 @@ async function verifyEmpty(subject: Subject): Promise<void> {
   if (listing.includes("<Key>")) throw new Error(`${subject.name} did not delete every object`);
 }
 
-async function verifyDownload({ files: { name } }: Job, dir: string): Promise<void> {
+export async function verifyDownload({ files: { name } }: Job, dir: string): Promise<void> {
   await runTool({ path: "diff", version: "" }, ["-rq", `in/${name}`, `out/${name}`], { cwd: dir });
   await Deno.remove(`${dir}/out`, { recursive: true });
 }

@@ -101,9 +101,10 @@ function ceilingTable(run: Results): string {
 
 /** Returns the baselines for which the run has zs3 and all the necessary servers. */
 function findBaselines({ rounds }: Results): Baseline[] {
+  const peers = PEER_NAMES.filter((name) => name in rounds);
   const baselines: Baseline[] = [
     { title: "MinIO", servers: ["minio"] },
-    { title: "the best peer", servers: PEER_NAMES },
+    ...peers.length > 1 ? [{ title: "the best peer", servers: peers }] : [],
     { title: "the floor", servers: ["floor"] },
     { title: "node", servers: ["node"] },
     { title: "the baseline", servers: ["before"] },
@@ -112,7 +113,7 @@ function findBaselines({ rounds }: Results): Baseline[] {
 }
 
 export function headlineTable(run: Results): string {
-  return plainTable(run, ["zs3", ...PEER_NAMES]);
+  return plainTable(run, ["zs3", ...PEER_NAMES.filter((name) => name in run.rounds)]);
 }
 
 export function configurationSecondsTable(run: Results): string {

@@ -19,17 +19,22 @@ export async function startNodes(
   opened: AsyncDisposableStack,
   flags: readonly string[] = [],
 ): Promise<readonly [Subject, Subject]> {
+  const start = async (number: number) => opened.use(await startNode(cluster, number, flags));
+  return await Promise.all([start(1), start(2)]);
+}
+
+export async function startNode(
+  cluster: LargeCluster,
+  number: number,
+  flags: readonly string[] = [],
+): Promise<Subject> {
   const ports = await Deno.readTextFile(`${cluster.dir}/ports`).then((text) => text.split(" "));
   const bootstrap = `--bootstrap=${ports.map((port) => `127.0.0.1:${port}`).join()}`;
-  const start = async (number: number) =>
-    opened.use(
-      await startZs3(`node ${number}`, [
-        ...cluster.command,
-        ...["--distributed", "--discovery=off", "--replicas=2", "--scrub-interval=off"],
-        `--port=${ports[number - 1]}`,
-        cluster.index === undefined ? bootstrap : `--index=${cluster.index}`,
-        ...flags,
-      ], `${cluster.dir}/${number}`),
-    );
-  return await Promise.all([start(1), start(2)]);
+  return await startZs3(`node ${number}`, [
+    ...cluster.command,
+    ...["--distributed", "--discovery=off", "--replicas=2", "--scrub-interval=off"],
+    `--port=${ports[number - 1]}`,
+    cluster.index === undefined ? bootstrap : `--index=${cluster.index}`,
+    ...flags,
+  ], `${cluster.dir}/${number}`);
 }

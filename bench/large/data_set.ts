@@ -118,7 +118,7 @@ async function addRows(url: string, refs: readonly BlockRef[], objects: number):
     `INSERT INTO objects(bucket, key, revision, modified, size, etag, meta, body, blocks)
       SELECT bucket, convert_to(lpad(b.body::text, 10, '0'), 'UTF8'), b.body, modified,
         ${BLOCK_BYTES}, etag, meta, b.body, hash || decode('${size}', 'hex')
-      FROM (SELECT * FROM objects LIMIT 1) AS template, bodies AS b`,
+      FROM (SELECT * FROM objects WHERE bucket > 0 LIMIT 1) AS template, bodies AS b`,
     "VACUUM ANALYZE",
   );
 }

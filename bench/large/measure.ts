@@ -6,6 +6,7 @@ import { sql } from "../../tests/support/postgres.ts";
 import { delay } from "../harness/delay.ts";
 import type { Subject } from "../harness/subject.ts";
 import { memoryMb } from "../harness/usage.ts";
+import { STATISTICS_LAG_MS } from "../upkeep/database_usage.ts";
 import { type LargeCluster, startNodes } from "./cluster.ts";
 import { blockPath, listBlocks, writeBlocks } from "./data_set.ts";
 
@@ -31,7 +32,6 @@ export interface MeasureOptions {
 const GRACE_SECONDS = 4;
 const POLL_MS = 500;
 const WAIT_MS_MAX = 900_000;
-const STATISTICS_LAG_MS = 12_000; // PostgreSQL publishes its counters within ten seconds.
 
 /**
  * Adds unreferenced blocks to the first node and removes referenced ones, starts the nodes, and

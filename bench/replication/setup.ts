@@ -1,7 +1,7 @@
 /** The servers, objects and waits that the benchmarks of copies and restores share. */
 
 import { KiB } from "../../src/base/limits.ts";
-import type { TargetReport } from "../../src/jobs/replication/target_report.ts";
+import type { TargetReport } from "../../src/jobs/replication/sync/target_report.ts";
 import type { Build } from "../harness/builds.ts";
 import { untilStatus } from "../harness/client.ts";
 import { makeBody, sendOnce } from "../harness/objects.ts";
