@@ -118,6 +118,35 @@ Deno.test("deleted versions expire, and an unseen removal only after an answer",
   await world.run("verify", "--all", "--read");
 });
 
+Deno.test("verify --read waits for a record that is written outside the queue", async () => {
+  await using world = await openAgingCopies();
+  await world.start();
+  await put(world, "/photos/unseen");
+  await world.add();
+  await world.settle();
+  await world.run("remove", "--all");
+  await world.server.must("DELETE", "/photos/unseen");
+  const release = Promise.withResolvers();
+  let [isHeld, searches] = [false, 0];
+  world.target.faults.add(async (request, next) => {
+    if (request.method === "PUT" && request.key.includes("/past/")) {
+      isHeld = true;
+      await release.promise;
+    }
+    // One search for lost records lists the witnesses four times.
+    if (isHeld && request.query.prefix?.endsWith("/witnesses/") && ++searches > 4) {
+      release.resolve();
+    }
+    return await next(request);
+  });
+  await world.add();
+  await world.until(() => isHeld, "the write of the record");
+  const { output } = await world.server.replication(world.target, "verify", "--all", "--read");
+  release.resolve();
+  assert(searches >= 4, output);
+  assertNotMatch(output, /witnesses|is lost/);
+});
+
 Deno.test("verify --read finds that a mirror has lost the record of a key", async () => {
   await using world = await openAgingCopies();
   await world.start();

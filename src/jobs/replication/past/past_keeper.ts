@@ -262,8 +262,10 @@ export async function replacePast(
     await storage.delete(name);
   } else {
     const stored = { ...past, witness: old?.witness ?? newWitnessOf(past) };
-    if (old?.witness === undefined) await storage.write(witnessNameOf(stored), new Uint8Array());
-    const write = () => storage.write(name, encodeDocument(stored));
+    const write = async (): Promise<void> => {
+      if (old?.witness === undefined) await storage.write(witnessNameOf(stored), new Uint8Array());
+      await storage.write(name, encodeDocument(stored));
+    };
     await (old === undefined && keeping.census ? keeping.census.add(name, write) : write());
   }
   // An expiry that started meanwhile has cleared the schedule, and may have missed this record.

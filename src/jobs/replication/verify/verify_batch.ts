@@ -282,9 +282,13 @@ async function awaitAttempts(
   return false;
 }
 
+/** Comparisons and expiries write records too, for changes that no queue holds. */
 async function isBusy({ store, bucket, target }: OpenTarget): Promise<boolean> {
-  return (await store.index.listEvents(queueOf(bucket, target.id), 1)).length > 0 ||
-    countFailures(await loadProgress(store, bucket, target)) > 0;
+  if ((await store.index.listEvents(queueOf(bucket, target.id), 1)).length > 0) return true;
+  const progress = await loadProgress(store, bucket, target);
+  const { hasUncounted = false, expiredMs } = progress.past ?? {};
+  return countFailures(progress) > 0 || progress.isBehind || hasUncounted ||
+    expiredMs === undefined;
 }
 
 /** Deletes the extra copies, and replaces their findings with the state afterwards. */

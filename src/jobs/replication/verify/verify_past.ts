@@ -31,6 +31,8 @@ const PAGE_RECORDS_MAX = 10_000;
 const RECORD_LOST = "the record of a key's past is lost, so no restore finds its earlier " +
   "content: save it if you need it, and then add --delete-extra";
 const FOLDERS_NAMED_MAX = 5;
+/** The time for which a record that is being written may take to follow its witness. */
+const TRACE_WAIT_MS_MAX = 30_000;
 
 /** The server's own knowledge of the past, which reveals the loss of all of it. */
 type KnownPast = Pick<PastProgress, "sinceMs" | "records">;
@@ -86,8 +88,7 @@ export async function verifyPastPage(
   }
   // A damaged record has been reported, and its content would look like that of a lost one.
   const isDamaged = findings.some(({ key }) => key.startsWith(PASTS));
-  const orphans = isDamaged ? [] : await findLostRecords(storage);
-  const isInDoubt = orphans.length > 0 && await isBusy();
+  const { orphans = [], isInDoubt = false } = isDamaged ? {} : await findTraces(storage, isBusy);
   for (const name of orphans) {
     if (isInDoubt) findings.push({ key: name, kind: "unverified", reason: "it has no record yet" });
     else if (deletesOrphans) await storage.delete(name);
@@ -98,6 +99,21 @@ export async function verifyPastPage(
   const whole = await verifyWhole(storage, known, deletesOrphans);
   findings.push(...whole.filter(({ key }) => key !== CENSUS || !hasTraces));
   return { findings, next: undefined };
+}
+
+/** A trace proves a loss only if it outlasts a moment at which the replicator has no work left. */
+async function findTraces(
+  storage: PastStorage,
+  isBusy: () => Promise<boolean>,
+): Promise<{ readonly orphans: readonly string[]; readonly isInDoubt: boolean }> {
+  let [orphans, isInDoubt] = [new Set(await findLostRecords(storage)), true];
+  const endMs = performance.now() + TRACE_WAIT_MS_MAX;
+  while (orphans.size > 0 && isInDoubt && performance.now() < endMs) {
+    isInDoubt = await isBusy();
+    // A search that finds a trace also pauses.
+    orphans = orphans.intersection(new Set(await findLostRecords(storage)));
+  }
+  return { orphans: [...orphans], isInDoubt };
 }
 
 /** Verifies the bucket's record, and that the copy has as many records as it has received. */
