@@ -4,92 +4,71 @@ import { versionText } from "../base/version.ts";
 import type { Command } from "../server/config/arguments.ts";
 import type { Loaded } from "../server/config/load.ts";
 import { lineLog } from "../server/log/log.ts";
-import { callAdminEndpoint, postCommand } from "./commands/admin_client.ts";
+import { callAdminEndpoint } from "./commands/admin_client.ts";
 import { showStatus } from "./commands/status_command.ts";
-import { printLine, printOut as print, printWarning } from "./print.ts";
+import { rekey, repairObject, startScrub } from "./commands/upkeep_commands.ts";
+import { printLine, printOut as print, printWarning as warn } from "./print.ts";
+
+type ClientCommand = Exclude<Command, "serve">;
 
 /** Returns the exit code. */
-export async function runCommand(
-  command: Exclude<Command, "serve">,
-  loaded: Loaded,
-): Promise<number> {
-  const { config } = loaded;
+export async function runCommand(command: ClientCommand, loaded: Loaded): Promise<number> {
+  const result = await dispatch(command, loaded);
+  if (typeof result === "string") print(result);
+  return typeof result === "number" ? result : 0;
+}
+
+/** Returns the exit code, or the output that a successful command has not printed itself. */
+async function dispatch(command: ClientCommand, loaded: Loaded): Promise<number | string | void> {
+  const { config, config: { operands, check: { isJson } } } = loaded;
   const log = lineLog("text", (line) => printLine(Deno.stderr, line));
+  const transfer = { config, log, print };
   switch (command) {
     case "help":
-      print(await (await import("./commands/help_command.ts")).renderHelp(config.help));
-      return 0;
+      return (await import("./commands/help_command.ts")).renderHelp(config.help);
     case "version":
-      print(versionText());
-      return 0;
+      return versionText();
     case "config":
-      for (const line of (await import("./commands/config_command.ts")).configLines(loaded)) {
-        print(line);
-      }
-      return 0;
+      return (await import("./commands/config_command.ts")).configLines(loaded).join("\n");
     case "check":
     case "backup":
     case "index":
-      return await (await import("./maintenance.ts")).MAINTENANCE[command](config, log, print);
+      return (await import("./maintenance.ts")).MAINTENANCE[command](config, log, print);
     case "import":
-      return await (await import("./import/transfer.ts")).importData({ config, log, print });
+      return (await import("./import/transfer.ts")).importData(transfer);
     case "replication":
-      return await (await import("./commands/replication_command.ts"))
-        .runReplicationCommand({ config, log, print });
+      return (await import("./commands/replication_command.ts")).runReplicationCommand(transfer);
     case "restore":
-      return await (await import("./commands/restore_command.ts"))
-        .runRestoreCommand({ config, log, print });
-    case "rm-minio": {
-      const { removeMinioFiles } = await import("./import/minio/volume_removal.ts");
-      return await removeMinioFiles({ config, log, print });
-    }
+      return (await import("./commands/restore_command.ts")).runRestoreCommand(transfer);
+    case "rm-minio":
+      return (await import("./import/minio/volume_removal.ts")).removeMinioFiles(transfer);
     case "doctor":
-      return await (await import("./commands/doctor_command.ts")).examine(loaded, print);
+      return (await import("./commands/doctor_command.ts")).examine(loaded, print);
     case "status":
-      return showStatus(
-        await callAdminEndpoint(config, "GET", "/_zs3/status"),
-        config.check.isJson,
-        print,
-      );
-    case "scrub": {
-      const { isNew } = await postCommand(config, "scrub");
-      const state = isNew ? "the scrub has started" : "a scrub is already running";
-      print(`${state}: zs3 status shows its progress`);
-      return 0;
-    }
+      return showStatus(await callAdminEndpoint(config, "GET", "/_zs3/status"), isJson, print);
+    case "scrub":
+      return startScrub(config);
     case "repair":
-      print(await (await import("./commands/repair_command.ts")).repairObject(loaded));
-      return 0;
+      return repairObject(loaded);
     case "rekey":
-      return await (await import("./commands/rekey_command.ts")).rekey(config, print);
+      return rekey(config, print);
     case "alert":
-      await (await import("./commands/alert_command.ts")).sendTestAlert(config, print);
-      return 0;
-    case "health": {
-      const { checkHealth } = await import("./commands/health_command.ts");
-      await checkHealth(config.operands[0] ?? "", print);
-      return 0;
-    }
+      return (await import("./commands/alert_command.ts")).sendTestAlert(config, print);
+    case "health":
+      return (await import("./commands/health_command.ts")).checkHealth(operands[0] ?? "", print);
     case "nodes":
-      return await (await import("./commands/nodes_command.ts")).runNodesCommand(config, print);
+      return (await import("./commands/nodes_command.ts")).runNodesCommand(config, print);
     case "cache":
-      return await (await import("./commands/cache_command.ts")).runCacheCommand(
-        config,
-        print,
-        printWarning,
-      );
-    case "artifacts": {
-      const { createArtifacts } = await import("./commands/artifacts_command.ts");
-      await createArtifacts(config, print, printWarning);
-      return 0;
-    }
+      return (await import("./commands/cache_command.ts")).runCacheCommand(config, print, warn);
+    case "artifacts":
+      return (await import("./commands/artifacts_command.ts")).createArtifacts(config, print, warn);
     case "share":
-      await (await import("./commands/share_command.ts")).share(config, print, printWarning);
-      return 0;
+      return (await import("./commands/share_command.ts")).share(config, print, warn);
     case "user":
     case "key":
     case "policy":
-      await (await import("./commands/user_commands.ts")).runUserCommand(command, config, print);
-      return 0;
+      return (await import("./commands/user_commands.ts")).runUserCommand(command, config, print);
+    default:
+      return command satisfies never;
   }
 }

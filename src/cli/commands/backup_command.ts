@@ -3,107 +3,147 @@
  * what it leaves out, and the check decides the outcome of everything else.
  */
 
+import { isDeepStrictEqual } from "node:util";
+import { findSpace, findSpaceProblem } from "../../base/disk/disk_usage.ts";
+import { makePrivate } from "../../base/disk/file_access.ts";
+import { diskFiles } from "../../base/disk/files.ts";
+import type { Log } from "../../base/log.ts";
 import { oneLine } from "../../base/one_line.ts";
-import type { ProgressBar } from "../../base/progress_bar.ts";
+import { describeProblem } from "../../base/problem.ts";
+import { ProgressBar } from "../../base/progress_bar.ts";
 import { count } from "../../base/quantities.ts";
+import { StartError } from "../../base/start_error.ts";
 import { Account } from "../../jobs/account.ts";
-import type { BackupSummary, BackupWatch } from "../../jobs/maintenance/backup.ts";
-import { runCheck } from "../../jobs/maintenance/run_check.ts";
 import {
-  type Checkable,
-  type CheckWatch,
-  describeDiskTotals,
-} from "../../jobs/maintenance/check.ts";
-import { type DamagedObjects, describeObject } from "../../store/damaged_objects.ts";
-import type { KeyCheck } from "../../store/encryption/key_file.ts";
+  BackupFiles,
+  type BackupSummary,
+  type BackupWatch,
+} from "../../jobs/maintenance/backup.ts";
+import { describeDiskTotals } from "../../jobs/maintenance/check.ts";
+import { runCheck } from "../../jobs/maintenance/run_check.ts";
+import type { Config } from "../../server/config/config.ts";
+import { findDataDir } from "../../server/deployments/data_dir.ts";
+import {
+  findDeploymentKind,
+  findKindOfDataDir,
+} from "../../server/deployments/deployment_kinds.ts";
+import { unfinishedImportsOf } from "../../server/deployments/unfinished_imports.ts";
+import { BucketPlaces, protectFolders } from "../../standalone/files/bucket_places.ts";
+import { DamagedObjects, describeObject } from "../../store/damaged_objects.ts";
+import { createKeyCheck, keyFilePath, readKeyFile } from "../../store/encryption/key_file.ts";
+import { exportStore } from "../import/transfer.ts";
 import type { Print } from "../print.ts";
-
-export interface BackupSteps {
-  /** Makes the copy, and propagates any error that `watch` throws. */
-  copy(watch: BackupWatch): Promise<BackupSummary>;
-  openCopy(summary: BackupSummary): Promise<Checkable & AsyncDisposable>;
-  /** Moves the copy into place. */
-  finish(summary: BackupSummary): Promise<void>;
-}
-
-export interface BackupCommandOptions {
-  readonly bar: ProgressBar;
-  readonly print: Print;
-  /** The signal that cancels the backup. */
-  readonly stop: AbortSignal;
-  /** The path of the finished backup. */
-  readonly to: string;
-  readonly isJson: boolean;
-  /** The damaged objects. A server that is restored from the backup refuses those of `target`. */
-  readonly damaged: Readonly<Record<"source" | "target", DamagedObjects>>;
-  /** The check with the master keys that a server restored from the backup would have. */
-  readonly checkKey: KeyCheck;
-}
+import { openStopSignal } from "../stop_signal.ts";
+import { beginBackup, finishBackup, removeUnfinished } from "./backup_directory.ts";
 
 const DELETED = "its file was deleted outside zs3, so the object is not in the backup";
+const DAMAGED = "it is damaged, so its copy in the backup may be damaged too";
 
 /** Returns the exit code, which is 1 if anything was left out or is damaged. */
-export async function makeBackup(
-  steps: BackupSteps,
-  options: BackupCommandOptions,
-): Promise<number> {
-  const { bar, print, stop, to, isJson, damaged, checkKey } = options;
+export async function backup(config: Config, log: Log, print: Print): Promise<number> {
+  const kind = await findDeploymentKind(config);
+  if (!kind.isOfflineLocal) return await exportStore(kind, { config, log, print });
+  const source = await findDataDir(config.dataDir);
+  const { backup: copy, openCheck } = await findKindOfDataDir(source);
+  if (copy === undefined) {
+    throw new StartError(
+      `${source} has only blocks: back up the database that --index names, or pass --distributed and --index to copy all objects`,
+    );
+  }
+  using stop = openStopSignal(() => Deno.exit(1));
+  using bar = new ProgressBar(Deno.stdout);
+  const { isJson } = config.check;
+  const { watch, ...run } = openReport(isJson ? undefined : bar, print, stop.signal);
+  const { account } = run;
+  const folder = await beginBackup(config.backupTo ?? "", source);
+  const { path: to, target, previous } = folder;
+  try {
+    if (previous !== undefined) requireKeysOf(previous, source, config);
+    for (const command of await unfinishedImportsOf(source).list()) {
+      await unfinishedImportsOf(target).add(command);
+      log.notice(`the backup is incomplete, because \`${command}\` has not finished`);
+    }
+    // A server that is restored from the backup has these keys, and refuses these objects.
+    const checkKey = createKeyCheck(target, config.encryptionKeys, diskFiles);
+    const [knownDamage, damaged] = [new DamagedObjects(source), new DamagedObjects(target)];
+    // A hard link would change the link count of a file in a read-only folder.
+    const files = protectFolders(diskFiles, new BucketPlaces(diskFiles, source).folders);
+    const placing = new BackupFiles(files, watch);
+    const summary = await copy({ source, target, previous, files, placing, watch });
+    const hasBlocks = summary.kind === "content";
+    {
+      // A repair moves damaged blocks aside, so that the next backup does not reuse them.
+      const check = { ...config.check, isRepair: hasBlocks };
+      await using store = await openCheck({ ...config, dataDir: target, check }, log);
+      await runCheck(store, { ...watch, ...run, purpose: "backup", checkKey, damaged });
+    }
+    if (hasBlocks) carryDamage(knownDamage, damaged, account);
+    stop.signal.throwIfAborted();
+    await finishBackup(folder, source, hasBlocks ? "cluster.db" : "catalog.db");
+    if (isJson) print(JSON.stringify({ to, summary, account }));
+    else {
+      bar.erase();
+      if (hasBlocks) describeDiskTotals(summary.disks).forEach((line) => print(line));
+      print(account.summarize(`${to} has ${summaryText(summary)}`));
+    }
+    const full = findSpaceProblem("the disk of the backup", findSpace(to), config.diskAlertPercent);
+    if (full !== undefined) log.notice(describeProblem(full));
+    if (!makePrivate(diskFiles, to)) {
+      log.notice(
+        `other users can read the backup ${to}, because zs3 cannot change its ` +
+          "permissions: mount its disk for this user with umask=077",
+      );
+    }
+    return account.exitCode;
+  } catch (error) {
+    await removeUnfinished(target);
+    if (error === stop.signal.reason) throw new StartError("stopped: no backup was made");
+    throw error;
+  }
+}
+
+/** Returns the account, and the watch that fills it. Without a `bar`, nothing is printed. */
+function openReport(bar: ProgressBar | undefined, print: Print, stop: AbortSignal) {
   const account = new Account((line) => {
-    if (isJson) return;
+    if (bar === undefined) return;
     bar.erase();
     print(line);
   });
   const leftOut = new Set<string>();
-  const common: Pick<CheckWatch, "progress" | "pace"> = {
+  const watch: BackupWatch = {
     progress(done, total, subject) {
       stop.throwIfAborted();
-      if (!isJson) bar.show({ done, total }, oneLine(subject));
+      bar?.show({ done, total }, oneLine(subject));
     },
     pace: () => stop.aborted ? Promise.reject(stop.reason) : Promise.resolve(),
-  };
-  const summary = await steps.copy({
-    ...common,
     problem(subject, what) {
       if (!leftOut.has(subject)) account.add("leftOut", subject, what);
       leftOut.add(subject);
     },
     deleted: (subject) => account.add("notVerified", subject, DELETED),
-  });
-  {
-    await using copy = await steps.openCopy(summary);
-    await runCheck(copy, {
-      ...common,
-      purpose: "backup",
-      account,
-      checkKey,
-      leftOut,
-      damaged: damaged.target,
-    });
-  }
-  if (summary.kind === "content") carryDamage(damaged, account);
-  stop.throwIfAborted();
-  await steps.finish(summary);
-  if (!isJson) bar.erase();
-  if (!isJson && summary.kind === "content") {
-    for (const line of describeDiskTotals(summary.disks)) print(line);
-  }
-  print(
-    isJson
-      ? JSON.stringify({ to, summary, account })
-      : account.summarize(`${to} has ${summaryText(summary)}`),
+  };
+  return { account, leftOut, watch };
+}
+
+/** Throws StartError if replacing the earlier backup could delete the last copy of a master key. */
+function requireKeysOf(previous: string, source: string, { encryptionKeys }: Config): void {
+  const remaining = [...encryptionKeys, ...readKeyFile(source, diskFiles)];
+  const lost = readKeyFile(previous, diskFiles)
+    .find((key) => !remaining.some((other) => isDeepStrictEqual(key, other)));
+  if (lost === undefined) return;
+  throw new StartError(
+    `the master key ${lost.name} is missing from ${source}, and the earlier backup may hold its only copy: ` +
+      `copy the key back from ${
+        keyFilePath(previous)
+      }, or delete that file if you keep the key elsewhere`,
   );
-  return account.exitCode;
 }
 
 /** Adds the objects that a node knows to have lost a block, which its backup cannot reveal. */
-function carryDamage({ source, target }: BackupCommandOptions["damaged"], account: Account): void {
+function carryDamage(source: DamagedObjects, target: DamagedObjects, account: Account): void {
   for (const object of source.list().filter((object) => !target.has(object))) {
     target.add(object, object.reason);
-    account.add(
-      "failed",
-      describeObject(object),
-      "it is damaged, so its copy in the backup may be damaged too",
-    );
+    account.add("failed", describeObject(object), DAMAGED);
   }
 }
 

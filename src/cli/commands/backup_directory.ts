@@ -28,64 +28,56 @@ interface Mark {
 const MARK = ".index/backup.json";
 const UNFINISHED = ".zs3-unfinished-backup";
 
-export class BackupDirectory {
-  /** The absolute path of the finished backup. `partial` is the staging directory. */
+/** The absolute paths of one backup. */
+export interface BackupDirectory {
+  /** The finished backup. */
   readonly path: string;
-  readonly partial: string;
-  /** Whether an earlier backup exists, which this backup will replace. */
-  readonly hasPrevious: boolean;
+  /** The staging directory. */
+  readonly target: string;
+  /** The earlier backup that this one will replace, if there is one. */
+  readonly previous: string | undefined;
+}
 
-  private constructor(path: string, hasPrevious: boolean) {
-    this.path = path;
-    this.partial = `${path}.partial`;
-    this.hasPrevious = hasPrevious;
+/**
+ * Creates the staging directory. Throws StartError if the target overlaps the data directory or
+ * holds anything but an unused backup.
+ */
+export async function beginBackup(to: string, dataDir: string): Promise<BackupDirectory> {
+  const unmounted = findUnmountedReason(to);
+  if (unmounted !== undefined) throw new StartError(unmounted);
+  const path = await absolute(to);
+  refuseOverlap(path, dataDir);
+  for (const folder of new BucketPlaces(diskFiles, dataDir).folders.values()) {
+    refuseOverlap(path, folder.path);
   }
+  await finishReplacing(path);
+  const previous = await findReplaceable(path) ? path : undefined;
+  const target = `${path}.partial`;
+  await removeUnfinished(target);
+  // The backup does not have the permissions of the source's folders.
+  await Deno.mkdir(target, { recursive: true, mode: PRIVATE_FOLDER });
+  await Deno.writeTextFile(`${target}/${UNFINISHED}`, "");
+  for (const name of [".index", ".tmp"]) {
+    await Deno.mkdir(`${target}/${name}`, { mode: PRIVATE_FOLDER });
+  }
+  return { path, target, previous };
+}
 
-  /**
-   * Creates the staging directory. Throws StartError if the target overlaps the data directory or
-   * holds anything but an unused backup.
-   */
-  static async open(to: string, dataDir: string): Promise<BackupDirectory> {
-    const unmounted = findUnmountedReason(to);
-    if (unmounted !== undefined) throw new StartError(unmounted);
-    const path = await absolute(to);
-    refuseOverlap(path, dataDir);
-    for (const folder of new BucketPlaces(diskFiles, dataDir).folders.values()) {
-      refuseOverlap(path, folder.path);
-    }
-    await finishReplacing(path);
-    const hasPrevious = await findReplaceable(path);
-    const folder = new BackupDirectory(path, hasPrevious);
-    await removeUnfinished(folder.partial);
-    // The backup does not have the permissions of the source's folders.
-    await Deno.mkdir(folder.partial, { recursive: true, mode: PRIVATE_FOLDER });
-    await Deno.writeTextFile(`${folder.partial}/${UNFINISHED}`, "");
-    for (const name of [".index", ".tmp"]) {
-      await Deno.mkdir(`${folder.partial}/${name}`, { mode: PRIVATE_FOLDER });
-    }
-    return folder;
-  }
-
-  /** Marks the backup as complete and moves it into place, replacing any earlier backup. */
-  async finish(dataDir: string, databaseName: string): Promise<void> {
-    const database = await stateOf(this.partial, databaseName);
-    const made = new Date().toISOString();
-    const mark: Mark = { format: 1, of: dataDir, made, database };
-    await Deno.writeTextFile(`${this.partial}/${MARK}`, `${JSON.stringify(mark, undefined, 2)}\n`);
-    await Deno.remove(`${this.partial}/${UNFINISHED}`);
-    for (const path of [`${this.partial}/${MARK}`, `${this.partial}/.index`, this.partial]) {
-      await diskFiles.sync(path);
-    }
-    if (this.hasPrevious) await Deno.rename(this.path, oldOf(this.path));
-    await Deno.rename(this.partial, this.path);
-    await diskFiles.sync(dirname(this.path));
-    if (this.hasPrevious) await Deno.remove(oldOf(this.path), { recursive: true });
-  }
-
-  /** Removes the staging directory of a failed backup. */
-  async discard(): Promise<void> {
-    await removeUnfinished(this.partial);
-  }
+/** Marks the backup as complete and moves it into place, replacing any earlier backup. */
+export async function finishBackup(
+  { path, target, previous }: BackupDirectory,
+  dataDir: string,
+  databaseName: string,
+): Promise<void> {
+  const database = await stateOf(target, databaseName);
+  const mark: Mark = { format: 1, of: dataDir, made: new Date().toISOString(), database };
+  await Deno.writeTextFile(`${target}/${MARK}`, `${JSON.stringify(mark, undefined, 2)}\n`);
+  await Deno.remove(`${target}/${UNFINISHED}`);
+  for (const each of [`${target}/${MARK}`, `${target}/.index`, target]) await diskFiles.sync(each);
+  if (previous !== undefined) await Deno.rename(path, oldOf(path));
+  await Deno.rename(target, path);
+  await diskFiles.sync(dirname(path));
+  if (previous !== undefined) await Deno.remove(oldOf(path), { recursive: true });
 }
 
 async function absolute(to: string): Promise<string> {
@@ -131,7 +123,8 @@ async function findReplaceable(path: string): Promise<boolean> {
   );
 }
 
-async function removeUnfinished(partial: string): Promise<void> {
+/** Removes the staging directory of a failed backup. */
+export async function removeUnfinished(partial: string): Promise<void> {
   if (!await exists(partial)) return;
   if (!await exists(`${partial}/${UNFINISHED}`) && readMark(partial) === undefined) {
     throw new StartError(`${partial} exists and is not an unfinished backup: move it away`);

@@ -8,7 +8,6 @@ import { LIMITS } from "../../base/limits.ts";
 import { Account, type AccountReport, describeCounts } from "../../jobs/account.ts";
 import {
   type Checkable,
-  type CheckPoint,
   type CheckProblem,
   type CheckSummary,
   describeDiskTotals,
@@ -68,172 +67,122 @@ export interface CheckReport {
  * or left a problem unrepaired.
  */
 export async function checkStore(store: Checkable, options: CheckOptions): Promise<number> {
-  return await new Check(store, options).run();
-}
-
-class Check {
-  readonly #store: Checkable;
-  readonly #options: CheckOptions;
-  #state: CheckState;
-  #account: Account;
-  /** The state at the latest checkpoint. Later findings are made again after an interruption. */
-  #checkpoint: CheckState | undefined;
-  #savedAtMs = -Infinity;
-
-  constructor(store: Checkable, options: CheckOptions) {
-    this.#store = store;
-    this.#options = options;
-    this.#state = {
-      format: CHECK_FORMAT,
-      isRepair: options.isRepair,
-      startedMs: options.clock.now(),
-      point: undefined,
-      problemCount: 0,
-      repairedCount: 0,
-      problems: [],
-    };
-    this.#account = new Account((line) => this.#printLine(line));
-  }
-
-  async run(): Promise<number> {
-    const { state, stop } = this.#options;
-    this.#resume();
-    let summary: CheckSummary | undefined;
-    try {
-      summary = await this.#check();
-      this.#clearCheckpoint();
-    } catch (error) {
-      if (!stop.aborted || error !== stop.reason) throw error;
-      if (this.#checkpoint !== undefined) state.save(this.#checkpoint);
-    }
-    this.#options.bar.erase();
-    return await this.#end(summary);
-  }
-
-  /** Clears the checkpoint. The state file is retained only if unrepaired problems remain. */
-  #clearCheckpoint(): void {
-    const { state, clock } = this.#options;
-    const { problemCount, repairedCount } = this.#state;
-    if (problemCount === repairedCount) return state.remove();
-    state.save({
-      ...this.#state,
-      point: undefined,
-      account: this.#account.toJSON(),
-      endedMs: clock.now(),
-    });
-  }
-
-  /** Resumes an interrupted check, provided that it had the same `--repair` setting. */
-  #resume(): void {
-    const { state, isRestart, isRepair } = this.#options;
-    const found = isRestart ? undefined : state.find();
-    if (found?.point === undefined || found.isRepair !== isRepair) return;
-    if (found.account === undefined) {
-      return this.#printLine(
-        "starting over, because an earlier release did not record what its interrupted check verified",
-      );
-    }
-    this.#state = found;
-    this.#account = new Account((line) => this.#printLine(line), found.account);
-    const since = new Date(found.startedMs).toISOString();
-    this.#printLine(`resuming the check that began at ${since} (use --restart to start over)`);
-    for (const problem of found.problems) this.#printLine(problemText(problem));
-  }
-
-  #printLine(line: string): void {
-    const { bar, isJson, print } = this.#options;
+  const { bar, print, pace, clock, state: file, stop, isRepair, isJson } = options;
+  const printLine = (line: string): void => {
     if (isJson) return;
     bar.erase();
     print(line);
-  }
-
-  #check(): Promise<CheckSummary> {
-    const { bar, isJson, pace, stop, damaged, checkKey } = this.#options;
-    return runCheck(this.#store, {
+  };
+  const state: CheckState = findResumable(options, printLine) ?? {
+    format: CHECK_FORMAT,
+    isRepair,
+    startedMs: clock.now(),
+    point: undefined,
+    problemCount: 0,
+    repairedCount: 0,
+    problems: [],
+  };
+  const account = new Account(printLine, state.account);
+  /** The state at the latest checkpoint. Later findings are made again after an interruption. */
+  let checkpoint: CheckState | undefined;
+  let savedAtMs = -Infinity;
+  let summary: CheckSummary | undefined;
+  try {
+    summary = await runCheck(store, {
       purpose: "check",
-      account: this.#account,
-      damaged,
-      checkKey,
-      from: this.#state.point,
-      progress: (done, total, subject) => {
+      account,
+      damaged: options.damaged,
+      checkKey: options.checkKey,
+      from: state.point,
+      progress(done, total, subject) {
         stop.throwIfAborted();
         if (!isJson) bar.show({ done, total }, oneLine(subject));
       },
-      onProblem: (problem, isRecorded) => this.#recordProblem(problem, isRecorded),
-      pace: async (bytes) => {
+      onProblem(problem, isRecorded) {
+        recordProblem(state, problem, isRecorded);
+        if (problem.isRepaired) printLine(problemText(problem));
+      },
+      async pace(bytes) {
         await pace.spend(bytes, stop);
         stop.throwIfAborted();
       },
-      passed: (point) => this.#passed(point),
+      passed(point) {
+        const lists = { problems: [...state.problems], tracked: [...state.tracked ?? []] };
+        checkpoint = { ...state, ...lists, account: account.toJSON(), point };
+        const now = clock.now();
+        if (now - savedAtMs < CHECK_SAVE_INTERVAL_MS) return;
+        savedAtMs = now;
+        file.save(checkpoint);
+      },
     });
+    // The state file is retained only if unrepaired problems remain.
+    if (state.problemCount === state.repairedCount) file.remove();
+    else file.save({ ...state, point: undefined, account: account.toJSON(), endedMs: clock.now() });
+  } catch (error) {
+    if (!stop.aborted || error !== stop.reason) throw error;
+    if (checkpoint !== undefined) file.save(checkpoint);
   }
+  bar.erase();
+  const text = JSON.stringify(reportOf(state, account.toJSON(), summary, options), undefined, 2);
+  await options.writeReport?.(`${text}\n`);
+  if (summary?.kind === "content") describeDiskTotals(summary.disks).forEach(printLine);
+  print(isJson ? text : describeOutcome(state, account, summary));
+  return summary === undefined ? 1 : account.exitCode;
+}
 
-  #recordProblem(problem: CheckProblem, isTracked: boolean): void {
-    const state = this.#state;
-    state.problemCount++;
-    if (problem.isRepaired) {
-      state.repairedCount++;
-      this.#printLine(problemText(problem));
-    }
-    if (problem.isForeign) state.foreignCount = (state.foreignCount ?? 0) + 1;
-    if (state.problems.length >= LIMITS.checkProblemsMax) return;
-    if (isTracked) (state.tracked ??= []).push(state.problems.length);
-    state.problems.push(problem);
+/** Returns the state of an interrupted check, provided that it had the same `--repair` setting. */
+function findResumable(options: CheckOptions, print: Print): CheckState | undefined {
+  const found = options.isRestart ? undefined : options.state.find();
+  if (found?.point === undefined || found.isRepair !== options.isRepair) return undefined;
+  if (found.account === undefined) {
+    const reason = "an earlier release did not record what its interrupted check verified";
+    print(`starting over, because ${reason}`);
+    return undefined;
   }
+  const since = new Date(found.startedMs).toISOString();
+  print(`resuming the check that began at ${since} (use --restart to start over)`);
+  for (const problem of found.problems) print(problemText(problem));
+  return found;
+}
 
-  #passed(point: CheckPoint): void {
-    const { clock, state } = this.#options;
-    const { problems, tracked = [] } = this.#state;
-    const lists = {
-      problems: [...problems],
-      tracked: [...tracked],
-      account: this.#account.toJSON(),
-    };
-    this.#checkpoint = { ...this.#state, ...lists, point };
-    const now = clock.now();
-    if (now - this.#savedAtMs < CHECK_SAVE_INTERVAL_MS) return;
-    this.#savedAtMs = now;
-    state.save(this.#checkpoint);
-  }
+function recordProblem(state: CheckState, problem: CheckProblem, isTracked: boolean): void {
+  state.problemCount++;
+  if (problem.isRepaired) state.repairedCount++;
+  if (problem.isForeign) state.foreignCount = (state.foreignCount ?? 0) + 1;
+  if (state.problems.length >= LIMITS.checkProblemsMax) return;
+  if (isTracked) (state.tracked ??= []).push(state.problems.length);
+  state.problems.push(problem);
+}
 
-  async #end(summary: CheckSummary | undefined): Promise<number> {
-    const { clock, dataDir, isJson, print, writeReport } = this.#options;
-    const { startedMs, isRepair, problemCount, repairedCount, problems } = this.#state;
-    const account = this.#account.toJSON();
-    const isSound = summary !== undefined && problemCount === 0 && account.notVerified === 0;
-    const report: CheckReport = {
-      format: CHECK_FORMAT,
-      dataDir,
-      started: new Date(startedMs).toISOString(),
-      ended: new Date(clock.now()).toISOString(),
-      isRepair,
-      isComplete: summary !== undefined,
-      isSound,
-      summary,
-      account,
-      problemCount,
-      repairedCount,
-      problems,
-    };
-    const text = JSON.stringify(report, undefined, 2);
-    await writeReport?.(`${text}\n`);
-    if (summary?.kind === "content") {
-      for (const line of describeDiskTotals(summary.disks)) this.#printLine(line);
-    }
-    print(isJson ? text : this.#outcome(summary));
-    return summary === undefined ? 1 : this.#account.exitCode;
-  }
+function reportOf(
+  { startedMs, isRepair, problemCount, repairedCount, problems }: CheckState,
+  account: AccountReport,
+  summary: CheckSummary | undefined,
+  { clock, dataDir }: CheckOptions,
+): CheckReport {
+  return {
+    format: CHECK_FORMAT,
+    dataDir,
+    started: new Date(startedMs).toISOString(),
+    ended: new Date(clock.now()).toISOString(),
+    isRepair,
+    isComplete: summary !== undefined,
+    isSound: summary !== undefined && problemCount === 0 && account.notVerified === 0,
+    summary,
+    account,
+    problemCount,
+    repairedCount,
+    problems,
+  };
+}
 
-  #outcome(summary: CheckSummary | undefined): string {
-    if (summary === undefined) {
-      return `interrupted (so far ${
-        describeCounts(this.#account.counts)
-      }): the next check resumes here`;
-    }
-    const { repairedCount } = this.#state;
-    const repairs = repairedCount === 0 ? "" : `, and repaired ${count(repairedCount, "problem")}`;
-    return this.#account.summarize(`checked ${summaryText(summary)}${repairs}`);
+function describeOutcome(state: CheckState, account: Account, summary?: CheckSummary): string {
+  if (summary === undefined) {
+    return `interrupted (so far ${describeCounts(account.counts)}): the next check resumes here`;
   }
+  const { repairedCount } = state;
+  const repairs = repairedCount === 0 ? "" : `, and repaired ${count(repairedCount, "problem")}`;
+  return account.summarize(`checked ${summaryText(summary)}${repairs}`);
 }
 
 function problemText({ subject, what, isRepaired }: CheckProblem): string {

@@ -24,26 +24,18 @@ function rowOf(name: FlagName, { config, settings }: Loaded): string[] {
 }
 
 /** Returns the default value of a flag, which may depend on other settings. */
-function findDefault(
-  name: FlagName,
-  { host, usesDefaultKeys, cluster }: Config,
-): string | undefined {
-  switch (name) {
-    case "host":
-      return host;
-    case "access-key":
-      return usesDefaultKeys ? DEFAULT_KEY_PAIR.accessKeyId : undefined;
-    case "secret-key":
-      return usesDefaultKeys ? DEFAULT_KEY_PAIR.secretKey : undefined;
-    case "discovery":
-      return cluster?.discovery ?? flagOf(name).fallback;
-    case "write-quorum":
-      return cluster?.writeQuorum.toString();
-    case "read-quorum":
-      return cluster?.readQuorum.toString();
-    default:
-      return isSwitch(name) ? "false" : flagOf(name).fallback;
-  }
+function findDefault(name: FlagName, config: Config): string | undefined {
+  const { host, usesDefaultKeys, cluster } = config;
+  const dependent: Partial<Record<FlagName, string | undefined>> = {
+    "host": host,
+    "access-key": usesDefaultKeys ? DEFAULT_KEY_PAIR.accessKeyId : undefined,
+    "secret-key": usesDefaultKeys ? DEFAULT_KEY_PAIR.secretKey : undefined,
+    "discovery": cluster?.discovery ?? flagOf("discovery").fallback,
+    "write-quorum": cluster?.writeQuorum.toString(),
+    "read-quorum": cluster?.readQuorum.toString(),
+  };
+  if (name in dependent) return dependent[name];
+  return isSwitch(name) ? "false" : flagOf(name).fallback;
 }
 
 /** Masks secrets. The roles and access keys in `--acl` remain visible. */

@@ -5,17 +5,9 @@
 
 import type { Loaded } from "../../server/config/load.ts";
 import { examineDataDir } from "../doctor/data_dir.ts";
-import { type Finding, findingLine } from "../doctor/finding.ts";
+import { findingLine } from "../doctor/finding.ts";
 import { examineLinux } from "../doctor/linux.ts";
-import {
-  describeCredentials,
-  describeVersions,
-  examineConfigFile,
-  examineMemory,
-  examineOpenFiles,
-  examinePort,
-  examineTls,
-} from "../doctor/machine.ts";
+import { describeVersions, examineMachine } from "../doctor/machine.ts";
 import { oneLine } from "../../base/one_line.ts";
 import { count } from "../../base/quantities.ts";
 import type { Print } from "../print.ts";
@@ -24,17 +16,11 @@ import type { Print } from "../print.ts";
 export async function examine({ config, settings }: Loaded, print: Print): Promise<number> {
   print("zs3 doctor");
   const { findings, isInUse } = await examineDataDir(config);
-  const all: Finding[] = [
+  const all = [
     describeVersions(),
     ...await examineLinux(),
     ...findings,
-    examinePort(config, isInUse),
-    ...examineTls(config),
-    describeCredentials(config),
-    ...config.warnings.map((text): Finding => ({ subject: "settings", state: "note", text })),
-    ...await examineConfigFile(settings.value("config")),
-    await examineOpenFiles(),
-    examineMemory(),
+    ...await examineMachine(config, settings.value("config"), isInUse),
   ];
   for (const finding of all) print(oneLine(findingLine(finding)));
   const bad = all.filter(({ state }) => state === "bad").length;

@@ -23,10 +23,8 @@ export async function runNodesCommand(config: Config, print: Print): Promise<num
 }
 
 async function confirm(config: Config, print: Print): Promise<number> {
-  const { confirmed } = await postCommand(
-    config,
-    `nodes/confirm${config.isForced ? "?force" : ""}`,
-  );
+  const query = config.isForced ? "?force" : "";
+  const { confirmed } = await postCommand(config, `nodes/confirm${query}`);
   const conditions = Array.isArray(confirmed) ? confirmed : [];
   for (const text of conditions) print(oneLine(`accepted: ${text}`));
   if (conditions.length === 0) {
@@ -37,13 +35,8 @@ async function confirm(config: Config, print: Print): Promise<number> {
 
 async function checkStop(config: Config, node: string, print: Print): Promise<number> {
   const path = `/_zs3/nodes/safe-to-stop?${new URLSearchParams({ node })}`;
-  const { isSafe, obstacles, checked } = await callAdminEndpoint(
-    config,
-    "GET",
-    path,
-    undefined,
-    STOP_CHECK_TIMEOUT_MS,
-  ).catch(explain);
+  const answer = callAdminEndpoint(config, "GET", path, undefined, STOP_CHECK_TIMEOUT_MS);
+  const { isSafe, obstacles, checked } = await answer.catch(explain);
   print(oneLine(`it is ${isSafe === true ? "safe" : "not safe"} to stop ${node}`));
   if (Array.isArray(obstacles)) obstacles.forEach((text) => print(oneLine(`! ${text}`)));
   const evidence = Array.isArray(checked) ? checked : [NO_EVIDENCE];

@@ -12,13 +12,10 @@ import { dropLineEnd, readTextFile } from "../../base/text.ts";
 import { JsonError, parseJsonText } from "../../base/json_syntax.ts";
 import type { Print } from "../print.ts";
 
-/** One row of a command's result, printed in a table or as JSON. All rows have the same fields. */
-type Row = Readonly<Record<string, string>>;
-type Ask = (
-  action: string,
-  parameters?: Readonly<Record<string, string>>,
-) => Promise<XmlElement>;
-type Command = (ask: Ask, ...operands: string[]) => Promise<readonly Row[] | string>;
+/** The rows of a command's result, printed in a table or as JSON. All rows have the same fields. */
+type Rows = readonly Readonly<Record<string, string>>[];
+type Ask = (action: string, parameters?: Record<string, string>) => Promise<XmlElement>;
+type Command = (ask: Ask, ...operands: string[]) => Promise<Rows | string>;
 
 const CANNED_DESCRIPTION = "Canned policy of MinIO";
 
@@ -27,8 +24,8 @@ const COMMANDS = {
   key: {
     list: listKeys,
     add: addKey,
-    disable: (ask, user, key) => changeKey(ask, user, key, "Inactive"),
-    enable: (ask, user, key) => changeKey(ask, user, key, "Active"),
+    disable: setKeyStatus("Inactive"),
+    enable: setKeyStatus("Active"),
     remove: removeKey,
   },
   policy: {
@@ -64,7 +61,7 @@ export async function runUserCommand(
   }
 }
 
-async function listUsers(ask: Ask): Promise<readonly Row[]> {
+async function listUsers(ask: Ask): Promise<Rows> {
   const details = await ask("GetAccountAuthorizationDetails", { "Filter.member.1": "User" });
   return itemsOf(details, "UserDetailList").map((user) => ({
     user: textOf(user, "UserName"),
@@ -101,7 +98,7 @@ async function removeUser(ask: Ask, UserName: string): Promise<string> {
   return `removed user ${UserName} and its access keys`;
 }
 
-async function listKeys(ask: Ask, UserName: string): Promise<readonly Row[]> {
+async function listKeys(ask: Ask, UserName: string): Promise<Rows> {
   const keys = await ask("ListAccessKeys", { UserName });
   return itemsOf(keys, "AccessKeyMetadata").map((key) => ({
     key: textOf(key, "AccessKeyId"),
@@ -111,12 +108,7 @@ async function listKeys(ask: Ask, UserName: string): Promise<readonly Row[]> {
 }
 
 /** Creates an access key. A chosen access key without a secret key takes that from stdin. */
-async function addKey(
-  ask: Ask,
-  UserName: string,
-  id: string,
-  secret: string,
-): Promise<readonly Row[]> {
+async function addKey(ask: Ask, UserName: string, id: string, secret: string): Promise<Rows> {
   const chosen = id === ""
     ? {}
     : { AccessKeyId: id, SecretAccessKey: secret || await readSecretKey() };
@@ -131,14 +123,11 @@ async function readSecretKey(): Promise<string> {
   return dropLineEnd(await new Response(Deno.stdin.readable).text());
 }
 
-async function changeKey(
-  ask: Ask,
-  UserName: string,
-  AccessKeyId: string,
-  Status: "Active" | "Inactive",
-): Promise<string> {
-  await ask("UpdateAccessKey", { UserName, AccessKeyId, Status });
-  return `${AccessKeyId} is ${Status === "Active" ? "enabled" : "disabled"}`;
+function setKeyStatus(Status: "Active" | "Inactive"): Command {
+  return async (ask, UserName, AccessKeyId) => {
+    await ask("UpdateAccessKey", { UserName, AccessKeyId, Status });
+    return `${AccessKeyId} is ${Status === "Active" ? "enabled" : "disabled"}`;
+  };
 }
 
 async function removeKey(ask: Ask, UserName: string, AccessKeyId: string): Promise<string> {
@@ -147,7 +136,7 @@ async function removeKey(ask: Ask, UserName: string, AccessKeyId: string): Promi
 }
 
 /** Includes the canned policies, which IAM does not know until they are first attached. */
-async function listPolicies(ask: Ask): Promise<readonly Row[]> {
+async function listPolicies(ask: Ask): Promise<Rows> {
   const stored = itemsOf(await ask("ListPolicies"), "Policies").map((policy) => ({
     policy: textOf(policy, "PolicyName"),
     users: textOf(policy, "AttachmentCount"),

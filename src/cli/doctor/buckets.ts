@@ -12,7 +12,7 @@ import { describeProblem } from "../../base/problem.ts";
 import { SkippedFiles } from "../../standalone/files/skipped_files.ts";
 import { BUCKET_TEMP } from "../../standalone/files/temp_files.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
-import type { Finding } from "./finding.ts";
+import { about, type Finding } from "./finding.ts";
 import { BucketPlaces } from "../../standalone/files/bucket_places.ts";
 
 /** Files that `doctor` opens to find unreadable ones, which takes about two seconds. */
@@ -40,28 +40,22 @@ export function examineBuckets(dataDir: string): Finding {
     ...missing.map((name) => `${name} has no directory`),
     ...folders.flatMap((name) => findProblem(name) ?? []),
   ];
-  const subject = "buckets";
+  const { ok, bad } = about("buckets");
   if (problems.length === 0) {
-    return {
-      subject,
-      state: "ok",
-      text: `${folders.filter((name) => name !== SYSTEM_BUCKET).length}, all writable` +
-        (folders.some((name) => places.isReadOnly(name)) ? " or configured as readonly" : ""),
-    };
+    const or = folders.some((name) => places.isReadOnly(name)) ? " or configured as readonly" : "";
+    return ok(`${folders.filter((name) => name !== SYSTEM_BUCKET).length}, all writable${or}`);
   }
   const more = problems.length > NAMED_MAX ? `, and ${problems.length - NAMED_MAX} more` : "";
-  return { subject, state: "bad", text: problems.slice(0, NAMED_MAX).join("; ") + more };
+  return bad(problems.slice(0, NAMED_MAX).join("; ") + more);
 }
 
 /** Returns a finding for each file or directory that a server would not serve. */
 export async function examineFiles(dataDir: string): Promise<Finding[]> {
   const problems = await new SkippedFiles(diskFiles, dataDir).list(DOCTOR_WALK_ENTRIES_MAX);
-  if (problems.length > 0) {
-    return problems.map((one) => ({ subject: "files", state: "bad", text: describeProblem(one) }));
-  }
-  const text = `a sample of up to ${DOCTOR_WALK_ENTRIES_MAX} can be opened; ` +
-    "only zs3 check verifies their contents";
-  return [{ subject: "files", state: "ok", text }];
+  const { ok, bad } = about("files");
+  if (problems.length > 0) return problems.map(describeProblem).map(bad);
+  const sample = `a sample of up to ${DOCTOR_WALK_ENTRIES_MAX} can be opened`;
+  return [ok(`${sample}; only zs3 check verifies their contents`)];
 }
 
 /** Reports the damage that an earlier scrub, check or read has recorded. */
@@ -70,11 +64,7 @@ export function examineKnownDamage(dataDir: string): Finding[] {
   const damaged = `${count(size, "object is", "objects are")} damaged: zs3 status names them`;
   const unrepaired = findUnrepairedProblems(dataDir);
   return [size === 0 ? undefined : damaged, unrepaired && describeProblem(unrepaired)]
-    .filter((text) => text !== undefined).map((text) => ({
-      subject: "damage",
-      state: "bad",
-      text,
-    }));
+    .filter((text) => text !== undefined).map(about("damage").bad);
 }
 
 /**
@@ -85,14 +75,11 @@ export function examinePublicAcls(dataDir: string): Finding[] {
   // A public bucket of the first release gets its policy when the server next starts.
   const list = (view: CatalogView) => view.version === 1 ? [] : view.read.listBuckets();
   const buckets = readCatalog(dataDir, list) ?? [];
-  return buckets.filter(({ acl, policy }) => acl === "public-read" && policy === null).map((
-    { name },
-  ) => ({
-    subject: "access",
-    state: "note",
-    text: `the ACL public-read of ${name} allows anonymous listings only; ` +
-      `to publish its objects, start once with --buckets=${name}:public`,
-  }));
+  const listed = buckets.filter(({ acl, policy }) => acl === "public-read" && policy === null);
+  return listed.map(({ name }) =>
+    `the ACL public-read of ${name} allows anonymous listings only; ` +
+    `to publish its objects, start once with --buckets=${name}:public`
+  ).map(about("access").note);
 }
 
 /** Returns undefined if the catalog exists and cannot be read. */

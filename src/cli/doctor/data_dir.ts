@@ -21,7 +21,7 @@ import { describeProblem } from "../../base/problem.ts";
 import { GiB } from "../../base/limits.ts";
 import { examineBuckets, examineFiles, examineKnownDamage, examinePublicAcls } from "./buckets.ts";
 import { findFileSystem, IN_MEMORY, judgeFileSystem } from "./file_system.ts";
-import type { Finding } from "./finding.ts";
+import { about, type Finding } from "./finding.ts";
 import { judgeSyncs, timeSyncs } from "./sync_speed.ts";
 
 export interface DataDirReport {
@@ -32,11 +32,9 @@ export interface DataDirReport {
 
 const CLOCK_SLACK_MS = 2_000;
 
-const CLUSTER_NOT_EXAMINED: Finding = {
-  subject: "cluster",
-  state: "note",
-  text: "the buckets, the other nodes and any database are not examined: run zs3 status",
-};
+const DATA_DIR = about("data directory");
+const CLUSTER_NOT_EXAMINED =
+  "the buckets, the other nodes and any database are not examined: run zs3 status";
 
 export async function examineDataDir(config: Config): Promise<DataDirReport> {
   const path = resolveAbsolute(config.dataDir);
@@ -49,34 +47,29 @@ export async function examineDataDir(config: Config): Promise<DataDirReport> {
   if (refusal !== undefined) return failedReport(refusal);
   const isInUse = stat !== undefined && isDataDirLocked(path);
   const folder = stat === undefined ? await nearestFolder(path) : await realPath(path);
-  const description: Omit<Finding, "subject"> = stat === undefined
-    ? { state: "ok", text: `${path} will be created at startup` }
-    : await describe(path, stat, isInUse, config);
-  return {
-    findings: [
-      { subject: "data directory", ...description },
-      judgeSpace(findSpace(folder), config.diskAlertPercent),
-      ...Array.from(measureMounts(path), ([name, space]) => {
-        const finding = judgeSpace(space, config.diskAlertPercent);
-        return { ...finding, text: `${name}: ${finding.text}` };
-      }),
-      ...await probeDisk(folder, config),
-      ...(config.cluster !== undefined
-        ? [CLUSTER_NOT_EXAMINED]
-        : stat === undefined
-        ? []
-        : [examineBuckets(path)]),
-      ...(stat === undefined ? [] : [await judgeClockByFiles(path)]),
-      ...(stat === undefined || config.cluster !== undefined ? [] : await examineFiles(path)),
-      ...examineKnownDamage(path),
-      ...examinePublicAcls(path),
-    ],
-    isInUse,
-  };
+  const findings = [
+    stat === undefined
+      ? DATA_DIR.ok(`${path} will be created at startup`)
+      : await describe(path, stat, isInUse, config),
+    judgeSpace(findSpace(folder), config.diskAlertPercent),
+    ...Array.from(measureMounts(path), ([name, space]) => {
+      const finding = judgeSpace(space, config.diskAlertPercent);
+      return { ...finding, text: `${name}: ${finding.text}` };
+    }),
+    ...await probeDisk(folder, config),
+  ];
+  if (config.cluster !== undefined) {
+    findings.push(about("cluster").note(CLUSTER_NOT_EXAMINED));
+    if (stat !== undefined) findings.push(await judgeClockByFiles(path));
+  } else if (stat !== undefined) {
+    findings.push(examineBuckets(path), await judgeClockByFiles(path), ...await examineFiles(path));
+  }
+  findings.push(...examineKnownDamage(path), ...examinePublicAcls(path));
+  return { findings, isInUse };
 }
 
 function failedReport(text: string): DataDirReport {
-  return { findings: [{ subject: "data directory", state: "bad", text }], isInUse: false };
+  return { findings: [DATA_DIR.bad(text)], isInUse: false };
 }
 
 /** Returns the file's status, undefined if it does not exist, or the error if `stat` fails. */
@@ -102,7 +95,8 @@ async function describe(
   { mode, uid }: Deno.FileInfo,
   isInUse: boolean,
   { cluster }: Config,
-): Promise<Omit<Finding, "subject">> {
+): Promise<Finding> {
+  const { ok, note, bad } = DATA_DIR;
   const isNodes = await statOf(clusterPath(path)) !== undefined ||
     await statOf(databaseIdPath(path)) !== undefined;
   const isStandalone = await statOf(catalogPath(path)) !== undefined;
@@ -114,35 +108,32 @@ async function describe(
   ].join(", ");
   const hasOtherOwner = uid !== null && Deno.build.os !== "windows" && uid !== Deno.uid();
   if (cluster !== undefined && isStandalone && !isNodes) {
-    return { state: "bad", text: `${text}, but --distributed is given` };
+    return bad(`${text}, but --distributed is given`);
   }
   if (cluster === undefined && isNodes && !isStandalone) {
-    return { state: "note", text: `${text}: pass the node's settings, such as --distributed` };
+    return note(`${text}: pass the node's settings, such as --distributed`);
   }
   const format = await findMinioFormat(path);
   if (format !== undefined) {
     const isServed = format === "fs";
     const what = isServed ? "MinIO's files, without their metadata" : "MinIO's data";
     const advice = `zs3 import --from=${path} --data-dir=NEW copies all of it`;
-    return { state: isServed ? "note" : "bad", text: `${text}, with ${what}: ${advice}` };
+    return (isServed ? note : bad)(`${text}, with ${what}: ${advice}`);
   }
-  return hasOtherOwner
-    ? { state: "note", text: `${text}, owned by another user (${uid})` }
-    : { state: "ok", text };
+  return hasOtherOwner ? note(`${text}, owned by another user (${uid})`) : ok(text);
 }
 
 export function judgeSpace(space: DiskSpace | undefined, alertPercent: number): Finding {
-  const subject = "free space";
-  if (space === undefined) return { subject, state: "note", text: "unknown" };
+  const { ok, note, bad } = about("free space");
+  if (space === undefined) return note("unknown");
   const { totalBytes, freeBytes, reservedBytes = 0, freeFiles } = space;
   const part = freeBytes / (totalBytes - reservedBytes);
   const files = freeFiles === Infinity ? "" : `, ${freeFiles} more files`;
   const text = `${gib(freeBytes)} of ${gib(totalBytes)} (${Math.round(part * 100)} %)${files}`;
   const isOut = freeBytes < GiB / 16 || freeFiles < 1000;
-  if (isOut) return { subject, state: "bad", text: `${text}: writes are refused, or soon will be` };
+  if (isOut) return bad(`${text}: writes are refused, or soon will be`);
   const problem = findSpaceProblem("the disk", space, alertPercent);
-  if (problem === undefined) return { subject, state: "ok", text };
-  return { subject, state: "note", text: `${text}: ${describeProblem(problem)}` };
+  return problem === undefined ? ok(text) : note(`${text}: ${describeProblem(problem)}`);
 }
 
 function gib(bytes: number): string {
@@ -153,12 +144,12 @@ function gib(bytes: number): string {
 async function probeDisk(folder: string, { durability }: Config): Promise<Finding[]> {
   const fileSystem = await findFileSystem(folder);
   const finding = judgeFileSystem(fileSystem);
+  const { bad } = about("writing");
   let probe: string;
   try {
     probe = await Deno.makeTempFile({ dir: folder, prefix: ".zs3-probe-" });
   } catch (error) {
-    const text = `this user can't write to ${folder}: ${systemReason(error)}`;
-    return [finding, { subject: "writing", state: "bad", text }];
+    return [finding, bad(`this user can't write to ${folder}: ${systemReason(error)}`)];
   }
   try {
     const isInMemory = IN_MEMORY.includes(fileSystem.name ?? "");
@@ -166,7 +157,7 @@ async function probeDisk(folder: string, { durability }: Config): Promise<Findin
     const medium = { isInMemory, isRotating, isStrict: durability === "strict" };
     return [finding, judgeSyncs(timeSyncs(probe), medium), await judgeFileClock(probe)];
   } catch (error) {
-    return [finding, { subject: "writing", state: "bad", text: systemReason(error) }];
+    return [finding, bad(systemReason(error))];
   } finally {
     await Deno.remove(probe);
   }
@@ -179,21 +170,16 @@ async function probeDisk(folder: string, { durability }: Config): Promise<Findin
 async function judgeFileClock(probe: string): Promise<Finding> {
   const { mtime } = await Deno.stat(probe);
   const aheadMs = (mtime?.getTime() ?? Date.now()) - Date.now();
-  const isSame = Math.abs(aheadMs) < CLOCK_SLACK_MS;
-  return {
-    subject: "disk's clock",
-    state: isSame ? "ok" : "note",
-    text: isSame ? "the same as this machine's" : `${seconds(aheadMs)} off this machine's`,
-  };
+  const { ok, note } = about("disk's clock");
+  if (Math.abs(aheadMs) < CLOCK_SLACK_MS) return ok("the same as this machine's");
+  return note(`${seconds(aheadMs)} off this machine's`);
 }
 
 /** Detects a clock that was set back, by comparing it with the mtimes of the databases. */
 async function judgeClockByFiles(path: string): Promise<Finding> {
   const files = [catalogPath(path), `${catalogPath(path)}-wal`, clusterPath(path)];
-  const stats = await Promise.all(files.map(statOf));
-  const times = stats.map((stat) =>
-    stat === undefined || stat instanceof Error ? 0 : stat.mtime?.getTime() ?? 0
-  );
+  const readTime = (file: string) => Deno.stat(file).then(({ mtime }) => Number(mtime), () => 0);
+  const times = await Promise.all(files.map(readTime));
   return judgeClock(Date.now(), Math.max(...times));
 }
 
@@ -202,21 +188,16 @@ async function judgeClockByFiles(path: string): Promise<Finding> {
  * there was none.
  */
 export function judgeClock(nowMs: number, writtenMs: number): Finding {
-  const subject = "clock";
+  const { ok, bad } = about("clock");
   const now = new Date(nowMs).toISOString();
   if (nowMs < Date.UTC(2026, 0, 1)) {
-    return {
-      subject,
-      state: "bad",
-      text: `${now}: the clock is far behind, so request signatures will fail`,
-    };
+    return bad(`${now}: the clock is far behind, so request signatures will fail`);
   }
   if (writtenMs > nowMs + CLOCK_SLACK_MS) {
-    const text = `${now}: ${seconds(writtenMs - nowMs)} before the catalog was last written`;
-    return { subject, state: "bad", text };
+    return bad(`${now}: ${seconds(writtenMs - nowMs)} before the catalog was last written`);
   }
   const since = writtenMs === 0 ? "" : ", after the last write";
-  return { subject, state: "ok", text: `${now}${since}; not compared with a time server` };
+  return ok(`${now}${since}; not compared with a time server`);
 }
 
 function seconds(ms: number): string {

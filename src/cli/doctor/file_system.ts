@@ -2,7 +2,7 @@
 
 import { statfsSync } from "node:fs";
 import { isWithin } from "../../base/disk/paths.ts";
-import type { Finding } from "./finding.ts";
+import { about, type Finding } from "./finding.ts";
 
 export interface FileSystem {
   /** The Linux file system type, or undefined if it is unknown. */
@@ -47,56 +47,38 @@ const SAFE_BY_DESIGN = ["xfs", "btrfs", "zfs", "f2fs", "bcachefs", "ext3", "apfs
 
 /** Identifies the file system from /proc, and falls back to statfs if /proc is unavailable. */
 export async function findFileSystem(folder: string): Promise<FileSystem> {
-  const mount = await findMount(folder);
-  if (mount !== undefined) return mount;
-  const name = Deno.build.os === "linux" ? MAGIC[statfsSync(folder).type] : undefined;
-  return { name, options: undefined, isJournaled: journalOf(name), isRotating: undefined };
+  const mount = findMountOf(await readSystemFile("/proc/self/mountinfo") ?? "", folder);
+  if (mount === undefined) {
+    const name = Deno.build.os === "linux" ? MAGIC[statfsSync(folder).type] : undefined;
+    return { name, options: undefined, isJournaled: journalOf(name), isRotating: undefined };
+  }
+  const { name, options, source, device } = mount;
+  const isJournaled = name === "ext4"
+    ? await hasJournal(source.replace(/^.*\//, ""))
+    : journalOf(name);
+  // Virtual disks claim to be rotational by default, whatever the underlying device is.
+  const isRotating = /^\/dev\/x?vd/.test(source) ? undefined : await isRotational(device);
+  return { name, options, isJournaled, isRotating };
 }
 
-export function judgeFileSystem(fileSystem: FileSystem): Finding {
-  const subject = "file system";
-  const { name, options, isJournaled, isRotating } = fileSystem;
-  if (name === undefined) return { subject, state: "note", text: `not known on ${Deno.build.os}` };
-  const disk = isRotating === undefined
-    ? ""
-    : isRotating
-    ? ", rotational disk"
-    : ", non-rotational disk";
+export function judgeFileSystem({ name, options, isJournaled, isRotating }: FileSystem): Finding {
+  const { ok, note, bad } = about("file system");
+  if (name === undefined) return note(`not known on ${Deno.build.os}`);
+  const disk = isRotating === undefined ? "" : `, ${isRotating ? "" : "non-"}rotational disk`;
   const text = `${name}${options === undefined ? "" : ` (${options})`}${disk}`;
-  if (IN_MEMORY.includes(name)) {
-    return { subject, state: "bad", text: `${text}: in memory, so all data is lost at a restart` };
-  }
-  if (name === "overlay") {
-    return { subject, state: "note", text: `${text}: deleted with the container, so use a volume` };
-  }
+  if (IN_MEMORY.includes(name)) return bad(`${text}: in memory, so all data is lost at a restart`);
+  if (name === "overlay") return note(`${text}: deleted with the container, so use a volume`);
   if (NETWORK.includes(name) || name.startsWith("fuse")) {
-    return {
-      subject,
-      state: "note",
-      text: `${text}: durability and locking depend on the file server or FUSE driver`,
-    };
+    return note(`${text}: durability and locking depend on the file server or FUSE driver`);
   }
-  if (isNobarrier(options)) {
-    return {
-      subject,
-      state: "bad",
-      text: `${text}: without barriers a power cut can lose acknowledged writes`,
-    };
+  if (options?.split(",").some((option) => option === "nobarrier" || option === "barrier=0")) {
+    return bad(`${text}: without barriers a power cut can lose acknowledged writes`);
   }
-  if (isJournaled === false) {
-    return { subject, state: "note", text: `${text}: no journal, expect fsck after a power cut` };
-  }
+  if (isJournaled === false) return note(`${text}: no journal, expect fsck after a power cut`);
   const known = isJournaled ? `${text}, journaled` : `${text}, journal unknown`;
-  if (options === undefined) {
-    const advice = "check with findmnt that they do not include nobarrier";
-    return { subject, state: "note", text: `${known}, mount options unknown: ${advice}` };
-  }
-  return { subject, state: isJournaled ? "ok" : "note", text: known };
-}
-
-function isNobarrier(options: string | undefined): boolean {
-  return options?.split(",").some((option) => option === "nobarrier" || option === "barrier=0") ??
-    false;
+  if (options !== undefined) return isJournaled ? ok(known) : note(known);
+  const advice = "check with findmnt that they do not include nobarrier";
+  return note(`${known}, mount options unknown: ${advice}`);
 }
 
 function journalOf(name: string | undefined): boolean | undefined {
@@ -111,25 +93,6 @@ export interface Mount {
   readonly name: string;
   readonly source: string;
   readonly options: string;
-}
-
-/** Describes the mount that contains `folder`. Returns undefined if /proc cannot be read. */
-async function findMount(folder: string): Promise<FileSystem | undefined> {
-  const table = await readSystemFile("/proc/self/mountinfo");
-  const mount = table === undefined ? undefined : findMountOf(table, folder);
-  if (mount === undefined) return undefined;
-  const { name, options, source, device } = mount;
-  const isJournaled = name === "ext4"
-    ? await hasJournal(source.replace(/^.*\//, ""))
-    : journalOf(name);
-  // Virtual disks claim to be rotational by default, whatever the underlying device is.
-  const isVirtual = /^\/dev\/x?vd/.test(source);
-  return {
-    name,
-    options,
-    isJournaled,
-    isRotating: isVirtual ? undefined : await isRotational(device),
-  };
 }
 
 /**
@@ -186,9 +149,5 @@ async function isRotational(device: string): Promise<boolean | undefined> {
  * and /sys.
  */
 export async function readSystemFile(path: string): Promise<string | undefined> {
-  try {
-    return await Deno.readTextFile(path);
-  } catch {
-    return undefined;
-  }
+  return await Deno.readTextFile(path).catch(() => undefined);
 }

@@ -12,6 +12,12 @@ export interface Finding {
   readonly text: string;
 }
 
+/** Returns a function for each state, which creates a finding about `subject`. */
+export function about(subject: string): Record<Finding["state"], (text: string) => Finding> {
+  const create = (state: Finding["state"]) => (text: string) => ({ subject, state, text });
+  return { ok: create("ok"), note: create("note"), bad: create("bad") };
+}
+
 /** Formats a finding as a line of the report. */
 export function findingLine({ subject, state, text }: Finding): string {
   return `  ${state.padEnd(5)} ${subject.padEnd(14)} ${text}`;

@@ -1,7 +1,7 @@
 /** Checks that the kernel and the C library are recent enough for Deno's runtime. */
 
 import { readSystemFile } from "./file_system.ts";
-import type { Finding } from "./finding.ts";
+import { about, type Finding } from "./finding.ts";
 
 /** The first kernel with getrandom(2), without which the TLS library aborts the process. */
 const KERNEL_MIN = "3.17";
@@ -30,12 +30,10 @@ function judgeVersion(
   minimum: string,
   advice: string,
 ): Finding {
-  if (version === undefined) {
-    return { subject, state: "note", text: `unknown version: zs3 needs ${minimum} or later` };
-  }
-  return version.localeCompare(minimum, "en", { numeric: true }) < 0
-    ? { subject, state: "bad", text: `${version} is older than ${minimum}: ${advice}` }
-    : { subject, state: "ok", text: version };
+  const { ok, note, bad } = about(subject);
+  if (version === undefined) return note(`unknown version: zs3 needs ${minimum} or later`);
+  const isOlder = version.localeCompare(minimum, "en", { numeric: true }) < 0;
+  return isOlder ? bad(`${version} is older than ${minimum}: ${advice}`) : ok(version);
 }
 
 /** Reads the library's own banner, because Deno's `process.report` has a fixed version. */

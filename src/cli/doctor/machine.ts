@@ -4,7 +4,8 @@
  */
 
 import { devNull } from "node:os";
-import { formatDuration } from "../../base/quantities.ts";
+import { MiB } from "../../base/limits.ts";
+import { count, formatDuration } from "../../base/quantities.ts";
 import { systemReason } from "../../base/start_error.ts";
 import {
   findExpiryMs,
@@ -17,67 +18,78 @@ import type { Config } from "../../server/config/config.ts";
 import { isWellKnown } from "../../api/auth/keyring.ts";
 import { VERSION } from "../../base/version.ts";
 import { readSystemFile } from "./file_system.ts";
-import type { Finding } from "./finding.ts";
+import { about, type Finding } from "./finding.ts";
 import { findCgroupLimit, memoryLimit } from "../../base/memory.ts";
 import { describeProblem } from "../../base/problem.ts";
 
-const MiB = 1024 ** 2;
 /** The recommended limit, which covers connections, open objects and the catalog. */
 const OPEN_FILES_ENOUGH = 4096;
 const MEMORY_BYTES_ENOUGH = 256 * MiB;
 
-export function describeVersions(): Finding {
-  const { os, arch } = Deno.build;
-  const text =
-    `${VERSION}, Deno ${Deno.version.deno} (V8 ${Deno.version.v8}), ${os} ${Deno.osRelease()} ${arch}`;
-  return { subject: "zs3", state: "ok", text };
+/** `isInUse` says that a server is running on the data directory, so a busy port is expected. */
+export async function examineMachine(
+  config: Config,
+  configFile: string | undefined,
+  isInUse: boolean,
+): Promise<Finding[]> {
+  return [
+    examinePort(config, isInUse),
+    ...examineTls(config),
+    describeCredentials(config),
+    ...config.warnings.map(about("settings").note),
+    ...(configFile === undefined ? [] : [await examineConfigFile(configFile)]),
+    await examineOpenFiles(),
+    examineMemory(),
+  ];
 }
 
-/**
- * Checks the port by binding it briefly. If `isInUse`, a server is running on the data directory,
- * so a busy port is expected.
- */
-export function examinePort({ host, port }: Config, isInUse: boolean): Finding {
-  const subject = "port";
-  if (port === 0) return { subject, state: "ok", text: "0: any free port" };
+export function describeVersions(): Finding {
+  const system = `${Deno.build.os} ${Deno.osRelease()} ${Deno.build.arch}`;
+  return about("zs3").ok(
+    `${VERSION}, Deno ${Deno.version.deno} (V8 ${Deno.version.v8}), ${system}`,
+  );
+}
+
+/** Checks the port by binding it briefly. */
+function examinePort({ host, port }: Config, isInUse: boolean): Finding {
+  const { ok, bad } = about("port");
+  if (port === 0) return ok("0: any free port");
   const place = `${port} on ${host}`;
   try {
     Deno.listen({ hostname: host, port }).close();
-    return { subject, state: "ok", text: `${place} is free` };
+    return ok(`${place} is free`);
   } catch (error) {
-    if (error instanceof Deno.errors.AddrInUse) {
-      return isInUse
-        ? { subject, state: "ok", text: `${place} is in use, probably by the running zs3` }
-        : { subject, state: "bad", text: `${place} is in use by another program` };
-    }
-    return { subject, state: "bad", text: `${place} can't be opened: ${systemReason(error)}` };
+    const isBusy = error instanceof Deno.errors.AddrInUse;
+    if (!isBusy) return bad(`${place} can't be opened: ${systemReason(error)}`);
+    if (isInUse) return ok(`${place} is in use, probably by the running zs3`);
+    return bad(`${place} is in use by another program`);
   }
 }
 
 /** Checks the certificate chain and its expiry. Returns no findings if TLS is not configured. */
-export function examineTls({ tls }: Config): Finding[] {
+function examineTls({ tls }: Config): Finding[] {
   if (tls === undefined) return [];
   try {
     return [judgeChain(readValidities(readTls(tls).cert), Date.now())];
   } catch (error) {
-    return [{ subject: "certificate", state: "bad", text: systemReason(error) }];
+    return [about("certificate").bad(systemReason(error))];
   }
 }
 
 export function judgeChain(chain: readonly Validity[], nowMs: number): Finding {
-  const subject = "certificate";
+  const { ok, note, bad } = about("certificate");
   const problems = listCertificateProblems(chain, nowMs).map(describeProblem);
   if (problems.length > 0) {
     const isValid = chain.every(({ fromMs, untilMs }) => fromMs <= nowMs && nowMs <= untilMs);
-    return { subject, state: isValid ? "note" : "bad", text: problems.join("; ") };
+    return (isValid ? note : bad)(problems.join("; "));
   }
   const expiryMs = findExpiryMs(chain) ?? NaN;
   const date = new Date(expiryMs).toISOString().slice(0, 10);
-  return { subject, state: "ok", text: `valid until ${date}, ${formatDuration(expiryMs - nowMs)}` };
+  return ok(`valid until ${date}, ${formatDuration(expiryMs - nowMs)}`);
 }
 
 /** Checks the open file limit. If /proc is unavailable, measures the limit by opening files. */
-export async function examineOpenFiles(): Promise<Finding> {
+async function examineOpenFiles(): Promise<Finding> {
   const limits = await readSystemFile("/proc/self/limits");
   const [, soft] = /^Max open files\s+(\d+)/m.exec(limits ?? "") ?? [];
   if (soft !== undefined) return judgeOpenFiles(Number(soft), soft);
@@ -86,10 +98,9 @@ export async function examineOpenFiles(): Promise<Finding> {
 }
 
 export function judgeOpenFiles(count: number, text: string): Finding {
-  const subject = "open files";
-  if (count >= OPEN_FILES_ENOUGH) return { subject, state: "ok", text };
-  const advice = "connections count too: raise the limit (ulimit -n)";
-  return { subject, state: count < 256 ? "bad" : "note", text: `${text}: ${advice}` };
+  const { ok, note, bad } = about("open files");
+  if (count >= OPEN_FILES_ENOUGH) return ok(text);
+  return (count < 256 ? bad : note)(`${text}: connections count too: raise the limit (ulimit -n)`);
 }
 
 /** Opens the null device, because a read-only container may have no temporary directory. */
@@ -105,20 +116,17 @@ function countOpenable(enough: number): number {
   return files.length;
 }
 
-export function examineMemory(): Finding {
+function examineMemory(): Finding {
   const total = memoryLimit();
   const system = Deno.systemMemoryInfo();
   // On Windows, Deno reports the available memory as free, and 0 as available.
   const available = Math.min(total, system.available || system.free);
   const text = `${mib(available)} of ${mib(total)} available`;
+  const { ok, note } = about("memory");
   if (Deno.build.os === "linux" && findCgroupLimit() === undefined) {
-    return { subject: "memory", state: "note", text: `${text}, cgroup limit absent or unknown` };
+    return note(`${text}, cgroup limit absent or unknown`);
   }
-  return {
-    subject: "memory",
-    state: available < MEMORY_BYTES_ENOUGH ? "note" : "ok",
-    text,
-  };
+  return available < MEMORY_BYTES_ENOUGH ? note(text) : ok(text);
 }
 
 function mib(bytes: number): string {
@@ -126,20 +134,18 @@ function mib(bytes: number): string {
 }
 
 /** Describes the credentials and the URL scheme, and flags the default credentials. */
-export function describeCredentials({ keyPairs, tls }: Config): Finding {
-  const subject = "credentials";
-  const count = `${keyPairs.length} access ${keyPairs.length === 1 ? "key" : "keys"}`;
+function describeCredentials({ keyPairs, tls }: Config): Finding {
+  const { ok, note } = about("credentials");
   const scheme = tls === undefined ? "http" : "https";
   return keyPairs.some(isWellKnown)
-    ? { subject, state: "note", text: `the default credentials minioadmin/minioadmin, ${scheme}` }
-    : { subject, state: "ok", text: `${count}, ${scheme}` };
+    ? note(`the default credentials minioadmin/minioadmin, ${scheme}`)
+    : ok(`${count(keyPairs.length, "access key")}, ${scheme}`);
 }
 
 /** Flags a world-readable config file, because the file may contain secrets. */
-export async function examineConfigFile(path: string | undefined): Promise<Finding[]> {
-  if (path === undefined) return [];
+async function examineConfigFile(path: string): Promise<Finding> {
+  const { ok, note } = about("config file");
   const { mode } = await Deno.stat(path);
   const isOpen = mode !== null && Deno.build.os !== "windows" && (mode & 0o004) !== 0;
-  const text = isOpen ? `${path} is world-readable: run chmod 640` : path;
-  return [{ subject: "config file", state: isOpen ? "note" : "ok", text }];
+  return isOpen ? note(`${path} is world-readable: run chmod 640`) : ok(path);
 }

@@ -1,6 +1,6 @@
 /** Measures the fsync latency of a small append and checks that it is plausible. */
 
-import type { Finding } from "./finding.ts";
+import { about, type Finding } from "./finding.ts";
 
 const ROUNDS = 40;
 /** The number of initial rounds to discard, because they include file and block allocation. */
@@ -48,30 +48,21 @@ export function judgeSyncs(times: readonly number[], medium: Medium): Finding {
   const at = (part: number) => sorted[Math.floor((sorted.length - 1) * part)] ?? 0;
   const median = at(0.5);
   const measured = `4 KiB durable in ${ms(median)} (median of ${times.length}; worst ${ms(at(1))})`;
-  const [state, remark] = judge(median, medium);
-  return { subject: "fsync", state, text: `${measured}: ${remark}` };
-}
-
-function judge(
-  median: number,
-  { isInMemory, isRotating, isStrict }: Medium,
-): [Finding["state"], string] {
-  if (isInMemory) return ["note", "no data here survives a restart"];
+  const { isInMemory, isRotating, isStrict } = medium;
+  const { ok, note, bad } = about("fsync");
+  if (isInMemory) return note(`${measured}: no data here survives a restart`);
   if (median < NO_DEVICE_MS) {
-    const state = isStrict ? "bad" : "note";
-    return [state, "no device is that fast, so fsync does nothing here: a power cut loses data"];
+    const remark = "no device is that fast, so fsync does nothing here: a power cut loses data";
+    return (isStrict ? bad : note)(`${measured}: ${remark}`);
   }
-  if (isRotating && median < ROTATIONAL_MS_MIN) {
-    return [
-      "note",
-      "too fast for a rotational disk: check that its write cache survives a power cut",
-    ];
+  if (isRotating !== false && median < ROTATIONAL_MS_MIN) {
+    const remark = isRotating
+      ? "too fast for a rotational disk: check that its write cache survives a power cut"
+      : "plausible unless the disk is rotational, which is unknown";
+    return note(`${measured}: ${remark}`);
   }
-  if (isRotating === undefined && median < ROTATIONAL_MS_MIN) {
-    return ["note", "plausible unless the disk is rotational, which is unknown"];
-  }
-  if (median > SLOW_MS) return ["note", "plausible, but every write waits for it"];
-  return ["ok", "plausible"];
+  if (median > SLOW_MS) return note(`${measured}: plausible, but every write waits for it`);
+  return ok(`${measured}: plausible`);
 }
 
 function ms(value: number): string {

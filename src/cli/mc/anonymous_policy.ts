@@ -24,25 +24,17 @@ export function withAccess(
   const arn = `arn:aws:s3:::${bucket}`;
   const objects = `${arn}/${prefix}*`;
   const result = statements.flatMap((each) => isPublic(each) ? revoke(each, arn, prefix) : [each]);
+  const grant = { Effect: "Allow", Principal: { AWS: ["*"] } };
   const allow = (Action: Strings, resource: string, rest: Partial<Statement> = {}) =>
-    result.push({
-      Effect: "Allow",
-      Principal: { AWS: ["*"] },
-      Action,
-      Resource: [resource],
-      ...rest,
-    });
+    result.push({ ...grant, Action, Resource: [resource], ...rest });
   const isAllowed = (action: string) =>
     result.some((each) => isPublic(each) && list(each.Action).includes(action));
   const granted =
     { private: [], download: [READS], upload: [WRITES], public: [READS, WRITES] }[access];
   if (granted.length > 0) allow(granted.flatMap((each) => each.objects), objects);
   if (access === "download" || access === "public") {
-    allow(
-      READS.bucket,
-      arn,
-      prefix ? { Condition: { StringEquals: { "s3:prefix": [prefix] } } } : {},
-    );
+    const Condition = { StringEquals: { "s3:prefix": [prefix] } };
+    allow(READS.bucket, arn, prefix ? { Condition } : {});
   }
   // All prefixes share these actions, so they last as long as any prefix needs them.
   if (WRITES.objects.every(isAllowed)) allow([LOCATION, ...WRITES.bucket], arn);

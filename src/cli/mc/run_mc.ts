@@ -61,19 +61,15 @@ function planSteps(
   args: string[],
   environment: Environment,
 ): (() => Promise<string>)[] | undefined {
-  let flags: Call["flags"], words: string[];
+  let parsed: { values: Call["flags"]; positionals: string[] };
   try {
-    ({ values: flags, positionals: words } = parseArgs({
-      args,
-      options: FLAGS,
-      allowPositionals: true,
-    }));
+    parsed = parseArgs({ args, options: FLAGS, allowPositionals: true });
   } catch {
     return undefined; // The parser's message could quote a secret key.
   }
-  const dir = `${
-    flags["config-dir"] ?? environment["MC_CONFIG_DIR"] ?? `${environment["HOME"] ?? "."}/.mc`
-  }`;
+  const { values: flags, positionals: words } = parsed;
+  const defaultDir = environment["MC_CONFIG_DIR"] ?? `${environment["HOME"] ?? "."}/.mc`;
+  const dir = String(flags["config-dir"] ?? defaultDir);
   const call = { flags, dir, environment };
   const after = (...command: string[]) =>
     command.every((word, index) => words[index] === word) ? words.slice(command.length) : undefined;
@@ -117,14 +113,8 @@ async function makeBucket(target: string, call: Call): Promise<string> {
   });
   const mayExist = flags["ignore-existing"] || prefix !== "";
   await (mayExist ? created.catch(ignoreCode("BucketAlreadyOwnedByYou")) : created);
-  if (prefix) {
-    await client.call({
-      method: "PUT",
-      bucket,
-      key: prefix.replace(/\/?$/, "/"),
-      body: new Uint8Array(),
-    });
-  }
+  const key = prefix.replace(/\/?$/, "/");
+  if (prefix) await client.call({ method: "PUT", bucket, key, body: new Uint8Array() });
   if (flags["with-versioning"]) {
     const body = xml("VersioningConfiguration", xml("Status", "Enabled"));
     await client.call({ method: "PUT", bucket, query: { versioning: "" }, body });
@@ -139,18 +129,13 @@ async function setAccess([word, target, ...rest]: readonly string[], call: Call)
   }
   const { alias, bucket, prefix } = parseTarget(target, call);
   using client = openClient(alias, call.flags);
-  const request = { bucket, query: { policy: "" } };
-  const old = await client.call({ ...request, method: "GET" }).catch(
-    ignoreCode("NoSuchBucketPolicy"),
-  );
+  const callPolicy = (method: "GET" | "PUT" | "DELETE", content?: { body: string }) =>
+    client.call({ method, bucket, query: { policy: "" }, ...content });
+  const old = await callPolicy("GET").catch(ignoreCode("NoSuchBucketPolicy"));
   const policy = old ? JSON.parse(old.text) : { Version: "2012-10-17", Statement: [] };
   const Statement = withAccess([policy.Statement].flat(), bucket, prefix, access);
-  if (Statement.length === 0) await client.call({ ...request, method: "DELETE" });
-  else {await client.call({
-      ...request,
-      method: "PUT",
-      body: JSON.stringify({ ...policy, Statement }),
-    });}
+  if (Statement.length === 0) await callPolicy("DELETE");
+  else await callPolicy("PUT", { body: JSON.stringify({ ...policy, Statement }) });
   // The remaining statements may still grant access.
   const shown = access === "private" && Statement.length > 0 ? "custom" : access;
   return `Access permission for \`${target}\` is set to \`${shown}\``;
