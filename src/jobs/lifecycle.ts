@@ -57,6 +57,8 @@ interface BucketRun {
   readonly rules: readonly LifecycleRule[];
   readonly text: string;
   readonly signal: AbortSignal;
+  /** Counts a removal by the named rule. */
+  readonly count: (rule: string) => void;
   /** The number of expired objects that were kept until they are replicated. */
   held: number;
   listedKeys: number;
@@ -102,15 +104,16 @@ export class Lifecycle {
     };
     if (this.#isDue(name, start)) await this.#loadRun(name);
     const isDue = this.#isDue(name, start);
-    const run = { bucket: name, rules, text, signal, held: 0, listedKeys: 0, isDueSoon: false };
     const counts = new Map<string, number>();
     const count = (rule: string) => counts.set(rule, (counts.get(rule) ?? 0) + 1);
+    const totals = { held: 0, listedKeys: 0, isDueSoon: false };
+    const run = { bucket: name, rules, text, signal, count, ...totals };
     try {
       for (const prefix of isDue ? listRulePrefixes(rules) : []) {
-        if (!signal.aborted) await this.#removeVersions(run, prefix, count);
+        if (!signal.aborted) await this.#removeVersions(run, prefix);
       }
       if (isDue && run.held === 0 && !signal.aborted) await this.#saveRun(run, start);
-      await this.#abortUploads(run, count);
+      await this.#abortUploads(run);
     } finally {
       if (run.held > 0) log.notice(`lifecycle: ${run.held} kept in ${name} until replicated`);
       for (const [rule, number] of counts) {
@@ -148,11 +151,7 @@ export class Lifecycle {
     return admits(window, last.startedMs + (isQuiet ? (LOOKAHEAD_DAYS - 1) * dayMs : 1), startedMs);
   }
 
-  async #removeVersions(
-    run: BucketRun,
-    prefix: string,
-    count: (rule: string) => void,
-  ): Promise<void> {
+  async #removeVersions(run: BucketRun, prefix: string): Promise<void> {
     const { store, clock, dayMs, copies } = this.#options;
     const { bucket, rules } = run;
     const due: Removal[] = [];
@@ -169,13 +168,9 @@ export class Lifecycle {
       await using check = await copies?.open(bucket);
       while (hashed.length > 0 && !run.signal.aborted) {
         await this.#requireUnchangedRules(run);
-        await eachLimited(
-          hashed.splice(0, LIFECYCLE_BATCH),
-          LIFECYCLE_CONCURRENCY,
-          async (removal) => {
-            if (await this.#remove(run, removal, check)) count(removal.rule);
-          },
-        );
+        await eachLimited(hashed.splice(0, LIFECYCLE_BATCH), LIFECYCLE_CONCURRENCY, async (one) => {
+          if (await this.#remove(run, one, check)) run.count(one.rule);
+        });
       }
     };
     for await (const versions of allVersions(store, bucket, { prefix, skipsHashing: true })) {
@@ -260,10 +255,7 @@ export class Lifecycle {
     return hasTags(await this.#options.store.head(target), tags);
   }
 
-  async #abortUploads(
-    { bucket, rules, signal }: BucketRun,
-    count: (rule: string) => void,
-  ): Promise<void> {
+  async #abortUploads({ bucket, rules, signal, count }: BucketRun): Promise<void> {
     const { store, clock, dayMs } = this.#options;
     if (!rules.some(({ uploadDays }) => uploadDays !== undefined)) return;
     for await (const upload of allUploads(store, bucket)) {

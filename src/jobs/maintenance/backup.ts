@@ -131,13 +131,9 @@ export class BackupFiles {
     try {
       using target = this.#files.create(to);
       const buffer = new Uint8Array(WRITE_BUFFER_BYTES);
-      const read = () =>
-        source.read(buffer).catch((error) => Promise.reject(markUnreadable(error)));
-      for (
-        let count = await read();
-        count > 0;
-        count = await read()
-      ) {
+      while (true) {
+        const count = await source.read(buffer).catch((e) => Promise.reject(markUnreadable(e)));
+        if (count === 0) break;
         await target.write(buffer.subarray(0, count));
         await this.#watch.pace(count);
       }

@@ -52,11 +52,8 @@ export async function findErasureSets(
   }
   const [first] = formats;
   if (first === undefined) {
-    throw new StartError(
-      `${
-        paths[0]
-      }/.minio.sys/format.json is missing, damaged or not readable by this user: nothing was imported`,
-    );
+    const problem = "is missing, damaged or not readable by this user: nothing was imported";
+    throw new StartError(`${paths[0]}/.minio.sys/format.json ${problem}`);
   }
   const foreign = formats.find(({ deployment }) => deployment !== first.deployment);
   if (foreign !== undefined) {

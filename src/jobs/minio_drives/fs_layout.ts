@@ -62,13 +62,7 @@ function factsOf(known: unknown, size: number): Facts {
   }));
   const whole = [{ number: 1, size: Number(notes.get("actual-size") ?? size), storedSize: size }];
   const isMultipart = found.length > 0;
-  return {
-    headers,
-    notes,
-    isMultipart,
-    parts: isMultipart ? found : whole,
-    checksums: undefined,
-  };
+  return { headers, notes, isMultipart, parts: isMultipart ? found : whole, checksums: undefined };
 }
 
 function withBytes(object: ObjectMetadata, path: string): FoundObject {
@@ -91,17 +85,11 @@ function withBytes(object: ObjectMetadata, path: string): FoundObject {
 }
 
 /** Yields the keys under `path`. An empty directory represents a key that ends with a slash. */
-async function* walk(
-  root: string,
-  path: string,
-  onSkipped: OnSkipped,
-): AsyncGenerator<string> {
+async function* walk(root: string, path: string, onSkipped: OnSkipped): AsyncGenerator<string> {
   const entries = await readEntries(root, path, onSkipped);
-  const folders: string[] = [];
-  for (const { name, isDirectory, isFile } of entries ?? []) {
-    if (isDirectory) folders.push(name);
-    if (isFile) yield path + name;
+  for (const { name, isFile } of entries ?? []) if (isFile) yield path + name;
+  for (const { name, isDirectory } of entries ?? []) {
+    if (isDirectory) yield* walk(root, `${path}${name}/`, onSkipped);
   }
-  for (const folder of folders) yield* walk(root, `${path}${folder}/`, onSkipped);
   if (entries?.length === 0 && path !== "") yield path;
 }

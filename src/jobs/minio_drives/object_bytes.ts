@@ -59,16 +59,20 @@ async function* readBlocks(
   hashes: HashCreator,
 ): AsyncGenerator<Uint8Array> {
   using opened = new DisposableStack();
-  const readers = shards.map((shard) => opened.use(new ShardReader(shard, number, hashes)));
+  const readers = shards.map((shard) =>
+    [shard.shardIndex, openShard(shard, number, opened)] as const
+  );
   const stride = HASH_BYTES + Math.ceil(blockBytes / dataShards);
   for (let block = 0; block * blockBytes < storedSize; block++) {
     const length = Math.min(blockBytes, storedSize - block * blockBytes);
+    const shardBytes = Math.ceil(length / dataShards);
     const intact = new Map<number, Uint8Array>();
     let failure: unknown = new Error("too few of its drives are available");
-    for (const reader of readers) {
+    for (const [index, read] of readers) {
       if (intact.size === dataShards) break;
       try {
-        intact.set(reader.index, await reader.read(block * stride, Math.ceil(length / dataShards)));
+        const stored = await read(block * stride, HASH_BYTES + shardBytes);
+        intact.set(index, verifyShard(stored, shardBytes, hashes));
       } catch (error) {
         failure = error;
       }
@@ -82,49 +86,32 @@ async function* readBlocks(
   }
 }
 
-/** Reads one drive's shards of a part. The file is opened on first use. */
-class ShardReader implements Disposable {
-  readonly index: number;
-  readonly #path: string;
-  readonly #inline: Uint8Array | undefined;
-  readonly #hashes: HashCreator;
-  #file: Deno.FsFile | undefined;
-
-  constructor({ shardIndex, folder, inline }: Shard, part: number, hashes: HashCreator) {
-    this.index = shardIndex;
-    this.#path = `${folder}/part.${part}`;
-    this.#inline = inline;
-    this.#hashes = hashes;
-  }
-
-  /** Returns the shard whose hash is at `offset`. Throws if it is unreadable or corrupt. */
-  async read(offset: number, length: number): Promise<Uint8Array> {
-    const stored = this.#inline?.subarray(offset, offset + HASH_BYTES + length) ??
-      await this.#readFile(offset, HASH_BYTES + length);
-    const shard = stored.subarray(HASH_BYTES);
-    const hash = this.#hashes.create(HASH_KEY);
-    hash.append(shard);
-    const isWrong = hash.finalize256().toHex() !== stored.subarray(0, HASH_BYTES).toHex();
-    if (isWrong || shard.length < length) throw new Error("its content is corrupt");
-    return shard;
-  }
-
-  [Symbol.dispose](): void {
-    this.#file?.close();
-  }
-
-  async #readFile(offset: number, length: number): Promise<Uint8Array> {
-    this.#file ??= await openRegularFile(this.#path);
-    this.#file.seekSync(offset, Deno.SeekMode.Start);
+/** Returns a function that reads a range of one drive's part. The file is opened on first use. */
+function openShard({ folder, inline }: Shard, part: number, opened: DisposableStack) {
+  let file: Deno.FsFile | undefined;
+  return async (offset: number, length: number): Promise<Uint8Array> => {
+    if (inline !== undefined) return inline.subarray(offset, offset + length);
+    file ??= opened.use(await openRegularFile(`${folder}/part.${part}`));
+    file.seekSync(offset, Deno.SeekMode.Start);
     const buffer = new Uint8Array(length);
     let filled = 0;
     while (filled < length) {
-      const count = await this.#file.read(buffer.subarray(filled));
+      const count = await file.read(buffer.subarray(filled));
       if (count === null) break;
       filled += count;
     }
     return buffer.subarray(0, filled);
-  }
+  };
+}
+
+/** Returns the shard that follows its hash in `stored`. Throws if it is truncated or corrupt. */
+function verifyShard(stored: Uint8Array, length: number, hashes: HashCreator): Uint8Array {
+  const shard = stored.subarray(HASH_BYTES);
+  const hash = hashes.create(HASH_KEY);
+  hash.append(shard);
+  const isWrong = hash.finalize256().toHex() !== stored.subarray(0, HASH_BYTES).toHex();
+  if (isWrong || shard.length < length) throw new Error("its content is corrupt");
+  return shard;
 }
 
 /** Opens a file. Rejects symbolic links, which could point to any file on this machine. */

@@ -130,7 +130,6 @@ async function* walk(
   onSkipped: OnSkipped,
   hasParentMeta = true,
 ): AsyncGenerator<string> {
-  const folders: string[] = [];
   const entries = await readEntries(root, path, onSkipped) ?? [];
   const hasFile = (wanted: string) => entries.some(({ name, isFile }) => isFile && name === wanted);
   if (hasFile("xl.json") && !hasFile(META)) onSkipped(path, "a MinIO from before 2021 wrote it");
@@ -138,12 +137,12 @@ async function* walk(
     const [, key] = DATA_FOLDER.exec(path) ?? [];
     if (key !== undefined) onSkipped(key, `it has data files, but no ${META}`);
   }
-  for (const { name, isDirectory, isFile } of entries) {
-    if (isDirectory) folders.push(name);
-    if (!isFile || name !== META || path === "") continue;
+  if (hasFile(META) && path !== "") {
     const key = path.slice(0, -1);
     yield key.endsWith(FOLDER_KEY) ? `${key.slice(0, -FOLDER_KEY.length)}/` : key;
   }
   const hasMeta = hasFile(META) || hasFile("xl.json");
-  for (const folder of folders) yield* walk(root, `${path}${folder}/`, onSkipped, hasMeta);
+  for (const { name, isDirectory } of entries) {
+    if (isDirectory) yield* walk(root, `${path}${name}/`, onSkipped, hasMeta);
+  }
 }

@@ -98,7 +98,8 @@ export function parseXlMeta(bytes: Uint8Array): MinioVersion[] {
     const [first, ...rest] = decodeMulti(bytes.subarray(HEAD_BYTES), OPTIONS);
     const [sum] = rest;
     // Files with minor version 1 have no checksum.
-    if (first instanceof Uint8Array && bytes[MINOR_AT] !== 1) checkSum(first, Number(sum));
+    const hasSum = first instanceof Uint8Array && bytes[MINOR_AT] !== 1;
+    if (hasSum && sumOf(first) !== Number(sum)) throw new RangeError("wrong checksum");
     const inline = rest.find(isFields) ?? {};
     return entriesOf(first).flatMap((entry) => readVersion(entry, inline));
   } catch (cause) {
@@ -107,11 +108,7 @@ export function parseXlMeta(bytes: Uint8Array): MinioVersion[] {
   }
 }
 
-/** Verifies the checksum, which is the low 32 bits of an XXH64. */
-function checkSum(bytes: Uint8Array, expected: number): void {
-  if (sumOf(bytes) !== expected) throw new RangeError("wrong checksum");
-}
-
+/** Returns the checksum, which is the low 32 bits of an XXH64. */
 export function sumOf(bytes: Uint8Array): number {
   const hash = openXxhash64();
   hash.update(bytes);

@@ -215,14 +215,10 @@ export class Quotas implements QuotaTracker, AsyncDisposable {
   }
 
   #openHardQuota(bucket: string): HardQuota {
-    return this.#hardQuotas.getOrInsertComputed(
-      bucket,
-      () =>
-        new HardQuota(
-          { ...this.#options, bucket, search: this.#openSearch(bucket) },
-          this.#resumed.get(bucket),
-        ),
-    );
+    return this.#hardQuotas.getOrInsertComputed(bucket, () => {
+      const options = { ...this.#options, bucket, search: this.#openSearch(bucket) };
+      return new HardQuota(options, this.#resumed.get(bucket));
+    });
   }
 
   #openSearch(bucket: string): FileSearch {

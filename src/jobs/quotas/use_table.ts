@@ -69,11 +69,8 @@ export class UseTable implements Disposable {
   /** Replaces the key's entry, or removes it. A later time of use is retained. */
   set(key: string, use: Use | undefined): void {
     const old = this.find(key);
-    this.#replace(
-      key,
-      old,
-      use && old && old.usedMs > use.usedMs ? { ...old, bytes: use.bytes } : use,
-    );
+    const isOlder = use && old && old.usedMs > use.usedMs;
+    this.#replace(key, old, isOlder ? { ...old, bytes: use.bytes } : use);
   }
 
   markCounted(): void {
