@@ -6,6 +6,7 @@
 import { ifNoneMatch } from "@std/http/etag";
 import { acceptsEncodings } from "@std/http/negotiation";
 import { STATUS_CODE } from "@std/http/status";
+import { hash } from "node:crypto";
 import { gzipSync } from "node:zlib";
 import { S3Error } from "../base/errors.ts";
 import { splitUrl } from "../base/http/incoming_request.ts";
@@ -66,7 +67,7 @@ export async function answerConsole(
     packedFiles ??= packFiles();
     const files = await packedFiles;
     const isPage = name === "" || (signOn !== undefined && `/${name}` === CALLBACK_PATH);
-    const file = isPage ? await pack("html", pageText(s3, basePath, signOn)) : files.get(name);
+    const file = isPage ? pack("html", pageText(s3, basePath, signOn)) : files.get(name);
     if (file === undefined) return plain(404, "There is no such page.\n");
     return fileReply(request, file, securityPolicy(s3, authority, signOn !== undefined));
   } catch (error) {
@@ -165,24 +166,13 @@ function fileReply({ method, headers }: Request, file: PackedFile, policy: strin
 
 async function packFiles(): Promise<ReadonlyMap<string, PackedFile>> {
   const files = Object.entries(await consoleFiles());
-  return new Map(
-    await Promise.all(
-      files.map(async ([name, text]) =>
-        [name, await pack(name.replace(/^.*\./, ""), text)] as const
-      ),
-    ),
-  );
+  return new Map(files.map(([name, text]) => [name, pack(name.replace(/^.*\./, ""), text)]));
 }
 
-async function pack(kind: string, text: string): Promise<PackedFile> {
-  const bytes = new TextEncoder().encode(text);
-  const hash = new Uint8Array(await crypto.subtle.digest("SHA-256", bytes));
-  return {
-    type: TYPES[kind] ?? "text/plain",
-    etag: `"${hash.toHex().slice(0, 32)}"`,
-    gzipped: new Uint8Array(gzipSync(bytes, { level: 9 })),
-    text,
-  };
+function pack(kind: string, text: string): PackedFile {
+  const etag = `"${hash("sha256", text).slice(0, 32)}"`;
+  const gzipped = new Uint8Array(gzipSync(text, { level: 9 }));
+  return { type: TYPES[kind] ?? "text/plain", etag, gzipped, text };
 }
 
 function plain(status: number, text: string, headers: Record<string, string> = {}): Response {

@@ -28,13 +28,6 @@ export interface RequestOptions {
   readonly signedAt?: Date;
 }
 
-/** A signed request that is ready to send. */
-interface SignedRequest {
-  readonly method: string;
-  readonly url: string;
-  readonly headers: Headers;
-}
-
 /** The default lifetime of a presigned URL, which is long enough to watch a video. */
 const READ_SECONDS = 6 * 3600;
 
@@ -60,18 +53,16 @@ export class Client {
 
   /** Signs and sends a request. Throws ServerError if it fails. */
   async send(options: RequestOptions): Promise<Response> {
-    const { method = "GET", signal, body } = options;
+    const { method = "GET", signal = null, body = null } = options;
     // A presigned URL needs no custom headers, which avoids a CORS preflight request.
     const isRead = method === "GET" || method === "HEAD";
-    const isSimple = isRead && options.headers === undefined;
-    const request = isSimple
-      ? { url: await this.link(options), method, headers: new Headers() }
+    const { url, headers } = isRead && options.headers === undefined
+      ? { url: await this.link(options), headers: {} }
       : await this.#sign(options);
-    const init = { ...request, ...(signal && { signal }), ...(body !== undefined && { body }) };
     // "no-store" adds `Cache-Control: no-cache`, which a write would store with the object.
     const cache = isRead ? "no-store" : "default";
     try {
-      const response = await fetch(request.url, { ...init, cache });
+      const response = await fetch(url, { method, headers, body, signal, cache });
       if (response.ok) return response;
       throw await toServerError(response);
     } catch (error) {
@@ -103,42 +94,24 @@ export class Client {
   }
 
   /** Returns a presigned URL that is valid for `seconds`. */
-  async link(
-    { method = "GET", path, query, signedAt = new Date() }: RequestOptions,
-    seconds: number = READ_SECONDS,
-  ): Promise<string> {
-    const url = urlOf(path, { ...query, "X-Amz-Expires": seconds });
+  async link(options: RequestOptions, seconds: number = READ_SECONDS): Promise<string> {
+    const { method = "GET", path = "/", signedAt = new Date() } = options;
+    const query = { ...options.query, "X-Amz-Expires": seconds };
     const datetime = signedAt.toISOString().replace(/[:-]|\.\d+/g, "");
-    const signed = await this.#signer({ url, method, datetime, signQuery: true });
-    return signed.url.href;
+    return (await this.#sign({ method, path, query }, datetime)).url.href;
   }
 
-  /** Signs a request in its headers. */
-  async #sign(
-    { method = "GET", path, query, headers, body, service }: RequestOptions,
-  ): Promise<SignedRequest> {
-    const signed = await this.#signer({
-      url: urlOf(path, query),
-      method,
-      ...(headers && { headers }),
-      ...(body !== undefined && { body }),
-      ...(service && { service }),
-    });
-    return { method, url: signed.url.href, headers: new Headers(signed.headers) };
-  }
-
-  async #signer(options: Omit<ConstructorParameters<typeof AwsV4Signer>[0], keyof Session>) {
+  /** Signs a request in its headers, or with `datetime` in its query. */
+  async #sign(options: RequestOptions, datetime?: string) {
+    const { method = "GET", path, query, headers = {}, body = null, service = "s3" } = options;
     if (crypto.subtle === undefined) (await import("./web_crypto.ts")).provideSubtle();
-    const { region } = SERVER;
-    const signer = new AwsV4Signer({
-      service: "s3",
-      ...options,
-      ...this.session,
-      // An access key may have characters that a header can carry only as UTF-8 bytes.
-      ...(!options.signQuery && { accessKeyId: encodeHeader(this.session.accessKeyId) }),
-      region,
-      cache: this.#signingKeys,
-    });
+    // An access key may have characters that a header can carry only as UTF-8 bytes.
+    const place = datetime === undefined
+      ? { accessKeyId: encodeHeader(this.session.accessKeyId) }
+      : { datetime, signQuery: true };
+    const request = { method, url: urlOf(path, query), headers, body };
+    const scope = { service, region: SERVER.region, cache: this.#signingKeys };
+    const signer = new AwsV4Signer({ ...request, ...scope, ...this.session, ...place });
     // The header values are already UTF-8 bytes, which the signer would encode a second time.
     signer.canonicalHeaders = decodeHeader(signer.canonicalHeaders);
     return await signer.sign();

@@ -86,12 +86,12 @@ export async function* versionPages(bucket: string, prefix: string, delimiter?: 
 }
 
 function foldersOf(root: Element): readonly Entry[] {
-  return childrenOf(root, "CommonPrefixes").map((folder) => ({
-    key: decodeURIComponent(textOf(folder, "Prefix")),
-    isFolder: true,
-    sizeBytes: 0,
-    modified: undefined,
-  }));
+  return childrenOf(root, "CommonPrefixes")
+    .map((folder) => folderEntry(decodeURIComponent(textOf(folder, "Prefix"))));
+}
+
+export function folderEntry(key: string): Entry {
+  return { key, isFolder: true, sizeBytes: 0, modified: undefined };
 }
 
 function versionOf(element: Element): Version {
@@ -107,12 +107,12 @@ function versionOf(element: Element): Version {
 }
 
 /** Yields a whole listing, one list page at a time. */
-export async function* entryPages(options: ListOptions): AsyncGenerator<readonly Entry[]> {
+export async function* entryPages(options: ListOptions) {
   let token: string | undefined;
   do {
     const page = await listObjects({ ...options, token });
-    yield page.entries;
     token = page.next;
+    yield { entries: page.entries, isLast: token === undefined };
   } while (token !== undefined);
 }
 

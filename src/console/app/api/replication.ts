@@ -11,9 +11,10 @@ export interface TargetList extends ReplicationOverview {
   readonly canChange: boolean;
 }
 
-export interface NewRule {
+export interface NewTarget {
   /** The key prefix. If it is undefined, an existing target keeps its prefixes. */
-  readonly prefix: string | undefined;
+  readonly prefix?: string | undefined;
+  readonly excluded?: readonly string[];
   readonly copiesDeletions?: boolean | undefined;
   readonly keepMs?: number | undefined;
   readonly url: string;
@@ -27,17 +28,10 @@ export function listTargets(signal?: AbortSignal): Promise<TargetList> {
   return client.readAdmin("replication", signal);
 }
 
-/** Adds a rule, and its target if that is new. Returns what the target cannot do. */
-export async function addRule(bucket: string, rule: NewRule): Promise<string[]> {
-  const response = await client.command("replication/add", rule, { query: { bucket } });
-  return (await response.json()).fallbacks;
-}
-
-/** Adds a target for the whole server. Returns what the target cannot do. */
-export async function addServerTarget(
-  target: Omit<NewRule, "prefix"> & { readonly excluded: readonly string[] },
-): Promise<string[]> {
-  const response = await client.command("replication/add", target, { query: { all: "true" } });
+/** Adds a rule for a bucket or the whole server, and its target. Returns what that cannot do. */
+export async function addTarget(target: NewTarget, bucket?: string): Promise<string[]> {
+  const query = bucket === undefined ? { all: "true" } : { bucket };
+  const response = await client.command("replication/add", target, { query });
   const { fallbacks, usesDefaultKeys } = await response.json();
   const warning = "with the default credentials, anyone who reads the copy can decrypt its users";
   return usesDefaultKeys ? [...fallbacks, warning] : fallbacks;

@@ -83,7 +83,7 @@ function Frame() {
   const route = useRoute();
   const here = SECTIONS[route.page] ?? route.page;
   useEffect(() => {
-    document.title = titleOf(route);
+    document.title = `${titleOf(route)} · zs3`;
   }, [route]);
   return (
     <div class="frame">
@@ -143,14 +143,7 @@ function Page({ route }: { readonly route: Route }) {
 }
 
 function titleOf(route: Route): string {
-  switch (route.page) {
-    case "objects":
-      return `${route.bucket}/${route.prefix} · zs3`;
-    case "settings":
-      return `${route.bucket}: settings · zs3`;
-    case "cache":
-      return `${route.bucket}: cache · zs3`;
-    default:
-      return `${route.page[0]?.toUpperCase()}${route.page.slice(1)} · zs3`;
-  }
+  if (route.page === "objects") return `${route.bucket}/${route.prefix}`;
+  if ("bucket" in route) return `${route.bucket}: ${route.page}`;
+  return route.page.charAt(0).toUpperCase() + route.page.slice(1);
 }

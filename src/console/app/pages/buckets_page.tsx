@@ -177,15 +177,12 @@ async function findTotals(
   buckets: readonly Bucket[],
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, BucketTotal>> {
-  const known = await readTotals(signal).catch(() => new Map<string, BucketTotal>());
-  const missing = buckets.filter(({ name }) => !known.has(name)).slice(0, COUNTED_MAX);
-  const counts = missing.map(async ({ name }) =>
-    [name, await countObjects(name, signal).catch(() => undefined)] as const
+  const totals = new Map(await readTotals(signal).catch(() => []));
+  const missing = buckets.filter(({ name }) => !totals.has(name)).slice(0, COUNTED_MAX);
+  await Promise.allSettled(
+    missing.map(async ({ name }) => totals.set(name, await countObjects(name, signal))),
   );
-  const counted = (await Promise.all(counts)).flatMap(([name, total]) =>
-    total === undefined ? [] : [[name, total] as const]
-  );
-  return new Map([...known, ...counted]);
+  return totals;
 }
 
 function CreateBucket({ onClose }: { readonly onClose: () => void }) {

@@ -5,6 +5,7 @@ import { Client } from "../api/client.ts";
 import { SERVER } from "../api/server.ts";
 import { hasCode, messageOf } from "../api/server_error.ts";
 import type { Session } from "../api/session.ts";
+import { LinkButton } from "../parts/button.tsx";
 import { Field, useField } from "../parts/field.tsx";
 import { SignOn } from "./sign_on.tsx";
 
@@ -44,11 +45,7 @@ export function SignIn({ onSignIn }: { readonly onSignIn: (session: Session) => 
         fault={state.fault}
       />
       {sessionToken === undefined
-        ? (
-          <button type="button" class="as-link" onClick={() => setSessionToken("")}>
-            Use temporary credentials
-          </button>
-        )
+        ? <LinkButton onPress={() => setSessionToken("")}>Use temporary credentials</LinkButton>
         : <Field label="Session token" value={sessionToken} onChange={setSessionToken} />}
       <button
         type="submit"
@@ -76,11 +73,7 @@ export function SignIn({ onSignIn }: { readonly onSignIn: (session: Session) => 
         {SERVER.provider && <SignOn provider={SERVER.provider} onSignIn={onSignIn} />}
         {usesKeys
           ? keyFields
-          : (
-            <button type="button" class="as-link" onClick={() => setUsesKeys(true)}>
-              Use an access key
-            </button>
-          )}
+          : <LinkButton onPress={() => setUsesKeys(true)}>Use an access key</LinkButton>}
       </form>
     </main>
   );

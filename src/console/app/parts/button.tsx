@@ -25,13 +25,8 @@ export function Button(props: ButtonProps) {
     const work = onPress();
     if (!(work instanceof Promise)) return;
     setBusy(true);
-    try {
-      await work;
-    } catch (error) {
-      notifyError(error);
-    } finally {
-      setBusy(false);
-    }
+    await work.catch(notifyError);
+    setBusy(false);
   };
   return (
     <button
@@ -46,5 +41,12 @@ export function Button(props: ButtonProps) {
       {icon && <Icon name={icon} />}
       {children}
     </button>
+  );
+}
+
+/** A button that looks like a link. */
+export function LinkButton({ onPress, label, children }: ButtonProps) {
+  return (
+    <button type="button" class="as-link" onClick={onPress} aria-label={label}>{children}</button>
   );
 }

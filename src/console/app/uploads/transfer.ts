@@ -23,28 +23,28 @@ const CONCURRENT_PARTS = 3;
 export class Transfer {
   readonly destination: Destination;
   readonly file: File;
+  readonly #onProgress: () => void;
   /** The bytes sent so far, by zero-based part index. */
   readonly #sent = new Map<number, number>();
   /** The ETags of the finished parts, by zero-based part index. */
   #etags: string[] = [];
   #upload: MultipartUpload | undefined;
 
-  constructor(destination: Destination, file: File) {
+  constructor(destination: Destination, file: File, onProgress: () => void) {
+    this.#onProgress = onProgress;
     this.destination = destination;
     this.file = file;
   }
 
   get sentBytes(): number {
-    let bytes = 0;
-    for (const sent of this.#sent.values()) bytes += sent;
-    return bytes;
+    return [...this.#sent.values()].reduce((sum, bytes) => sum + bytes, 0);
   }
 
   /**
    * Starts the upload, or resumes it after an abort or failure. Returns false if the key is taken
    * and the user skips the file. Throws ServerError or AbortError.
    */
-  async run(signal: AbortSignal, onProgress: () => void): Promise<boolean> {
+  async run(signal: AbortSignal): Promise<boolean> {
     const { file, destination } = this;
     const type: RequestHeaders = file.type === "" ? {} : { "content-type": file.type };
     const isWritten = await destination.write(signal, async (key, condition) => {
@@ -52,11 +52,11 @@ export class Transfer {
       if (file.size <= WHOLE_BYTES_MAX) {
         // The condition goes into the query. With a conditional header, the browser would add a
         // Cache-Control header, which would be stored with the object.
-        return await this.#send(0, { path, query: condition }, file, signal, onProgress);
+        return await this.#send(0, { path, query: condition }, file, signal);
       }
       if (this.#upload?.path !== path) await this.discard();
       const upload = this.#upload ??= await beginUpload(path, type, condition);
-      await this.#sendParts(upload, signal, onProgress);
+      await this.#sendParts(upload, signal);
       await completeUpload(upload, this.#etags, condition);
       this.#upload = undefined;
     });
@@ -73,11 +73,7 @@ export class Transfer {
     if (upload !== undefined) await abortUpload(upload);
   }
 
-  async #sendParts(
-    { path, uploadId }: MultipartUpload,
-    signal: AbortSignal,
-    onProgress: () => void,
-  ): Promise<void> {
+  async #sendParts({ path, uploadId }: MultipartUpload, signal: AbortSignal): Promise<void> {
     const { file } = this;
     const partBytes = Math.max(PART_BYTES_MIN, Math.ceil(file.size / PARTS_MAX / MB) * MB);
     const waiting = Array.from({ length: Math.ceil(file.size / partBytes) }, (_, at) => at)
@@ -88,7 +84,7 @@ export class Transfer {
       for (let at = waiting.shift(); at !== undefined; at = waiting.shift()) {
         const part = file.slice(at * partBytes, (at + 1) * partBytes);
         const query = { partNumber: at + 1, uploadId };
-        await this.#send(at, { path, query }, part, both, onProgress);
+        await this.#send(at, { path, query }, part, both);
       }
     };
     try {
@@ -98,17 +94,11 @@ export class Transfer {
     }
   }
 
-  async #send(
-    at: number,
-    options: RequestOptions,
-    body: Blob,
-    signal: AbortSignal,
-    onProgress: () => void,
-  ): Promise<void> {
+  async #send(at: number, options: RequestOptions, body: Blob, signal: AbortSignal): Promise<void> {
     try {
       this.#etags[at] = await sendBody(options, body, signal, (bytes) => {
         this.#sent.set(at, bytes);
-        onProgress();
+        this.#onProgress();
       });
     } catch (error) {
       this.#sent.delete(at);

@@ -5,15 +5,7 @@ import { Button } from "../parts/button.tsx";
 import { counted, formatBytes, formatCount } from "../parts/format.ts";
 import { useStore } from "../parts/store.ts";
 import { useLeaveWarning } from "../parts/use_window_event.ts";
-import {
-  cancel,
-  cancelAll,
-  forgetFinished,
-  pause,
-  resume,
-  type Upload,
-  uploads,
-} from "./uploads.ts";
+import * as queue from "./uploads.ts";
 
 /**
  * The row limit. Thousands of uploads can be queued, so rows that need attention are listed first.
@@ -29,7 +21,7 @@ const REQUEST_BYTES = 1_000_000;
 const COMPLETE_SHOWN_MS = 8_000;
 
 export function UploadPanel() {
-  const all = useStore(uploads);
+  const all = useStore(queue.uploads);
   const byState = Object.groupBy(all, ({ state }) => state);
   const open = ORDER.flatMap((state) => byState[state] ?? []);
   useLeaveWarning(open.length > 0);
@@ -39,7 +31,7 @@ export function UploadPanel() {
   useEffect(() => {
     if (!isComplete) return;
     const timer = setInterval(() => {
-      if (!panel.current?.matches(":hover, :focus-within")) forgetFinished();
+      if (!panel.current?.matches(":hover, :focus-within")) queue.forgetFinished();
     }, COMPLETE_SHOWN_MS);
     return () => clearInterval(timer);
   }, [isComplete, all.length]);
@@ -81,28 +73,22 @@ export function UploadPanel() {
   );
 }
 
-function PanelButtons({ open }: { readonly open: readonly Upload[] }) {
+function PanelButtons({ open }: { readonly open: readonly queue.Upload[] }) {
   if (open.length === 0) {
-    return <Button icon="close" label="Close uploads" onPress={forgetFinished} />;
+    return <Button icon="close" label="Close uploads" onPress={queue.forgetFinished} />;
   }
-  const active = open.filter(isActive);
+  const pauseAll = () => queue.pause(queue.uploads.value.filter(isActive));
   return (
     <span class="buttons">
-      {active.length > 0
-        ? (
-          <Button
-            icon="pause"
-            label="Pause all"
-            onPress={() => pause(uploads.value.filter(isActive))}
-          />
-        )
-        : <Button icon="play" label="Resume all" onPress={() => resume(open)} />}
-      <Button kind="quiet" onPress={cancelAll}>Cancel all</Button>
+      {open.some(isActive)
+        ? <Button icon="pause" label="Pause all" onPress={pauseAll} />
+        : <Button icon="play" label="Resume all" onPress={() => queue.resume(open)} />}
+      <Button kind="quiet" onPress={queue.cancelAll}>Cancel all</Button>
     </span>
   );
 }
 
-function UploadRow({ upload }: { readonly upload: Upload }) {
+function UploadRow({ upload }: { readonly upload: queue.Upload }) {
   const { transfer: { destination: { key }, file, sentBytes }, state, fault } = upload;
   return (
     <li class={state}>
@@ -117,18 +103,18 @@ function UploadRow({ upload }: { readonly upload: Upload }) {
       {state === "running" && <progress aria-label={key} value={sentBytes} max={file.size || 1} />}
       <span class="buttons">
         {isActive(upload)
-          ? <Button icon="pause" label={`Pause ${key}`} onPress={() => pause([upload])} />
-          : <Button icon="play" label={`Resume ${key}`} onPress={() => resume([upload])} />}
-        <Button icon="close" label={`Cancel ${key}`} onPress={() => cancel(upload)} />
+          ? <Button icon="pause" label={`Pause ${key}`} onPress={() => queue.pause([upload])} />
+          : <Button icon="play" label={`Resume ${key}`} onPress={() => queue.resume([upload])} />}
+        <Button icon="close" label={`Cancel ${key}`} onPress={() => queue.cancel(upload)} />
       </span>
     </li>
   );
 }
 
-function isActive({ state }: Upload): boolean {
+function isActive({ state }: queue.Upload): boolean {
   return state === "running" || state === "waiting";
 }
 
-function sum(all: readonly Upload[], of: (upload: Upload) => number): number {
+function sum(all: readonly queue.Upload[], of: (upload: queue.Upload) => number): number {
   return all.reduce((total, upload) => total + of(upload), 0);
 }

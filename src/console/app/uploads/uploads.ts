@@ -51,7 +51,7 @@ export async function addUploads(
     if (signal.aborted) return;
     batch.hasSeveral = ++count > 1;
     const destination = new Destination(batch, bucket, prefix + path);
-    const upload: Upload = { transfer: new Transfer(destination, file), state: "waiting" };
+    const upload: Upload = { transfer: new Transfer(destination, file, draw), state: "waiting" };
     uploads.value.push(upload);
     resume([upload]);
   }
@@ -113,7 +113,7 @@ async function run(upload: Upload): Promise<void> {
   running.set(upload, controller);
   upload.state = "running";
   try {
-    upload.state = await upload.transfer.run(signal, draw) ? "done" : "skipped";
+    upload.state = await upload.transfer.run(signal) ? "done" : "skipped";
     waiting.delete(upload);
     hasArrivals = true;
   } catch (error) {

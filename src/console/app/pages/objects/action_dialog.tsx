@@ -1,7 +1,6 @@
-/** Selects the dialog for an action on a folder or on the selected entries. */
+/** The dialog for each action on a folder or on the selected entries. */
 
 import type { ComponentType } from "preact";
-import { Closer } from "../../parts/dialog.tsx";
 import { CopyDialog, RenameDialog } from "./copy_dialog.tsx";
 import { DeleteDialog } from "./delete_dialog.tsx";
 import { NewFolderDialog, PublicDialog, SizeDialog } from "./folder_dialogs.tsx";
@@ -9,7 +8,7 @@ import { RecoverDialog, RestoreDialog, TimeDialog } from "./history_dialogs.tsx"
 import type { SelectionDialogProps } from "./selection.ts";
 import { ZipDialog } from "./zip_dialog.tsx";
 
-const DIALOGS = {
+export const DIALOGS = {
   copy: (props) => <CopyDialog {...props} action="Copy" />,
   delete: DeleteDialog,
   move: (props) => <CopyDialog {...props} action="Move" />,
@@ -24,14 +23,3 @@ const DIALOGS = {
 } satisfies Record<string, ComponentType<SelectionDialogProps>>;
 
 export type Action = keyof typeof DIALOGS;
-
-type ActionDialogProps = SelectionDialogProps & { action: Action; onClose: () => void };
-
-export function ActionDialog({ action, onClose, ...props }: ActionDialogProps) {
-  const Chosen = DIALOGS[action];
-  return (
-    <Closer.Provider value={onClose}>
-      <Chosen {...props} />
-    </Closer.Provider>
-  );
-}

@@ -22,26 +22,20 @@ export async function findPublicWarnings(
   targets: BucketKeys,
   vacated: readonly string[],
 ): Promise<readonly string[]> {
-  const [from, to] = await Promise.all([
-    findPublicPaths(sources),
-    findPublicPaths(targets),
-  ]);
+  const [from, to] = await Promise.all([findPublicPaths(sources), findPublicPaths(targets)]);
   const ended = vacated.map((prefix) => `${sources.bucket}/${prefix}`);
   const left = from.filter((path) => !to.includes(path) && !ended.includes(path));
   return [
-    ...(ended.length === 0 ? [] : [
-      `The source is public: ${listNames(ended)}. Its public access will be removed, and does ` +
+    ended.length > 0 &&
+    `The source is public: ${listNames(ended)}. Its public access will be removed, and does ` +
       "not follow the objects.",
-    ]),
-    ...(to.length === 0 ? [] : [
-      `The destination is public: ${listNames(to)}. Anyone who knows an object's new URL will be ` +
+    to.length > 0 &&
+    `The destination is public: ${listNames(to)}. Anyone who knows an object's new URL will be ` +
       "able to read it.",
-    ]),
-    ...(left.length === 0 ? [] : [
-      `The source is public: ${listNames(left)}. Public access does not follow the objects. It ` +
+    left.length > 0 &&
+    `The source is public: ${listNames(left)}. Public access does not follow the objects. It ` +
       "stays with the old name, and applies to any object that is stored there later.",
-    ]),
-  ];
+  ].filter((warning) => warning !== false);
 }
 
 /** Returns the prefixes of the public folders that are among the folders `keys` or below them. */

@@ -5,10 +5,9 @@ import type { Entry } from "../../api/objects.ts";
 import { formatBytes, formatDate, formatMoment } from "../../parts/format.ts";
 import { Icon } from "../../parts/icon.tsx";
 import { linkTo } from "../../parts/route.ts";
-import { useWindow } from "../../parts/use_window.ts";
 import type { EntryOrder, SortedBy } from "./entry_order.ts";
 import type { Folder } from "./selection.ts";
-import { ROW_INDEX_OFFSET, type RowFocus, useRowFocus } from "./use_row_focus.ts";
+import { ROW_INDEX_OFFSET, ROW_PIXELS, useRows } from "./use_rows.ts";
 
 export interface ObjectListProps extends Folder {
   readonly entries: readonly Entry[];
@@ -23,30 +22,21 @@ export interface ObjectListProps extends Folder {
   readonly onSort: (by: SortedBy) => void;
 }
 
-/** The row height. It must match `--row` in style/1_base.css. */
-const ROW_PIXELS = 40;
-
 export function ObjectList(props: ObjectListProps) {
   const { entries, isComplete, selected, onSelect, onEnd, openKey } = props;
-  const list = useWindow(entries.length, ROW_PIXELS);
-  const { ref, first, end } = list;
-  const focus = useRowFocus(list, entries.length);
+  const rows = useRows(entries.length);
+  const { ref, first, end } = rows;
   // The focus returns to an object's row when its details panel closes.
   const lastKey = useRef(openKey);
   useLayoutEffect(() => {
     const closedKey = openKey === undefined ? lastKey.current : undefined;
     const index = entries.findIndex(({ key }) => key === closedKey);
-    if (index >= 0) focus.moveTo(index, "a");
+    if (index >= 0) rows.moveTo(index, "a");
     lastKey.current = openKey;
   }, [openKey]);
   useEffect(() => {
     if (end >= entries.length && !isComplete) onEnd?.();
   }, [end, entries, isComplete, onEnd === undefined]);
-  const toggle = (key: string) => {
-    const next = new Set(selected);
-    if (!next.delete(key)) next.add(key);
-    onSelect(next);
-  };
   const isAll = selected.size === entries.length && entries.length > 0;
   const allKeys = () => new Set(isAll ? [] : entries.map(({ key }) => key));
   return (
@@ -70,15 +60,7 @@ export function ObjectList(props: ObjectListProps) {
         <tbody>
           {first > 0 && <Gap rows={first} />}
           {entries.slice(first, end).map((entry, at) => (
-            <Row
-              key={entry.key}
-              {...props}
-              entry={entry}
-              index={first + at}
-              focus={focus}
-              isSelected={selected.has(entry.key)}
-              onToggle={toggle}
-            />
+            <Row key={entry.key} {...props} {...{ entry, rows }} index={first + at} />
           ))}
           {end < entries.length && <Gap rows={entries.length - end} />}
         </tbody>
@@ -113,32 +95,32 @@ function Gap({ rows }: { readonly rows: number }) {
 interface RowProps extends ObjectListProps {
   readonly entry: Entry;
   readonly index: number;
-  readonly focus: RowFocus;
-  readonly isSelected: boolean;
-  readonly onToggle: (key: string) => void;
+  readonly rows: ReturnType<typeof useRows>;
 }
 
-function Row(props: RowProps) {
-  const { bucket, prefix, at, openKey, entry, index, focus, isSelected, onToggle } = props;
+function Row({ bucket, prefix, at, openKey, selected, onSelect, entry, index, rows }: RowProps) {
   const { key, isFolder, sizeBytes, modified, isDeleted } = entry;
   const name = key.slice(prefix.length);
-  const href = linkTo(
-    isFolder
-      ? { page: "objects", bucket, prefix: key, at }
-      : { page: "objects", bucket, prefix, key, at },
-  );
-  const tabIndex = index === focus.current ? 0 : -1;
+  const place = isFolder ? { prefix: key } : { prefix, key };
+  const href = linkTo({ page: "objects", bucket, at, ...place });
+  const isSelected = selected.has(key);
+  const toggle = () => {
+    const next = new Set(selected);
+    if (!next.delete(key)) next.add(key);
+    onSelect(next);
+  };
+  const tabIndex = index === rows.current ? 0 : -1;
   const selectOnSpace = (event: KeyboardEvent) => {
     if (event.key !== " ") return;
     event.preventDefault();
-    onToggle(key);
+    toggle();
   };
   return (
     <tr
       aria-rowindex={index + ROW_INDEX_OFFSET}
       class={key === openKey ? "open" : isSelected ? "selected" : ""}
-      onFocusIn={() => focus.setCurrent(index)}
-      onKeyDown={(event) => focus.onKeyDown(event, index)}
+      onFocusIn={() => rows.setCurrent(index)}
+      onKeyDown={(event) => rows.onKeyDown(event, index)}
     >
       <td class="check">
         <input
@@ -146,7 +128,7 @@ function Row(props: RowProps) {
           aria-label={`Select ${name}`}
           checked={isSelected}
           tabIndex={tabIndex}
-          onChange={() => onToggle(key)}
+          onChange={toggle}
         />
       </td>
       <td class="name">

@@ -1,8 +1,9 @@
 /** The screen for one folder: its entries, its actions, and the details of the open object. */
 
 import { useEffect, useMemo, useState } from "preact/hooks";
-import type { Entry } from "../../api/objects.ts";
+import { type Entry, folderEntry } from "../../api/objects.ts";
 import { Breadcrumbs, linksTo } from "../../parts/breadcrumbs.tsx";
+import { Closer } from "../../parts/dialog.tsx";
 import { Switch } from "../../parts/field.tsx";
 import { formatMoment } from "../../parts/format.ts";
 import { Icon } from "../../parts/icon.tsx";
@@ -13,7 +14,7 @@ import { Store, useStore } from "../../parts/store.ts";
 import { droppedFiles } from "../../uploads/dropped_files.ts";
 import { addUploads, arrivals } from "../../uploads/uploads.ts";
 import { ListingFailure } from "../folder_list.tsx";
-import { type Action, ActionDialog } from "./action_dialog.tsx";
+import { type Action, DIALOGS } from "./action_dialog.tsx";
 import { type EntryOrder, nextOrder, sortEntries } from "./entry_order.ts";
 import { Reach } from "./history_dialogs.tsx";
 import { Neighbors } from "./neighbors.tsx";
@@ -69,7 +70,7 @@ export function ObjectsPage({ bucket, prefix, at, openKey }: ObjectsPageProps) {
     const isOpenObject = dialog?.entries.some(({ key }) => key === openKey);
     if (isOpenObject && dialog?.action !== "copy") closePanel();
   };
-  const self = { key: prefix, isFolder: true, sizeBytes: 0, modified: undefined };
+  const ActionDialog = dialog && DIALOGS[dialog.action];
   const links = linksTo(bucket, prefix, at);
   const isEmpty = entries.length === 0 && list.isComplete;
   return (
@@ -79,7 +80,7 @@ export function ObjectsPage({ bucket, prefix, at, openKey }: ObjectsPageProps) {
           <Breadcrumbs links={links.slice(0, -1)} title={links.at(-1)?.[0] ?? ""} />
           <FolderActions
             {...folder}
-            onAction={(action) => setDialog({ action, entries: [self] })}
+            onAction={(action) => setDialog({ action, entries: [folderEntry(prefix)] })}
             onRefresh={refresh}
           />
         </header>
@@ -159,13 +160,10 @@ export function ObjectsPage({ bucket, prefix, at, openKey }: ObjectsPageProps) {
           />
         </ObjectPanel>
       )}
-      {dialog && (
-        <ActionDialog
-          action={dialog.action}
-          selection={{ ...folder, entries: dialog.entries }}
-          onChange={changed}
-          onClose={() => setDialog(undefined)}
-        />
+      {ActionDialog && (
+        <Closer.Provider value={() => setDialog(undefined)}>
+          <ActionDialog selection={{ ...folder, entries: dialog.entries }} onChange={changed} />
+        </Closer.Provider>
       )}
     </div>
   );

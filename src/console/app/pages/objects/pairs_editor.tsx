@@ -10,7 +10,7 @@ import {
   writeTags,
 } from "../../api/object_details.ts";
 import { useLoad } from "../../parts/use_load.ts";
-import { Button } from "../../parts/button.tsx";
+import { Button, LinkButton } from "../../parts/button.tsx";
 import { Figure } from "../../parts/figure.tsx";
 
 type Pairs = readonly (readonly [name: string, value: string])[];
@@ -31,14 +31,7 @@ function PairsEditor({ title, pairs, hint, onSave }: PairsProps) {
     <section>
       <header class="section-head">
         <h3>{title}</h3>
-        <button
-          type="button"
-          class="as-link"
-          onClick={edit}
-          aria-label={`Edit ${title.toLowerCase()}`}
-        >
-          Edit
-        </button>
+        <LinkButton label={`Edit ${title.toLowerCase()}`} onPress={edit}>Edit</LinkButton>
       </header>
       {pairs.length === 0 ? <p class="hint">{hint}</p> : (
         <dl class="facts">
@@ -86,9 +79,7 @@ function PairRows({ pairs, onChange }: PairRowsProps) {
           <Button icon="close" label={`Remove ${name || at + 1}`} onPress={() => remove(at)} />
         </div>
       ))}
-      <button type="button" class="as-link" onClick={() => onChange([...pairs, ["", ""]])}>
-        Add another
-      </button>
+      <LinkButton onPress={() => onChange([...pairs, ["", ""]])}>Add another</LinkButton>
     </div>
   );
 }

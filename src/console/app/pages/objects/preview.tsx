@@ -30,30 +30,14 @@ export function Preview(props: PreviewProps) {
   if (stateId && (hasFailed || sizeBytes > SERVER.limits.pastPreviewBytesMax)) {
     return <p class="hint">This state cannot be previewed. Download it instead.</p>;
   }
-  return (
-    <div class={`preview ${kind}`} onErrorCapture={() => setFailed(true)}>
-      {kind === "text" ? <TextPreview {...props} /> : <Media {...{ kind, link, objectKey }} />}
-    </div>
-  );
-}
-
-interface MediaProps {
-  readonly kind: Exclude<PreviewKind, "text">;
-  readonly link: string;
-  readonly objectKey: string;
-}
-
-function Media({ kind, link, objectKey }: MediaProps) {
-  switch (kind) {
-    case "image":
-      return <img src={link} alt={objectKey} />;
-    case "video":
-      return <video src={link} controls preload="metadata" />;
-    case "audio":
-      return <audio src={link} controls preload="metadata" />;
-    case "pdf":
-      return <iframe src={link} title={objectKey} />;
-  }
+  const content = {
+    image: <img src={link} alt={objectKey} />,
+    video: <video src={link} controls preload="metadata" />,
+    audio: <audio src={link} controls preload="metadata" />,
+    pdf: <iframe src={link} title={objectKey} />,
+    text: <TextPreview {...props} />,
+  }[kind];
+  return <div class={`preview ${kind}`} onErrorCapture={() => setFailed(true)}>{content}</div>;
 }
 
 function TextPreview({ bucket, object, object: { sizeBytes } }: PreviewProps) {

@@ -39,10 +39,9 @@ export interface ObjectProps {
 const CONCURRENT_OBJECTS = 5;
 
 /** Yields the objects in a folder and its subfolders, one list page at a time. */
-export function objectPages({ bucket, prefix, at }: Folder) {
-  return at === undefined
-    ? entryPages({ bucket, prefix, delimiter: "" })
-    : objectPagesAt({ bucket, path: prefix, depth: "all" }, at);
+export async function* objectPages({ bucket, prefix, at }: Folder) {
+  if (at !== undefined) return yield* objectPagesAt({ bucket, path: prefix, depth: "all" }, at);
+  for await (const { entries } of entryPages({ bucket, prefix, delimiter: "" })) yield entries;
 }
 
 /** Returns the selected objects and those in the selected folders. Throws beyond `countMax`. */

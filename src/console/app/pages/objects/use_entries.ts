@@ -2,7 +2,7 @@
 
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { objectPagesAt } from "../../api/history.ts";
-import { type Entry, listObjects, versionPages } from "../../api/objects.ts";
+import { type Entry, entryPages, folderEntry, versionPages } from "../../api/objects.ts";
 import { findCopies } from "../../api/restore.ts";
 import type { Folder } from "./selection.ts";
 
@@ -124,21 +124,14 @@ async function* listPages(query: EntryQuery, onProblem: (message: string) => voi
       const newest = page.versions.filter(({ isLatest }) => isLatest).map(asObject);
       yield { entries: [...page.folders, ...newest], isLast: page.isLast };
     }
-  } else {
-    let token: string | undefined;
-    do {
-      const page = await listObjects({ bucket, prefix, delimiter, token });
-      token = page.next;
-      yield { entries: page.entries, isLast: token === undefined };
-    } while (token !== undefined);
-  }
+  } else yield* entryPages({ bucket, prefix, delimiter });
 }
 
 /** Returns the row for an entry, which is its subfolder if subfolders are not expanded. */
 function asChild(entry: Entry, prefix: string, isRecursive: boolean): Entry {
   const end = entry.key.indexOf("/", prefix.length) + 1;
   const key = isRecursive || end === 0 ? entry.key : entry.key.slice(0, end);
-  return key.endsWith("/") ? { key, isFolder: true, sizeBytes: 0, modified: undefined } : entry;
+  return key.endsWith("/") ? folderEntry(key) : entry;
 }
 
 /** Folds case, and the decomposed accents in file names from macOS. */

@@ -3,7 +3,7 @@
 import { useState } from "preact/hooks";
 import type { ServerTargetReport } from "../../../../jobs/replication/server/server_report.ts";
 import { listBuckets } from "../../api/buckets.ts";
-import { addRule, addServerTarget } from "../../api/replication.ts";
+import { addTarget } from "../../api/replication.ts";
 import { Dialog } from "../../parts/dialog.tsx";
 import { Choice, Field, Switch } from "../../parts/field.tsx";
 import { counted, formatSeconds } from "../../parts/format.ts";
@@ -70,8 +70,8 @@ export function AddRuleDialog({ isWhole, known, onAdded }: AddRuleDialogProps) {
     };
     const excluded = form.excluded.split(/[\s,]+/).filter(Boolean);
     const fallbacks = isWhole
-      ? await addServerTarget({ ...target, excluded })
-      : await addRule(form.bucket.trim(), { ...target, prefix: form.prefix || undefined });
+      ? await addTarget({ ...target, excluded })
+      : await addTarget({ ...target, prefix: form.prefix || undefined }, form.bucket.trim());
     const notes = fallbacks.map((text) => `${text.charAt(0).toUpperCase()}${text.slice(1)}.`);
     notify([isWhole ? "Added the target." : "Added the rule.", ...notes].join(" "));
     onAdded();

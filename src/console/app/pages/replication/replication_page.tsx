@@ -72,17 +72,14 @@ function Targets({ value, error, reload }: Loaded<TargetList>) {
           ))}
         </section>
       )}
-      {Array.from(
-        Map.groupBy(shown, ({ bucket }) => bucket),
-        ([bucket, targets]) => (
-          <section key={bucket} class="targets">
-            <h2>{bucket}</h2>
-            {targets.map((target) => (
-              <TargetCard key={target.id} {...{ target, canChange }} onChange={reload} />
-            ))}
-          </section>
-        ),
-      )}
+      {[...Map.groupBy(shown, ({ bucket }) => bucket)].map(([bucket, targets]) => (
+        <section key={bucket} class="targets">
+          <h2>{bucket}</h2>
+          {targets.map((target) => (
+            <TargetCard key={target.id} {...{ target, canChange }} onChange={reload} />
+          ))}
+        </section>
+      ))}
     </div>
   );
 }

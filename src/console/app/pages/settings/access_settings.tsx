@@ -2,7 +2,7 @@
 
 import { Dialog } from "../../parts/dialog.tsx";
 import { Choice, Field, useField } from "../../parts/field.tsx";
-import { findPlaceholderFault, PLACEHOLDERS } from "./placeholders.ts";
+import { findPlaceholderFault, PLACEHOLDERS, requireCompleted } from "./placeholders.ts";
 import { findPolicyFaults } from "./policy_faults.ts";
 import { listPublicFolders, publicReadStatement } from "./public_folders.ts";
 import type { EditorProps, SettingKind } from "./setting.tsx";
@@ -52,18 +52,14 @@ function AccessDialog({ bucket, document, write }: EditorProps) {
 function PolicyDialog({ bucket, document, write }: EditorProps) {
   const [text, textField] = useField(document === undefined ? example(bucket) : pretty(document));
   const faults = text.trim() === "" ? [] : findPolicyFaults(text, bucket);
-  const placeholder = findPlaceholderFault(text);
-  const submit = async () => {
-    if (placeholder !== undefined) throw new Error(placeholder);
-    await write(text.trim() === "" ? undefined : text);
-  };
+  const submit = () => write(text.trim() === "" ? undefined : requireCompleted(text));
   return (
     <Dialog title={`Policy for ${bucket}`} action="Save" isWide onSubmit={submit}>
       <Field
         label="Policy"
         {...textField}
         rows={18}
-        hint={placeholder === undefined
+        hint={findPlaceholderFault(text) === undefined
           ? "Leave empty to delete the policy."
           : `This is a template. Write a user's name in place of ${PLACEHOLDERS.user}.`}
         fault={faults.length === 0 ? undefined : faults.join("\n")}

@@ -14,3 +14,10 @@ export function findPlaceholderFault(text: string): string | undefined {
   const name = PLACEHOLDER.exec(text)?.[0];
   return name && `Replace the placeholder ${name} with a real name.`;
 }
+
+/** Returns the document. Throws if it still contains a template's placeholder. */
+export function requireCompleted(document: string): string {
+  const fault = findPlaceholderFault(document);
+  if (fault !== undefined) throw new Error(fault);
+  return document;
+}

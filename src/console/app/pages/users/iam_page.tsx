@@ -12,7 +12,7 @@ import { Icon, type IconName } from "../../parts/icon.tsx";
 import { linkTo } from "../../parts/route.ts";
 import { Empty, Pending, Refused } from "../../parts/states.tsx";
 import { Table } from "../../parts/table.tsx";
-import { type Loaded, useLoad } from "../../parts/use_load.ts";
+import { useLoad } from "../../parts/use_load.ts";
 import { GroupDialog, UserDialog } from "./entity_dialogs.tsx";
 import { CreatePolicy, type CreateProps, PolicyDialog } from "./policy_dialogs.tsx";
 
@@ -98,6 +98,36 @@ function List<Item extends { readonly name: string }>({ kind }: { readonly kind:
     setOpen(name);
     reload();
   };
+  const renderItems = () => {
+    const plural = title.toLowerCase();
+    if (hasCode(error, "AccessDenied")) {
+      return <Refused>You do not have permission to list {plural}.</Refused>;
+    }
+    if (items === undefined) return <Pending error={error} onRetry={reload} />;
+    if (items.length === 0) {
+      return (
+        <Empty icon={kind.icon} title={`No ${plural} yet`}>
+          <p>{kind.purpose}</p>
+        </Empty>
+      );
+    }
+    const columns = Object.fromEntries(kind.columns.map(([title]) => [title, "number"]));
+    return (
+      <Table columns={{ Name: "", ...columns }}>
+        {items.map((item) => (
+          <tr key={item.name}>
+            <td class="name">
+              <button type="button" onClick={() => setOpen(item)}>
+                <Icon name={kind.icon} />
+                <span>{item.name}</span>
+              </button>
+            </td>
+            {kind.columns.map(([title, cell]) => <td key={title} class="number">{cell(item)}</td>)}
+          </tr>
+        ))}
+      </Table>
+    );
+  };
   return (
     <>
       <header class="page-head">
@@ -108,48 +138,9 @@ function List<Item extends { readonly name: string }>({ kind }: { readonly kind:
           </DialogButton>
         )}
       </header>
-      <ListBody {...{ kind, items, error, reload }} onOpen={setOpen} />
+      {renderItems()}
       <Closer.Provider value={() => show()}>{opened && <Details {...opened} />}</Closer.Provider>
     </>
-  );
-}
-
-interface ListBodyProps<Item> extends Omit<Loaded<unknown>, "value"> {
-  readonly kind: ListKind<Item>;
-  readonly items: readonly Item[] | undefined;
-  readonly onOpen: (item: Item) => void;
-}
-
-function ListBody<Item extends { readonly name: string }>(
-  { kind, items, error, reload, onOpen }: ListBodyProps<Item>,
-) {
-  const plural = kind.title.toLowerCase();
-  if (hasCode(error, "AccessDenied")) {
-    return <Refused>You do not have permission to list {plural}.</Refused>;
-  }
-  if (items === undefined) return <Pending error={error} onRetry={reload} />;
-  if (items.length === 0) {
-    return (
-      <Empty icon={kind.icon} title={`No ${plural} yet`}>
-        <p>{kind.purpose}</p>
-      </Empty>
-    );
-  }
-  const columns = Object.fromEntries(kind.columns.map(([title]) => [title, "number"]));
-  return (
-    <Table columns={{ Name: "", ...columns }}>
-      {items.map((item) => (
-        <tr key={item.name}>
-          <td class="name">
-            <button type="button" onClick={() => onOpen(item)}>
-              <Icon name={kind.icon} />
-              <span>{item.name}</span>
-            </button>
-          </td>
-          {kind.columns.map(([title, cell]) => <td key={title} class="number">{cell(item)}</td>)}
-        </tr>
-      ))}
-    </Table>
   );
 }
 

@@ -2,14 +2,7 @@
 
 import { useState } from "preact/hooks";
 import { client } from "../../api/client.ts";
-import {
-  type AccessKey,
-  createKey,
-  deleteKey,
-  listKeys,
-  type NewAccessKey,
-  switchKey,
-} from "../../api/iam.ts";
+import * as iam from "../../api/iam.ts";
 import { endSession } from "../../api/session.ts";
 import { Button } from "../../parts/button.tsx";
 import { CopyText } from "../../parts/copy_text.tsx";
@@ -25,14 +18,17 @@ export interface KeyListProps {
 }
 
 export function KeyList({ user, isScreen = false }: KeyListProps) {
-  const [newKey, setNewKey] = useState<NewAccessKey>();
-  const { value: keys, error, reload } = useLoad(() => listKeys(user), [user]);
+  const [newKey, setNewKey] = useState<iam.NewAccessKey>();
+  const { value: keys, error, reload } = useLoad(() => iam.listKeys(user), [user]);
   const create = async () => {
-    setNewKey(await createKey(user));
+    setNewKey(await iam.createKey(user));
     reload();
   };
-  const forget = (id: string) => {
+  const remove = async (id: string) => {
+    await iam.deleteKey(user, id);
+    if (id === client.session.accessKeyId) return endSession(client.session, "signedOut");
     setNewKey((shown) => shown?.id === id ? undefined : shown);
+    reload();
   };
   const Heading = isScreen ? "h2" : "h3";
   return (
@@ -53,58 +49,40 @@ export function KeyList({ user, isScreen = false }: KeyListProps) {
       <Fault error={error} />
       {keys?.length === 0 && <p class="hint">No access keys. This user cannot sign in yet.</p>}
       <ul class="rules keys">
-        {keys?.map((key) => (
-          <KeyRow key={key.id} user={user} accessKey={key} onChange={reload} onDelete={forget} />
-        ))}
+        {keys?.map((key) => {
+          const { id, created, isActive } = key;
+          const isInUse = id === client.session.accessKeyId;
+          return (
+            <li key={id}>
+              <span>
+                <code>{id}</code> <small class="hint">created {formatDate(created)}</small>{" "}
+                {isInUse && <span class="badge">This session</span>}
+                {!isActive && <span class="badge">Inactive</span>}
+              </span>
+              <span class="buttons">
+                {/* Users who deactivated their own session's key could not activate it again. */}
+                {!isInUse && (
+                  <Button
+                    kind="quiet"
+                    onPress={() => iam.switchKey(user, key).then(reload)}
+                  >
+                    {isActive ? "Deactivate" : "Activate"} <span class="unseen">{id}</span>
+                  </Button>
+                )}
+                <ConfirmButton
+                  icon="trash"
+                  label={`Delete ${id}`}
+                  question="Delete the access key?"
+                  onConfirm={() => remove(id)}
+                >
+                  Applications that use <code>{id}</code> lose their access. This cannot be undone.
+                  {isInUse && " You are signed in with this access key, and will be signed out."}
+                </ConfirmButton>
+              </span>
+            </li>
+          );
+        })}
       </ul>
     </section>
-  );
-}
-
-interface KeyRowProps {
-  readonly user: string;
-  readonly accessKey: AccessKey;
-  readonly onChange: () => void;
-  readonly onDelete: (id: string) => void;
-}
-
-function KeyRow({ user, accessKey, onChange, onDelete }: KeyRowProps) {
-  const { id, created, isActive } = accessKey;
-  const isInUse = id === client.session.accessKeyId;
-  const toggle = async () => {
-    await switchKey(user, accessKey);
-    onChange();
-  };
-  const remove = async () => {
-    await deleteKey(user, id);
-    if (isInUse) return endSession(client.session, "signedOut");
-    onDelete(id);
-    onChange();
-  };
-  return (
-    <li>
-      <span>
-        <code>{id}</code> <small class="hint">created {formatDate(created)}</small>{" "}
-        {isInUse && <span class="badge">This session</span>}
-        {!isActive && <span class="badge">Inactive</span>}
-      </span>
-      <span class="buttons">
-        {/* Users who deactivated their own session's key could not activate it again. */}
-        {!isInUse && (
-          <Button kind="quiet" onPress={toggle}>
-            {isActive ? "Deactivate" : "Activate"} <span class="unseen">{id}</span>
-          </Button>
-        )}
-        <ConfirmButton
-          icon="trash"
-          label={`Delete ${id}`}
-          question="Delete the access key?"
-          onConfirm={remove}
-        >
-          Applications that use <code>{id}</code> lose their access. This cannot be undone.
-          {isInUse && " You are signed in with this access key, and will be signed out."}
-        </ConfirmButton>
-      </span>
-    </li>
   );
 }

@@ -2,29 +2,15 @@
 
 import { useState } from "preact/hooks";
 import { listEntities } from "../../api/iam.ts";
-import {
-  createPolicy,
-  deletePolicy,
-  listHolders,
-  type Policy,
-  readPolicy,
-  setAttached,
-  writePolicy,
-} from "../../api/policies.ts";
+import * as policies from "../../api/policies.ts";
 import { Dialog } from "../../parts/dialog.tsx";
 import { Choice, Field, useField } from "../../parts/field.tsx";
 import { Fault, Loading } from "../../parts/states.tsx";
 import { useLoad } from "../../parts/use_load.ts";
-import { PLACEHOLDERS } from "../settings/placeholders.ts";
+import { PLACEHOLDERS, requireCompleted } from "../settings/placeholders.ts";
 import { Checklist } from "./checklist.tsx";
 import { DeleteSection, DetailsDialog } from "./details_dialog.tsx";
-import {
-  FOLDER_TEMPLATE,
-  formatPolicy,
-  PolicyEditor,
-  requireCompleted,
-  TEMPLATES,
-} from "./policy_editor.tsx";
+import { FOLDER_TEMPLATE, formatPolicy, PolicyEditor, TEMPLATES } from "./policy_editor.tsx";
 
 export interface CreateProps {
   readonly onCreated: (name: string) => void;
@@ -41,7 +27,7 @@ export function CreatePolicy({ onCreated }: CreateProps) {
     setDocument(TEMPLATES[title] ?? "");
   };
   const submit = async () => {
-    await createPolicy(name.trim(), description.trim(), requireCompleted(document));
+    await policies.createPolicy(name.trim(), description.trim(), requireCompleted(document));
     onCreated(name.trim());
   };
   return (
@@ -61,8 +47,9 @@ export function CreatePolicy({ onCreated }: CreateProps) {
   );
 }
 
-export function PolicyDialog({ name, arn, description, isBuiltIn }: Policy) {
-  const { value, error } = useLoad(() => Promise.all([readPolicy(arn), listHolders(arn)]), []);
+export function PolicyDialog({ name, arn, description, isBuiltIn }: policies.Policy) {
+  const load = () => Promise.all([policies.readPolicy(arn), policies.listHolders(arn)]);
+  const { value, error } = useLoad(load, []);
   const [document, holders = []] = value ?? [];
   const namesOf = (wanted: string) =>
     holders.filter(({ kind }) => kind === wanted).map(({ name }) => name);
@@ -85,7 +72,7 @@ export function PolicyDialog({ name, arn, description, isBuiltIn }: Policy) {
               <PolicyEditor
                 label="Document"
                 document={document}
-                onSave={(document) => writePolicy(arn, document)}
+                onSave={(document) => policies.writePolicy(arn, document)}
               />
             )}
           {(["User", "Group"] as const).map((kind) => (
@@ -94,7 +81,7 @@ export function PolicyDialog({ name, arn, description, isBuiltIn }: Policy) {
               title={`Attached ${kind.toLowerCase()}s`}
               loadOptions={() => listEntities(kind)}
               loadChecked={() => Promise.resolve(namesOf(kind))}
-              onChange={(name, isOn) => setAttached({ kind, name }, arn, isOn)}
+              onChange={(name, isOn) => policies.setAttached({ kind, name }, arn, isOn)}
             />
           ))}
           {roles.length > 0 && (
@@ -104,7 +91,11 @@ export function PolicyDialog({ name, arn, description, isBuiltIn }: Policy) {
             </section>
           )}
           {!isBuiltIn && (
-            <DeleteSection noun="policy" name={name} remove={() => deletePolicy(arn)}>
+            <DeleteSection
+              noun="policy"
+              name={name}
+              remove={() => policies.deletePolicy(arn)}
+            >
               The policy will be detached from all users, groups and roles, so that neither its
               Allow nor its Deny statements apply. This cannot be undone.
             </DeleteSection>

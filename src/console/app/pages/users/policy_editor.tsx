@@ -5,7 +5,7 @@ import { useState } from "preact/hooks";
 import { messageOf } from "../../api/server_error.ts";
 import { Button } from "../../parts/button.tsx";
 import { Field } from "../../parts/field.tsx";
-import { findPlaceholderFault, PLACEHOLDERS } from "../settings/placeholders.ts";
+import { PLACEHOLDERS, requireCompleted } from "../settings/placeholders.ts";
 
 const BUCKET_ARN = `arn:aws:s3:::${PLACEHOLDERS.bucket}`;
 
@@ -31,13 +31,6 @@ export const TEMPLATES: Readonly<Record<string, string>> = {
     Resource: ["arn:aws:iam::*:user/${aws:username}", "arn:aws:iam::*:user/*/${aws:username}"],
   }),
 };
-
-/** Returns the document. Throws if it still contains a template's placeholder. */
-export function requireCompleted(document: string): string {
-  const fault = findPlaceholderFault(document);
-  if (fault !== undefined) throw new Error(fault);
-  return document;
-}
 
 export interface PolicyEditorProps {
   readonly label: string;
