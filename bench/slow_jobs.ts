@@ -33,6 +33,7 @@ export const benchmark: Benchmark = {
     scale: SCALE,
   },
   pages: { "bench/README.md": [caption, slowTable] },
+  statesSizes: true,
   async measure(run): Promise<string> {
     const [jobs, scale] = [withUploads(run.flags.select(SLOW_JOBS)), run.flags.positive("scale")];
     const workload = { jobs, scale, s5cmd: await requireProgram("s5cmd") };

@@ -16,6 +16,8 @@ export interface Benchmark {
   readonly positional?: string;
   /** The generated parts of the documentation, which `--record` rewrites. */
   readonly pages?: Pages;
+  /** Whether those parts state the sizes of the run, so that `--record` accepts `--scale`. */
+  readonly statesSizes?: boolean;
   /** Reports its samples to `run`. May return a text to print instead of the table of medians. */
   measure(run: Run): Promise<string | void>;
 }
@@ -62,7 +64,9 @@ export async function runBenchmark(
 
 async function checkRecordable(flags: Flags, benchmark: Benchmark): Promise<void> {
   const { given } = flags;
-  const partial = PARTIAL_FLAGS.find((flag) => flag in given);
+  const partial = PARTIAL_FLAGS.find((flag) =>
+    flag in given && !(flag === "scale" && benchmark.statesSizes)
+  );
   if (partial !== undefined) throw new UsageError(`--record cannot be combined with --${partial}`);
   if (!("zs3" in benchmark.flags)) return;
   if (!given["zs3"]) {

@@ -115,6 +115,9 @@ Deno.test("bad arguments are refused", async () => {
   await refuses(["--record"], "needs the bundled program");
   await refuses(["--record", `--zs3=${Deno.execPath()}`], "needs a build of the current sources");
   await refuses(["--record", "--zs3=a.js", "--scale=0.1"], "cannot be combined with --scale");
+  const { benchmark: slowJobs } = await BENCHMARKS["slow-jobs"]();
+  const scaled = () => runBenchmark("slow-jobs", slowJobs, ["--record", "--scale=0.1"]);
+  await assertRejects(scaled, UsageError, "needs the bundled program");
   assertThrows(() => openRun(["--rounds=1.5"]), UsageError, "positive integer");
   assertThrows(() => openRun(["--only=x"]).flags.select([{ name: "a" }]), UsageError, "none of: a");
 });
