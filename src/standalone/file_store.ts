@@ -17,7 +17,7 @@ import { type FileBlob, FileBlobs } from "./files/file_blobs.ts";
 import { FileBuckets } from "./catalog/file_buckets.ts";
 import { FileIndex } from "./catalog/file_index.ts";
 import { completeContext, type FileStoreContext } from "./files/file_store_context.ts";
-import { FileTree, openFileTree } from "./files/file_tree.ts";
+import { FileTree, type FileTreeOptions, openFileTree } from "./files/file_tree.ts";
 import { loadUmask, PRIVATE_FOLDER } from "../base/disk/file_access.ts";
 import { diskFiles, type Files } from "../base/disk/files.ts";
 import { openMasterKeys } from "../store/encryption/key_file.ts";
@@ -120,10 +120,11 @@ async function openContext(
   const { openDatabase, changes, objectClock = clock } = options;
   const outages = new Outages(options);
   const { snapshot } = options;
-  const sampleKeys = (bucket: string): string[] => catalog.read.sampleKeys(bucket);
+  const firstObjects: FileTreeOptions["firstObjects"] = (...query) =>
+    catalog.read.firstObjects(...query);
   const tree = snapshot === undefined
-    ? openFileTree({ dataDir, files, clock, random, sampleKeys })
-    : new FileTree({ dataDir, files, clock, random, sampleKeys, diskNames: snapshot.diskNames });
+    ? openFileTree({ dataDir, files, clock, random, firstObjects })
+    : new FileTree({ dataDir, files, clock, random, firstObjects, diskNames: snapshot.diskNames });
   const isStrict = durability === "strict";
   const path = snapshot?.catalogPath ?? catalogPath(dataDir);
   const reserve = new DiskReserve(files, dataDir);

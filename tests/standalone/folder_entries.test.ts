@@ -13,6 +13,7 @@ import { openFileStore } from "../../src/standalone/file_store.ts";
 import { restoreEntries } from "../../src/standalone/files/restored_folders.ts";
 import { BUCKET, listNames, put } from "../contract/object_store/support.ts";
 import { TempDir } from "../support/temp_dir.ts";
+import { until } from "../support/until.ts";
 
 const LONG_AGO = new Date("2019-06-01T12:00:00.123Z");
 const DAY_MS = 86_400_000;
@@ -92,6 +93,64 @@ Deno.test("a readonly folder survives a rename and a copy, but is not any other 
   assertEquals(await listAfterRestart(), "ServiceUnavailable");
   Deno.removeSync(`${options.dataDir}/.index/seen-${BUCKET}`);
   assertEquals(await listAfterRestart(), ["other/a"]);
+});
+
+for (const kind of ["a creation time", "no creation time", "a marker"]) {
+  Deno.test(`a readonly folder with ${kind} is not a disk that shares some files`, async () => {
+    await using temp = await TempDir.make();
+    const { path, options } = makeFolder(temp.path);
+    for (const name of ["b", "c"]) Deno.writeTextFileSync(`${path}/${name}`, name);
+    if (kind === "a marker") Deno.mkdirSync(`${path}/%~tmp/bucket-${BUCKET}`, { recursive: true });
+    let bornMs = 1;
+    const statExpected = (at: string) => {
+      const found = diskFiles.statExpected(at);
+      return at === path ? { ...found, ino: 2, bornMs: kind.startsWith("no") ? 0 : bornMs } : found;
+    };
+    const folders = new Map([[BUCKET, { path, isReadOnly: true }]]);
+    const files = { ...diskFiles, statExpected };
+    const list = async () => {
+      await using store = await openFileStore({ ...options, folders, files });
+      return await listNames(store).catch(({ code }) => code);
+    };
+    assertEquals(await list(), ["album/a", "b", "c"]);
+    Deno.renameSync(path, `${path}-first`);
+    Deno.mkdirSync(path);
+    bornMs = 2;
+    Deno.writeTextFileSync(`${path}/b`, "b");
+    Deno.writeTextFileSync(`${path}/c`, "another size");
+    assertEquals(await list(), "ServiceUnavailable");
+    Deno.removeSync(path, { recursive: true });
+    Deno.renameSync(`${path}-first`, path);
+    bornMs = 1;
+    assertEquals(await list(), ["album/a", "b", "c"]);
+  });
+}
+
+Deno.test("a server accepts the copy of a readonly folder only once it is complete", async () => {
+  await using temp = await TempDir.make();
+  const { path, options } = makeFolder(temp.path);
+  const names = Array.from({ length: 350 }, (_, n) => `file-${1000 + n}`);
+  for (const name of names) Deno.writeTextFileSync(`${path}/${name}`, name);
+  let [bornMs, lacking, wasSought] = [1, "", false];
+  const stat = (at: string) => {
+    wasSought ||= at === lacking;
+    const found = at === lacking ? undefined : diskFiles.statExpected(at);
+    return at === path ? { ...found, bornMs } : found;
+  };
+  await using store = await openFileStore({
+    ...options,
+    folders: new Map([[BUCKET, { path, isReadOnly: true }]]),
+    files: { ...diskFiles, stat, statExpected: stat },
+    separatesDisks: true,
+  });
+  assertEquals(await listNames(store), ["album/a", ...names]);
+  [bornMs, lacking] = [2, `${path}/file-1220`];
+  assert((await store.findBucket(BUCKET)).isMissing);
+  await until(() => wasSought, "the comparison to continue without requests");
+  assert((await store.findBucket(BUCKET)).isMissing);
+  lacking = "";
+  await until(async () => !(await store.findBucket(BUCKET)).isMissing, "the complete copy");
+  assertEquals(await listNames(store), ["album/a", ...names]);
 });
 
 Deno.test("links of every kind are recorded and restored, and hard links are named", async () => {

@@ -81,7 +81,7 @@ function openCatalog(dataDir: string): CatalogView {
 function openSourceTree(dataDir: string, view: CatalogView): FileTree {
   const tree = openTree(dataDir, {
     isShared: true,
-    sampleKeys: (name) => view.read.sampleKeys(name),
+    firstObjects: (...query) => view.read.firstObjects(...query),
   });
   for (const bucket of view.read.listMounted()) tree.temps.mounts.add(bucket);
   return tree;
@@ -89,7 +89,7 @@ function openSourceTree(dataDir: string, view: CatalogView): FileTree {
 
 function openTree(
   dataDir: string,
-  options: Pick<FileTreeOptions, "isShared" | "sampleKeys"> = {},
+  options: Pick<FileTreeOptions, "isShared" | "firstObjects"> = {},
 ): FileTree {
   const [clock, random] = [systemClock, systemRandom];
   return openFileTree({ ...options, dataDir, files: diskFiles, clock, random });

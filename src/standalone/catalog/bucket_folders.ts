@@ -104,7 +104,7 @@ export class BucketFolders {
           "mount it back"
         : "";
       const remedy = tree.places.isReadOnly(bucket)
-        ? `. If you have replaced that folder with another, remove ${
+        ? `. To serve that folder although it lacks some of the files, remove ${
           identityPath(tree.dataDir, bucket)
         }`
         : `${hidden}. Only if that path already holds the complete folder, create the directory ${marker}`;

@@ -150,8 +150,9 @@ export class CatalogSession {
     return this.#rows.all(sql, bucket, ...rangeValues(range), limit);
   }
 
-  firstObjects(bucket: string, limit: number): ObjectRow[] {
-    return this.scanObjects(bucket, { from: "", isFromIncluded: true, before: undefined }, limit);
+  firstObjects(bucket: string, limit: number, after = ""): ObjectRow[] {
+    const range = { from: after, isFromIncluded: false, before: undefined };
+    return this.scanObjects(bucket, range, limit);
   }
 
   /** Works like `scanObjects`, but returns compact tuples. */
@@ -365,11 +366,6 @@ export class CatalogSession {
   }
 
   // Buckets that are mount points.
-
-  /** Returns the first keys of a bucket, whose files identify its disk. */
-  sampleKeys(bucket: string): string[] {
-    return this.firstObjects(bucket, 100).map(({ key }) => key);
-  }
 
   listMounted(): string[] {
     return this.#rows.all<{ bucket: string }>("SELECT bucket FROM mounted").map((row) =>

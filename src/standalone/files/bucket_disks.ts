@@ -7,15 +7,20 @@ import { SYSTEM_FOLDERS } from "../../base/disk/disk_names.ts";
 import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
 import { type FileStat, isMissing, isOtherFileSystem } from "../../base/disk/files.ts";
 import { readSmallFile, replaceFile } from "../../base/disk/small_files.ts";
-import { keyToPath } from "./key_path.ts";
+import type { ObjectRow } from "../../store/rows/catalog_rows.ts";
+import { keyToAliasPath, keyToPath, keyToPortablePath } from "./key_path.ts";
 import { BUCKET_TEMP, type TempFiles, type TempFilesOptions } from "./temp_files.ts";
+
+const COMPARED_ROWS = 100;
 
 export interface BucketDisksOptions extends TempFilesOptions {
   readonly temps: TempFiles;
   /** Whether a server may be writing to the tree concurrently. */
   readonly isShared?: boolean;
-  /** Returns some of the bucket's keys from the catalog, to tell its disk from another one. */
-  readonly sampleKeys?: (bucket: string) => readonly string[];
+  /** Returns the bucket's objects after a key, whose files tell its disk from another one. */
+  readonly firstObjects?: (bucket: string, limit: number, after?: string) => readonly ObjectRow[];
+  /** Arranges another call of `isThere`. Returns false if long work need not be interrupted. */
+  readonly resumeLater: (bucket: string) => boolean;
 }
 
 /** Returns the path of the file that identifies the directory of a read-only folder. */
@@ -27,6 +32,8 @@ export class BucketDisks {
   readonly #options: BucketDisksOptions;
   /** The identity of each directory that was recognized without a marker. */
   readonly #unmarked = new Map<string, string>();
+  /** The last key whose file was found in a directory that may be a copy of a read-only folder. */
+  readonly #copies = new Map<string, { readonly identity: string; lastKey: string }>();
 
   constructor(options: BucketDisksOptions) {
     this.#options = options;
@@ -54,25 +61,26 @@ export class BucketDisks {
    */
   isThere(bucket: string, stat: FileStat): boolean {
     const { files, temps, places } = this.#options;
-    if (files.stat(temps.marker(bucket)) !== undefined) return true;
+    const isMarked = files.stat(temps.marker(bucket)) !== undefined;
     const isWritten = !places.isReadOnly(bucket);
+    if (isMarked && isWritten) return true;
     if (isWritten && places.folders.has(bucket) && files.stat(this.#claimOf(bucket))) return false;
     const hasTemp = isWritten && files.stat(temps.folder(bucket)) !== undefined;
-    const identity = `${stat.dev} ${stat.ino} ${stat.bornMs} ${hasTemp}`;
+    const identity = `${stat.dev} ${stat.ino} ${stat.bornMs} ${hasTemp} ${isMarked}`;
     if (this.#unmarked.get(bucket) === identity) return true;
     this.#unmarked.delete(bucket); // The next disk may get the same device number.
-    if (hasTemp ? temps.listMarked(bucket).length > 0 : !this.#showsFiles(bucket)) return false;
-    if (!isWritten && !this.#recognize(bucket, stat)) return false;
+    const isPlausible = isMarked ||
+      (hasTemp ? temps.listMarked(bucket).length === 0 : this.#showsFiles(bucket));
+    if (!isPlausible || (!isWritten && !this.#recognize(bucket, stat, isMarked))) return false;
     this.#unmarked.set(bucket, identity);
+    this.#copies.delete(bucket);
     return true;
   }
 
-  /** Returns false if the catalog knows files of the bucket, and the directory has none of them. */
+  /** Returns whether the directory has at least half of a sample of the catalog's files. */
   mayHoldFiles(bucket: string): boolean {
-    const { files, places, sampleKeys } = this.#options;
-    const keys = sampleKeys?.(bucket) ?? [];
-    return keys.length === 0 ||
-      keys.some((key) => files.stat(`${places.pathOf(bucket)}/${keyToPath(key)}`));
+    const rows = this.#options.firstObjects?.(bucket, COMPARED_ROWS) ?? [];
+    return 2 * rows.filter((row) => this.#hasFile(row)).length >= rows.length;
   }
 
   /**
@@ -92,22 +100,50 @@ export class BucketDisks {
   }
 
   /**
-   * Returns whether a read-only folder, which cannot be marked, is the directory that was last
-   * served or has some of its files. The creation time identifies a directory, because the roots of
-   * many disks share an inode number.
+   * Returns whether a read-only folder, which zs3 cannot mark, is the directory that was last served
+   * or a complete copy of it. The creation time identifies a directory. Without one, the files must
+   * confirm the inode number, which the roots of many disks share.
    */
-  #recognize(bucket: string, { bornMs, ino }: FileStat): boolean {
+  #recognize(bucket: string, { bornMs, ino }: FileStat, isMarked: boolean): boolean {
     const { dataDir, files, places, isShared } = this.#options;
     const [path, record] = [places.pathOf(bucket), identityPath(dataDir, bucket)];
     const [last, now] = [readSmallFile(files, record)?.toString(), `${path}\n${bornMs || ino}`];
-    if (last === now) return true;
-    if (last?.startsWith(`${path}\n`) && !this.mayHoldFiles(bucket)) return false;
+    if (last === now) return isMarked || Boolean(bornMs) || this.mayHoldFiles(bucket);
+    if (!isMarked && last?.startsWith(`${path}\n`) && !this.#isComplete(bucket, now)) return false;
     try {
       if (!isShared) replaceFile(files, record, now, { isUnsynced: true });
     } catch {
       // Reads must work while the data directory is full, and the next start tries again.
     }
     return true;
+  }
+
+  /**
+   * Returns whether the directory is known to have the file of every object. A file that it lacks
+   * would count as deleted, also in the bucket's replicas. Each call continues the comparison.
+   */
+  #isComplete(bucket: string, identity: string): boolean {
+    const { firstObjects, resumeLater } = this.#options;
+    const known = this.#copies.get(bucket);
+    const copy = known?.identity === identity ? known : { identity, lastKey: "" };
+    this.#copies.set(bucket, copy);
+    do {
+      const rows = firstObjects?.(bucket, COMPARED_ROWS, copy.lastKey) ?? [];
+      for (const row of rows) {
+        if (!this.#hasFile(row)) return false;
+        copy.lastKey = row.key;
+      }
+      if (rows.length < COMPARED_ROWS) return true;
+    } while (!resumeLater(bucket));
+    return false;
+  }
+
+  #hasFile({ bucket, key, size }: ObjectRow): boolean {
+    const { files, places } = this.#options;
+    return [keyToPath, keyToAliasPath, keyToPortablePath].some((toPath) => {
+      const stat = files.stat(`${places.pathOf(bucket)}/${toPath(key)}`);
+      return stat?.kind === "symlink" || stat?.size === size;
+    });
   }
 
   /** Returns the path of the empty directory which records that a served folder was marked. */
@@ -121,7 +157,7 @@ export class BucketDisks {
    * have mounted the host's empty mount point.
    */
   #showsFiles(bucket: string): boolean {
-    const { files, places, temps, sampleKeys } = this.#options;
+    const { files, places, temps, firstObjects } = this.#options;
     if (!places.folders.has(bucket) && this.isMountPoint(bucket) === false) return false;
     const entries = files.readDirectorySync(places.pathOf(bucket));
     const isEmpty = entries.every(({ name }) => SYSTEM_FOLDERS.has(name));
@@ -129,6 +165,6 @@ export class BucketDisks {
     // The owner of a read-only folder may have renamed all files, and no marker can vouch for it.
     const isOthers = entries.some(({ name }) => name === BUCKET_TEMP) &&
       temps.listMarked(bucket).some((other) => temps.mounts.has(other));
-    return !isOthers && (!isEmpty || !sampleKeys?.(bucket).length);
+    return !isOthers && (!isEmpty || !firstObjects?.(bucket, 1).length);
   }
 }

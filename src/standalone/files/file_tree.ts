@@ -43,7 +43,8 @@ export interface FoundFile {
   readonly plainPath: string | undefined;
 }
 
-export interface FileTreeOptions extends Omit<BucketDisksOptions, "places" | "temps"> {
+export interface FileTreeOptions
+  extends Omit<BucketDisksOptions, "places" | "temps" | "resumeLater"> {
   /** How the data directory's file system treats names (see `probeDiskNames`). */
   readonly diskNames: DiskNames;
   readonly clock: Clock;
@@ -111,7 +112,9 @@ export class FileTree {
     this.#readable = new VerifiedFolders(clock);
     this.#writable = new VerifiedFolders(clock);
     this.#isShared = isShared;
-    this.#markers = new BucketDisks({ ...options, places, temps: this.temps });
+    const resumeLater = (bucket: string): boolean =>
+      this.disks.runLater(bucket, () => this.findBucket(bucket));
+    this.#markers = new BucketDisks({ ...options, places, temps: this.temps, resumeLater });
   }
 
   bucketPath(bucket: string): string {

@@ -13,6 +13,7 @@ export class StoreDisks implements Disposable {
   readonly #temps: TempFiles;
   readonly #home: Disk;
   readonly #own = new Map<string, Disk>();
+  readonly #later = new Map<string, ReturnType<typeof setTimeout>>();
   /** The device of the data directory, if the other devices are separated from it. */
   #device: number | undefined;
   #isProbing = false;
@@ -50,6 +51,15 @@ export class StoreDisks implements Disposable {
   /** Whether clients wait while a read blocks the thread, which is not the case in a command. */
   get isServing(): boolean {
     return this.#device !== undefined;
+  }
+
+  /** Lets a server's other requests run before the bucket's `work`. Returns false in a command. */
+  runLater(bucket: string, work: () => void): boolean {
+    if (!this.isServing) return false;
+    clearTimeout(this.#later.get(bucket));
+    // The next request for the bucket repeats work that has failed, and reports the error.
+    this.#later.set(bucket, setTimeout(() => Promise.try(work).catch(() => {})));
+    return true;
   }
 
   get hasStalled(): boolean {
@@ -98,6 +108,7 @@ export class StoreDisks implements Disposable {
   [Symbol.dispose](): void {
     this.#device = undefined;
     this.#isProbing = false;
+    for (const timer of this.#later.values()) clearTimeout(timer);
     for (const disk of this.#own.values()) disk[Symbol.dispose]();
   }
 

@@ -195,8 +195,7 @@ export class DiskRecovery implements BucketFiles<FileBlob> {
   *#listRows(bucket: string): Generator<ObjectRow | VersionRow> {
     const { read } = this.#context.catalog;
     for (let from: string | undefined = ""; from !== undefined;) {
-      const range = { from, isFromIncluded: false, before: undefined };
-      const rows: ObjectRow[] = read.scanObjects(bucket, range, RESCAN_BATCH);
+      const rows: ObjectRow[] = read.firstObjects(bucket, RESCAN_BATCH, from);
       yield* rows;
       from = rows.at(-1)?.key;
     }

@@ -73,8 +73,8 @@ export function openSharedContext(shared: SharedStore): FileStoreContext {
   const catalog = Catalog.openForWorker(catalogPath(dataDir), new ChangedKeys(rows));
   const files = diskFiles;
   const common = { files, clock: systemClock, objectClock: systemClock, random: systemRandom };
-  const sampleKeys = (bucket: string): string[] => catalog.read.sampleKeys(bucket);
-  const tree = new FileTree({ ...common, dataDir, diskNames, isShared: true, sampleKeys });
+  const firstObjects = catalog.read.firstObjects.bind(catalog.read);
+  const tree = new FileTree({ ...common, dataDir, diskNames, isShared: true, firstObjects });
   tree.disks.assumeSeparate([...tree.places.folders.keys(), ...catalog.read.listMounted()]);
   const outages = new Outages({});
   return completeContext({
