@@ -2,12 +2,17 @@
 
 import { assert, assertEquals } from "@std/assert";
 import * as s3 from "@aws-sdk/client-s3";
+import { findDisk } from "../../src/base/disk/disk.ts";
+import { RESPONSIVE_MS } from "../../src/base/disk/disk_channel.ts";
 import { DiskThread } from "../../src/base/disk/disk_thread.ts";
 import { parseConfig } from "../../src/server/config/config.ts";
 import { startServer } from "../../src/server/start_server.ts";
+import { openFileStore } from "../../src/standalone/file_store.ts";
+import { BUCKET, listNames, put } from "../contract/object_store/support.ts";
 import { mayMount, Mount } from "../support/mount.ts";
 import { ObjectClient } from "../support/object_client.ts";
 import { TempDir } from "../support/temp_dir.ts";
+import { until } from "../support/until.ts";
 
 const ignore = !await mayMount();
 
@@ -99,4 +104,52 @@ Deno.test("a disk that fails at any call fails no request that concerns the whol
   }
   callsLeft = Infinity;
   assertEquals(bad, []);
+});
+
+Deno.test("no operation blocks the thread on an idle disk that hangs", { ignore }, async () => {
+  await using temp = await TempDir.make();
+  const [path, dataDir] = [`${temp.path}/folder`, `${temp.path}/data`];
+  for (const folder of [path, dataDir]) await Deno.mkdir(folder);
+  await using _mount = await Mount.at(path, ["-t", "tmpfs", "zs3-test"]);
+  const { call, callSync } = DiskThread.prototype;
+  using _patch = {
+    [Symbol.dispose]: () => void Object.assign(DiskThread.prototype, { call, callSync }),
+  };
+  let hang: PromiseWithResolvers<void> | undefined;
+  const blocking = [];
+  DiskThread.prototype.call = async function (...values) {
+    const reply = await call.apply(this, values);
+    await hang?.promise;
+    return reply;
+  };
+  DiskThread.prototype.callSync = function (...values) {
+    const reply = callSync.apply(this, values);
+    if (hang !== undefined) blocking.push(values[0].join(" "));
+    return hang?.promise.then(() => reply) ?? reply;
+  };
+  const folders = new Map([[BUCKET, { path, isReadOnly: false }]]);
+  const options = { dataDir, folders, durability: "relaxed", separatesDisks: true } as const;
+  await using store = await openFileStore(options);
+  const target = { bucket: BUCKET, key: "a" };
+  for (
+    const operate of [
+      () => store.listBuckets(),
+      () => store.findOutage("buckets"),
+      () => store.index.find(target),
+      () => listNames(store),
+      () => put(store, "a", "a"),
+    ]
+  ) {
+    hang = Promise.withResolvers();
+    const startMs = performance.now();
+    await until(() => performance.now() - startMs > RESPONSIVE_MS, "an idle disk");
+    const operating = operate();
+    await until(() => findDisk(path).channel.isBlocked, "the stall").finally(() => {
+      hang.resolve();
+      hang = undefined;
+    });
+    await operating;
+    await findDisk(path).channel.ready();
+    assertEquals(blocking, [], `${operate}`);
+  }
 });

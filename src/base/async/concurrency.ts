@@ -1,6 +1,10 @@
 import { setImmediate } from "node:timers";
 
 export const TURN_MS_MAX = 10; // how long a loop runs before it yields to the event loop
+/** While other work is ready, Deno 2.9 polls its sockets only in every 61st turn of the loop. */
+export const TURNS_PER_POLL = 64;
+/** Long loops pause at this interval to let requests in, and for at most a fifth of it. */
+const POLL_INTERVAL_MS = 25;
 
 /** Yields to callbacks that are ready to run. Costs about 12 µs. */
 export function nextTurn(): Promise<void> {
@@ -17,9 +21,24 @@ export function nextSharedTurn(): Promise<void> {
   return sharedTurn ??= nextTurn().then(() => sharedTurn = undefined);
 }
 
-/** Yields to the event loop through a timer, which takes 1 to 2 ms. */
-export function yieldToEventLoop(): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, 0));
+let polledMs = 0;
+let polling: Promise<void> | undefined;
+
+/**
+ * Yields to the event loop through a timer, which takes 1 to 2 ms. That alone does not let requests
+ * in while file operations keep completing, so some calls also wait until Deno has polled.
+ */
+export async function yieldToEventLoop(): Promise<void> {
+  await new Promise((resolve) => setTimeout(resolve, 0));
+  if (performance.now() - polledMs >= POLL_INTERVAL_MS) await (polling ??= pollSockets());
+}
+
+async function pollSockets(): Promise<void> {
+  const endMs = performance.now() + POLL_INTERVAL_MS / 5;
+  let turns = 0;
+  do await nextTurn(); while (++turns < TURNS_PER_POLL && performance.now() < endMs);
+  polledMs = performance.now();
+  polling = undefined;
 }
 
 /**
@@ -30,8 +49,14 @@ export function yieldToEventLoop(): Promise<void> {
  * anything between the check and the step.
  */
 export class TimeSlice {
-  #endMs = performance.now() + TURN_MS_MAX;
+  readonly #lengthMs: number;
+  #endMs: number;
   #rest: Promise<void> | undefined;
+
+  constructor(lengthMs = TURN_MS_MAX) {
+    this.#lengthMs = lengthMs;
+    this.#endMs = performance.now() + lengthMs;
+  }
 
   get isOver(): boolean {
     return performance.now() > this.#endMs;
@@ -41,7 +66,7 @@ export class TimeSlice {
   rest(): Promise<void> {
     return this.#rest ??= yieldToEventLoop().then(() => {
       this.#rest = undefined;
-      this.#endMs = performance.now() + TURN_MS_MAX;
+      this.#endMs = performance.now() + this.#lengthMs;
     });
   }
 }

@@ -75,6 +75,11 @@ export function withoutStalling<T>(path: string, work: () => Promise<T>): Promis
   return findDisk(path)?.withoutStalling(work) ?? work();
 }
 
+/** Calls `Disk.probe` for all disks in turn, so that the idle ones still share one thread. */
+export async function probeDisks(): Promise<void> {
+  for (const disk of separate) await disk.probe();
+}
+
 /** Limits the waits for directories that no open store owns yet, until the result is disposed. */
 export async function locateDisks(paths: Iterable<string>, dataDir: string): Promise<Disposable> {
   const disks = new DisposableStack();
@@ -139,12 +144,17 @@ export class Disk implements Disposable {
     if (separate.delete(this)) endSpares();
   }
 
-  /** Notices a hang while the disk is idle. The kernel answers statfs without waking a disk. */
+  /** See `DiskChannel.probe`. The kernel answers statfs without waking a disk. */
+  probe(): Promise<void> | undefined {
+    return separate.has(this) ? this.channel.probe(0, "statfsSync", this.root) : undefined;
+  }
+
+  /** Notices a hang while the disk is idle. */
   startProbing(): void {
     this.#cancelProbe = this.#timers.after(PROBE_INTERVAL_MS, () => {
       this.startProbing();
-      // Only the delay matters. The disk's users report any error.
-      if (separate.has(this)) Promise.try(this.calls.statfsSync, this.root).catch(() => {});
+      // A thread that cannot start also fails the disk's users, which report that.
+      if (separate.has(this)) probeDisks().catch(() => {});
     });
   }
 
@@ -161,6 +171,7 @@ export class Disk implements Disposable {
   /** Waits for `work`, but returns undefined as soon as the disk stalls. The work continues. */
   async withoutStalling<T>(work: () => Promise<T>): Promise<T | undefined> {
     if (!separate.has(this)) return await work();
+    await this.probe();
     if (this.channel.isStalled) return undefined;
     const working = work().catch(ignoreStalled).then((value) => ({ value }));
     while (!this.channel.isStalled) {
@@ -253,6 +264,7 @@ export class Disk implements Disposable {
   async #repeat<T>(work: () => Promise<T>): Promise<T> {
     const endMs = this.#timers.elapsed() + HANGING_MS;
     for (;;) {
+      await this.probe();
       const { stalls } = this.channel;
       await this.channel.ready();
       while (this.channel.isTurnOver) await this.channel.rest();

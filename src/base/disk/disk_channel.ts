@@ -4,7 +4,8 @@
  * it has returned, so it never overtakes a later change.
  */
 
-import type { Timers } from "../async/timers.ts";
+import { TURNS_PER_POLL } from "../async/concurrency.ts";
+import { afterExcludingPauses, type Timers } from "../async/timers.ts";
 import { S3Error } from "../errors.ts";
 import type { Call, Reply } from "./disk_program.ts";
 import type { DiskThread } from "./disk_thread.ts";
@@ -17,8 +18,9 @@ export const STALLED_MS = 1_000;
 export const BLOCKING_MS = { reading: 200, changing: 1_000, max: 2_000 };
 /** The blocked time after which new work on the disk lets other requests run first. */
 const TURN_MS = 10;
-const TURNS_PER_POLL = 64;
 const RECENT_MS = 5_000;
+/** The time after a reply in which a disk needs no probe, which bounds the cost of probes. */
+export const RESPONSIVE_MS = 50;
 const CHANGES = /^(touch|write|sync|fsync|rename|remove|link|mkdir|copy|exec|openDatabase)/;
 
 /** Says nothing about a file. A handler that draws a conclusion from errors must rethrow it. */
@@ -61,6 +63,8 @@ export class DiskChannel {
   #resting: Promise<unknown> = Promise.resolve();
   /** The end of the last change. One that is still in flight may be the first call of a hang. */
   #changedMs = -Infinity;
+  #repliedMs = -Infinity;
+  #probing: Promise<void> | undefined;
   #slowest = { tookMs: 0, endMs: -Infinity };
   /** The last abandoned synchronous call. Its limit doubles until it succeeds. */
   #late: { readonly call: Call; readonly waitMs: number } | undefined;
@@ -94,7 +98,7 @@ export class DiskChannel {
     return this.#resting = this.#resting.then(async () => {
       await this.#timers.nextTurn?.();
       if (!this.isTurnOver) return;
-      await pollSockets(this.#timers);
+      for (let turn = 0; turn < TURNS_PER_POLL; turn++) await this.#timers.nextTurn?.();
       this.#blockedMs = 0;
     });
   }
@@ -135,6 +139,23 @@ export class DiskChannel {
     const { promise, resolve, reject } = Promise.withResolvers<Reply>();
     this.#track({ startMs, reject, isAbandoned: false }, call, reply).then(resolve);
     return unwrap(await promise);
+  }
+
+  /**
+   * Makes a call whose reply only shows that the disk responds, and abandons it like a synchronous
+   * one. Work that awaits this first does not block the thread on a disk that already hangs.
+   * Returns undefined if the state of the disk is known.
+   */
+  probe(...call: Call): Promise<void> | undefined {
+    const startMs = this.#timers.elapsed();
+    if (this.#abandoned > 0 || startMs - this.#repliedMs < RESPONSIVE_MS) return undefined;
+    return this.#probing ??= new Promise<void>((resolve) => {
+      const pending = { startMs, reject: () => resolve(), isAbandoned: false };
+      const replying = this.#track(pending, call, this.#useThread().call(call));
+      const abandon = (): void => this.#abandon(pending);
+      const cancel = afterExcludingPauses(this.#timers, this.#blockingMs(call, startMs), abandon);
+      replying.then(() => (cancel(), resolve()));
+    }).finally(() => this.#probing = undefined);
   }
 
   /** Closes a handle now, or as soon as the disk accepts calls again. */
@@ -183,7 +204,7 @@ export class DiskChannel {
   }
 
   #noteReply(call: Call, reply: Reply, startMs: number): void {
-    const endMs = this.#timers.elapsed();
+    const endMs = this.#repliedMs = this.#timers.elapsed();
     const tookMs = endMs - startMs;
     if (CHANGES.test(call[1])) this.#changedMs = endMs;
     const isSlowest = tookMs > this.#slowest.tookMs || endMs - this.#slowest.endMs >= RECENT_MS;
@@ -218,14 +239,6 @@ export class DiskChannel {
     this.#outcome.resolve();
     this.#outcome = Promise.withResolvers();
   }
-}
-
-/**
- * Lets new requests in. While other work is ready, Deno 2.9 polls its sockets only in every 61st
- * turn of the event loop, so yielding once is not enough. Empty turns take 12 µs each.
- */
-export async function pollSockets(timers: Timers): Promise<void> {
-  for (let turn = 0; turn < TURNS_PER_POLL; turn++) await timers.nextTurn?.();
 }
 
 /** Rethrows the error, unless it is DiskStalled. */

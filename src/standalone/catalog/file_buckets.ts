@@ -41,12 +41,14 @@ export class FileBuckets {
     return buckets;
   }
 
-  /** Neither waits for a disk nor fails with it. A bucket whose disk hangs counts as missing. */
+  /** Neither waits for a stalled disk nor fails. A bucket whose disk hangs counts as missing. */
   async find(name: string): Promise<BucketInfo | undefined> {
+    const { catalog, tree } = this.#context;
     try {
+      const probing = tree.disks.of(name).probe();
+      if (probing !== undefined) await probing;
       return await this.#find(name);
     } catch (error) {
-      const { catalog, tree } = this.#context;
       const row = catalog.read.findBucket(name);
       if (row === undefined || !isUnreadable(error)) ignoreStalled(error);
       const isMissing = tree.disks.of(name).state === "hanging";

@@ -69,7 +69,7 @@ import type { BucketPlaces } from "../files/bucket_places.ts";
 import { SKIPPED_ENTRIES_NAMED_MAX } from "../files/skipped_files.ts";
 import type { FolderTree } from "../../store/folder_tree.ts";
 import { folderTreeOf } from "../files/folder_tree.ts";
-import type { Disk } from "../../base/disk/disk.ts";
+import { type Disk, probeDisks } from "../../base/disk/disk.ts";
 import { READ_WHOLE_BYTES_MAX } from "../../store/hashed_body.ts";
 import { DiskStalled } from "../../base/disk/disk_channel.ts";
 
@@ -141,10 +141,12 @@ export class FileIndex implements KeyIndex<FileBlob> {
     }
   }
 
-  // deno-lint-ignore require-await -- the interface requires a promise
   async findOutage(of: "reads" | "writes" | "buckets"): Promise<string | undefined> {
     const { catalog, folders, journal, probe, reserve } = this.#context;
-    if (of === "buckets") return folders.findOutage() ?? journal.findOutage();
+    if (of === "buckets") {
+      await probeDisks();
+      return folders.findOutage() ?? journal.findOutage();
+    }
     const outage = findDiskOutage(of, catalog.file, reserve);
     if (outage !== undefined || of === "reads") return outage;
     return probe.findOutage() ??
@@ -315,7 +317,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
       : change();
   }
 
-  // deno-lint-ignore require-await -- as above
+  // deno-lint-ignore require-await -- the interface requires a promise
   async listEventQueues(countMax?: number): Promise<readonly EventQueue[]> {
     return this.#context.catalog.read.events.listQueues(countMax);
   }

@@ -47,13 +47,13 @@ import { ListedObject, versionOf } from "../../store/rows/object_row.ts";
 import type { FileReconciler } from "./file_reconciler.ts";
 import { NULL_VERSION } from "../../store/version_id.ts";
 import { eachLimited, TimeSlice } from "../../base/async/concurrency.ts";
-import { systemTimers } from "../../base/async/timers.ts";
-import { pollSockets } from "../../base/disk/disk_channel.ts";
 import { FILE_RECHECK_MS } from "../files/folder_names.ts";
 
 const PAGE_HASH_BYTES_MAX = 256 * MiB; // bytes of found files hashed for one list page
 const RECHECKED_PAGES_MAX = 4096;
 const REFRESH_CONCURRENCY = 64;
+/** The time slice for comparing files. A page of cached files fits, and so needs no pause. */
+const COMPARING_MS = 25;
 
 /** A list page read from the catalog, with the rows that produced it. */
 interface CatalogPage {
@@ -368,10 +368,10 @@ function endOf(entry: ListPage["entries"][number]): string | undefined {
 
 /** Yields to other requests in between, because each test may wait for a cold disk. */
 async function filterInTurns<T>(items: readonly T[], test: (item: T) => boolean): Promise<T[]> {
-  const [kept, turn]: [T[], TimeSlice] = [[], new TimeSlice()];
+  const [kept, turn]: [T[], TimeSlice] = [[], new TimeSlice(COMPARING_MS)];
   for (const item of items) {
     if (test(item)) kept.push(item);
-    if (turn.isOver) await pollSockets(systemTimers).then(() => turn.rest());
+    if (turn.isOver) await turn.rest();
   }
   return kept;
 }

@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { copyDatabase, openDatabase } from "../../../src/base/disk/database.ts";
-import { Disk, WAITING_MAX } from "../../../src/base/disk/disk.ts";
+import { Disk, probeDisks, WAITING_MAX } from "../../../src/base/disk/disk.ts";
 import {
   BLOCKING_MS,
   DiskStalled,
@@ -19,7 +19,9 @@ import { applyAccess } from "../../../src/base/disk/file_access.ts";
 function openDisk(tookMs: number) {
   const timers = new StepTimers();
   const later = (ms: number) =>
-    new Promise((resolve) => timers.after(ms, () => resolve({ value: 7 })));
+    ms === 0
+      ? Promise.resolve({ value: 7 })
+      : new Promise((resolve) => timers.after(ms, () => resolve({ value: 7 })));
   const thread = {
     call: ([, method]) => (disk.methods.push(method), later(disk.tookMs)),
     callSync([, method], waitMs: number) {
@@ -47,11 +49,13 @@ function withDeviceReads(disk: Disk, step: number): Disk {
   return Object.assign(disk, { countDeviceReads: () => count += step });
 }
 
-Deno.test("a disk that spins up for 15 s blocks the thread once, and fails nothing", async () => {
+Deno.test("a disk that spins up for 15 s blocks no thread, and fails nothing", async () => {
   using disk = openDisk(15_000);
   const reads = [disk.read(), disk.read()];
   await settle();
-  assertEquals([disk.timers.elapsed(), disk.state], [BLOCKING_MS.reading, "stalled"]);
+  assertEquals(disk.timers.elapsed(), 0);
+  await disk.timers.pass(BLOCKING_MS.reading);
+  assertEquals([disk.methods, disk.state], [["statfsSync"], "stalled"]);
   disk.tookMs = 0;
   await disk.timers.pass(14_000);
   assertEquals(disk.findProblem("the disk"), undefined);
@@ -60,7 +64,9 @@ Deno.test("a disk that spins up for 15 s blocks the thread once, and fails nothi
 });
 
 Deno.test("a hanging disk fails its callers, raises an alert, and recovers", async () => {
-  using disk = openDisk(60_000);
+  using disk = openDisk(0);
+  await disk.read();
+  Object.assign(disk, { tookMs: 60_000, methods: [] });
   const removing = disk.calls.remove("/model/file");
   const failing = assertRejects(() => removing, DiskStalled);
   const skipping = disk.withoutStalling(() => removing);
@@ -86,6 +92,17 @@ Deno.test("an idle disk is found to hang, and only so many callers wait for it",
   await disk.timers.pass(HANGING_MS);
   await Promise.all(waiting);
   assertEquals([disk.state, disk.methods], ["hanging", ["statfsSync"]]);
+});
+
+Deno.test("idle disks are probed in turn, and one that hangs holds up no other", async () => {
+  using first = openDisk(60_000);
+  using second = openDisk(0);
+  const probing = probeDisks();
+  await settle();
+  assertEquals([first.methods, second.methods], [["statfsSync"], []]);
+  await first.timers.pass(BLOCKING_MS.reading);
+  await probing;
+  assertEquals([first.state, second.methods], ["stalled", ["statfsSync"]]);
 });
 
 Deno.test("a write that waits for an idle disk does not lengthen the pause of a read", async () => {
@@ -192,7 +209,7 @@ Deno.test("Deno gets to poll its sockets between the operations that block on a 
   using disk = openDisk(20);
   let turn = 0;
   disk.timers.nextTurn = () => settle().then(() => void turn++);
-  await disk.read();
+  disk.calls.deviceSync("/model");
   const work = () => Promise.resolve().then(() => (disk.calls.deviceSync("/model"), turn));
   const [a, b] = await Promise.all([disk.run(work), disk.run(work)]);
   assert(a > 61 && b - a > 61, `${a} ${b}`);

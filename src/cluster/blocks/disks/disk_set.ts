@@ -8,6 +8,7 @@ import { Background } from "../../../base/async/background.ts";
 import { eachLimited } from "../../../base/async/concurrency.ts";
 import { KeyedQueue } from "../../../base/async/keyed_queue.ts";
 import { sleep, type Timers } from "../../../base/async/timers.ts";
+import { probeDisks } from "../../../base/disk/disk.ts";
 import { type DiskStatus, sumFreeBytes } from "../../../base/disk/disk_status.ts";
 import { isDiskFull } from "../../../base/disk/files.ts";
 import { S3Error } from "../../../base/errors.ts";
@@ -54,6 +55,7 @@ export class DiskSet implements BlockStore {
     );
     let seen = this.generation;
     this.#background.every("probing the disks", PROBE_INTERVAL_MS, async () => {
+      await probeDisks();
       await Promise.all(this.#disks.map((disk) => disk.probe(false)));
       if (seen !== this.generation) moveNow();
       seen = this.generation;

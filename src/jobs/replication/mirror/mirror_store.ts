@@ -92,6 +92,7 @@ export class MirrorStore implements AsyncDisposable {
     this.#cancelClose();
     this.#users++;
     try {
+      await this.#disk.probe();
       while (this.#disk.channel.isTurnOver) await this.#disk.channel.rest();
       const open = this.#open !== undefined && !this.#hasStalled && unlessStalled(() =>
           this.#isInPlace(this.#mark)
