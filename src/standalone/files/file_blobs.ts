@@ -35,7 +35,7 @@ import {
 import { openPartsMd5 } from "./parts_md5.ts";
 import { receiveBody, type ReceiveOptions } from "./receive.ts";
 import { backdatedMtime } from "./temp_files.ts";
-import { hasTrailer } from "../../store/encryption/found_file.ts";
+import { TRAILER_BYTES } from "../../store/encryption/chunk_format.ts";
 import { endsWithTrailer } from "../../store/encryption/trailer.ts";
 import { INLINE_BODY_BYTES_MAX, READ_WHOLE_BYTES_MAX } from "../../store/hashed_body.ts";
 import { type Disk, runOnDisk } from "../../base/disk/disk.ts";
@@ -240,7 +240,15 @@ export class FileBlobs implements Blobs<FileBlob> {
   looksEncrypted(blob: FileBlob): boolean | Promise<boolean> {
     if (blob.kind === "bytes") return endsWithTrailer(blob.bytes);
     const path = this.#pathOf(blob);
-    return runOnDisk(path, () => hasTrailer(this.#context.files, path));
+    const { files } = this.#context;
+    return runOnDisk(path, async () => {
+      const start = (files.stat(path)?.size ?? 0) - TRAILER_BYTES;
+      using file = start < 0 ? undefined : files.open(path);
+      file?.seekSync(start);
+      const tail = new Uint8Array(TRAILER_BYTES);
+      // The first read updates the access time, and so can wait for the file system's journal.
+      return await file?.read(tail) === TRAILER_BYTES && endsWithTrailer(tail);
+    });
   }
 
   async discard(blob: FileBlob): Promise<void> {
