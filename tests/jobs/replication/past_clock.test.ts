@@ -3,10 +3,12 @@ import {
   correctReading,
   correctRecorded,
   correctTiming,
+  listDoubts,
   observeClock,
   redate,
   setBack,
   timeAtAge,
+  updateDoubts,
 } from "../../../src/jobs/replication/past/past_clock.ts";
 import { retain, stateAt, withState } from "../../../src/jobs/replication/past/key_past.ts";
 import { FOREVER_MS } from "../../../src/jobs/replication/past/retention.ts";
@@ -85,6 +87,33 @@ Deno.test("a stop before a fast clock is corrected makes the times of its change
     const queued = correctTiming(clock, { changesMs: [1041 * DAY] });
     assertEquals(queued, { changesMs: [(1001 + stopDays) * DAY], unseenMs: 1001 * DAY });
   }
+});
+
+Deno.test("the times that a wrong clock may have misdated are in doubt, and no others", () => {
+  const cases = {
+    "nightly stops": [[], [1000.5, 0], [1001, 0.5], [1001.5, 0]],
+    "a corrected jump": [[], [1040, 0], [1002, 2]],
+    "a jump or a long stop": [[[1000, 1040]], [1040, 0], [1042, 2]],
+    "a stop that hides a correction": [[[1000, 1042], [1042, 1052]], [1040, 0], [1042, 2], [
+      1052,
+      0,
+    ]],
+    "two weekends": [[[1000, 1002], [1007, 1009]], [1002, 0], [1007, 5], [1009, 0]],
+    "a start in 1970": [[[1000, NaN]], [0, 0], [2, 2]],
+    "its correction after a night's stop": [[[1000, 1002.5]], [0, 0], [2, 2], [1002.5, 0]],
+    "its correction without a stop": [[], [0, 0], [2, 2], [1002, 0]],
+  };
+  for (const [name, [expected, ...steps]] of Object.entries(cases)) {
+    const doubts = listDoubts(clockAfter(...steps));
+    assertEquals(doubts.map((it) => [it.fromMs / DAY, it.untilMs / DAY]), expected, name);
+  }
+});
+
+Deno.test("a copy keeps the doubts that the clock has forgotten, but not the corrected ones", () => {
+  const recorded = listDoubts(clockAfter([1040, 0]));
+  assertEquals(updateDoubts(recorded, clockAfter([1040, 0])), recorded);
+  assertEquals(updateDoubts(recorded, { nowMs: 1100 * DAY, skips: [] }), recorded);
+  assertEquals(updateDoubts(recorded, clockAfter([1040, 0], [1002, 2])), []);
 });
 
 Deno.test("no series of stops and wrong clocks reorders the past or expires it early", () =>

@@ -41,6 +41,8 @@ export interface BucketPast {
   /** The time since which records have got witnesses, which release 0.5.0 did not write. */
   readonly witnessedMs?: number | undefined;
   readonly coverage?: Coverage | undefined;
+  /** The periods in which a wrong clock may have misdated changes. */
+  readonly doubts?: readonly Period[] | undefined;
   /** The bucket's `dir=`. Only a mirror has it here, because S3 targets encrypt their settings. */
   readonly servedFolder?: ReturnType<FolderTree["findServedFolder"]>;
   /** The states of folders by prefix, newest first. It is absent if objects are not files. */
@@ -101,10 +103,10 @@ export function reachOf(
   return Math.max(past.sinceMs, past.horizonMs ?? nowMs - past.keepMs);
 }
 
-/** Returns whether keys may have appeared or vanished at that time without leaving a record. */
-export function isInGap({ sinceMs, coverage }: BucketPast, atMs: number): boolean {
+/** Returns whether keys may have changed at that time without a record that says so. */
+export function isInGap({ sinceMs, coverage, doubts = [] }: BucketPast, atMs: number): boolean {
   const firstCopy = { fromMs: sinceMs, untilMs: coverage?.completeMs ?? sinceMs };
-  return [firstCopy, ...coverage?.gaps ?? []]
+  return [firstCopy, ...coverage?.gaps ?? [], ...doubts]
     .some(({ fromMs, untilMs = Infinity }) => fromMs <= atMs && atMs < untilMs);
 }
 

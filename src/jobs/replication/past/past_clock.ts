@@ -11,7 +11,7 @@ export interface PastClock {
   /** The present time. While the system clock is behind, it advances with the running time. */
   readonly nowMs: number;
   /** The periods that the server has not witnessed, oldest first. */
-  readonly skips: readonly Span[];
+  readonly skips: readonly Skip[];
   /** The last readings that were too late, and the last that were too early. */
   readonly ahead?: WrongReadings | undefined;
   readonly behind?: WrongReadings | undefined;
@@ -21,6 +21,11 @@ export interface PastClock {
 interface Span {
   readonly fromMs: number;
   readonly untilMs: number;
+}
+
+interface Skip extends Span {
+  /** The time from which the clock had been behind, if this skip ended that. */
+  readonly behindMs?: number | undefined;
 }
 
 interface WrongReadings extends Span {
@@ -40,9 +45,8 @@ export function observeClock(clock: PastClock, readMs: number, ranMs: number): P
   const expectedMs = clock.nowMs + ranMs;
   const byMs = expectedMs - readMs;
   if (byMs < JUMP_MS_MIN) {
-    const skips = byMs > -JUMP_MS_MIN
-      ? clock.skips
-      : [...clock.skips, { fromMs: expectedMs, untilMs: readMs }].slice(-SKIPS_MAX);
+    const skip = { fromMs: expectedMs, untilMs: readMs, behindMs: findBehindMs(clock) };
+    const skips = byMs > -JUMP_MS_MIN ? clock.skips : [...clock.skips, skip].slice(-SKIPS_MAX);
     return { ...clock, nowMs: readMs, skips, isBehind: false };
   }
   // A step back that matches a recent skip corrects that skip. Any other needs the owner's answer.
@@ -59,7 +63,8 @@ export function observeClock(clock: PastClock, readMs: number, ranMs: number): P
 export function setBack(clock: PastClock, nowMs: number, fromMs = nowMs): PastClock {
   const byMs = clock.nowMs - nowMs;
   const shift = (ms: number): number => ms >= fromMs ? ms - byMs : ms;
-  const skips = clock.skips.map((it) => ({ fromMs: shift(it.fromMs), untilMs: shift(it.untilMs) }))
+  const skips = clock.skips
+    .map((it) => ({ ...it, fromMs: shift(it.fromMs), untilMs: shift(it.untilMs) }))
     .filter((skip) => skip.fromMs < skip.untilMs);
   // The clock cannot have been further ahead than the jump that made it wrong.
   const jumpsMs = clock.skips.map((skip) => skip.untilMs - skip.fromMs);
@@ -128,6 +133,35 @@ export function correctReading(clock: PastClock, ms: number): number {
 export function isInDoubt({ nowMs, skips, isBehind }: PastClock): boolean {
   return isBehind ||
     skips.some(({ fromMs, untilMs }) => untilMs - fromMs > Math.max(DAY_MS, nowMs - untilMs));
+}
+
+/**
+ * Returns the periods in which a wrong clock may have misdated changes. If a long skip was a jump,
+ * the changes before or after it really happened within it. A later long stop can hide the
+ * correction of that jump, so the run in between is in doubt too, unless it outlasted the jump.
+ */
+export function listDoubts(clock: PastClock): Period[] {
+  const skips = clock.skips.filter((it) => it.behindMs || it.untilMs - it.fromMs > DAY_MS);
+  const doubts = skips.map(({ fromMs, untilMs, behindMs = fromMs }) => {
+    const later = skips.findLast((it) => it.fromMs - untilMs < untilMs - fromMs);
+    return { fromMs: behindMs, untilMs: Math.max(untilMs, later?.fromMs ?? 0) };
+  });
+  const behindMs = findBehindMs(clock);
+  return behindMs === undefined ? doubts : [...doubts, { fromMs: behindMs }];
+}
+
+/** Replaces the recorded doubts, except for those that precede the skips which the clock has. */
+export function updateDoubts(recorded: readonly Period[], clock: PastClock): Period[] {
+  const doubts = listDoubts(clock);
+  const firstMs = Math.min(...[...clock.skips, ...doubts].map(({ fromMs }) => fromMs));
+  const isEarlier = ({ fromMs, untilMs = Infinity }: Period): boolean =>
+    fromMs < firstMs && untilMs <= clock.nowMs;
+  return [...recorded.filter(isEarlier), ...doubts];
+}
+
+/** Returns the time from which changes have been dated by the running time, if they still are. */
+function findBehindMs({ isBehind, behind }: PastClock): number | undefined {
+  return isBehind && behind ? behind.fromMs + behind.byMs : undefined;
 }
 
 /** Returns the earliest true time of a reading, if its correction may date it too late. */

@@ -26,6 +26,7 @@ import {
   type PastClock,
   redate,
   timeAtAge,
+  updateDoubts,
 } from "../past/past_clock.ts";
 import { AGELESS, HOUR_MS } from "../past/retention.ts";
 import { readQueue } from "./lost_copies.ts";
@@ -181,6 +182,8 @@ export class PastUpkeep {
     const purgedMs = target.expiresRemovals && horizonMs > 0
       ? Math.max(old?.purgedMs ?? 0, Math.min(horizonMs, syncedMs + 1))
       : old?.purgedMs;
+    const doubts = updateDoubts(old?.doubts ?? [], clock)
+      .filter(({ untilMs = Infinity }) => untilMs > horizonMs);
     const record: BucketPast = {
       origin: storage.origin,
       sinceMs: old && (old.keepMs || !keepMs) ? old.sinceMs : nowMs,
@@ -190,6 +193,7 @@ export class PastUpkeep {
       witnessedMs: old?.witnessedMs ?? (found ? nowMs : 0),
       ...(target.expiresRemovals && { expiresRemovals: true }),
       ...(coverage && { coverage }),
+      ...(doubts.length > 0 && { doubts }),
       ...(servedFolder && { servedFolder }),
       ...(kept && { folders: kept }),
     };

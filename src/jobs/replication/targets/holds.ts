@@ -11,6 +11,7 @@ import type { ObjectStore } from "../../../store/object_store.ts";
 import {
   correctReading,
   correctRecorded,
+  listDoubts,
   observeClock,
   type PastClock,
   setBack,
@@ -72,9 +73,11 @@ export class Holds {
     return this.#clock = observeClock(this.#clock, timers.now(), ranMs);
   }
 
-  /** A value that changes when an answer or a corrected clock calls for another expiry. */
+  /** A value that changes when an answer or a change of the clock calls for another expiry. */
   get revision(): string {
-    return `${this.#record.answers} ${this.#clock?.ahead?.untilMs ?? 0}`;
+    const doubts = this.#clock ? listDoubts(this.#clock) : [];
+    const ends = [this.#clock?.ahead, doubts.at(-1)].map((it) => it ? it.untilMs : 0);
+    return [this.#record.answers, ...ends].join(" ");
   }
 
   readonly readClock = (): PastClock => this.clock;

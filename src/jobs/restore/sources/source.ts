@@ -27,8 +27,8 @@ export interface CheckedReader extends CopyReader {
   check?(account: Account): Promise<string | undefined>;
 }
 
-export const UNCERTAIN =
-  "the copy was not notified of every change at that time, so files may be missing or extra";
+export const UNCERTAIN = "the copy was not notified of every change at that time, or the " +
+  "server's clock was uncertain, so files may be missing, extra or from another time";
 const RECORD_DOUBTS: Record<RecordDoubt, string> = {
   lost: "may have lost a record of its past",
   short: "has lost records of its past, which may concern only other files",
