@@ -65,9 +65,15 @@ export function isMarkerEntry(name: string, value: string): boolean {
   return name === MARKER_NAME && FORMAT.test(value);
 }
 
+/** Identifies a bucket among those that have had its name. */
+export interface BucketId extends Pick<BucketInfo, "name" | "createdMs"> {
+  /** The result of `originOf`, if the bucket was found on a target without its `createdMs`. */
+  readonly origin?: string | undefined;
+}
+
 /** Identifies a bucket among the buckets of all servers. */
-export function originOf({ name, createdMs }: Pick<BucketInfo, "name" | "createdMs">): string {
-  return shortHash(`${name}/${createdMs}`);
+export function originOf({ name, createdMs, origin }: BucketId): string {
+  return origin ?? shortHash(`${name}/${createdMs}`);
 }
 
 /** Formats the marker for a replica that is stored at `place`. */

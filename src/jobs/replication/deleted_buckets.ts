@@ -3,6 +3,7 @@
 import { type Background, storeBackground } from "../../base/async/background.ts";
 import { DAY_MS } from "../../base/quantities.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
+import { originOf } from "../remote/marker.ts";
 import { RemoteError } from "../remote/remote_error.ts";
 import { encodeDocument } from "./format/reserved_objects.ts";
 import { BUCKET_PAST } from "./past/bucket_past.ts";
@@ -17,12 +18,14 @@ import { covers, type ServerTarget } from "./targets/server_target.ts";
 import { changeSystemRecord, findRebuildable } from "./targets/system_record.ts";
 import { isFull } from "./sync/key_copier.ts";
 
-/** A deleted bucket. The entry without a name stands for the excluded and unknown ones. */
+/** A deleted bucket. The entry without a name stands for the excluded ones. */
 interface Entry extends BucketId {
   readonly url: string;
   /** The time at which the deletion was noticed. */
   readonly deletedMs: number;
   readonly bytes: number;
+  /** Whether the bucket was only found on the target. None of it expires before all of it does. */
+  readonly isUnknown?: boolean | undefined;
 }
 
 interface DeletedBucketsOptions extends Pick<SitesOptions, "store" | "timers" | "log" | "isOwn"> {
@@ -38,7 +41,7 @@ export class DeletedBuckets implements AsyncDisposable {
   readonly #background: Background;
   /** The circumstances of the last run for each URL, and the elapsed time of the next run. */
   readonly #runs = new Map<string, { readonly state: string; dueMs?: number }>();
-  /** The result of `measureOthers` for each URL, which is reused for a day. */
+  /** The result of `#measureOthers` for each URL, which is reused for a day. */
   readonly #others = new Map<string, { readonly state: string; readonly bytes: number }>();
 
   constructor(options: DeletedBucketsOptions) {
@@ -88,28 +91,42 @@ export class DeletedBuckets implements AsyncDisposable {
     const site = sites.ofServer({ url });
     const known = (await this.list()).filter((it) => it.url === url);
     const left: Entry[] = [];
-    for (const { name, createdMs } of await site.listDeleted?.() ?? []) {
-      const old = known.find((it) => it.name === name && it.createdMs === createdMs);
-      const deletedMs = correctRecorded(holds.clock, old?.deletedMs ?? holds.clock.nowMs);
-      const entry = { url, name, createdMs, deletedMs, bytes: 0 };
+    const visit = async (bucket: BucketId, isUnknown?: true): Promise<void> => {
+      const { name, createdMs, origin } = bucket;
+      const isSame = (other: BucketId): boolean => originOf(other) === originOf(bucket);
+      const present = await store.findBucket(name);
+      if (left.some(isSame) || (present && isSame(present))) return;
+      const noticedMs = known.find(isSame)?.deletedMs ?? holds.clock.nowMs;
+      const deletedMs = correctRecorded(holds.clock, noticedMs);
+      const entry = { url, name, createdMs, origin, deletedMs, isUnknown, bytes: 0 };
       const bytes = await site.usePast?.(entry, (storage) => this.#expire(storage, entry, server));
       if (bytes) left.push({ ...entry, bytes });
       else await site.forget?.(entry);
-    }
-    const bytes = server?.keepMs && await this.#measureOthers(server, left);
+    };
+    for (const bucket of await site.listDeleted?.() ?? []) await visit(bucket);
+    for (const bucket of known) if (bucket.isUnknown && server?.keepMs) await visit(bucket, true);
+    const bytes = server?.keepMs && await this.#measureOthers(server, left, visit);
     if (bytes) left.push({ url, name: "", createdMs: 0, deletedMs: 0, bytes });
     const edit = (all: Entry[] = []): Entry[] => [...all.filter((it) => it.url !== url), ...left];
     if (known.length + left.length > 0) await changeSystemRecord(store, KEY, edit, findRebuildable);
     return left.some(({ name }) => name !== "");
   }
 
-  async #measureOthers(server: ServerTarget, deleted: readonly BucketId[]): Promise<number> {
+  /** Has `visit` add the unknown buckets to `deleted`, and returns the size of what remains. */
+  async #measureOthers(
+    server: ServerTarget,
+    deleted: readonly BucketId[],
+    visit: (bucket: BucketId, isUnknown: true) => Promise<void>,
+  ): Promise<number> {
     const { store, sites, timers } = this.#options;
     const state = [server.addedMs, Math.floor(timers.elapsed() / DAY_MS)].join();
     const last = this.#others.get(server.url);
     if (last?.state === state) return last.bytes;
     const covered = (await store.listBuckets()).filter((bucket) => covers(server, bucket));
-    const bytes = await sites.ofServer(server).measureOthers?.([...covered, ...deleted]) ?? 0;
+    const findOthers = () => sites.ofServer(server).findOthers?.([...covered, ...deleted]);
+    const [others, { length }] = [await findOthers(), deleted];
+    for (const bucket of others?.buckets ?? []) await visit(bucket, true);
+    const bytes = (deleted.length > length ? await findOthers() : others)?.bytes ?? 0;
     this.#others.set(server.url, { state, bytes });
     return bytes;
   }
@@ -117,7 +134,7 @@ export class DeletedBuckets implements AsyncDisposable {
   /** Returns the bytes that remain. A bucket's own mirror has its settings only in the record. */
   async #expire(
     storage: PastStorage,
-    { url, name, deletedMs }: Entry,
+    { url, name, deletedMs, isUnknown }: Entry,
     server: KeepSettings | undefined,
   ): Promise<number> {
     const { store, holds } = this.#options;
@@ -128,7 +145,7 @@ export class DeletedBuckets implements AsyncDisposable {
     const horizon = () => holds.horizonOf(name, keepMs);
     const horizonMs = horizon().expiredMs;
     const confirm = (key: string) => holds.confirm(deletedMs, unexplainedRemoval(name, key, url));
-    const mayDelete = expiresRemovals && record?.keepMs !== 0;
+    const mayDelete = expiresRemovals && (keepMs > 0 || record?.keepMs !== 0);
     // A mirror without any object of the bucket has only its past, which always expires.
     const isDue = deletedMs <= horizonMs && (mayDelete || storage.holdsPaths);
     const key = isDue ? await storage.findUndeleted() : undefined;
@@ -136,7 +153,7 @@ export class DeletedBuckets implements AsyncDisposable {
       // A concurrent verification would otherwise report the records as lost.
       await storage.delete(CENSUS);
       await storage.remove(isReused);
-    } else if (record !== undefined && horizonMs > record.sinceMs) {
+    } else if (record !== undefined && !isUnknown && horizonMs > record.sinceMs) {
       const unlessFull = (error: unknown) => isFull(error) || Promise.reject(error);
       const census = new Census();
       await census.save(storage, holds.clock.nowMs).catch(unlessFull);

@@ -15,6 +15,7 @@ import { covers, type ServerTarget } from "../targets/server_target.ts";
 import type {
   AcceptedSpec,
   Addition,
+  OtherBuckets,
   ServerHealth,
   ServerSite,
   Site,
@@ -163,7 +164,7 @@ export class MirrorSite implements ServerSite {
     return disk.use((open) => work(new MirrorPast(open, path, bucket, pace)));
   }
 
-  async measureOthers(counted: readonly BucketId[]): Promise<number> {
+  async findOthers(counted: readonly BucketId[]): Promise<OtherBuckets> {
     const { path, disk } = this.#mirror;
     await disk.identify();
     const names = new Set(counted.map(({ name }) => name));
@@ -172,7 +173,9 @@ export class MirrorSite implements ServerSite {
         .filter(({ name }) => isOperatorBucketName(name) && !names.has(name))
         .map(({ name }) => `${parent}/${name}/`)
     );
-    return await measureFolders(diskFiles, folders);
+    const all = folders.length > 0 ? await disk.use(({ store }) => store.listBuckets()) : [];
+    const buckets = all.filter(({ name }) => isOperatorBucketName(name) && !names.has(name));
+    return { buckets, bytes: await measureFolders(diskFiles, folders) };
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

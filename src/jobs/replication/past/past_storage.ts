@@ -2,7 +2,7 @@
 
 import { eachLimited } from "../../../base/async/concurrency.ts";
 import { LIMITS } from "../../../base/limits.ts";
-import type { Body, BucketInfo, DeleteMarker, ObjectInfo } from "../../../store/object_store.ts";
+import type { Body, DeleteMarker, ObjectInfo } from "../../../store/object_store.ts";
 import type { SourceObject } from "../../import/import_contract.ts";
 import { decodeDocument } from "../format/reserved_objects.ts";
 import {
@@ -19,8 +19,7 @@ import type { AccountItem } from "../../account.ts";
 /** The number of records that are read concurrently. */
 const RECORD_CONCURRENCY = 16;
 
-/** Identifies a bucket among those that have had its name. */
-export type BucketId = Pick<BucketInfo, "name" | "createdMs">;
+export type { BucketId } from "../../remote/marker.ts";
 
 /** Names are relative to the bucket's folder. A write is atomic, and durable when it resolves. */
 export interface PastStorage {

@@ -9,7 +9,7 @@ import { backoffMs } from "../../../base/async/backoff.ts";
 import { KeyedQueue } from "../../../base/async/keyed_queue.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
-import { SYSTEM_BUCKET } from "../../../store/names.ts";
+import { isOperatorBucketName, SYSTEM_BUCKET } from "../../../store/names.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import { copiesDeletions } from "../../../store/rules/replication_targets.ts";
 import { originOf } from "../../remote/marker.ts";
@@ -24,6 +24,7 @@ import type { BucketId, PastStorage } from "../past/past_storage.ts";
 import type {
   AcceptedSpec,
   Addition,
+  OtherBuckets,
   ServerHealth,
   ServerSite,
   Site,
@@ -63,7 +64,7 @@ const RETRY_MS_MAX = 40_000;
 const UPDATE_TIMEOUT_MS = 30_000;
 const SAVE_ATTEMPTS_MAX = 4;
 /** Matches the folder of a bucket's records, or that of its ordinary copies. */
-const BUCKET_FOLDER = /^(?:\.zs3\/buckets\/[^/]+\/[^/]+|[^./][^/]*)\//;
+const BUCKET_FOLDER = /^(?:\.zs3\/buckets\/([^/]+)\/([^/]+)|[^./][^/]*)\//;
 
 export class HistorySite implements ServerSite {
   readonly #url: string;
@@ -215,19 +216,25 @@ export class HistorySite implements ServerSite {
     return await work(new RemotePast(root, remote, bucket));
   }
 
-  async measureOthers(counted: readonly BucketId[]): Promise<number> {
+  async findOthers(counted: readonly BucketId[]): Promise<OtherBuckets> {
     const server = await this.#requireServer();
     using root = await this.#clients.open(server, this.#context.background.signal);
     const known = new Set(
       counted.flatMap((it) => [`${it.name}/`, bucketFolderOf(it.name, originOf(it))]),
     );
     const starts = new Set([""]);
+    const buckets = new Map<string, BucketId>();
     let bytes = 0;
     for (const after of starts) {
       let listed = 0;
       for await (const { key, size } of root.list("", after)) {
-        const folder = BUCKET_FOLDER.exec(key)?.[0];
-        if (folder !== undefined && !known.has(folder)) bytes += size;
+        const [folder, name, origin] = BUCKET_FOLDER.exec(key) ?? [];
+        if (folder !== undefined && !known.has(folder)) {
+          bytes += size;
+          if (name && isOperatorBucketName(name)) {
+            buckets.set(folder, { name, createdMs: 0, origin });
+          }
+        }
         // At the end of a list page, the listing resumes after a folder that is counted elsewhere.
         const end = `${folder}\u{10fffd}`;
         if (++listed < LIMITS.listKeysMax || !known.has(folder ?? "") || starts.has(end)) continue;
@@ -235,7 +242,7 @@ export class HistorySite implements ServerSite {
         break;
       }
     }
-    return bytes;
+    return { buckets: [...buckets.values()], bytes };
   }
 
   async #requireServer(): Promise<ServerTarget> {

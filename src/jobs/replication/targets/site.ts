@@ -44,10 +44,16 @@ export interface ServerSite extends Site, Partial<AsyncDisposable> {
     bucket: BucketId,
     work: (storage: PastStorage) => Promise<T>,
   ): Promise<T>;
-  /** Returns the size of all buckets on the target, apart from those that are `counted`. */
-  measureOthers?(counted: readonly BucketId[]): Promise<number>;
+  /** Returns the buckets on the target that are not `counted`, and the size of everything else. */
+  findOthers?(counted: readonly BucketId[]): Promise<OtherBuckets>;
   /** Makes the first check of a target that was just added. Any node may call this. */
   start?(server: ServerTarget): Promise<void>;
+}
+
+export interface OtherBuckets {
+  readonly buckets: readonly BucketId[];
+  /** The total size, which includes the objects that belong to no bucket. */
+  readonly bytes: number;
 }
 
 export interface ServerHealth {
