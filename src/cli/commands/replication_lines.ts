@@ -109,7 +109,7 @@ export function pastLines(
         `  the deleted bucket ${it.name} takes ${formatBytes(it.bytes)}`
       ),
       otherBytes > 0 &&
-      `  excluded and unknown buckets take ${formatBytes(otherBytes)}, which never expires`,
+      `  excluded buckets take ${formatBytes(otherBytes)}, which never expires`,
       storedBytes > 0 &&
       `  the whole copy takes about ${formatBytes(storedBytes)}`,
       !copy.expiresRemovals && keptBytes > 0 &&
@@ -126,9 +126,11 @@ export function isNotable({ serverTargetId, backlog, failedObjects }: TargetRepo
 
 /** Returns one line for each bucket whose changed files are found late. */
 export function searchLines(targets: readonly TargetReport[]): string[] {
-  const notes = new Map(
-    targets.flatMap(({ bucket, searchNote }) => searchNote ? [[bucket, searchNote]] : []),
-  );
+  const notes = new Map(targets.flatMap(({ bucket, searchNote, currentAsOf }) => {
+    const asOf = currentAsOf && `current as of ${currentAsOf}, when its files were last searched`;
+    const note = [asOf, searchNote].filter(Boolean).join("; ");
+    return note ? [[bucket, note]] : [];
+  }));
   return Array.from(notes, ([bucket, note]) => `${bucket}: ${note}`);
 }
 

@@ -109,6 +109,17 @@ export async function reportTargets(
 ): Promise<TargetReport[]> {
   const { store, targets, sites, replicators, drills, isOwn, isAlone } = sources;
   const all = listExpectedTargets(buckets, servers);
+  const { fileChanges, tree } = store.index;
+  // A search moves changes into the queue, so the searches are read before the queues.
+  const searches = all.map((each) => {
+    const scan = replicators.find(each)?.scan;
+    return {
+      ...each,
+      isScanned: !isAlone || scan?.hasScanned,
+      isOutdated: scan?.isOutdated(fileChanges, each.bucket) === true,
+      unwatchedMs: scan?.findUnwatchedMs(fileChanges, each.bucket),
+    };
+  });
   const listed = all.length === 0 ? [] : await store.index.listEventQueues();
   const queues = new Map(listed.map((queue) => [nameOfQueue(queue), queue]));
   const checks = new Map<string | undefined, ServerHealth>();
@@ -117,7 +128,7 @@ export async function reportTargets(
   }
   const reports: TargetReport[] = [];
   const withProof = drills.reporter();
-  for (const each of all) {
+  for (const { isScanned, isOutdated, unwatchedMs, ...each } of searches) {
     const { bucket, target } = each;
     const replica = replicators.find(each);
     const running = replica?.target.changedMs === target.changedMs && replica.replicator;
@@ -129,16 +140,22 @@ export async function reportTargets(
     const probe = sites.of(target).findProbe(each);
     const outage = replica?.startError ?? check?.outage ?? progress.outage ?? probe?.outage;
     const isProbed = probe !== undefined && check?.mayWrite !== false;
-    const isScanned = !isAlone || replica?.scan.hasScanned;
     const doubt = !isProbed ? NOT_PROBED : isScanned ? undefined : NOT_SCANNED;
     const backlog = await measure(sources, queues.get(queueNameOf(each)));
     // During a rolling upgrade, the responsible node may still run the release that causes a gap.
     const isBehind = progress.isBehind || (progress.hasGap === true && isOwn(bucket));
-    const report = reportTarget(bucket, target, { ...progress, outage, isBehind }, {
+    // The stored progress of an idle target lacks the folders that a search has just found changed.
+    const hasBacklog = progress.hasBacklog || isOutdated ||
+      replica?.progress?.past?.foldersChangedMs !== undefined;
+    const report = reportTarget(bucket, target, { ...progress, outage, isBehind, hasBacklog }, {
       ...backlog,
       doubt,
     });
-    reports.push(await withProof(each, { ...report, searchNote: replica?.scan.note }));
+    const searchNote = replica?.scan.note;
+    const isDated = unwatchedMs !== undefined && report.state === "current" &&
+      (searchNote ?? tree?.findServedFolder(bucket)) !== undefined;
+    const asOf = isDated && { currentAsOf: new Date(unwatchedMs).toISOString() };
+    reports.push(await withProof(each, { ...report, searchNote, ...asOf }));
   }
   if (!isAlone) return reports;
   // A replicator stores its progress until the job notices that its target was removed.

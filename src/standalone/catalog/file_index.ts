@@ -116,6 +116,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
     this.#survey = new StoreSurvey(context);
     const writes = new WriteEvents();
     context.watches.onFileEvent = (bucket, path, kind) => {
+      this.#listing.reportedMs = context.clock.now();
       const key = writes.note(bucket, path, kind) ? pathToKey(path)?.key : undefined;
       if (key === undefined || !context.tree.places.folders.has(bucket)) return;
       if (context.catalog.read.findObject(bucket, key) === undefined) return;

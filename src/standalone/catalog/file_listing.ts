@@ -77,6 +77,8 @@ interface PageProgress {
 }
 
 export class FileListing {
+  /** The time of the watcher's last report, which outdates all earlier comparisons. */
+  reportedMs = -Infinity;
   readonly #context: FileStoreContext;
   readonly #reconciler: FileReconciler;
   readonly #scan: DirectoryScan;
@@ -290,7 +292,7 @@ export class FileListing {
     const id = [bucket, objects.at(0)?.key, objects.at(-1)?.key, objects.length].join("\n");
     const now = this.#context.clock.now();
     const age = now - (this.#checkedAt.peek(id) ?? -Infinity);
-    const isFresh = age >= 0 && age < FILE_RECHECK_MS;
+    const isFresh = age >= 0 && age < Math.min(FILE_RECHECK_MS, Math.abs(now - this.reportedMs));
     const isUnhashed = ({ etag }: ListedObject): boolean => etag === "" && !query.skipsHashing;
     if (isFresh) return objects.filter(isUnhashed);
     const changed = await filterInTurns(

@@ -33,6 +33,7 @@ const STALLED =
 
 interface Watched {
   revision: number;
+  reports: number;
   /** The time of the last change by a request. */
   changedMs: number;
   startedMs: number;
@@ -70,6 +71,10 @@ export class FolderWatches implements FileChanges, Disposable {
 
   revisionOf(bucket: string): number {
     return this.#of(bucket).revision;
+  }
+
+  countReports(bucket: string): number {
+    return this.#of(bucket).reports;
   }
 
   findWatchGap(bucket: string): WatchGap | undefined {
@@ -169,6 +174,7 @@ export class FolderWatches implements FileChanges, Disposable {
       // An incomplete watch stays, because its events still distinguish edits from damage.
       watched.gap = event.isComplete ? undefined : { kind: "failed", reason: INCOMPLETE };
     } else {
+      watched.reports++;
       watched.foldersHash = undefined;
       for (const path of event.paths) this.onFileEvent(bucket, withSlashes(path), event.how);
     }
@@ -183,7 +189,7 @@ export class FolderWatches implements FileChanges, Disposable {
   #of(bucket: string): Watched {
     return this.#buckets.getOrInsertComputed(
       bucket,
-      () => ({ revision: 0, changedMs: -Infinity, startedMs: -Infinity }),
+      () => ({ revision: 0, reports: 0, changedMs: -Infinity, startedMs: -Infinity }),
     );
   }
 }

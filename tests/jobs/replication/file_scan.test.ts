@@ -10,6 +10,8 @@ async function simulate(gap: WatchGap | undefined, changeSeconds: number[], endS
   let [second, isChanged] = [0, true];
   const fileChanges = {
     findWatchGap: () => gap,
+    revisionOf: () => 0,
+    countReports: () => 0,
     openSearch: () => async (search, isForced) => {
       if (isChanged || isForced) await search();
       isChanged = false;
@@ -19,7 +21,7 @@ async function simulate(gap: WatchGap | undefined, changeSeconds: number[], endS
     store: { index: { fileChanges }, list: () => (starts.push(second++), {}) },
     target: { rules: [{ prefix: "", isEnabled: true }] },
     progress: {},
-    timers: { elapsed: () => second * 1000 },
+    timers: { elapsed: () => second * 1000, now: () => second * 1000 },
     signal: new AbortController().signal,
   };
   for (; second < endSecond; second++) {

@@ -9,7 +9,7 @@ import type { QueuedEvent } from "../../../store/model.ts";
 import type { ListPosition } from "../../../store/object_store.ts";
 import { commonPrefix, holdsVersions } from "../../../store/rules/replication_targets.ts";
 import type { TargetContext } from "./key_copier.ts";
-import type { FileSearch, WatchGap } from "../../../store/key_index.ts";
+import type { FileChanges, FileSearch, WatchGap } from "../../../store/key_index.ts";
 import { hashFolders } from "../past/bucket_past.ts";
 
 const SCAN_BATCH = 1000;
@@ -38,12 +38,14 @@ export class FileScan {
   #awaited = 0;
   #wasAwaited = false;
   #gap: WatchGap | undefined;
+  /** The time and the watcher's counters at the start of the last complete search. */
+  #last: { timeMs: number; revision: number | undefined; reports: number | undefined } | undefined;
   /** The hash of the folders, and the time of the search that read them. */
   #folders: { hash: string; timeMs: number } | undefined;
 
   /** Whether a search has completed, and so found the files that changed before the start. */
   get hasScanned(): boolean {
-    return this.#endedMs > -Infinity;
+    return this.#last !== undefined;
   }
 
   /** The real delay and its reason, if the bucket is not watched or is slow to search. */
@@ -55,6 +57,18 @@ export class FileScan {
     if (gap?.kind === "failed") return `${delay}, because the bucket is not watched: ${gap.reason}`;
     if (intervalMs <= PROMISED_DELAY_MS) return undefined;
     return `${delay} at most, because a search takes ${formatSeconds(tookMs)}`;
+  }
+
+  /** Returns whether the watcher has reported a change that no search has put into the queue. */
+  isOutdated(changes: FileChanges | undefined, bucket: string): boolean {
+    return this.#last !== undefined && this.#last.reports !== changes?.countReports(bucket);
+  }
+
+  /** Returns the time of the last search, unless a watch has covered all the time since then. */
+  findUnwatchedMs(changes: FileChanges | undefined, bucket: string): number | undefined {
+    const isWatched = changes?.revisionOf(bucket) === this.#last?.revision &&
+      changes?.findWatchGap(bucket) === undefined;
+    return isWatched ? undefined : this.#last?.timeMs;
   }
 
   /** Returns whether a whole search has followed the queue entry, and requests one otherwise. */
@@ -71,9 +85,8 @@ export class FileScan {
     this.#reportFolders(context);
     const startedMs = timers.elapsed();
     const isAwaited = this.#awaited > this.#searched;
-    const restMs = this.#restMs(
-      isAwaited || progress.hasFoundFiles ? "found" : gap?.kind ?? "watched",
-    );
+    const kind = gap === undefined || this.isOutdated(fileChanges, bucket) ? "watched" : gap.kind;
+    const restMs = this.#restMs(isAwaited || progress.hasFoundFiles ? "found" : kind);
     // The first copy lists every file itself, so further searches only have to keep up with edits.
     const firstRestMs = Math.min(PROMISED_DELAY_MS, RESTS.watched.share * this.#durationsMs[1]);
     if (progress.comparedMs === 0 && !isAwaited && startedMs < this.#endedMs + firstRestMs) return;
@@ -83,6 +96,11 @@ export class FileScan {
       ((search) => search());
     await this.#search(async () => {
       const searched = moves?.lastSequence() ?? Infinity;
+      const start = {
+        timeMs: timers.now(),
+        revision: fileChanges?.revisionOf(bucket),
+        reports: fileChanges?.countReports(bucket),
+      };
       this.#wasAwaited = isAwaited;
       try {
         await this.#readFolders(context);
@@ -92,6 +110,7 @@ export class FileScan {
         // A search that keeps failing must not hold up the queue.
         if (!context.signal.aborted) this.#searched = searched;
       }
+      this.#last = start;
       this.#endedMs = timers.elapsed();
       this.#durationsMs = [this.#durationsMs[1], this.#endedMs - startedMs];
     }, isAwaited || gap?.kind === "failed");

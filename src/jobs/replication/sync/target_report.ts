@@ -22,7 +22,7 @@ export interface TargetReport
    * - `current`: nothing is waiting, and the target's server has recently answered. Objects may
    *   have failed nevertheless.
    * - `unknown`: nothing is known to be waiting, but the evidence for `current` is missing.
-   * - `copying`: queued changes are being copied.
+   * - `copying`: changes that are queued, or that the watcher has reported, are being copied.
    * - `behind`: some changes are not in the queue, and a comparison has to find them.
    * - `down`: nothing can be copied at the moment.
    * - `off`: the target has no enabled rule.
@@ -53,6 +53,8 @@ export interface TargetReport
   readonly drillNote?: string | undefined;
   /** The reason why changes by other programs are found late, and the delay. */
   readonly searchNote?: string | undefined;
+  /** The time as of which a served folder that is not watched is `current`, in ISO 8601. */
+  readonly currentAsOf?: string;
 }
 
 export interface Backlog {

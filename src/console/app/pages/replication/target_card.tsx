@@ -43,6 +43,7 @@ export function TargetCard({ target, canChange, onChange }: TargetCardProps) {
       canChange={canChange && !target.serverTargetId}
     >
       {target.drillNote && <p class="hint">Last restore drill: {target.drillNote}</p>}
+      {target.currentAsOf && <p class="hint">Current as of {target.currentAsOf}</p>}
       {target.searchNote && <p class="hint">Files: {target.searchNote}</p>}
       {problems.map((text, at) => <p key={at} class="problem">{text}</p>)}
       {failures.length > 0 && (
