@@ -3,6 +3,7 @@
 import { assert, assertEquals, assertMatch, assertNotMatch, assertRejects } from "@std/assert";
 import { ReadRateLimiter } from "../../src/base/async/read_rate_limiter.ts";
 import { deleteBytes } from "../../src/jobs/replication/format/reserved_objects.ts";
+import { FolderWatches } from "../../src/standalone/catalog/folder_watches.ts";
 import { DAY, HOUR, openAgingCopies } from "../support/aging_copies.ts";
 import { mayMount, Mount } from "../support/mount.ts";
 import { settleCopies } from "../support/past_copies.ts";
@@ -74,6 +75,7 @@ Deno.test(
       (it) => it.serverTargets.every(({ past }) => past.deletedBuckets.length),
       "a count",
     );
+    await world.settle();
     clock.advance(40 * DAY);
     await untilContent(world, [2, 3]);
     await world.until(
@@ -82,6 +84,7 @@ Deno.test(
       "the advice",
     );
     await untilContent(world, [0, 1], "project");
+    await world.settle();
     await world.run("verify", "--all", "--read");
     await world.run("expire", "--all");
     await untilContent(world, [1, 1]);
@@ -194,6 +197,7 @@ Deno.test("adding a target again changes only what is named", async () => {
   await world.until((it) => it.serverTargets[0].past.reachesBackTo, "the start of the past");
   assertNotMatch(await shorten("--keep=1y"), /deletes/);
   await shorten("--keep=forever");
+  await world.until((it) => it.serverTargets[0].past.reachesBackTo, "the reach of the past");
   world.clock.advance(3 * DAY);
   await assertRejects(() => shorten("--keep=2d"), Error, "nothing was changed");
   assertMatch(await world.run("status"), /keeps the past forever/);
@@ -213,19 +217,101 @@ Deno.test("the total of a copy includes a bucket that was excluded later", async
   await world.until(({ serverTargets }) => serverTargets.every(isCounted), "both totals");
 });
 
-Deno.test("the total of a copy includes a bucket that was deleted while it kept no past", async () => {
+Deno.test("a bucket that was deleted while its copy kept no past expires after an answer", async () => {
   await using world = await openAgingCopies();
   await world.start();
-  await world.server.must("PUT", "/project");
-  await put(world, "/project/plan");
+  for (const bucket of ["project", "older"]) {
+    await world.server.must("PUT", `/${bucket}`);
+    await put(world, `/${bucket}/plan`);
+  }
+  await put(world, "/photos/excluded");
   await world.add("--keep=off");
   await world.settle();
   await world.run("remove", "--all");
-  for (const path of ["/project/plan", "/project"]) await world.server.must("DELETE", path);
-  await world.add("--keep=30d");
-  const isCounted = ({ past }) => past.storedBytes >= BYTES && past.storedBytes < 2 * BYTES;
+  for (const path of ["/project/plan", "/project", "/older/plan", "/older"]) {
+    await world.server.must("DELETE", path);
+  }
+  // Release 0.4.0 wrote no record of a bucket's past.
+  await Deno.remove(`${world.mirror}/.past/older`, { recursive: true });
+  await world.add("--keep=30d", "--exclude=photos");
+  const isCounted = ({ past }) =>
+    past.deletedBuckets.length === 2 && Math.floor(past.storedBytes / BYTES) === 3;
   await world.until(({ serverTargets }) => serverTargets.every(isCounted), "both totals");
-  assertMatch(await world.run("status"), /unknown buckets take 10\d kB/);
+  world.clock.advance(32 * DAY);
+  const { problemDetails } = await world.settle("unexplained-removal", "unexplained-removal");
+  for (const bucket of ["project", "older"]) {
+    assert(problemDetails.some(({ remedy }) => remedy.includes(`replication accept ${bucket}`)));
+    assertEquals(await countContent(world, bucket), [1, 1]);
+    await world.run("accept", bucket);
+    await world.until(async () => (await world.listStored(bucket)).flat().length === 0, bucket);
+  }
+  assertEquals(await countContent(world), [1, 1]);
+});
+
+Deno.test("a restore is not verified where a long stop may hide a wrong clock", async () => {
+  await using world = await openAgingCopies();
+  const { clock } = world;
+  const restart = async (wrongMs: number, stopMs: number) => {
+    await world.stop();
+    clock.wrongMs = wrongMs;
+    clock.advance(stopMs);
+    await world.start();
+    await world.settle();
+  };
+  const write = async (text: string) => {
+    await put(world, "/photos/a", text).then(() => world.settle());
+    clock.advance(HOUR);
+    return clock.now() - HOUR / 2;
+  };
+  await world.start();
+  await world.add();
+  await world.settle();
+  const firstMs = await write("first");
+  await restart(10 * DAY, 0);
+  const misdatedMs = await write("misdated");
+  await restart(0, 20 * DAY);
+  const lastMs = await write("last");
+  await world.settle();
+  for (const from of world.copies) {
+    const { output } = await world.tryRestore(from, "photos", misdatedMs);
+    assertMatch(output, /not verified[^]*clock was uncertain/);
+    for (const [atMs, a] of [[firstMs, "first"], [lastMs, "last"]]) {
+      const { output, files } = await world.tryRestore(from, "photos", atMs);
+      assertEquals(files, { a });
+      assertNotMatch(output, /uncertain/);
+    }
+  }
+});
+
+Deno.test("a copy is current only after the reported changes, or as of a time", async () => {
+  await using world = await openAgingCopies();
+  const { countReports } = FolderWatches.prototype;
+  world.stack.defer(() => void (FolderWatches.prototype.countReports = countReports));
+  let reports = 0;
+  FolderWatches.prototype.countReports = function (bucket) {
+    const count = countReports.call(this, bucket);
+    return bucket === "photos" ? reports = count : count;
+  };
+  await world.start();
+  await world.add();
+  const isWatched = ({ state, currentAsOf }) => state === "current" && currentAsOf === undefined;
+  for (const text of ["new", "edited"]) {
+    await world.until(({ replication }) => replication.every(isWatched), "the watch");
+    // The next listing must not trust this one, and the file stays open, as a log does.
+    await world.server.must("GET", "/photos");
+    const before = reports;
+    using file = Deno.openSync(`${world.folder}/a`, { write: true, create: true });
+    file.writeSync(new TextEncoder().encode(text));
+    await until(() => reports > before, "the watcher's report");
+    await world.settle();
+    assertEquals(await Deno.readTextFile(`${world.mirror}/photos/a`), text);
+  }
+  // A request pauses the watch.
+  await world.until(async () => {
+    await put(world, "/photos/b");
+    await world.settle();
+    return /^photos: current as of 20/m.test(await world.run("status"));
+  }, "the time of the last search");
 });
 
 Deno.test("the totals follow a move, and count what a mass change holds", async () => {
@@ -242,13 +328,10 @@ Deno.test("the totals follow a move, and count what a mass change holds", async 
   await world.until((it) => hasFiles(it, "storedBytes", [20, 20]), "the first totals");
   await Deno.rename(`${world.folder}/a`, `${world.folder}/b`);
   await world.notice("a/0");
-  // Skipping time can outdate the check of the target's owner, which aborts the writes in flight.
-  // Only the next daily count would include their records.
-  let status;
-  await until(async () => {
-    status = await world.server.status();
-    return hasFiles(status, "storedBytes", [20, 40]) && hasFiles(status, "bytes", [0, 20]);
-  }, () => `the totals after the move: ${JSON.stringify(status.serverTargets)}`);
+  await world.until(
+    (it) => hasFiles(it, "storedBytes", [20, 40]) && hasFiles(it, "bytes", [0, 20]),
+    "the totals after the move",
+  );
   for (const key of keys) await put(world, `/photos/b/${key}`);
   await world.settle("mass-change");
   const output = await world.run("add", "--all", `--to=${world.mirror}`, "--keep=off");
@@ -265,17 +348,25 @@ Deno.test("verify passes while keys are written and deleted", async () => {
   await world.add("--deletions");
   await world.settle();
   let isDone = false;
-  const writers = ["a", "b", "c"].map(async (key) => {
+  const change = (key: string, round: number) =>
+    round % 3 === 2
+      ? world.server.must("DELETE", `/photos/${key}`)
+      : world.server.must("PUT", `/photos/${key}`, `${round}`);
+  const writing = (async () => {
     for (let round = 0; !isDone; round++) {
-      if (round % 3 === 2) await world.server.must("DELETE", `/photos/${key}`);
-      else await world.server.must("PUT", `/photos/${key}`, `${round}`);
+      await Promise.all(["a", "b", "c"].map((key, at) => change(key, round + at)));
+      // Writers that outpace the copies make each verification wait ten seconds for the queue.
+      await until(async () => {
+        const { replication } = await world.server.status();
+        return isDone || replication.every(({ backlog }) => backlog < 6);
+      }, "a short queue");
     }
-  });
+  })();
   try {
     for (let round = 0; round < 8; round++) await world.run("verify", "--all");
   } finally {
     isDone = true;
-    await Promise.all(writers);
+    await writing;
   }
 });
 
@@ -316,7 +407,8 @@ Deno.test("--bandwidth limits the verification of a mirror's past", async () => 
   const spent = [];
   ReadRateLimiter.prototype.spend = (bytes) => Promise.resolve(void spent.push(bytes));
   await world.run("verify", "--all", "--read");
-  assertEquals(spent, [BYTES]);
+  // A drill may read the same state.
+  assertEquals(new Set(spent), new Set([BYTES]));
 });
 
 const ignore = !await mayMount();
@@ -369,6 +461,7 @@ Deno.test("an expired key is no loss while the newest manifest still lists it", 
     async () => !(await world.listRemote()).some(({ key }) => key.includes("/past/")),
     "the expiry of the record",
   );
+  await world.until(({ replication }) => !replication.some(world.clock.isUpkeepDue), "its count");
   assertEquals(await world.restore(world.copies[1], "photos", world.clock.now()), { b: "b" });
 });
 

@@ -53,19 +53,20 @@ export async function openAgingCopies() {
     async until(isMet: (status) => unknown, what: string) {
       let [status, polls, idlePolls] = [undefined, 0, Infinity];
       await until(async () => {
-        // Later steps are longer, because some retries wait for an hour. Three minutes without a
-        // check of the owner abort all work on a target, so the longest steps wait for a pause.
+        // Later steps are longer, because some retries wait for an hour. The longest steps wait for
+        // a pause, so that slow work does not count as a lag.
         idlePolls = polls >= 14 && status.serverTargets?.some(isBusy) ? 0 : idlePolls + 1;
         clock.advance(++polls < 15 ? 2000 : idlePolls < 15 ? 10_000 : 2 * MINUTE);
         return await isMet(status = await world.server.status());
       }, () => `${what}: ${JSON.stringify([status.problems, status.serverTargets])}`);
       return status;
     },
-    /** Waits until both copies are current, and the status has exactly these kinds of problem. */
+    /** Waits until both copies are current and idle, and have exactly these kinds of problem. */
     settle: (...kinds: string[]) =>
       world.until(
-        ({ serverTargets = [], problemDetails }) =>
+        ({ serverTargets = [], replication = [], problemDetails }) =>
           serverTargets.filter(({ state }) => state === "current").length === 2 &&
+          !replication.some(clock.isUpkeepDue) &&
           // The weekly drills cannot run during the weeks that are skipped.
           problemDetails.map(({ kind }) => kind).filter((kind) => kind !== "drill-overdue")
               .join() === kinds.join(),
@@ -88,8 +89,13 @@ export async function openAgingCopies() {
       const isOwn = ({ key }) => `/${key}`.includes(`/${bucket}/`);
       return [listFiles(mirror), await world.listRemote()].map((all) => all.filter(isOwn));
     },
-    /** Returns the files that `zs3 restore` gives for a time. */
+    /** Returns the files that `zs3 restore` gives for a time, which must be verified. */
     async restore(from: string, bucket: string, atMs: number) {
+      const { code, output, files } = await world.tryRestore(from, bucket, atMs);
+      assertEquals(code, 0, `${from}: ${output}`);
+      return files;
+    },
+    async tryRestore(from: string, bucket: string, atMs: number) {
       await using to = await TempDir.make();
       const { code, output } = await runInProcess([
         ...["restore", bucket, `--at=${new Date(atMs).toISOString()}`],
@@ -99,9 +105,9 @@ export async function openAgingCopies() {
         ZS3_ACCESS_KEY: ADMIN.accessKeyId,
         ZS3_SECRET_KEY: ADMIN.secretAccessKey,
       });
-      assertEquals(code, 0, `${from}: ${output}`);
       const read = (key: string) => readFileSync(`${to.path}/${key}`, "utf8").trim();
-      return Object.fromEntries(listFiles(to.path).map(({ key }) => [key, read(key)]));
+      const files = Object.fromEntries(listFiles(to.path).map(({ key }) => [key, read(key)]));
+      return { code, output, files };
     },
     async [Symbol.asyncDispose]() {
       await world.stop();
