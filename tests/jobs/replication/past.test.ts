@@ -1,6 +1,6 @@
 /** Simulates weeks of changes to one key, with a crash at random writes to the target. */
 
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertRejects } from "@std/assert";
 import { NO_META } from "../../../src/jobs/import/remote_source.ts";
 import { attributesAt, updateFolders } from "../../../src/jobs/replication/past/bucket_past.ts";
 import {
@@ -190,5 +190,27 @@ Deno.test("an old file is not dated by the change of its predecessor", async () 
     const [past, { current }] = [await findPast(copy, pastNameOf(key)), await copy.findKey()];
     const kinds = [DAY - 1, DAY + HOUR, 2 * DAY].map((ms) => stateAt(past, current, ms, 0).kind);
     assertEquals(kinds, ["present", kind, "present"]);
+  }
+});
+
+Deno.test("a write of a record that was aborted is counted once, even if it arrived", async () => {
+  for (const hasArrived of [true, false]) {
+    const copy = memoryCopy(() => {});
+    const { write } = copy;
+    copy.info = { key, size: 7, etag: "first", modifiedMs: 5, meta: NO_META };
+    const next = { ...copy.info, etag: "second", modifiedMs: DAY };
+    const usage = { objects: 0, bytes: 0 };
+    const keeping = { keepMs, nowMs: DAY, changesMs: [DAY], usage };
+    const keep = () => keepPast(copy, { key, next, isDestructive: true }, keeping);
+    copy.write = async (name, bytes) => {
+      if (hasArrived) await write(name, bytes);
+      if (name === pastNameOf(key)) throw new Crash();
+    };
+    await assertRejects(keep, Crash);
+    copy.write = write;
+    for (let retries = 0; retries < 2; retries++) {
+      await keep();
+      assertEquals([usage.objects, usage.bytes], [1, 7]);
+    }
   }
 });

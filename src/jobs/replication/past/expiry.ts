@@ -42,7 +42,7 @@ export async function expireKeys(storage: PastStorage, expiry: Expiry): Promise<
           if (errors.length >= FAILURES_MAX) throw error;
         });
     }
-    addUsage(expiry.count, past, 1);
+    addUsage(expiry.count, past);
     scheduleExpiry(expiry, past);
   });
   if (errors.length > 0) throw errors[0];
@@ -69,7 +69,7 @@ export async function expireKey(storage: PastStorage, key: string, expiry: Expir
     const doubtsMs = (removed ?? []).filter((it) => it.isUnexplained).map((it) => it.removedMs)
       .filter((ms) => ms <= horizon.expiredMs).concat(last.isUnexplained ? last.fromMs : []);
     const isAllowed = doubtsMs.length === 0 || await expiry.confirm(key, Math.max(...doubtsMs));
-    if (!isAllowed) return addUsage(expiry.count, old, 1);
+    if (!isAllowed) return addUsage(expiry.count, old);
     past = await purge(storage, past, horizon);
   }
   // Without a record, the key would be dated by its object, whose time may be too late.
@@ -81,7 +81,7 @@ export async function expireKey(storage: PastStorage, key: string, expiry: Expir
     await storage.purge(key, { deletesCopy: false, isExpired: () => false, used: new Map() });
   }
   await replacePast(storage, old, isNeeded ? past : { ...past, states: [] }, expiry);
-  addUsage(expiry.count, past, 1);
+  addUsage(expiry.count, past);
 }
 
 function isDue(past: KeyPast, { horizon, expiresRemovals, readClock }: Expiry): boolean {

@@ -35,7 +35,11 @@ export interface PastUsage {
   removedBytes?: number | undefined;
   /** The time at which the next state can be dropped. */
   dueMs?: number | undefined;
+  /** The counted shares of the keys whose last write failed, but may have changed the record. */
+  unconfirmed?: Record<string, Share> | undefined;
 }
+
+type Share = Readonly<Record<"objects" | "bytes" | "removedBytes", number>>;
 
 /** The settings and the circumstances of one key's update. */
 export interface Keeping extends Timing {
@@ -70,6 +74,8 @@ export interface KeyChange {
 
 /** The tolerated difference between a file's modification time and the time of its upload. */
 const FILE_TIME_STEP_MS = 2_000;
+/** More than the concurrent writes. The next expiry corrects the usage of any further keys. */
+const UNCONFIRMED_MAX = 500;
 
 /** Records a change before it is applied. The caller serializes the work on each key. */
 export async function keepPast(
@@ -140,8 +146,15 @@ export async function keepArrival(
   );
 }
 
-/** Adds the earlier content of a key to the usage, or with a `sign` of -1 subtracts it. */
-export function addUsage(usage: PastUsage, past: KeyPast, sign: 1 | -1): void {
+/** Adds the earlier content of a key to the usage, in place of the share that was `counted`. */
+export function addUsage(usage: PastUsage, past: KeyPast, counted?: Share): void {
+  const share = shareOf(past);
+  for (const field of ["objects", "bytes", "removedBytes"] as const) {
+    usage[field] = Math.max(0, (usage[field] ?? 0) + share[field] - (counted?.[field] ?? 0));
+  }
+}
+
+function shareOf(past: Pick<KeyPast, "states" | "removed" | "copyBytes"> = { states: [] }): Share {
   const saved = savedOf(past.states.slice(1));
   const inPlace = (past.removed ?? []).filter(({ id, bytes }) => bytes > 0 && !saved.has(id))
     .map(({ bytes }) => bytes).concat(past.copyBytes || []);
@@ -153,10 +166,8 @@ export function addUsage(usage: PastUsage, past: KeyPast, sign: 1 | -1): void {
   );
   const sizes = saved.entries().map(([id, { info }]) => own.has(id) ? storedBytesOf(info).size : 0);
   const all = [...sizes, ...inPlace];
-  const add = (total: number, amount: number): number => Math.max(0, total + sign * amount);
-  usage.objects = add(usage.objects, all.length);
-  usage.bytes = all.reduce(add, usage.bytes);
-  usage.removedBytes = inPlace.reduce(add, usage.removedBytes ?? 0);
+  const sum = (amounts: number[]): number => amounts.reduce((total, bytes) => total + bytes, 0);
+  return { objects: all.length, bytes: sum(all), removedBytes: sum(inPlace) };
 }
 
 export function scheduleExpiry({ usage, keepMs, expiresRemovals }: Keeping, past: KeyPast): void {
@@ -248,7 +259,26 @@ export async function replacePast(
   past: KeyPast,
   keeping: Keeping,
 ): Promise<void> {
+  const [{ usage }, id] = [keeping, pastNameOf(past.key).slice(-16)];
+  const counted = usage.unconfirmed?.[id] ?? shareOf(old);
   scheduleExpiry(keeping, past);
+  await writePast(storage, old, past, keeping).catch((error) => {
+    const unconfirmed = usage.unconfirmed ??= {};
+    if (Object.keys(unconfirmed).length < UNCONFIRMED_MAX) unconfirmed[id] = counted;
+    throw error;
+  });
+  delete usage.unconfirmed?.[id];
+  // An expiry that started meanwhile has cleared the schedule, and may have missed this record.
+  scheduleExpiry(keeping, past);
+  addUsage(usage, past, counted);
+}
+
+async function writePast(
+  storage: PastStorage,
+  old: KeyPast | undefined,
+  past: KeyPast,
+  keeping: Keeping,
+): Promise<void> {
   if (JSON.stringify(old) === JSON.stringify({ ...past, witness: old?.witness })) return;
   // Content goes first, because nothing would find it after the record has forgotten it.
   const kept = savedOf(past.states);
@@ -268,8 +298,4 @@ export async function replacePast(
     };
     await (old === undefined && keeping.census ? keeping.census.add(name, write) : write());
   }
-  // An expiry that started meanwhile has cleared the schedule, and may have missed this record.
-  scheduleExpiry(keeping, past);
-  if (old !== undefined) addUsage(keeping.usage, old, -1);
-  addUsage(keeping.usage, past, 1);
 }

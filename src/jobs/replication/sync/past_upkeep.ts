@@ -275,7 +275,7 @@ export class PastUpkeep {
     const horizon = { expiredMs: Math.min(expiredMs, queuedMs), dailyMs };
     return {
       ...copier.keepingOf(this.#options.past),
-      count: { objects: 0, bytes: 0, removedBytes: 0 },
+      count: { objects: 0, bytes: 0, removedBytes: 0, unconfirmed: undefined },
       signal,
       horizon: () => holds.horizonOf(bucket, keepMs) === AGELESS ? AGELESS : horizon,
       exists: async (key) => (await store.index.find({ bucket, key }))?.kind === "object",
