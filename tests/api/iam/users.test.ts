@@ -349,3 +349,13 @@ Deno.test("invalid requests return IAM errors and change nothing", async () => {
   assertEquals(after.etag, before.etag);
   assertEquals(server.faults, []);
 });
+
+Deno.test("the tags of a built-in policy can be listed, but not changed", async () => {
+  const { admin } = await openWorld();
+  const PolicyArn = "arn:aws:iam::aws:policy/IAMFullAccess";
+  const listed = await admin.act("ListPolicyTags", { PolicyArn });
+  assertEquals(listed.status, 200, listed.text);
+  assertMatch(listed.text, /<Tags><\/Tags>/);
+  const untagged = await admin.act("UntagPolicy", { PolicyArn, "TagKeys.member.1": "a" });
+  assertEquals(untagged.code, "AccessDenied");
+});

@@ -28,7 +28,7 @@ const NEW_POLICY: Target = {
     arnOf("policy", { path: input.get("Path") ?? "/", name: input.get("PolicyName") ?? "" }),
 };
 
-const POLICY: Subject<ManagedPolicy> = {
+export const POLICY: Subject<ManagedPolicy> = {
   resourceOf: ({ input }) => input.get("PolicyArn") ?? "*",
   require: ({ input, identities }) => requirePolicy(identities, input),
 };
