@@ -42,6 +42,40 @@ export class S3Error extends Error {
   }
 }
 
+/** Returns InvalidArgument. `value` is sent to the client, so omit it if it may be a secret. */
+export function invalidArgument(message: string, name?: string, value?: string): S3Error {
+  const details = {
+    ...(name !== undefined && { ArgumentName: name }),
+    ...(value !== undefined && { ArgumentValue: value }),
+  };
+  return new S3Error("InvalidArgument", { message, details });
+}
+
+export function invalidRequest(message: string): S3Error {
+  return new S3Error("InvalidRequest", { message });
+}
+
+export function accessDenied(message: string): S3Error {
+  return new S3Error("AccessDenied", { message });
+}
+
+export function notImplemented(message: string, details: S3Error["details"] = {}): S3Error {
+  return new S3Error("NotImplemented", { message, details });
+}
+
+/** Returns the result of `work`, or undefined if it throws an error of the class `kind`. */
+export function unlessThrown<T>(
+  kind: new (...args: never[]) => Error,
+  work: () => T,
+): T | undefined {
+  try {
+    return work();
+  } catch (error) {
+    if (error instanceof kind) return undefined;
+    throw error;
+  }
+}
+
 /** Returns a rejection handler that ignores S3 errors with these codes, and rethrows all others. */
 export function ignoreCodes(...codes: readonly S3ErrorCode[]): (error: unknown) => undefined {
   return (error) => {

@@ -2,9 +2,8 @@
 
 import type { CacheView } from "../api/admin/caches/cache_types.ts";
 import type { CacheServices } from "../api/admin/caches/provision.ts";
-import { invalidArgument } from "../api/protocol/invalid_argument.ts";
 import { systemRandom } from "../base/async/clock.ts";
-import { S3Error } from "../base/errors.ts";
+import { invalidArgument, S3Error } from "../base/errors.ts";
 import { StartError } from "../base/start_error.ts";
 import type { Quotas } from "../jobs/quotas/quotas.ts";
 import { parseCacheLimits } from "./config/caches.ts";

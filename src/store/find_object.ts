@@ -1,19 +1,14 @@
-import { S3Error } from "../base/errors.ts";
+import { ignoreCodes, S3Error } from "../base/errors.ts";
 import type { ObjectInfo, ObjectStore, VersionAddress } from "./object_store.ts";
 
-const ABSENT = ["NoSuchKey", "NoSuchVersion", "MethodNotAllowed"];
+const ignoreAbsent = ignoreCodes("NoSuchKey", "NoSuchVersion", "MethodNotAllowed");
 
 /** Returns the object, or undefined if it is missing or is a delete marker. Throws NoSuchBucket. */
 export async function findObject(
   store: Pick<ObjectStore, "head">,
   target: VersionAddress,
 ): Promise<ObjectInfo | undefined> {
-  try {
-    return await store.head(target);
-  } catch (error) {
-    if (error instanceof S3Error && ABSENT.includes(error.code)) return undefined;
-    throw error;
-  }
+  return await store.head(target).catch(ignoreAbsent);
 }
 
 /** Returns the error that clients get while a bucket's directory is missing. */

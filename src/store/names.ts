@@ -4,7 +4,7 @@
  */
 
 import { Buffer } from "node:buffer";
-import { S3Error, type S3ErrorCode } from "../base/errors.ts";
+import { invalidArgument, S3Error } from "../base/errors.ts";
 import { memoizeLast } from "../base/memoize_last.ts";
 import { LIMITS } from "../base/limits.ts";
 
@@ -59,7 +59,7 @@ export function isStoredBucketName(name: string): boolean {
  */
 export function checkKey(key: string): void {
   const fault = findKeyFault(key);
-  if (fault !== undefined) throw new S3Error(fault.code, { message: fault.message });
+  if (fault !== undefined) throw fault;
 }
 
 /** Returns whether `checkKey` accepts the key. */
@@ -67,27 +67,18 @@ export function isKey(key: string): boolean {
   return findKeyFault(key) === undefined;
 }
 
-interface KeyFault {
-  readonly code: S3ErrorCode;
-  readonly message: string;
-}
-
-function findKeyFault(key: string): KeyFault | undefined {
-  if (key === "") return invalidKey("An object key must not be empty.");
-  if (!key.isWellFormed()) return invalidKey("An object key must be valid Unicode.");
+function findKeyFault(key: string): S3Error | undefined {
+  if (key === "") return invalidArgument("An object key must not be empty.");
+  if (!key.isWellFormed()) return invalidArgument("An object key must be valid Unicode.");
   // A UTF-16 code unit takes at most 3 bytes in UTF-8.
   const mayBeLong = 3 * key.length > LIMITS.keyBytesMax;
   if (mayBeLong && Buffer.byteLength(key) > LIMITS.keyBytesMax) {
-    return { code: "KeyTooLongError", message: "Your key is too long." };
+    return new S3Error("KeyTooLongError", { message: "Your key is too long." });
   }
   if (key.includes("..") && key.split("/").includes("..")) {
-    return invalidKey('An object key must not have a path component "..".');
+    return invalidArgument('An object key must not have a path component "..".');
   }
   return undefined;
-}
-
-function invalidKey(message: string): KeyFault {
-  return { code: "InvalidArgument", message };
 }
 
 /**

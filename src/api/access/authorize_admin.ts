@@ -2,12 +2,11 @@
 
 import type { Clock } from "../../base/async/clock.ts";
 import { ACCOUNT, type SignedCaller } from "../auth/keyring.ts";
-import { S3Error } from "../../base/errors.ts";
+import { accessDenied, S3Error } from "../../base/errors.ts";
 import { evaluateOwnPolicies } from "./policy/policy_cache.ts";
 import { evaluatePolicy, type Verdict } from "./policy/evaluate.ts";
 import { type FactSources, RequestFacts } from "./policy/facts.ts";
 import { S3_ARN, type Statement } from "./policy/policy.ts";
-import { accessDenied } from "../protocol/invalid_argument.ts";
 
 /** A signed request for an admin action. */
 export interface ActionContext extends Pick<FactSources, "request"> {

@@ -1,6 +1,6 @@
 /** The request that an endpoint under `/_zs3/` receives, and the checks of its caller. */
 
-import { S3Error } from "../../base/errors.ts";
+import { accessDenied, S3Error } from "../../base/errors.ts";
 import { openIncomingRequest } from "../../base/http/incoming_request.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Clock } from "../../base/async/clock.ts";
@@ -17,7 +17,6 @@ import type { Services } from "../s3/call.ts";
 import { parseFields } from "../protocol/json_body.ts";
 import { Fields } from "../protocol/json_fields.ts";
 import type { Exchange } from "../s3/request_log.ts";
-import { accessDenied } from "../protocol/invalid_argument.ts";
 
 /** The CLI sends this header with every request that changes something. */
 export const COMMAND_HEADER = "x-zs3-command";

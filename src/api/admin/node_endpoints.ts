@@ -1,8 +1,8 @@
 /** The endpoints under `/_zs3/` that only cluster nodes have. Replies and errors are JSON. */
 
+import { invalidArgument } from "../../base/errors.ts";
 import type { RequestInfo } from "../../base/http/http_port.ts";
 import { VERSION } from "../../base/version.ts";
-import { invalidArgument } from "../protocol/invalid_argument.ts";
 import type { AdminRequest } from "./admin_request.ts";
 
 /** The parts of a cluster node that the request path uses. */

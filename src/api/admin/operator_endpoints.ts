@@ -1,5 +1,6 @@
 /** The endpoints that every server offers its operator: metrics, reports, the log and the scrub. */
 
+import { invalidArgument } from "../../base/errors.ts";
 import { isSameString } from "../../base/hashes/constant_time.ts";
 import { CONTENT_TYPE, Exposition } from "../../base/metrics/exposition.ts";
 import type {
@@ -12,7 +13,6 @@ import type {
 } from "../../jobs/restore/plan/restore_contract.ts";
 import { isKey, isOperatorBucketName } from "../../store/names.ts";
 import type { KeyAddress } from "../../store/object_store.ts";
-import { invalidArgument } from "../protocol/invalid_argument.ts";
 import { Reply } from "../protocol/reply.ts";
 import type { AdminRequest } from "./admin_request.ts";
 import type { CacheView } from "./caches/cache_types.ts";

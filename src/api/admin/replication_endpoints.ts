@@ -1,7 +1,7 @@
 /** The endpoints under `/_zs3/replication`, for administrators. Replies and errors are JSON. */
 
 import { describeFallbacks } from "../../jobs/remote/capabilities.ts";
-import { S3Error } from "../../base/errors.ts";
+import { invalidArgument, S3Error, unlessThrown } from "../../base/errors.ts";
 import { listDeleted, verifyDeleted } from "../../jobs/replication/verify/verify_deleted.ts";
 import { isOperatorBucketName } from "../../store/names.ts";
 import type { VerifiedBatch } from "../../jobs/replication/verify/verify_batch.ts";
@@ -17,7 +17,6 @@ import {
   type ReplicationTarget,
 } from "../../store/rules/replication_targets.ts";
 import { type AdminRequest, readCommandBody, requireAdmin } from "./admin_request.ts";
-import { invalidArgument } from "../protocol/invalid_argument.ts";
 import type { Services } from "../s3/call.ts";
 import type { Fields } from "../protocol/json_fields.ts";
 import {
@@ -159,13 +158,7 @@ function parseBucketNames(fields: Fields, name: string): string[] {
 
 /** Returns whether the caller may add and remove targets. The console hides its buttons if not. */
 function isAdmin(request: AdminRequest): boolean {
-  try {
-    requireAdmin(request);
-    return true;
-  } catch (error) {
-    if (error instanceof S3Error) return false;
-    throw error;
-  }
+  return unlessThrown(S3Error, () => requireAdmin(request)) !== undefined;
 }
 
 /** Parses the body of `add`. A known target keeps every setting that the body does not name. */

@@ -3,7 +3,7 @@
  * the request resumes it, so the server keeps no job state.
  */
 
-import { messageOf } from "../../base/errors.ts";
+import { invalidArgument, messageOf } from "../../base/errors.ts";
 import { oneLine } from "../../base/one_line.ts";
 import type {
   Emit,
@@ -13,7 +13,6 @@ import type {
 import { isKey, isOperatorBucketName } from "../../store/names.ts";
 import type { ObjectInfo } from "../../store/object_store.ts";
 import { canonicalQueryText } from "../auth/uri_encoding.ts";
-import { invalidArgument } from "../protocol/invalid_argument.ts";
 import type { Fields } from "../protocol/json_fields.ts";
 import { Reply, type ReplyHeaders } from "../protocol/reply.ts";
 import { type AdminRequest, readCommandBody } from "./admin_request.ts";

@@ -5,9 +5,8 @@
  */
 
 import type { Clock } from "../../base/async/clock.ts";
-import { S3Error } from "../../base/errors.ts";
+import { invalidArgument, S3Error } from "../../base/errors.ts";
 import { findQuery, type IncomingRequest } from "../../base/http/incoming_request.ts";
-import { invalidArgument } from "../protocol/invalid_argument.ts";
 import { parseAuthorizationV2, parsePresignedV2, SCHEME_V2 } from "./authorization_v2.ts";
 import type { Caller, Credentials, Keyring, SignedCaller } from "./keyring.ts";
 import { parsePresignedQuery, signatureOfQuery, UNSIGNED_PAYLOAD } from "./presigned_query.ts";

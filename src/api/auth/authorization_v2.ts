@@ -1,8 +1,8 @@
 /** Parses a Signature Version 2 `Authorization` header or presigned URL, without verifying it. */
 
+import { accessDenied, invalidArgument } from "../../base/errors.ts";
 import { fromHeaderText } from "../../base/http/header_text.ts";
 import type { IncomingRequest } from "../../base/http/incoming_request.ts";
-import { accessDenied, invalidArgument } from "../protocol/invalid_argument.ts";
 import type { HeaderClaimV2, PresignedClaimV2 } from "./signature_v2.ts";
 import { requireRequestTime } from "./request_time.ts";
 

@@ -1,9 +1,8 @@
 /** Authenticates a browser POST form and checks the form against its policy. */
 
 import { isSameString } from "../../base/hashes/constant_time.ts";
-import { S3Error } from "../../base/errors.ts";
+import { accessDenied, invalidArgument, S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { accessDenied, invalidArgument } from "../protocol/invalid_argument.ts";
 import type { Caller } from "./keyring.ts";
 import { parsePostPolicy, type PostCondition, type PostPolicy } from "./post_conditions.ts";
 import { hmacHex, hmacSha1Base64, signatureMismatch, signingKeyOf } from "./signature.ts";

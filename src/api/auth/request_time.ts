@@ -1,11 +1,10 @@
 /** Parses the signing time of a request, and checks clock skew and expiry. */
 
 import type { Clock } from "../../base/async/clock.ts";
-import { S3Error } from "../../base/errors.ts";
+import { accessDenied, S3Error } from "../../base/errors.ts";
 import type { IncomingRequest } from "../../base/http/incoming_request.ts";
 import { memoizeLast } from "../../base/memoize_last.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { accessDenied } from "../protocol/invalid_argument.ts";
 import { findHttpDate } from "../protocol/http_date.ts";
 
 /** The signing time of a request that is signed in its headers. */

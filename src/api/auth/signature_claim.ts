@@ -3,11 +3,10 @@
  * Authorization header. Presigned URLs are parsed in presigned_query.ts.
  */
 
-import { S3Error } from "../../base/errors.ts";
+import { invalidArgument, invalidRequest, notImplemented, S3Error } from "../../base/errors.ts";
 import { fromHeaderText } from "../../base/http/header_text.ts";
 import type { IncomingRequest } from "../../base/http/incoming_request.ts";
 import { memoizeLast } from "../../base/memoize_last.ts";
-import { invalidArgument, invalidRequest, notImplemented } from "../protocol/invalid_argument.ts";
 import { requireRequestTime } from "./request_time.ts";
 import { EMPTY_SHA256 } from "./signature.ts";
 

@@ -3,9 +3,9 @@
  * clients use it in headers. Access keys and times are checked in authenticate.ts.
  */
 
+import { invalidArgument } from "../../base/errors.ts";
 import { isSameString } from "../../base/hashes/constant_time.ts";
 import type { IncomingRequest } from "../../base/http/incoming_request.ts";
-import { invalidArgument } from "../protocol/invalid_argument.ts";
 import { hmacSha1Base64, signatureMismatch } from "./signature.ts";
 import { joinAsSigned } from "./signature_v4.ts";
 import { byName } from "./uri_encoding.ts";

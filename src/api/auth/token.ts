@@ -1,11 +1,10 @@
 /** Authenticates a token: `ACCESS_KEY:SECRET_KEY`, sent as Basic or Bearer credentials. */
 
-import { S3Error } from "../../base/errors.ts";
+import { accessDenied, S3Error, unlessThrown } from "../../base/errors.ts";
 import { isSameString } from "../../base/hashes/constant_time.ts";
 import { fromHeaderText } from "../../base/http/header_text.ts";
 import { type Authentication, callerOf } from "./authenticate.ts";
 import type { Keyring } from "./keyring.ts";
-import { accessDenied } from "../protocol/invalid_argument.ts";
 
 /**
  * Verifies the token in an Authorization header. Throws InvalidToken, InvalidAccessKeyId,
@@ -37,20 +36,9 @@ export function authenticateToken(authorization: string, keyring: Keyring): Auth
 /** Splits the token at its first colon, as RFC 7617 does. */
 function parseToken(authorization: string): { accessKeyId: string; secretKey: string } {
   const sent = authorization.slice(authorization.indexOf(" ") + 1).trimStart();
-  const token = fromHeaderText(/^basic/i.test(authorization) ? decodeBase64(sent) : sent);
+  const isBasic = /^basic/i.test(authorization);
+  const token = fromHeaderText(isBasic ? unlessThrown(Error, () => atob(sent)) ?? "" : sent);
   const colon = token.indexOf(":");
-  if (colon <= 0) throw malformed();
-  return { accessKeyId: token.slice(0, colon), secretKey: token.slice(colon + 1) };
-}
-
-function decodeBase64(text: string): string {
-  try {
-    return atob(text);
-  } catch {
-    throw malformed();
-  }
-}
-
-function malformed(): S3Error {
-  return new S3Error("InvalidToken", { message: "A token has the form ACCESS_KEY:SECRET_KEY." });
+  if (colon > 0) return { accessKeyId: token.slice(0, colon), secretKey: token.slice(colon + 1) };
+  throw new S3Error("InvalidToken", { message: "A token has the form ACCESS_KEY:SECRET_KEY." });
 }

@@ -3,7 +3,7 @@
  * The steps in between, from authorization to the log, are those of every S3 request.
  */
 
-import { S3Error } from "../../base/errors.ts";
+import { accessDenied, invalidRequest, S3Error } from "../../base/errors.ts";
 import type { IncomingRequest } from "../../base/http/incoming_request.ts";
 import { withStoredKey } from "../../store/minio_origin.ts";
 import type { BucketInfo, ObjectStore } from "../../store/object_store.ts";
@@ -21,7 +21,6 @@ import { BAZEL_ACTIONS, BAZEL_BLOBS } from "./bazel.ts";
 import { NX } from "./nx.ts";
 import { type Protocol, SHARED_STATUSES } from "./protocol.ts";
 import { TURBOREPO } from "./turborepo.ts";
-import { accessDenied, invalidRequest } from "../protocol/invalid_argument.ts";
 
 export interface CacheRequest {
   /** The equivalent S3 request. */

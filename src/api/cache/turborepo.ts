@@ -1,8 +1,8 @@
 /** The remote cache of Turborepo, as its client in crates/turborepo-api-client uses it. */
 
 import { STATUS_CODE } from "@std/http/status";
+import { invalidArgument } from "../../base/errors.ts";
 import { errorMessage } from "../protocol/error_reply.ts";
-import { invalidArgument } from "../protocol/invalid_argument.ts";
 import { Reply, type ReplyHeaders } from "../protocol/reply.ts";
 import { authorizeRead } from "../s3/authorize.ts";
 import type { OwnOperation, Protocol } from "./protocol.ts";

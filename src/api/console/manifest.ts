@@ -1,6 +1,6 @@
 /** Parses the list of objects for a ZIP download. */
 
-import { S3Error } from "../../base/errors.ts";
+import { invalidRequest, S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { checkKey, isOperatorBucketName } from "../../store/names.ts";
 
@@ -48,5 +48,5 @@ function isPair(value: unknown): value is readonly [string, string] {
 }
 
 function invalid(fault: string): S3Error {
-  return new S3Error("InvalidRequest", { message: `The manifest of the ZIP file ${fault}.` });
+  return invalidRequest(`The manifest of the ZIP file ${fault}.`);
 }

@@ -1,12 +1,12 @@
 /** Authorizes IAM and STS operations. Administrators may do everything that no policy denies. */
 
+import { accessDenied } from "../../base/errors.ts";
 import type { Caller, SignedCaller } from "../auth/keyring.ts";
 import { type FactSources, RequestFacts } from "../access/policy/facts.ts";
 import { evaluatePolicy, type Verdict } from "../access/policy/evaluate.ts";
 import { evaluateOwnPolicies, mergeOwnPolicies } from "../access/policy/policy_cache.ts";
 import type { ServiceCall } from "./actions/action.ts";
 import { findByArn, type Identities } from "../access/identities/identities.ts";
-import { accessDenied } from "../protocol/invalid_argument.ts";
 
 /** An action such as "iam:CreateUser" on an ARN, with the condition keys of the operation. */
 export interface Right extends Pick<FactSources, "claims" | "resourceTags" | "written"> {

@@ -1,13 +1,12 @@
 /** Issues the temporary credentials that the STS operations return. */
 
 import { ACCOUNT, type Claims, type SignedCaller } from "../auth/keyring.ts";
-import { S3Error } from "../../base/errors.ts";
+import { accessDenied, S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Result, ServiceCall } from "./actions/action.ts";
 import type { Role } from "../access/identities/identities.ts";
 import type { SessionAttributes } from "./session_attributes.ts";
 import { type Origin, originOf, sealSession, type Session } from "./session_token.ts";
-import { accessDenied } from "../protocol/invalid_argument.ts";
 import { newId, newSecret } from "../access/identities/access_keys.ts";
 
 export const HOUR = 3600;

@@ -4,6 +4,7 @@
  */
 
 import { createHash } from "node:crypto";
+import { accessDenied } from "../../base/errors.ts";
 import type { Claims } from "../auth/keyring.ts";
 import { CANNED_POLICIES, findAttachableArn, findNamedPolicy } from "../access/named_policies.ts";
 import { findIgnoringCase, normalised } from "../access/policy/facts.ts";
@@ -12,7 +13,6 @@ import { policyArn } from "../access/identities/identities.ts";
 import type { OpenIdConfig } from "./openid_config.ts";
 import { type OpenIdOrigin, proofOfOpenId } from "./session_token.ts";
 import type { WebIdentity } from "./web_identity.ts";
-import { accessDenied } from "../protocol/invalid_argument.ts";
 
 /** The claims that can supply a user's display name, in order of preference. */
 const NAME_CLAIMS = ["preferred_username", "email", "name"];

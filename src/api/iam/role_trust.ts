@@ -1,14 +1,13 @@
 /** Decides whether a caller may assume a role. */
 
 import type { Caller, Claims } from "../auth/keyring.ts";
-import { S3Error } from "../../base/errors.ts";
+import { accessDenied, S3Error } from "../../base/errors.ts";
 import { evaluatePolicy, type PolicyRequest } from "../access/policy/evaluate.ts";
 import { findOwnPolicy } from "../access/policy/policy_cache.ts";
 import type { ServiceCall } from "./actions/action.ts";
 import { factsOf, type Right } from "./authorize_action.ts";
 import { arnOf, type Role } from "../access/identities/identities.ts";
 import type { RoleTerms } from "./issue_credentials.ts";
-import { accessDenied } from "../protocol/invalid_argument.ts";
 
 /** Lists the permissions that a session needs. Tags and a source identity each need their own. */
 export function rightsOf(

@@ -1,6 +1,6 @@
 /** Authorizes and runs IAM operations, independently of the protocol that carries them. */
 
-import { S3Error } from "../../base/errors.ts";
+import { accessDenied, S3Error } from "../../base/errors.ts";
 import type { SignedCaller } from "../auth/keyring.ts";
 import { ACCOUNT_ACTIONS } from "./actions/account.ts";
 import type { ActionCall, Actions, Result, ServiceCall } from "./actions/action.ts";
@@ -14,7 +14,6 @@ import { STUB_ACTIONS, USER_ACTIONS } from "./actions/users.ts";
 import { authorizeAction } from "./authorize_action.ts";
 import type { Identities } from "../access/identities/identities.ts";
 import { seal } from "../access/identities/secret_box.ts";
-import { accessDenied } from "../protocol/invalid_argument.ts";
 
 export const IAM_ACTIONS: Actions = {
   ...USER_ACTIONS,

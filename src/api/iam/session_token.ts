@@ -14,9 +14,8 @@ import {
 } from "../access/identities/identities.ts";
 import type { OpenIdConfig } from "./openid_config.ts";
 import { seal, unseal } from "../access/identities/secret_box.ts";
-import { S3Error } from "../../base/errors.ts";
+import { accessDenied, S3Error } from "../../base/errors.ts";
 import type { ServiceCall } from "./actions/action.ts";
-import { accessDenied } from "../protocol/invalid_argument.ts";
 
 export interface Session {
   readonly accessKeyId: string;

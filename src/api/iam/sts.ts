@@ -4,7 +4,7 @@
  */
 
 import { ACCOUNT, type Claims, type SignedCaller } from "../auth/keyring.ts";
-import { S3Error } from "../../base/errors.ts";
+import { accessDenied, S3Error } from "../../base/errors.ts";
 import { findIgnoringCase, normalised } from "../access/policy/facts.ts";
 import type { Result, ServiceCall } from "./actions/action.ts";
 import { checkDocument } from "../access/policy/check_document.ts";
@@ -30,7 +30,6 @@ import { originOfUser } from "./openid_session.ts";
 import { notTrusted, requireTrust, rightsOf } from "./role_trust.ts";
 import { parseRequestAttributes, parseTokenAttributes } from "./session_attributes.ts";
 import { verifyConfigured, verifyRegistered } from "./web_identity.ts";
-import { accessDenied } from "../protocol/invalid_argument.ts";
 
 const SESSION_SECONDS: readonly [number, number] = [900, 36 * HOUR];
 const POLICY_CHARS_MAX = 2048;

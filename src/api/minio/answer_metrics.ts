@@ -1,7 +1,7 @@
 /** Answers MinIO's Prometheus endpoints, `/minio/v2/metrics/{cluster,node,bucket}`. */
 
 import { decodeJwt, errors, jwtVerify } from "jose";
-import { S3Error } from "../../base/errors.ts";
+import { accessDenied, notImplemented, S3Error } from "../../base/errors.ts";
 import { type IncomingRequest, openIncomingRequest } from "../../base/http/incoming_request.ts";
 import { Exposition } from "../../base/metrics/exposition.ts";
 import { mayScrape, metricsReply } from "../admin/operator_endpoints.ts";
@@ -13,7 +13,6 @@ import type { ServerState } from "../server_state.ts";
 import type { Exchange } from "../s3/request_log.ts";
 import { requireAction } from "../access/authorize_admin.ts";
 import { METRIC_GROUPS } from "./metrics.ts";
-import { accessDenied, notImplemented } from "../protocol/invalid_argument.ts";
 
 const HEALTH_CHECK = { method: "HEAD", rawPath: "/minio/health/cluster", rawQuery: "" };
 

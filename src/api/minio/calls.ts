@@ -6,12 +6,11 @@ import * as quota from "./quota.ts";
 import * as target from "./remote_targets.ts";
 import * as account from "./service_accounts.ts";
 import * as user from "./users.ts";
-import { S3Error } from "../../base/errors.ts";
+import { notImplemented, S3Error } from "../../base/errors.ts";
 import { getServerInfo } from "./server_info.ts";
 import { restartService } from "./service.ts";
 import type { AdminRoute } from "./call.ts";
 import { anyAction } from "../access/authorize_admin.ts";
-import { notImplemented } from "../protocol/invalid_argument.ts";
 
 const ASSOCIATING = anyAction("UpdatePolicyAssociation", "AttachUserOrGroupPolicy");
 const LISTING = anyAction("ListGroups", "ListUsers", "ListUserPolicies");

@@ -1,8 +1,8 @@
 /** The calls of `mc quota`: https://pkg.go.dev/github.com/minio/madmin-go/v3#BucketQuota */
 
+import { invalidArgument } from "../../base/errors.ts";
 import { decodeText, TextError } from "../../base/text.ts";
 import { findQuota, type Quota } from "../../store/quota.ts";
-import { invalidArgument } from "../protocol/invalid_argument.ts";
 import { authorize } from "../s3/authorize.ts";
 import { requireBucket } from "../s3/buckets/bucket.ts";
 import { type AdminCall, type AdminContext, requireBucketName } from "./call.ts";

@@ -3,10 +3,9 @@
  * a restart succeeds if a reload brings the server's whole configuration into effect.
  */
 
-import { S3Error } from "../../base/errors.ts";
+import { invalidRequest, notImplemented } from "../../base/errors.ts";
 import { findQuery } from "../../base/http/incoming_request.ts";
 import { type AdminCall, requireParameter } from "./call.ts";
-import { notImplemented } from "../protocol/invalid_argument.ts";
 
 /** Reloads this node, as SIGHUP does. Throws InvalidRequest if that does not replace a restart. */
 export async function restartService(call: AdminCall): Promise<unknown> {
@@ -26,7 +25,7 @@ export async function restartService(call: AdminCall): Promise<unknown> {
     const problem = await operator.reload();
     if (problem !== undefined) {
       const message = `zs3 reloads its configuration instead of restarting: ${problem}.`;
-      throw new S3Error("InvalidRequest", { message });
+      throw invalidRequest(message);
     }
   }
   return { action, dryRun, results: [{ host: request.headers.get("host") }] };

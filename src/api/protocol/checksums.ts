@@ -3,9 +3,9 @@
  * Headers that carry a value are parsed together with the payload.
  */
 
+import { invalidArgument, invalidRequest } from "../../base/errors.ts";
 import { CHECKSUM_ALGORITHMS, findAlgorithm, isChecksumValue } from "../../base/hashes/checksum.ts";
 import type { Checksum, ChecksumAlgorithm } from "../../store/object_store.ts";
-import { invalidArgument, invalidRequest } from "./invalid_argument.ts";
 import type { XmlElement } from "./xml_reader.ts";
 import type { Members } from "./xml.ts";
 

@@ -1,6 +1,6 @@
 /** Parses the JSON bodies of admin calls. Errors never quote the body, which may hold secrets. */
 
-import { S3Error } from "../../base/errors.ts";
+import { S3Error, unlessThrown } from "../../base/errors.ts";
 import { isJsonObject } from "../../base/json.ts";
 import { decodeText } from "../../base/text.ts";
 
@@ -8,12 +8,8 @@ export type Fields = Readonly<Record<string, unknown>>;
 
 /** Parses a JSON object. Throws XMinioAdminConfigBadJSON. */
 export function parseFields(body: Uint8Array): Fields {
-  let value: unknown;
-  try {
-    value = JSON.parse(decodeText(body));
-  } catch {
-    // The parser's message contains part of the input.
-  }
+  // The parser's message contains part of the input.
+  const value = unlessThrown(Error, () => JSON.parse(decodeText(body)));
   if (isJsonObject(value)) return value;
   throw badJson("The body must be a JSON object.");
 }

@@ -1,7 +1,7 @@
 /** Reads the fields of a JSON object, so that a misspelled field is refused and not ignored. */
 
+import { invalidArgument } from "../../base/errors.ts";
 import { isJsonObject } from "../../base/json.ts";
-import { invalidArgument } from "./invalid_argument.ts";
 
 /** Each accessor returns undefined for an absent or null field, and throws for a bad value. */
 export class Fields {

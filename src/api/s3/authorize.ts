@@ -13,7 +13,7 @@ import {
 } from "./access.ts";
 import { TimeSlice } from "../../base/async/concurrency.ts";
 import { ACCOUNT, type Caller } from "../auth/keyring.ts";
-import { S3Error } from "../../base/errors.ts";
+import { accessDenied, invalidRequest, S3Error } from "../../base/errors.ts";
 import type { IncomingRequest } from "../../base/http/incoming_request.ts";
 import { followsMinio } from "../../store/minio_origin.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
@@ -29,7 +29,6 @@ import { requireCopySource } from "../protocol/headers/copy_source.ts";
 import type { Need, Operation } from "../protocol/operation.ts";
 import { actionsOf, nameFor } from "../access/policy/actions.ts";
 import { UNKNOWN, type Written } from "../access/policy/facts.ts";
-import { accessDenied, invalidRequest } from "../protocol/invalid_argument.ts";
 
 /**
  * The operations whose bodies contain condition keys, with the permission that each requires.

@@ -6,10 +6,9 @@
 
 import { signatureOfQuery } from "../auth/presigned_query.ts";
 import { findAlgorithmOfHeader } from "../../base/hashes/checksum.ts";
-import { S3Error } from "../../base/errors.ts";
+import { invalidArgument, S3Error } from "../../base/errors.ts";
 import type { IncomingRequest } from "../../base/http/incoming_request.ts";
 import { toHeaderText } from "../../base/http/header_text.ts";
-import { invalidArgument } from "../protocol/invalid_argument.ts";
 
 const CONDITION = /^if-(?:match|none-match|modified-since|unmodified-since)$/i;
 

@@ -3,8 +3,8 @@
  * means, so that a client would otherwise get a different result than it asked for.
  */
 
+import { notImplemented } from "../../base/errors.ts";
 import { isMinioHeader } from "../../base/http/incoming_request.ts";
-import { notImplemented } from "../protocol/invalid_argument.ts";
 
 const FORCE_DELETE = "x-minio-force-delete";
 

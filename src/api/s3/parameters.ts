@@ -3,9 +3,8 @@
 import { hasAuthorizationV2 } from "../auth/authorization_v2.ts";
 import { signatureOfQuery } from "../auth/presigned_query.ts";
 import { SIGNED_PARAMETERS } from "../auth/signature_v2.ts";
-import { S3Error } from "../../base/errors.ts";
+import { invalidArgument, notImplemented, S3Error } from "../../base/errors.ts";
 import type { IncomingRequest, QueryParameter } from "../../base/http/incoming_request.ts";
-import { invalidArgument, notImplemented } from "../protocol/invalid_argument.ts";
 import { isHoisted, repeatedParameter } from "./hoisted_headers.ts";
 import { ALL_OPERATIONS } from "./operations.ts";
 

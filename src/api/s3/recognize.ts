@@ -3,7 +3,7 @@
  * address, method, query and copy source header then select a row of operations.ts.
  */
 
-import { S3Error } from "../../base/errors.ts";
+import { invalidRequest, notImplemented, S3Error } from "../../base/errors.ts";
 import { type IncomingRequest, percentDecode, splitUrl } from "../../base/http/incoming_request.ts";
 import { memoizeLast } from "../../base/memoize_last.ts";
 import { checkKey, isOperatorBucketName } from "../../store/names.ts";
@@ -22,7 +22,6 @@ import {
 import { REFUSALS } from "./refusals.ts";
 import type { Reply } from "../protocol/reply.ts";
 import { findVersionId } from "../protocol/headers/version_id.ts";
-import { invalidRequest, notImplemented } from "../protocol/invalid_argument.ts";
 
 // The characters of reg-names and IP literals (RFC 3986 §3.2). A "/" or "?" in the host would shift
 // the start of the path.

@@ -5,13 +5,13 @@
  * other objects.
  */
 
+import { accessDenied } from "../../base/errors.ts";
 import { type IncomingRequest, splitUrl } from "../../base/http/incoming_request.ts";
 import { hostOf, isLocalPage, isPublicName } from "../../base/http/this_machine.ts";
 import { OPEN_RULES } from "./buckets/cors_rules.ts";
 import type { CorsDecision } from "./cors.ts";
 import { bucketOfHost } from "./recognize.ts";
 import type { ReplyHeaders } from "../protocol/reply.ts";
-import { accessDenied } from "../protocol/invalid_argument.ts";
 
 /** Hosts that cannot be used for DNS rebinding, because no third party controls them. */
 const USUAL_HOST = /^(?:localhost|\d+\.\d+\.\d+\.\d+)(?::\d+)?$/;

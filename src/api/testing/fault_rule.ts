@@ -1,8 +1,8 @@
 /** Defines and validates the input of `inject`. */
 
+import { invalidArgument } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { isOperatorBucketName } from "../../store/names.ts";
-import { invalidArgument } from "../protocol/invalid_argument.ts";
 import { findStatus } from "../protocol/error_reply.ts";
 import { Fields } from "../protocol/json_fields.ts";
 import { ALL_OPERATIONS } from "../s3/operations.ts";

@@ -1,8 +1,8 @@
 /** The active fault rules, and the choice of the fault for a request. */
 
 import { hash } from "node:crypto";
+import { invalidArgument } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { invalidArgument } from "../protocol/invalid_argument.ts";
 import type { Operation } from "../protocol/operation.ts";
 import type { Fault, FaultRule } from "./fault_rule.ts";
 

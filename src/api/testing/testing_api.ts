@@ -5,13 +5,12 @@
 
 import { KeyedQueue } from "../../base/async/keyed_queue.ts";
 import { sleep, systemTimers } from "../../base/async/timers.ts";
-import { S3Error } from "../../base/errors.ts";
+import { invalidArgument, invalidRequest, S3Error } from "../../base/errors.ts";
 import { openIncomingRequest } from "../../base/http/incoming_request.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Authentication } from "../auth/authenticate.ts";
 import type { AdminRequest } from "../admin/admin_request.ts";
 import { openPayload, readSmallBody } from "../auth/body/payload.ts";
-import { invalidArgument } from "../protocol/invalid_argument.ts";
 import type { Reply } from "../protocol/reply.ts";
 import type { AdjustableClock } from "./adjustable_clock.ts";
 import { applyFault, type PendingCall } from "./apply_fault.ts";
@@ -85,7 +84,7 @@ export class TestingApi {
     this.#rules.clear();
     // Clients do not retry this error, so a request of one test cannot write into the next test.
     const message = "The server was reset or stopped during an injected fault.";
-    this.#interruption.abort(new S3Error("InvalidRequest", { message }));
+    this.#interruption.abort(invalidRequest(message));
     this.#interruption = new AbortController();
   }
 

@@ -2,7 +2,7 @@
 
 import { pipeline, type Transform } from "node:stream";
 import { createGunzip, createZstdDecompress } from "node:zlib";
-import { S3Error } from "../errors.ts";
+import { notImplemented } from "../errors.ts";
 import { decompressS2 } from "./s2_stream.ts";
 import { READ_BUFFER_BYTES } from "../disk/files.ts";
 
@@ -58,10 +58,9 @@ function openFormat(first: Uint8Array): (compressed: Bytes) => Bytes {
   const format = FORMATS.find(({ magic }) => magic.every((byte, at) => first[at] === byte));
   if (format === undefined) return withEndMarker;
   if (format.decompress !== undefined) return format.decompress;
-  throw new S3Error("NotImplemented", {
-    message:
-      `Archives in ${format.name} format cannot be extracted. Use tar with gzip, Zstandard or S2.`,
-  });
+  throw notImplemented(
+    `Archives in ${format.name} format cannot be extracted. Use tar with gzip, Zstandard or S2.`,
+  );
 }
 
 /**

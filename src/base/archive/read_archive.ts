@@ -1,7 +1,7 @@
 /** Reads the entries of a tar archive, which may be compressed. */
 
 import { createTarDecoder, type ParsedTarEntry } from "modern-tar";
-import { S3Error } from "../errors.ts";
+import { invalidRequest, S3Error } from "../errors.ts";
 import { MiB } from "../limits.ts";
 import { yieldToEventLoop } from "../async/concurrency.ts";
 import { decompress } from "./decompress.ts";
@@ -33,9 +33,7 @@ export async function* readArchive(
       // The decoder replaces invalid bytes, which would give different files the same key.
       if (entry.header.name.includes("\uFFFD")) {
         await entry.body.cancel();
-        throw new S3Error("InvalidRequest", {
-          message: "A file name in the archive is not UTF-8.",
-        });
+        throw invalidRequest("A file name in the archive is not UTF-8.");
       }
       yield entry;
     }

@@ -7,7 +7,7 @@ import { Buffer } from "node:buffer";
 import { combineCrcs, type CrcKind } from "./crc_combine.ts";
 import type { Digest } from "./digest.ts";
 import * as digests from "./digests.ts";
-import { S3Error } from "../errors.ts";
+import { invalidRequest } from "../errors.ts";
 
 export type { Digest };
 
@@ -104,9 +104,7 @@ export function isChecksumValue(algorithm: ChecksumAlgorithm, value: string): bo
 /** Returns a checksum header's value. Throws InvalidRequest if the value is malformed. */
 export function parseChecksumValue(algorithm: ChecksumAlgorithm, value: string): string {
   if (isChecksumValue(algorithm, value)) return value;
-  throw new S3Error("InvalidRequest", {
-    message: `Value for ${checksumHeaderName(algorithm)} header is invalid.`,
-  });
+  throw invalidRequest(`Value for ${checksumHeaderName(algorithm)} header is invalid.`);
 }
 
 /** Returns the checksum type of a multipart upload that specifies only the algorithm. */

@@ -9,6 +9,7 @@
 import { constants, verify, X509Certificate } from "node:crypto";
 import type { DetailedPeerCertificate, PeerCertificate } from "node:tls";
 import { loadTls } from "./node_network.ts";
+import { unlessThrown } from "../errors.ts";
 
 const PEM_BLOCK = /-----BEGIN [\w ]*CERTIFICATE-----([^-]+)-----END/g;
 /** The DER tag of a certificate's version field, which version 1 omits. */
@@ -25,13 +26,9 @@ export function listPublicRoots(): readonly X509Certificate[] {
 
 /** Parses the certificates of a PEM file. Skips invalid ones, as `node:tls` does. */
 export function parseCertificates(pem: string): X509Certificate[] {
-  return [...pem.matchAll(PEM_BLOCK)].flatMap(([, base64 = ""]) => {
-    try {
-      return [new X509Certificate(Uint8Array.fromBase64(base64))];
-    } catch {
-      return [];
-    }
-  });
+  return [...pem.matchAll(PEM_BLOCK)].flatMap(([, base64 = ""]) =>
+    unlessThrown(Error, () => new X509Certificate(Uint8Array.fromBase64(base64))) ?? []
+  );
 }
 
 /** Checks a server's chain against the public roots, and its name. Fits `checkServerIdentity`. */

@@ -6,6 +6,7 @@
  */
 
 import { fromHeaderText, isHeaderValue, toHeaderText } from "./header_text.ts";
+import { unlessThrown } from "../errors.ts";
 
 const NON_ASCII = /[\x80-\xff]/;
 const ENCODED_WORD = /^=\?UTF-8\?([BQ])\?([^?\s]*)\?=$/i;
@@ -42,15 +43,7 @@ export function hasSeveralWords(value: string): boolean {
 function decodeOne(word: string): string | undefined {
   const [, encoding, text] = ENCODED_WORD.exec(word) ?? [];
   if (text === undefined) return undefined;
-  return encoding?.toUpperCase() === "B" ? decodeB(text) : decodeQ(text);
-}
-
-function decodeB(text: string): string | undefined {
-  try {
-    return atob(text);
-  } catch {
-    return undefined;
-  }
+  return encoding?.toUpperCase() === "B" ? unlessThrown(Error, () => atob(text)) : decodeQ(text);
 }
 
 function decodeQ(text: string): string {

@@ -4,7 +4,8 @@
  * exactly the bytes they sent, in whatever encoding.
  */
 
-import { S3Error } from "../errors.ts";
+import { Buffer } from "node:buffer";
+import { invalidArgument, unlessThrown } from "../errors.ts";
 
 const ASCII = /^[\x20-\x7e]*$/;
 // RFC 9110 §5.1 and §5.5.
@@ -14,18 +15,14 @@ const strictUtf8 = new TextDecoder("utf-8", { fatal: true });
 
 /** Encodes a string as a header value: its UTF-8 bytes as Latin-1 code units. */
 export function toHeaderText(text: string): string {
-  if (ASCII.test(text)) return text;
-  return latin1(new TextEncoder().encode(text));
+  return ASCII.test(text) ? text : Buffer.from(text).toString("latin1");
 }
 
 /** Decodes a header value as UTF-8. Returns it unchanged if it is not valid UTF-8. */
 export function fromHeaderText(value: string): string {
   if (ASCII.test(value)) return value;
-  try {
-    return strictUtf8.decode(Uint8Array.from(value, (unit) => unit.charCodeAt(0)));
-  } catch {
-    return value;
-  }
+  const bytes = Uint8Array.from(value, (unit) => unit.charCodeAt(0));
+  return unlessThrown(TypeError, () => strictUtf8.decode(bytes)) ?? value;
 }
 
 export function isHeaderName(name: string): boolean {
@@ -43,10 +40,7 @@ export function isHeaderValue(value: string): boolean {
 /** Returns `value`, or throws InvalidArgument if it is not a valid header value. */
 export function checkHeaderText(name: string, value: string): string {
   if (isHeaderValue(value)) return value;
-  throw new S3Error("InvalidArgument", {
-    message: `The value of ${name} must not hold control characters.`,
-    details: { ArgumentName: name },
-  });
+  throw invalidArgument(`The value of ${name} must not hold control characters.`, name);
 }
 
 /** Removes surrounding spaces and tabs, as `Headers` does. `trim` would also remove byte 0xA0. */
@@ -55,12 +49,6 @@ export function trimHeaderValue(value: string): string {
   while (value[start] === " " || value[start] === "\t") start++;
   while (end > start && (value[end - 1] === " " || value[end - 1] === "\t")) end--;
   return value.slice(start, end);
-}
-
-function latin1(bytes: Uint8Array): string {
-  let text = "";
-  for (const byte of bytes) text += String.fromCharCode(byte);
-  return text;
 }
 
 /**

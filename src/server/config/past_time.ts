@@ -1,7 +1,8 @@
 /** Parses the time that a restore returns to. */
 
 import { parseDurationUpTo } from "./flags/values.ts";
-import { UsageError } from "./usage_error.ts";
+import { UsageError, ValueError } from "./usage_error.ts";
+import { unlessThrown } from "../../base/errors.ts";
 
 const WEEKDAYS = ["sunday", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday"];
 const MONTHS = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
@@ -21,11 +22,8 @@ export function parsePastTime(given: string, nowMs: number): number {
 
 function findByAge(text: string, nowMs: number): number | undefined {
   if (/^0+[mhd]$/.test(text)) return nowMs;
-  try {
-    return nowMs - parseDurationUpTo(text.replace(/ ago$/, ""), nowMs);
-  } catch {
-    return undefined;
-  }
+  const ageMs = unlessThrown(ValueError, () => parseDurationUpTo(text.replace(/ ago$/, ""), nowMs));
+  return ageMs === undefined ? undefined : nowMs - ageMs;
 }
 
 /** Returns NaN for an invalid date. `Date.parse` alone would turn February 30 into March 2. */

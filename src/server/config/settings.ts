@@ -20,6 +20,7 @@ import { type Parser, splitList } from "./flags/values.ts";
 import { findTranslated, isDisabledOpenId, listHarmlessVariables } from "./minio/variables.ts";
 import { resolvePath } from "./paths.ts";
 import type { Environment, Given } from "./flags/flag.ts";
+import { unlessThrown } from "../../base/errors.ts";
 
 export class Settings {
   readonly #flags: ReadonlyMap<FlagName, string>;
@@ -47,12 +48,7 @@ export class Settings {
 
   /** Works like `value`, but returns undefined for an invalid value. */
   valueIfValid<Name extends FlagName>(name: Name): FlagValue<Name> | undefined {
-    try {
-      return this.value(name);
-    } catch (error) {
-      if (error instanceof UsageError) return undefined;
-      throw error;
-    }
+    return unlessThrown(UsageError, () => this.value(name));
   }
 
   /** Returns the source of a setting, or undefined if its default applies. */

@@ -11,6 +11,7 @@ import { parseDurationMs } from "../config/flags/values.ts";
 import { ValueError } from "../config/usage_error.ts";
 import { emptyStore } from "./empty_store.ts";
 import { claimTestingDataDir } from "./testing_data_dir.ts";
+import { unlessThrown } from "../../base/errors.ts";
 
 export interface TestingMode {
   /** The clock for the store, the background jobs and the request path. */
@@ -41,7 +42,7 @@ export async function prepareTesting(config: Config): Promise<TestingMode> {
       new TestingApi({
         clock,
         canDisconnect: config.http.listener === "node",
-        findDurationMs,
+        findDurationMs: (text) => unlessThrown(ValueError, () => parseDurationMs(text)),
         resetStore: () => resetStore(config, parts),
         finishDueWork: () => finishDueWork(parts.scheduler),
       }),
@@ -63,13 +64,4 @@ async function resetStore(config: Config, parts: ServerParts): Promise<void> {
 async function finishDueWork(scheduler: Scheduler): Promise<void> {
   for (let pass = 0; pass < LIFECYCLE_PASSES; pass++) await scheduler.runNow("lifecycle");
   await scheduler.runNow("upload expiry", "caches", "access logs");
-}
-
-function findDurationMs(text: string): number | undefined {
-  try {
-    return parseDurationMs(text);
-  } catch (error) {
-    if (error instanceof ValueError) return undefined;
-    throw error;
-  }
 }

@@ -1,6 +1,6 @@
 /** Reads and applies a bucket's encryption configuration, which its settings store as JSON. */
 
-import { S3Error } from "../../base/errors.ts";
+import { accessDenied } from "../../base/errors.ts";
 import type { BucketSettings } from "../object_store.ts";
 import type { EncryptionRequest } from "./encryption.ts";
 
@@ -28,9 +28,7 @@ export function encryptionOfNew(
 ): EncryptionRequest | undefined {
   const bucket = findBucketEncryption(settings);
   if (request?.kind === "customer" && bucket?.blocksCustomerKeys) {
-    throw new S3Error("AccessDenied", {
-      message: "This bucket blocks encryption with customer-provided keys (SSE-C).",
-    });
+    throw accessDenied("This bucket blocks encryption with customer-provided keys (SSE-C).");
   }
   if (request?.kind === "aws:kms" && request.isServerDefault) {
     return bucket?.standard ?? { kind: "aws:kms" };

@@ -4,7 +4,7 @@
  */
 
 import { createHash } from "node:crypto";
-import { S3Error } from "../../base/errors.ts";
+import { invalidRequest } from "../../base/errors.ts";
 import { digested } from "../rules/copy_plan.ts";
 import type { Blobs, BlobTarget } from "../blobs.ts";
 import { multipartEtag } from "../rules/multipart.ts";
@@ -76,9 +76,9 @@ export class EncryptedBlobs<Blob> {
     { customerKey, mustEncrypt }: Pick<PutPartRequest, "customerKey" | "mustEncrypt">,
   ): Promise<Written<Blob>> {
     if (encryption?.kind === "customer" && customerKey && customerKey.md5 !== encryption.keyId) {
-      throw new S3Error("InvalidRequest", {
-        message: "The provided encryption parameters did not match the ones used originally.",
-      });
+      throw invalidRequest(
+        "The provided encryption parameters did not match the ones used originally.",
+      );
     }
     requireCustomerKey(
       encryption,

@@ -1,6 +1,6 @@
 /** Manages the master keys, which encrypt the per-object data keys. */
 
-import { S3Error } from "../../base/errors.ts";
+import { notImplemented, S3Error, unlessThrown } from "../../base/errors.ts";
 
 export interface MasterKey {
   readonly name: string;
@@ -27,10 +27,10 @@ export class MasterKeys {
     if (newest !== undefined) return newest;
     const make = this.#make;
     if (make === undefined) {
-      throw new S3Error("NotImplemented", {
-        message: "Server-side encryption needs a key that all nodes of this cluster have: " +
+      throw notImplemented(
+        "Server-side encryption needs a key that all nodes of this cluster have: " +
           "give each the same ZS3_ENCRYPTION_KEYS.",
-      });
+      );
     }
     this.#making ??= make().then((key) => void this.#keys.push(key))
       .finally(() => this.#making = undefined);
@@ -68,10 +68,6 @@ export function parseMasterKeys(text: string): MasterKey[] {
 
 /** Decodes a 256-bit key, or returns undefined if the string is not one. */
 export function decodeKey(base64: string): MasterKey["bytes"] | undefined {
-  try {
-    const bytes = Uint8Array.fromBase64(base64);
-    return bytes.length === 32 ? bytes : undefined;
-  } catch {
-    return undefined;
-  }
+  const bytes = unlessThrown(SyntaxError, () => Uint8Array.fromBase64(base64));
+  return bytes?.length === 32 ? bytes : undefined;
 }

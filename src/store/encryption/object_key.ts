@@ -1,6 +1,6 @@
 /** Manages the per-object data keys, which are wrapped with a master key or an SSE-C key. */
 
-import { S3Error } from "../../base/errors.ts";
+import { invalidRequest, S3Error } from "../../base/errors.ts";
 import type { CustomerKey, Encryption, EncryptionRequest } from "./encryption.ts";
 import { decryptChunk, encryptChunk } from "./chunk_format.ts";
 import type { MasterKey, MasterKeys } from "./master_keys.ts";
@@ -76,13 +76,9 @@ export function requireCustomerKey(
 ): void {
   if (encryption?.kind !== "customer") {
     if (customerKey === undefined) return;
-    throw new S3Error("InvalidRequest", {
-      message: "The encryption parameters are not applicable to this object.",
-    });
+    throw invalidRequest("The encryption parameters are not applicable to this object.");
   }
-  if (customerKey === undefined) {
-    throw new S3Error("InvalidRequest", { message: missing });
-  }
+  if (customerKey === undefined) throw invalidRequest(missing);
   if (customerKey.md5 !== encryption.keyId) throw new S3Error("AccessDenied");
 }
 

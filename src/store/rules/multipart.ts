@@ -6,7 +6,7 @@ import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import { combineFullObject, compositeChecksum } from "../../base/hashes/checksum.ts";
 import type { Random } from "../../base/async/clock.ts";
-import { S3Error } from "../../base/errors.ts";
+import { invalidRequest, S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type {
   Checksum,
@@ -93,10 +93,10 @@ function findDefaultKind(parts: readonly PartInfo[]): UploadInfo["checksum"] {
  */
 function checkType(kind: UploadInfo["checksum"], claimed: Checksum["type"] | undefined): void {
   if (claimed === undefined || claimed === kind?.type) return;
-  throw new S3Error("InvalidRequest", {
-    message: `The upload was created using the ${kind?.type ?? "null"} checksum mode. ` +
+  throw invalidRequest(
+    `The upload was created using the ${kind?.type ?? "null"} checksum mode. ` +
       "The complete request must use the same checksum mode.",
-  });
+  );
 }
 
 function matchPart(named: CompletedPart, stored: PartInfo | undefined): PartInfo {
@@ -112,11 +112,11 @@ function checkPartChecksum(
 ): void {
   if (checksum === undefined) {
     if (kind?.type !== "COMPOSITE") return;
-    throw new S3Error("InvalidRequest", {
-      message: `The upload was created using a ${kind.algorithm.toLowerCase()} checksum. ` +
+    throw invalidRequest(
+      `The upload was created using a ${kind.algorithm.toLowerCase()} checksum. ` +
         "The complete request must include the checksum for each part. " +
         `It was missing for part ${number} in the request.`,
-    });
+    );
   }
   const { algorithm, value } = checksum;
   if (kind !== undefined && algorithm !== kind.algorithm) {
@@ -163,10 +163,10 @@ function checkPartSize(part: PartInfo): void {
 function checkObjectSize(size: number, claimed: number | undefined): void {
   if (size > LIMITS.objectBytesMax) throw new S3Error("EntityTooLarge");
   if (claimed !== undefined && claimed !== size) {
-    throw new S3Error("InvalidRequest", {
-      message: `The object's parts add up to ${size} bytes, not to the ${claimed} that ` +
+    throw invalidRequest(
+      `The object's parts add up to ${size} bytes, not to the ${claimed} that ` +
         "x-amz-mp-object-size names.",
-    });
+    );
   }
 }
 
@@ -188,9 +188,9 @@ function wholeChecksum(
   if (kind === undefined) return undefined;
   const pieces = parts.map(({ number, size, checksum }) => {
     if (checksum !== undefined) return { value: checksum, size };
-    throw new S3Error("InvalidRequest", {
-      message: `The upload was created with ${kind.algorithm} checksums; part ${number} has none.`,
-    });
+    throw invalidRequest(
+      `The upload was created with ${kind.algorithm} checksums; part ${number} has none.`,
+    );
   });
   const value = kind.type === "COMPOSITE"
     ? compositeChecksum(kind.algorithm, pieces.map((piece) => piece.value))
@@ -211,10 +211,10 @@ function checkClaim(
   if (claim === undefined) return;
   if (kind === undefined && claim.algorithm !== made?.algorithm) {
     if (withoutPartCount(claim.value) !== claim.value) return;
-    throw new S3Error("InvalidRequest", {
-      message: "Checksum Type mismatch occurred, expected checksum Type: null, " +
+    throw invalidRequest(
+      "Checksum Type mismatch occurred, expected checksum Type: null, " +
         `actual checksum Type: ${claim.algorithm.toLowerCase()}`,
-    });
+    );
   }
   // SDKs send a composite checksum with or without its part count.
   const isSame = claim.algorithm === made?.algorithm &&

@@ -3,7 +3,7 @@
  * https://docs.aws.amazon.com/AmazonS3/latest/userguide/object-lock.html
  */
 
-import { S3Error } from "../../base/errors.ts";
+import { accessDenied, invalidArgument, invalidRequest, S3Error } from "../../base/errors.ts";
 import { DAY_MS } from "../../base/quantities.ts";
 import type { BucketInfo, LockPatch, ObjectLock, Retention } from "../object_store.ts";
 
@@ -94,19 +94,13 @@ function checkRetention(
 
 function requireFuture({ untilMs }: Retention, nowMs: number): void {
   if (untilMs > nowMs) return;
-  throw new S3Error("InvalidArgument", {
-    message: "The retain until date must be in the future!",
-  });
+  throw invalidArgument("The retain until date must be in the future!");
 }
 
 export function objectLockDisabled(): S3Error {
-  return new S3Error("InvalidRequest", {
-    message: "Bucket is missing Object Lock Configuration",
-  });
+  return invalidRequest("Bucket is missing Object Lock Configuration");
 }
 
 function locked(): S3Error {
-  return new S3Error("AccessDenied", {
-    message: "Access Denied because object protected by object lock.",
-  });
+  return accessDenied("Access Denied because object protected by object lock.");
 }

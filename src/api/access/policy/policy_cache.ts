@@ -1,7 +1,7 @@
 /** Caches parsed policies, which many requests use, and evaluates those of a caller. */
 
 import { LRUCache } from "lru-cache";
-import { S3Error } from "../../../base/errors.ts";
+import { S3Error, unlessThrown } from "../../../base/errors.ts";
 import type { SignedCaller } from "../../auth/keyring.ts";
 import { evaluateIdentity, type Verdict } from "./evaluate.ts";
 import { parsePolicy, type Policy, type PolicyScope } from "./policy.ts";
@@ -46,17 +46,10 @@ function merge(texts: readonly string[]): Policy | undefined {
 
 function find(name: string, text: string, scope: PolicyScope): Policy | undefined {
   let found = cache.get(name);
-  if (found === undefined) cache.set(name, found = { policy: parseOrNone(text, scope) });
-  return found.policy;
-}
-
-function parseOrNone(text: string, scope: PolicyScope): Policy | undefined {
-  try {
-    return parsePolicy(text, scope);
-  } catch (error) {
-    if (error instanceof S3Error) return undefined;
-    throw error;
+  if (found === undefined) {
+    cache.set(name, found = { policy: unlessThrown(S3Error, () => parsePolicy(text, scope)) });
   }
+  return found.policy;
 }
 
 /** Applies `evaluate` to the caller's policies, and allows an administrator if they are silent. */

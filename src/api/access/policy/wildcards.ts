@@ -4,9 +4,9 @@
  * a default for requests that lack the key.
  */
 
+import { accessDenied } from "../../../base/errors.ts";
 import type { PolicyBudget } from "../../../base/http/incoming_request.ts";
 import { factOf, type Facts, UNKNOWN } from "./facts.ts";
-import { accessDenied } from "../../protocol/invalid_argument.ts";
 
 const ANY_TEXT = Symbol("*");
 const ANY_CHARACTER = Symbol("?");

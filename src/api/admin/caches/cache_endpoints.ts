@@ -1,8 +1,8 @@
 /** The endpoints that create, clear and remove caches, and create artifact buckets. */
 
+import { invalidArgument } from "../../../base/errors.ts";
 import { isOperatorBucketName } from "../../../store/names.ts";
 import { accessKeyIdOf } from "../../auth/keyring.ts";
-import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import type { Fields } from "../../protocol/json_fields.ts";
 import { type AdminRequest, readCommandBody } from "../admin_request.ts";
 import type { OperatorView } from "../operator_endpoints.ts";

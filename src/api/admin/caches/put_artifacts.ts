@@ -1,9 +1,9 @@
 /** Creates or updates an artifact bucket, which is an ordinary bucket with one lifecycle rule. */
 
+import { invalidArgument } from "../../../base/errors.ts";
 import type { ObjectStore } from "../../../store/object_store.ts";
 import { isCache } from "../../../store/quota.ts";
 import { type LifecycleRule, parseStoredLifecycle } from "../../../store/rules/lifecycle.ts";
-import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import { formatLifecycle } from "../../s3/buckets/lifecycle_rules.ts";
 import type { ArtifactBucket, ArtifactsRequest } from "./cache_types.ts";
 import { createUnlessExists, requireEmpty } from "./provision.ts";

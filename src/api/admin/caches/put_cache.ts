@@ -1,8 +1,8 @@
 /** Creates or updates a cache, for the admin endpoint and for the `caches` setting. */
 
+import { invalidArgument } from "../../../base/errors.ts";
 import type { ObjectStore } from "../../../store/object_store.ts";
 import { findQuota, isCache, type Quota } from "../../../store/quota.ts";
-import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import type { Cache, CacheLimits, CacheRequest } from "./cache_types.ts";
 import type { UserChanges } from "./cache_users.ts";
 import { type CacheServices, createUnlessExists, putWithUsers, requireEmpty } from "./provision.ts";

@@ -3,13 +3,8 @@
  */
 
 import { findAlgorithmOfHeader } from "../../../base/hashes/checksum.ts";
-import { S3Error } from "../../../base/errors.ts";
+import { invalidArgument, invalidRequest, notImplemented, S3Error } from "../../../base/errors.ts";
 import type { IncomingRequest } from "../../../base/http/incoming_request.ts";
-import {
-  invalidArgument,
-  invalidRequest,
-  notImplemented,
-} from "../../protocol/invalid_argument.ts";
 import { type DeclaredChecksum, findDeclaredChecksum } from "./declared_checksum.ts";
 
 export interface DeclaredBody {

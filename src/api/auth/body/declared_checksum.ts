@@ -1,5 +1,6 @@
 /** Parses the body checksum that a request sends in a header or announces as a trailer. */
 
+import { invalidRequest } from "../../../base/errors.ts";
 import {
   type ChecksumAlgorithm,
   findAlgorithm,
@@ -7,7 +8,6 @@ import {
   parseChecksumValue,
 } from "../../../base/hashes/checksum.ts";
 import { findQuery, type IncomingRequest } from "../../../base/http/incoming_request.ts";
-import { invalidRequest } from "../../protocol/invalid_argument.ts";
 
 export interface DeclaredChecksum {
   readonly algorithm: ChecksumAlgorithm;

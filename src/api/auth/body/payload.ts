@@ -6,7 +6,7 @@
 import { hash } from "node:crypto";
 import { concat } from "@std/bytes/concat";
 import type { ChecksumAlgorithm } from "../../../base/hashes/checksum.ts";
-import { S3Error } from "../../../base/errors.ts";
+import { invalidRequest, S3Error } from "../../../base/errors.ts";
 import type { IncomingRequest, RequestContent } from "../../../base/http/incoming_request.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { Body } from "../../../store/object_store.ts";
@@ -16,7 +16,6 @@ import type { Authentication, Signing } from "../authenticate.ts";
 import { ShortBodyReader } from "./short_body_reader.ts";
 import { TimedReader } from "./timed_reader.ts";
 import { verifiedBytes, type WireReader } from "./verified_body.ts";
-import { invalidRequest } from "../../protocol/invalid_argument.ts";
 
 /** A verified checksum that came with a body, as a header or as a trailer. */
 export interface PayloadChecksum {

@@ -3,7 +3,7 @@
  * to every entity that it is attached to.
  */
 
-import { S3Error } from "../../../base/errors.ts";
+import { accessDenied, S3Error } from "../../../base/errors.ts";
 import {
   addManagedPolicy,
   arnOf,
@@ -19,7 +19,6 @@ import { newEntity } from "../../access/identities/access_keys.ts";
 import { actionsAt, actionsOn, type Result, type Subject, type Target } from "./action.ts";
 import { absent, conflict, describeTags, page, requireNew, underPath } from "./results.ts";
 import type { Input } from "./input.ts";
-import { accessDenied } from "../../protocol/invalid_argument.ts";
 
 const VERSIONS_MAX = 5;
 

@@ -1,7 +1,6 @@
 /** Parses the ACL headers of a request: a canned ACL or explicit grants. */
 
-import { S3Error } from "../../../base/errors.ts";
-import { invalidArgument, invalidRequest } from "../invalid_argument.ts";
+import { invalidArgument, invalidRequest, S3Error } from "../../../base/errors.ts";
 import { type Grant, GROUPS, isCannedAcl, type Permission, storedGrants } from "./grants.ts";
 
 type Headers = ReadonlyMap<string, string>;

@@ -1,12 +1,11 @@
 /** Parses `x-amz-copy-source`, which names the object that a copy reads. */
 
-import { S3Error } from "../../../base/errors.ts";
+import { invalidArgument, invalidRequest, S3Error } from "../../../base/errors.ts";
 import type { IncomingRequest } from "../../../base/http/incoming_request.ts";
 import { checkKey, isOperatorBucketName } from "../../../store/names.ts";
 import type { VersionAddress } from "../../../store/object_store.ts";
 import { fromHeaderText } from "../../../base/http/header_text.ts";
 import { checkVersionId } from "./version_id.ts";
-import { invalidArgument, invalidRequest } from "../invalid_argument.ts";
 
 const HEADER = "x-amz-copy-source";
 const VERSION_MARK = "?versionId=";

@@ -4,7 +4,7 @@
  */
 
 import { hash } from "node:crypto";
-import { S3Error } from "../../../base/errors.ts";
+import { invalidArgument, invalidRequest, S3Error, unlessThrown } from "../../../base/errors.ts";
 import type { IncomingRequest } from "../../../base/http/incoming_request.ts";
 import { isJsonObject } from "../../../base/json.ts";
 import type {
@@ -14,7 +14,6 @@ import type {
 } from "../../../store/encryption/encryption.ts";
 import { isLoopback } from "../../../base/http/this_machine.ts";
 import { decodeKey } from "../../../store/encryption/master_keys.ts";
-import { invalidArgument, invalidRequest } from "../invalid_argument.ts";
 import type { ReplyHeaders } from "../reply.ts";
 import { decodeUtf8 } from "../../../base/text.ts";
 
@@ -105,13 +104,8 @@ export function parseKeyName(text: string): string {
 }
 
 function isContext(text: string): boolean {
-  try {
-    const value = JSON.parse(decodeUtf8(Uint8Array.fromBase64(text)));
-    return isJsonObject(value) &&
-      Object.values(value).every((each) => typeof each === "string");
-  } catch {
-    return false;
-  }
+  const value = unlessThrown(Error, () => JSON.parse(decodeUtf8(Uint8Array.fromBase64(text))));
+  return isJsonObject(value) && Object.values(value).every((each) => typeof each === "string");
 }
 
 /** Returns the request's SSE-C key, if any. Throws InvalidArgument or InvalidRequest. */

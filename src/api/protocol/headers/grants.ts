@@ -4,8 +4,8 @@
  * An ACL is stored as either the name of a canned ACL or a JSON array of grants.
  */
 
+import { invalidRequest } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
-import { invalidRequest } from "../invalid_argument.ts";
 
 export const PERMISSIONS = ["READ", "WRITE", "READ_ACP", "WRITE_ACP", "FULL_CONTROL"] as const;
 export type Permission = typeof PERMISSIONS[number];

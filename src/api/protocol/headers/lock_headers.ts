@@ -1,7 +1,7 @@
 /** Parses and formats the Object Lock headers. */
 
+import { invalidArgument } from "../../../base/errors.ts";
 import type { ObjectLock, Retention } from "../../../store/object_store.ts";
-import { invalidArgument } from "../invalid_argument.ts";
 import type { ReplyHeaders } from "../reply.ts";
 
 type Headers = ReadonlyMap<string, string>;

@@ -1,11 +1,10 @@
 /** Object and bucket tags: validation, the header form (`a=1&b=2`) and the `Tagging` document. */
 
-import { S3Error } from "../../../base/errors.ts";
+import { invalidArgument, S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { Tags } from "../../../store/object_store.ts";
 import { type Members, type Xml, xmlDocument } from "../xml.ts";
 import { malformed, parseXml, type XmlElement } from "../xml_reader.ts";
-import { invalidArgument } from "../invalid_argument.ts";
 
 type Tag = readonly [key: string, value: string];
 

@@ -1,8 +1,8 @@
 /** Parses and validates the version id in a request. */
 
+import { invalidArgument } from "../../../base/errors.ts";
 import { findQuery, type IncomingRequest } from "../../../base/http/incoming_request.ts";
 import { isUuid, isVersionId } from "../../../store/version_id.ts";
-import { invalidArgument } from "../invalid_argument.ts";
 
 /**
  * Returns the `versionId` query parameter, if present. Throws InvalidArgument if it is malformed.

@@ -4,8 +4,7 @@
  * https://docs.aws.amazon.com/AmazonS3/latest/userguide/LogFormat.html#AdditionalLoggingforCopyOperations
  */
 
-import { S3Error } from "../../../base/errors.ts";
-import type { VersionAddress } from "../../../store/object_store.ts";
+import { S3Error, unlessThrown } from "../../../base/errors.ts";
 import { statusOf } from "../../protocol/error_reply.ts";
 import { parseCopySource } from "../../protocol/headers/copy_source.ts";
 import type { DeletedKey } from "../../protocol/reply.ts";
@@ -30,7 +29,8 @@ export function findCopiedRead(
   { copySource }: Details,
 ): CompletedAccess | undefined {
   const operation = READS.get(access.record.operation);
-  const target = operation === undefined ? undefined : findTarget(copySource ?? "");
+  if (operation === undefined) return undefined;
+  const target = unlessThrown(S3Error, () => parseCopySource(copySource ?? ""));
   if (target === undefined) return undefined;
   const { bucket, key } = target;
   const versionId = access.replyHeaders["x-amz-copy-source-version-id"];
@@ -63,13 +63,4 @@ function implied(
     request: { url: undefined, headers },
     replyHeaders: {},
   };
-}
-
-function findTarget(source: string): VersionAddress | undefined {
-  try {
-    return parseCopySource(source);
-  } catch (error) {
-    if (error instanceof S3Error) return undefined;
-    throw error;
-  }
 }

@@ -1,7 +1,7 @@
 /** A bucket's logging configuration: its XML document, its stored form and its log keys. */
 
+import { invalidArgument, notImplemented } from "../../../base/errors.ts";
 import { isKey } from "../../../store/names.ts";
-import { invalidArgument, notImplemented } from "../../protocol/invalid_argument.ts";
 import { type Xml, xmlDocument } from "../../protocol/xml.ts";
 import { malformed, oneOf, parseXml, type XmlElement } from "../../protocol/xml_reader.ts";
 import type { BucketSettings } from "../../../store/object_store.ts";

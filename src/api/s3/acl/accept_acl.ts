@@ -1,10 +1,9 @@
 /** Checks a new ACL against the bucket's PublicAccessBlock and OwnershipControls settings. */
 
 import type { Keyring } from "../../auth/keyring.ts";
-import { S3Error } from "../../../base/errors.ts";
+import { accessDenied, invalidArgument, S3Error } from "../../../base/errors.ts";
 import { followsMinio } from "../../../store/minio_origin.ts";
 import type { BucketInfo, ObjectStore } from "../../../store/object_store.ts";
-import { accessDenied, invalidArgument } from "../../protocol/invalid_argument.ts";
 import { findPublicAccess } from "../buckets/public_access.ts";
 import { grantsOf, GROUPS, isOnlyForOwner, isPublicGrant } from "../../protocol/headers/grants.ts";
 import { aclsNotImplemented } from "./minio_access.ts";

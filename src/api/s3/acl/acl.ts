@@ -2,7 +2,7 @@
 
 import { type Call, causeOf, type ObjectSetting, type Setting } from "../call.ts";
 import { readSmallBody } from "../../auth/body/payload.ts";
-import { S3Error } from "../../../base/errors.ts";
+import { accessDenied, invalidRequest, S3Error } from "../../../base/errors.ts";
 import { followsMinio } from "../../../store/minio_origin.ts";
 import { ownerOfObject } from "../../../store/rules/object_owner.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
@@ -22,7 +22,6 @@ import {
   storedGrants,
 } from "../../protocol/headers/grants.ts";
 import { refuseDeleteMarker } from "../objects/object_tagging.ts";
-import { accessDenied, invalidRequest } from "../../protocol/invalid_argument.ts";
 import { parseXml, type XmlElement } from "../../protocol/xml_reader.ts";
 
 const XSI = { "@xmlns:xsi": "http://www.w3.org/2001/XMLSchema-instance" };

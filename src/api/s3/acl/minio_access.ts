@@ -4,13 +4,12 @@
  */
 
 import { LRUCache } from "lru-cache";
-import { S3Error } from "../../../base/errors.ts";
+import { notImplemented, S3Error } from "../../../base/errors.ts";
 import type { IncomingRequest } from "../../../base/http/incoming_request.ts";
 import { followsMinio } from "../../../store/minio_origin.ts";
 import type { ObjectStore } from "../../../store/object_store.ts";
 import { hasAclHeader } from "../../protocol/headers/acl_headers.ts";
 import type { Operation } from "../../protocol/operation.ts";
-import { notImplemented } from "../../protocol/invalid_argument.ts";
 
 interface Services {
   readonly store: Pick<ObjectStore, "findBucket" | "knownSettings" | "listBuckets">;

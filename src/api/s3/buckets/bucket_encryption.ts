@@ -1,10 +1,10 @@
 /** A bucket's default encryption, which applies to writes without encryption headers. */
 
+import { invalidArgument } from "../../../base/errors.ts";
 import {
   type BucketEncryption,
   findBucketEncryption,
 } from "../../../store/encryption/bucket_encryption.ts";
-import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import { parseKeyName } from "../../protocol/headers/encryption_headers.ts";
 import { xmlDocument } from "../../protocol/xml.ts";
 import { malformed, oneOf, parseXml, type XmlElement } from "../../protocol/xml_reader.ts";

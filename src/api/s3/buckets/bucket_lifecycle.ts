@@ -1,8 +1,8 @@
 /** The operations on a bucket's lifecycle configuration. */
 
+import { invalidArgument } from "../../../base/errors.ts";
 import { readSmallBody } from "../../auth/body/payload.ts";
 import { findQuery } from "../../../base/http/incoming_request.ts";
-import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import { Reply } from "../../protocol/reply.ts";
 import { markup, xmlReply } from "../../protocol/xml.ts";
 import { deleteWith, notConfigured, requireBucket } from "./bucket.ts";

@@ -1,7 +1,7 @@
 /** The operations on a bucket's policy, which ../access.ts enforces. */
 
 import { readSmallBody } from "../../auth/body/payload.ts";
-import { S3Error } from "../../../base/errors.ts";
+import { accessDenied, S3Error } from "../../../base/errors.ts";
 import { isPublic } from "../../access/policy/evaluate.ts";
 import { respellPolicy } from "../../access/policy/minio_spelling.ts";
 import { findPolicy } from "../../access/policy/policy_cache.ts";
@@ -17,7 +17,6 @@ import { deleteWith, getWith, notConfigured, requireBucket } from "./bucket.ts";
 import type { BucketCall, Setting } from "../call.ts";
 import { findPublicAccess } from "./public_access.ts";
 import { decodeText, TextError } from "../../../base/text.ts";
-import { accessDenied } from "../../protocol/invalid_argument.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketPolicy.html */
 export const POLICY: Setting = {

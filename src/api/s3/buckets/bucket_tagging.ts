@@ -1,5 +1,6 @@
 /** The tags of buckets, through S3's own operations and those of S3 Control. */
 
+import { notImplemented } from "../../../base/errors.ts";
 import { readSmallBody } from "../../auth/body/payload.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { deleteWith, getWith, notConfigured, requireBucket } from "./bucket.ts";
@@ -16,7 +17,6 @@ import {
 import { plainXmlDocument } from "../../protocol/xml.ts";
 import { type IncomingRequest, percentDecode } from "../../../base/http/incoming_request.ts";
 import { malformed, parseXml } from "../../protocol/xml_reader.ts";
-import { notImplemented } from "../../protocol/invalid_argument.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketTagging.html */
 export const TAGGING: Setting = {

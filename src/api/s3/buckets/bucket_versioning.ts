@@ -1,5 +1,6 @@
 /** GetBucketVersioning and PutBucketVersioning, with MinIO's excluded prefixes and folders. */
 
+import { notImplemented } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { Versioning } from "../../../store/object_store.ts";
 import {
@@ -10,7 +11,6 @@ import { getWith, putWith } from "./bucket.ts";
 import type { Setting } from "../call.ts";
 import { xmlDocument } from "../../protocol/xml.ts";
 import { malformed, oneOf, parseXml, type XmlElement } from "../../protocol/xml_reader.ts";
-import { notImplemented } from "../../protocol/invalid_argument.ts";
 
 const ROOT = "VersioningConfiguration";
 

@@ -1,8 +1,8 @@
 /** A bucket's CORS rules: their operations, XML and stored form, and request matching. */
 
+import { invalidRequest } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { isHeaderName } from "../../../base/http/header_text.ts";
-import { invalidRequest } from "../../protocol/invalid_argument.ts";
 import { type Xml, xmlDocument } from "../../protocol/xml.ts";
 import { malformed, parseXml, type XmlElement } from "../../protocol/xml_reader.ts";
 import { deleteWith, getWith, notConfigured, putWith } from "./bucket.ts";

@@ -1,12 +1,11 @@
 /** CreateBucket. A bucket is owned by the access key that creates it. */
 
 import { type Payload, readSmallBody } from "../../auth/body/payload.ts";
-import { S3Error } from "../../../base/errors.ts";
+import { invalidArgument, notImplemented, S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { MINIO_ACCESS } from "../../../store/minio_origin.ts";
 import { isBucketName } from "../../../store/names.ts";
 import type { BucketInfo, BucketInit, ObjectStore } from "../../../store/object_store.ts";
-import { invalidArgument, notImplemented } from "../../protocol/invalid_argument.ts";
 import { bucketArn, regionOf } from "./bucket.ts";
 import { authorizeBody } from "../authorize.ts";
 import type { BucketHandler, Services } from "../call.ts";

@@ -5,13 +5,12 @@
  * that zs3 lacks are reported as not configured.
  */
 
-import type { S3ErrorCode } from "../../../base/errors.ts";
+import { invalidRequest, type S3ErrorCode } from "../../../base/errors.ts";
 import { type Members, xmlDocument } from "../../protocol/xml.ts";
 import { oneOf, parseXml } from "../../protocol/xml_reader.ts";
 import { getWith, notConfigured, putWith } from "./bucket.ts";
 import type { BucketHandler, Setting } from "../call.ts";
 import { findQuery } from "../../../base/http/incoming_request.ts";
-import { invalidRequest } from "../../protocol/invalid_argument.ts";
 
 const ACCELERATE_ROOT = "AccelerateConfiguration";
 const PAYMENT_ROOT = "RequestPaymentConfiguration";

@@ -3,15 +3,11 @@
  * evaluated by store/rules/lifecycle.ts. MinIO's extensions to S3's format are accepted.
  */
 
+import { invalidArgument, invalidRequest, notImplemented } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { DAY_MS } from "../../../base/quantities.ts";
 import type { Expiration, LifecycleFilter, LifecycleRule } from "../../../store/rules/lifecycle.ts";
 import type { Tags } from "../../../store/object_store.ts";
-import {
-  invalidArgument,
-  invalidRequest,
-  notImplemented,
-} from "../../protocol/invalid_argument.ts";
 import { element, type Members, text, type Xml, xmlDocument } from "../../protocol/xml.ts";
 import { malformed, oneOf, parseXml, type XmlElement } from "../../protocol/xml_reader.ts";
 import { tagMembers } from "../../protocol/headers/tags.ts";

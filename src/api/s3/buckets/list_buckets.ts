@@ -1,9 +1,10 @@
 /** ListBuckets: a paginated list of the buckets that the caller may see. */
 
+import { invalidArgument } from "../../../base/errors.ts";
 import { findQuery, type IncomingRequest } from "../../../base/http/incoming_request.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { isOperatorBucketName } from "../../../store/names.ts";
-import { invalidArgument, parseCount } from "../../protocol/invalid_argument.ts";
+import { parseCount } from "../../protocol/parse_count.ts";
 import { filterVisibleBuckets } from "../authorize.ts";
 import { bucketArn, ownerMembers, regionOf } from "./bucket.ts";
 import type { Handler } from "../call.ts";

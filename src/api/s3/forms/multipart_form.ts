@@ -4,10 +4,9 @@
  */
 
 import { Buffer } from "node:buffer";
-import { S3Error } from "../../../base/errors.ts";
+import { invalidArgument, S3Error } from "../../../base/errors.ts";
 import type { Body } from "../../../store/object_store.ts";
 import { preconditionFailed } from "../../../store/rules/condition.ts";
-import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import { FormReader, malformed } from "./form_reader.ts";
 
 /** A partly read form. Disposing of it cancels the unread rest of the body. */

@@ -1,9 +1,9 @@
 /** ListObjectVersions: all versions and delete markers, ordered by key and then newest first. */
 
+import { invalidArgument } from "../../../base/errors.ts";
 import { findQuery } from "../../../base/http/incoming_request.ts";
 import type { VersionEntry } from "../../../store/object_store.ts";
 import { NULL_VERSION, publicVersionId } from "../../../store/version_id.ts";
-import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import { objectOwners, requireBucket } from "../buckets/bucket.ts";
 import { findListedMetadata, type ListedMetadata } from "./listed_metadata.ts";
 import { checkVersionId } from "../../protocol/headers/version_id.ts";

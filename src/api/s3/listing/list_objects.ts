@@ -1,8 +1,8 @@
 /** ListObjects and ListObjectsV2, which differ mainly in how the client requests the next page. */
 
+import { invalidArgument } from "../../../base/errors.ts";
 import { findQuery } from "../../../base/http/incoming_request.ts";
 import type { ListPage, ListPosition } from "../../../store/object_store.ts";
-import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import { objectOwners, requireBucket } from "../buckets/bucket.ts";
 import { formatToken, parseToken } from "./list_token.ts";
 import { findListedMetadata, type ListedMetadata } from "./listed_metadata.ts";

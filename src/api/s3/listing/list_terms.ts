@@ -3,11 +3,12 @@
  * and the XML elements that echo them.
  */
 
+import { invalidArgument } from "../../../base/errors.ts";
 import { findQuery } from "../../../base/http/incoming_request.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { Checksum, ObjectInfo } from "../../../store/object_store.ts";
 import { isFromMinio } from "../../../store/minio_origin.ts";
-import { invalidArgument, parseCount } from "../../protocol/invalid_argument.ts";
+import { parseCount } from "../../protocol/parse_count.ts";
 import { formatXmlDate } from "../../protocol/http_date.ts";
 import { markup, type Members, text, type Xml } from "../../protocol/xml.ts";
 import { storageClassOf } from "../objects/object_meta.ts";

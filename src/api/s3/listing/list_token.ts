@@ -1,7 +1,7 @@
 /** Continuation tokens, which encode a listing position as an opaque string. */
 
+import { invalidArgument, unlessThrown } from "../../../base/errors.ts";
 import type { ListPosition } from "../../../store/object_store.ts";
-import { invalidArgument } from "../../protocol/invalid_argument.ts";
 
 const ALPHABET = { alphabet: "base64url" } as const;
 
@@ -15,7 +15,8 @@ export function formatToken(position: ListPosition): string {
 
 /** Decodes a token made by `formatToken`. Throws InvalidArgument for a malformed token. */
 export function parseToken(token: string): ListPosition {
-  const text = findText(token);
+  const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+  const text = unlessThrown(Error, () => decoder.decode(Uint8Array.fromBase64(token, ALPHABET)));
   if (text?.startsWith("k")) return { kind: "key", key: text.slice(1) };
   if (text?.startsWith("p")) return { kind: "prefix", prefix: text.slice(1) };
   throw invalidArgument(
@@ -23,13 +24,4 @@ export function parseToken(token: string): ListPosition {
     "continuation-token",
     token,
   );
-}
-
-function findText(token: string): string | undefined {
-  try {
-    const bytes = Uint8Array.fromBase64(token, ALPHABET);
-    return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
-  } catch {
-    return undefined;
-  }
 }

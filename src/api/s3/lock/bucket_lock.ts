@@ -3,8 +3,8 @@
  * for a bucket and sets the default retention of new versions.
  */
 
+import { invalidArgument } from "../../../base/errors.ts";
 import { type DefaultRetention, findDefaultRetention } from "../../../store/rules/object_lock.ts";
-import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import { type Members, xmlDocument } from "../../protocol/xml.ts";
 import { malformed, oneOf, parseXml, type XmlElement } from "../../protocol/xml_reader.ts";
 import { getWith, notConfigured, putWith } from "../buckets/bucket.ts";

@@ -1,5 +1,6 @@
 /** A bucket's notification rules: their operations and their XML. The store applies them. */
 
+import { invalidArgument, notImplemented } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import {
   EVENT_NAMES,
@@ -7,7 +8,6 @@ import {
   type Notification,
   parseNotifications,
 } from "../../../store/events.ts";
-import { invalidArgument, notImplemented } from "../../protocol/invalid_argument.ts";
 import { type Members, xmlDocument } from "../../protocol/xml.ts";
 import { malformed, parseXml, type XmlElement } from "../../protocol/xml_reader.ts";
 import { Reply } from "../../protocol/reply.ts";

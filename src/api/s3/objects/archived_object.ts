@@ -1,7 +1,7 @@
 /** Derives an object's key and metadata from a tar entry and the headers of the archive upload. */
 
 import type { ArchiveEntry } from "../../../base/archive/read_archive.ts";
-import { S3Error } from "../../../base/errors.ts";
+import { notImplemented, S3Error } from "../../../base/errors.ts";
 import { findTypeOfKey } from "../../../store/media_type.ts";
 import { checkKey } from "../../../store/names.ts";
 import type { ObjectMeta } from "../../../store/object_store.ts";
@@ -9,7 +9,6 @@ import { findWriteCondition } from "./conditions.ts";
 import { errorMessage } from "../../protocol/error_reply.ts";
 import { fromHeaderText, toHeaderText } from "../../../base/http/header_text.ts";
 import { readObjectMeta } from "./object_meta.ts";
-import { notImplemented } from "../../protocol/invalid_argument.ts";
 
 type Headers = ReadonlyMap<string, string>;
 

@@ -1,10 +1,9 @@
 /** Conditional requests: the preconditions of reads, copies, writes and deletions. */
 
 import * as etags from "@std/http/etag";
-import { S3Error } from "../../../base/errors.ts";
+import { invalidArgument, S3Error } from "../../../base/errors.ts";
 import type { ObjectInfo, UploadInfo, WriteCondition } from "../../../store/object_store.ts";
 import { preconditionFailed } from "../../../store/rules/condition.ts";
-import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import { findHttpDate, wholeSeconds } from "../../protocol/http_date.ts";
 
 type Headers = ReadonlyMap<string, string>;

@@ -3,7 +3,7 @@
  * The source may be the destination itself.
  */
 
-import { accessDenied, invalidArgument, invalidRequest } from "../../protocol/invalid_argument.ts";
+import { accessDenied, invalidArgument, invalidRequest } from "../../../base/errors.ts";
 import { causeOf, type ObjectCall, type ObjectHandler } from "../call.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type {

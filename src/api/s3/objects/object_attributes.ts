@@ -3,11 +3,12 @@
  * class and size.
  */
 
+import { invalidArgument, invalidRequest } from "../../../base/errors.ts";
 import type { IncomingRequest } from "../../../base/http/incoming_request.ts";
 import { requireCustomerKey } from "../../../store/encryption/object_key.ts";
 import { withoutPartCount } from "../../../store/rules/multipart.ts";
 import type { ObjectInfo, ObjectPart } from "../../../store/object_store.ts";
-import { invalidArgument, invalidRequest, parseCount } from "../../protocol/invalid_argument.ts";
+import { parseCount } from "../../protocol/parse_count.ts";
 import { formatHttpDate } from "../../protocol/http_date.ts";
 import { parsePartsMax } from "../uploads/list_parts.ts";
 import { readReaderKey } from "../../protocol/headers/encryption_headers.ts";

@@ -1,11 +1,10 @@
 /** Parses the headers of a write request into ObjectMeta. object_headers.ts does the reverse. */
 
 import { accessKeyIdOf, type Caller } from "../../auth/keyring.ts";
-import { S3Error } from "../../../base/errors.ts";
+import { invalidArgument, notImplemented, S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { ObjectMeta, Tags } from "../../../store/object_store.ts";
 import { isMarkerEntry } from "../../../jobs/remote/marker.ts";
-import { invalidArgument, notImplemented } from "../../protocol/invalid_argument.ts";
 import { findAcl } from "../../protocol/headers/acl_headers.ts";
 import { checkHeaderText, isHeaderName } from "../../../base/http/header_text.ts";
 import { readLock } from "../../protocol/headers/lock_headers.ts";

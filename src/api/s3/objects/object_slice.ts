@@ -2,7 +2,7 @@
  * Selects the bytes that a read returns: the whole object, a range or one multipart upload part.
  */
 
-import { S3Error } from "../../../base/errors.ts";
+import { invalidRequest, S3Error } from "../../../base/errors.ts";
 import type { IncomingRequest } from "../../../base/http/incoming_request.ts";
 import type {
   ByteRange,
@@ -15,7 +15,6 @@ import type {
 import { isRangeFresh } from "./conditions.ts";
 import { parseRange, rangeLength } from "./ranges.ts";
 import { findPartNumber } from "../uploads/upload_target.ts";
-import { invalidRequest } from "../../protocol/invalid_argument.ts";
 
 /** The range or part that a read requests, before it is resolved against the object. */
 export type SliceRequest =

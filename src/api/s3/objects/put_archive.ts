@@ -7,6 +7,7 @@
  * written, so an invalid archive changes nothing.
  */
 
+import { invalidRequest } from "../../../base/errors.ts";
 import { allSettled, TimeSlice } from "../../../base/async/concurrency.ts";
 import { causeOf, type ObjectCall, type ObjectHandler } from "../call.ts";
 import { readArchive, skipEntry } from "../../../base/archive/read_archive.ts";
@@ -28,7 +29,6 @@ import { checksumHeaders, quote } from "./object_headers.ts";
 import { writtenBy } from "./object_meta.ts";
 import { Reply } from "../../protocol/reply.ts";
 import { INLINE_BODY_BYTES_MAX } from "../../../store/hashed_body.ts";
-import { invalidRequest } from "../../protocol/invalid_argument.ts";
 
 const ARCHIVE_BATCH_MAX = 64; // archive entries stored per batch
 const ARCHIVE_BATCH_BYTES = 1 * MiB;

@@ -3,9 +3,8 @@
  * size.
  */
 
-import { S3Error } from "../../../base/errors.ts";
+import { invalidArgument, invalidRequest, S3Error } from "../../../base/errors.ts";
 import type { ByteRange } from "../../../store/object_store.ts";
-import { invalidArgument, invalidRequest } from "../../protocol/invalid_argument.ts";
 
 export const COPY_RANGE_HEADER = "x-amz-copy-source-range";
 const SINGLE_RANGE = /^bytes=(\d*)-(\d*)$/i;

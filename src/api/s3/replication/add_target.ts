@@ -1,6 +1,6 @@
 /** Validates a new replication target, tests it, and stores it. */
 
-import { S3Error } from "../../../base/errors.ts";
+import { invalidArgument, S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { Capabilities } from "../../../jobs/remote/capabilities.ts";
 import { RemoteError } from "../../../jobs/remote/remote_error.ts";
@@ -9,7 +9,6 @@ import type { Replication } from "../../../jobs/replication/replication.ts";
 import { targetIdOf } from "../../../jobs/replication/targets/server_target.ts";
 import type { ServerTargetSpec } from "../../../jobs/replication/targets/server_target_store.ts";
 import { normalizeUrl, type TargetSpec } from "../../../jobs/replication/targets/target_store.ts";
-import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import { requireBucket } from "../buckets/bucket.ts";
 import type { Services } from "../call.ts";
 import { isDirectory } from "../../../store/rules/replication_targets.ts";

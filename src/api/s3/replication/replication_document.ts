@@ -3,12 +3,12 @@
  * https://docs.aws.amazon.com/AmazonS3/latest/API/API_ReplicationRule.html
  */
 
+import { invalidArgument, notImplemented } from "../../../base/errors.ts";
 import { parseTargetUrl } from "../../../jobs/remote/remote_bucket.ts";
 import type {
   ReplicationRule,
   ReplicationTarget,
 } from "../../../store/rules/replication_targets.ts";
-import { invalidArgument, notImplemented } from "../../protocol/invalid_argument.ts";
 import { type Members, type Xml, xmlDocument } from "../../protocol/xml.ts";
 import { malformed, oneOf, parseXml, type XmlElement } from "../../protocol/xml_reader.ts";
 import { requirePrefix } from "./add_target.ts";

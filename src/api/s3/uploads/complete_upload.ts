@@ -4,7 +4,7 @@ import { causeOf, type ObjectCall, type ObjectHandler } from "../call.ts";
 import { readSmallBody } from "../../auth/body/payload.ts";
 import { atMostOneChecksum } from "../../auth/body/declared_checksum.ts";
 import { findAlgorithmOfHeader, parseChecksumValue } from "../../../base/hashes/checksum.ts";
-import { S3Error } from "../../../base/errors.ts";
+import { invalidRequest, S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { CompletedPart, CompleteRequest } from "../../../store/object_store.ts";
 import {
@@ -22,7 +22,6 @@ import { slowXmlReply } from "../slow_reply.ts";
 import { parsePartNumber, uploadTarget } from "./upload_target.ts";
 import { xmlDocument, xmlReply } from "../../protocol/xml.ts";
 import { malformed, parseXml, type XmlElement } from "../../protocol/xml_reader.ts";
-import { invalidRequest } from "../../protocol/invalid_argument.ts";
 
 type Headers = ReadonlyMap<string, string>;
 

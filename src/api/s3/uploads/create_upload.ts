@@ -3,9 +3,9 @@
  * and AbortMultipartUpload.
  */
 
+import { invalidRequest } from "../../../base/errors.ts";
 import { defaultChecksumType, isChecksumTypeAllowed } from "../../../base/hashes/checksum.ts";
 import type { UploadInit } from "../../../store/object_store.ts";
-import { invalidRequest } from "../../protocol/invalid_argument.ts";
 import { requireAccepted } from "../acl/accept_acl.ts";
 import {
   ALGORITHM_HEADER,

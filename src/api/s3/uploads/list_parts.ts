@@ -2,7 +2,7 @@
 
 import { findQuery } from "../../../base/http/incoming_request.ts";
 import { LIMITS } from "../../../base/limits.ts";
-import { parseCount } from "../../protocol/invalid_argument.ts";
+import { parseCount } from "../../protocol/parse_count.ts";
 import { formatXmlDate } from "../../protocol/http_date.ts";
 import { quote } from "../objects/object_headers.ts";
 import { ownerMembers, unlessAnonymous } from "../buckets/bucket.ts";

@@ -1,5 +1,6 @@
 /** UploadPart and UploadPartCopy: store one part, with the checksum algorithm of its upload. */
 
+import { invalidRequest } from "../../../base/errors.ts";
 import type { PayloadChecksum } from "../../auth/body/payload.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { Body, ByteRange, OpenObject, UploadInfo } from "../../../store/object_store.ts";
@@ -30,7 +31,6 @@ import { formatXmlDate } from "../../protocol/http_date.ts";
 import { slowXmlReply } from "../slow_reply.ts";
 import { xmlDocument, xmlReply } from "../../protocol/xml.ts";
 import type { ObjectCall, ObjectHandler } from "../call.ts";
-import { invalidRequest } from "../../protocol/invalid_argument.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_UploadPart.html */
 export const uploadPart: ObjectHandler = async (call) => {

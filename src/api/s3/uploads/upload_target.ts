@@ -1,10 +1,9 @@
 /** Parses the `uploadId` and `partNumber` query parameters of multipart upload requests. */
 
-import { S3Error } from "../../../base/errors.ts";
+import { invalidArgument, S3Error } from "../../../base/errors.ts";
 import { findQuery, type IncomingRequest } from "../../../base/http/incoming_request.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { UploadAddress } from "../../../store/object_store.ts";
-import { invalidArgument } from "../../protocol/invalid_argument.ts";
 import type { ObjectCall } from "../call.ts";
 
 /** Returns the upload that the request names. Throws NoSuchUpload if `uploadId` is missing. */

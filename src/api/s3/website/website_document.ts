@@ -1,8 +1,8 @@
 /** A bucket's website configuration: its operations, XML and stored form. routing.ts applies it. */
 
+import { invalidArgument, invalidRequest } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { isKey } from "../../../store/names.ts";
-import { invalidArgument, invalidRequest } from "../../protocol/invalid_argument.ts";
 import { type Members, xmlDocument } from "../../protocol/xml.ts";
 import { malformed, parseXml, type XmlElement } from "../../protocol/xml_reader.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";

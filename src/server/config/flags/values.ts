@@ -2,7 +2,7 @@
 
 import { LIMITS } from "../../../base/limits.ts";
 import { DAY_MS } from "../../../base/quantities.ts";
-import { messageOf } from "../../../base/errors.ts";
+import { messageOf, unlessThrown } from "../../../base/errors.ts";
 import { isJsonObject } from "../../../base/json.ts";
 import { parsePostgresUrl, type PostgresAddress } from "../../../cluster/postgres/index/address.ts";
 import { isIP, isIPv6 } from "node:net";
@@ -63,12 +63,8 @@ export function parseText(text: string): string {
 /** Parses a JSON object. The message omits the parser's, which would quote the value. */
 export const parseObject: Parser<Readonly<Record<string, unknown>>> = Object.assign(
   (text: string) => {
-    try {
-      const value = JSON.parse(text);
-      if (isJsonObject(value)) return value;
-    } catch {
-      // Reported below.
-    }
+    const value = unlessThrown(Error, () => JSON.parse(text));
+    if (isJsonObject(value)) return value;
     throw new ValueError("must be a JSON object");
   },
   { json: { kind: "object" } as const },

@@ -9,6 +9,7 @@ import type { Environment } from "../flags/flag.ts";
 import { parseSetting, UsageError } from "../usage_error.ts";
 import { describeRefusal, findMinioFlag } from "./table.ts";
 import { findMinioValue, splitAddress } from "./variables.ts";
+import { unlessThrown } from "../../../base/errors.ts";
 
 /** The options of `minio server` that `zs3 serve` does not have. */
 export interface MinioOptions {
@@ -139,11 +140,7 @@ function findCertsDirectory(minioFlags: MinioFlags, { HOME }: Environment): stri
 
 /** Returns whether the path is a directory. An inaccessible path counts as missing. */
 function isReachable(path: string): boolean {
-  try {
-    return Deno.statSync(path).isDirectory;
-  } catch {
-    return false;
-  }
+  return unlessThrown(Error, () => Deno.statSync(path).isDirectory) ?? false;
 }
 
 function parseMinioSwitch(name: string, text = "false"): boolean {
