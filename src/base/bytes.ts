@@ -26,3 +26,42 @@ export function openReader(
 export function freeBytes(bytes: Uint8Array<ArrayBuffer>): void {
   bytes.buffer.transfer(0);
 }
+
+/** An iterator, or a stream's reader in that form. Its end is the first result without a value. */
+interface ChunkIterator {
+  next(): Promise<{ value?: Uint8Array | undefined }> | { value?: Uint8Array | undefined };
+}
+
+/** Reads a sequence of chunks in pieces of other sizes. The caller closes the source. */
+export class ByteReader {
+  readonly #chunks: ChunkIterator;
+  #rest: Uint8Array = new Uint8Array();
+
+  constructor(chunks: ChunkIterator) {
+    this.#chunks = chunks;
+  }
+
+  /** Returns a view of the next 1 to `bytesMax` bytes, or undefined at the end. */
+  async some(bytesMax: number): Promise<Uint8Array | undefined> {
+    while (this.#rest.length === 0) {
+      const { value } = await this.#chunks.next();
+      if (value === undefined) return undefined;
+      this.#rest = value;
+    }
+    const piece = this.#rest.subarray(0, bytesMax);
+    this.#rest = this.#rest.subarray(piece.length);
+    return piece;
+  }
+
+  /** Returns a copy of the next `count` bytes, or of fewer at the end. */
+  async read(count: number): Promise<Uint8Array<ArrayBuffer>> {
+    const bytes = new Uint8Array(count);
+    for (let filled = 0; filled < count;) {
+      const piece = await this.some(count - filled);
+      if (piece === undefined) return bytes.subarray(0, filled);
+      bytes.set(piece, filled);
+      filled += piece.length;
+    }
+    return bytes;
+  }
+}

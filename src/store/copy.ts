@@ -3,7 +3,7 @@
 import { encryptionOfNew } from "./encryption/bucket_encryption.ts";
 import type { Written } from "./encryption/encrypted_blobs.ts";
 import type { EncryptionRequest } from "./encryption/encryption.ts";
-import { requireCustomerKey, usesMasterKey } from "./encryption/object_key.ts";
+import { isAsRequested, requireCustomerKey, usesMasterKey } from "./encryption/object_key.ts";
 import { hashStateOf, UNPROVEN } from "./etag_hash.ts";
 import type { StoredObject } from "./model.ts";
 import type * as api from "./object_store.ts";
@@ -25,7 +25,7 @@ export async function copy<Blob>(
     const reserve = () => quota && core.reserve(request.to.bucket, quota, source.info.size);
     const reusedMeta = findReusableMeta(source.info, plan);
     const encryption = encryptionOfCopy(core, source.info, request);
-    if (reusedMeta === undefined || !await core.sealed.isAsRequested(source.info, encryption)) {
+    if (reusedMeta === undefined || !await isAsRequested(old, encryption, core.masterKeys)) {
       using reservation = await reserve();
       reservation?.fill();
       return await copyHashed(core, source, plan, request, encryption);

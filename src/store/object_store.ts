@@ -111,6 +111,9 @@ export interface Checksum {
   readonly type: "FULL_OBJECT" | "COMPOSITE";
 }
 
+/** A checksum as a client sends it, or as a part has it. */
+export type ChecksumValue = Omit<Checksum, "type">;
+
 /** The metadata that is stored with an object version. */
 export interface ObjectMeta {
   /** The stored standard headers by lowercase name, such as content-type and cache-control. */
@@ -391,9 +394,7 @@ export interface UploadInit extends KeyAddress {
    * The object's metadata, without a checksum. The `checksum` field below selects the algorithm.
    */
   readonly meta: ObjectMeta;
-  readonly checksum:
-    | { readonly algorithm: ChecksumAlgorithm; readonly type: Checksum["type"] }
-    | undefined;
+  readonly checksum: Omit<Checksum, "value"> | undefined;
 }
 
 export interface UploadInfo extends UploadInit {
@@ -412,7 +413,7 @@ export interface PartInfo {
   readonly etag: string;
   readonly modifiedMs: number;
   /** The part's checksum, with its value in base64. */
-  readonly checksum?: { readonly algorithm: ChecksumAlgorithm; readonly value: string };
+  readonly checksum?: ChecksumValue;
   /** The size and ETag of the ciphertext, if the part is encrypted. */
   readonly stored?: BytesInfo;
 }
@@ -441,7 +442,7 @@ export interface CompletedPart {
   readonly number: number;
   readonly etag: string;
   /** The part's checksum as the client lists it, which must match the stored one. */
-  readonly checksum?: { readonly algorithm: ChecksumAlgorithm; readonly value: string };
+  readonly checksum?: ChecksumValue;
 }
 
 export interface CompleteRequest extends UploadAddress {
@@ -450,7 +451,7 @@ export interface CompleteRequest extends UploadAddress {
    */
   readonly parts: readonly CompletedPart[];
   /** The client's checksum of the whole object. A mismatch throws BadDigest. */
-  readonly checksum?: { readonly algorithm: ChecksumAlgorithm; readonly value: string };
+  readonly checksum?: ChecksumValue;
   /** The checksum type. It must be the upload's, or the completion throws InvalidRequest. */
   readonly checksumType?: Checksum["type"];
   /** The expected size (`x-amz-mp-object-size`). A mismatch throws InvalidRequest. */

@@ -27,12 +27,14 @@ export class StoreCore<Blob> {
   readonly blobs: Blobs<Blob>;
   /** A view of `blobs` that encrypts and decrypts. */
   readonly sealed: EncryptedBlobs<Blob>;
+  readonly masterKeys: MasterKeys;
   readonly listeners = new Listeners();
   quotas: QuotaTracker | undefined;
 
   constructor(index: KeyIndex<Blob>, blobs: Blobs<Blob>, masterKeys: MasterKeys) {
     this.index = index;
     this.blobs = blobs;
+    this.masterKeys = masterKeys;
     this.sealed = new EncryptedBlobs(blobs, masterKeys);
   }
 

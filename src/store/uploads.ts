@@ -10,6 +10,7 @@ import type * as api from "./object_store.ts";
 import * as rules from "./rules/changes.ts";
 import { planCompletion } from "./rules/multipart.ts";
 import { objectOf, plainBytes, type StoreCore } from "./store_core.ts";
+import { makeObjectKey } from "./encryption/object_key.ts";
 
 export async function createUpload<Blob>(
   core: StoreCore<Blob>,
@@ -18,7 +19,7 @@ export async function createUpload<Blob>(
 ): Promise<api.UploadInfo> {
   const request = encryptionOfNew(core.index.knownSettings(init.bucket), requested);
   if (request === undefined) return await core.index.createUpload(init);
-  const encryption = await core.sealed.makeKey(request);
+  const encryption = await makeObjectKey(request, core.masterKeys);
   return await core.index.createUpload({ ...init, meta: { ...init.meta, encryption } });
 }
 

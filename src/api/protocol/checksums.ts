@@ -5,7 +5,7 @@
 
 import { invalidArgument, invalidRequest } from "../../base/errors.ts";
 import { CHECKSUM_ALGORITHMS, findAlgorithm, isChecksumValue } from "../../base/hashes/checksum.ts";
-import type { Checksum, ChecksumAlgorithm } from "../../store/object_store.ts";
+import type { Checksum, ChecksumAlgorithm, ChecksumValue } from "../../store/object_store.ts";
 import type { XmlElement } from "./xml_reader.ts";
 import type { Members } from "./xml.ts";
 
@@ -13,8 +13,6 @@ type Headers = ReadonlyMap<string, string>;
 
 export const ALGORITHM_HEADER = "x-amz-checksum-algorithm";
 export const TYPE_HEADER = "x-amz-checksum-type";
-
-type ChecksumValue = Pick<Checksum, "algorithm" | "value">;
 
 /** The algorithm that S3 uses when the client specifies none. */
 export const DEFAULT_ALGORITHM: ChecksumAlgorithm = "CRC64NVME";

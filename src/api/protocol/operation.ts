@@ -7,23 +7,14 @@ export type Address =
   | { readonly kind: "bucket"; readonly bucket: string }
   | { readonly kind: "object"; readonly bucket: string; readonly key: string };
 
-export interface ServiceOperation {
-  readonly kind: "service";
-  /** The S3 name of the operation, such as "ListBuckets". */
-  readonly name: string;
-}
+/** An address with the S3 name of its operation, such as "ListBuckets". */
+type Named<Kind> = Extract<Address, { kind: Kind }> & { readonly name: string };
 
-export interface BucketOperation {
-  readonly kind: "bucket";
-  readonly name: string;
-  readonly bucket: string;
-}
+export type ServiceOperation = Named<"service">;
 
-export interface ObjectOperation {
-  readonly kind: "object";
-  readonly name: string;
-  readonly bucket: string;
-  readonly key: string;
+export type BucketOperation = Named<"bucket">;
+
+export interface ObjectOperation extends Named<"object"> {
   /** The version id, if the request names one. */
   readonly versionId?: string | undefined;
 }

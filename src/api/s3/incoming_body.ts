@@ -1,12 +1,13 @@
 /** Wraps request bodies for the store with a size limit and a streaming checksum. */
 
-import { checkMd5, type Payload, type PayloadChecksum } from "../auth/body/payload.ts";
+import { checkMd5, type Payload } from "../auth/body/payload.ts";
 import { openDigest } from "../../base/hashes/checksum.ts";
 import { S3Error } from "../../base/errors.ts";
 import type {
   Body,
   BodyDigest,
   ChecksumAlgorithm,
+  ChecksumValue,
   ObjectMeta,
   PutRequest,
 } from "../../store/object_store.ts";
@@ -22,7 +23,7 @@ export interface IncomingBody {
    * Called from `seal` after the body ends. Throws BadDigest if Content-MD5 does not match, and
    * otherwise returns the client's checksum or the computed one.
    */
-  readonly check: (digest: BodyDigest) => PayloadChecksum;
+  readonly check: (digest: BodyDigest) => ChecksumValue;
 }
 
 /**
@@ -57,7 +58,7 @@ export function openIncomingBody(
 /** Wraps a body so that its checksum is computed as it is read. Call `checksum` after its end. */
 export function computeChecksum(body: Body, algorithm: ChecksumAlgorithm) {
   const digest = openDigest(algorithm);
-  const checksum = (): PayloadChecksum => ({ algorithm, value: digest.base64() });
+  const checksum = (): ChecksumValue => ({ algorithm, value: digest.base64() });
   return { body: digested(body, digest), checksum };
 }
 

@@ -23,8 +23,17 @@ export async function* readArchive(
   input: AsyncIterable<Uint8Array>,
   bytesMax: number,
 ): AsyncGenerator<ArchiveEntry> {
-  const source = new Source(input);
-  const decompressed = limit(decompress(source), bytesMax);
+  // An error of the input is recorded, so that it is not reported as a corrupt archive.
+  let failure: { readonly reason: unknown } | undefined;
+  async function* source(): AsyncGenerator<Uint8Array> {
+    try {
+      yield* input;
+    } catch (reason) {
+      failure = { reason };
+      throw reason;
+    }
+  }
+  const decompressed = limit(decompress(source()), bytesMax);
   try {
     const entries = ReadableStream.from(decompressed).pipeThrough(
       createTarDecoder({ strict: true }),
@@ -38,7 +47,7 @@ export async function* readArchive(
       yield entry;
     }
   } catch (cause) {
-    if (source.failure !== undefined) throw source.failure.reason;
+    if (failure !== undefined) throw failure.reason;
     if (cause instanceof S3Error) throw cause;
     throw new S3Error("InvalidRequest", {
       message: "The body is not a complete tar archive.",
@@ -50,25 +59,6 @@ export async function* readArchive(
 /** Discards an entry's body. If the archive is damaged there, `readArchive` throws next. */
 export async function skipEntry(body: ArchiveEntry["body"]): Promise<void> {
   await body.cancel().catch(() => {});
-}
-
-/** Records an error from the input stream, so that it is not reported as a corrupt archive. */
-class Source implements AsyncIterable<Uint8Array> {
-  failure: { readonly reason: unknown } | undefined;
-  readonly #bytes: AsyncIterable<Uint8Array>;
-
-  constructor(bytes: AsyncIterable<Uint8Array>) {
-    this.#bytes = bytes;
-  }
-
-  async *[Symbol.asyncIterator](): AsyncGenerator<Uint8Array> {
-    try {
-      yield* this.#bytes;
-    } catch (reason) {
-      this.failure = { reason };
-      throw reason;
-    }
-  }
 }
 
 async function* limit(

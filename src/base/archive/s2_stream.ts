@@ -4,9 +4,9 @@
  */
 
 import { Buffer } from "node:buffer";
-import { concat } from "@std/bytes/concat";
 import { checksumOf } from "../hashes/checksum.ts";
 import { CorruptBlock, decompressBlock } from "./s2_block.ts";
+import { ByteReader } from "../bytes.ts";
 
 const COMPRESSED = 0x00;
 const UNCOMPRESSED = 0x01;
@@ -22,9 +22,13 @@ const BLOCK_BYTES_MAX = 4 * 1024 * 1024;
 export async function* decompressS2(
   compressed: AsyncIterable<Uint8Array>,
 ): AsyncGenerator<Uint8Array> {
-  const frames = new Frames(compressed);
-  for (let frame = await frames.next(); frame !== undefined; frame = await frames.next()) {
-    const { type, bytes } = frame;
+  const reader = new ByteReader(compressed[Symbol.asyncIterator]());
+  for (let head = await reader.read(4); head.length > 0; head = await reader.read(4)) {
+    const [type = 0, low = 0, middle = 0, high = 0] = head;
+    const length = low + 256 * middle + 65536 * high;
+    const bytes = await reader.read(length);
+    const isComplete = head.length === 4 && bytes.length === length;
+    if (!isComplete || (type < SKIPPABLE && length < 4)) throw new CorruptBlock("truncated frame");
     if (type >= SKIPPABLE) continue;
     if (type > UNCOMPRESSED) throw new CorruptBlock(`unknown frame type ${type}`);
     const content = bytes.subarray(4);
@@ -39,47 +43,4 @@ export async function* decompressS2(
 function maskedCrc(bytes: Uint8Array): number {
   const crc = Buffer.from(checksumOf("CRC32C", bytes), "base64").readUInt32BE();
   return (((crc >>> 15) | (crc << 17)) + 0xa282ead8) >>> 0;
-}
-
-interface Frame {
-  readonly type: number;
-  readonly bytes: Uint8Array;
-}
-
-class Frames {
-  readonly #source: AsyncIterator<Uint8Array>;
-  #rest: Uint8Array = new Uint8Array(0);
-
-  constructor(compressed: AsyncIterable<Uint8Array>) {
-    this.#source = compressed[Symbol.asyncIterator]();
-  }
-
-  /** Returns the next frame, or undefined at the end of the stream. */
-  async next(): Promise<Frame | undefined> {
-    const head = await this.#take(4);
-    if (head.length === 0) return undefined;
-    const [type = 0, low = 0, middle = 0, high = 0] = head;
-    const length = low + 256 * middle + 65536 * high;
-    const bytes = await this.#take(length);
-    const isComplete = head.length === 4 && bytes.length === length;
-    if (!isComplete || (type < SKIPPABLE && length < 4)) {
-      throw new CorruptBlock("truncated frame");
-    }
-    return { type, bytes };
-  }
-
-  /** Reads `count` bytes, or fewer at the end of the stream. */
-  async #take(count: number): Promise<Uint8Array> {
-    const pieces = [this.#rest];
-    let size = this.#rest.length;
-    while (size < count) {
-      const { done, value } = await this.#source.next();
-      if (done === true) break;
-      pieces.push(value);
-      size += value.length;
-    }
-    const bytes = pieces.length === 1 ? this.#rest : concat(pieces);
-    this.#rest = bytes.subarray(count);
-    return bytes.subarray(0, count);
-  }
 }

@@ -1,6 +1,6 @@
 /** Computes the MD5 of a body while it is received, in the MD5 worker if that is available. */
 
-import { createHash, type Hash } from "node:crypto";
+import { createHash } from "node:crypto";
 import { isMemoryTight } from "../memory.ts";
 import { MD5_SLOT_BYTES, MD5_SLOTS, PARENT_OWNER, takeSlots } from "./md5_memory.ts";
 import { RingMd5 } from "./ring_md5.ts";
@@ -36,7 +36,7 @@ export function openBodyMd5(
   sizeHint: number | undefined,
   owner: number = PARENT_OWNER,
 ): BodyMd5 {
-  if (memory === undefined) return new InlineMd5();
+  if (memory === undefined) return openInlineMd5();
   const words = new Int32Array(memory);
   const [wide, slotCount] = isMemoryTight()
     ? [TIGHT_WIDE_RINGS, MD5_TIGHT_SLOTS]
@@ -48,20 +48,14 @@ export function openBodyMd5(
       if (takeSlots(words, first, slots, owner)) return new RingMd5(words, first, slots);
     }
   }
-  return new InlineMd5();
+  return openInlineMd5();
 }
 
-class InlineMd5 implements BodyMd5 {
-  readonly #hash: Hash = createHash("md5");
-
-  take(chunk: Uint8Array): Promise<void> {
-    this.#hash.update(chunk);
-    return Promise.resolve();
-  }
-
-  digest(): Promise<string> {
-    return Promise.resolve(this.#hash.digest("hex"));
-  }
-
-  [Symbol.dispose](): void {}
+function openInlineMd5(): BodyMd5 {
+  const hash = createHash("md5");
+  return {
+    take: (chunk) => Promise.resolve(void hash.update(chunk)),
+    digest: () => Promise.resolve(hash.digest("hex")),
+    [Symbol.dispose]: () => {},
+  };
 }

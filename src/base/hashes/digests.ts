@@ -27,7 +27,15 @@ export const openXxhash3 = shareHasher(await createXXHash3());
 export const openXxhash128 = shareHasher(await createXXHash128());
 
 export function openCrc32(): Digest {
-  return new ZlibCrc32();
+  let crc = 0;
+  return {
+    update: (chunk) => void (crc = crc32(chunk, crc)),
+    base64() {
+      const bytes = Buffer.alloc(4);
+      bytes.writeUInt32BE(crc);
+      return bytes.toString("base64");
+    },
+  };
 }
 
 export function openHash(name: "md5" | "sha1" | "sha256" | "sha512"): Digest {
@@ -35,63 +43,29 @@ export function openHash(name: "md5" | "sha1" | "sha256" | "sha512"): Digest {
   return { update: (chunk) => void hash.update(chunk), base64: () => hash.digest("base64") };
 }
 
-class ZlibCrc32 implements Digest {
-  #crc = 0;
-
-  update(chunk: Uint8Array): void {
-    this.#crc = crc32(chunk, this.#crc);
-  }
-
-  base64(): string {
-    const bytes = Buffer.alloc(4);
-    bytes.writeUInt32BE(this.#crc);
-    return bytes.toString("base64");
-  }
-}
-
 /**
- * One hash-wasm hasher that all digests of an algorithm share, because creating a hasher is
+ * Returns a factory of digests that share one hash-wasm hasher, because creating a hasher is
  * asynchronous and allocates its own WebAssembly memory.
  */
-interface SharedHasher {
-  readonly hasher: IHasher;
-  /** The digest whose state is currently loaded. */
-  user: SharedDigest | undefined;
-}
-
 function shareHasher(hasher: IHasher): () => Digest {
-  const shared: SharedHasher = { hasher, user: undefined };
-  return () => new SharedDigest(shared);
-}
-
-class SharedDigest implements Digest {
-  readonly #shared: SharedHasher;
-  /** The state saved when another digest last took over the hasher, if that has happened. */
-  #state: Uint8Array | undefined;
-
-  constructor(shared: SharedHasher) {
-    this.#shared = shared;
-  }
-
-  update(chunk: Uint8Array): void {
-    this.#takeHasher().update(chunk);
-  }
-
-  base64(): string {
-    const value = this.#takeHasher().digest("binary");
-    this.#shared.user = undefined;
-    return value.toBase64();
-  }
-
-  /**
-   * Loads this digest's state into the hasher. A swap takes microseconds, so it is skipped if the
-   * state is already loaded.
-   */
-  #takeHasher(): IHasher {
-    const { hasher, user } = this.#shared;
-    if (user === this) return hasher;
-    if (user !== undefined) user.#state = hasher.save();
-    this.#shared.user = this;
-    return this.#state === undefined ? hasher.init() : hasher.load(this.#state);
-  }
+  /** The digest that is loaded. Its state is saved when another digest takes over the hasher. */
+  let user: { state?: Uint8Array } | undefined;
+  return () => {
+    const own: NonNullable<typeof user> = {};
+    // A swap takes microseconds, so it is skipped if the state is already loaded.
+    const takeHasher = (): IHasher => {
+      if (user === own) return hasher;
+      if (user !== undefined) user.state = hasher.save();
+      user = own;
+      return own.state === undefined ? hasher.init() : hasher.load(own.state);
+    };
+    return {
+      update: (chunk) => void takeHasher().update(chunk),
+      base64() {
+        const value = takeHasher().digest("binary");
+        user = undefined;
+        return value.toBase64();
+      },
+    };
+  };
 }

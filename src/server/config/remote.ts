@@ -23,20 +23,10 @@ export interface RemoteConfig {
   readonly bytesPerSecond: number | undefined;
 }
 
-export interface WholeServerConfig {
-  readonly excluded: readonly string[];
-  readonly included: readonly string[];
-  readonly takesOver: boolean;
-  readonly isDetached: boolean;
-  readonly isDryRun: boolean;
-  readonly isConfirmed: boolean;
-  readonly beforeMs: number | undefined;
-  /** The time of `--at`, which extends `--before` to the current versions and to mirrors. */
-  readonly atMs?: number;
-}
+export type WholeServerConfig = Readonly<NonNullable<ReturnType<typeof parseWholeServer>>>;
 
 /** Returns undefined without `--all`. Throws UsageError. */
-export function parseWholeServer(settings: Settings): WholeServerConfig | undefined {
+export function parseWholeServer(settings: Settings) {
   if (settings.value("all") !== true) return undefined;
   const namesOf = (flag: "exclude" | "include"): string[] => {
     const names = settings.value(flag)?.split(",") ?? [];
@@ -58,6 +48,7 @@ export function parseWholeServer(settings: Settings): WholeServerConfig | undefi
     isDryRun: settings.value("dry-run") ?? false,
     isConfirmed: settings.value("yes") ?? false,
     beforeMs,
+    // `--at` extends `--before` to the current versions and to mirrors.
     ...(atMs !== undefined && { atMs, beforeMs: atMs }),
   };
 }

@@ -2,30 +2,15 @@
 
 import { isAbsolute } from "node:path";
 import { isKey, isOperatorBucketName } from "../../store/names.ts";
-import type { Selection } from "../../jobs/restore/plan/restore_contract.ts";
 import { parsePastTime } from "./past_time.ts";
 import { isUrl, parseTargetName } from "./remote.ts";
 import type { Settings } from "./settings.ts";
 import { UsageError } from "./usage_error.ts";
 
-export interface RestoreConfig extends Selection {
-  /** The operand, if it is a path on disk. Only the server can map it to a bucket and a key. */
-  readonly file: string | undefined;
-  readonly isListing: boolean;
-  readonly removes: boolean | undefined;
-  /** The URL or absolute path of the only copy to read. */
-  readonly from: string | undefined;
-  /** The directory for plain files, or undefined to restore in place. */
-  readonly to: string | undefined;
-  readonly isDryRun: boolean;
-  readonly isConfirmed: boolean;
-}
+export type RestoreConfig = Readonly<NonNullable<ReturnType<typeof parseRestore>>>;
 
 /** Returns undefined for `--all`, which has no operand. Throws UsageError. */
-export function parseRestore(
-  [operand]: readonly string[],
-  settings: Settings,
-): RestoreConfig | undefined {
+export function parseRestore([operand]: readonly string[], settings: Settings) {
   if (operand === undefined) return undefined;
   const [bucket = "", ...names] = operand.replace(/^s3:\/\//, "").split("/");
   const path = names.join("/");
@@ -43,8 +28,13 @@ export function parseRestore(
     throw new UsageError("--delete needs --at, and cannot be combined with --to");
   }
   return {
-    ...{ bucket, path, file, to, isListing, removes },
+    ...{ bucket, path, isListing, removes },
+    /** The operand, if it is a path on disk. Only the server can map it to a bucket and a key. */
+    file,
+    /** The directory for plain files, or undefined to restore in place. */
+    to,
     atMs: at === undefined ? undefined : parsePastTime(at, Date.now()),
+    /** The URL or absolute path of the only copy to read. */
     from: parseTargetName(settings, "from"),
     isDryRun: settings.value("dry-run") ?? false,
     isConfirmed: settings.value("yes") ?? false,

@@ -78,9 +78,12 @@ function runWorker(port: Port): void {
   const streams = new SharedStreams();
   const thread: WorkerMethods = {
     ...streams.methods,
-    renewTls: async (tls) => await (await server).renewTls(tls),
+    async renewTls(tls) {
+      const port = await (await server).port;
+      if (port.isNewTls(tls)) await port.renewTls(tls);
+    },
     replaceKeys: async (pairs) => (await server).own?.keyring.replace(pairs),
-    cutConnections: async () => await (await server).cutConnections(),
+    cutConnections: async () => await (await (await server).port).http.cutConnections(),
     measure: async () => (await server).metrics.measure(),
     stop: async () => await running?.stop(),
   };
@@ -90,7 +93,7 @@ function runWorker(port: Port): void {
   const server = channel.call("prepare").then(async (start) => {
     limitMemory(start.config, forwardLoops(channel));
     const store = await openStoreWithRetry(channel, start);
-    return running = new WorkerServer(channel, streams, await channel.call("start"), store);
+    return running = startServing(channel, streams, await channel.call("start"), store);
   });
 }
 
@@ -144,61 +147,51 @@ function forwardLoops(channel: Channel<MainThread>): LoopTracker {
   };
 }
 
-class WorkerServer {
+interface WorkerServer {
   readonly metrics: ServerMetrics;
   readonly own: WorkerHandler | undefined;
-  readonly #lines: LineWriter;
-  readonly #gate: RequestGate;
-  readonly #port: Promise<OpenPort>;
+  readonly port: Promise<OpenPort>;
+  stop(): Promise<void>;
+}
 
-  constructor(
-    channel: Channel<MainThread>,
-    streams: SharedStreams,
-    start: WorkerStart,
-    store: ObjectStore | undefined,
-  ) {
-    const { config, tls, load, sharing } = start;
-    const decoder = new TextDecoder();
-    this.#lines = new LineWriter({
-      write: (bytes) => {
-        channel.notify("writeLog", decoder.decode(bytes).trimEnd());
-        return Promise.resolve(bytes.length);
-      },
-    });
-    const log = createServerLog(config, (line) => this.#lines.line(line));
-    log.shortage.onShortage = () => channel.notify("noteShortage");
-    this.metrics = log.metrics;
-    catchStrayErrors(log);
-    const { handle: forward } = new Forwarder(channel, streams);
-    this.own = store && sharing &&
-      createWorkerHandler({ config, load, store, listeners: sharing.listeners, log, forward });
-    this.#gate = new RequestGate(this.own?.handle ?? forward, config.requestsMax, load.requests);
-    this.#port = OpenPort.open(
-      config,
-      tls,
-      Deno.serve,
-      this.#gate.handle,
-      (error) => log.fault("-", error),
-      load.connections,
-      forwardLoops(channel),
-    );
-    this.#port.catch((error) => channel.notify("restart", systemReason(error)));
-  }
-
-  async cutConnections(): Promise<void> {
-    await (await this.#port).http.cutConnections();
-  }
-
-  async renewTls(tls: TlsPem): Promise<void> {
-    const port = await this.#port;
-    if (port.isNewTls(tls)) await port.renewTls(tls);
-  }
-
-  async stop(): Promise<void> {
-    await this.#gate.close();
-    await (await this.#port).http.shutdown();
-    await this.#lines[Symbol.asyncDispose]();
-  }
+function startServing(
+  channel: Channel<MainThread>,
+  streams: SharedStreams,
+  { config, tls, load, sharing }: WorkerStart,
+  store: ObjectStore | undefined,
+): WorkerServer {
+  const decoder = new TextDecoder();
+  const lines = new LineWriter({
+    write: (bytes) => {
+      channel.notify("writeLog", decoder.decode(bytes).trimEnd());
+      return Promise.resolve(bytes.length);
+    },
+  });
+  const log = createServerLog(config, (line) => lines.line(line));
+  log.shortage.onShortage = () => channel.notify("noteShortage");
+  catchStrayErrors(log);
+  const { handle: forward } = new Forwarder(channel, streams);
+  const own = store && sharing &&
+    createWorkerHandler({ config, load, store, listeners: sharing.listeners, log, forward });
+  const gate = new RequestGate(own?.handle ?? forward, config.requestsMax, load.requests);
+  const onFault = (error: unknown): void => log.fault("-", error);
+  const loops = forwardLoops(channel);
+  const port = OpenPort.open(
+    config,
+    tls,
+    Deno.serve,
+    gate.handle,
+    onFault,
+    load.connections,
+    loops,
+  );
+  port.catch((error) => channel.notify("restart", systemReason(error)));
+  const stop = async (): Promise<void> => {
+    await gate.close();
+    await (await port).http.shutdown();
+    await lines[Symbol.asyncDispose]();
+  };
+  return { metrics: log.metrics, own, port, stop };
 }
 
 if ("DedicatedWorkerGlobalScope" in globalThis && globalThis.name === WORKER_NAME) {

@@ -3,6 +3,7 @@
 import { concat } from "@std/bytes/concat";
 import type { ByteRange } from "../object_store.ts";
 import { decryptChunk, type Piece, piecesOf, type PlainPart } from "./chunk_format.ts";
+import { ByteReader } from "../../base/bytes.ts";
 
 /** The number of chunks that are decrypted concurrently. */
 const CONCURRENT_CHUNKS = 8;
@@ -35,8 +36,13 @@ export function decryptRange(
   range: ByteRange,
   read: (stored: ByteRange) => ReadableStream<Bytes> | Bytes,
 ): ReadableStream<Bytes> {
-  const stored = new StoredBytes(object.name, read(storedRange(object.parts, range)));
-  const groups = joinChunks(unseal(object, range, stored));
+  const source = read(storedRange(object.parts, range));
+  const reader = source instanceof Uint8Array ? undefined : source.getReader();
+  const stored = new ByteReader(
+    reader ? { next: () => reader.read() } : [source as Bytes].values(),
+  );
+  const close = async (): Promise<void> => await reader?.cancel().catch(() => {});
+  const groups = joinChunks(unseal(object, range, stored, close));
   return new ReadableStream({
     async pull(controller) {
       const next = await groups.next();
@@ -44,7 +50,7 @@ export function decryptRange(
       else controller.enqueue(next.value);
     },
     async cancel() {
-      await stored.close(); // the generator closes it only if it has started
+      await close(); // the generator closes it only if it has started
       await groups.return(undefined);
     },
   }, { highWaterMark: 0 });
@@ -83,12 +89,21 @@ async function* joinChunks(chunks: AsyncIterable<Bytes>): AsyncGenerator<Bytes> 
 async function* unseal(
   object: EncryptedObject,
   range: ByteRange,
-  stored: StoredBytes,
+  stored: ByteReader,
+  close: () => Promise<void>,
 ): AsyncGenerator<Bytes> {
   const decrypting: Promise<Bytes>[] = [];
+  let at: number | undefined; // The source starts at the first chunk.
   try {
     for (const piece of piecesOf(object.parts, range)) {
-      const opening = openPiece(object, piece, await stored.read(piece));
+      // A trailer lies between the chunks of two parts.
+      const skipped = piece.at - (at ?? piece.at);
+      const bytes = (await stored.read(skipped + piece.storedBytes)).subarray(skipped);
+      if (bytes.length < piece.storedBytes) {
+        throw new DamagedBytes(object.name, "they end too early");
+      }
+      at = piece.at + piece.storedBytes;
+      const opening = openPiece(object, piece, bytes);
       opening.catch(() => {}); // the error is thrown when this chunk is awaited
       decrypting.push(opening);
       if (decrypting.length === CONCURRENT_CHUNKS) {
@@ -98,7 +113,7 @@ async function* unseal(
     for (const bytes of decrypting) yield await bytes;
   } finally {
     await Promise.allSettled(decrypting);
-    await stored.close();
+    await close();
   }
 }
 
@@ -113,53 +128,4 @@ async function openPiece(
     throw new DamagedBytes(name, `chunk ${piece.index} of part ${piece.part}`);
   }
   return bytes.subarray(piece.from, piece.to);
-}
-
-/** Reads stored chunks in ascending order, and skips the bytes between them. */
-class StoredBytes {
-  readonly #name: string;
-  readonly #reader: ReadableStreamDefaultReader<Bytes> | undefined;
-  #held: Bytes;
-  /**
-   * The offset of `#held` in the stored object. It is undefined before the first read, because the
-   * source starts at the first requested chunk.
-   */
-  #at: number | undefined;
-
-  constructor(name: string, source: ReadableStream<Bytes> | Bytes) {
-    this.#name = name;
-    this.#reader = source instanceof ReadableStream ? source.getReader() : undefined;
-    this.#held = source instanceof ReadableStream ? new Uint8Array() : source;
-  }
-
-  /** Reads one stored chunk. Throws DamagedBytes if the source ends early. */
-  async read({ at, storedBytes }: Piece): Promise<Bytes> {
-    for (let skipped = at - (this.#at ?? at); skipped > 0;) {
-      skipped -= (await this.#take(skipped)).length;
-    }
-    const piece = new Uint8Array(storedBytes);
-    for (let filled = 0; filled < storedBytes;) {
-      const bytes = await this.#take(storedBytes - filled);
-      piece.set(bytes, filled);
-      filled += bytes.length;
-    }
-    this.#at = at + storedBytes;
-    return piece;
-  }
-
-  /** Returns the next 1 to `bytesMax` bytes. */
-  async #take(bytesMax: number): Promise<Bytes> {
-    while (this.#held.length === 0) {
-      const next = await this.#reader?.read();
-      if (next?.value === undefined) throw new DamagedBytes(this.#name, "they end too early");
-      this.#held = next.value;
-    }
-    const taken = this.#held.subarray(0, bytesMax);
-    this.#held = this.#held.subarray(bytesMax);
-    return taken;
-  }
-
-  async close(): Promise<void> {
-    await this.#reader?.cancel().catch(() => {});
-  }
 }

@@ -7,37 +7,15 @@ import { CHUNK_BYTES, encryptChunk } from "./chunk_format.ts";
 /** The number of chunks that are encrypted concurrently. */
 const CONCURRENT_CHUNKS = 4;
 
-export interface EncryptedBody {
-  readonly body: Body;
-  /** Returns the digest of the plaintext. It is available only after the body has ended. */
-  readonly digest: () => BodyDigest;
-}
-
-/** Encrypts `body` as one part. `trailer` supplies the bytes that follow the last chunk. */
-export function encryptBody(
+/**
+ * Encrypts `body` as one part. `trailer` receives the digest of the plaintext, and returns the
+ * bytes that follow the last chunk.
+ */
+export async function* encryptBody(
   body: Body,
   key: CryptoKey,
   part: number,
   trailer: (digest: BodyDigest) => Uint8Array,
-): EncryptedBody {
-  let digest: BodyDigest | undefined;
-  return {
-    body: seal(body, key, part, (ended) => {
-      digest = ended;
-      return trailer(ended);
-    }),
-    digest: () => {
-      if (digest === undefined) throw new Error("the body hasn't ended");
-      return digest;
-    },
-  };
-}
-
-async function* seal(
-  body: Body,
-  key: CryptoKey,
-  part: number,
-  end: (digest: BodyDigest) => Uint8Array,
 ): AsyncGenerator<Uint8Array> {
   const md5 = createHash("md5");
   const encrypting: ReturnType<typeof encryptChunk>[] = [];
@@ -53,7 +31,7 @@ async function* seal(
   } finally {
     await Promise.allSettled(encrypting);
   }
-  yield end({ md5: md5.digest("hex"), size });
+  yield trailer({ md5: md5.digest("hex"), size });
 }
 
 interface Chunk {

@@ -19,12 +19,12 @@ import type {
 } from "../object_store.ts";
 import type { BytesInfo, CustomerKey, Encryption, EncryptionRequest } from "./encryption.ts";
 import type { MasterKeys } from "./master_keys.ts";
-import { isAsRequested, makeObjectKey, openObjectKey, requireCustomerKey } from "./object_key.ts";
-import { BodySplitter } from "./body_splitter.ts";
+import { makeObjectKey, openObjectKey, requireCustomerKey } from "./object_key.ts";
 import { encryptBody } from "./encrypt_body.ts";
 import { encryptedSize, type PlainPart, TRAILER_BYTES } from "./chunk_format.ts";
 import { encodeTrailer, parseTrailer } from "./trailer.ts";
 import { DamagedBytes, decryptRange } from "./decrypt_range.ts";
+import { ByteReader } from "../../base/bytes.ts";
 
 const DEFAULT_ENCRYPTION: EncryptionRequest = { kind: "AES256" };
 
@@ -57,7 +57,7 @@ export class EncryptedBlobs<Blob> {
     this.#masterKeys = masterKeys;
   }
 
-  /** Writes a body, encrypted if requested. Throws the errors of `Blobs.write` and `makeKey`. */
+  /** Writes a body, encrypted on request. Throws the errors of `Blobs.write` and `makeObjectKey`. */
   write(
     target: BlobTarget,
     body: Body,
@@ -120,9 +120,10 @@ export class EncryptedBlobs<Blob> {
     const request: EncryptionRequest = kind === "aws:kms"
       ? { kind, ...(keyId !== "" && { keyName: keyId }), ...(context && { context }) }
       : DEFAULT_ENCRYPTION;
-    await using splitter = new BodySplitter(body);
+    await using chunks = digested(body, undefined); // Disposal cancels the unread rest.
+    const reader = new ByteReader(chunks);
     const last = parts?.at(-1);
-    const readPart = (part: SourcePart) => splitter.take(part.size, part === (last ?? part));
+    const readPart = (part: SourcePart) => takePart(reader, part.size, part === (last ?? part));
     return await this.#encryptParts(info, request, parts, readPart);
   }
 
@@ -133,7 +134,7 @@ export class EncryptedBlobs<Blob> {
     parts: readonly SourcePart[] | undefined,
     readPart: (part: SourcePart, start: number) => Body,
   ): Promise<Encrypted<Blob>> {
-    const encryption = await this.makeKey(request);
+    const encryption = await makeObjectKey(request, this.#masterKeys);
     const objectKey = await openObjectKey(encryption, undefined, this.#masterKeys);
     const pieces = parts ?? [{ number: ONLY_PART, size }];
     const etags: string[] = [];
@@ -142,7 +143,7 @@ export class EncryptedBlobs<Blob> {
       for (const part of pieces) {
         const md5 = createHash("md5");
         const trailer = () => encodeTrailer(encryption, part);
-        const { body } = encryptBody(readPart(part, start), objectKey, part.number, trailer);
+        const body = encryptBody(readPart(part, start), objectKey, part.number, trailer);
         for await (const chunk of body) {
           md5.update(chunk);
           yield chunk;
@@ -189,21 +190,6 @@ export class EncryptedBlobs<Blob> {
     };
   }
 
-  /** Generates a wrapped data key. Throws KMS.NotFoundException or NotImplemented. */
-  makeKey(request: EncryptionRequest): Promise<Encryption> {
-    return makeObjectKey(request, this.#masterKeys);
-  }
-
-  /**
-   * Returns whether the object's encryption matches `request`, so that a copy can reuse its bytes.
-   */
-  isAsRequested(
-    { meta: { encryption } }: ObjectInfo,
-    request: EncryptionRequest | undefined,
-  ): Promise<boolean> {
-    return isAsRequested(encryption, request, this.#masterKeys);
-  }
-
   /** Yields the plain bytes of the part that begins at `start` in the blob. */
   async *#readPart(info: ObjectInfo, blob: Blob, part: SourcePart, start: number): Body {
     if (part.size === 0) return;
@@ -229,7 +215,12 @@ export class EncryptedBlobs<Blob> {
     request: EncryptionRequest,
   ): Promise<Written<Blob>> {
     const customerKey = request.kind === "customer" ? request.key : undefined;
-    return await this.#seal(target, body, await this.makeKey(request), customerKey);
+    return await this.#seal(
+      target,
+      body,
+      await makeObjectKey(request, this.#masterKeys),
+      customerKey,
+    );
   }
 
   async #seal(
@@ -241,17 +232,16 @@ export class EncryptedBlobs<Blob> {
     const key = await openObjectKey(encryption, customerKey, this.#masterKeys);
     const number = target.part?.number ?? ONLY_PART;
     const { sizeHint } = target;
-    const sealed = encryptBody(
-      body,
-      key,
-      number,
-      ({ size }) => encodeTrailer(encryption, { number, size }),
-    );
+    let digest: BodyDigest | undefined;
+    const sealed = encryptBody(body, key, number, (plain) => {
+      digest = plain;
+      return encodeTrailer(encryption, { number, size: plain.size });
+    });
     const { blob, digest: { md5, size } } = await this.#blobs.write(
       { ...target, sizeHint: sizeHint === undefined ? undefined : encryptedSize(sizeHint) },
-      sealed.body,
+      sealed,
     );
-    const digest = sealed.digest();
+    if (digest === undefined) throw new Error("the body hasn't ended");
     // S3 uses the MD5 of the plaintext as the ETag only with SSE-S3.
     const etag = encryption.kind === "AES256" ? digest.md5 : md5;
     const bytes = { plain: { size: digest.size, etag }, stored: { size, etag: md5 } };
@@ -284,6 +274,23 @@ export class EncryptedBlobs<Blob> {
       throw error;
     }
   }
+}
+
+/**
+ * Yields the next `size` bytes. The last part also reads the end of the body, where a verifying
+ * body throws. Throws RangeError if the body has a different length than its parts.
+ */
+async function* takePart(reader: ByteReader, size: number, isLast: boolean): Body {
+  for (let left = size; left > 0;) {
+    const piece = await reader.some(left);
+    if (piece === undefined) throw new RangeError("the body is shorter than its parts");
+    left -= piece.length;
+    yield piece;
+  }
+  if (!isLast || await reader.some(1) === undefined) return;
+  // The body's own error is more specific, so the body is read to its end first.
+  while (await reader.some(Infinity) !== undefined);
+  throw new RangeError("the body is longer than its parts");
 }
 
 /** Returns the sizes and ETags of the encrypted object that is assembled from `parts`. */

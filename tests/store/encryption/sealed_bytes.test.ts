@@ -175,15 +175,12 @@ async function seal(bytes: Uint8Array, part = 1, sealing = key): Promise<Uint8Ar
       yield await Promise.resolve(bytes.subarray(at, at + 50_000));
     }
   }
-  const sealed = encryptBody(
-    pieces(),
-    sealing,
-    part,
-    ({ size }) => encodeTrailer(OBJECT_KEY, { number: part, size }),
-  );
+  const sealed = encryptBody(pieces(), sealing, part, (digest) => {
+    assertEquals(digest, { md5: md5(bytes), size: bytes.length });
+    return encodeTrailer(OBJECT_KEY, { number: part, size: digest.size });
+  });
   const chunks: Uint8Array[] = [];
-  for await (const chunk of sealed.body) chunks.push(chunk.slice());
-  assertEquals(sealed.digest(), { md5: md5(bytes), size: bytes.length });
+  for await (const chunk of sealed) chunks.push(chunk.slice());
   return concat(chunks);
 }
 

@@ -8,6 +8,7 @@ import {
   parseChecksumValue,
 } from "../../../base/hashes/checksum.ts";
 import { findQuery, type IncomingRequest } from "../../../base/http/incoming_request.ts";
+import type { ChecksumValue } from "../../../store/object_store.ts";
 
 export interface DeclaredChecksum {
   readonly algorithm: ChecksumAlgorithm;
@@ -54,8 +55,8 @@ function isCompleteMultipartUpload(request: IncomingRequest): boolean {
  */
 export function checksumsOfHeaders(
   headers: ReadonlyMap<string, string>,
-): (DeclaredChecksum & { readonly value: string })[] {
-  const found: (DeclaredChecksum & { readonly value: string })[] = [];
+): ChecksumValue[] {
+  const found: ChecksumValue[] = [];
   for (const [name, value] of headers) {
     if (!name.startsWith("x-amz-checksum-") || CHECKSUM_OPTION_HEADERS.has(name)) continue;
     const algorithm = findAlgorithmOfHeader(name);

@@ -9,20 +9,13 @@ import type { ChecksumAlgorithm } from "../../../base/hashes/checksum.ts";
 import { invalidRequest, S3Error } from "../../../base/errors.ts";
 import type { IncomingRequest, RequestContent } from "../../../base/http/incoming_request.ts";
 import { LIMITS } from "../../../base/limits.ts";
-import type { Body } from "../../../store/object_store.ts";
+import type { Body, ChecksumValue } from "../../../store/object_store.ts";
 import { type DeclaredBody, parseDeclaredBody, type PayloadMode } from "./declared_body.ts";
 import { ChunkSignatures } from "./chunk_signatures.ts";
 import type { Authentication, Signing } from "../authenticate.ts";
 import { ShortBodyReader } from "./short_body_reader.ts";
 import { TimedReader } from "./timed_reader.ts";
 import { verifiedBytes, type WireReader } from "./verified_body.ts";
-
-/** A verified checksum that came with a body, as a header or as a trailer. */
-export interface PayloadChecksum {
-  readonly algorithm: ChecksumAlgorithm;
-  /** The checksum in base64. */
-  readonly value: string;
-}
 
 export interface Payload {
   /**
@@ -59,7 +52,7 @@ export interface Payload {
    * Returns the client's verified checksum, or else the one requested with `wantChecksum`. It is
    * available only after `body` has ended.
    */
-  checksum(): PayloadChecksum | undefined;
+  checksum(): ChecksumValue | undefined;
 }
 
 /** Additional conditions under which reading a body fails. */
@@ -97,7 +90,7 @@ export function openPayload(
   const declared = parseDeclaredBody(request, authentication.contentSha256);
   const signatures = chunkSignatures(declared.mode, authentication.signing);
   let wanted: ChecksumAlgorithm | undefined;
-  let verified: PayloadChecksum | undefined;
+  let verified: ChecksumValue | undefined;
   let isTaken = false;
   return {
     length: declared.length,
@@ -112,7 +105,7 @@ export function openPayload(
         if (isTaken) throw new TypeError("The body of a request can be read only once.");
         isTaken = true;
         const openWire = () => openWireReader(request.content, declared, idleMsMax, signal);
-        const onVerified = async (checksum: PayloadChecksum | undefined) => {
+        const onVerified = async (checksum: ChecksumValue | undefined) => {
           verified = checksum;
           await confirm?.();
         };

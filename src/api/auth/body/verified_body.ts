@@ -14,11 +14,10 @@ import type { DeclaredBody, PayloadMode } from "./declared_body.ts";
 import type { ChunkSignatures } from "./chunk_signatures.ts";
 import type { DeclaredChecksum } from "./declared_checksum.ts";
 import type { Trailers } from "./trailers.ts";
+import type { ChecksumValue } from "../../../store/object_store.ts";
 
 /** A source of the raw body, which enforces its Content-Length and a timeout. */
 export type WireReader = ByteSource & (Disposable | AsyncDisposable);
-
-export type VerifiedChecksum = DeclaredChecksum & { readonly value: string };
 
 /**
  * Yields the decoded bytes, and ends normally only if the length, trailers, hash and checksum are
@@ -34,7 +33,7 @@ export async function* verifiedBytes(
   declared: DeclaredBody,
   signatures: ChunkSignatures | undefined,
   wanted: ChecksumAlgorithm | undefined,
-  onVerified: (checksum: VerifiedChecksum | undefined) => Promise<void>,
+  onVerified: (checksum: ChecksumValue | undefined) => Promise<void>,
 ): AsyncGenerator<Uint8Array, void, Uint8Array | undefined> {
   await using wire = openWire();
   const { mode, trailerNames } = declared;
@@ -86,7 +85,7 @@ function checkDigests(
   wanted: ChecksumAlgorithm | undefined,
   values: DigestValues,
   trailers: Trailers,
-): VerifiedChecksum | undefined {
+): ChecksumValue | undefined {
   checkPayloadHash(mode, values.get("SHA256"));
   const algorithm = checksum?.algorithm ?? wanted;
   const value = algorithm && values.get(algorithm);

@@ -4,12 +4,11 @@
  */
 
 import { parseContentMd5 } from "../../auth/body/declared_body.ts";
-import type { PayloadChecksum } from "../../auth/body/payload.ts";
 import { atMostOneChecksum, checksumsOfHeaders } from "../../auth/body/declared_checksum.ts";
 import { missingField } from "../../auth/post_policy.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { checkKey } from "../../../store/names.ts";
-import type { ObjectMeta } from "../../../store/object_store.ts";
+import type { ChecksumValue, ObjectMeta } from "../../../store/object_store.ts";
 import { toHeaderText } from "../../../base/http/header_text.ts";
 import type { Form } from "./multipart_form.ts";
 import { refuseMinioHeaders } from "../minio_headers.ts";
@@ -23,7 +22,7 @@ export interface FormUpload {
   readonly key: string;
   readonly meta: Omit<ObjectMeta, "checksum">;
   /** The file's checksum as declared by the client. */
-  readonly checksum: PayloadChecksum | undefined;
+  readonly checksum: ChecksumValue | undefined;
   /** The declared MD5, as 32 hex digits. */
   readonly md5: string | undefined;
   readonly success: PostSuccess;

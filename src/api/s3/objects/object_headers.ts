@@ -1,8 +1,12 @@
 /** Builds response headers from an ObjectInfo. get_object.ts determines the status and body. */
 
-import type { PayloadChecksum } from "../../auth/body/payload.ts";
 import { checksumHeaderName } from "../../../base/hashes/checksum.ts";
-import type { Checksum, ObjectInfo, ObjectMeta } from "../../../store/object_store.ts";
+import type {
+  Checksum,
+  ChecksumValue,
+  ObjectInfo,
+  ObjectMeta,
+} from "../../../store/object_store.ts";
 import { NULL_VERSION, publicVersionId } from "../../../store/version_id.ts";
 import type { Services } from "../call.ts";
 import { isHeaderName, isHeaderValue } from "../../../base/http/header_text.ts";
@@ -82,7 +86,7 @@ export function checksumHeaders(checksum: Checksum | undefined): ReplyHeaders {
 }
 
 /** Returns only the `x-amz-checksum-*` value header. Parts have no checksum type. */
-export function checksumValueHeader(checksum: PayloadChecksum | undefined): ReplyHeaders {
+export function checksumValueHeader(checksum: ChecksumValue | undefined): ReplyHeaders {
   return checksum === undefined ? {} : { [checksumHeaderName(checksum.algorithm)]: checksum.value };
 }
 

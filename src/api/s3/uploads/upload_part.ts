@@ -1,9 +1,14 @@
 /** UploadPart and UploadPartCopy: store one part, with the checksum algorithm of its upload. */
 
 import { invalidRequest } from "../../../base/errors.ts";
-import type { PayloadChecksum } from "../../auth/body/payload.ts";
 import { LIMITS } from "../../../base/limits.ts";
-import type { Body, ByteRange, OpenObject, UploadInfo } from "../../../store/object_store.ts";
+import type {
+  Body,
+  ByteRange,
+  ChecksumValue,
+  OpenObject,
+  UploadInfo,
+} from "../../../store/object_store.ts";
 import { checksumMember, DEFAULT_ALGORITHM } from "../../protocol/checksums.ts";
 import { computeChecksum, openIncomingBody } from "../incoming_body.ts";
 import {
@@ -71,7 +76,7 @@ export const uploadPart: ObjectHandler = async (call) => {
 };
 
 /** Returns the algorithm of the stored part checksums: the upload's algorithm, or S3's default. */
-function partChecksumAlgorithm(upload: UploadInfo): PayloadChecksum["algorithm"] {
+function partChecksumAlgorithm(upload: UploadInfo): ChecksumValue["algorithm"] {
   return upload.checksum?.algorithm ?? DEFAULT_ALGORITHM;
 }
 
@@ -81,7 +86,7 @@ function partChecksumAlgorithm(upload: UploadInfo): PayloadChecksum["algorithm"]
  */
 function checkPartAlgorithm(
   expected: UploadInfo["checksum"],
-  sent: PayloadChecksum["algorithm"] | undefined,
+  sent: ChecksumValue["algorithm"] | undefined,
 ): void {
   if (expected === undefined || sent === expected.algorithm) return;
   if (sent === undefined && expected.type === "FULL_OBJECT") return;
