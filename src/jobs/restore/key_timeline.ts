@@ -7,21 +7,32 @@ import type { ListedState } from "../replication/past/copy_reader.ts";
 import { stateIdOf } from "../replication/past/key_past.ts";
 import type { PastState } from "./plan/restore_contract.ts";
 
-/** Returns the states, newest first. `copies` has the states of each copy, nearest first. */
+/**
+ * Returns the states, newest first. `copies` has the states of each copy, nearest first, and
+ * `unsentMs` is the time of a change that they have yet to record.
+ */
 export async function mergeStates(
   versions: Versions,
   copies: readonly (readonly ListedState[])[],
+  unsentMs = Date.now(),
 ): Promise<PastState[]> {
   const states: PastState[] = [];
   const ids = new Set<string>();
+  const newest = copies.flatMap((listed) => listed.slice(0, 1));
   for (const [versionId, { kind, info }] of versions) {
-    const id = kind === "object" ? stateIdOf(info) : versionId;
+    const [id, isLatest] = [kind === "object" ? stateIdOf(info) : versionId, states.length === 0];
     const writtenMs = versionId === NULL_VERSION ? info.modifiedMs : readTime(versionId);
     // A file that was moved in by hand is older than its arrival, which only a copy records.
-    const { fromMs = writtenMs, atMs = writtenMs } = copies.flat().find((it) => it.id === id) ?? {};
+    const recorded = (isLatest ? newest : copies.flat()).find((it) => it.id === id);
+    const isUnsent = isLatest && kind === "object" && recorded === undefined &&
+      newest.some(({ fromMs }) => fromMs > writtenMs);
+    const arrivedMs = isUnsent ? unsentMs : writtenMs;
+    const { fromMs = arrivedMs, atMs = arrivedMs } = recorded ?? {};
     const content = kind === "object" ? contentOf(info) : undefined;
-    states.push({ fromMs, atMs, versionId, isLatest: ids.size === 0, ...content });
-    ids.add(id);
+    states.push({ fromMs, atMs, versionId, isLatest, ...content });
+    // In a copy that has not seen the return of an object, its state is an earlier one.
+    const nearest = copies.find((listed) => listed.some((it) => it.id === id));
+    if (!isLatest || nearest?.[0]?.id === id) ids.add(id);
   }
   for (const [index, listed] of copies.entries()) {
     const nearer = new Set(copies.slice(0, index).flat().map(({ id }) => id));

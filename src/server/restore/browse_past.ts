@@ -102,7 +102,7 @@ async function readHistory(
     const listing = reader.openKey(key).then((found) => found.listStates());
     return await listing.catch((error) => remark(`${key} at ${url}`, error)) ?? [];
   });
-  return await mergeStates(versions, listed);
+  return await mergeStates(versions, listed, copies[0]?.unsent?.keys.get(key)?.lastMs);
 }
 
 /**
