@@ -174,7 +174,7 @@ export class RemotePast implements PastStorage {
       this.#histories = histories;
     }
     for await (const { key } of this.#remote.list(prefix)) {
-      const digest = digestOf(historyNameOf(key));
+      const digest = histories.size > 0 ? digestOf(historyNameOf(key)) : 0;
       if (histories.has(digest)) histories.set(digest, true);
       yield key;
     }
@@ -199,7 +199,8 @@ export class RemotePast implements PastStorage {
   }
 
   async findKey(key: string): Promise<CopiedKey> {
-    const mayHaveHistory = this.#histories?.has(digestOf(historyNameOf(key))) ?? true;
+    const mayHaveHistory = this.#histories?.size !== 0 &&
+      (this.#histories?.has(digestOf(historyNameOf(key))) ?? true);
     const [found, copy] = await Promise.all([
       mayHaveHistory ? this.folder.find(key) : undefined,
       findCopy(this.#remote, key),
