@@ -92,7 +92,9 @@ export async function verify(request: AdminRequest): Promise<unknown> {
   const replication = requireReplication(request.services);
   const { bucket, id, after, read, origin } = parseQuery(request);
   if (origin !== undefined) {
-    return await explainRemoteError(verifyDeleted(replication, id, origin, after));
+    return await explainRemoteError(
+      verifyDeleted(request.services.store, replication, id, origin, after),
+    );
   }
   if (bucket !== undefined) return await verifyTarget(request, { deletesExtra: false });
   const states = await replication.sites.verifyStates(id);

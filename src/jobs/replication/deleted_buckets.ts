@@ -6,7 +6,7 @@ import { SYSTEM_BUCKET } from "../../store/names.ts";
 import { originOf } from "../remote/marker.ts";
 import { RemoteError } from "../remote/remote_error.ts";
 import { encodeDocument } from "./format/reserved_objects.ts";
-import { BUCKET_PAST } from "./past/bucket_past.ts";
+import { BUCKET_PAST, type BucketPast } from "./past/bucket_past.ts";
 import { CENSUS, Census } from "./past/census.ts";
 import { expireKeys } from "./past/expiry.ts";
 import { correctRecorded } from "./past/past_clock.ts";
@@ -15,25 +15,20 @@ import type { KeepSettings } from "./past/retention.ts";
 import type { Sites, SitesOptions } from "./sites.ts";
 import { type Holds, unexplainedRemoval } from "./targets/holds.ts";
 import { covers, type ServerTarget } from "./targets/server_target.ts";
-import { changeSystemRecord, findRebuildable } from "./targets/system_record.ts";
+import {
+  changeDeletedEntries,
+  type DeletedEntry,
+  hasKeptPast,
+  listDeletedEntries,
+} from "./targets/deleted_entries.ts";
 import { isFull } from "./sync/key_copier.ts";
-
-/** A deleted bucket. The entry without a name stands for the excluded ones. */
-interface Entry extends BucketId {
-  readonly url: string;
-  /** The time at which the deletion was noticed. */
-  readonly deletedMs: number;
-  readonly bytes: number;
-  /** Whether the bucket was only found on the target. None of it expires before all of it does. */
-  readonly isUnknown?: boolean | undefined;
-}
 
 interface DeletedBucketsOptions extends Pick<SitesOptions, "store" | "timers" | "log" | "isOwn"> {
   readonly sites: Sites;
   readonly holds: Holds;
 }
 
-const KEY = "replication/deleted";
+const PAST_LOST = "its past is missing from the copy: add the target again to accept that";
 const RETRY_MS = 60_000;
 
 export class DeletedBuckets implements AsyncDisposable {
@@ -47,10 +42,6 @@ export class DeletedBuckets implements AsyncDisposable {
   constructor(options: DeletedBucketsOptions) {
     this.#options = options;
     this.#background = storeBackground(options.timers, options.log);
-  }
-
-  async list(): Promise<readonly Entry[]> {
-    return (await findRebuildable<Entry[]>(this.#options.store, KEY))?.value ?? [];
   }
 
   /** Starts the runs that are due, for the mirrors and for the targets that may be written to. */
@@ -89,26 +80,35 @@ export class DeletedBuckets implements AsyncDisposable {
   async #run(url: string, server: ServerTarget | undefined): Promise<boolean> {
     const { store, sites, holds } = this.#options;
     const site = sites.ofServer({ url });
-    const known = (await this.list()).filter((it) => it.url === url);
-    const left: Entry[] = [];
+    const known = (await listDeletedEntries(store)).filter((it) => it.url === url);
+    const left: DeletedEntry[] = [];
     const visit = async (bucket: BucketId, isUnknown?: true): Promise<void> => {
       const { name, createdMs, origin } = bucket;
       const isSame = (other: BucketId): boolean => originOf(other) === originOf(bucket);
       const present = await store.findBucket(name);
       if (left.some(isSame) || (present && isSame(present))) return;
-      const noticedMs = known.find(isSame)?.deletedMs ?? holds.clock.nowMs;
-      const deletedMs = correctRecorded(holds.clock, noticedMs);
+      const old = known.find(isSame);
+      const deletedMs = correctRecorded(holds.clock, old?.deletedMs ?? holds.clock.nowMs);
       const entry = { url, name, createdMs, origin, deletedMs, isUnknown, bytes: 0 };
-      const bytes = await site.usePast?.(entry, (storage) => this.#expire(storage, entry, server));
-      if (bytes) left.push({ ...entry, bytes });
+      const kept = await site.usePast?.(entry, async (storage) => {
+        const found = await findBucketPast(storage);
+        const record = found === "damaged" ? undefined : found;
+        const bytes = await this.#expire(storage, entry, record, server);
+        const seenFor = record?.keepMs && !isUnknown ? server?.addedMs : old?.seenFor;
+        const isExpected = old && server && hasKeptPast({ ...old, deletedMs }, server, holds);
+        const failure = isExpected ? found ? old.failure : PAST_LOST : undefined;
+        return bytes > 0 || failure ? { ...entry, bytes, seenFor, failure } : undefined;
+      });
+      if (kept) left.push(kept);
       else await site.forget?.(entry);
     };
     for (const bucket of await site.listDeleted?.() ?? []) await visit(bucket);
     for (const bucket of known) if (bucket.isUnknown && server?.keepMs) await visit(bucket, true);
     const bytes = server?.keepMs && await this.#measureOthers(server, left, visit);
     if (bytes) left.push({ url, name: "", createdMs: 0, deletedMs: 0, bytes });
-    const edit = (all: Entry[] = []): Entry[] => [...all.filter((it) => it.url !== url), ...left];
-    if (known.length + left.length > 0) await changeSystemRecord(store, KEY, edit, findRebuildable);
+    if (known.length + left.length > 0) {
+      await changeDeletedEntries(store, (all) => [...all.filter((it) => it.url !== url), ...left]);
+    }
     return left.some(({ name }) => name !== "");
   }
 
@@ -134,13 +134,12 @@ export class DeletedBuckets implements AsyncDisposable {
   /** Returns the bytes that remain. A bucket's own mirror has its settings only in the record. */
   async #expire(
     storage: PastStorage,
-    { url, name, deletedMs, isUnknown }: Entry,
+    { url, name, deletedMs, isUnknown }: DeletedEntry,
+    record: BucketPast | undefined,
     server: KeepSettings | undefined,
   ): Promise<number> {
     const { store, holds } = this.#options;
     const isReused = async (): Promise<boolean> => await store.findBucket(name) !== undefined;
-    const found = await findBucketPast(storage);
-    const record = found === "damaged" ? undefined : found;
     const { keepMs = Infinity, expiresRemovals } = server ?? record ?? {};
     const horizon = () => holds.horizonOf(name, keepMs);
     const horizonMs = horizon().expiredMs;

@@ -70,10 +70,10 @@ export class Replication implements AsyncDisposable {
   readonly sites: Sites;
   readonly copies: CopyGuard;
   readonly holds: Holds;
+  readonly drills: Drills;
   readonly #deletedBuckets: DeletedBuckets;
   readonly #options: ReplicationOptions;
   readonly #settings: TargetSettings;
-  readonly #drills: Drills;
   readonly #replicators: Replicators;
   readonly #reportSources: ReportSources;
   /** Serializes the calls of `refresh`. */
@@ -97,16 +97,15 @@ export class Replication implements AsyncDisposable {
     const holds = this.holds = new Holds(options);
     this.sites = new Sites({ ...options, holds, targets, serverTargets, onChange });
     const context = { ...options, targets, serverTargets, holds, sites: this.sites };
-    const deletedBuckets = this.#deletedBuckets = new DeletedBuckets(context);
+    this.#deletedBuckets = new DeletedBuckets(context);
     this.copies = new CopyGuard(context);
     this.#settings = new TargetSettings(context);
     this.#replicators = new Replicators(context);
-    this.#drills = new Drills(context);
+    this.drills = new Drills(context);
     this.#reportSources = {
       ...context,
       replicators: this.#replicators,
-      drills: this.#drills,
-      deletedBuckets,
+      drills: this.drills,
     };
   }
 
@@ -167,7 +166,7 @@ export class Replication implements AsyncDisposable {
         replicators: this.#replicators,
         isStopping: () => this.#isDisposed,
       }, own);
-      void this.#drills.update(active);
+      void this.drills.update(active);
       this.#deletedBuckets.update(servers.filter(({ id }) => writable.has(id)), buckets);
     });
   }
@@ -259,7 +258,7 @@ export class Replication implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isDisposed = true;
     await this.#updates.run("", async () => {
-      const parts = [this.#drills, this.#replicators, this.#deletedBuckets];
+      const parts = [this.drills, this.#replicators, this.#deletedBuckets];
       await Promise.all(parts.map((it) => it[Symbol.asyncDispose]()));
       if (this.#options.isAlone) await this.holds.storeClock();
     });

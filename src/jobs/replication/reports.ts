@@ -31,7 +31,7 @@ import {
 } from "./sync/target_report.ts";
 import type { DeclaredTarget } from "./targets/target_store.ts";
 import { findUnaccepted, type Hold, type Holds } from "./targets/holds.ts";
-import type { DeletedBuckets } from "./deleted_buckets.ts";
+import { listDeletedEntries } from "./targets/deleted_entries.ts";
 
 const NOT_PROBED = "the target has not been probed recently";
 const NOT_SCANNED = "the bucket has not been searched for files that were changed by hand yet";
@@ -50,7 +50,6 @@ export interface ReportSources
   readonly replicators: Replicators;
   readonly drills: Drills;
   readonly holds: Holds;
-  readonly deletedBuckets: DeletedBuckets;
 }
 
 export async function describeReplication(sources: ReportSources): Promise<ReplicationOverview> {
@@ -63,7 +62,7 @@ export async function describeReplication(sources: ReportSources): Promise<Repli
     const change = findUnaccepted(sources.holds, bucket, progress, sources.timers.now());
     if (change !== undefined) massChanges.set(bucket, change);
   });
-  const deleted = servers.length > 0 ? await sources.deletedBuckets.list() : [];
+  const deleted = servers.length > 0 ? await listDeletedEntries(store) : [];
   const serverTargets: ServerTargetReport[] = [];
   for (const server of servers) {
     const health = await sites.ofServer(server).findHealth(server, buckets);

@@ -26,10 +26,8 @@ import { IDENTITIES_KEY, SYSTEM_BUCKET } from "../../store/names.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
 import type { Store } from "../../store/store.ts";
 import {
-  DELETED,
-  type DeletedBucketRecord,
+  findDeletion,
   listDeletedBuckets,
-  MirrorPast,
   openMirrorPast,
 } from "../../jobs/replication/mirror/mirror_past.ts";
 import { MIRROR_TARGETS_KEY } from "../../jobs/replication/mirror/server_files.ts";
@@ -52,7 +50,6 @@ import {
   withLaterBuckets,
 } from "../../jobs/restore/restore_buckets.ts";
 import type { CheckedReader } from "../../jobs/restore/sources/source.ts";
-import { decodeDocument } from "../../jobs/replication/format/reserved_objects.ts";
 import { requireServerSpace } from "./server_space.ts";
 import { withReplication } from "./restore_server.ts";
 
@@ -127,7 +124,14 @@ export async function readMirror(
   cleanup: AsyncDisposableStack,
 ): Promise<CheckedReader> {
   const path = await findDataDir(target.url, "--from");
-  return await openBucket(cleanup.use(await openMirror(config, path)).store, path, bucket, atMs);
+  const { store } = cleanup.use(await openMirror(config, path));
+  const reader = await openBucket(store, path, bucket, atMs);
+  // A lost server may not have counted its last records, and a mirror has no manifest. The loss of
+  // such a record then shows only in its saved content, which belongs to no folder.
+  const checkRecords: CopyReader["checkRecords"] = async (prefix, atMs) =>
+    await reader.checkRecords(prefix, atMs) ??
+      (prefix !== "" && await reader.checkRecords("", atMs) === "lost" ? "short" : undefined);
+  return { ...reader, checkRecords };
 }
 
 /** A mirror's catalog is its manifest, and has all changes until `sentMs`. */
@@ -187,10 +191,7 @@ async function listBuckets(
   const deleted: { info: BucketInfo }[] = [];
   for (const { name, createdMs } of await listDeletedBuckets(store, diskFiles, path)) {
     if (atMs === undefined || createdMs > atMs) continue;
-    const past = new MirrorPast({ store, files: diskFiles }, path, { name, createdMs });
-    const record = decodeDocument<DeletedBucketRecord>(
-      await past.read(DELETED) ?? new Uint8Array(),
-    );
+    const record = findDeletion(path, { name, createdMs });
     if (record && record.deletedMs > atMs) deleted.push(record);
     // Release 0.5.0 recorded only the objects.
     if (record || !await hadObjects(await openBucket(store, path, name, createdMs), atMs)) continue;

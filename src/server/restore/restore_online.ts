@@ -173,7 +173,13 @@ export async function repairFromCopies(
 }
 
 function copyOf(own: OwnCopy, selection: Selection): Copy {
-  return { url: own.target.url, open: (it) => kindOf(own.target).readOwn(own, selection, it) };
+  const { server: { replication: { drills } }, target } = own;
+  return {
+    url: target.url,
+    open: (it) => kindOf(target).readOwn(own, selection, it),
+    // The restore has reported the losses itself, so a full system disk must not hide its result.
+    onLosses: (it) => drills.suspect({ bucket: selection.bucket, target }, it).catch(() => {}),
+  };
 }
 
 function findAlias(folder: string, key: string): string | undefined {

@@ -22,12 +22,11 @@ import { targetIdOf } from "../targets/server_target.ts";
 import { setCompleteMs } from "./complete_times.ts";
 import { setIncomplete } from "./incomplete_buckets.ts";
 import { removeKey } from "./mirror_key.ts";
-import { DELETED, type DeletedBucketRecord, MirrorPast } from "./mirror_past.ts";
+import { MirrorPast, recordDeletion } from "./mirror_past.ts";
 import { MirrorStore, type MirrorStoreOptions, type OpenMirror } from "./mirror_store.ts";
 import { masterKeyFile, type ServerFile, systemFiles } from "./server_files.ts";
 import { findBucketPast } from "../past/past_storage.ts";
 import { unlessStalled } from "../../../base/disk/disk_channel.ts";
-import { encodeDocument } from "../format/reserved_objects.ts";
 
 /** The large objects that are copied concurrently. More would only make the disks seek. */
 const MIRROR_STREAMS = 8;
@@ -257,9 +256,9 @@ export class Mirror {
         await removeKey(mirror, { bucket, key }, found.versioning && isNamed);
       });
     });
-    if (keepMs && await past.read(DELETED) === undefined) {
+    if (keepMs) {
       const [{ isMissing: _, ...info }, deletedMs] = [found, Math.min(untilMs, timers.now())];
-      await past.write(DELETED, encodeDocument({ info, deletedMs } satisfies DeletedBucketRecord));
+      await recordDeletion(open.files, this.path, { info, deletedMs });
     }
     return await mirror.deleteBucket(bucket).then(() => true, (error) => {
       if (error instanceof S3Error && error.code === "BucketNotEmpty") return false;

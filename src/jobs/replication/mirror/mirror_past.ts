@@ -45,16 +45,16 @@ import { removeKey } from "./mirror_key.ts";
 import { TimeSlice } from "../../../base/async/concurrency.ts";
 import type { Horizon } from "../past/retention.ts";
 import { savedOf } from "../past/past_keeper.ts";
-import { readSmallFile } from "../../../base/disk/small_files.ts";
+import { readJsonFile, readSmallFile, replaceFile } from "../../../base/disk/small_files.ts";
 import { type CopyReader, openCopyReader } from "../past/copy_reader.ts";
 
-/** The document `deleted` in a bucket's folder. */
-export interface DeletedBucketRecord {
+interface Deletion {
   readonly info: BucketInfo;
   readonly deletedMs: number;
 }
 
-export const DELETED = "deleted";
+/** Matches the file of a Deletion in `.index`. It is outside `.past` to reveal the loss of that. */
+const DELETION = /^deleted-(.+)-(\d+)\.json$/;
 /** The names that are sorted in memory. The directory is read again for each such page. */
 const SORTED_NAMES_MAX = 20_000;
 
@@ -66,7 +66,7 @@ export async function openMirrorPast(
   atMs: number,
 ): Promise<CopyReader | undefined> {
   const present = (await store.findBucket(name))?.createdMs;
-  const times = [...listCreations(diskFiles, path, name), present ?? []].flat()
+  const times = listPasts(diskFiles, path, name).map((it) => it.createdMs).concat(present ?? [])
     .sort((a, b) => a - b);
   const createdMs = present !== undefined && present <= atMs
     ? present
@@ -100,14 +100,21 @@ export async function listDeletedBuckets(
   path: string,
 ): Promise<BucketId[]> {
   const deleted: BucketId[] = [];
-  for (const { name } of files.readDirectorySync(`${path}/.past`)) {
-    for (const createdMs of listCreations(files, path, name)) {
-      if ((await store.findBucket(name))?.createdMs !== createdMs) {
-        deleted.push({ name, createdMs });
-      }
-    }
+  for (const bucket of listPasts(files, path)) {
+    if ((await store.findBucket(bucket.name))?.createdMs !== bucket.createdMs) deleted.push(bucket);
   }
   return deleted;
+}
+
+/** Returns the settings of a deleted bucket. Release 0.5.0 did not record them. */
+export function findDeletion(path: string, bucket: BucketId): Deletion | undefined {
+  return readJsonFile<Deletion>(deletionFileOf(path, bucket));
+}
+
+/** Keeps an earlier record, and resolves when the record is durable. */
+export async function recordDeletion(files: Files, path: string, it: Deletion): Promise<void> {
+  if (findDeletion(path, it.info) !== undefined) return;
+  await replaceFile(files, deletionFileOf(path, it.info), JSON.stringify(it), { isPrivate: true });
 }
 
 /** Returns the size of all files, and counts one with several links once. Paths end with "/". */
@@ -191,6 +198,7 @@ export class MirrorPast implements PastStorage {
     for await (const key of this.listKeys("")) await removeKey(this.#store, { bucket, key });
     if (await this.#findBucket()) await this.#store.deleteBucket(bucket);
     await this.#removeFolder(this.path);
+    this.#files.remove(deletionFileOf(this.#mirrorPath, this.#bucket));
   }
 
   async read(name: string): Promise<Uint8Array | undefined> {
@@ -305,7 +313,7 @@ export class MirrorPast implements PastStorage {
     }
   }
 
-  /** Deletes the files last, so that an interrupted removal still has the bucket's settings. */
+  /** Deletes the files last, so that an interrupted removal still has the bucket's record. */
   async #removeFolder(path: string): Promise<void> {
     for await (const { name, kind } of this.#files.readDirectory(path)) {
       if (kind === "directory") await this.#removeFolder(`${path}${name}/`);
@@ -426,7 +434,19 @@ function nameOf(saved: SavedObject): string {
   return `versions/${recordedIdOf(saved)}`;
 }
 
-function listCreations(files: Files, path: string, bucket: string): number[] {
-  return files.readDirectorySync(`${path}/.past/${bucket}`).map(({ name }) => Number(name))
-    .filter(Number.isFinite);
+function deletionFileOf(path: string, { name, createdMs }: BucketId): string {
+  return `${path}/.index/deleted-${name}-${createdMs}.json`;
+}
+
+/** Returns the buckets that have or should have a past, or only those with this name. */
+function listPasts(files: Files, path: string, only?: string): BucketId[] {
+  const list = (folder: string) =>
+    files.readDirectorySync(`${path}/${folder}`).map((it) => it.name);
+  const pasts = (only === undefined ? list(".past") : [only])
+    .flatMap((name) => list(`.past/${name}`).map((created) => [name, created]));
+  const deleted = list(".index").map((file) => DELETION.exec(file)?.slice(1) ?? []);
+  return new Map([...pasts, ...deleted].map((it) => [it.join("/"), it])).values()
+    .map(([name = "", created]) => ({ name, createdMs: Number(created) }))
+    .filter(({ name, createdMs }) => name === (only ?? name) && Number.isFinite(createdMs))
+    .toArray();
 }

@@ -131,7 +131,10 @@ export function reportLostTarget({ bucket, id, url }: LostTarget): TargetReport 
 }
 
 /** Says how long ago the copy was last proved restorable. */
-export function describeProof({ provedAt }: Pick<TargetReport, "provedAt">): string {
+export function describeProof(
+  { provedAt, hasFailedDrill }: Pick<TargetReport, "provedAt" | "hasFailedDrill">,
+): string {
+  if (hasFailedDrill) return "no, the last check failed";
   if (!provedAt) return "not yet";
   return `${formatDuration(Math.max(0, Date.now() - Date.parse(provedAt)))} ago`;
 }

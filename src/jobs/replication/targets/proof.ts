@@ -14,6 +14,8 @@ export interface Proof {
   readonly provedMs?: number | undefined;
   /** The first copies that could not be restored, until they are read back successfully. */
   readonly failures?: readonly UnrestorableCopy[];
+  /** The copies that a restore could not read. They make a drill due, which reads them first. */
+  readonly suspects?: readonly UnrestorableCopy[];
   /** The gaps of the last drill, or the reason why it reached no result. */
   readonly note?: string | undefined;
 }

@@ -8,7 +8,7 @@ import { preventsRestore } from "../../finding.ts";
 import type { BucketTarget } from "../targets/destination.ts";
 import { listLocalKeys, type LocalKey, sizeOf } from "../format/local_keys.ts";
 import { resendLost } from "../sync/lost_copies.ts";
-import { verifyPastSample } from "./verify_past.ts";
+import { isBusy, verifyPastSample } from "./verify_past.ts";
 import { loadProgress } from "../targets/progress.ts";
 import type { UnrestorableCopy } from "../targets/proof.ts";
 import type { Sites } from "../sites.ts";
@@ -98,7 +98,11 @@ export async function runDrill(
     using destination = await sites.open(place, signal);
     const part = { suspects: earlier.map(({ key }) => key), keysMax: DRILL_PASTS_MAX, admit };
     const findings = await destination.usePast?.((it) =>
-      verifyPastSample(it, { ...part, known: past })
+      verifyPastSample(it, {
+        ...part,
+        known: past,
+        isBusy: () => isBusy({ ...place, store, destination }),
+      })
     );
     for (const { key, kind, reason } of findings?.filter((it) => it.kind !== "verified") ?? []) {
       if (kind === "different") failures.push({ bucket, key, reason });

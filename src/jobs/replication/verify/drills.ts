@@ -1,11 +1,14 @@
 /** Schedules the restore drills, and adds their results to the reports of the targets. */
 
+import { isDeepStrictEqual } from "node:util";
 import { type Background, storeBackground } from "../../../base/async/background.ts";
 import { reportProblems } from "../../../base/problem.ts";
 import { count, formatDuration } from "../../../base/quantities.ts";
 import { admits, type DailyWindow, nextOpeningMs, windowFor } from "../../daily_window.ts";
 import type { BucketTarget } from "../targets/destination.ts";
-import { type DrillResult, runDrill } from "./drill.ts";
+import { listDeletedEntries } from "../targets/deleted_entries.ts";
+import { targetIdOf } from "../targets/server_target.ts";
+import { DRILL_OBJECTS_MAX, type DrillResult, runDrill } from "./drill.ts";
 import { reasonOf } from "../sync/key_copier.ts";
 import {
   changeProof,
@@ -76,6 +79,9 @@ export class Drills implements AsyncDisposable {
       proofs.set(name, proof);
       const { provedMs } = proofSince(proof, target.addedMs);
       const failures = (proof.failures ?? []).filter((failure) => failure.bucket === bucket);
+      if (isFirst && target.serverTargetId) {
+        failures.push(...await this.#listDeletedFailures(bucket, target.serverTargetId));
+      }
       const overdue = isFirst ? this.#findOverdue(proof, target.addedMs) : undefined;
       const subject = `${bucket} at ${target.url}`;
       const problemOf = (kind: string, text: string | undefined, remedy: string) =>
@@ -98,8 +104,31 @@ export class Drills implements AsyncDisposable {
     };
   }
 
+  /** Withdraws the proof of a copy in which a restore has found losses. A drill then judges them. */
+  async suspect(
+    { bucket, target }: BucketTarget,
+    reasons: ReadonlyMap<string, string>,
+  ): Promise<void> {
+    const name = proofNameOf(bucket, target);
+    const found = Array.from(reasons, ([key, reason]) => ({ bucket, key, reason }));
+    await changeProof(this.#options.store, name, ({ suspects = [] }) => ({
+      provedMs: undefined,
+      suspects: [...found, ...suspects].slice(0, DRILL_OBJECTS_MAX),
+    }));
+    this.#schedule.set(name, { addedMs: target.addedMs, dueMs: 0 });
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#background[Symbol.asyncDispose]();
+  }
+
+  /** Returns the failures of deleted buckets, which are reported with an existing one. */
+  async #listDeletedFailures(bucket: string, id: string): Promise<UnrestorableCopy[]> {
+    return (await listDeletedEntries(this.#options.store)).flatMap(({ url, name, failure }) =>
+      failure && targetIdOf(url) === id
+        ? { bucket, key: `the deleted bucket ${name}`, reason: failure }
+        : []
+    );
   }
 
   async #runDue(active: readonly BucketTarget[]): Promise<void> {
@@ -126,15 +155,16 @@ export class Drills implements AsyncDisposable {
         addedMs,
         dueMs: isWaiting ? nextOpeningMs(daily, Math.max(dueMs, timers.now())) : dueMs,
       });
-      if (isDue) await this.#drill(name, places, proof.failures ?? []);
+      if (isDue) await this.#drill(name, places, proof);
     }
   }
 
-  #dueMsOf({ startedMs, drilledMs }: Proof, addedMs: number): number {
+  #dueMsOf({ startedMs, drilledMs, suspects = [] }: Proof, addedMs: number): number {
     const { intervalMs } = this.#settings;
     if (intervalMs === Infinity) return Infinity;
     const retryMs = (startedMs ?? addedMs) + Math.min(intervalMs, DRILL_RETRY_MS);
-    const dueMs = Math.max(retryMs, drilledMs === undefined ? 0 : drilledMs + intervalMs);
+    const isUrgent = drilledMs === undefined || suspects.length > 0;
+    const dueMs = Math.max(retryMs, isUrgent ? 0 : drilledMs + intervalMs);
     // A time that was stored under a wrong clock must not postpone the drills for years.
     return dueMs > this.#options.timers.now() + 2 * intervalMs ? 0 : dueMs;
   }
@@ -142,8 +172,9 @@ export class Drills implements AsyncDisposable {
   async #drill(
     name: string,
     places: readonly BucketTarget[],
-    suspects: readonly UnrestorableCopy[],
+    before: Proof,
   ): Promise<void> {
+    const suspects = [...before.failures ?? [], ...before.suspects ?? []];
     const { store, sites, timers, log } = this.#options;
     const { signal } = this.#background;
     // The start is stored first, so that a server that keeps restarting does not keep downloading.
@@ -168,8 +199,18 @@ export class Drills implements AsyncDisposable {
     }
     const unresolved = result.unresolved.filter(({ key }) => key !== STATE_NAME);
     const failures = [...result.failures, ...unresolved];
-    const proved = failures.length === 0 && { provedMs: timers.now() };
-    await changeProof(store, name, () => ({ drilledMs: timers.now(), failures, note, ...proved }));
+    await changeProof(store, name, (proof) => {
+      // A restore may have found another loss during the drill.
+      const isJudged = isDeepStrictEqual(proof.suspects, before.suspects);
+      const proved = isJudged && failures.length === 0 && { provedMs: timers.now() };
+      return {
+        drilledMs: timers.now(),
+        failures,
+        note,
+        ...proved,
+        ...(isJudged && { suspects: [] }),
+      };
+    });
   }
 
   async #addState(result: DrillResult, [first]: readonly BucketTarget[]): Promise<DrillResult> {

@@ -14,7 +14,7 @@ import { type Depth, INSPECT_CONCURRENCY, type OpenTarget } from "../targets/des
 import { DRILL_OBJECTS_MAX } from "./drill.ts";
 import { readVersions, sizeOf } from "../format/local_keys.ts";
 import { CHANGING, isLost, readQueue, resendLost } from "../sync/lost_copies.ts";
-import { type PastPage, verifyPastPage } from "./verify_past.ts";
+import { isBusy, type PastPage, verifyPastPage } from "./verify_past.ts";
 import { changeProof, proofNameOf } from "../targets/proof.ts";
 import {
   batchBytesOf,
@@ -25,11 +25,10 @@ import {
 } from "../sync/walk.ts";
 import { sleep, type Timers } from "../../../base/async/timers.ts";
 import { LIMITS } from "../../../base/limits.ts";
-import { countFailures, loadProgress } from "../targets/progress.ts";
+import { loadProgress } from "../targets/progress.ts";
 import { REPLICATION_RETRY_MS } from "../sync/key_copier.ts";
 import { findPast } from "../past/past_storage.ts";
 import { pastNameOf } from "../past/key_past.ts";
-import { queueOf } from "../../../store/rules/replication_queue.ts";
 
 export interface VerifyQuery {
   readonly depth: Exclude<Depth, "record">;
@@ -280,15 +279,6 @@ async function awaitAttempts(
     }
   }
   return false;
-}
-
-/** Comparisons and expiries write records too, for changes that no queue holds. */
-async function isBusy({ store, bucket, target }: OpenTarget): Promise<boolean> {
-  if ((await store.index.listEvents(queueOf(bucket, target.id), 1)).length > 0) return true;
-  const progress = await loadProgress(store, bucket, target);
-  const { hasUncounted = false, expiredMs } = progress.past ?? {};
-  return countFailures(progress) > 0 || progress.isBehind || hasUncounted ||
-    expiredMs === undefined;
 }
 
 /** Deletes the extra copies, and replaces their findings with the state afterwards. */

@@ -2,6 +2,14 @@
 
 import { S3Error } from "../../../base/errors.ts";
 import { originOf } from "../../remote/marker.ts";
+import type { ObjectStore } from "../../../store/object_store.ts";
+import {
+  changeDeletedEntries,
+  type DeletedEntry,
+  hasKeptPast,
+  listDeletedEntries,
+} from "../targets/deleted_entries.ts";
+import type { Holds } from "../targets/holds.ts";
 import type { ServerTarget } from "../targets/server_target.ts";
 import type { ServerTargetStore } from "../targets/server_target_store.ts";
 import type { Sites } from "../sites.ts";
@@ -21,6 +29,7 @@ export interface DeletedBucket {
 interface Copies {
   readonly sites: Sites;
   readonly serverTargets: ServerTargetStore;
+  readonly holds: Holds;
 }
 
 /** Returns the deleted buckets of all server-wide targets, or of the one with this id or URL. */
@@ -33,6 +42,7 @@ export function listDeleted(copies: Copies, name: string | undefined): Promise<D
 
 /** Runs one step of `verify --read` for a deleted bucket. Throws NoSuchBucket and RemoteError. */
 export async function verifyDeleted(
+  store: ObjectStore,
   copies: Copies,
   name: string | undefined,
   origin: string,
@@ -40,10 +50,22 @@ export async function verifyDeleted(
 ): Promise<VerifiedBatch> {
   for await (const [server, bucket] of eachDeleted(copies, name)) {
     if (originOf(bucket) !== origin) continue;
-    const options = { isDeleted: true, bytesMax: batchBytesOf(server) };
+    const isOwn = (it: DeletedEntry): boolean => it.url === server.url && originOf(it) === origin;
+    const entry = (await listDeletedEntries(store)).find(isOwn);
+    const known = entry && hasKeptPast(entry, server, copies.holds) ? { sinceMs: 0 } : {};
+    const options = { isDeleted: true, known, bytesMax: batchBytesOf(server) };
     const page = await copies.sites.ofServer(server)
       .usePast?.(bucket, (storage) => verifyPastPage(storage, after, options));
-    if (page) return { ...tallyPast(page), next: page.next, deletes: server.copiesDeletions };
+    if (page === undefined) continue;
+    const batch = tallyPast(page);
+    const failure = batch.differences[0]?.reason ?? (after === "" ? undefined : entry?.failure);
+    if (failure !== entry?.failure) {
+      await changeDeletedEntries(
+        store,
+        (all) => all.map((it) => isOwn(it) ? { ...it, failure } : it),
+      );
+    }
+    return { ...batch, next: page.next, deletes: server.copiesDeletions };
   }
   throw new S3Error("NoSuchBucket");
 }

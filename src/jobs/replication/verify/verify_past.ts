@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from "node:util";
 import { messageOf } from "../../../base/errors.ts";
 import { ImportStopped } from "../../import/import_contract.ts";
 import { RemoteError } from "../../remote/remote_error.ts";
-import { INSPECT_CONCURRENCY } from "../targets/destination.ts";
+import { INSPECT_CONCURRENCY, type OpenTarget } from "../targets/destination.ts";
 import { inspectEach, type KeyFinding, VERIFY_BATCH_BYTES_MAX } from "../sync/walk.ts";
 import { BUCKET_PAST, type BucketPast, reachOf } from "../past/bucket_past.ts";
 import { type KeyState, pastNameOf, PASTS, retain } from "../past/key_past.ts";
@@ -22,7 +22,8 @@ import { AGELESS, type Horizon, HOURLY_MS } from "../past/retention.ts";
 import { readBack } from "../../restore/read_back.ts";
 import { preventsRestore, VERIFIED } from "../../finding.ts";
 import { acceptLoss, CENSUS, findLoss } from "../past/census.ts";
-import type { PastProgress } from "../targets/progress.ts";
+import { countFailures, loadProgress, type PastProgress } from "../targets/progress.ts";
+import { queueOf } from "../../../store/rules/replication_queue.ts";
 import { count } from "../../../base/quantities.ts";
 import { findLostRecords } from "../past/lost_records.ts";
 
@@ -30,6 +31,8 @@ import { findLostRecords } from "../past/lost_records.ts";
 const PAGE_RECORDS_MAX = 10_000;
 const RECORD_LOST = "the record of a key's past is lost, so no restore finds its earlier " +
   "content: save it if you need it, and then add --delete-extra";
+/** Matches the name of a trace, and the empty key with which a restore reports one. */
+const TRACE = /^(?:$|witnesses\/|versions\/)/;
 const FOLDERS_NAMED_MAX = 5;
 /** The time for which a record that is being written may take to follow its witness. */
 const TRACE_WAIT_MS_MAX = 30_000;
@@ -54,6 +57,7 @@ interface PastReading {
 /** The part of the past that a drill reads. */
 export interface PastSample {
   readonly known: KnownPast;
+  readonly isBusy: () => Promise<boolean>;
   /** The keys of earlier failures, which are read first. */
   readonly suspects: readonly string[];
   /** The number of other keys, which are chosen at random. */
@@ -86,6 +90,26 @@ export async function verifyPastPage(
     records += names.length;
     if (records >= PAGE_RECORDS_MAX || bytes >= bytesMax) return { findings, next: names.at(-1) };
   }
+  await verifyRecords(storage, findings, { known, isBusy }, deletesOrphans);
+  return { findings, next: undefined };
+}
+
+/** Returns whether records may be being written. Comparisons and expiries write them too. */
+export async function isBusy({ store, bucket, target }: OpenTarget): Promise<boolean> {
+  if ((await store.index.listEvents(queueOf(bucket, target.id), 1)).length > 0) return true;
+  const progress = await loadProgress(store, bucket, target);
+  const { hasUncounted = false, expiredMs } = progress.past ?? {};
+  return countFailures(progress) > 0 || progress.isBehind || hasUncounted ||
+    expiredMs === undefined;
+}
+
+/** Adds the losses of records to `findings`. It reads all records of the bucket. */
+async function verifyRecords(
+  storage: PastStorage,
+  findings: KeyFinding[],
+  { known, isBusy }: Pick<PastSample, "known" | "isBusy">,
+  deletesOrphans = false,
+): Promise<void> {
   // A damaged record has been reported, and its content would look like that of a lost one.
   const isDamaged = findings.some(({ key }) => key.startsWith(PASTS));
   const { orphans = [], isInDoubt = false } = isDamaged ? {} : await findTraces(storage, isBusy);
@@ -98,7 +122,6 @@ export async function verifyPastPage(
   const hasTraces = orphans.length > 0 && !isInDoubt && !deletesOrphans;
   const whole = await verifyWhole(storage, known, deletesOrphans);
   findings.push(...whole.filter(({ key }) => key !== CENSUS || !hasTraces));
-  return { findings, next: undefined };
 }
 
 /** A trace proves a loss only if it outlasts a moment at which the replicator has no work left. */
@@ -153,7 +176,11 @@ export async function verifyPastSample(
   for await (const name of drawNames(storage, sample)) {
     findings.push(...await verifyKey({ storage, admit: sample.admit }, name));
   }
-  return [...findings, ...await verifyWhole(storage, sample.known)];
+  // The census misses the loss of an uncounted record, which an earlier failure may have been.
+  if (sample.suspects.some((key) => TRACE.test(key))) {
+    await verifyRecords(storage, findings, sample);
+  } else findings.push(...await verifyWhole(storage, sample.known));
+  return findings;
 }
 
 /** Yields the records of the suspects, and then a reservoir sample of the others. */

@@ -1,5 +1,6 @@
 /** One copy of a bucket during a restore. It is opened on first use, and knows what it may lack. */
 
+import { LIMITS } from "../../../base/limits.ts";
 import { count, formatDuration } from "../../../base/quantities.ts";
 import { systemReason } from "../../../base/start_error.ts";
 import { Account, type AccountItem } from "../../account.ts";
@@ -20,6 +21,8 @@ export interface Copy {
   /** The selected changes that the copy lacks. Only a running server knows them. */
   readonly unsent?: UnsentChanges;
   open(cleanup: AsyncDisposableStack): Promise<CheckedReader>;
+  /** Receives the first keys that the copy has failed to supply, with the reasons. */
+  readonly onLosses?: (reasons: ReadonlyMap<string, string>) => Promise<void>;
 }
 
 export interface CheckedReader extends CopyReader {
@@ -46,6 +49,7 @@ export class Source implements AsyncDisposable {
   readonly #copy: Copy;
   readonly #selection: Selection;
   readonly #cleanup = new AsyncDisposableStack();
+  readonly #losses = new Map<string, string>();
   #opening: Promise<unknown> | undefined;
   #checking: Promise<void> | undefined;
   #searching: Promise<void> | undefined;
@@ -57,8 +61,14 @@ export class Source implements AsyncDisposable {
     this.#selection = selection;
   }
 
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.#cleanup.disposeAsync();
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#cleanup.disposeAsync();
+    for (const { outcome, subject, reason } of this.gaps.values().flatMap((items) => items)) {
+      if (outcome === "failed") {
+        this.#noteLoss(subject.slice(this.#selection.bucket.length + 1), reason);
+      }
+    }
+    if (this.#losses.size > 0) await this.#copy.onLosses?.(this.#losses);
   }
 
   get isReached(): boolean {
@@ -104,7 +114,7 @@ export class Source implements AsyncDisposable {
     const { keys, hasOthers } = (atMs < Infinity && this.#copy.unsent) || {};
     const unsent = keys?.get(found.key);
     if (unsent?.isDeleted) return { kind: "absent" };
-    const state = await found.at(atMs).catch((error) => this.explain(error));
+    const state = await found.at(atMs).catch((error) => this.explain(error, found.key));
     if (state.kind === "missing") return state;
     // A key that has lost its record looks like a new one, or like an old one that was copied late.
     if (state.kind !== "object" || (state.copiedMs ?? 0) > atMs) {
@@ -136,7 +146,7 @@ export class Source implements AsyncDisposable {
     atMs: number,
   ): ObjectOffer {
     const file = attributesAt(this.reader?.record?.folders, info, knownMs ?? atMs);
-    const onError = (error: unknown): void => void this.explain(error);
+    const onError = (error: unknown): void => void this.explain(error, info.key);
     const offer = { kind: "object", url: this.url, info, open, file, onError } as const;
     if (knownMs === undefined) return { ...offer, doubt: file.doubt };
     const olderMs = Math.ceil((atMs - knownMs) / 1000) * 1000 || 1000;
@@ -146,10 +156,12 @@ export class Source implements AsyncDisposable {
   }
 
   /** Converts the failure to read one key, and notes whether the whole copy is down. */
-  explain(error: unknown): Offer & { kind: "missing" } {
+  explain(error: unknown, key?: string): Offer & { kind: "missing" } {
     if (error instanceof RemoteError && error.isRetryable) this.outage ??= error;
     const outcome = error instanceof Unsupported ? "leftOut" : "failed";
-    return { kind: "missing", outcome, reason: systemReason(error) };
+    const reason = systemReason(error);
+    if (key && outcome === "failed" && this.outage === undefined) this.#noteLoss(key, reason);
+    return { kind: "missing", outcome, reason };
   }
 
   /** Returns the losses of records that concern this time, or the reason why there may be some. */
@@ -168,6 +180,10 @@ export class Source implements AsyncDisposable {
     const isLost = doubt === "lost" && !this.#copy.unsent?.isBusy;
     const reason = explain(isLost ? "has lost a record of its past" : RECORD_DOUBTS[doubt]);
     return [{ outcome: isLost ? "failed" : "notVerified", subject: bucket, reason }];
+  }
+
+  #noteLoss(key: string, reason: string): void {
+    if (this.#losses.size < LIMITS.checkProblemsMax) this.#losses.set(key, reason);
   }
 
   async #check(reader: CheckedReader): Promise<void> {

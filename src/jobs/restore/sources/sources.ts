@@ -112,7 +112,7 @@ export class Sources implements AsyncDisposable {
           problem ??= { kind: "missing", ...listed.problem };
         }
       } catch (error) {
-        const failure = source.explain(error);
+        const failure = source.explain(error, key);
         problem ??= failure;
       }
     }

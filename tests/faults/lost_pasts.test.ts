@@ -1,0 +1,137 @@
+/** Tests what restores, `verify --read` and the status say when a copy has lost its past. */
+
+import { globSync, rmSync } from "node:fs";
+import { assertEquals, assertMatch, assertNotMatch } from "@std/assert";
+import { deleteBytes } from "../../src/jobs/replication/format/reserved_objects.ts";
+import { DAY, HOUR, openAgingCopies } from "../support/aging_copies.ts";
+import { openRemote, remoteCredentials } from "../support/remote_targets.ts";
+import { runInProcess } from "../support/run_in_process.ts";
+import { TempDir } from "../support/temp_dir.ts";
+import { ADMIN } from "../support/whole_server.ts";
+
+const SUCCESS = /complete as of|no problems/;
+
+/** Returns copies that keep an earlier state of `BUCKET/x/a`, which `world.at` selects. */
+async function openWorld(bucket: string) {
+  const world = await openAgingCopies();
+  await world.start();
+  if (bucket !== "photos") await world.server.must("PUT", `/${bucket}`);
+  await world.server.must("PUT", `/${bucket}/x/kept`, "kept");
+  await world.server.must("PUT", `/${bucket}/x/a`, "good");
+  await world.add();
+  await world.settle();
+  const at = `--at=${new Date().toISOString()}`;
+  await world.settle();
+  await world.server.must("PUT", `/${bucket}/x/a`, "garbage");
+  await world.settle();
+  const environment = {
+    ...remoteCredentials(world.target),
+    ...{ ZS3_ACCESS_KEY: ADMIN.accessKeyId, ZS3_SECRET_KEY: ADMIN.secretAccessKey },
+  };
+  return Object.assign(world, {
+    at,
+    out: world.stack.use(await TempDir.make()).path,
+    async zs3(line: string, wanted: number): Promise<string> {
+      const port = `--port=${world.server ? new URL(world.server.url).port : 0}`;
+      const { code, output } = await runInProcess([...line.split(" "), port], environment);
+      assertEquals(code, wanted, `zs3 ${line}: ${output}`);
+      return output;
+    },
+    async losePast() {
+      rmSync(`${world.mirror}/.past/${bucket}`, { recursive: true });
+      using remote = openRemote(world.target.direct, "copy");
+      for (const { key } of await world.listRemote()) {
+        if (key.startsWith(`.zs3/buckets/${bucket}/`)) await deleteBytes(remote, key);
+      }
+    },
+  });
+}
+
+Deno.test("the loss of a deleted bucket's whole past is reported until it is accepted", async () => {
+  await using world = await openWorld("gone");
+  for (const path of ["/gone/x/a", "/gone/x/kept"]) await world.server.must("DELETE", path);
+  await world.settle();
+  await world.server.must("DELETE", "/gone");
+  const isListed = ({ past }) => past.deletedBuckets.length === 1;
+  await world.until((it) => it.serverTargets.every(isListed), "the deleted bucket");
+  await world.until(() => globSync(`${world.mirror}/.index/deleted-*.json`).length, "its settings");
+  await world.run("verify", "--all", "--read");
+  await world.stop();
+  await world.losePast();
+  for (const [index, from] of world.copies.entries()) {
+    const line =
+      `restore --all ${world.at} --from=${from} --detached --data-dir=${world.out}/${index}`;
+    assertMatch(await world.zs3(line, 1), /^gone: .* files may be missing or have later/m);
+  }
+  await world.start();
+  await world.settle("drill-failed", "drill-failed");
+  const output = await world.zs3("replication verify --all --read", 1);
+  assertEquals(output.match(/of the deleted bucket gone .* is missing/g)?.length, 2, output);
+  const status = await world.zs3("replication status", 1);
+  assertEquals(status.match(/proved restorable: no,/g)?.length, 2, status);
+  await world.add();
+  await world.settle();
+  await world.run("verify", "--all", "--read");
+});
+
+Deno.test("a target that is added again after a total loss claims no earlier past", async () => {
+  await using world = await openWorld("photos");
+  await world.run("remove", "--all");
+  await world.stop();
+  await world.losePast();
+  await world.start();
+  const addedMs = Date.now();
+  await world.add();
+  const { serverTargets } = await world.settle();
+  assertEquals(serverTargets.map(({ past }) => Date.parse(past.reachesBackTo) >= addedMs), [
+    true,
+    true,
+  ]);
+  for (const from of world.copies) {
+    const output = await world.zs3(`restore photos ${world.at} --from=${from} --dry-run`, 1);
+    assertMatch(output, /^photos: its copies reach back to /m);
+    assertNotMatch(output, SUCCESS);
+  }
+});
+
+Deno.test("a record that a lost server had not counted is missed by no restore", async () => {
+  await using world = await openWorld("photos");
+  await world.stop();
+  const [past] = globSync(`${world.mirror}/.past/photos/*`);
+  const census = Deno.readFileSync(`${past}/census`);
+  const names = () => globSync(["past/*", "witnesses/**/*.*"], { cwd: past });
+  const before = names();
+  await world.start();
+  await world.server.must("PUT", "/photos/x/kept", "garbage");
+  await world.settle();
+  await world.stop();
+  Deno.writeFileSync(`${past}/census`, census);
+  for (const name of names().filter((it) => !before.includes(it))) rmSync(`${past}/${name}`);
+  const flags = `${world.at} --from=${world.mirror} --to=${world.out} --dry-run`;
+  assertMatch(await world.zs3(`restore photos ${flags}`, 1), /has lost a record/);
+  const output = await world.zs3(`restore photos/x ${flags}`, 0);
+  assertMatch(output, /not verified: .* has lost records of its past/);
+  assertNotMatch(output, SUCCESS);
+  // The census cannot know of this loss, so the next drill must not rely on it.
+  await world.start();
+  await world.settle();
+  assertMatch(await world.zs3("replication verify --all --read", 1), /past is lost/);
+  world.clock.advance(HOUR);
+  // The mirror's drill precedes that of the intact copy.
+  await world.until((it) => it.serverTargets[1].provedAt, "the drills");
+  await world.settle("drill-failed");
+});
+
+Deno.test("a loss that a restore finds withdraws the proof, and the next drill is early", async () => {
+  await using world = await openWorld("photos");
+  const isProved = ({ provedAt }) => provedAt !== null;
+  world.clock.advance(HOUR);
+  await world.until((it) => it.serverTargets.every(isProved), "the first drills");
+  for (const path of globSync(`${world.mirror}/.past/photos/*/versions/*`)) rmSync(path);
+  await world.zs3(`restore photos/x ${world.at} --from=${world.mirror} --yes`, 1);
+  const { serverTargets } = await world.server.status();
+  assertEquals(serverTargets.filter(isProved).map(({ url }) => url), [world.copies[1]]);
+  // The drill waits for the maintenance window, but not for its week.
+  world.clock.advance(DAY + HOUR);
+  await world.settle("drill-failed");
+});
