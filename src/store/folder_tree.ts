@@ -2,7 +2,6 @@
 
 import type { KeyAddress } from "./object_store.ts";
 
-export const OWNER_WRITE = 0o200;
 export const USUAL_FILE_MODE = 0o644;
 export const USUAL_FOLDER_MODE = 0o755;
 /** Deno cannot read these attributes, so the files that have them cannot be named. */
@@ -26,6 +25,8 @@ export interface FolderTree {
   link(from: KeyAddress, md5: string): Promise<unknown>;
   /** Returns the file of a current version, unless the journal has yet to write it. */
   findPath(target: KeyAddress): string | undefined;
+  /** Returns the ctime of the entry that has the key's name, without following a link. */
+  findChangedMs(target: KeyAddress): number | undefined;
 }
 
 /** An entry that a restore creates or names, and that is not an object. */
@@ -37,8 +38,6 @@ export interface Folder {
   readonly mode: number | undefined;
   /** The group's id. It is absent if both the entry and its parent have the server's group. */
   readonly gid?: number | undefined;
-  /** Whether a restore has written the folder's content, so that it may become read-only. */
-  readonly isFilled?: boolean;
 }
 
 /** A symbolic link. */
@@ -49,8 +48,8 @@ export interface Link {
   readonly modifiedMs?: number;
   /** Whether a restore replaces another link, or keeps any other entry. By default, it refuses. */
   readonly existing?: "replace" | "keep";
-  /** The time at which the link was absent, if a restore removes it instead of creating it. */
-  readonly absentMs?: number;
+  /** Whether a restore removes the link instead of creating it. */
+  readonly isUnwanted?: boolean;
 }
 
 /** Something that a copy does not hold, or that a restore could not set. */

@@ -188,8 +188,29 @@ export async function testRestores(kind: CopyKind, step): Promise<void> {
     assertEquals([read(`${links}/file`), read(file)], ["content", "the owner's file"]);
   });
 
+  await step("an older link that no copy has recorded stays, also in the preview", async () => {
+    // The rename of its folder gives the link a new key, but no new ctime.
+    Deno.mkdirSync(`${root}/outside`);
+    Deno.symlinkSync("nowhere", `${root}/outside/link`);
+    const createdMs = Date.now();
+    await until(() => Date.now() > createdMs + 1_100, "a later ctime");
+    const line = `restore folder/links ${await world.settle()} --delete`;
+    await world.whileStopped(() => Deno.renameSync(`${root}/outside`, `${folder}/links/moved`));
+    for (const flag of ["--dry-run", "--yes"]) {
+      const output = await zs3(`${line} ${flag}`);
+      assertMatch(output, /moved\/link: not verified: it stays/);
+      assertNotMatch(output, /remove/);
+    }
+    assertEquals(Deno.readLinkSync(`${folder}/links/moved/link`), "nowhere");
+  });
+
   await step("a new read-only folder gets its mode last", async () => {
     const closed = `${root}/to-closed/links/closed`;
+    assertNotMatch(await zs3(`restore folder/links --to=${root}/to-closed`), /chmod/);
+    assertEquals([Deno.statSync(closed).mode & 0o777, read(`${closed}/a`)], [0o555, "a"]);
+    // The folder is writable while a repeated restore fills it, as it is after an interruption.
+    Deno.chmodSync(closed, 0o755);
+    Deno.removeSync(`${closed}/a`);
     assertNotMatch(await zs3(`restore folder/links --to=${root}/to-closed`), /chmod/);
     assertEquals([Deno.statSync(closed).mode & 0o777, read(`${closed}/a`)], [0o555, "a"]);
     for (const path of [closed, `${folder}/links/closed`]) Deno.chmodSync(path, 0o755);

@@ -1,25 +1,27 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { diskFiles } from "../../src/base/disk/files.ts";
-import { restoreEntries } from "../../src/standalone/files/restored_folders.ts";
+import { closeFolders, restoreEntries } from "../../src/standalone/files/restored_folders.ts";
 import { TempDir } from "../support/temp_dir.ts";
 
-Deno.test("a link is removed only if it is newer than the time of the restore", async () => {
+Deno.test("only a resumed restore opens an existing read-only folder, until it is filled", {
+  ignore: Deno.build.os === "windows",
+}, async () => {
   await using temp = await TempDir.make();
-  Deno.symlinkSync("nowhere", `${temp.path}/link`);
-  const createdMs = Deno.lstatSync(`${temp.path}/link`).ctime.getTime();
-  const remove = (absentMs) =>
-    restoreEntries(diskFiles, temp.path, [{ key: "link", target: "nowhere", absentMs }]);
-
-  assertMatch((await remove(createdMs + 2_000))[0].reason, /already existed/);
-  assertEquals(Deno.readLinkSync(`${temp.path}/link`), "nowhere");
-  assertEquals(await remove(createdMs - 1_000), []);
-  assertEquals([...Deno.readDirSync(temp.path)], []);
+  const [path, entries] = [`${temp.path}/closed`, [{ prefix: "closed/", mode: 0o555 }]];
+  const readMode = () => Deno.statSync(path).mode & 0o777;
+  const runs = [["new", false, 0o755], ["old", false, 0o555], ["resumed", true, 0o755]];
+  for (const [name, resumes, mode] of runs) {
+    assertEquals(await restoreEntries(diskFiles, temp.path, entries, resumes), []);
+    assertEquals(readMode(), mode, name);
+    closeFolders(diskFiles, temp.path);
+    assertEquals(readMode(), 0o555, name);
+  }
 });
 
 Deno.test("a link that was replaced since the listing is not reported as removed", async () => {
   await using temp = await TempDir.make();
   Deno.symlinkSync("elsewhere", `${temp.path}/link`);
-  const listed = { key: "link", target: "nowhere", absentMs: 0 };
+  const listed = { key: "link", target: "nowhere", isUnwanted: true };
   const [omission] = await restoreEntries(diskFiles, temp.path, [listed]);
   assertMatch(omission.reason, /cannot be removed: it was replaced/);
   assertEquals(Deno.readLinkSync(`${temp.path}/link`), "elsewhere");

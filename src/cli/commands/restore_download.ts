@@ -14,6 +14,7 @@ import { compareUtf8 } from "../../store/names.ts";
 import { planPlace } from "../../jobs/restore/plan/task.ts";
 import { PLAIN_FILES } from "../../jobs/restore/writers/plain_writer.ts";
 import {
+  fillFolders,
   makePlainEntries,
   measurePlainFile,
   placePlainFile,
@@ -37,6 +38,7 @@ export async function download(
   const request = { ...selection, isDownload: true };
   const resumeAt = await planDownload(to, request, ask);
   if (request.isDryRun) return await ask({ ...request, resumeAt }, emit);
+  using _folders = fillFolders(to);
   const arrivals = new Map<string, Arrival>();
   const local = new Account();
   try {

@@ -46,6 +46,8 @@ export interface BucketFiles<Blob = unknown> {
   ): Promise<Blob>;
   /** Creates the folders that are missing. */
   makeFolders(bucket: string, entries: readonly FolderEntry[]): Promise<Omission[]>;
+  /** Gives the new read-only folders their mode, once they are filled. */
+  closeFolders(bucket: string): void;
   /** Gives the surviving files of one key their records, oldest first, unless they have any. */
   adopt(versions: readonly CopiedVersion[]): Promise<void>;
 }

@@ -3,13 +3,7 @@
 import { MiB } from "../../base/limits.ts";
 import { count } from "../../base/quantities.ts";
 import { systemReason } from "../../base/start_error.ts";
-import {
-  type Folder,
-  type FolderEntry,
-  type Link,
-  type Omission,
-  OWNER_WRITE,
-} from "../../store/folder_tree.ts";
+import type { FolderEntry, Omission } from "../../store/folder_tree.ts";
 import { INLINE_BODY_BYTES_MAX } from "../../store/hashed_body.ts";
 import type { Body } from "../../store/object_store.ts";
 import { Account, type AccountItem } from "../account.ts";
@@ -74,7 +68,6 @@ export class Restore {
   /** Whether the folder had files that were never objects, such as those with unusable names. */
   lacksContent = false;
   readonly #options: RestoreOptions;
-  readonly #readOnlyFolders: Folder[] = [];
   #transferredBytes = 0;
   #reportedBytes = 0;
 
@@ -104,12 +97,7 @@ export class Restore {
     // No second run can return these, and a failure would keep the server from continuing its copies.
     const omissions = recorded.map((it): Omission => ({ ...it, outcome: "notVerified" }));
     const wanted = entries.filter((it) => !("outcome" in it));
-    for (const it of wanted) {
-      const isReadOnly = "prefix" in it && it.prefix !== "" &&
-        ((it.mode ?? OWNER_WRITE) & OWNER_WRITE) === 0;
-      if (isReadOnly && !it.isFilled) this.#readOnlyFolders.push({ ...it, isFilled: true });
-    }
-    const links = wanted.filter((it) => "target" in it).filter((it) => it.absentMs === undefined);
+    const links = wanted.filter((it) => "target" in it);
     this.isFound ||= links.length > 0;
     if (makeEntries && links.length > 0) {
       const message = `the restore includes ${count(links.length, "symbolic link")}`;
@@ -122,23 +110,6 @@ export class Restore {
     for (const { key, outcome, reason } of [...omissions, ...unset]) {
       this.account.add(outcome, `${bucket}/${key}`, reason);
     }
-  }
-
-  /** Gives the new read-only folders their mode, after which nothing can be written to them. */
-  finishFolders(writer: Writer): Promise<void> {
-    return this.makeEntries(writer, this.#readOnlyFolders);
-  }
-
-  /** Removes a link, and prints its target, because no copy may have recorded the link yet. */
-  async removeLink(writer: Writer, link: Link, absentMs: number): Promise<void> {
-    const [{ bucket, isDryRun, emit }, { leftOut }] = [this.#options, this.account.counts];
-    await this.makeEntries(writer, [{ ...link, absentMs }]);
-    if (this.account.counts.leftOut > leftOut) return;
-    this.totals.removed++;
-    this.isFound = true;
-    await emit?.({ kind: "change", key: link.key, action: "removed" });
-    const message = `removed the link ${bucket}/${link.key}, which led to ${link.target}`;
-    if (!isDryRun) await emit?.({ kind: "remark", message });
   }
 
   addTo(totals: ImportTotals): void {

@@ -155,7 +155,7 @@ async function restoreOne(
     writer,
     merged(extrasAt(folders, "", Infinity), extrasAt(folders, "", beforeMs)),
   );
-  await restore.finishFolders(writer);
+  destination?.files?.closeFolders(name);
   restore.addTo(totals);
   if (name !== SYSTEM_BUCKET && (destination === undefined || beforeMs < Infinity)) {
     const later = planner.later === 0

@@ -7,6 +7,7 @@ import {
   UNSEEN_ATTRIBUTES,
 } from "../../store/folder_tree.ts";
 import type { Store } from "../../store/store.ts";
+import { ObjectProblem } from "../import/source_content.ts";
 import {
   extrasAt,
   foldersAt,
@@ -35,7 +36,8 @@ export interface PathRestore {
   readonly findAlias?: ((key: string) => string | undefined) | undefined;
 }
 
-const UNPROVED_LINK = "this link stays, because no copy proves that it was absent then";
+/** Deno reports a ctime in whole seconds, and the kernel's clock for it lags by a few ticks. */
+const STAMP_LAG_MS = 1_100;
 
 /** Runs the tasks of the selected keys. Folders come first, and links last. */
 export async function restorePath(
@@ -49,7 +51,7 @@ export async function restorePath(
   const [prefixes, extras] = [new Set<string>(), new Map<string, FolderEntry>()];
   const removed = new Map<string, Link>();
   const links = removes && !isDownload ? await listLinks(request, store) : undefined;
-  const [unchecked, unlinked] = [[...links?.values() ?? []], new Set<string>()];
+  const [unchecked, linkKeys] = [[...links?.values() ?? []], new Set<string>()];
   const taskOf = (listed: ListedKey): Task => {
     const task = sources.taskOf(listed, policy);
     return links?.has(listed.key) === false ? { ...task, offers: makeWayForLink(task) } : task;
@@ -64,12 +66,18 @@ export async function restorePath(
       let offer: Offer | undefined;
       for await (offer of sources.taskOf({ key, readers: new Map() }, policy).offers) break;
       // The key's task deals with a file of that time.
-      if (offer?.kind === "object") continue;
-      const isProved = offer?.kind === "absent" && offer.knownMs === undefined;
-      if (isProved && record?.folders && !predatesLinks(record, atMs)) {
-        await restore.removeLink(writer, link, atMs);
-        unlinked.add(key);
-      } else restore.account.add("notVerified", `${bucket}/${key}`, UNPROVED_LINK);
+      if (offer === undefined || offer.kind === "object") continue;
+      // The copies record links with a delay, so a missing record alone does not prove an absence.
+      const isLater =
+        (store?.index.tree?.findChangedMs({ bucket, key }) ?? 0) + STAMP_LAG_MS > atMs;
+      const isProved = isLater && record?.folders && !predatesLinks(record, atMs);
+      if (offer.kind === "absent" && !isProved) offer = { kind: "absent", knownMs: 0 };
+      await restore.runTask(linkRemover(writer, bucket, link, emit), {
+        key,
+        policy,
+        offers: [offer],
+      });
+      linkKeys.add(key);
     }
     // The enclosing folders count too, because their permissions protect the files.
     const folders = foldersAt(record?.folders ?? {}, "", atMs)
@@ -85,7 +93,7 @@ export async function restorePath(
   const displaced: ListedKey[] = [];
   await restore.run(writer, keys, async (listed) => {
     isOneFile ||= listed.key === path && !path.endsWith("/");
-    if (unlinked.has(listed.key)) return [];
+    if (linkKeys.has(listed.key)) return [];
     const link = removed.get(listed.key);
     if (link && await isLostLink(link, listed).catch(() => false)) return [];
     removed.delete(listed.key);
@@ -110,7 +118,6 @@ export async function restorePath(
     await emit?.({ kind: "remark", message: NO_LINKS_RECORDED });
   }
   await restore.makeEntries(writer, [...extras.values(), ...removed.values()]);
-  await restore.finishFolders(writer);
   const completeAsOf = sources.finish(restore.account, isOneFile && restore.isFound);
   const hasFolder = prefixes.values().some((prefix) => prefix !== "" && isSelected(path, prefix));
   if (!restore.isFound && !hasFolder && restore.account.exitCode === 0) {
@@ -135,6 +142,17 @@ async function listLinks(
     for (const it of extras) if ("target" in it && isSelected(path, it.key)) links.set(it.key, it);
   }
   return links;
+}
+
+/** Returns a writer that prints the link's target, because no copy may have recorded it yet. */
+function linkRemover({ makeEntries }: Writer, bucket: string, link: Link, emit?: Emit): Writer {
+  const apply = async (): Promise<void> => {
+    const [failure] = await makeEntries?.([{ ...link, isUnwanted: true }]) ?? [];
+    if (failure !== undefined) throw new ObjectProblem(failure.reason);
+    const message = `removed the link ${bucket}/${link.key}, which led to ${link.target}`;
+    await emit?.({ kind: "remark", message });
+  };
+  return { inspect: () => ({ present: { size: 0, modifiedMs: 0, hasContent: false }, apply }) };
 }
 
 /** Removes, like any later file, a plain file that has taken the name of a link. */

@@ -14,7 +14,7 @@ import { keyToPath } from "../../standalone/files/key_path.ts";
 import { INLINE_BODY_BYTES_MAX } from "../../store/hashed_body.ts";
 import type { Body } from "../../store/object_store.ts";
 import type { Place } from "../../jobs/restore/plan/task.ts";
-import { restoreEntries } from "../../standalone/files/restored_folders.ts";
+import { closeFolders, restoreEntries } from "../../standalone/files/restored_folders.ts";
 import type { FolderEntry, Omission } from "../../store/folder_tree.ts";
 import { findDevice } from "../../base/disk/disk_usage.ts";
 
@@ -32,16 +32,19 @@ export async function placePlainFile(directory: string, file: PlainFile): Promis
   // On Windows, a key can contain a drive letter or backslashes.
   if (!isWithin(root, path)) throw new ObjectProblem(`its name leads out of ${root}`);
   // A symbolic link could lead out of the directory too.
+  let lacksFolder = isFolder;
   for (const parent of parentsOf(relative).map((it) => resolveAbsolute(root, it))) {
-    if ((diskFiles.statExpected(parent)?.kind ?? "directory") !== "directory") {
-      throw inTheWay(parent);
-    }
+    const kind = diskFiles.statExpected(parent)?.kind;
+    if (kind === undefined) lacksFolder = true;
+    else if (kind !== "directory") throw inTheWay(parent);
   }
   // A hint is five times as fast. `writeFile` checks again before it gives the file its name.
   const stat = diskFiles.stat(path, !isFolder);
   if (stat === undefined) {
     const apply: Place["apply"] = async (_change, body) => {
-      makeFolders(root, [...parentsOf(relative), ...isFolder ? [relative] : []]);
+      if (lacksFolder || !relative.includes("/")) {
+        makeFolders(root, [...parentsOf(relative), ...isFolder ? [relative] : []]);
+      }
       return isFolder ? void await Array.fromAsync(body) : await writeFile(root, path, file, body);
     };
     return { apply };
@@ -72,7 +75,12 @@ export async function makePlainEntries(
 ): Promise<Omission[]> {
   const root = resolveAbsolute(directory);
   makeFolders(root, []);
-  return await restoreEntries(owningFiles(root), root, entries);
+  return await restoreEntries(owningFiles(root), root, entries, true);
+}
+
+/** Returns a value whose disposal gives the read-only folders below the directory their mode. */
+export function fillFolders(directory: string): Disposable {
+  return { [Symbol.dispose]: () => closeFolders(diskFiles, resolveAbsolute(directory)) };
 }
 
 function makeFolders(root: string, folders: readonly string[]): void {

@@ -76,7 +76,6 @@ export async function refill(
       postponed,
       (it) => [{ key: it.key, policy, offers: offerLatest(sources, it) }],
     );
-    await restore.finishFolders(disk);
     // These come last, because only the first items are printed, and lost changes matter more.
     for (const name of removed) {
       const reason = `it was removed earlier, so it stays out: zs3 restore ${name} recovers it`;

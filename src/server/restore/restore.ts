@@ -17,7 +17,7 @@ import { readOwnRemote, readRemote, restoreRemote } from "./restore_remote.ts";
 import { restorePath } from "../../jobs/restore/restore_path.ts";
 import { Sources } from "../../jobs/restore/sources/sources.ts";
 import { plainWriter } from "../../jobs/restore/writers/plain_writer.ts";
-import { makePlainEntries, measurePlainFile, placePlainFile } from "./plain_files.ts";
+import { fillFolders, makePlainEntries, measurePlainFile, placePlainFile } from "./plain_files.ts";
 import { findShortage, requireSpace } from "../../jobs/restore/writers/require_space.ts";
 import type { Writer } from "../../jobs/restore/plan/task.ts";
 
@@ -63,6 +63,7 @@ export async function restoreFiles(
     placeFile: (file) => placePlainFile(to, file),
     makeEntries: (entries) => makePlainEntries(to, entries),
   }, openMasterKeys(isLocal ? url : dataDir, encryptionKeys, diskFiles));
+  using _folders = fillFolders(to);
   await using sources = new Sources([{ url, open: (it) => read(copy, request, it) }], request);
   if (findShortage([[to, await sources.measure()]])) {
     let bytes = 0;

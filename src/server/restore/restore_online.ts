@@ -113,7 +113,8 @@ async function restoreInPlace(
     findAlias: folder ? (key) => findAlias(folder, key) : undefined,
   });
   if (request.isDryRun) requireRoom(report);
-  else if (report.added + report.replaced > 0 && !bucket.isMissing) {
+  else recovery?.closeFolders(name);
+  if (!request.isDryRun && report.added + report.replaced > 0 && !bucket.isMissing) {
     await server.replication.recordFolders(name);
   }
   if (savedPath !== undefined) {

@@ -16,7 +16,7 @@ import {
 } from "../../store/folder_tree.ts";
 import type { FileStoreContext } from "./file_store_context.ts";
 import { linkBlob } from "./restored_blob.ts";
-import { directoryToPrefix, pathToKey } from "./key_path.ts";
+import { directoryToPrefix, keyToPath, pathToKey } from "./key_path.ts";
 import { absolutePath, readFolder, type SkippedEntry, unreadableEntry } from "./tree_walk.ts";
 
 /** An upload's file is dated shortly before its commit, which is not worth a record. */
@@ -44,6 +44,8 @@ export function folderTreeOf(context: FileStoreContext): FolderTree {
     flush: () => journal.flush(),
     findPath: ({ bucket, key }) =>
       journal.findPending(bucket, key) ? undefined : tree.findFile(bucket, key)?.path,
+    findChangedMs: ({ bucket, key }) =>
+      context.files.statExpected(tree.absolute(bucket, keyToPath(key)))?.ctimeMs,
     async *listFolders(bucket) {
       const paths = [""];
       const walk: Walk = { bucket, paths, turn: new TimeSlice(), sharedIds: new Set() };

@@ -6,30 +6,25 @@ import type { FileAccess, Files } from "../../base/disk/files.ts";
 import { isWithin, parentOf, parentsOf } from "../../base/disk/paths.ts";
 import { resolveAbsolute } from "../../base/disk/system_paths.ts";
 import { systemReason } from "../../base/start_error.ts";
-import {
-  type Folder,
-  type FolderEntry,
-  type Link,
-  type Omission,
-  OWNER_WRITE,
-} from "../../store/folder_tree.ts";
+import type { Folder, FolderEntry, Link, Omission } from "../../store/folder_tree.ts";
 import { keyToPath } from "./key_path.ts";
 
-/** Deno reports a ctime in whole seconds, and the kernel's clock for it lags by a few ticks. */
-const STAMP_LAG_MS = 1_100;
+const OWNER_WRITE = 0o200;
 
-/** The paths of the read-only folders that this process has created and is still filling. */
+/** The paths of the read-only folders that are writable until `closeFolders`. */
 const unfilled = new Set<string>();
 
 /**
- * Creates the missing entries below `root`. It changes no older folder, and follows no link. Pass
- * the folders before the files are written, so that those are never exposed, and the links last.
- * Returns what it could not create or set, together with the omissions among `entries`.
+ * Creates the missing entries below `root`, and follows no link. Pass the folders before the files
+ * are written, so that those are never exposed, and the links last. It changes no older folder,
+ * except that `resumes` opens the read-only ones of an earlier run again. Returns what it could not
+ * create or set, together with the omissions among `entries`.
  */
 export async function restoreEntries(
   files: Files,
   root: string,
   entries: readonly FolderEntry[],
+  resumes = false,
 ): Promise<Omission[]> {
   const omissions = entries.filter((it) => "reason" in it);
   // A parent comes first, so that it is created with its own permissions.
@@ -47,7 +42,7 @@ export async function restoreEntries(
       if (reason) omissions.push({ key, outcome: "notVerified", reason });
     } catch (error) {
       const what = "target" in entry ? `the link to ${entry.target}` : "the folder";
-      const reason = `${what} cannot be ${"absentMs" in entry ? "removed" : "created"}: ` +
+      const reason = `${what} cannot be ${"isUnwanted" in entry ? "removed" : "created"}: ` +
         systemReason(error);
       omissions.push({ key, outcome: "leftOut", reason });
     }
@@ -55,30 +50,27 @@ export async function restoreEntries(
   for (const path of changed) await files.sync(path);
   return omissions;
 
-  /** Returns the difference that remains. A new folder stays writable until it is filled. */
+  /** Returns the difference that remains. A read-only folder stays writable until it is filled. */
   function setAccess(path: string, folder: Folder, isNew: boolean): string | undefined {
-    const { mode, gid, isFilled } = folder;
-    if (isFilled) {
-      const found = unfilled.delete(path) && files.findAccess(path);
-      return found ? void files.setMode(path, found.mode & ~OWNER_WRITE) : undefined;
-    }
-    if (!isNew) return compareAccess(files.findAccess(path), folder);
-    if (mode !== undefined && (mode & OWNER_WRITE) === 0) unfilled.add(path);
-    else unfilled.delete(path);
-    return restoreAccess(files, path, { mode: mode && mode | OWNER_WRITE, gid });
+    const { mode, gid } = folder;
+    const [isReadOnly, openMode] = [
+      ((mode ?? OWNER_WRITE) & OWNER_WRITE) === 0,
+      mode && mode | OWNER_WRITE,
+    ];
+    const found = isNew ? undefined : files.findAccess(path);
+    const isResumed = resumes && isReadOnly && found && (found.mode | OWNER_WRITE) === openMode;
+    if (!isNew && !isResumed) return compareAccess(found, folder);
+    if (isReadOnly) unfilled.add(path);
+    return restoreAccess(files, path, { mode: openMode, gid });
   }
 
   /** Creates a folder or a link, or removes an unwanted link. Returns whether it created one. */
   function create(relative: string, link?: Link): boolean {
     const path = resolveAbsolute(root, relative);
     if (!isWithin(root, path)) throw new Error(`its name leads out of ${root}`);
-    const { kind, ctimeMs = Infinity } = files.statExpected(path) ?? {};
+    const kind = files.statExpected(path)?.kind;
     const old = link && files.findDetails(path)?.target;
-    if (link?.absentMs !== undefined) {
-      // The copies record links with a delay, so a missing record does not prove an absence.
-      if (ctimeMs + STAMP_LAG_MS <= link.absentMs) {
-        throw new Error("it already existed at that time");
-      }
+    if (link?.isUnwanted) {
       if (old === link.target) files.remove(path);
       else if (kind !== undefined) throw new Error("it was replaced during the restore");
       changed.add(parentOf(path));
@@ -100,6 +92,14 @@ export async function restoreEntries(
     else files.symlink(link.target, path);
     changed.add(parentOf(path));
     return true;
+  }
+}
+
+/** Gives the read-only folders below `root` their mode, after which nothing can be written there. */
+export function closeFolders(files: Files, root: string): void {
+  for (const path of unfilled) {
+    const found = isWithin(root, path) && unfilled.delete(path) && files.findAccess(path);
+    if (found) files.setMode(path, found.mode & ~OWNER_WRITE);
   }
 }
 

@@ -27,7 +27,7 @@ import type { FileBlob } from "../files/file_blobs.ts";
 import { withAttributes } from "../files/restored_blob.ts";
 import { restoreAccess } from "../../base/disk/file_access.ts";
 import type { FolderEntry, Omission } from "../../store/folder_tree.ts";
-import { restoreEntries } from "../files/restored_folders.ts";
+import { closeFolders, restoreEntries } from "../files/restored_folders.ts";
 import { TreeWriter } from "../files/tree_writer.ts";
 
 /**
@@ -71,6 +71,10 @@ export class DiskRecovery implements BucketFiles<FileBlob> {
     const reason = top && this.#isBlank(root) && restoreAccess(files, root, top);
     const omissions = await restoreEntries(files, root, entries);
     return reason ? [{ key: "", outcome: "notVerified", reason }, ...omissions] : omissions;
+  }
+
+  closeFolders(bucket: string): void {
+    closeFolders(this.#context.files, this.#context.tree.bucketPath(bucket));
   }
 
   /**
