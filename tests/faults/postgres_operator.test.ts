@@ -6,6 +6,9 @@ import { dirname } from "node:path";
 import { findPostgres, LocalPostgres } from "../../scripts/local_postgres.ts";
 import { blake3Hex } from "../../src/base/hashes/blake3.ts";
 import { CENSUS } from "../../src/cluster/postgres/index/state_rows.ts";
+import { parseConfig } from "../../src/server/config/config.ts";
+import { POSTGRES } from "../../src/server/deployments/postgres.ts";
+import { lineLog } from "../../src/server/log/log.ts";
 import {
   assertReadable,
   bodyOf,
@@ -264,5 +267,38 @@ Deno.test(
     assertEquals(await site.listCopied(), ["early", "late", "moved"]);
     await assertReadable(node, ["early", "late"]);
     assertEquals((await insist(node, "GET", "deleted")).status, 404);
+  },
+);
+
+Deno.test(
+  "an import does not finish after a failover has lost its writes",
+  { ignore },
+  async () => {
+    await using primary = await LocalPostgres.startTemporary(false);
+    await using standby = await primary.startStandby();
+    await using site = await openSite();
+    const both = primary.url().replace(/\/postgres$/, `,127.0.0.1:${standby.port}$&`);
+    const flags = ["--distributed", `--index=${both}`];
+    await site.start("node", ...flags);
+    const open = () =>
+      POSTGRES.openOffline(parseConfig(flags, site.environment), lineLog("off", () => {}));
+    await using first = await open();
+    await first.imports.add("zs3 import");
+    const [{ lsn }] = await sql(primary.url(), "SELECT pg_current_wal_lsn() AS lsn");
+    const replayed = `SELECT 1 WHERE pg_last_wal_replay_lsn() >= '${lsn}'`;
+    await until(async () => (await sql(standby.url(), replayed)).length > 0, "the standby");
+    await sql(standby.url(), "SELECT pg_promote()");
+    await first.store.createBucket("lost", { owner: undefined, acl: "private" });
+    await primary.stop("immediate");
+    await until(() => first.imports.list().catch(() => false), "the new primary");
+    await assertRejects(() => first.imports.remove("zs3 import"), Error, "run the command again");
+
+    const fresh = "SELECT 1 FROM nodes WHERE seen > extract(epoch FROM now()) * 1000 - 5000";
+    await until(async () => (await sql(standby.url(), fresh)).length > 0, "a heartbeat");
+    await using second = await open();
+    assertEquals(await second.store.listBuckets(), []);
+    assertEquals(await second.imports.list(), ["zs3 import"]);
+    await second.imports.remove("zs3 import");
+    assertEquals(await second.imports.list(), []);
   },
 );

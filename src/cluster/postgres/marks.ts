@@ -18,7 +18,7 @@ import { succeeds } from "../members/unavailable.ts";
 import { CommitWatch } from "./index/commit_watch.ts";
 import type { Database } from "./index/database.ts";
 import { addHold, type Hold, listHolds, ROLLED_BACK } from "./index/holds.ts";
-import { insertState, MARKS } from "./index/state_rows.ts";
+import { ERA, insertState, MARKS } from "./index/state_rows.ts";
 import { bindQuery, statement } from "./index/statement.ts";
 import type { Checkpoint } from "./restarts.ts";
 
@@ -51,9 +51,6 @@ export interface MarksOptions {
 const UNCONFIRMED: Hold = { kind: "cluster-unconfirmed", subject: "", pausesJobs: true };
 const UNVERIFIED: Hold = { kind: "commits-unverified", subject: "", pausesJobs: false };
 
-/** PostgreSQL's timeline and the table's id. Aurora shares its storage, and has no WAL files. */
-const ERA = `(CASE WHEN to_regproc('aurora_version') IS NULL
-  THEN left(pg_walfile_name(pg_current_wal_lsn()), 8) ELSE '' END || tableoid)`;
 const NOW_SECONDS = "extract(epoch FROM now())::bigint";
 const IS_SILENT = `modified < ${NOW_SECONDS} - 30`;
 const IS_REACHED = `bucket = ${MARKS} AND key = $1 AND etag = $2 AND revision >= $3`;

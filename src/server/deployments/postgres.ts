@@ -38,10 +38,11 @@ import { Database } from "../../cluster/postgres/index/database.ts";
 import { checkForServing } from "../../cluster/postgres/index/database_check.ts";
 import {
   addImportHold,
+  endImportHold,
+  findEra,
   type Hold,
   holdProblem,
   listHolds,
-  removeHold,
 } from "../../cluster/postgres/index/holds.ts";
 import { openMarkFile } from "../../cluster/postgres/mark_file.ts";
 import { findIdentity, prepareSchema, requireSchema } from "../../cluster/postgres/index/schema.ts";
@@ -294,10 +295,12 @@ async function openOffline(config: Config, log: Log): Promise<OfflineStore> {
   // Only the data of a whole server comes with targets and queues.
   const pausesJobs = config.remote === undefined || config.wholeServer !== undefined;
   const holdOf = (subject: string): Hold => ({ kind: "import-unfinished", subject, pausesJobs });
+  const era = await findEra(database);
   const imports: OfflineStore["imports"] = {
     list: async () => (await listHolds(database)).flatMap(({ subject }) => subject || []),
     add: (command) => addImportHold(database, holdOf(command)).then(() => node.requestHeartbeats()),
-    remove: (command) => removeHold(database, holdOf(command)).then(() => node.requestHeartbeats()),
+    remove: (command) =>
+      endImportHold(database, holdOf(command), era).then(() => node.requestHeartbeats()),
   };
   const resources = opened.move();
   return { store: node.store, imports, [Symbol.asyncDispose]: () => resources.disposeAsync() };

@@ -2,9 +2,10 @@
 
 import { blake3Hex } from "../../../base/hashes/blake3.ts";
 import type { Problem } from "../../../base/problem.ts";
+import { StartError } from "../../../base/start_error.ts";
 import { SYSTEM_BUCKET } from "../../../store/names.ts";
 import type { Database } from "./database.ts";
-import { HOLDS, insertState } from "./state_rows.ts";
+import { ERA, HOLDS, insertState } from "./state_rows.ts";
 import { bindQuery, statement } from "./statement.ts";
 
 export interface Hold {
@@ -44,6 +45,12 @@ const REFUSED = ". S3 requests get 503";
 const ADD = statement(`${insertState(HOLDS)} DO NOTHING`);
 const LIST = statement(`SELECT etag FROM objects WHERE bucket = ${HOLDS} ORDER BY key`);
 const REMOVE = statement(`DELETE FROM objects WHERE bucket = ${HOLDS} AND key = $1`);
+const END_IMPORT = statement(
+  `DELETE FROM objects WHERE bucket = ${HOLDS} AND key = $1 AND ${ERA} = $2`,
+);
+const FIND_ERA = statement(
+  `SELECT ${ERA} AS era FROM (SELECT 'objects'::regclass::oid AS tableoid) AS present`,
+);
 const FIND_OBJECT = statement(
   `SELECT 1 FROM buckets WHERE name <> '${SYSTEM_BUCKET}'
     AND EXISTS(SELECT 1 FROM objects WHERE bucket = id OFFSET 0) LIMIT 1`,
@@ -56,6 +63,24 @@ const FIND_OBJECT = statement(
 export async function addImportHold(database: Database, hold: Hold): Promise<void> {
   const refusesClients = (await database.read(bindQuery(FIND_OBJECT))).length === 0;
   await addHold(database, { ...hold, refusesClients });
+}
+
+/**
+ * Ends an import that began in `era`. Throws StartError and keeps the hold if the era has changed,
+ * because the import's commits may be lost. A later failover that loses one loses the removal too.
+ */
+export async function endImportHold(database: Database, hold: Hold, era: string): Promise<void> {
+  await database.read(bindQuery(END_IMPORT, keyOf(hold), era));
+  if (await findEra(database) === era) return;
+  await addImportHold(database, hold);
+  throw new StartError(
+    "the database failed over or was restored while this command ran, and may have lost some of " +
+      "its writes: run the command again",
+  );
+}
+
+export async function findEra(database: Database): Promise<string> {
+  return String((await database.read(bindQuery(FIND_ERA)))[0]?.["era"]);
 }
 
 export async function addHold(database: Database, hold: Hold): Promise<void> {

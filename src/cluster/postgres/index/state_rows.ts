@@ -13,6 +13,10 @@ export const CENSUS = -5;
 /** The one row with the last background count of the deduplicated bytes, as JSON. */
 export const TOTALS = -6;
 
+/** PostgreSQL's timeline and the table's id. Aurora shares its storage, and has no WAL files. */
+export const ERA = `(CASE WHEN to_regproc('aurora_version') IS NULL
+  THEN left(pg_walfile_name(pg_current_wal_lsn()), 8) ELSE '' END || tableoid)`;
+
 /** Returns the start of an upsert, whose parameters are `key`, `revision` and `etag`. */
 export function insertState(bucket: number): string {
   return `INSERT INTO objects(bucket, key, revision, etag, modified, size, meta)
