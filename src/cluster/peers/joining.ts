@@ -15,10 +15,11 @@ import type { ParkedVersions } from "./index/parked_versions.ts";
 import type { MemberKey } from "../members/member.ts";
 import type { QuorumTerms } from "../members/quorum_terms.ts";
 import type { RecordStore } from "./records/content_store.ts";
-import type { Timestamp } from "./records/record.ts";
+import { bucketName, type Timestamp } from "./records/record.ts";
 import { succeeds } from "../members/unavailable.ts";
 
 const JOIN_RETRY_MS = 1_000;
+const LAST_BUCKET = bucketName("z".repeat(LIMITS.bucketNameMax));
 const QUORUMS = "cluster.quorums";
 
 export interface JoiningOptions {
@@ -32,7 +33,7 @@ export interface JoiningOptions {
   readonly parked: ParkedVersions;
   readonly background: Background;
   readonly timers: Timers;
-  readonly records: Pick<RecordStore, "getValue" | "setValue" | "listBuckets">;
+  readonly records: Pick<RecordStore, "getValue" | "setValue">;
   readonly terms: QuorumTerms;
   readonly tombstoneAgeMs: number;
   /** Called when the membership changes and when this node becomes ready. */
@@ -232,11 +233,11 @@ export class Joining {
   }
 
   async #reconcile(member: MemberKey, returning: Returning): Promise<void> {
-    const { membership, records, rangeSync, parked } = this.#options;
-    const lastBucket = membership.mayHaveUnshared ? records.listBuckets().at(-1) : undefined;
-    if (lastBucket !== undefined) {
-      // Buckets sort first. They show where the cluster has enabled versioning in the meantime.
-      await rangeSync.compare(member, returning, lastBucket);
+    const { membership, sync, rangeSync, parked } = this.#options;
+    if (membership.mayHaveUnshared) {
+      // Buckets sort first. They show which the cluster has deleted or versioned in the meantime.
+      await rangeSync.compare(member, returning, LAST_BUCKET);
+      await sync.applyWithheld();
       await parked.park(returning.isUnshared);
     }
     await rangeSync.compare(member, returning);

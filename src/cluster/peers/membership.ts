@@ -73,11 +73,10 @@ export class Membership implements Members {
   #lostIncarnation = 0;
   /** The nodes of the cluster in which the records were written, if that was under another id. */
   #formerNodes: readonly NodeId[] = [];
-  /**
-   * The time from which each node's writes may exist only here, because they were made apart from
-   * the cluster. It is cleared once a member has pulled this node's records.
-   */
-  #unsharedSinceMs: Record<NodeId, number> = {};
+  /** The time from which this node wrote after a rollback, until a member has pulled from it. */
+  #unsharedSinceMs: number | undefined;
+  /** The nodes of this node's cluster when it met another, until that one has pulled from it. */
+  #ownNodes: readonly NodeId[] = [];
   #saving: Promise<void> = Promise.resolve();
   #epoch = 0;
   /** The last epoch that `advance` returned to its caller for gossiping. */
@@ -160,7 +159,8 @@ export class Membership implements Members {
 
   /** Whether `isUnshared` can hold for any version. */
   get mayHaveUnshared(): boolean {
-    return this.hasForeignRecords || Object.keys(this.#unsharedSinceMs).length > 0;
+    return this.hasForeignRecords || this.#ownNodes.length > 0 ||
+      this.#unsharedSinceMs !== undefined;
   }
 
   /**
@@ -168,8 +168,12 @@ export class Membership implements Members {
    * lacks such a record is no evidence of its deletion.
    */
   isUnshared(version: Timestamp, member: MemberKey): boolean {
-    const sinceMs = this.#unsharedSinceMs[versionNode(version)] ?? Infinity;
-    return versionMs(version) >= sinceMs || this.#isStranger(member);
+    const writer = versionNode(version);
+    const sinceMs = writer === this.#options.self.id ? this.#unsharedSinceMs : undefined;
+    if (versionMs(version) >= (sinceMs ?? Infinity) || this.#isStranger(member)) return true;
+    if (this.#ownNodes.length === 0 || this.#ownNodes.includes(nodeOf(member))) return false;
+    // An unknown writer is an earlier id of this node, or a source of `zs3 import`.
+    return this.#ownNodes.includes(writer) || this.#lastIncarnation(writer) === 0;
   }
 
   /** The failure of this node's data directory that makes it unfit to be a member, if any. */
@@ -312,11 +316,11 @@ export class Membership implements Members {
 
   /** Gives up this node's membership after a rollback, because it has forgotten its votes. */
   resign(lost: { readonly incarnation: number; readonly atMs: number }): void {
-    const { id } = this.#options.self;
     this.#isEvicted = true;
     this.#lostIncarnation = Math.max(this.#lostIncarnation, lost.incarnation);
     // Every lost mark is later than the snapshot, whose records the cluster had.
-    this.#unsharedSinceMs[id] = Math.min(this.#unsharedSinceMs[id] || Infinity, lost.atMs);
+    this.#unsharedSinceMs = Math.min(this.#unsharedSinceMs ?? Infinity, lost.atMs);
+    this.#ownNodes = [];
   }
 
   /** Rejoins under a new incarnation number, while the old member is being evicted. */
@@ -333,9 +337,7 @@ export class Membership implements Members {
 
   /** Records that the local records have been reconciled with a member, and rejoins if evicted. */
   reconciled(member: MemberKey): Promise<void> {
-    for (const id of this.#isStranger(member) ? this.#formerNodes : []) {
-      this.#unsharedSinceMs[id] = 0;
-    }
+    if (this.#isStranger(member)) this.#ownNodes = [this.#options.self.id];
     this.#formerNodes = [];
     return this.#isEvicted ? this.rejoin() : this.#save();
   }
@@ -404,16 +406,31 @@ export class Membership implements Members {
     return this.hasForeignRecords && !known.some((id) => this.#formerNodes.includes(id));
   }
 
-  /** Updates the unshared writes from a member's view. Returns true if they were cleared. */
+  /** Updates the unshared writes from a member's view. Returns true if that must be saved. */
   #noteSharing(sender: MemberKey, reported: Stages, wasAlone: boolean): boolean {
     const stage = reported.get(this.#self) ?? STAGE.known;
-    if (wasAlone && stage < STAGE.synced) this.#unsharedSinceMs[this.#options.self.id] ??= 0;
-    const hasPulled = stage >= STAGE.synced && reported.get(sender) === STAGE.settled;
-    if (!hasPulled || this.#isEvicted || Object.keys(this.#unsharedSinceMs).length === 0) {
+    const isSenderSettled = reported.get(sender) === STAGE.settled;
+    if (stage < STAGE.synced) {
+      const isOtherCluster = isSenderSettled && this.isSettled && !this.#sharesSettled(reported);
+      if (this.mayHaveUnshared || !(wasAlone || isOtherCluster)) return false;
+      this.#ownNodes = this.list().filter(({ stage }) => stage >= STAGE.settled)
+        .map(({ member }) => nodeOf(member));
+      return true;
+    }
+    const hasPulled = isSenderSettled && !this.#isEvicted &&
+      !this.#ownNodes.includes(nodeOf(sender));
+    if (!hasPulled || (this.#ownNodes.length === 0 && this.#unsharedSinceMs === undefined)) {
       return false;
     }
-    this.#unsharedSinceMs = {};
+    this.#unsharedSinceMs = undefined;
+    this.#ownNodes = [];
     return true;
+  }
+
+  #sharesSettled(reported: Stages): boolean {
+    return [...reported].some(([member, stage]) =>
+      stage === STAGE.settled && (this.#stages.get(member) ?? STAGE.known) >= STAGE.settled
+    );
   }
 
   /** Returns whether a cluster exists, meaning that some member is or was settled. */
@@ -505,7 +522,8 @@ export class Membership implements Members {
         stages,
         addresses,
         storage: this.storage.encode(),
-        unsharedSinceMs: { ...this.#unsharedSinceMs },
+        unsharedSinceMs: this.#unsharedSinceMs ?? null,
+        ownNodes: this.#ownNodes,
         ...(this.hasForeignRecords && { isOfAnotherLife: true, formerNodes: this.#formerNodes }),
       });
       this.#savedStages = stages;
@@ -523,13 +541,16 @@ export class Membership implements Members {
     const { as, stages, addresses } = parseView({ ...saved, as: saved["self"] ?? null });
     if (nodeOf(as) !== this.#options.self.id) {
       if (addresses.size > 0 || stages.size > 1) this.#formerNodes = [...stages.keys()].map(nodeOf);
+      else this.#ownNodes = [this.#options.self.id];
       return;
     }
     this.#self = as;
     for (const [member, stage] of stages) this.#setStage(member, stage);
     this.storage.load(saved["storage"], stages.keys().map(nodeOf));
-    this.#unsharedSinceMs = { ...saved["unsharedSinceMs"] as Record<NodeId, number> | undefined };
-    const { isOfAnotherLife, formerNodes = [...addresses.keys()] } = saved;
+    const { unsharedSinceMs, ownNodes, isOfAnotherLife, formerNodes = [...addresses.keys()] } =
+      saved;
+    if (typeof unsharedSinceMs === "number") this.#unsharedSinceMs = unsharedSinceMs;
+    if (isArray(ownNodes)) this.#ownNodes = ownNodes.map(String);
     if (isOfAnotherLife === true && isArray(formerNodes)) {
       this.#formerNodes = formerNodes.map(String);
     }

@@ -227,3 +227,38 @@ Deno.test("the undelivered events of both sides survive, and a delivery revives 
   assertEquals(events.map(({ text }) => text), ["a0", "a1", "b1", "b0"]);
   assertEquals(await bench.get(1, "deleted").catch(({ code }) => code), "NoSuchKey");
 });
+
+for (const awayMs of [0, 60_000]) {
+  Deno.test(`a snapshot's uploads bring back a bucket that was deleted ${awayMs} ms ago`, async () => {
+    await using bench = await NodeBench.open(1, OPTIONS);
+    await bench.createBucket(0);
+    await bench.put(0, "deleted", "inherited");
+    await bench.drive(bench.node(0).store.updateBucket(bucket, { acl: "public-read" }));
+    await split(bench);
+    const { store } = bench.node(1);
+    await bench.drive(store.delete({ bucket, key: "deleted" }));
+    await bench.drive(store.deleteBucket(bucket));
+    const history = new History(bench);
+    await history.put(0, "a", "alone");
+    await bench.sleep(awayMs);
+    await healAndCheck(history);
+    const { entries } = await bench.drive(
+      store.list(bucket, { prefix: "", delimiter: "", after: { kind: "start" }, limit: 9 }),
+    );
+    assertEquals(entries.length, 1);
+    assertEquals((await bench.drive(store.findBucket(bucket))).acl, "private");
+  });
+}
+
+Deno.test("a bucket that a snapshot has created does not replace the cluster's settings", async () => {
+  const history = new History(await NodeBench.open(1, OPTIONS));
+  await using bench = history.bench;
+  await split(bench);
+  await bench.createBucket(1);
+  await history.enable(1);
+  await history.put(1, "a", "cluster");
+  await bench.createBucket(0);
+  await history.put(0, "a", "alone");
+  await healAndCheck(history);
+  assertEquals((await bench.drive(bench.node(1).store.findBucket(bucket))).versioning, "Enabled");
+});

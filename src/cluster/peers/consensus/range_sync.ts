@@ -245,10 +245,12 @@ function wasPurged(record: ClusterRecord, { isUnshared, purgedBefore }: Returnin
 
 /**
  * Returns whether a record holds content that a client wrote after the version in `stamp`. The
- * objects of the system bucket do not, because each is derived from its previous state.
+ * objects of the system bucket do not, because each is derived from its previous state. A bucket
+ * does not, because its settings would apply to the cluster's objects.
  */
-function isCreatedAfter({ isDeleted, bucket, data }: ClusterRecord, stamp: string): boolean {
-  return !isDeleted && bucket !== SYSTEM_BUCKET && Number(data["time"]) >= versionMs(stamp);
+function isCreatedAfter({ isDeleted, kind, bucket, data }: ClusterRecord, stamp: string): boolean {
+  const isContent = !isDeleted && kind !== "bucket" && bucket !== SYSTEM_BUCKET;
+  return isContent && Number(data["time"]) >= versionMs(stamp);
 }
 
 function encodeBound(bound: NameBound): Json {

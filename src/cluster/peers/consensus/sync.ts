@@ -132,6 +132,12 @@ export class Sync {
     });
   }
 
+  /** Applies the records that promises blocked. Throws ServiceUnavailable while one still does. */
+  async applyWithheld(): Promise<void> {
+    const isDone = await this.#applyCopies([...this.#withheld.values()]);
+    if (!isDone) throw unavailable("Catching up", 0, 1, 1);
+  }
+
   /**
    * Pulls from all of the given members. Returns false if one is unreachable or a record remains
    * blocked.

@@ -5,7 +5,7 @@
  * 1. Before it rejoins, the node parks its current version: it moves the version into the key's
  *    history, and gives up its own record of the key.
  * 2. As a member, it proposes an ordinary change of the key, which makes the parked version current
- *    if no version is later.
+ *    if no version is later. If the cluster has deleted the bucket, the node creates it again.
  *
  * A parked version has a patch, which holds the key's undelivered events. A patch leaves the
  * record's version unchanged, so every deletion by the cluster still wins. Both steps can be
@@ -14,8 +14,8 @@
 
 import { eachLimited } from "../../../base/async/concurrency.ts";
 import { sleep } from "../../../base/async/timers.ts";
-import { S3Error } from "../../../base/errors.ts";
 import type { JsonObject } from "../../../base/json.ts";
+import { createBucket } from "../../../store/rules/changes.ts";
 import { placeOfNull } from "../../../store/version_id.ts";
 import type { Returning } from "../consensus/range_sync.ts";
 import type { Facts } from "../consensus/registers.ts";
@@ -123,9 +123,9 @@ export class ParkedVersions {
         : undefined;
     }
     const bucket = records.find(bucketName(current.bucket));
-    const isVersioned = current.data["id"] !== undefined ||
-      (bucket !== undefined && bucketInfo(bucket).versioning !== undefined);
-    if (!isVersioned || !isUnshared(originOf(current))) return undefined;
+    const isReplaceable = current.data["id"] === undefined && bucket?.isDeleted === false &&
+      bucketInfo(bucket).versioning === undefined;
+    if (isReplaceable || !isUnshared(originOf(current))) return undefined;
     return noncurrentVersion(current, placeOf(current));
   }
 
@@ -144,13 +144,17 @@ export class ParkedVersions {
     await quorum.write([{ ...entry, patches: { ...entry.patches, parked } }]);
   }
 
-  /** Suspends versioning if only this node had enabled it, so that its version ids stay valid. */
+  /**
+   * Suspends versioning if only this node had enabled it, so that its version ids stay valid. A
+   * deleted bucket returns as a private one, without its former settings.
+   */
   async #exposeVersions(name: string): Promise<void> {
     const { records, buckets } = this.#options;
     const record = records.find(bucketName(name));
-    if (record?.isDeleted !== false || bucketInfo(record).versioning !== undefined) return;
-    await buckets.change(name, (bucket) => {
-      if (bucket === undefined) throw new S3Error("NoSuchBucket");
+    if (record?.isDeleted === false && bucketInfo(record).versioning !== undefined) return;
+    await buckets.change(name, (found, nowMs) => {
+      const bucket = found ??
+        createBucket(name, { owner: undefined, acl: "private" })(found, nowMs);
       return { ...bucket, versioning: bucket.versioning ?? "Suspended" };
     });
   }
