@@ -40,12 +40,39 @@ Deno.test("simulator: six nodes of 0.5.0 stay linearizable in an upgrade with pa
   }
 });
 
+Deno.test(
+  "simulator: a new node joins nodes of 0.5.0",
+  { ignore: main === undefined },
+  async () => {
+    const [openOld, openNew] = [clusterNodes({ Node: await loadReleasedNode() }), clusterNodes()];
+    const name = "n1000";
+    await simulate({
+      seed: 1,
+      nodes: 3,
+      replicas: SIM_TERMS.replicas,
+      workload: { bodySizes: [10, 5_000], stepsEach: 20 },
+      openNode: (parts, fail) =>
+        (parts.contact.address === addressOf(name) ? openNew : openOld)(parts, fail),
+      async ordeal(cluster) {
+        cluster.add(name);
+        cluster.start(name);
+        await cluster.until(
+          () => cluster.isReady(name),
+          60_000,
+          () => new Error("it has not joined"),
+        );
+      },
+    });
+  },
+);
+
 /** Loads the release's node, and makes its error classes interchangeable with the current ones. */
 async function loadReleasedNode() {
   const load = (path: string) => import(new URL(`src/${path}.ts`, new URL(main, "file:")).href);
   const released = { ...await load("base/errors"), ...await load("cluster/transport/transport") };
   for (const current of [S3Error, PeerError, PeerFault]) {
     const old = released[current.name];
+    if (Object.hasOwn(old, Symbol.hasInstance)) continue;
     Object.setPrototypeOf(old.prototype, current.prototype);
     Object.defineProperty(old, Symbol.hasInstance, {
       value(error) {

@@ -1,5 +1,6 @@
 /** One node of a cluster of peers, as the server and the other nodes use it. */
 
+import type { Problem } from "../../base/problem.ts";
 import type { StopVerdict } from "../blocks/node/stop_check.ts";
 import type { JobStatus } from "../../jobs/scheduler.ts";
 import type { Store } from "../../store/store.ts";
@@ -220,6 +221,11 @@ export class ClusterNode implements AsyncDisposable {
     return findJoinObstacle(this.#parts);
   }
 
+  /** See `MergeGuard.findConflict`. */
+  get conflict(): Problem | undefined {
+    return this.#parts.guard.findConflict();
+  }
+
   /** Stops serving and joining. The caller remains responsible for closing the content store. */
   async [Symbol.asyncDispose](): Promise<void> {
     const { core, sync, joining, standing } = this.#parts;
@@ -235,6 +241,9 @@ export class ClusterNode implements AsyncDisposable {
     const { membership, dht, core, discovery, joining, standing } = this.#parts;
     dht.seen(from);
     if (message.kind.startsWith("dht.")) return await dht.handle(from, message);
+    if (message.kind === "cluster.buckets") {
+      return { data: await discovery.answerBuckets(from, message.data) };
+    }
     if (message.kind === "cluster.view") {
       const data = await discovery.answerView(from, message.data);
       core.background.run("advancing membership stages", () => joining.advance());

@@ -10,6 +10,7 @@ import { type Contact, PeerError, PeerFault } from "../transport/transport.ts";
 import { findRejection, isOtherNode } from "../transport/rejection.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import type { Membership } from "./membership.ts";
+import type { MergeGuard } from "./merge_guard.ts";
 import { findTakenAddresses } from "./replacement.ts";
 import type { QuorumUpgrade } from "./quorum_upgrade.ts";
 import type { Standing } from "./standing.ts";
@@ -20,6 +21,7 @@ import type { JsonObject } from "../../base/json.ts";
 import { malformed } from "../transport/message_fields.ts";
 
 const ATTEMPTS_BEFORE_NOTICE = 3; // failed attempts to contact a node before that is logged
+const SUMMARY_CALL_MS = 5 * VIEW_CALL_MS; // leaves time to examine every bucket
 const CALL_BACK_MS = VIEW_CALL_MS / 2; // leaves time to answer the caller
 
 export interface DiscoveryOptions {
@@ -29,6 +31,7 @@ export interface DiscoveryOptions {
   readonly membership: Membership;
   readonly upgrade: QuorumUpgrade;
   readonly standing: Standing;
+  readonly guard: MergeGuard;
   readonly dht: Pick<Dht, "seen" | "failed">;
   /** The addresses of nodes to join. If none is named or discovered, this node founds a cluster. */
   readonly bootstrap: readonly string[];
@@ -80,10 +83,12 @@ export class Discovery {
     await Promise.all(
       this.#unmet().map(async (address) => {
         const contact = await this.#identify(address);
+        const isSelf = contact?.id === this.#options.self.id;
+        if (isSelf) this.#ownAddresses.add(address);
+        // A refused address stays pending, so that it is asked again and no cluster is founded.
+        if (contact && !isSelf && !await this.#mayMerge(contact)) return;
         this.#discovered.delete(address);
-        if (contact === undefined) return;
-        if (contact.id === this.#options.self.id) this.#ownAddresses.add(address);
-        else await this.#exchangeViews(contact);
+        if (contact && !isSelf) await this.#exchangeViews(contact);
       }),
     );
   }
@@ -95,9 +100,11 @@ export class Discovery {
       .map((address) => this.#unreached.get(address)?.reason ?? `${address} hasn't answered yet`);
   }
 
-  /** The reasons given by the bootstrap nodes that are running but reject this node. */
+  /** The reasons given by the named or discovered nodes that are running but reject this node. */
   get rejections(): readonly string[] {
-    return this.#options.bootstrap.filter((address) => !this.#met.has(address))
+    return [...this.#options.bootstrap, ...this.#discovered].filter((address) =>
+      !this.#met.has(address)
+    )
       .flatMap((address) => this.#unreached.get(address) ?? [])
       .flatMap(({ reason, isRejection }) => isRejection ? [reason] : []);
   }
@@ -153,6 +160,30 @@ export class Discovery {
     await this.#options.upgrade.note(from.id, data);
     await standing.take(from, data);
     return { ...membership.view(as), ...standing.describeFor(from.id) };
+  }
+
+  /** Handles `cluster.buckets`. Throws PeerFault. */
+  async answerBuckets(from: Contact, data: JsonObject): Promise<JsonObject> {
+    const { guard } = this.#options;
+    return { refusal: await guard.findRefusal(from, data) ?? null, ...guard.summarize() };
+  }
+
+  async #mayMerge(contact: Contact): Promise<boolean> {
+    const { transport, guard } = this.#options;
+    const message = { kind: "cluster.buckets", data: guard.summarize() };
+    try {
+      const { data } = await transport.call(contact, message, SUMMARY_CALL_MS);
+      const refusal = await guard.findRefusal(contact, data) ?? data["refusal"];
+      if (typeof refusal === "string") throw new PeerFault("diverged", refusal);
+      return true;
+    } catch (error) {
+      if (!(error instanceof PeerError || error instanceof PeerFault)) throw error;
+      // A release before 0.6.0 takes the message for that of a member without its key.
+      if (error instanceof PeerError && error.code === "malformed") return true;
+      this.#noteRefusal(contact.address, error);
+      this.#noteUnreached(contact.address, error);
+      return false;
+    }
   }
 
   #unmet(): string[] {

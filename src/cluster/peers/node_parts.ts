@@ -29,6 +29,7 @@ import { PeersIndex } from "./index/peers_index.ts";
 import { Joining } from "./joining.ts";
 import { repairReceived } from "./maintenance/inline_repair.ts";
 import { Membership, type MembershipOptions } from "./membership.ts";
+import { MergeGuard } from "./merge_guard.ts";
 import { Placement } from "./placement.ts";
 import { QuorumUpgrade } from "./quorum_upgrade.ts";
 import { Reaper } from "./reaper.ts";
@@ -69,6 +70,7 @@ export interface NodeParts {
   readonly dht: Kademlia;
   readonly core: NodeCore;
   readonly detector: FailureDetector;
+  readonly guard: MergeGuard;
   readonly discovery: Discovery;
   readonly replica: Replica;
   readonly sync: Sync;
@@ -126,8 +128,11 @@ export function assembleNode(options: ClusterNodeOptions, onChange: () => void):
   const detector = new FailureDetector({ membership, peers, timers, goneAfterMs, onNotice });
   const standing = new Standing({ ...common, random, origin: options.origin, onNotice });
   peers.expectReply = (member) => standing.marks.expectReply(member, !membership.isEvicted);
+  const renew = (name: RecordName) => quorum.renew(name);
+  const guard: MergeGuard = new MergeGuard({ ...common, renew, isReady: () => joining.isReady });
   const discovery = new Discovery({
     ...options,
+    guard,
     membership,
     standing,
     upgrade,
@@ -147,7 +152,6 @@ export function assembleNode(options: ClusterNodeOptions, onChange: () => void):
   const repair = (taken: readonly ClusterRecord[]) => repairReceived(copies, taken);
   const replica = new Replica({ ...common, promises, onRecords, repair });
   const quorum = new Quorum({ ...common, promises, random, replica });
-  const renew = (name: RecordName) => quorum.renew(name);
   const sync: Sync = new Sync({ ...common, replica, renew });
   const rangeSync = new RangeSync({ ...common, sync });
   const shared = { ...common, quorum, sync, random };
@@ -190,6 +194,7 @@ export function assembleNode(options: ClusterNodeOptions, onChange: () => void):
     dht,
     core,
     detector,
+    guard,
     discovery,
     replica,
     sync,

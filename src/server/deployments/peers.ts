@@ -294,7 +294,7 @@ async function describeNode(
   const refusal = outage === undefined || isReported
     ? []
     : [outageProblem("", `this node refuses writes: ${outage}`)];
-  const unconfirmed = node.standing.isClone ? [UNCONFIRMED] : [];
+  const apart = [node.standing.isClone && UNCONFIRMED, node.conflict].flatMap((one) => one || []);
   return {
     ...status,
     ...(node.knownMissing !== undefined && { underReplicatedBlocks }),
@@ -316,7 +316,7 @@ async function describeNode(
       ...describeMember(view),
     })),
     problems: node.obstacle === undefined
-      ? [...refusal, ...unconfirmed, ...findProblems(reports, { ...terms, needsMajority: true })]
+      ? [...refusal, ...apart, ...findProblems(reports, { ...terms, needsMajority: true })]
       : [notReadyProblem(node.obstacle)],
   };
 }
