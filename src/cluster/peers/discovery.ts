@@ -54,6 +54,8 @@ export class Discovery {
    */
   readonly #met = new Set<string>();
   readonly #discovered = new Set<string>();
+  /** The addresses at which a merge was refused. One may be that of an evicted member. */
+  readonly #refused = new Set<string>();
   /** The last failure at each address, and the number of consecutive times that it occurred. */
   readonly #unreached = new Map<
     string,
@@ -86,7 +88,10 @@ export class Discovery {
         const isSelf = contact?.id === this.#options.self.id;
         if (isSelf) this.#ownAddresses.add(address);
         // A refused address stays pending, so that it is asked again and no cluster is founded.
-        if (contact && !isSelf && !await this.#mayMerge(contact)) return;
+        if (contact && !isSelf && !await this.#mayMerge(contact)) {
+          return void this.#refused.add(address);
+        }
+        this.#refused.delete(address);
         this.#discovered.delete(address);
         if (contact && !isSelf) await this.#exchangeViews(contact);
       }),
@@ -191,7 +196,7 @@ export class Discovery {
     const met = new Set([...membership.addresses(), ...this.#ownAddresses]);
     const named = [...bootstrap, ...this.#discovered];
     const taken = findTakenAddresses(membership.list());
-    return [...taken, ...named.filter((address) => !met.has(address))];
+    return [...new Set([...taken, ...this.#refused, ...named.filter((one) => !met.has(one))])];
   }
 
   async #identify(address: string): Promise<Contact | undefined> {

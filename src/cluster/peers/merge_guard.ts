@@ -12,6 +12,7 @@ import type { Timers } from "../../base/async/timers.ts";
 import type { Json, JsonObject } from "../../base/json.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { describeProblem, type Problem } from "../../base/problem.ts";
+import { SYSTEM_BUCKET } from "../../store/names.ts";
 import { nodeOf } from "../members/member.ts";
 import { succeeds } from "../members/unavailable.ts";
 import { isArray, list, malformed } from "../transport/message_fields.ts";
@@ -68,7 +69,7 @@ export class MergeGuard {
     const hasBuckets = summary.buckets.length > 0;
     if (hasBuckets) this.#received.set(id, { ...summary, address, atMs: timers.elapsed() });
     if (areRelated({ nodes: this.#listNodes() }, summary)) return undefined;
-    if (hasBuckets && membership.isSettled) {
+    if (hasBuckets && (membership.isSettled || !membership.hasOthers)) {
       // The summary of a restarted member may lack its cluster's latest buckets.
       if (membership.hasOthers && !isReady()) return `${membership.contact.address} is starting`;
       await succeeds(this.#outdateEmptyBuckets(summary));
@@ -79,10 +80,12 @@ export class MergeGuard {
 
   /** Returns the reason why this node accepts no node that is new to its cluster, if any. */
   findConflict(): Problem | undefined {
-    const received = this.#listReceived();
-    if (received.length === 0) return undefined;
+    // The members' summaries count as part of this node's own, which may be more recent.
+    const nodes = this.#listNodes();
+    const strangers = this.#listReceived().filter((other) => !areRelated({ nodes }, other));
+    if (strangers.length === 0) return undefined;
     const { address } = this.#options.membership.contact;
-    const all = [{ ...this.summarize(), address }, ...received];
+    const all = [{ ...this.summarize(), address }, ...strangers];
     for (const one of all) {
       for (const other of all) {
         const bucket = areRelated(one, other) ? undefined : findThreats(one, other)[0]?.[0];
@@ -94,12 +97,15 @@ export class MergeGuard {
 
   /** Makes this cluster's settings win over those of an unused bucket, as `--buckets` creates. */
   async #outdateEmptyBuckets(other: Summary): Promise<void> {
-    const { clock, renew } = this.#options;
+    const { membership, records, clock, renew } = this.#options;
     const own = { buckets: this.#listOwn() };
     for (const [bucket, version, content] of findThreats(own, other)) {
       if (content !== "nothing" || clock.isFromTheFuture(version)) continue;
       clock.observe(version);
-      await renew(bucketName(bucket));
+      const record = records.find(bucketName(bucket));
+      if (membership.isSettled) await renew(bucketName(bucket));
+      // A lone node with a new id has no quorum yet, but holds the only copy of the record.
+      else if (record) await records.apply([{ ...record, version: await clock.next(version) }]);
     }
   }
 
@@ -162,12 +168,16 @@ function parseEntry(json: Json): Entry {
 }
 
 function conflictProblem(bucket: string, one: string, other: string): Problem {
+  const overlap = bucket === SYSTEM_BUCKET
+    ? "have IAM users, or records of replication or lifecycle rules"
+    : `use the bucket ${bucket}`;
   return {
     kind: "cluster-conflict",
     subject: "",
-    message: `${one} and ${other} belong to separate clusters that both use the bucket ` +
-      `${bucket}. Merging them could lose data, so they stay apart and accept no new node`,
-    remedy: "Copy the data of one cluster to the other with an S3 client, and start its nodes " +
-      "with empty data directories. To keep both, give each its own ZS3_CLUSTER_SECRET",
+    message: `${one} and ${other} belong to separate clusters that both ${overlap}. ` +
+      "Merging them could lose data, so they stay apart and accept no new node",
+    remedy: "Give one cluster a new ZS3_CLUSTER_SECRET, and remove each from the other's " +
+      "--bootstrap. To combine them, then copy the data of one with an S3 client, and start its " +
+      "nodes with empty data directories, the other's secret, and the other in --bootstrap",
   };
 }

@@ -139,3 +139,42 @@ Deno.test("a cluster keeps its objects if another evicts it before a pull", asyn
   await interruptMerge(bench, [3, 4], meet);
   assertEquals(await bench.get(0, "key"), "from 4");
 });
+
+Deno.test("a lone node with a new id joins a cluster that has not used its bucket", async () => {
+  await using bench = await openClusters(2, 1);
+  await fill(bench, 2);
+  await bench.drive(bench.node(2).store.updateBucket(bucket, { versioning: "Enabled" }));
+  await bench.sleep(10);
+  await bench.createBucket(0);
+  bench.contents[3] = bench.content(2).snapshot();
+  await bench.start(3, bootstrapOf(0));
+  await bench.sleep(15_000);
+  assertEquals(bench.node(3).obstacle, undefined);
+  assertEquals(await bench.get(1, "key"), "from 2");
+  assertEquals((await bench.drive(bench.node(1).store.findBucket(bucket))).versioning, "Enabled");
+});
+
+Deno.test("an empty node connects two clusters if only one has used the bucket", async () => {
+  await using bench = await openClusters(1, 1);
+  await fill(bench, 0);
+  await bench.createBucket(1);
+  await bench.start(2, bootstrapOf(0, 1));
+  await bench.sleep(15_000);
+  assertEquals(countMembers(bench), [3, 3, 3]);
+  for (const node of bench.nodes) assertEquals(node.conflict, undefined);
+});
+
+Deno.test("a conflict with a member's replacement outlasts the member's eviction", async () => {
+  await using bench = await openClusters(3);
+  await fill(bench, 1);
+  await bench.drive((await bench.replace(0, bootstrapOf())).ready);
+  await fill(bench, 3);
+  await bench.sleep(90_000);
+  for (const index of [1, 3]) assert(bench.node(index).conflict);
+  await bench.drive(bench.node(3)[Symbol.asyncDispose]());
+  const self = { id: contactOf(4).id, address: contactOf(0).address };
+  await bench.start(4, { self, ...bootstrapOf(1) });
+  await bench.sleep(15_000);
+  assertEquals(await bench.get(4, "key"), "from 1");
+  assertEquals(bench.node(1).conflict, undefined);
+});
