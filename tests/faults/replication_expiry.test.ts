@@ -1,5 +1,6 @@
 /** Tests the cases of expiry that an ordinary year does not have, on a simulated clock. */
 
+import { existsSync } from "node:fs";
 import { assert, assertEquals, assertMatch, assertNotMatch, assertRejects } from "@std/assert";
 import { ReadRateLimiter } from "../../src/base/async/read_rate_limiter.ts";
 import { deleteBytes } from "../../src/jobs/replication/format/reserved_objects.ts";
@@ -227,6 +228,7 @@ Deno.test("a bucket that was deleted while its copy kept no past expires after a
   await put(world, "/photos/excluded");
   await world.add("--keep=off");
   await world.settle();
+  await world.until(() => existsSync(`${world.mirror}/.index/complete-older.json`), "its time");
   await world.run("remove", "--all");
   for (const path of ["/project/plan", "/project", "/older/plan", "/older"]) {
     await world.server.must("DELETE", path);
@@ -246,6 +248,22 @@ Deno.test("a bucket that was deleted while its copy kept no past expires after a
     await world.until(async () => (await world.listStored(bucket)).flat().length === 0, bucket);
   }
   assertEquals(await countContent(world), [1, 1]);
+});
+
+Deno.test("a folder that zs3 did not write to a mirror is counted, and never expires", async () => {
+  await using world = await openAgingCopies();
+  await world.start();
+  await world.add();
+  await world.settle();
+  await world.stop();
+  await Deno.mkdir(`${world.mirror}/photos-old`);
+  await Deno.writeTextFile(`${world.mirror}/photos-old/a`, "a".padEnd(BYTES));
+  await world.start();
+  const { serverTargets: [{ past }] } = await world.until(
+    ({ serverTargets: [{ past }] }) => past.storedBytes >= BYTES,
+    "the mirror's total",
+  );
+  assertEquals([past.deletedBuckets, past.otherBytes], [[], BYTES]);
 });
 
 Deno.test("a restore is not verified where a long stop may hide a wrong clock", async () => {

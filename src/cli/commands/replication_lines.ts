@@ -109,7 +109,7 @@ export function pastLines(
         `  the deleted bucket ${it.name} takes ${formatBytes(it.bytes)}`
       ),
       otherBytes > 0 &&
-      `  excluded buckets take ${formatBytes(otherBytes)}, which never expires`,
+      `  excluded buckets and other folders take ${formatBytes(otherBytes)}, which never expires`,
       storedBytes > 0 &&
       `  the whole copy takes about ${formatBytes(storedBytes)}`,
       !copy.expiresRemovals && keptBytes > 0 &&

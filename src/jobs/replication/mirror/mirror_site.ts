@@ -23,6 +23,8 @@ import type {
   SiteUsage,
 } from "../targets/site.ts";
 import type { TargetSpec } from "../targets/target_store.ts";
+import { findCompleteMs } from "./complete_times.ts";
+import { listIncomplete } from "./incomplete_buckets.ts";
 import { Mirror, type MirrorOptions } from "./mirror.ts";
 import { MirrorDestination } from "./mirror_destination.ts";
 import { hasGrant, MIRROR_REQUEST } from "./mirror_identity.ts";
@@ -174,7 +176,11 @@ export class MirrorSite implements ServerSite {
         .map(({ name }) => `${parent}/${name}/`)
     );
     const all = folders.length > 0 ? await disk.use(({ store }) => store.listBuckets()) : [];
-    const buckets = all.filter(({ name }) => isOperatorBucketName(name) && !names.has(name));
+    // The store takes any folder for a bucket, but only those that zs3 has copied may expire.
+    const isCopied = (name: string): boolean =>
+      findCompleteMs(path, name) !== undefined || listIncomplete(path).includes(name);
+    const buckets = all
+      .filter(({ name }) => isOperatorBucketName(name) && !names.has(name) && isCopied(name));
     return { buckets, bytes: await measureFolders(diskFiles, folders) };
   }
 

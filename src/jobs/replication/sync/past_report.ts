@@ -16,7 +16,7 @@ export interface PastReport {
   readonly storedBytes: number;
   /** The deleted buckets. Their bytes count only toward `storedBytes`. */
   readonly deletedBuckets?: readonly DeletedPast[];
-  /** The part of `storedBytes` that belongs to excluded buckets, and never expires. */
+  /** The part of `storedBytes` in excluded buckets and other folders, which never expires. */
   readonly otherBytes?: number | undefined;
 }
 

@@ -6,7 +6,7 @@ import type { Holds } from "./holds.ts";
 import type { ServerTarget } from "./server_target.ts";
 import { changeSystemRecord, findRebuildable } from "./system_record.ts";
 
-/** A deleted bucket. The entry without a name stands for the excluded ones. */
+/** A deleted bucket. The entry without a name stands for excluded ones and other folders. */
 export interface DeletedEntry extends BucketId {
   readonly url: string;
   /** The time at which the deletion was noticed. */
