@@ -100,6 +100,17 @@ Deno.test("the schedule and the budget of drills", async ({ step }) => {
     assertEquals((await restartAfter(WEEK_MS, 3500)).hasFailedDrill, false);
   });
 
+  await step(
+    "a loss that no drill can read is reported, and causes only one early drill",
+    async () => {
+      const suspects = [{ bucket: "photos", key: "k0", reason: "it is damaged" }];
+      await changeProof(store, "all", () => ({ suspects }));
+      assertEquals((await restartAfter(DRILL_RETRY_MS, 999)).hasFailedDrill, true);
+      assertEquals((await restartAfter(DRILL_RETRY_MS)).downloads, 0);
+      assertEquals((await restartAfter(WEEK_MS)).hasFailedDrill, false);
+    },
+  );
+
   await step("drills that cannot run are retried, and need attention in the end", async () => {
     path = "no-such-bucket";
     assertEquals((await restartAfter(WEEK_MS)).problems, []);

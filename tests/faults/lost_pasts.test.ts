@@ -116,9 +116,10 @@ Deno.test("a record that a lost server had not counted is missed by no restore",
   await world.start();
   await world.settle();
   assertMatch(await world.zs3("replication verify --all --read", 1), /past is lost/);
-  world.clock.advance(HOUR);
-  // The mirror's drill precedes that of the intact copy.
-  await world.until((it) => it.serverTargets[1].provedAt, "the drills");
+  // The verification has also proved the intact copy, whose drill follows that of the mirror.
+  const verifiedMs = Date.now();
+  world.clock.advance(9 * DAY);
+  await world.until((it) => Date.parse(it.serverTargets[1].provedAt) > verifiedMs, "the drills");
   await world.settle("drill-failed");
 });
 

@@ -192,22 +192,21 @@ export class Drills implements AsyncDisposable {
     for (const { bucket, key, reason } of result.failures) {
       log.notice(`the restore drill failed for ${JSON.stringify(`${bucket}/${key}`)}: ${reason}`);
     }
-    if (verified + result.failures.length === 0) {
+    if (verified + result.failures.length === 0 && (isEarly || note === undefined)) {
       const why = note ?? (isEarly ? "the target has not caught up yet" : undefined);
-      const drilled = !isEarly && note !== undefined && { drilledMs: timers.now() };
-      return await changeProof(store, name, () => ({ note: why, ...drilled }));
+      return await changeProof(store, name, () => ({ note: why }));
     }
     const unresolved = result.unresolved.filter(({ key }) => key !== STATE_NAME);
     const failures = [...result.failures, ...unresolved];
     await changeProof(store, name, (proof) => {
       // A restore may have found another loss during the drill.
       const isJudged = isDeepStrictEqual(proof.suspects, before.suspects);
-      const proved = isJudged && failures.length === 0 && { provedMs: timers.now() };
+      const isProved = isJudged && verified > 0 && failures.length === 0;
       return {
         drilledMs: timers.now(),
         failures,
         note,
-        ...proved,
+        ...(isProved && { provedMs: timers.now() }),
         ...(isJudged && { suspects: [] }),
       };
     });
