@@ -18,6 +18,21 @@ Deno.test("only a resumed restore opens an existing read-only folder, until it i
   }
 });
 
+Deno.test("a read-only folder whose mode cannot be set is named, and stops nothing", {
+  ignore: Deno.build.os === "windows",
+}, async () => {
+  await using temp = await TempDir.make();
+  Deno.mkdirSync(`${temp.path}/closed`);
+  Deno.chmodSync(`${temp.path}/closed`, 0o755);
+  const setMode = () => {
+    throw new Deno.errors.PermissionDenied();
+  };
+  const [files, entries] = [{ ...diskFiles, setMode }, [{ prefix: "closed/", mode: 0o555 }]];
+  const omissions = await restoreEntries(files, temp.path, entries, true);
+  closeFolders(files, temp.path);
+  assertMatch(omissions[0].reason, /had the mode 555/);
+});
+
 Deno.test("a link that was replaced since the listing is not reported as removed", async () => {
   await using temp = await TempDir.make();
   Deno.symlinkSync("elsewhere", `${temp.path}/link`);

@@ -92,7 +92,7 @@ export function makePrivate(files: Files, path: string): boolean {
 }
 
 /** Runs a change that needs privileges, or a file system that supports it. */
-function succeeds(change: () => void): boolean {
+export function succeeds(change: () => void): boolean {
   try {
     change();
     return true;

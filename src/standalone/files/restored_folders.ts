@@ -1,7 +1,7 @@
 /** Creates the folders and symbolic links that a copy has recorded. */
 
 import { TimeSlice } from "../../base/async/concurrency.ts";
-import { restoreAccess } from "../../base/disk/file_access.ts";
+import { restoreAccess, succeeds } from "../../base/disk/file_access.ts";
 import type { FileAccess, Files } from "../../base/disk/files.ts";
 import { isWithin, parentOf, parentsOf } from "../../base/disk/paths.ts";
 import { resolveAbsolute } from "../../base/disk/system_paths.ts";
@@ -60,8 +60,13 @@ export async function restoreEntries(
     const found = isNew ? undefined : files.findAccess(path);
     const isResumed = resumes && isReadOnly && found && (found.mode | OWNER_WRITE) === openMode;
     if (!isNew && !isResumed) return compareAccess(found, folder);
-    if (isReadOnly) unfilled.add(path);
-    return restoreAccess(files, path, { mode: openMode, gid });
+    const difference = restoreAccess(files, path, { mode: openMode, gid });
+    const open = isReadOnly ? files.findAccess(path) : undefined;
+    if (open === undefined) return difference;
+    // A folder of another user, or on a file system without modes, could not be closed later.
+    if (!succeeds(() => files.setMode(path, open.mode))) return compareAccess(open, folder);
+    unfilled.add(path);
+    return difference;
   }
 
   /** Creates a folder or a link, or removes an unwanted link. Returns whether it created one. */
