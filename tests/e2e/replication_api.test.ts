@@ -58,8 +58,13 @@ test("the endpoints add, report, verify and remove a target", async () => {
   assertObjectMatch(added.json(), { target: { bucket: Bucket, url: `${target.url}/copy` } });
   await awaitStatus(source, "/photos/a", "COMPLETED");
   await awaitStatus(target, "/copy/a", "REPLICA", TARGET_KEYS);
-  const status = await call(source, "GET /_zs3/status");
-  assertObjectMatch(status.json(), { problems: [], replication: [{ state: "current" }] });
+  // The target is current only after a search has followed the watcher's last report.
+  let status;
+  await until(async () => {
+    status = await call(source, "GET /_zs3/status");
+    return status.json().replication[0].state === "current";
+  }, "a current target");
+  assertEquals(status.json().problems, []);
   for (const { text } of [added, status]) assert(!/target-(access|secret)/.test(text), text);
 
   await call(target, "DELETE /copy/a", undefined, TARGET_KEYS);
