@@ -126,6 +126,28 @@ for (const kind of ["a creation time", "no creation time", "a marker"]) {
   });
 }
 
+for (const kind of ["a readonly folder without a creation time", "an unwritable folder"]) {
+  Deno.test(`${kind} is still served after its only file has grown`, async () => {
+    await using temp = await TempDir.make();
+    const { path, options } = makeFolder(temp.path);
+    const statExpected = (at: string) => {
+      const found = diskFiles.statExpected(at);
+      return at === path ? { ...found, ino: 131_073, bornMs: undefined } : found;
+    };
+    const makeDirectory = (at: string, mode?: number) => {
+      if (at.startsWith(`${path}/`)) throw new Deno.errors.PermissionDenied();
+      return diskFiles.makeDirectory(at, mode);
+    };
+    const folders = new Map([[BUCKET, { path, isReadOnly: kind.includes("readonly") }]]);
+    const files = { ...diskFiles, statExpected, makeDirectory };
+    for (let starts = 0; starts < 2; starts++) {
+      Deno.writeTextFileSync(`${path}/album/a`, "a line", { append: true });
+      await using store = await openFileStore({ ...options, folders, files });
+      assertEquals(await listNames(store), ["album/a"]);
+    }
+  });
+}
+
 Deno.test("a server accepts the copy of a readonly folder only once it is complete", async () => {
   await using temp = await TempDir.make();
   const { path, options } = makeFolder(temp.path);

@@ -12,6 +12,8 @@ import { keyToAliasPath, keyToPath, keyToPortablePath } from "./key_path.ts";
 import { BUCKET_TEMP, type TempFiles, type TempFilesOptions } from "./temp_files.ts";
 
 const COMPARED_ROWS = 100;
+/** The highest inode number that a file system gives to its root, which is that of btrfs. */
+const ROOT_INODE_MAX = 256;
 
 export interface BucketDisksOptions extends TempFilesOptions {
   readonly temps: TempFiles;
@@ -78,9 +80,9 @@ export class BucketDisks {
   }
 
   /** Returns whether the directory has at least half of a sample of the catalog's files. */
-  mayHoldFiles(bucket: string): boolean {
+  mayHoldFiles(bucket: string, needsSize = false): boolean {
     const rows = this.#options.firstObjects?.(bucket, COMPARED_ROWS) ?? [];
-    return 2 * rows.filter((row) => this.#hasFile(row)).length >= rows.length;
+    return 2 * rows.filter((row) => this.#hasFile(row, needsSize)).length >= rows.length;
   }
 
   /**
@@ -102,13 +104,14 @@ export class BucketDisks {
   /**
    * Returns whether a read-only folder, which zs3 cannot mark, is the directory that was last served
    * or a complete copy of it. The creation time identifies a directory. Without one, the files must
-   * confirm the inode number, which the roots of many disks share.
+   * confirm the inode number of a root, which many disks share.
    */
   #recognize(bucket: string, { bornMs, ino }: FileStat, isMarked: boolean): boolean {
     const { dataDir, files, places, isShared } = this.#options;
     const [path, record] = [places.pathOf(bucket), identityPath(dataDir, bucket)];
     const [last, now] = [readSmallFile(files, record)?.toString(), `${path}\n${bornMs || ino}`];
-    if (last === now) return isMarked || Boolean(bornMs) || this.mayHoldFiles(bucket);
+    const isUnique = isMarked || Boolean(bornMs) || (ino ?? 0) > ROOT_INODE_MAX;
+    if (last === now) return isUnique || this.mayHoldFiles(bucket, true);
     if (!isMarked && last?.startsWith(`${path}\n`) && !this.#isComplete(bucket, now)) return false;
     try {
       if (!isShared) replaceFile(files, record, now, { isUnsynced: true });
@@ -130,7 +133,7 @@ export class BucketDisks {
     do {
       const rows = firstObjects?.(bucket, COMPARED_ROWS, copy.lastKey) ?? [];
       for (const row of rows) {
-        if (!this.#hasFile(row)) return false;
+        if (!this.#hasFile(row, true)) return false;
         copy.lastKey = row.key;
       }
       if (rows.length < COMPARED_ROWS) return true;
@@ -138,11 +141,11 @@ export class BucketDisks {
     return false;
   }
 
-  #hasFile({ bucket, key, size }: ObjectRow): boolean {
+  #hasFile({ bucket, key, size }: ObjectRow, needsSize: boolean): boolean {
     const { files, places } = this.#options;
     return [keyToPath, keyToAliasPath, keyToPortablePath].some((toPath) => {
       const stat = files.stat(`${places.pathOf(bucket)}/${toPath(key)}`);
-      return stat?.kind === "symlink" || stat?.size === size;
+      return stat !== undefined && (!needsSize || stat.kind === "symlink" || stat.size === size);
     });
   }
 
