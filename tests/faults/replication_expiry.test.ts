@@ -305,10 +305,10 @@ Deno.test("a copy is current only after the reported changes, or as of a time", 
   await using world = await openAgingCopies();
   const { countReports } = FolderWatches.prototype;
   world.stack.defer(() => void (FolderWatches.prototype.countReports = countReports));
-  let reports = 0;
+  let readReports: () => number;
   FolderWatches.prototype.countReports = function (bucket) {
-    const count = countReports.call(this, bucket);
-    return bucket === "photos" ? reports = count : count;
+    if (bucket === "photos") readReports = () => countReports.call(this, bucket);
+    return countReports.call(this, bucket);
   };
   await world.start();
   await world.add();
@@ -317,10 +317,10 @@ Deno.test("a copy is current only after the reported changes, or as of a time", 
     await world.until(({ replication }) => replication.every(isWatched), "the watch");
     // The next listing must not trust this one, and the file stays open, as a log does.
     await world.server.must("GET", "/photos");
-    const before = reports;
+    const before = readReports();
     using file = Deno.openSync(`${world.folder}/a`, { write: true, create: true });
     file.writeSync(new TextEncoder().encode(text));
-    await until(() => reports > before, "the watcher's report");
+    await until(() => readReports() > before, "the watcher's report");
     await world.settle();
     assertEquals(await Deno.readTextFile(`${world.mirror}/photos/a`), text);
   }
