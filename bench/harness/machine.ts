@@ -9,8 +9,8 @@ export interface Machine {
   /** The type of the file system that holds the servers' data. */
   readonly fileSystem: string;
   readonly deno: string;
-  /** The commit hash, followed by "+" if the sources have uncommitted changes. */
-  readonly commit: string;
+  /** The hash, with "+" for uncommitted changes. Absent if the history lacks the commit. */
+  readonly commit?: string;
   readonly date: string;
 }
 
