@@ -89,6 +89,8 @@ class Node {
     const own = port + number - 1;
     this.number = number;
     this.url = `http://${HOST}:${own}`;
+    // Every node names all nodes, so that an empty replacement never founds a second cluster.
+    const bootstrap = Array.from({ length: nodes }, (_, other) => `${HOST}:${port + other}`);
     const words = [
       "--distributed",
       `--host=${HOST}`,
@@ -98,7 +100,7 @@ class Node {
       // The default console port would collide with the second node. One console is enough, because
       // it shows the whole cluster.
       `--console-port=${number === 1 ? port + nodes : "off"}`,
-      ...(number === 1 || index !== undefined ? [] : [`--bootstrap=${HOST}:${port}`]),
+      ...(nodes === 1 || index !== undefined ? [] : [`--bootstrap=${bootstrap.join()}`]),
       ...flags,
     ];
     const database = index === undefined ? "" : "ZS3_INDEX=URL ";
