@@ -170,12 +170,15 @@ export class Discovery {
   /** Handles `cluster.buckets`. Throws PeerFault. */
   async answerBuckets(from: Contact, data: JsonObject): Promise<JsonObject> {
     const { guard } = this.#options;
+    const { vacatedMs } = data;
+    if (typeof vacatedMs === "number") await guard.yieldIfReplacement(vacatedMs);
     return { refusal: await guard.findRefusal(from, data) ?? null, ...guard.summarize() };
   }
 
   async #mayMerge(contact: Contact): Promise<boolean> {
     const { transport, guard } = this.#options;
-    const message = { kind: "cluster.buckets", data: guard.summarize() };
+    const vacatedMs = this.#findVacatedMs(contact) ?? null;
+    const message = { kind: "cluster.buckets", data: { ...guard.summarize(), vacatedMs } };
     try {
       const { data } = await transport.call(contact, message, SUMMARY_CALL_MS);
       const refusal = await guard.findRefusal(contact, data) ?? data["refusal"];
@@ -189,6 +192,14 @@ export class Discovery {
       this.#noteUnreached(contact.address, error);
       return false;
     }
+  }
+
+  /** Returns the time at which the node's predecessor at its address last ran, if it has one. */
+  #findVacatedMs({ id, address }: Contact): number | undefined {
+    const { membership, standing } = this.#options;
+    const old = membership.staying().map(nodeOf)
+      .find((node) => node !== id && membership.addressOf(node) === address);
+    return old !== undefined && membership.isSettled ? standing.marks.lastSeenMs(old) : undefined;
   }
 
   #unmet(): string[] {

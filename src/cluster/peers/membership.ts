@@ -71,7 +71,7 @@ export class Membership implements Members {
   #isEvicted = false;
   /** The highest incarnation that this node had before it was rolled back. */
   #lostIncarnation = 0;
-  /** The nodes of the cluster in which the records were written, if that was under another id. */
+  /** The nodes of the cluster in which the records were written, if they are foreign. */
   #formerNodes: readonly NodeId[] = [];
   /** The time from which this node wrote after a rollback, until a member has pulled from it. */
   #unsharedSinceMs: number | undefined;
@@ -150,11 +150,16 @@ export class Membership implements Members {
   }
 
   /**
-   * Whether the local records were written under another node id, and may be arbitrarily stale.
-   * They must be reconciled with a member before they are served.
+   * Whether the local records were written under another node id or in an abandoned cluster. They
+   * may be arbitrarily stale, and must be reconciled with a member before they are served.
    */
   get hasForeignRecords(): boolean {
     return this.#formerNodes.length > 0;
+  }
+
+  /** Whether this node has called `abandonCluster`, and has yet to reconcile its records. */
+  get isAbandoning(): boolean {
+    return this.hasForeignRecords && this.isSettled;
   }
 
   /** Whether `isUnshared` can hold for any version. */
@@ -277,6 +282,7 @@ export class Membership implements Members {
       addresses: Object.fromEntries(this.#addresses),
       storage: encodeStorage(this.storage.find(this.#options.self.id) ?? "legacy"),
       ...(this.diskFailure !== undefined && { hasFailedDisk: true }),
+      ...(this.isAbandoning && { isAbandoning: true }),
       ...(isEvicted && { expelled: to }),
       ...(to !== undefined && this.liveness.describeFor(nodeOf(to), this.staying().map(nodeOf))),
     };
@@ -323,6 +329,12 @@ export class Membership implements Members {
     this.#ownNodes = [];
   }
 
+  /** Gives up the cluster that this lone node founded, in order to reconcile with another. */
+  abandonCluster(): Promise<void> {
+    this.#formerNodes = this.#ownNodes = [this.#options.self.id];
+    return this.#save();
+  }
+
   /** Rejoins under a new incarnation number, while the old member is being evicted. */
   async rejoin(): Promise<void> {
     const { id } = this.#options.self;
@@ -335,11 +347,13 @@ export class Membership implements Members {
     await this.#save();
   }
 
-  /** Records that the local records have been reconciled with a member, and rejoins if evicted. */
+  /** Records a reconciliation with a member. An evicted node or a former founder then rejoins. */
   reconciled(member: MemberKey): Promise<void> {
     if (this.#isStranger(member)) this.#ownNodes = [this.#options.self.id];
+    const { isAbandoning } = this;
+    if (isAbandoning) this.#setStage(this.#self, STAGE.gone);
     this.#formerNodes = [];
-    return this.#isEvicted ? this.rejoin() : this.#save();
+    return this.#isEvicted || isAbandoning ? this.rejoin() : this.#save();
   }
 
   /**

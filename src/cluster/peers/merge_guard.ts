@@ -18,6 +18,7 @@ import { succeeds } from "../members/unavailable.ts";
 import { isArray, list, malformed } from "../transport/message_fields.ts";
 import type { Contact, NodeId } from "../transport/transport.ts";
 import { isVersion, type VersionClock } from "./consensus/hybrid_clock.ts";
+import { bucketInfo } from "./index/object_record.ts";
 import type { Membership } from "./membership.ts";
 import type { RecordStore } from "./records/content_store.ts";
 import { bucketName, objectName, type RecordName, type Timestamp } from "./records/record.ts";
@@ -57,6 +58,22 @@ export class MergeGuard {
     const buckets = [this.#listOwn(), ...joined.map(({ buckets }) => buckets)].flat();
     const distinct = new Map(buckets.map((entry) => [entry.join(), entry]));
     return { nodes, buckets: [...distinct.values()].slice(0, ENTRIES_MAX) };
+  }
+
+  /**
+   * Makes a lone node with buckets reconcile instead of merging, if it replaces a member that last
+   * ran at `vacatedMs`. Its clients meant that member's cluster, unless a bucket is older.
+   */
+  async yieldIfReplacement(vacatedMs: number): Promise<void> {
+    const { membership, records, timers } = this.#options;
+    if (membership.stages.size > 1 || !membership.isSettled) return;
+    const sinceMs = Math.min(vacatedMs, timers.now()) - LIMITS.clockAheadMsMax;
+    const names = [...namePages(records, "bucket")].flat();
+    const isOlder = names.some((name) => {
+      const record = records.find(name);
+      return record?.isDeleted === false && bucketInfo(record).createdMs < sinceMs;
+    });
+    if (names.length > 0 && !isOlder) await membership.abandonCluster();
   }
 
   /** Records a node's summary. Returns a reason not to exchange views. Throws PeerFault. */

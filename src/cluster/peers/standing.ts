@@ -214,6 +214,8 @@ export class Standing {
     const { membership, rules } = this.#options;
     const { as, stages } = parseView(data);
     if (nodeOf(as) !== from.id) throw malformed("its sender's own view");
+    // The sender cannot vote yet, so quorums would miss both it and the member that it replaces.
+    if (data["isAbandoning"] === true) return;
     if (this.#releasedAddresses.has(from.id)) await this.#checkReleasedState(from, data);
     const marks = rules.comparesMarks ? data : {};
     const { isOutdated, lost } = this.marks.compare(membership.self, as, marks);

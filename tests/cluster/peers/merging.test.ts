@@ -1,7 +1,10 @@
 /** Tests the meeting of clusters that were founded separately. */
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
+import { LIMITS } from "../../../src/base/limits.ts";
+import { STAGE } from "../../../src/cluster/peers/stages.ts";
 import { PeerError } from "../../../src/cluster/transport/transport.ts";
+import { infoOf } from "../../../src/store/all_versions.ts";
 import { contactOf } from "./bench.ts";
 import { NodeBench } from "./node_bench.ts";
 
@@ -164,16 +167,101 @@ Deno.test("an empty node connects two clusters if only one has used the bucket",
   for (const node of bench.nodes) assertEquals(node.conflict, undefined);
 });
 
-Deno.test("a conflict with a member's replacement outlasts the member's eviction", async () => {
-  await using bench = await openClusters(3);
-  await fill(bench, 1);
-  await bench.drive((await bench.replace(0, bootstrapOf())).ready);
+/** Replaces node 0 with node 3, which founds a cluster and serves until the network heals. */
+async function replaceApart(bench: NodeBench): Promise<void> {
+  const { ready } = await bench.replace(0, bootstrapOf());
+  bench.isolate(3);
+  await bench.drive(ready);
   await fill(bench, 3);
-  await bench.sleep(90_000);
-  for (const index of [1, 3]) assert(bench.node(index).conflict);
+}
+
+async function assertReplaced(bench: NodeBench): Promise<void> {
+  for (const index of [1, 2, 3]) {
+    const node = bench.node(index);
+    const members = node.members().filter(({ stage }) => stage !== STAGE.gone);
+    assertEquals(members.map(({ stage }) => stage), Array(3).fill(STAGE.settled));
+    assertEquals([node.isReady, node.conflict], [true, undefined]);
+    assertEquals(await bench.get(index, "key"), "from 3");
+  }
+}
+
+for (const isUsed of [true, false]) {
+  const name = `${isUsed ? "a used" : "an unused"} bucket`;
+  Deno.test(`a replacement that has served alone joins, and ${name} keeps its settings`, async () => {
+    await using bench = await NodeBench.open(3, { goneAfterMs: 900_000 });
+    await bench.createBucket(1);
+    await bench.drive(bench.node(1).store.updateBucket(bucket, { acl: "public-read" }));
+    const settings = await bench.drive(bench.node(1).store.findBucket(bucket));
+    const keys = isUsed ? ["kept", "deleted"] : [];
+    for (const key of keys) await bench.put(1, key, "from 1");
+    await replaceApart(bench);
+    await bench.put(3, "large", "block".repeat(5_000));
+    await bench.drive(bench.node(3).store.delete({ bucket, key: "deleted" }));
+    bench.heal();
+    // The cluster keeps its read quorum while the replacement reconciles.
+    for (let second = 0; second < 40; second++) {
+      assertEquals(await bench.drive(bench.node(1).store.findBucket(bucket)), settings);
+      await bench.sleep(1_000);
+    }
+    await assertReplaced(bench);
+    for (const key of keys) assertEquals(await bench.get(3, key), "from 1");
+    assertEquals(await bench.drive(bench.node(3).store.findBucket(bucket)), settings);
+    await bench.start(4, bootstrapOf(1));
+    await bench.sleep(15_000);
+    assertEquals(await bench.get(4, "large"), "block".repeat(5_000));
+  });
+}
+
+for (const kind of [undefined, "cluster.view", "record.digest"]) {
+  const restart = kind === undefined ? "" : `, even if it restarts before ${kind}`;
+  Deno.test(`a replacement that has served alone loses no version${restart}`, async () => {
+    await using bench = await NodeBench.open(3, { goneAfterMs: 900_000 });
+    await bench.createBucket(1);
+    await bench.drive(bench.node(1).store.updateBucket(bucket, { versioning: "Enabled" }));
+    await bench.put(1, "key", "from 1");
+    await replaceApart(bench);
+    bench.heal();
+    if (kind !== undefined) {
+      let isReached = false;
+      bench.gate = (from, to, message) => {
+        if (message.kind !== kind || (from !== 3 && to !== 3)) return;
+        isReached = true;
+        throw new PeerError("timeout", "lost");
+      };
+      await bench.loop.runUntil(() => isReached, bench.loop.nowMs + 60_000);
+      await bench.drive(bench.node(3)[Symbol.asyncDispose]());
+      bench.gate = () => undefined;
+      const self = { id: contactOf(3).id, address: contactOf(0).address };
+      await bench.start(3, { self, ...bootstrapOf() });
+    }
+    await bench.sleep(40_000);
+    await assertReplaced(bench);
+    const { store } = bench.node(1);
+    const { entries } = await bench.drive(store.listVersions(bucket, { prefix: "", limit: 10 }));
+    assertEquals(entries.length, 2);
+    assertEquals(await bench.get(3, "key", infoOf(entries[1]).versionId), "from 1");
+    assertEquals((await bench.drive(store.findBucket(bucket))).versioning, "Enabled");
+  });
+}
+
+Deno.test("an older server at a member's address stays apart, also after the eviction", async () => {
+  await using bench = await openClusters(1);
+  await fill(bench, 0);
+  await bench.drive(bench.node(0)[Symbol.asyncDispose]());
+  await bench.sleep(2 * LIMITS.clockAheadMsMax);
+  for (const index of [1, 2, 3]) await bench.start(index, bootstrapOf(1));
+  await bench.sleep(10_000);
+  await fill(bench, 1);
+  const { address } = contactOf(3);
   await bench.drive(bench.node(3)[Symbol.asyncDispose]());
-  const self = { id: contactOf(4).id, address: contactOf(0).address };
-  await bench.start(4, { self, ...bootstrapOf(1) });
+  await bench.start(0, { self: { id: contactOf(0).id, address } });
+  await bench.sleep(90_000);
+  for (const index of [0, 1]) {
+    assert(bench.node(index).conflict);
+    assertEquals(await bench.get(index, "key"), `from ${index}`);
+  }
+  await bench.drive(bench.node(0)[Symbol.asyncDispose]());
+  await bench.start(4, { self: { id: contactOf(4).id, address }, ...bootstrapOf(1) });
   await bench.sleep(15_000);
   assertEquals(await bench.get(4, "key"), "from 1");
   assertEquals(bench.node(1).conflict, undefined);
