@@ -3,6 +3,7 @@
  * one scan after startup and updated as records are applied.
  */
 
+import { eachLimited } from "../../../base/async/concurrency.ts";
 import { sleep } from "../../../base/async/timers.ts";
 import type { EventQueue, QueuedEvent } from "../../../store/model.ts";
 import {
@@ -26,6 +27,9 @@ interface Queue extends Pick<EventQueue, "bucket" | "target"> {
   /** The names of the records with events in this queue, by name key, in order of discovery. */
   readonly names: Map<string, RecordName>;
 }
+
+/** Each removal is a round of consensus. A whole batch at once makes slow nodes time out. */
+const REMOVALS_MAX = 16;
 
 export class PeerEvents {
   readonly #options: PeerEventsOptions;
@@ -89,7 +93,7 @@ export class PeerEvents {
 
   async remove(events: readonly QueuedEvent[]): Promise<void> {
     const byKey = Map.groupBy(events, ({ bucket, key }) => nameKey(objectName(bucket, key)));
-    await Promise.all(Array.from(byKey.values(), (events) => this.#removeOf(events)));
+    await eachLimited([...byKey.values()], REMOVALS_MAX, (events) => this.#removeOf(events));
   }
 
   async #removeOf(events: readonly QueuedEvent[]): Promise<void> {
