@@ -34,6 +34,17 @@ Deno.test(`a server with ${FILES} files grows to five nodes under writes`, async
   const untilSent = async (node: Program, sent: readonly string[]) => {
     const isDelivered = () => sent.every((key) => webhook.keys.has(key));
     await untilFinished(isDelivered, () => webhook.keys.size, "the events");
+    // The import has queued every key again, and a busy cluster needs minutes to process them.
+    let [last, changes] = [undefined, 0];
+    const isCopied = async () => {
+      const [before, [report]] = [last, (await clientOf(node.url).status()).replication];
+      last = report;
+      if (report.backlog !== before?.backlog || report.failedObjects < before.failedObjects) {
+        changes++;
+      }
+      return report.state === "current" && report.problems.length === 0;
+    };
+    await untilFinished(isCopied, () => changes, () => `the copy: ${JSON.stringify(last)}`);
     await clientOf(node.url).settle();
   };
 

@@ -28,7 +28,7 @@ export async function until(
 export async function untilFinished(
   isFinished: () => boolean | Promise<boolean>,
   progress: () => number,
-  what: string,
+  what: string | (() => string),
 ): Promise<void> {
   while (!await isFinished()) {
     const before = progress();
