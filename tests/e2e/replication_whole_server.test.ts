@@ -2,7 +2,7 @@
 
 import { hash } from "node:crypto";
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
-import { pastNameOf } from "../../src/jobs/replication/past/key_past.ts";
+import { pastNameOf, PASTS } from "../../src/jobs/replication/past/key_past.ts";
 import { administrator, allow, endpointOf, makeUserAs, policy } from "../support/actions.ts";
 import { patternBytes } from "../support/bytes.ts";
 import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";
@@ -108,8 +108,9 @@ for (const [name, flags] of Object.entries(DEPLOYMENTS)) {
         !/probe|\/\.zs3\/(owner|state|.*(keys|complete|manifest|folders$|census$))/.test(path)
       );
     // The comparison and the queue can both reach the new key. If the comparison is first, it
-    // records the key's arrival in the past. The later PUT of the object is refused.
-    const others = uploads.filter((path) => !path.endsWith(pastNameOf("after-restore")));
+    // writes a record of the key's arrival and its witness. The later PUT of the object is refused.
+    const record = pastNameOf("after-restore").replace(PASTS, "");
+    const others = uploads.filter((path) => !path.includes(record));
     assertEquals([...new Set(others)], ["/backup/site/plain/after-restore"]);
     const direct = clientOf(target.direct.url, {
       accessKeyId: target.accessKey,
