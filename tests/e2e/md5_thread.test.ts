@@ -4,6 +4,7 @@ import { CreateBucketCommand, PutObjectCommand } from "@aws-sdk/client-s3";
 import { assertEquals } from "@std/assert";
 import { AwsClient } from "../support/aws_client.ts";
 import { Program } from "../support/program.ts";
+import { readThreads } from "../support/threads.ts";
 
 const CASES = [
   { place: "in a worker", flags: [], workers: 1 },
@@ -24,16 +25,9 @@ for (const { place, flags, workers } of CASES) {
         assertEquals(ETag, '"b5cfa9d6c8febd618f91ac2843d50a1c"');
       }
       assertEquals(
-        (await threadNames(program.pid)).filter((name) => /worker-\d/.test(name)).length,
+        readThreads(program.pid, "comm").filter((name) => /worker-\d/.test(name)).length,
         workers,
       );
     },
   });
-}
-
-async function threadNames(pid: number): Promise<string[]> {
-  const threads = await Array.fromAsync(Deno.readDir(`/proc/${pid}/task`));
-  return await Promise.all(
-    threads.map(({ name }) => Deno.readTextFile(`/proc/${pid}/task/${name}/comm`)),
-  );
 }

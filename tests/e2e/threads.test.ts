@@ -18,6 +18,7 @@ import { Program } from "../support/program.ts";
 import { untilReceiving } from "../support/receiving.ts";
 import { Scale } from "../support/scale.ts";
 import { ThreadConnections, THREADS } from "../support/thread_connections.ts";
+import { readThreads } from "../support/threads.ts";
 
 const ROOT = { accessKeyId: "root", secretKey: "first-secret" };
 const FLAGS = [
@@ -206,11 +207,7 @@ Deno.test({
     await using program = await Program.start({ flags: ["--threads=1"] });
     // Deno ends these threads after 10 s without work.
     await new Promise((resolve) => setTimeout(resolve, 13_000));
-    const tasks = `/proc/${program.pid}/task`;
-    const names = Array.from(
-      Deno.readDirSync(tasks),
-      ({ name }) => Deno.readTextFileSync(`${tasks}/${name}/comm`).trim(),
-    );
+    const names = readThreads(program.pid, "comm").map((name) => name.trim());
     assertEquals(names.includes("tokio-runtime-w"), true, names.join());
   },
 });

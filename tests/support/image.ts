@@ -16,6 +16,7 @@ import { INSTALLED, StandIn } from "../../scripts/appliance/stand_in.ts";
 import { ChildOutput, killChild } from "./child.ts";
 import { TempDir } from "./temp_dir.ts";
 import { findTool, runTool, skipUnlessRequired, tryTool } from "./tools.ts";
+import { readThreads } from "./threads.ts";
 
 const REPOSITORY = fileURLToPath(new URL("../../", import.meta.url));
 const PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
@@ -140,9 +141,8 @@ export async function buildImage(tools: NonNullable<ReturnType<typeof findContai
       /** Returns the distinct users, groups and capabilities of all the server's threads. */
       credentials: () => [
         ...new Set(
-          [...Deno.readDirSync(`/proc/${server}/task`)].map(({ name }) =>
-            Deno.readTextFileSync(`/proc/${server}/task/${name}/status`)
-              .match(/^(?:Uid|Gid|Groups|CapPrm):.*/gm).join(" ").replace(/\s+/g, " ")
+          readThreads(server, "status").map((status) =>
+            status.match(/^(?:Uid|Gid|Groups|CapPrm):.*/gm).join(" ").replace(/\s+/g, " ")
           ),
         ),
       ],

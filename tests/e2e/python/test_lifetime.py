@@ -6,6 +6,7 @@ import signal
 import subprocess
 import sys
 import time
+from contextlib import suppress
 from pathlib import Path
 from unittest import mock
 
@@ -17,8 +18,12 @@ PYTEST = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider"]
 
 
 def children(pid="self"):
-    lists = Path(f"/proc/{pid}/task").glob("*/children")
-    return {int(child) for path in lists for child in path.read_text().split()}
+    while True:
+        # If a thread ends meanwhile, its children move to another one.
+        with suppress(FileNotFoundError, ProcessLookupError):
+            lists = Path(f"/proc/{pid}/task").glob("*/children")
+            return {int(child) for path in lists for child in path.read_text().split()}
+        assert is_running(pid)
 
 
 def is_running(pid):

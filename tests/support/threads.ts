@@ -1,0 +1,13 @@
+/** Inspects the threads of a process on Linux. */
+
+/** Returns the file with this name of each thread. Omits the threads that end meanwhile. */
+export function readThreads(pid: number, file: "comm" | "status"): string[] {
+  return [...Deno.readDirSync(`/proc/${pid}/task`)].flatMap(({ name }) => {
+    try {
+      return Deno.readTextFileSync(`/proc/${pid}/task/${name}/${file}`);
+    } catch (error) {
+      if (error.code === "ENOENT" || error.code === "ESRCH") return [];
+      throw error;
+    }
+  });
+}
