@@ -4,6 +4,7 @@ import { assert, assertEquals } from "@std/assert";
 import { openBodyMd5 } from "../../src/base/hashes/body_md5.ts";
 import { Md5Thread } from "../../src/base/hashes/md5_thread.ts";
 import { md5, patternBytes } from "../support/bytes.ts";
+import { readThreads } from "../support/threads.ts";
 import { until } from "../support/until.ts";
 
 const MD5_THREAD = new URL("../../src/base/hashes/md5_thread.ts", import.meta.url).href;
@@ -20,14 +21,7 @@ const PARENT = `
 `;
 
 function countWorkerThreads(): number {
-  const isWorker = ({ name }: Deno.DirEntry): boolean => {
-    try {
-      return Deno.readTextFileSync(`/proc/self/task/${name}/comm`).startsWith("worker-");
-    } catch {
-      return false; // The thread has just ended.
-    }
-  };
-  return [...Deno.readDirSync("/proc/self/task")].filter(isWorker).length;
+  return readThreads(Deno.pid, "comm").filter((name) => name.startsWith("worker-")).length;
 }
 
 Deno.test("the MD5 worker ends when its parent crashes", {
