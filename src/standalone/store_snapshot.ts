@@ -19,8 +19,8 @@ export interface StoreSnapshot extends AsyncDisposable {
 }
 
 /**
- * Throws if the data directory is not that of a standalone server, or is in use without `isRunning`.
- * The later writes of a running server look like files that were changed by hand.
+ * Throws if the data directory is not that of a standalone server, or is in use without
+ * `isRunning`. The later writes of a running server look like files that were changed by hand.
  */
 export async function openStoreSnapshot(
   options: Pick<FileStoreOptions, "dataDir" | "encryptionKeys">,

@@ -37,7 +37,9 @@ export interface FileChanges {
 export interface FileMoves {
   /** Returns the numeric value of the latest event's sequencer. */
   lastSequence(): number;
-  /** Finds the moves after a search of the prefix. `searched` is the `lastSequence` at its start. */
+  /**
+   * Finds the moves after a search of the prefix. `searched` is the `lastSequence` at its start.
+   */
   pair(bucket: string, prefix: string, searched: number): Promise<void>;
   /** Returns the key to which the file went when it last disappeared. */
   findNewKey(old: api.KeyAddress): string | undefined;

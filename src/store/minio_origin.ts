@@ -26,12 +26,14 @@ export interface MinioOrigin {
 
 type Settings = Pick<ObjectStore, "knownSettings">;
 
-/** Marks a bucket that follows MinIO's access rules, and has no public ACL from earlier releases. */
+/**
+ * Marks a bucket that follows MinIO's access rules, and has no public ACL from earlier releases.
+ */
 export const MINIO_ACCESS = { minioAccess: "true" } as const satisfies BucketSettings;
 
 /**
- * Returns whether a bucket follows MinIO's access rules. MinIO has no ownership controls, so setting
- * them is a deliberate choice of AWS's rules.
+ * Returns whether a bucket follows MinIO's access rules. MinIO has no ownership controls, so
+ * setting them is a deliberate choice of AWS's rules.
  */
 export function followsMinio(settings: BucketSettings | undefined, replacesMinio = false): boolean {
   return settings?.ownership === undefined &&

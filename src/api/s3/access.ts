@@ -272,9 +272,10 @@ function isRestricted(bucket: BucketInfo): boolean {
 }
 
 /**
- * Refuses the access if the key is missing and the caller may not list the bucket, so that the response
- * does not reveal whether the key exists. Tokens are exempt, because build tools stop using a cache
- * that answers a miss with 403. MinIO also reveals a missing key to every caller who could read it.
+ * Refuses the access if the key is missing and the caller may not list the bucket, so that the
+ * response does not reveal whether the key exists. Tokens are exempt, because build tools stop
+ * using a cache that answers a miss with 403. MinIO also reveals a missing key to every caller who
+ * could read it.
  */
 async function mayRevealExistence(
   asking: AuthorizationContext,

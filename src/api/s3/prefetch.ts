@@ -1,8 +1,8 @@
 /**
- * In a cluster, the caller's policies, the bucket and the object each take a round trip. This module
- * starts those lookups together. Authorization and the handler then run in their usual order, on a
- * view of the store that has the results, so nothing is sent before it is allowed. A refused read
- * still counts as a use of a cache entry.
+ * In a cluster, the caller's policies, the bucket and the object each take a round trip. This
+ * module starts those lookups together. Authorization and the handler then run in their usual
+ * order, on a view of the store that has the results, so nothing is sent before it is allowed. A
+ * refused read still counts as a use of a cache entry.
  */
 
 import { reuseBriefly } from "../../base/async/reuse_briefly.ts";

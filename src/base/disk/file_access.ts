@@ -51,7 +51,8 @@ export function applyAccess(files: Files, path: string, wanted: FileAccess | und
 
 /**
  * Gives a new file or folder the mode and group that a copy has recorded. A file gets no setuid or
- * setgid bit, and the owner keeps the rights that the server needs. Returns what differs afterwards.
+ * setgid bit, and the owner keeps the rights that the server needs. Returns what differs
+ * afterwards.
  */
 export function restoreAccess(
   files: Files,

@@ -482,8 +482,8 @@ export function unlessUnreadable<T>(read: () => T): T | undefined {
 }
 
 /**
- * Returns the result of `work`, or undefined if its disk stalls, fails or has gone. Work that serves
- * several disks, such as a health check, must use this for each of them.
+ * Returns the result of `work`, or undefined if its disk stalls, fails or has gone. Work that
+ * serves several disks, such as a health check, must use this for each of them.
  */
 export function unlessUnavailable<T>(work: () => T): T | undefined {
   return unlessStalled(() => unlessUnreadable(() => ifPresent(work)));

@@ -1,10 +1,10 @@
 /**
  * Detects a node whose data directory was rolled back to a snapshot or a backup.
  *
- * Every node has a mark that only moves forward: a count that rises at each start and in each gossip
- * round, and a random id of the run in which it rose. A mark is durable before it is shown, and the
- * other nodes remember the last one that they saw. A node whose history lacks such a mark has lost
- * state. The run ids reveal that even after its count has caught up again.
+ * Every node has a mark that only moves forward: a count that rises at each start and in each
+ * gossip round, and a random id of the run in which it rose. A mark is durable before it is shown,
+ * and the other nodes remember the last one that they saw. A node whose history lacks such a mark
+ * has lost state. The run ids reveal that even after its count has caught up again.
  */
 
 import type { Random } from "../../base/async/clock.ts";

@@ -18,7 +18,9 @@ export async function readListPage(client: S3Client, query: PageQuery): Promise<
   return page;
 }
 
-/** Yields the full names on all pages. Any page may be short or empty, and still not be the last. */
+/**
+ * Yields the full names on all pages. Any page may be short or empty, and still not be the last.
+ */
 export async function* listNames(client: S3Client, query: PageQuery): AsyncGenerator<string> {
   let token: string | undefined;
   do {

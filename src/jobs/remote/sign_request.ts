@@ -26,8 +26,8 @@ export interface UnsignedRequest {
 }
 
 /**
- * Matches the header lines that must be signed. A content type is exempt if it has whitespace runs or
- * bytes outside ASCII, because servers disagree about their canonical form.
+ * Matches the header lines that must be signed. A content type is exempt if it has whitespace runs
+ * or bytes outside ASCII, because servers disagree about their canonical form.
  */
 const SIGNED = /^(?:x-amz-|content-md5:|content-type:[!-~]+(?: [!-~]+)*$)/;
 

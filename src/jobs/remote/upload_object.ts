@@ -38,7 +38,9 @@ interface AdaptedUpload extends Upload {
   readonly saved: SavedMetadata;
 }
 
-/** Returns the number of bytes sent. What the target cannot store is saved in the copy's metadata. */
+/**
+ * Returns the number of bytes sent. What the target cannot store is saved in the copy's metadata.
+ */
 export async function uploadObject(remote: RemoteBucket, upload: Upload): Promise<number> {
   return await sendSimplifying(remote, await adapt(remote, upload));
 }

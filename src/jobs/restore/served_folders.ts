@@ -28,7 +28,9 @@ export async function inheritBucket(
   await store.index.changeBucket(name, () => ({ ...info, versioning }));
 }
 
-/** Returns whether the bucket's folder has its own files. An empty one is marked as being filled. */
+/**
+ * Returns whether the bucket's folder has its own files. An empty one is marked as being filled.
+ */
 export async function claimFolder({ files }: ImportDestination, bucket: string): Promise<boolean> {
   const folder = files?.findServed(bucket);
   if (folder !== undefined && !needsFilling(folder.path)) return true;

@@ -240,8 +240,8 @@ function parseTls(settings: Settings) {
 }
 
 /**
- * Returns the credentials, with the administrator's first. Access keys are unique. `usesDefaultKeys`
- * is false if the operator configures the values of DEFAULT_KEY_PAIR explicitly.
+ * Returns the credentials, with the administrator's first. Access keys are unique.
+ * `usesDefaultKeys` is false if the operator configures the values of DEFAULT_KEY_PAIR explicitly.
  */
 function parseKeyPairs(
   settings: Settings,

@@ -12,7 +12,9 @@ import type { Config } from "../config/config.ts";
 import { addMirror, type Succession } from "./continue_copies.ts";
 import { openMirror } from "./open_mirror.ts";
 
-/** `saved` has the paths in the copy's state. Release 0.4.0 saved none, but settings can name them. */
+/**
+ * `saved` has the paths in the copy's state. Release 0.4.0 saved none, but settings can name them.
+ */
 export async function continueMirrors(
   config: Config,
   store: Store<unknown>,

@@ -1,4 +1,6 @@
-/** Restores from the copy that `--from` names. No other part of a restore asks for a copy's kind. */
+/**
+ * Restores from the copy that `--from` names. No other part of a restore asks for a copy's kind.
+ */
 
 import { isDataDirLocked } from "../../base/disk/data_dir.ts";
 import { diskFiles } from "../../base/disk/files.ts";

@@ -1,6 +1,6 @@
 /**
- * Pairs the files that have appeared with missing ones of the same size, time and hash. Either half of
- * a move can be noticed first, so an arrival is remembered until a whole search has followed it.
+ * Pairs the files that have appeared with missing ones of the same size, time and hash. Either half
+ * of a move can be noticed first, so an arrival is remembered until a whole search has followed it.
  */
 
 import type { ObjectRow } from "../../store/rows/catalog_rows.ts";

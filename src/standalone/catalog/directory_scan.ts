@@ -4,8 +4,8 @@
  * first reads or lists the object.
  *
  * A large directory is scanned one window of keys at a time, so that a listing waits only for the
- * keys of its page. The catalog records the directory's stamp in the column `mtime` once all windows
- * are done.
+ * keys of its page. The catalog records the directory's stamp in the column `mtime` once all
+ * windows are done.
  */
 
 import { Semaphore } from "../../base/async/semaphore.ts";

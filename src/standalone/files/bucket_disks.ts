@@ -102,9 +102,9 @@ export class BucketDisks {
   }
 
   /**
-   * Returns whether a read-only folder, which zs3 cannot mark, is the directory that was last served
-   * or a complete copy of it. The creation time identifies a directory. Without one, the files must
-   * confirm the inode number of a root, which many disks share.
+   * Returns whether a read-only folder, which zs3 cannot mark, is the directory that was last
+   * served or a complete copy of it. The creation time identifies a directory. Without one, the
+   * files must confirm the inode number of a root, which many disks share.
    */
   #recognize(bucket: string, { bornMs, ino }: FileStat, isMarked: boolean): boolean {
     const { dataDir, files, places, isShared } = this.#options;

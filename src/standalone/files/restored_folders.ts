@@ -100,7 +100,9 @@ export async function restoreEntries(
   }
 }
 
-/** Gives the read-only folders below `root` their mode, after which nothing can be written there. */
+/**
+ * Gives the read-only folders below `root` their mode, after which nothing can be written there.
+ */
 export function closeFolders(files: Files, root: string): void {
   for (const path of unfilled) {
     const found = isWithin(root, path) && unfilled.delete(path) && files.findAccess(path);

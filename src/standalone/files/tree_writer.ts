@@ -56,7 +56,9 @@ export class TreeWriter {
     this.#files = files;
   }
 
-  /** Writes `body` as the key's file, with the access of `found`, its present file, if it has one. */
+  /**
+   * Writes `body` as the key's file, with the access of `found`, its present file, if it has one.
+   */
   write(
     bucket: string,
     key: string,

@@ -57,7 +57,9 @@ export class EncryptedBlobs<Blob> {
     this.#masterKeys = masterKeys;
   }
 
-  /** Writes a body, encrypted on request. Throws the errors of `Blobs.write` and `makeObjectKey`. */
+  /**
+   * Writes a body, encrypted on request. Throws the errors of `Blobs.write` and `makeObjectKey`.
+   */
   write(
     target: BlobTarget,
     body: Body,

@@ -117,7 +117,9 @@ export function copiesDeletions({ rules }: ReplicationTarget): boolean {
   return rules.some((rule) => rule.isEnabled && rule.copiesDeletions);
 }
 
-/** Returns whether S3's and MinIO's replication APIs, which name targets by ARN, can describe it. */
+/**
+ * Returns whether S3's and MinIO's replication APIs, which name targets by ARN, can describe it.
+ */
 export function hasArn(target: Pick<ReplicationTarget, "url">): boolean {
   return !isDirectory(target);
 }

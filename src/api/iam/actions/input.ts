@@ -81,7 +81,9 @@ export class Input {
     throw invalid(`${parameter} must be between ${min} and ${max} seconds.`);
   }
 
-  /** Returns the list that is encoded as `NAME.member.1SUFFIX`, `NAME.member.2SUFFIX`, and so on. */
+  /**
+   * Returns the list that is encoded as `NAME.member.1SUFFIX`, `NAME.member.2SUFFIX`, and so on.
+   */
   list(name: string, suffix = ""): string[] {
     const found: string[] = [];
     for (let at = 1;; at++) {

@@ -245,8 +245,8 @@ function wasPurged(record: ClusterRecord, { isUnshared, purgedBefore }: Returnin
 
 /**
  * Returns whether a record holds content that a client wrote after the version in `stamp`. The
- * objects of the system bucket do not, because each is derived from its previous state. A bucket
- * does not, because its settings would apply to the cluster's objects.
+ * objects of the system bucket do not, because each is derived from its previous state. A bucket's
+ * record never counts, because its settings would apply to the cluster's objects.
  */
 function isCreatedAfter({ isDeleted, kind, bucket, data }: ClusterRecord, stamp: string): boolean {
   const isContent = !isDeleted && kind !== "bucket" && bucket !== SYSTEM_BUCKET;

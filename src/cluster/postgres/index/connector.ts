@@ -10,7 +10,9 @@ export const FIND_IDENTITY = bindQuery(statement("SELECT id FROM identity"));
 /** The text of the error that `pg` throws when the server has no TLS. */
 const NO_TLS = "The server does not support SSL connections";
 
-/** The SQLSTATEs of a server that is starting, stopping or out of connections, and network errors. */
+/**
+ * The SQLSTATEs of a server that is starting, stopping or out of connections, and network errors.
+ */
 const DOWN = /^(?:57P0[123]|53300|E(?:CONN|HOST|NET|AI_)\w+|ENOTFOUND|ETIMEDOUT|EPIPE)$/;
 const NO_ANSWER = "no answer within connect_timeout";
 

@@ -171,7 +171,9 @@ export class SharedConnections {
     return await session.query(order);
   }
 
-  /** Closes all but the first sessions. `Database.find` repeats the queries that were using them. */
+  /**
+   * Closes all but the first sessions. `Database.find` repeats the queries that were using them.
+   */
   async shrink(kept = countShared(this.#connector.share)): Promise<void> {
     await Promise.allSettled(
       this.#sessions.slice(kept).map(async (opening) => {

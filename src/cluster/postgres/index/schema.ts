@@ -93,8 +93,8 @@ export async function prepareSchema(
 }
 
 /**
- * Throws if the database is empty, for a node that has used one before. The operator may be about to
- * restore a dump into it, which new tables would obstruct.
+ * Throws if the database is empty, for a node that has used one before. The operator may be about
+ * to restore a dump into it, which new tables would obstruct.
  */
 export async function requireSchema(database: Database): Promise<void> {
   if ((await checkBeforeMigration(database, TABLES)).has("identity")) return;

@@ -124,7 +124,9 @@ export async function keepPast(
   await replacePast(storage, old, past, keeping);
 }
 
-/** Records when a key without a copy appeared. Otherwise, it would be dated by its object's time. */
+/**
+ * Records when a key without a copy appeared. Otherwise, it would be dated by its object's time.
+ */
 export async function keepArrival(
   storage: PastStorage,
   info: ObjectInfo,

@@ -29,7 +29,9 @@ export interface PastStorage {
   readonly readsVersions?: boolean;
   /** Whether the copy may hold the server's paths, which an S3 target gets only encrypted. */
   readonly holdsPaths?: boolean;
-  /** Waits until --bandwidth allows a verification to read `bytes`. S3 clients do that themselves. */
+  /**
+   * Waits until --bandwidth allows a verification to read `bytes`. S3 clients do that themselves.
+   */
   readonly pace?: ((bytes: number) => Promise<void> | undefined) | undefined;
   read(name: string): Promise<Uint8Array | undefined>;
   write(name: string, bytes: Uint8Array): Promise<void>;

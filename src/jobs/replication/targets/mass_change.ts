@@ -143,7 +143,8 @@ export function findMassChange(
 
 /**
  * Counts the objects that existed when the period began, because new ones may be the encrypted
- * successors of deleted ones. The listing stops as soon as it rules out a mass change by a wide margin.
+ * successors of deleted ones. The listing stops as soon as it rules out a mass change by a wide
+ * margin.
  */
 async function countAtStart(
   store: ObjectStore,
@@ -192,7 +193,9 @@ function findOnset(periods: readonly Period[], mass: Period): Period {
   return onset;
 }
 
-/** Returns the last period that begins by this time, and starts one after a pause or a full step. */
+/**
+ * Returns the last period that begins by this time, and starts one after a pause or a full step.
+ */
 function placeInPeriod(periods: Period[], timeMs: number): Period {
   const at = periods.findLastIndex(({ sinceMs }) => sinceMs - PAUSE_MS <= timeMs);
   const [last, next] = [periods[at], periods[at + 1]];

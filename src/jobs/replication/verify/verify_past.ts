@@ -94,7 +94,7 @@ export async function verifyPastPage(
   return { findings, next: undefined };
 }
 
-/** Returns whether records may be being written. Comparisons and expiries write them too. */
+/** Returns whether the queue, a retry, a comparison or an expiry may still write a record. */
 export async function isBusy({ store, bucket, target }: OpenTarget): Promise<boolean> {
   if ((await store.index.listEvents(queueOf(bucket, target.id), 1)).length > 0) return true;
   const progress = await loadProgress(store, bucket, target);
@@ -124,7 +124,7 @@ async function verifyRecords(
   findings.push(...whole.filter(({ key }) => key !== CENSUS || !hasTraces));
 }
 
-/** A trace proves a loss only if it outlasts a moment at which the replicator has no work left. */
+/** Finds the traces of lost records. They are in doubt until the replicator has been idle once. */
 async function findTraces(
   storage: PastStorage,
   isBusy: () => Promise<boolean>,
@@ -133,7 +133,7 @@ async function findTraces(
   const endMs = performance.now() + TRACE_WAIT_MS_MAX;
   while (orphans.size > 0 && isInDoubt && performance.now() < endMs) {
     isInDoubt = await isBusy();
-    // A search that finds a trace also pauses.
+    // The loop needs no sleep, because `findLostRecords` waits whenever it finds a trace.
     orphans = orphans.intersection(new Set(await findLostRecords(storage)));
   }
   return { orphans: [...orphans], isInDoubt };
