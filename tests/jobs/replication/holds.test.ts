@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { systemTimers } from "../../../src/base/async/timers.ts";
 import { NO_META } from "../../../src/jobs/import/remote_source.ts";
 import { AGELESS } from "../../../src/jobs/replication/past/retention.ts";
-import { Holds } from "../../../src/jobs/replication/targets/holds.ts";
+import { Holds, unexplainedRemoval } from "../../../src/jobs/replication/targets/holds.ts";
 import { openFileStore } from "../../../src/standalone/file_store.ts";
 import { SYSTEM_BUCKET } from "../../../src/store/names.ts";
 import { TempDir } from "../../support/temp_dir.ts";
@@ -29,4 +29,22 @@ Deno.test("a damaged record holds every bucket until the owner accepts that", as
     await (await restart("holds-lost")).accept(undefined);
     await restart();
   }
+});
+
+Deno.test("a hold that is still being stored survives an update, and can be accepted", async () => {
+  await using dir = await TempDir.make();
+  await using store = await openFileStore({
+    dataDir: dir.path,
+    durability: "relaxed",
+    onFault() {},
+  });
+  const holds = new Holds({ store, timers: systemTimers, isOwn: () => true });
+  await holds.update();
+  const problem = unexplainedRemoval("photos", "a", "/mirror");
+  const [earlier, confirming] = [holds.update(), holds.confirm(1, problem)];
+  const later = holds.update().then(() => holds.horizonOf("photos", 1000));
+  const accepting = holds.accept("photos");
+  await Promise.all([earlier, confirming, accepting]);
+  assertEquals([await later, await accepting], [AGELESS, [problem.message]]);
+  assertEquals(holds.listProblems(), []);
 });

@@ -3,6 +3,7 @@
  * changes that the owner has not accepted yet. Its record outlives targets and buckets.
  */
 
+import { KeyedQueue } from "../../../base/async/keyed_queue.ts";
 import type { Timers } from "../../../base/async/timers.ts";
 import type { Problem } from "../../../base/problem.ts";
 import { formatDuration } from "../../../base/quantities.ts";
@@ -56,6 +57,8 @@ const STORE_INTERVAL_MS = 12 * HOUR_MS;
 
 export class Holds {
   readonly #options: HoldsOptions;
+  /** Serializes reads and new holds, so that no read drops a hold that is still being stored. */
+  readonly #steps = new KeyedQueue();
   #record = NONE;
   #clock: PastClock | undefined;
   /** The elapsed time of the last reading of the clock. */
@@ -86,7 +89,8 @@ export class Holds {
   async update(): Promise<void> {
     const { store, timers } = this.#options;
     const old = this.#record;
-    const { clock: stored, clockAnswer } = this.#record = (await this.#find())?.value ?? old;
+    const read = async () => this.#record = (await this.#find())?.value ?? this.#record;
+    const { clock: stored, clockAnswer } = await this.#steps.run("", read);
     if (this.#clock === undefined) {
       this.#clock = stored ?? { nowMs: await findLastActivityMs(store) || timers.now(), skips: [] };
       this.#observedMs = timers.elapsed();
@@ -129,8 +133,10 @@ export class Holds {
     if (this.isAccepted(problem, sinceMs)) return true;
     if (this.#record.held.some((it) => idOf(it.problem) === idOf(problem))) return false;
     const add = ({ held }: HoldsRecord) => ({ held: withHold(held, { sinceMs, problem }) });
-    this.#record = { ...this.#record, ...add(this.#record) };
-    await this.#change(add);
+    await this.#steps.run("", () => {
+      this.#record = { ...this.#record, ...add(this.#record) };
+      return this.#change(add);
+    });
     return false;
   }
 
