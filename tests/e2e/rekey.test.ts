@@ -1,7 +1,7 @@
 /** `zs3 rekey` on each deployment: afterwards, the new master key alone reads every version. */
 
 import { assertEquals, assertMatch } from "@std/assert";
-import { findFreePort } from "../../scripts/free_port.ts";
+import { findFreePorts } from "../support/free_ports.ts";
 import { startZs3 } from "../support/remote_targets.ts";
 import { openTestDatabase } from "../support/postgres.ts";
 import { Program, runProgram } from "../support/program.ts";
@@ -61,7 +61,7 @@ for (const kind of ["standalone", "peers", "postgres"]) {
   Deno.test(`rekey: ${kind}`, { ignore: kind === "postgres" && !database }, async () => {
     await using temp = await TempDir.make();
     const [dataDir, mirror] = [`${temp.path}/data`, `${temp.path}/mirror`];
-    const port = findFreePort();
+    const port = findFreePorts(1);
     const flags = {
       standalone: [`--replicate=*=${mirror}`],
       peers: ["--distributed", "--discovery=off"],

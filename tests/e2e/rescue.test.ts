@@ -9,6 +9,7 @@ import { flipByte } from "../support/flip_byte.ts";
 import { LocalCluster } from "../support/local_cluster.ts";
 import { Program, runProgram } from "../support/program.ts";
 import { TempDir } from "../support/temp_dir.ts";
+import { until } from "../support/until.ts";
 
 const BODIES = new Map(
   [10, 30_000, 3_000_000].map((size) => [`${size} bytes`, patternBytes(size, size)]),
@@ -32,6 +33,9 @@ Deno.test("data is recovered from one surviving node, or from several together",
   // A user creates the system bucket, which the summary must not count.
   const keys = { accessKeyId: "minioadmin", secretKey: "minioadmin" };
   await administrator(endpointOf(cluster.node(1)), keys).do("CreateUser", { UserName: "ann" });
+  // A write returns as soon as two of the three nodes have its blocks.
+  const listBlocks = () => cluster.programs.map(({ dataDir }) => files(dataDir).join());
+  await until(() => new Set(listBlocks()).size === 1, "every block on every node");
   for (const program of cluster.programs) await program.stop();
   const [one = "", two = ""] = cluster.programs.map(({ dataDir }) => dataDir);
   const fresh = `${temp.path}/fresh`;

@@ -18,6 +18,14 @@ const UNCACHED = "large".repeat(300_000);
 const DATABASE = await openTestDatabase();
 const read = (path: string) => Deno.readTextFileSync(path);
 
+/** Waits until a write gets a later mtime. The file system's clock lags by a few milliseconds. */
+function untilFilesAreLater(dir: string, timeMs: number): Promise<void> {
+  return until(() => {
+    Deno.writeTextFileSync(`${dir}/clock`, "tick");
+    return Deno.statSync(`${dir}/clock`).mtime.getTime() > timeMs;
+  }, "the coarse clock of the file system");
+}
+
 /**
  * Starts a server and a target. `flagsOf` receives a directory with the folders `disk` and `ro`.
  */
@@ -429,10 +437,8 @@ Deno.test("zs3 restore weighs what each source knows about a time", async (t) =>
       Deno.mkdirSync(`${past}/${name}/${pastNameOf("a")}.new/obstacle`, { recursive: true });
       await put("/versioned/a", "fourth");
       const now = new Date();
-      await until(
-        () => Date.now() > +now && read(`${dir}/data/versioned/a`) === "fourth",
-        "the file",
-      );
+      await until(() => read(`${dir}/data/versioned/a`) === "fourth", "the file");
+      await untilFilesAreLater(dir, now.getTime());
       Deno.writeTextFileSync(`${dir}/data/versioned/a`, "edited by hand");
       await get("/versioned/a");
       assertMatch(
@@ -462,11 +468,7 @@ Deno.test("zs3 restore claims no state for a time that the server did not see", 
 
   await t.step("changes while it was stopped are uncertain until it notices them", async () => {
     await world.server[Symbol.asyncDispose]();
-    const stopMs = Date.now();
-    await until(() => {
-      Deno.writeTextFileSync(`${dir}/clock`, "tick");
-      return Deno.statSync(`${dir}/clock`).mtime.getTime() > stopMs;
-    }, "the coarse clock of the file system");
+    await untilFilesAreLater(dir, Date.now());
     for (const name of ["added", ...edited]) Deno.writeTextFileSync(`${dir}/disk/${name}`, "newer");
     Deno.removeSync(`${dir}/disk/removed`);
     const stopped = await takeTime();

@@ -1,6 +1,6 @@
 /** Restores real peers from backups and from plain copies while their cluster runs. */
 
-import { assert, assertEquals, assertMatch } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import { cpSync } from "node:fs";
 import { findFreePorts } from "../support/free_ports.ts";
 import { NodeGroup } from "../support/node_group.ts";
@@ -52,7 +52,7 @@ Deno.test("restored peers harm neither the running cluster nor its target", asyn
     await Deno.remove(live.dataDir(2), { recursive: true });
     await Deno.rename(snapshot, live.dataDir(2));
     await live.start(2);
-    assertMatch(live.nodes[2].stdout + live.nodes[2].stderr, /data directory was rolled back/);
+    await until(() => /data directory was rolled back/.test(live.nodes[2].stderr), "the notice");
     using restored = new ObjectClient(live.nodes[2], { maxAttempts: 10 });
     assertEquals(await restored.list("data"), ["kept"]);
     assert(!await isUnconfirmed(live, 2));
