@@ -1,6 +1,10 @@
-/** Tests that a listing does not block other requests. The contract suites test its correctness. */
+/** Tests the pauses and the time limit of a long listing. The contract suites test its results. */
 
-import { assert, assertEquals } from "@std/assert";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import { TURN_MS_MAX } from "../../src/base/async/concurrency.ts";
+import { LIMITS } from "../../src/base/limits.ts";
+import { RESCAN_BATCH } from "../../src/standalone/catalog/catalog_session.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
 import { diskFiles } from "../../src/base/disk/files.ts";
 import { BUCKET, createBucket, listNames, put } from "../contract/object_store/support.ts";
@@ -30,4 +34,46 @@ Deno.test("a listing over many directories yields to the event loop", async () =
   assertEquals(await listNames(store), [key]);
   clearInterval(timer);
   assert(turns > 5, `${turns} turns for others`);
+});
+
+Deno.test("a listing includes a file that another request finds during its pause", async () => {
+  await using temp = await TempDir.make();
+  const folders = Array.from({ length: RESCAN_BATCH + 1 }, (_, n) => `${10_000 + n}`);
+  for (const name of folders) mkdirSync(`${temp.path}/${BUCKET}/${name}`, { recursive: true });
+  let onStat;
+  const stat = (path) => (path.endsWith(`/${folders[0]}`) && onStat?.(), diskFiles.stat(path));
+  const files = { ...diskFiles, stat };
+  await using store = await openFileStore({ dataDir: temp.path, durability: "relaxed", files });
+  assertEquals(await listNames(store), []);
+  const key = `${folders.at(-1)}/file`;
+  writeFileSync(`${temp.path}/${BUCKET}/${key}`, "x");
+
+  // The listing uses up its time slice, and its pause then lasts until the test ends it.
+  const paused = Promise.withResolvers();
+  onStat = () => {
+    onStat = undefined;
+    for (const end = performance.now() + TURN_MS_MAX; performance.now() <= end;);
+    const original = setTimeout;
+    globalThis.setTimeout = (resume) => {
+      globalThis.setTimeout = original;
+      paused.resolve(resume);
+    };
+  };
+  const listing = listNames(store);
+  const resume = await paused.promise;
+  assertEquals(await listNames(store, { prefix: key }), [key]);
+  resume();
+  assertEquals(await listing, [key]);
+});
+
+Deno.test("a listing that runs out of time fails instead of omitting files", async () => {
+  await using temp = await TempDir.make();
+  mkdirSync(`${temp.path}/${BUCKET}`);
+  writeFileSync(`${temp.path}/${BUCKET}/file`, "x");
+  await using store = await openFileStore({ dataDir: temp.path, durability: "relaxed" });
+  using restoring = new DisposableStack();
+  restoring.adopt(LIMITS.listMsMax, (listMsMax) => Object.assign(LIMITS, { listMsMax }));
+  Object.assign(LIMITS, { listMsMax: -1 });
+  assertEquals((await assertRejects(() => listNames(store))).code, "SlowDown");
+  assertEquals(await listNames(store), ["file"]);
 });

@@ -50,6 +50,8 @@ export class DirectoryScan {
   /** Whether a listing may have left directories unscanned. The indexer resets it. */
   hasLeftWork = true;
   filesAdded = 0;
+  /** Each is called when a window has been scanned, and thus ceases to be stale. */
+  readonly listeners = new Set<(directory: DirectoryRow) => void>();
   readonly #context: FileStoreContext;
   readonly #reconciler: FileReconciler;
   readonly #progress = new Map<string, Progress>();
@@ -239,6 +241,7 @@ export class DirectoryScan {
     if (progress.scanned.push(window.range) > SCANNED_RANGES_MAX) {
       progress.scanned.splice(1, 1);
     }
+    for (const listener of this.listeners) listener(directory);
     await catalog.transact((change) => {
       if (this.#progress.get(id) !== progress) return;
       const isComplete = findGap(progress.scanned, "") === undefined;
@@ -371,7 +374,7 @@ export function textRange({ from, to }: ScanRange<KeyPlace>): TextRange {
     : { from: from.place.key, isFromIncluded: false, before: to };
 }
 
-function idOf({ bucket, prefix }: DirectoryRow): string {
+export function idOf({ bucket, prefix }: DirectoryRow): string {
   return `${bucket}/${prefix}`;
 }
 

@@ -5,6 +5,7 @@
  */
 
 import { LRUCache } from "lru-cache";
+import { S3Error } from "../../base/errors.ts";
 import { LIMITS, MiB } from "../../base/limits.ts";
 import { type BucketRow, exactly, type ListedRow } from "../../store/rows/catalog_rows.ts";
 import type { CatalogSession } from "./catalog_session.ts";
@@ -115,8 +116,9 @@ export class FileListing {
   }
 
   /**
-   * Reads a page and reconciles it with the files until both agree or the time limit is reached.
-   * Returns the result of `complete`, which runs on the same catalog snapshot as the page.
+   * Reads a page and reconciles it with the files until both agree. Returns the result of
+   * `complete`, which runs on the same catalog snapshot as the page. After the time limit, throws
+   * SlowDown if the page may still lack files. The client's retry keeps the finished scans.
    */
   async #listFiles<Page>(
     bucket: string,
@@ -128,17 +130,18 @@ export class FileListing {
     const end = performance.now() + LIMITS.listMsMax;
     const unreadable: Unreadable = new Set();
     const progress: PageProgress = { unreadable, recorded: new Map(), deferred: new Set() };
-    const directories = new PageDirectories(this.#context.catalog.read, this.#scan);
+    using directories = new PageDirectories(this.#context.catalog.read, this.#scan);
     for (;;) {
       const { found, page } = this.#context.catalog.inSnapshot(() => {
         const found = this.#catalogPage(bucket, query, hasVersionIds, unreadable);
         return { found, page: complete(found.page) };
       });
       const isLate = performance.now() > end;
-      if (
-        query.limit <= 0 || isLate ||
-        await this.#reconcilePage(bucket, query, found, progress, directories)
-      ) {
+      if (query.limit <= 0) return page;
+      const missing = await this.#reconcileDirectories(bucket, query, found, directories);
+      if (missing === undefined) {
+        if (isLate) throw new S3Error("SlowDown");
+      } else if (isLate || await this.#reconcileFiles(bucket, query, found, missing, progress)) {
         return page;
       }
     }
@@ -214,26 +217,36 @@ export class FileListing {
   }
 
   /**
-   * Compares the page with the files. Returns false if the catalog was updated and the page must be
-   * read again. A growing file is `recorded` twice at most; the first time may predate the request.
+   * Compares the page with its directories, and returns the witnesses whose files are missing.
+   * Returns undefined if the catalog was updated and the page must be read again.
    */
-  async #reconcilePage(
+  async #reconcileDirectories(
     bucket: string,
     query: ListQuery,
     found: CatalogPage,
-    { unreadable, recorded, deferred }: PageProgress,
     directories: PageDirectories,
-  ): Promise<boolean> {
+  ): Promise<ListedObject[] | undefined> {
     const missing = await filterInTurns(
       found.witnesses,
       (witness) => !isProven(() => this.#exists(witness)),
     );
     const page = { bucket, query, range: pageRange(query, found.page), prefixes: found.prefixes };
-    if (!await directories.reconcile(page, missing.map(({ key }) => key))) {
-      // The scan may have restored the row of a missing file for another file of the same size.
-      this.#checkedAt.clear();
-      return false;
-    }
+    if (await directories.reconcile(page, missing.map(({ key }) => key))) return missing;
+    // The scan may have restored the row of a missing file for another file of the same size.
+    this.#checkedAt.clear();
+  }
+
+  /**
+   * Compares the page with the files. Returns false if the catalog was updated and the page must be
+   * read again. A growing file is `recorded` twice at most; the first time may predate the request.
+   */
+  async #reconcileFiles(
+    bucket: string,
+    query: ListQuery,
+    found: CatalogPage,
+    missing: readonly ListedObject[],
+    { unreadable, recorded, deferred }: PageProgress,
+  ): Promise<boolean> {
     const changed = [...await this.#changedFiles(bucket, found, query), ...missing]
       .filter(({ key, etag }) => !unreadable.has(key) && !(recorded.get(key) === 2 && etag !== ""));
     let unread = PAGE_HASH_BYTES_MAX;

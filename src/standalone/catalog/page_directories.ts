@@ -17,7 +17,7 @@ import type { ListQuery } from "../../store/object_store.ts";
 import type { DirectoryRow } from "../../store/rows/catalog_rows.ts";
 import { directoryToPrefix, keyToPath, keyToPortablePath } from "../files/key_path.ts";
 import { type CatalogSession, RESCAN_BATCH } from "./catalog_session.ts";
-import { type DirectoryScan, textRange } from "./directory_scan.ts";
+import { type DirectoryScan, idOf, textRange } from "./directory_scan.ts";
 import { earlier, findGap, type KeyRange } from "./key_ranges.ts";
 import { findFold } from "./skip_scan.ts";
 
@@ -47,7 +47,7 @@ interface Candidate {
 }
 
 /** Holds the state of one request, which calls `reconcile` until its page is confirmed. */
-export class PageDirectories {
+export class PageDirectories implements Disposable {
   readonly #read: CatalogSession;
   readonly #scan: DirectoryScan;
   /**
@@ -57,19 +57,28 @@ export class PageDirectories {
   readonly #scanned = new Map<string, KeyRange[]>();
   /** The common prefixes under which a file has been sought without a scan. */
   readonly #sampled = new Set<string>();
+  /** The directories that anyone has scanned during this request. The page may predate that. */
+  readonly #scannedMeanwhile = new Set<string>();
+  readonly #noteScan = (row: DirectoryRow): void => void this.#scannedMeanwhile.add(idOf(row));
 
   constructor(read: CatalogSession, scan: DirectoryScan) {
     this.#read = read;
     this.#scan = scan;
+    scan.listeners.add(this.#noteScan);
+  }
+
+  [Symbol.dispose](): void {
+    this.#scan.listeners.delete(this.#noteScan);
   }
 
   /**
-   * Returns true if all directories match the catalog. Otherwise scans the first few that do not,
+   * Returns true if all directories match the page. Otherwise scans the first few that are stale,
    * after which the page must be read again. `missing` has the keys whose files were not found.
    */
   async reconcile(page: PageOutline, missing: readonly string[]): Promise<boolean> {
     const toScan: Candidate[] = [];
     const toSample = new Map<string, DirectoryRow>();
+    let isOutdated = false;
     // A page's range may span half a million directories.
     const turn = new TimeSlice();
     for (const candidate of this.#candidates(page, missing)) {
@@ -79,6 +88,7 @@ export class PageDirectories {
       const from = findGap(this.#scanned.get(directory.prefix) ?? [], candidate.range.from);
       if (from === undefined || (to !== undefined && compareUtf8(from, to) >= 0)) continue;
       const range = { from, to };
+      if (this.#scannedMeanwhile.delete(idOf(directory))) isOutdated = true;
       if (!this.#scan.isStale(directory, range)) continue;
       if (commonPrefix === undefined || this.#sampled.has(commonPrefix)) {
         toScan.push({ directory, range });
@@ -95,7 +105,7 @@ export class PageDirectories {
         this.#scanned.getOrInsert(directory.prefix, []).push(scanned);
       }),
     ]);
-    return toScan.length + toSample.size === 0;
+    return !isOutdated && toScan.length + toSample.size === 0;
   }
 
   /**
