@@ -1,5 +1,6 @@
+import { findFreePorts } from "../tests/support/free_ports.ts";
+
 /** Returns an unused port on 127.0.0.1, for programs that cannot choose one themselves. */
 export function findFreePort(): number {
-  using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
-  return listener.addr.port;
+  return findFreePorts(1);
 }

@@ -5,6 +5,7 @@ import { findViolations } from "../console/access/axe.ts";
 import { allow, endpointOf, policy, TestUser } from "../support/actions.ts";
 import { chromium } from "../support/browser.ts";
 import { ConsoleVisit, stepsOf } from "../support/console_visit.ts";
+import { findFreePorts } from "../support/free_ports.ts";
 import { Program } from "../support/program.ts";
 import { openRealProvider } from "../support/real_provider.ts";
 
@@ -15,11 +16,6 @@ const BUTTON = "Sign in with <b>Acme</b>";
 const adminOf = (program) =>
   new TestUser(endpointOf(program), { accessKeyId: "root", secretKey: "root-secret" });
 const consoleOf = ({ stdout }) => /^ {2}console +(\S+)$/m.exec(stdout)[1];
-
-function findFreePort() {
-  using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
-  return listener.addr.port;
-}
 
 Deno.test({ name: "console: single sign-on", ignore: chromium === undefined }, async (t) => {
   const step = stepsOf(t);
@@ -42,7 +38,7 @@ Deno.test({ name: "console: single sign-on", ignore: chromium === undefined }, a
     },
   );
   const url = `http://127.0.0.1:${proxy.addr.port}/ui`;
-  const consolePort = findFreePort();
+  const consolePort = findFreePorts(1);
   const environment = {
     MINIO_IDENTITY_OPENID_CONFIG_URL: `${provider.url}/.well-known/openid-configuration`,
     MINIO_IDENTITY_OPENID_CLIENT_ID: "confidential",
@@ -55,7 +51,7 @@ Deno.test({ name: "console: single sign-on", ignore: chromium === undefined }, a
     environment,
   });
   // A second server begins every sign-in, as a load balancer without sticky sessions may arrange.
-  const otherPort = findFreePort();
+  const otherPort = findFreePorts(1);
   await using other = await Program.start({
     flags: [...ROOT, `--console-port=${otherPort}`, `--server-url=${new URL(url).origin}`],
     environment,

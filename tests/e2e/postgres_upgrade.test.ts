@@ -12,6 +12,7 @@ import { administrator, endpointOf, TestUser } from "../support/actions.ts";
 import { AwsClient } from "../support/aws_client.ts";
 import { describeServer } from "../support/describe_server.ts";
 import { unpack } from "../support/fixtures.ts";
+import { findFreePorts } from "../support/free_ports.ts";
 import {
   assertOldNodeHonorsMinioUsers,
   assertOldNodeRefusesEncryptedPart,
@@ -67,7 +68,8 @@ for (const [release, main] of Object.entries(releases)) {
 async function runSideBySide(release: string, main: string): Promise<void> {
   await emptyDatabase(url);
   await using temp = await TempDir.make();
-  const options = { flags, environment, main, dataDir: temp.path };
+  const port = `--port=${findFreePorts(1)}`;
+  const options = { flags: [...flags, port], environment, main, dataDir: temp.path };
   // This version migrates the tables while the older node runs, which can still restart afterwards.
   await using first = await Program.start(options);
   await using newer = await Program.start({ flags, environment });
@@ -77,8 +79,7 @@ async function runSideBySide(release: string, main: string): Promise<void> {
   });
   for (const method of ["PUT", "DELETE"]) assertLess((await root.s3(method, "/early")).status, 300);
   await first.stop();
-  const port = `--port=${new URL(first.url).port}`;
-  await using older = await Program.start({ ...options, flags: [...flags, port] });
+  await using older = await Program.start(options);
   using newClient = new AwsClient(newer, { maxAttempts: 10 });
   using oldClient = new AwsClient(older, { maxAttempts: 10 });
   const Bucket = "shared";

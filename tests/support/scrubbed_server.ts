@@ -7,6 +7,7 @@ import { parseConfig } from "../../src/server/config/config.ts";
 import { type RunningServer, startServer } from "../../src/server/start_server.ts";
 import { md5 } from "./bytes.ts";
 import { flipByte } from "./flip_byte.ts";
+import { findFreePorts } from "./free_ports.ts";
 import { until } from "./until.ts";
 
 const KEYS = { accessKeyId: "minioadmin", secretAccessKey: "minioadmin" };
@@ -29,7 +30,7 @@ export class ScrubbedServer implements AsyncDisposable {
 
   /** Starts a server that has the bucket `bkt`. */
   static async start(dataDir: string, ...flags: string[]): Promise<ScrubbedServer> {
-    return new ScrubbedServer(dataDir, await start(dataDir, "0", flags), flags);
+    return new ScrubbedServer(dataDir, await start(dataDir, `${findFreePorts(1)}`, flags), flags);
   }
 
   get url(): string {
@@ -121,6 +122,7 @@ function start(dataDir: string, port: string, flags: readonly string[]): Promise
   const environment = {
     ZS3_BUCKETS: "bkt",
     ZS3_PORT: port,
+    ZS3_CONSOLE_PORT: "off",
     ZS3_THREADS: "1",
     ZS3_DISK_ALERT: "100",
     ZS3_DURABILITY: "relaxed",
