@@ -15,6 +15,7 @@ import { mayMount, Mount } from "../support/mount.ts";
 import { openTestDatabase } from "../support/postgres.ts";
 import { Program, runProgram } from "../support/program.ts";
 import { TempDir } from "../support/temp_dir.ts";
+import { isSuspended } from "../support/threads.ts";
 import { until } from "../support/until.ts";
 
 const url = await openTestDatabase();
@@ -24,12 +25,6 @@ const TMPFS = ["-t", "tmpfs", "-o", "size=64m", "zs3-test"];
 
 const listBlocks = (dir) => globSync(`${dir}/.cas/*/*.blob`);
 const readStatus = async (node) => await (await fetch(`${node.url}/_zs3/status`)).json();
-
-/** Returns whether a signal has stopped the process. Only Linux reports this in `/proc`. */
-function isSuspended({ pid }) {
-  return Deno.build.os !== "linux" ||
-    /^State:\s+T/m.test(Deno.readTextFileSync(`/proc/${pid}/status`));
-}
 
 async function upload(node) {
   using client = new AwsClient(node);
@@ -119,7 +114,7 @@ Deno.test("check, backup and import cover all disks, and name one that is absent
     const plainCopy = `${temp.path}/plain`;
     node.signal("SIGSTOP");
     // Other threads may remove files until the thread that receives the signal is scheduled.
-    await until(() => isSuspended(node), "the suspension");
+    await until(() => Deno.build.os !== "linux" || isSuspended(node.pid), "the suspension");
     cpSync(dataDir, plainCopy, { recursive: true });
     node.signal("SIGCONT");
     await assertRejects(() => start(plainCopy, [c]), Error, `is a copy of ${dataDir}`);

@@ -5,6 +5,7 @@ import { existsSync } from "node:fs";
 import { ChildOutput, killChild, scriptOptions } from "../support/child.ts";
 import { MAIN, programCommand } from "../support/program.ts";
 import { TempDir } from "../support/temp_dir.ts";
+import { isSuspended } from "../support/threads.ts";
 import { findTool, runTool } from "../support/tools.ts";
 import { openRestoreWorld } from "../contract/restore_world.ts";
 import { until } from "../support/until.ts";
@@ -86,7 +87,10 @@ Deno.test("a copy of a folder with links and groups", { ignore: !setpriv }, asyn
 
   await t.step("a restore of the whole server", async () => {
     const [copy, data, to] = ["copy", "new", "new folder"].map((name) => `${temp.path}/${name}`);
-    await runTool(findTool("cp"), ["-a", mirror, copy]);
+    // A running server renames and removes files in the mirror, which would make cp fail.
+    server.kill("SIGSTOP");
+    await until(() => isSuspended(server.pid), "the suspension");
+    await runTool(findTool("cp"), ["-a", mirror, copy]).finally(() => server.kill("SIGCONT"));
     Deno.mkdirSync(to);
     const flags = [`--from=${copy}`, `--data-dir=${data}`, `--buckets=own:dir=${to}`];
     assertRestored(to, await run("restore", "--all", "--yes", ...flags));
@@ -95,6 +99,8 @@ Deno.test("a copy of a folder with links and groups", { ignore: !setpriv }, asyn
   await t.step("a restore in place", async () => {
     const at = `--at=${new Date().toISOString()}`;
     for (const name of ["team", "other"]) Deno.removeSync(`${folder}/${name}`, { recursive: true });
+    const isMirrored = (name: string) => existsSync(`${mirror}/own/${name}/plan`);
+    await until(() => !["team", "other"].some(isMirrored), "the deletions in the mirror");
     assertRestored(folder, await run("restore", "own", at, "--yes", port));
     Deno.removeSync(`${folder}/team/dangling`);
     const { code, text } = await run("restore", "own/team/dangling", at, "--yes", port);

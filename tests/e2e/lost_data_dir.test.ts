@@ -14,9 +14,11 @@ import {
   S3ServiceException,
 } from "@aws-sdk/client-s3";
 import { assert, assertEquals } from "@std/assert";
+import { existsSync } from "node:fs";
 import { AwsClient } from "../support/aws_client.ts";
 import { patternBytes } from "../support/bytes.ts";
 import { Program } from "../support/program.ts";
+import { until } from "../support/until.ts";
 
 const Bucket = "there";
 const SMALL = "small bytes";
@@ -54,6 +56,9 @@ for (const { how, run, undo } of DISAPPEARANCES) {
     using client = new AwsClient(program);
     await client.send(new PutObjectCommand({ Bucket, Key: "a/small", Body: SMALL, Metadata }));
     await client.send(new PutObjectCommand({ Bucket, Key: "large", Body: LARGE, Metadata }));
+    // A file that is materialized during the removal would make the removal fail.
+    const isMaterialized = (key: string) => existsSync(`${program.dataDir}/${Bucket}/${key}`);
+    if (undo === undefined) await until(() => ["a/small", "large"].every(isMaterialized), "files");
     await run(program.dataDir);
     assertEquals(await healthOf(program), [503, "the data directory is missing\n"]);
     for (let round = 0; round < 20; round++) await assertAllRefused(client);

@@ -145,10 +145,11 @@ Deno.test("a cluster node exposes valid metrics", async () => {
   assertEquals(status, 200);
   assertEquals(await complaints(text), "");
   assertEquals(valueOf(text, "zs3_cluster_ready"), 1);
-  assertEquals(valueOf(text, 'zs3_cluster_records{kind="object"}'), 1);
-  // Nodes serve requests shortly before each learns that the others have settled.
+  // Nodes serve requests shortly before each learns that the others have settled, and a write
+  // does not wait for every replica.
   await until(async () => {
     [status, text] = await scrape(url);
-    return /^zs3_cluster_members\{state="settled"\} 3$/m.test(text);
-  }, () => `three settled members in\n${text}`);
+    return /^zs3_cluster_members\{state="settled"\} 3$/m.test(text) &&
+      /^zs3_cluster_records\{kind="object"\} 1$/m.test(text);
+  }, () => `three settled members and one object in\n${text}`);
 });

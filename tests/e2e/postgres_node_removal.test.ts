@@ -7,6 +7,7 @@ import { assertEquals, assertMatch, assertNotMatch } from "@std/assert";
 import { AwsClient } from "../support/aws_client.ts";
 import { openTestDatabase } from "../support/postgres.ts";
 import { Program, runProgram } from "../support/program.ts";
+import { TempDir } from "../support/temp_dir.ts";
 import { until } from "../support/until.ts";
 
 const url = await openTestDatabase();
@@ -29,13 +30,16 @@ Deno.test("status reports missing copies after nodes remove, until they are made
     await client.send(new s3.PutObjectCommand({ Bucket: "bucket", Key, Body: Key.padEnd(5000) }));
   }
   await lost.stop("SIGKILL");
-  await using added = await Program.start(options);
-  // A file in place of each block directory keeps the new node from storing copies for now.
+  // A file in place of each block directory keeps the new node from storing copies for now. The
+  // files precede the node, because the other one starts to send it copies as soon as it joins.
+  await using temp = await TempDir.make();
+  await Deno.mkdir(`${temp.path}/.cas`);
   const obstacles = Array.from(
     { length: 256 },
-    (_, byte) => `${added.dataDir}/.cas/${byte.toString(16).padStart(2, "0")}`,
+    (_, byte) => `${temp.path}/.cas/${byte.toString(16).padStart(2, "0")}`,
   );
   for (const path of obstacles) await Deno.writeTextFile(path, "");
+  await using added = await Program.start({ ...options, dataDir: temp.path });
 
   // The new node has no blocks, so it can only know of the missing copies from the other node.
   const run = (...words) => runProgram([...words, `--port=${new URL(added.url).port}`]);

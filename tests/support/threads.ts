@@ -11,3 +11,8 @@ export function readThreads(pid: number, file: "comm" | "status"): string[] {
     }
   });
 }
+
+/** Returns whether a signal has stopped all threads of the process. */
+export function isSuspended(pid: number): boolean {
+  return readThreads(pid, "status").every((status) => /^State:\s+T/m.test(status));
+}
