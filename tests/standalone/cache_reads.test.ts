@@ -48,6 +48,23 @@ Deno.test("a damaged entry is not sent because its replacement passed verificati
   assertEquals((await read("GET", "/cache/entry")).text.slice(0, 10), text.slice(0, 10));
 });
 
+Deno.test("a bucket counts as watched only after its watch has started", async () => {
+  await using temp = await TempDir.make();
+  const window = { startMinute: 0 };
+  await using store = await openFileStore({ dataDir: temp.path, durability: "relaxed", window });
+  await createBucket(store, BUCKET);
+  const { fileChanges } = store.index;
+  const search = fileChanges.openSearch(BUCKET);
+  for (const name of ["first watch", "replaced watch"]) {
+    await search(() => Promise.resolve());
+    assertEquals(fileChanges.findWatchGap(BUCKET), { kind: "paused" }, name);
+    await until(() => fileChanges.findWatchGap(BUCKET) === undefined, name);
+    const reports = fileChanges.countReports(BUCKET);
+    Deno.mkdirSync(`${temp.path}/${BUCKET}/${name}`);
+    await until(() => fileChanges.countReports(BUCKET) > reports, "the report");
+  }
+});
+
 Deno.test("many reads pause the watch of a bucket", async () => {
   await using temp = await TempDir.make();
   const window = { startMinute: 0 };

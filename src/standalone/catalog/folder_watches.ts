@@ -151,6 +151,7 @@ export class FolderWatches implements FileChanges, Disposable {
     const isCovered = watched.watch !== undefined && watched.foldersHash === foldersHash;
     if (isCovered && nowMs - watched.startedMs < WATCH_MS_MAX) return;
     stop(watched);
+    watched.gap ??= { kind: "paused" }; // No change is reported until the new watch has started.
     watched.foldersHash = foldersHash;
     watched.thread = this.#threadFor(bucket, folders.length);
     try {
