@@ -47,6 +47,8 @@ const QUEUED_MS = 100;
 const PROBE_INTERVAL_MS = 5_000;
 const SPARE_THREAD_MS = 30_000;
 
+/** A snapshot, so that disks keep real time while a test simulates that of the other components. */
+const realTimers: Timers = { ...systemTimers };
 const direct = createSystemCalls({ existsSync, rmdirSync, statfsSync });
 /** The disks whose calls run on a thread. */
 const separate = new Set<Disk>();
@@ -107,7 +109,7 @@ export class Disk implements Disposable {
   #waking: Promise<void> | undefined;
 
   /** Calls are direct until `locate` or `setSeparate` says otherwise. */
-  constructor(root: string, timers = systemTimers, lend: LendThread = lendThread) {
+  constructor(root: string, timers = realTimers, lend: LendThread = lendThread) {
     this.root = root;
     this.#timers = timers;
     this.channel = new DiskChannel(timers, lend);
