@@ -90,6 +90,10 @@ Deno.test(
     await world.run("expire", "--all");
     await untilContent(world, [1, 1]);
     await untilContent(world, [0, 0], "project");
+    await world.until(
+      (it) => it.serverTargets.every(({ past }) => past.deletedBuckets.length === 0),
+      "the end of the bucket's expiry",
+    );
     await world.settle();
     await world.run("verify", "--all", "--read");
   },
@@ -313,12 +317,14 @@ Deno.test("a copy is current only after the reported changes, or as of a time", 
   await world.start();
   await world.add();
   const isWatched = ({ state, currentAsOf }) => state === "current" && currentAsOf === undefined;
+  // Closing a file between the rounds would replace the watch while the next change is made.
+  using files = new DisposableStack();
   for (const text of ["new", "edited"]) {
     await world.until(({ replication }) => replication.every(isWatched), "the watch");
     // The next listing must not trust this one, and the file stays open, as a log does.
     await world.server.must("GET", "/photos");
     const before = readReports();
-    using file = Deno.openSync(`${world.folder}/a`, { write: true, create: true });
+    const file = files.use(Deno.openSync(`${world.folder}/a`, { write: true, create: true }));
     file.writeSync(new TextEncoder().encode(text));
     await until(() => readReports() > before, "the watcher's report");
     await world.settle();

@@ -10,6 +10,7 @@ import { type Config, parseConfig } from "../../src/server/config/config.ts";
 import { createServerLog } from "../../src/server/log/server_log.ts";
 import { startHeapTrimmer } from "../../src/server/memory/heap_trimmer.ts";
 import { openServer, type RunningServer, startServer } from "../../src/server/start_server.ts";
+import { findFreePorts } from "../support/free_ports.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { until } from "../support/until.ts";
 
@@ -35,11 +36,6 @@ async function send({ url }: RunningServer, method: string, path: string, body?:
   return [response.status, await response.text()];
 }
 
-function unusedPort(): number {
-  using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
-  return listener.addr.port;
-}
-
 Deno.test("several servers run in one process, and each closes without affecting the others", async () => {
   await using dir = await TempDir.make();
   await using first = await startServer(configure(`${dir.path}/a`));
@@ -63,7 +59,7 @@ Deno.test("a start that fails releases the data directory and the port", async (
   const { host, port: taken } = new URL(node.url);
   const start = (...flags: string[]) =>
     startServer(configure(`${dir.path}/b`, "--distributed", ...flags));
-  const port = `--port=${unusedPort()}`;
+  const port = `--port=${findFreePorts(2)}`;
   await assertRejects(() => start(`--port=${taken}`), StartError, "is taken");
   await assertRejects(() => start(port, `--console-port=${taken}`), StartError, "is taken");
   await assertRejects(
@@ -77,7 +73,7 @@ Deno.test("a start that fails releases the data directory and the port", async (
 
 Deno.test("a node that waits for its peers answers 503, is not announced, and can be closed", async () => {
   await using dir = await TempDir.make();
-  const config = configure(dir.path, "--distributed", `--bootstrap=127.0.0.1:${unusedPort()}`);
+  const config = configure(dir.path, "--distributed", `--bootstrap=127.0.0.1:${findFreePorts(1)}`);
   await using node = await openServer(config);
   assertEquals((await send(node, "GET", "/bkt/key"))[0], 503);
   assertEquals((await send(node, "GET", "/minio/health/live"))[0], 200);
