@@ -32,6 +32,9 @@ interface Copies {
   readonly holds: Holds;
 }
 
+/** The first character of a position, which tells whether an earlier page of the run has failed. */
+const [PASSING, FAILED] = ["1", "2"];
+
 /** Returns the deleted buckets of all server-wide targets, or of the one with this id or URL. */
 export function listDeleted(copies: Copies, name: string | undefined): Promise<DeletedBucket[]> {
   return Array.fromAsync(
@@ -55,17 +58,19 @@ export async function verifyDeleted(
     const known = entry && hasKeptPast(entry, server, copies.holds) ? { sinceMs: 0 } : {};
     const options = { isDeleted: true, known, bytesMax: batchBytesOf(server) };
     const page = await copies.sites.ofServer(server)
-      .usePast?.(bucket, (storage) => verifyPastPage(storage, after, options));
+      .usePast?.(bucket, (storage) => verifyPastPage(storage, after.slice(1), options));
     if (page === undefined) continue;
     const batch = tallyPast(page);
-    const failure = batch.differences[0]?.reason ?? (after === "" ? undefined : entry?.failure);
+    const state = batch.differences.length > 0 || after.startsWith(FAILED) ? FAILED : PASSING;
+    const hasPassed = state === PASSING && page.next === undefined;
+    const failure = hasPassed ? undefined : batch.differences[0]?.reason ?? entry?.failure;
     if (failure !== entry?.failure) {
       await changeDeletedEntries(
         store,
         (all) => all.map((it) => isOwn(it) ? { ...it, failure } : it),
       );
     }
-    return { ...batch, next: page.next, deletes: server.copiesDeletions };
+    return { ...batch, next: page.next && state + page.next, deletes: server.copiesDeletions };
   }
   throw new S3Error("NoSuchBucket");
 }
