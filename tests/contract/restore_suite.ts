@@ -208,12 +208,14 @@ export async function testRestores(kind: CopyKind, step): Promise<void> {
     const closed = `${root}/to-closed/links/closed`;
     assertNotMatch(await zs3(`restore folder/links --to=${root}/to-closed`), /chmod/);
     assertEquals([Deno.statSync(closed).mode & 0o777, read(`${closed}/a`)], [0o555, "a"]);
-    // The folder is writable while a repeated restore fills it, as it is after an interruption.
-    Deno.chmodSync(closed, 0o755);
+    // An interrupted restore leaves the folder writable and sticky.
+    Deno.chmodSync(closed, 0o1755);
     Deno.removeSync(`${closed}/a`);
     assertNotMatch(await zs3(`restore folder/links --to=${root}/to-closed`), /chmod/);
     assertEquals([Deno.statSync(closed).mode & 0o777, read(`${closed}/a`)], [0o555, "a"]);
     for (const path of [closed, `${folder}/links/closed`]) Deno.chmodSync(path, 0o755);
+    assertMatch(await zs3(`restore folder/links --to=${root}/to-closed`), /had the mode 555/);
+    assertEquals(Deno.statSync(closed).mode & 0o7777, 0o755);
   });
 
   const saves = [];

@@ -3,18 +3,31 @@ import { diskFiles } from "../../src/base/disk/files.ts";
 import { closeFolders, restoreEntries } from "../../src/standalone/files/restored_folders.ts";
 import { TempDir } from "../support/temp_dir.ts";
 
-Deno.test("only a resumed restore opens an existing read-only folder, until it is filled", {
+Deno.test("a restore opens a read-only folder until it is filled, and changes no other", {
   ignore: Deno.build.os === "windows",
 }, async () => {
   await using temp = await TempDir.make();
-  const [path, entries] = [`${temp.path}/closed`, [{ prefix: "closed/", mode: 0o555 }]];
-  const readMode = () => Deno.statSync(path).mode & 0o777;
-  const runs = [["new", false, 0o755], ["old", false, 0o555], ["resumed", true, 0o755]];
-  for (const [name, resumes, mode] of runs) {
-    assertEquals(await restoreEntries(diskFiles, temp.path, entries, resumes), []);
-    assertEquals(readMode(), mode, name);
+  // The modes are those before, during and after the restore.
+  const cases = [
+    { name: "new", modes: [undefined, 0o1755, 0o555] },
+    // The second restore of this folder resumes the first.
+    { name: "new", modes: [undefined, 0o1755, 0o555] },
+    { name: "old", modes: [0o555, 0o555, 0o555] },
+    { name: "resumed", resumes: true, modes: [0o555, 0o1755, 0o555] },
+    { name: "killed", modes: [0o1755, 0o1755, 0o555] },
+    { name: "writable", resumes: true, modes: [0o755, 0o755, 0o755] },
+  ];
+  for (const { name, resumes, modes: [before, during, after] } of cases) {
+    const [path, entries] = [`${temp.path}/${name}`, [{ prefix: `${name}/`, mode: 0o555 }]];
+    if (before !== undefined) {
+      Deno.mkdirSync(path);
+      Deno.chmodSync(path, before);
+    }
+    const omissions = await restoreEntries(diskFiles, temp.path, entries, resumes);
+    assertEquals(omissions.length, after === 0o555 ? 0 : 1, name);
+    assertEquals(Deno.statSync(path).mode & 0o7777, during, name);
     closeFolders(diskFiles, temp.path);
-    assertEquals(readMode(), 0o555, name);
+    assertEquals(Deno.statSync(path).mode & 0o7777, after, name);
   }
 });
 
@@ -22,8 +35,6 @@ Deno.test("a read-only folder whose mode cannot be set is named, and stops nothi
   ignore: Deno.build.os === "windows",
 }, async () => {
   await using temp = await TempDir.make();
-  Deno.mkdirSync(`${temp.path}/closed`);
-  Deno.chmodSync(`${temp.path}/closed`, 0o755);
   const setMode = () => {
     throw new Deno.errors.PermissionDenied();
   };

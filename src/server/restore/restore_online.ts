@@ -111,9 +111,10 @@ async function restoreInPlace(
     ...restore,
     writer,
     findAlias: folder ? (key) => findAlias(folder, key) : undefined,
+  }).finally(() => {
+    if (!request.isDryRun) recovery?.closeFolders(name);
   });
   if (request.isDryRun) requireRoom(report);
-  else recovery?.closeFolders(name);
   if (!request.isDryRun && report.added + report.replaced > 0 && !bucket.isMissing) {
     await server.replication.recordFolders(name);
   }

@@ -10,15 +10,17 @@ import type { Folder, FolderEntry, Link, Omission } from "../../store/folder_tre
 import { keyToPath } from "./key_path.ts";
 
 const OWNER_WRITE = 0o200;
+/** Marks a folder that a restore has opened, so that the next one closes it after a crash. */
+const STICKY = 0o1000;
 
-/** The paths of the read-only folders that are writable until `closeFolders`. */
-const unfilled = new Set<string>();
+/** The read-only folders that this process has opened, with their final mode until it is set. */
+const opened = new Map<string, number | undefined>();
 
 /**
  * Creates the missing entries below `root`, and follows no link. Pass the folders before the files
- * are written, so that those are never exposed, and the links last. It changes no older folder,
- * except that `resumes` opens the read-only ones of an earlier run again. Returns what it could not
- * create or set, together with the omissions among `entries`.
+ * are written, so that those are never exposed, and the links last. An older folder keeps its mode,
+ * but a read-only one is opened again if this process has filled it, or with `resumes`. Returns
+ * what it could not create or set, together with the omissions among `entries`.
  */
 export async function restoreEntries(
   files: Files,
@@ -52,21 +54,23 @@ export async function restoreEntries(
 
   /** Returns the difference that remains. A read-only folder stays writable until it is filled. */
   function setAccess(path: string, folder: Folder, isNew: boolean): string | undefined {
-    const { mode, gid } = folder;
-    const [isReadOnly, openMode] = [
-      ((mode ?? OWNER_WRITE) & OWNER_WRITE) === 0,
-      mode && mode | OWNER_WRITE,
-    ];
+    const { mode = OWNER_WRITE, gid } = folder;
     const found = isNew ? undefined : files.findAccess(path);
-    const isResumed = resumes && isReadOnly && found && (found.mode | OWNER_WRITE) === openMode;
+    if ((mode & OWNER_WRITE) !== 0) {
+      return isNew ? restoreAccess(files, path, folder) : compareAccess(found, folder);
+    }
+    const isResumed = found?.mode === (mode | OWNER_WRITE | STICKY) ||
+      (found?.mode === mode && (resumes || opened.has(path)));
     if (!isNew && !isResumed) return compareAccess(found, folder);
-    const difference = restoreAccess(files, path, { mode: openMode, gid });
-    const open = isReadOnly ? files.findAccess(path) : undefined;
-    if (open === undefined) return difference;
+    const difference = isNew && restoreAccess(files, path, { mode: mode | OWNER_WRITE, gid });
+    const now = files.findAccess(path);
     // A folder of another user, or on a file system without modes, could not be closed later.
-    if (!succeeds(() => files.setMode(path, open.mode))) return compareAccess(open, folder);
-    unfilled.add(path);
-    return difference;
+    if (!now || !succeeds(() => files.setMode(path, now.mode | OWNER_WRITE | STICKY))) {
+      return compareAccess(now, folder);
+    }
+    const closedMode = now.mode & ~(OWNER_WRITE | STICKY) | mode & STICKY;
+    opened.set(path, closedMode);
+    return difference || compareAccess({ ...now, mode: closedMode }, folder);
   }
 
   /** Creates a folder or a link, or removes an unwanted link. Returns whether it created one. */
@@ -104,9 +108,10 @@ export async function restoreEntries(
  * Gives the read-only folders below `root` their mode, after which nothing can be written there.
  */
 export function closeFolders(files: Files, root: string): void {
-  for (const path of unfilled) {
-    const found = isWithin(root, path) && unfilled.delete(path) && files.findAccess(path);
-    if (found) files.setMode(path, found.mode & ~OWNER_WRITE);
+  for (const [path, mode] of opened) {
+    if (mode === undefined || !isWithin(root, path)) continue;
+    opened.set(path, undefined);
+    if (files.statExpected(path)?.kind === "directory") files.setMode(path, mode);
   }
 }
 
