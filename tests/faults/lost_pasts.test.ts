@@ -3,7 +3,9 @@
 import { globSync, rmSync } from "node:fs";
 import { assertEquals, assertMatch, assertNotMatch } from "@std/assert";
 import { deleteBytes } from "../../src/jobs/replication/format/reserved_objects.ts";
+import { pastNameOf } from "../../src/jobs/replication/past/key_past.ts";
 import { DAY, HOUR, openAgingCopies } from "../support/aging_copies.ts";
+import { errorReply } from "../support/provider_quirks.ts";
 import { openRemote, remoteCredentials } from "../support/remote_targets.ts";
 import { runInProcess } from "../support/run_in_process.ts";
 import { TempDir } from "../support/temp_dir.ts";
@@ -121,6 +123,45 @@ Deno.test("a record that a lost server had not counted is missed by no restore",
   world.clock.advance(9 * DAY);
   await world.until((it) => Date.parse(it.serverTargets[1].provedAt) > verifiedMs, "the drills");
   await world.settle("drill-failed");
+});
+
+Deno.test("the loss of an uncounted record on S3 is named before and after a restart", async () => {
+  await using world = await openWorld("photos");
+  // The manifest does not list this key.
+  await world.server.must("PUT", "/photos/x/late", "good");
+  await world.settle();
+  const line = `restore photos/x --at=${new Date().toISOString()} --from=${world.copies[1]}`;
+  await world.settle();
+  let refusesCensus = true;
+  world.target.faults.add(async (request, next) =>
+    refusesCensus && request.method === "PUT" && request.key.endsWith("/census")
+      ? errorReply(400, "InvalidRequest")
+      : await next(request)
+  );
+  await world.server.must("PUT", "/photos/x/late", "garbage");
+  const isGarbage = ({ key, size }) => key === "photos/x/late" && size === "garbage".length;
+  await world.until(async () => (await world.listRemote()).some(isGarbage), "the overwrite");
+  await world.until((it) => it.replication.every((to) => to.backlog === 0), "an empty queue");
+  await world.stop();
+  const direct = `${line} --to=${world.out} --dry-run`;
+  assertMatch(await world.zs3(direct, 0), SUCCESS);
+  using remote = openRemote(world.target.direct, "copy");
+  for (const { key } of await world.listRemote()) {
+    if (key.includes(pastNameOf("x/late").split(".")[1])) await deleteBytes(remote, key);
+  }
+  const assertNamed = async (command: string, cause: RegExp) => {
+    const output = await world.zs3(command, 0);
+    assertMatch(output, cause);
+    assertNotMatch(output, SUCCESS);
+  };
+  await assertNamed(direct, /^photos\/x\/late: not verified: .* may have lost a record/m);
+  await world.start();
+  await assertNamed(`${line} --dry-run`, /not verified: .* may have lost a record/);
+  refusesCensus = false;
+  await world.settle();
+  for (const command of [direct, `${line} --dry-run`]) {
+    await assertNamed(command, /not verified: .* has lost records of its past/);
+  }
 });
 
 Deno.test("a loss that a restore finds withdraws the proof, and the next drill is early", async () => {

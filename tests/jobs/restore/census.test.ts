@@ -21,6 +21,7 @@ function openStorage() {
       await storage.onListed();
       yield* objects.keys().filter((name) => name.startsWith(start));
     },
+    listSaved: () => objects.keys().filter((name) => name.startsWith("versions/")),
     add: (census: Census, key: string) =>
       census.add(pastNameOf(key), () => storage.write(pastNameOf(key), new Uint8Array())),
     setHorizon: (horizonMs: number) =>

@@ -8,6 +8,7 @@ import { isDeepStrictEqual } from "node:util";
 import { sleep, systemTimers } from "../../../base/async/timers.ts";
 import { decodeDocument, encodeDocument } from "../format/reserved_objects.ts";
 import { keyStartOf, pastPrefixOf, PASTS } from "./key_past.ts";
+import { findOrphans } from "./lost_records.ts";
 import { findBucketPast, type PastStorage } from "./past_storage.ts";
 
 interface CensusRecord {
@@ -17,6 +18,10 @@ interface CensusRecord {
   readonly records: Counts;
   /** The time of the first count, or of the last one that found a loss. */
   readonly sinceMs: number;
+  /** The time of the last change. Later records are not counted. */
+  readonly countedMs: number;
+  /** The time at which a count found saved content without a record, or 0 if there is none. */
+  readonly orphansMs: number;
   /** The numbers of records that were lost before `sinceMs`, until the owner accepts that. */
   readonly lost: Counts;
   /** Increases before an expiry deletes records, and afterward. It is odd in between. */
@@ -53,7 +58,14 @@ export async function checkCensus(
 ): Promise<"uncounted" | "short" | undefined> {
   const found = await compare(storage, path);
   if (found === undefined || found === "expiring" || found.sinceMs > atMs) return "uncounted";
-  return totalOf(found.missing) > 0 ? "short" : undefined;
+  if (totalOf(found.missing) > 0) return "short";
+  // The content may have been saved just before a crash, and have got its record since.
+  return atMs < found.orphansMs && (await findOrphans(storage)).length > 0 ? "short" : undefined;
+}
+
+/** Returns the time from which a record may have been written and lost without being counted. */
+export async function findCountedMs(storage: PastStorage): Promise<number> {
+  return (await findCensus(storage))?.countedMs ?? 0;
 }
 
 /** Returns the loss of records that the copy should still have after `horizonMs`. */
@@ -79,7 +91,8 @@ export async function acceptLoss(storage: PastStorage, nowMs: number): Promise<v
   // The later time tells a running `Census` to drop its own numbers.
   const sinceMs = Math.max(isWhole ? 0 : nowMs, (old?.sinceMs ?? 0) + 1);
   const census = { records, lost: {}, sinceMs, generation: old?.generation ?? 0 };
-  await storage.write(CENSUS, encodeDocument({ origin: storage.origin, ...census }));
+  const times = { countedMs: nowMs, orphansMs: old?.orphansMs ?? 0 };
+  await storage.write(CENSUS, encodeDocument({ origin: storage.origin, ...census, ...times }));
 }
 
 /** Maintains the stored numbers. The caller serializes `save`, `recount` and the expiry. */
@@ -93,6 +106,8 @@ export class Census {
   readonly #writing = new Set<string>();
   /** Whether a crash or a failed write may have left records that no change accounts for. */
   #needsRecount: boolean;
+  /** Whether a crash or a lost server may have left records that were never counted. */
+  #followsGap: boolean;
   #savingState: Promise<void> | undefined;
   #marking: Promise<void> | undefined;
 
@@ -101,6 +116,7 @@ export class Census {
     this.#state = state;
     this.#saveState = saveState;
     this.#needsRecount = state.hasUncounted === true;
+    this.#followsGap = this.#needsRecount || state.records === undefined;
   }
 
   /** Runs the first write of a record, after making sure that a crash causes a recount. */
@@ -135,7 +151,7 @@ export class Census {
       return await this.recount(storage, nowMs);
     }
     const records = sum(known.records, this.#changes);
-    await this.#write(storage, { ...known, records }, this.#changes.length, found);
+    await this.#write(storage, { ...known, records }, this.#changes.length, found, nowMs);
   }
 
   /** Lists the records, which finds the uncounted ones, and notes any loss. */
@@ -157,12 +173,18 @@ export class Census {
       for (const [group, least] of isWhole ? Object.entries(expected) : []) {
         records[group] = Math.max(least, records[group] ?? 0);
       }
+      // A record that was lost before any count has left only its saved content.
+      const suspectMs = known && this.#followsGap ? nowMs : known?.orphansMs ?? 0;
+      const hasOrphans = suspectMs > 0 && (await findOrphans(storage)).length > 0;
       const census = {
         ...{ origin: storage.origin, records, generation: known?.generation ?? 0 },
+        countedMs: known?.countedMs ?? nowMs,
+        orphansMs: hasOrphans ? suspectMs : 0,
         lost: sum(known?.lost ?? {}, Object.entries(missing)),
         sinceMs: isWhole ? Math.min(sinceMs, nowMs) : nowMs,
       };
-      await this.#write(storage, census, changes.length, found);
+      await this.#write(storage, census, changes.length, found, nowMs);
+      this.#followsGap = false;
     } catch (error) {
       this.#needsRecount = true;
       throw error;
@@ -209,10 +231,14 @@ export class Census {
     counted: CensusRecord,
     changes: number,
     found: CensusRecord | undefined,
+    nowMs: number,
   ): Promise<void> {
     const census = { ...counted, generation: counted.generation + Number(isExpiring(counted)) };
     this.#marking = undefined;
-    if (!isDeepStrictEqual(census, found)) await storage.write(CENSUS, encodeDocument(census));
+    if (!isDeepStrictEqual(census, found)) {
+      census.countedMs = nowMs;
+      await storage.write(CENSUS, encodeDocument(census));
+    }
     this.#stored = census;
     this.#changes.splice(0, changes);
     const isOutdated = this.#needsRecount || this.#changes.length + this.#writing.size > 0;

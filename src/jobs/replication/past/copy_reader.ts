@@ -1,9 +1,10 @@
 /** Reads one bucket of a copy as it was at any time. The cost depends only on the selected keys. */
 
 import { ScratchSet } from "../../../base/disk/scratch_set.ts";
+import { LIMITS } from "../../../base/limits.ts";
 import { IMPORT_CONCURRENCY } from "../../import/import_contract.ts";
 import { BUCKET_PAST, type BucketPast, reachOf } from "./bucket_past.ts";
-import { checkCensus, findLoss } from "./census.ts";
+import { checkCensus, findCountedMs, findLoss } from "./census.ts";
 import {
   isReadable,
   type KeyPast,
@@ -28,7 +29,7 @@ import {
   type PastStorage,
 } from "./past_storage.ts";
 import type { KeyScope } from "./key_scope.ts";
-import { findLostRecords } from "./lost_records.ts";
+import { findLostRecords, findOrphans } from "./lost_records.ts";
 
 export interface CopyReader {
   /** The earliest time for which all keys are known, or undefined if the copy keeps no past. */
@@ -48,8 +49,13 @@ export interface CopyReader {
    * Yields the keys of a copy that keeps no past, and so may have deleted ones without a record.
    */
   scanUnrecorded(scope: KeyScope): AsyncIterable<string>;
-  /** Returns undefined only if the copy has every record of this prefix and time. */
+  /** Returns undefined only if the copy has every counted record of this prefix and time. */
   checkRecords(prefix: string, atMs: number): Promise<RecordDoubt | undefined>;
+  /**
+   * Returns whether the copy has lost an uncounted record, which may be that of a change copied at
+   * `copiedMs`. Unless the census is later than that, it reads all records of the bucket once.
+   */
+  hasUncountedLoss(copiedMs: number): Promise<boolean>;
   /** Returns the folders that have provably lost records. It lists all records of the bucket. */
   findShortFolders(prefix: string, atMs: number): Promise<string[]>;
 }
@@ -67,6 +73,8 @@ export interface KeyReader {
   at(atMs: number): Promise<KeptState>;
   /** Returns all versions, including those that were deleted since `sinceMs` and are still kept. */
   listVersions(sinceMs: number): Promise<KeyVersions & { readonly isRemoved?: boolean }>;
+  /** Returns the time at which the key was copied, if it has no record of its past. */
+  findUnrecordedMs(): Promise<number | undefined>;
   /** Returns the kept states, newest first. */
   listStates(): Promise<ListedState[]>;
 }
@@ -107,8 +115,14 @@ export async function openCopyReader(
   const searches = new Map<string, Promise<string[]>>();
   const hasTraces = async (prefix: string): Promise<boolean> =>
     (await searches.getOrInsertComputed(prefix, () => findLostRecords(storage, prefix))).length > 0;
+  let counting: Promise<number> | undefined;
+  let searching: Promise<string[]> | undefined;
+  const hasUncountedLoss = async (copiedMs: number): Promise<boolean> =>
+    Boolean(record?.keepMs) &&
+    copiedMs + LIMITS.clockSkewMsMax > await (counting ??= findCountedMs(storage)) &&
+    (await (searching ??= findOrphans(storage))).length > 0;
   return {
-    ...{ reachMs, isComplete, record },
+    ...{ reachMs, isComplete, record, hasUncountedLoss },
     async measure(prefix) {
       if (prefix === "") return await storage.measure(true);
       if (storage.measureCopies === undefined) return Infinity;
@@ -215,6 +229,11 @@ function readKey(
         if (past === "damaged") throw new Error("the record of its past is damaged");
         return findState(storage, copied, past, atMs, reachMs);
       }),
+    async findUnrecordedMs() {
+      const [{ current }, past] = await load(Infinity);
+      if (past !== undefined || current === undefined) return undefined;
+      return Math.max(current.fromMs, current.copiedMs ?? 0);
+    },
     async listStates() {
       const [copied, past] = await load(0);
       if (past === "damaged") throw new Error("the record of its past is damaged");

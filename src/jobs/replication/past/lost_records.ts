@@ -40,7 +40,7 @@ async function findStrayWitnesses(storage: PastStorage, prefix: string): Promise
 }
 
 /** Returns the saved content that no record refers to. It reads all records of the bucket. */
-async function findOrphans(storage: PastStorage): Promise<string[]> {
+export async function findOrphans(storage: PastStorage): Promise<string[]> {
   let orphans = new Set(await Array.fromAsync(storage.listSaved()));
   // The second pass excludes the content that was being saved or discarded during the first.
   for (let pass = 0; pass < 2 && orphans.size > 0; pass++) {

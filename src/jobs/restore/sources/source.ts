@@ -119,6 +119,7 @@ export class Source implements AsyncDisposable {
     // A key that has lost its record looks like a new one, or like an old one that was copied late.
     if (state.kind !== "object" || (state.copiedMs ?? 0) > atMs) {
       await (this.#searching ??= this.#findLostRecords());
+      if (atMs < Infinity) await this.#checkUnrecorded(found, atMs);
     }
     if (state.kind === "object") {
       const isSent = unsent === undefined || state.info.modifiedMs >= unsent.lastMs;
@@ -207,6 +208,16 @@ export class Source implements AsyncDisposable {
       this.#mayLackRecords = true;
       this.gaps.getOrInsert(bucket, []).push(item);
     }
+  }
+
+  /** Names a key that looks new, but whose record may have been lost before it was counted. */
+  async #checkUnrecorded(found: KeyReader, atMs: number): Promise<void> {
+    if (this.#mayLackRecords || this.#copy.unsent?.isCounted) return;
+    const copiedMs = await found.findUnrecordedMs() ?? -Infinity;
+    if (copiedMs <= atMs || !await this.reader?.hasUncountedLoss(copiedMs)) return;
+    const subject = `${this.#selection.bucket}/${found.key}`;
+    const reason = `${this.url} ${RECORD_DOUBTS.lost}, so it may be missing or keep later content`;
+    this.gaps.getOrInsert(subject, [{ outcome: "notVerified", subject, reason }]);
   }
 
   #findDoubt(): string | undefined {

@@ -19,6 +19,8 @@ export interface UnsentChanges {
   readonly isPartial: boolean;
   /** Whether any change of the bucket, at any time, may be partly copied. */
   readonly isBusy: boolean;
+  /** Whether the copy's census has counted all records that the server has written. */
+  readonly isCounted: boolean;
 }
 
 export interface UnsentKey {
@@ -74,5 +76,6 @@ export async function findUnsentChanges(
     hasOthers,
     isPartial,
     isBusy: report?.state !== "current" || report.failedObjects > 0,
+    isCounted: !progress.past?.hasUncounted,
   };
 }
