@@ -10,7 +10,7 @@ import { type Contact, PeerError, PeerFault } from "../transport/transport.ts";
 import { findRejection, isOtherNode } from "../transport/rejection.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import type { Membership } from "./membership.ts";
-import type { MergeGuard } from "./merge_guard.ts";
+import { isBeforeSummaries, type MergeGuard } from "./merge_guard.ts";
 import { findTakenAddresses } from "./replacement.ts";
 import type { QuorumUpgrade } from "./quorum_upgrade.ts";
 import type { Standing } from "./standing.ts";
@@ -171,14 +171,14 @@ export class Discovery {
   async answerBuckets(from: Contact, data: JsonObject): Promise<JsonObject> {
     const { guard } = this.#options;
     const { vacatedMs } = data;
-    if (typeof vacatedMs === "number") await guard.yieldIfReplacement(vacatedMs);
-    return { refusal: await guard.findRefusal(from, data) ?? null, ...guard.summarize() };
+    if (typeof vacatedMs === "number") await guard.yieldIfReplacement(vacatedMs, data);
+    return { refusal: await guard.findRefusal(from, data) ?? null, ...guard.describe() };
   }
 
   async #mayMerge(contact: Contact): Promise<boolean> {
     const { transport, guard } = this.#options;
     const vacatedMs = this.#findVacatedMs(contact) ?? null;
-    const message = { kind: "cluster.buckets", data: { ...guard.summarize(), vacatedMs } };
+    const message = { kind: "cluster.buckets", data: { ...guard.describe(), vacatedMs } };
     try {
       const { data } = await transport.call(contact, message, SUMMARY_CALL_MS);
       const refusal = await guard.findRefusal(contact, data) ?? data["refusal"];
@@ -186,8 +186,7 @@ export class Discovery {
       return true;
     } catch (error) {
       if (!(error instanceof PeerError || error instanceof PeerFault)) throw error;
-      // A release before 0.6.0 takes the message for that of a member without its key.
-      if (error instanceof PeerError && error.code === "malformed") return true;
+      if (isBeforeSummaries(error)) return true;
       this.#noteRefusal(contact.address, error);
       this.#noteUnreached(contact.address, error);
       return false;

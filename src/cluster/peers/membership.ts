@@ -71,7 +71,6 @@ export class Membership implements Members {
   #isEvicted = false;
   /** The highest incarnation that this node had before it was rolled back. */
   #lostIncarnation = 0;
-  /** The nodes of the cluster in which the records were written, if they are foreign. */
   #formerNodes: readonly NodeId[] = [];
   /** The time from which this node wrote after a rollback, until a member has pulled from it. */
   #unsharedSinceMs: number | undefined;
@@ -155,6 +154,11 @@ export class Membership implements Members {
    */
   get hasForeignRecords(): boolean {
     return this.#formerNodes.length > 0;
+  }
+
+  /** The nodes of the cluster for which the records were written, if they are foreign. */
+  get formerNodes(): readonly NodeId[] {
+    return this.#formerNodes;
   }
 
   /** Whether this node has called `abandonCluster`, and has yet to reconcile its records. */
@@ -329,9 +333,10 @@ export class Membership implements Members {
     this.#ownNodes = [];
   }
 
-  /** Gives up the cluster that this lone node founded, in order to reconcile with another. */
-  abandonCluster(): Promise<void> {
-    this.#formerNodes = this.#ownNodes = [this.#options.self.id];
+  /** Gives up the cluster that this lone node founded, to reconcile with that of `nodes`. */
+  abandonCluster(nodes: readonly NodeId[]): Promise<void> {
+    this.#formerNodes = nodes;
+    this.#ownNodes = [this.#options.self.id];
     return this.#save();
   }
 

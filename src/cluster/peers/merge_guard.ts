@@ -5,18 +5,21 @@
  *
  * Two nodes therefore exchange summaries of their buckets before their first views. A node also
  * compares the summaries that it has received with each other, because by joining two clusters it
- * would connect them.
+ * would connect them. Two nodes could also meet one cluster each at the same moment. Each records
+ * its cluster's summary before it passes that on to its neighbors, so one of them sees both.
  */
 
 import type { Timers } from "../../base/async/timers.ts";
-import type { Json, JsonObject } from "../../base/json.ts";
+import { isJsonObject, type Json, type JsonObject } from "../../base/json.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { describeProblem, type Problem } from "../../base/problem.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
 import { nodeOf } from "../members/member.ts";
-import { succeeds } from "../members/unavailable.ts";
+import { VIEW_CALL_MS } from "../members/peers.ts";
+import { ignoreUnavailable, succeeds } from "../members/unavailable.ts";
 import { isArray, list, malformed } from "../transport/message_fields.ts";
-import type { Contact, NodeId } from "../transport/transport.ts";
+import { isOtherNode } from "../transport/rejection.ts";
+import { type Contact, type NodeId, PeerError, type Transport } from "../transport/transport.ts";
 import { isVersion, type VersionClock } from "./consensus/hybrid_clock.ts";
 import { bucketInfo } from "./index/object_record.ts";
 import type { Membership } from "./membership.ts";
@@ -26,16 +29,23 @@ import { namePages } from "./records/record_ranges.ts";
 import { STAGE } from "./stages.ts";
 
 const SUMMARY_AGE_MS_MAX = 20_000; // several of the intervals at which a refused node asks again
+const CONSULT_CALL_MS = 2 * VIEW_CALL_MS; // leaves time to answer a waiting caller
 const ENTRIES_MAX = 10 * LIMITS.bucketsMax; // includes deleted buckets
+const OLDEST_VERSION = "0".repeat(58);
 const CONTENTS = ["nothing", "tombstones", "objects"] as const;
 
 type Entry = readonly [bucket: string, version: Timestamp, content: typeof CONTENTS[number]];
-type Summary = { readonly nodes: readonly NodeId[]; readonly buckets: readonly Entry[] };
-type Received = Summary & { readonly address: string; readonly atMs: number };
+type Summary = Pick<Contact, "id" | "address"> & {
+  readonly nodes: readonly NodeId[];
+  readonly buckets: readonly Entry[];
+};
+/** A summary, and the address of the node that sent it or passed it on. */
+type Received = Summary & { readonly source: string; readonly atMs: number };
 
 export interface MergeGuardOptions {
   readonly membership: Membership;
   readonly records: RecordStore;
+  readonly transport: Pick<Transport, "call">;
   readonly clock: VersionClock;
   readonly timers: Timers;
   readonly isReady: () => boolean;
@@ -45,26 +55,24 @@ export interface MergeGuardOptions {
 
 export class MergeGuard {
   readonly #options: MergeGuardOptions;
-  readonly #received = new Map<NodeId, Received>();
+  #received: readonly Received[] = [];
 
   constructor(options: MergeGuardOptions) {
     this.#options = options;
   }
 
-  /** Describes this node's buckets, and those of the members that it has yet to pull from. */
-  summarize(): Summary {
-    const nodes = this.#listNodes();
-    const joined = this.#listReceived().filter((other) => areRelated({ nodes }, other));
-    const buckets = [this.#listOwn(), ...joined.map(({ buckets }) => buckets)].flat();
-    const distinct = new Map(buckets.map((entry) => [entry.join(), entry]));
-    return { nodes, buckets: [...distinct.values()].slice(0, ENTRIES_MAX) };
+  /** Returns this node's summary, and those of the other clusters that it is meeting. */
+  describe(): JsonObject {
+    const direct = this.#listUnmerged().filter(isFirstHand);
+    const distinct = new Map(direct.map((other) => [other.buckets.join(), other]));
+    return { ...this.#summarize(), others: [...distinct.values()].slice(0, LIMITS.membersMax) };
   }
 
   /**
    * Makes a lone node with buckets reconcile instead of merging, if it replaces a member that last
    * ran at `vacatedMs`. Its clients meant that member's cluster, unless a bucket is older.
    */
-  async yieldIfReplacement(vacatedMs: number): Promise<void> {
+  async yieldIfReplacement(vacatedMs: number, data: JsonObject): Promise<void> {
     const { membership, records, timers } = this.#options;
     if (membership.stages.size > 1 || !membership.isSettled) return;
     const sinceMs = Math.min(vacatedMs, timers.now()) - LIMITS.clockAheadMsMax;
@@ -73,36 +81,32 @@ export class MergeGuard {
       const record = records.find(name);
       return record?.isDeleted === false && bucketInfo(record).createdMs < sinceMs;
     });
-    if (names.length > 0 && !isOlder) await membership.abandonCluster();
+    if (names.length > 0 && !isOlder) await membership.abandonCluster(parseSummary(data).nodes);
   }
 
-  /** Records a node's summary. Returns a reason not to exchange views. Throws PeerFault. */
-  async findRefusal({ id, address }: Contact, data: JsonObject): Promise<string | undefined> {
-    const { membership, timers, isReady } = this.#options;
-    const summary = parseSummary(data);
-    for (const [known, other] of this.#received) {
-      if (other.address === address) this.#received.delete(known);
-    }
-    const hasBuckets = summary.buckets.length > 0;
-    if (hasBuckets) this.#received.set(id, { ...summary, address, atMs: timers.elapsed() });
-    if (areRelated({ nodes: this.#listNodes() }, summary)) return undefined;
-    if (hasBuckets && (membership.isSettled || !membership.hasOthers)) {
+  /** Records a node's summaries. Returns a reason not to exchange views. Throws PeerFault. */
+  async findRefusal(from: Contact, data: JsonObject): Promise<string | undefined> {
+    const { membership, isReady } = this.#options;
+    const summary = this.#record(from, data);
+    const isConsulted = data["isConsulting"] === true;
+    if (!isConsulted && this.#isOwn(summary)) return undefined;
+    const hasStrangers = this.#listUnmerged().some((other) => !this.#isOwn(other));
+    if (!hasStrangers) return undefined;
+    if (!isConsulted && (membership.isSettled || !membership.hasOthers)) {
       // The summary of a restarted member may lack its cluster's latest buckets.
       if (membership.hasOthers && !isReady()) return `${membership.contact.address} is starting`;
-      await succeeds(this.#outdateEmptyBuckets(summary));
+      await succeeds(this.#outdateEmptyBuckets());
     }
     const conflict = this.findConflict();
-    return conflict && describeProblem(conflict);
+    if (conflict !== undefined) return describeProblem(conflict);
+    return isConsulted ? undefined : await this.#consultNeighbors(summary);
   }
 
   /** Returns the reason why this node accepts no node that is new to its cluster, if any. */
   findConflict(): Problem | undefined {
-    // The members' summaries count as part of this node's own, which may be more recent.
-    const nodes = this.#listNodes();
-    const strangers = this.#listReceived().filter((other) => !areRelated({ nodes }, other));
-    if (strangers.length === 0) return undefined;
-    const { address } = this.#options.membership.contact;
-    const all = [{ ...this.summarize(), address }, ...strangers];
+    const others = this.#listUnmerged();
+    if (others.length === 0) return undefined;
+    const all = [this.#summarize(), ...others];
     for (const one of all) {
       for (const other of all) {
         const bucket = areRelated(one, other) ? undefined : findThreats(one, other)[0]?.[0];
@@ -112,11 +116,55 @@ export class MergeGuard {
     return undefined;
   }
 
+  /** Replaces the summaries from a node's address, and returns the node's own. */
+  #record(from: Contact, data: JsonObject): Summary {
+    const own = parseSummary({ ...data, ...from });
+    const others = list(data["others"], LIMITS.membersMax, "summaries").map(parseSummary);
+    const [source, atMs] = [from.address, this.#options.timers.elapsed()];
+    const added = [own, ...others.filter((other) => !this.#isOwn(other))];
+    this.#received = this.#received
+      .filter((old) => old.source !== source && old.address !== source)
+      .concat(added.map((summary) => ({ ...summary, source, atMs })));
+    return own;
+  }
+
+  /**
+   * Passes the summaries on to the members, and to the other nodes that may be about to join them.
+   * Returns a refusal unless a majority has recorded them, because two majorities intersect.
+   */
+  async #consultNeighbors(stranger: Summary): Promise<string | undefined> {
+    const { membership, transport } = this.#options;
+    const met = this.#listReceived().filter((one) =>
+      isFirstHand(one) && !areRelated(stranger, one)
+    );
+    const neighbors = new Map<NodeId, string | undefined>(met.map((one) => [one.id, one.address]));
+    for (const id of membership.staying().map(nodeOf)) {
+      if (id !== membership.contact.id) neighbors.set(id, membership.addressOf(id));
+    }
+    const message = { kind: "cluster.buckets", data: { ...this.describe(), isConsulting: true } };
+    const unreachable: string[] = [];
+    const refusals = await Promise.all(Array.from(neighbors, async ([id, address]) => {
+      if (address === undefined) return void unreachable.push(id);
+      try {
+        return (await transport.call({ id, address }, message, CONSULT_CALL_MS)).data["refusal"];
+      } catch (error) {
+        ignoreUnavailable(error);
+        if (!isOtherNode(error) && !isBeforeSummaries(error)) unreachable.push(address);
+      }
+    }));
+    const refusal = refusals.find((one) => typeof one === "string");
+    if (refusal !== undefined || 2 * unreachable.length <= neighbors.size) return refusal;
+    return `${membership.contact.address} joins no other cluster until it reaches its peers at ` +
+      `${unreachable.join(", ")}. Start them, or start it with an empty data directory`;
+  }
+
   /** Makes this cluster's settings win over those of an unused bucket, as `--buckets` creates. */
-  async #outdateEmptyBuckets(other: Summary): Promise<void> {
+  async #outdateEmptyBuckets(): Promise<void> {
     const { membership, records, clock, renew } = this.#options;
+    if (membership.hasForeignRecords) return;
     const own = { buckets: this.#listOwn() };
-    for (const [bucket, version, content] of findThreats(own, other)) {
+    const threats = this.#listUnmerged().flatMap((other) => findThreats(own, other));
+    for (const [bucket, version, content] of threats) {
       if (content !== "nothing" || clock.isFromTheFuture(version)) continue;
       clock.observe(version);
       const record = records.find(bucketName(bucket));
@@ -126,33 +174,65 @@ export class MergeGuard {
     }
   }
 
+  /** Describes this node's buckets, and those of the members that it has yet to pull from. */
+  #summarize(): Summary {
+    const { contact: { id, address }, formerNodes } = this.#options.membership;
+    const merged = this.#listReceived().filter((other) => this.#isMerged(other));
+    const entries = [this.#listOwn(), ...merged.map(({ buckets }) => buckets)].flat();
+    const buckets = [...new Map(entries.map((entry) => [entry.join(), entry])).values()];
+    // Foreign records are related only to the cluster in which they were written.
+    const nodes = [...this.#listNodes(), ...formerNodes].slice(0, LIMITS.membersEverMax);
+    return { id, address, nodes, buckets: buckets.slice(0, ENTRIES_MAX) };
+  }
+
   #listNodes(): NodeId[] {
     return [...this.#options.membership.stages.keys()].map(nodeOf);
   }
 
+  #isOwn(other: Summary): boolean {
+    return areRelated({ nodes: this.#listNodes() }, other);
+  }
+
+  /** Returns whether the summary counts as part of this node's own, which may be more recent. */
+  #isMerged(other: Summary): boolean {
+    return this.#options.membership.isSettled && this.#isOwn(other);
+  }
+
   #listOwn(): Entry[] {
     const { records, membership } = this.#options;
-    // Such records are reconciled before they are served, and do not merge through the feeds.
-    if (membership.hasForeignRecords) return [];
     return [...namePages(records, "bucket")].flat().map((name) => {
       const { bucket } = name;
       const first = records.names(objectName(bucket, ""), undefined, 1)[0]?.name;
       const unused = first?.kind === "object" && first.bucket === bucket ? "tombstones" : "nothing";
-      const version = records.find(name)?.version ?? "";
+      // A foreign record of a bucket loses to the cluster's, whatever its version.
+      const record = membership.hasForeignRecords ? undefined : records.find(name);
+      const version = record?.version ?? OLDEST_VERSION;
       return [bucket, version, records.hasObjects(bucket) ? "objects" : unused];
     });
   }
 
+  #listUnmerged(): Received[] {
+    return this.#listReceived().filter((one) => one.buckets.length > 0 && !this.#isMerged(one));
+  }
+
   /** Returns the recent summaries, and those of members whose records are not here yet. */
-  #listReceived(): Received[] {
+  #listReceived(): readonly Received[] {
     const { membership, timers } = this.#options;
     const awaited = membership.list().filter(({ stage }) => stage < STAGE.synced);
-    for (const [id, { atMs }] of this.#received) {
-      const isOld = timers.elapsed() - atMs > SUMMARY_AGE_MS_MAX;
-      if (isOld && !awaited.some(({ member }) => nodeOf(member) === id)) this.#received.delete(id);
-    }
-    return [...this.#received.values()];
+    return this.#received = this.#received.filter(({ id, atMs }) =>
+      timers.elapsed() - atMs <= SUMMARY_AGE_MS_MAX ||
+      awaited.some(({ member }) => nodeOf(member) === id)
+    );
   }
+}
+
+/** Returns whether a release before 0.6.0 took a summary for a member's message without its key. */
+export function isBeforeSummaries(error: unknown): boolean {
+  return error instanceof PeerError && error.code === "malformed";
+}
+
+function isFirstHand({ source, address }: Received): boolean {
+  return source === address;
 }
 
 function areRelated(one: Pick<Summary, "nodes">, other: Pick<Summary, "nodes">): boolean {
@@ -168,8 +248,11 @@ function findThreats(holder: Pick<Summary, "buckets">, other: Summary): Entry[] 
   );
 }
 
-function parseSummary({ nodes, buckets }: JsonObject): Summary {
+function parseSummary(json: Json): Summary {
+  const { id, address, nodes, buckets }: JsonObject = isJsonObject(json) ? json : {};
   return {
+    id: String(id),
+    address: String(address),
     nodes: list(nodes, LIMITS.membersEverMax, "nodes").map(String),
     buckets: list(buckets, ENTRIES_MAX, "buckets").map(parseEntry),
   };

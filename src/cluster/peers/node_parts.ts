@@ -129,7 +129,8 @@ export function assembleNode(options: ClusterNodeOptions, onChange: () => void):
   const standing = new Standing({ ...common, random, origin: options.origin, onNotice });
   peers.expectReply = (member) => standing.marks.expectReply(member, !membership.isEvicted);
   const renew = (name: RecordName) => quorum.renew(name);
-  const guard: MergeGuard = new MergeGuard({ ...common, renew, isReady: () => joining.isReady });
+  const isReady = (): boolean => joining.isReady;
+  const guard = new MergeGuard({ ...common, transport: relayed, renew, isReady });
   const discovery = new Discovery({
     ...options,
     guard,
@@ -178,7 +179,7 @@ export function assembleNode(options: ClusterNodeOptions, onChange: () => void):
   };
   const reaper = new Reaper({ ...shared, buckets, tombstoneAgeMs });
   const listings = { ...shared, registers, buckets, events, requireReady };
-  const index = new PeersIndex({ ...listings, blocks, intake, isReady: () => joining.isReady });
+  const index = new PeersIndex({ ...listings, blocks, intake, isReady });
   const { store, listening } = core.createStore(index, async ({ bucket }) => {
     requireReady();
     const name = bucketName(bucket);

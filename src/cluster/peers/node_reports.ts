@@ -101,7 +101,7 @@ export function findJoinObstacle(parts: NodeParts): string | undefined {
   const staying = new Set(membership.staying());
   const joined = new Set(membership.complete());
   const others = membership.list().filter(({ member }) => staying.has(member));
-  if (membership.hasForeignRecords && joined.size === 0) {
+  if (membership.hasForeignRecords && joined.size === 0 && discovery.rejections.length === 0) {
     return "has the records of another node. Put that node's .node_id file back, or name a " +
       "running cluster in --bootstrap to join it as a new node";
   }

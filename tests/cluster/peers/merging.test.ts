@@ -2,9 +2,12 @@
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { LIMITS } from "../../../src/base/limits.ts";
+import { versionNode } from "../../../src/cluster/peers/consensus/hybrid_clock.ts";
+import { objectName } from "../../../src/cluster/peers/records/record.ts";
 import { STAGE } from "../../../src/cluster/peers/stages.ts";
 import { PeerError } from "../../../src/cluster/transport/transport.ts";
 import { infoOf } from "../../../src/store/all_versions.ts";
+import { SeededRandom } from "../../support/seed.ts";
 import { contactOf } from "./bench.ts";
 import { NodeBench } from "./node_bench.ts";
 
@@ -265,4 +268,108 @@ Deno.test("an older server at a member's address stays apart, also after the evi
   await bench.sleep(15_000);
   assertEquals(await bench.get(4, "key"), "from 1");
   assertEquals(bench.node(1).conflict, undefined);
+});
+
+/** Stops the nodes, and gives the records of the first to a node with a new id. */
+async function reuseRecords(bench: NodeBench, stopped: number[], index: number): Promise<void> {
+  await bench.sleep(5_000);
+  for (const one of stopped) await bench.drive(bench.node(one)[Symbol.asyncDispose]());
+  bench.contents[index] = bench.content(stopped[0]).snapshot();
+}
+
+for (const route of ["directly", "at a member's address", "through an empty node"]) {
+  Deno.test(`another cluster's member with a new id does not join ${route}`, async () => {
+    await using bench = await openClusters(3, 2);
+    await fill(bench, 0, 3);
+    await reuseRecords(bench, [3, 4], 5);
+    if (route === "directly") await bench.start(5, bootstrapOf(0));
+    else if (route === "at a member's address") await bench.replace(2, bootstrapOf());
+    else {
+      await bench.start(5, bootstrapOf());
+      await bench.start(6, bootstrapOf(5));
+      await bench.sleep(30_000);
+      await bench.drive(bench.node(6)[Symbol.asyncDispose]());
+      await bench.start(6, bootstrapOf(0));
+    }
+    await bench.sleep(40_000);
+    assertEquals(await bench.get(0, "key"), "from 0");
+    assertEquals([bench.node(0).members().length, bench.node(5).isReady], [3, false]);
+    assertMatch(bench.node(5).conflict.message, /both use the bucket bucket/);
+    if (route === "directly") assertMatch(bench.node(5).obstacle, /separate clusters/);
+  });
+}
+
+Deno.test("another cluster's member with a new id brings a bucket of a new name", async () => {
+  await using bench = await openClusters(2, 2);
+  await fill(bench, 2);
+  await reuseRecords(bench, [2, 3], 4);
+  await bench.start(4, bootstrapOf(0));
+  await bench.sleep(15_000);
+  assertEquals(await bench.get(0, "key"), "from 2");
+  assertEquals(bench.node(0).conflict, undefined);
+});
+
+Deno.test("a first node with a new id rejoins its own cluster at its address", async () => {
+  await using bench = await NodeBench.open(3, { goneAfterMs: 900_000 });
+  await fill(bench, 0);
+  await reuseRecords(bench, [0], 3);
+  await bench.put(1, "key", "from 1");
+  await bench.replace(0, bootstrapOf());
+  await bench.sleep(40_000);
+  assertEquals(await bench.get(3, "key"), "from 1");
+  for (const index of [1, 2, 3]) assertEquals(bench.node(index).conflict, undefined);
+});
+
+Deno.test("a member with a new id rejoins its own cluster through an empty node", async () => {
+  await using bench = await openClusters(3);
+  await fill(bench, 0);
+  await reuseRecords(bench, [2], 3);
+  await bench.start(3, bootstrapOf());
+  await bench.start(4, bootstrapOf(3));
+  await bench.sleep(5_000);
+  bench.node(4).discovered(contactOf(0).address);
+  await bench.sleep(60_000);
+  for (const index of [3, 4]) assertEquals(await bench.get(index, "key"), "from 0");
+});
+
+/** Asserts that the lone nodes 0 and 1 have neither met nor exchanged records. */
+async function assertApart(bench: NodeBench): Promise<void> {
+  for (const index of [0, 1]) {
+    const { records } = bench.content(index);
+    assertEquals(versionNode(records.find(objectName(bucket, "key")).version), contactOf(index).id);
+    assertEquals(bench.node(index).addressOf(contactOf(1 - index).id), undefined);
+    assertEquals(await bench.get(index, "key"), `from ${index}`);
+  }
+}
+
+for (const isCut of [false, true]) {
+  const when = isCut ? "during a partition" : "at once";
+  Deno.test(`two members do not connect the clusters that they meet ${when}`, async () => {
+    await using bench = await openClusters(1, 1, 2);
+    await fill(bench, 0, 1);
+    bench.gate = (from, to) => {
+      if (isCut && from >= 2 && to >= 2) throw new PeerError("timeout", "lost");
+    };
+    for (const index of [0, 1]) bench.node(2 + index).discovered(contactOf(index).address);
+    await bench.sleep(10_000);
+    bench.gate = () => undefined;
+    await bench.sleep(40_000);
+    await assertApart(bench);
+  });
+}
+
+Deno.test("two empty nodes do not connect the clusters that they meet as they start", async () => {
+  for (let seed = 0; seed < 12; seed++) {
+    await using bench = await openClusters(1, 1);
+    await fill(bench, 0, 1);
+    const random = new SeededRandom(seed);
+    const startMs = bench.loop.nowMs + 100;
+    bench.gate = () => bench.loop.sleep(Math.max(0, startMs - bench.loop.nowMs) + random.below(20));
+    await bench.start(2, bootstrapOf(0));
+    await bench.start(3, bootstrapOf(1, 2));
+    await bench.sleep(10_000);
+    await assertApart(bench).catch((cause) => {
+      throw new Error(`seed ${seed}`, { cause });
+    });
+  }
 });
