@@ -44,6 +44,8 @@ export function folderTreeOf(context: FileStoreContext): FolderTree {
     flush: () => journal.flush(),
     findPath: ({ bucket, key }) =>
       journal.findPending(bucket, key) ? undefined : tree.findFile(bucket, key)?.path,
+    mayExist: ({ bucket, key }) =>
+      Boolean(journal.findPending(bucket, key) ?? tree.findFile(bucket, key, true)),
     findChangedMs: ({ bucket, key }) =>
       context.files.statExpected(tree.absolute(bucket, keyToPath(key)))?.ctimeMs,
     async *listFolders(bucket) {

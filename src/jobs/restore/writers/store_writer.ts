@@ -100,8 +100,11 @@ export class StoreWriter implements Writer {
     const { store, checkKey } = this.#options;
     const { info, info: { bucket, key } } = wanted;
     const find = (versionId?: string) => store.index.find({ bucket, key, versionId });
-    const [current, id, isMatch] = [await find(), versionIdOf(info), policy.existing === "match"];
+    const [id, isMatch] = [versionIdOf(info), policy.existing === "match"];
     const hasVersions = this.#options.bucket.versioning !== undefined || id !== NULL_VERSION;
+    // Proving an absence is slow, and `preserve` does that before the commit anyway.
+    const isFree = !hasVersions && store.index.tree?.mayExist(info) === false;
+    const current = isFree ? undefined : await find();
     const own = !hasVersions || (current && versionIdOf(current.info) === id)
       ? current
       : await find(id);
