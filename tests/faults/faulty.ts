@@ -155,6 +155,10 @@ export class FaultyDisk {
       writeSync: (bytes) => (this.#step(`write ${path}`), file.writeSync(bytes)),
       seekSync: (offset) => (this.#step(`seek ${path}`), file.seekSync(offset)),
       setMtime: (mtime) => (this.#step(`futime ${path}`), file.setMtime(mtime)),
+      backdate: async (mtime) => {
+        this.#step(`futime ${path}`);
+        await file.backdate(mtime);
+      },
       sync: async () => {
         this.#stepSync(path);
         await file.sync();

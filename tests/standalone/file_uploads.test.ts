@@ -1,9 +1,6 @@
-/**
- * Tests the aspects of multipart uploads that are visible only in the FileStore's files and
- * database.
- */
+/** Tests the aspects of uploads that are specific to the FileStore. */
 
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import { openDatabase } from "../../src/base/disk/database.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
 import { diskFiles } from "../../src/base/disk/files.ts";
@@ -12,7 +9,9 @@ import {
   BUCKET,
   createBucket,
   createUpload,
+  nextTurn,
   pattern,
+  put,
   putPart,
   targetOf,
 } from "../contract/object_store/support.ts";
@@ -54,4 +53,22 @@ Deno.test("completing an upload while its bucket is recreated rolls back no othe
   const completion = store.completeUpload({ ...targetOf(upload), parts: [{ number: 1, etag }] });
   await assertCode(completion, "NoSuchUpload");
   assertEquals(undone, 0);
+});
+
+Deno.test("an upload whose data is always ready lets the event loop run", async () => {
+  await using temp = await TempDir.make();
+  await using store = await openFileStore({ dataDir: temp.path, durability: "relaxed" });
+  await createBucket(store, BUCKET);
+  async function* body(): AsyncGenerator<Uint8Array> {
+    yield pattern(70_000); // This starts the spool, but does not fill its write buffer.
+    let hasTurned = false;
+    const turning = nextTurn().then(() => hasTurned = true);
+    for (let chunks = 0; chunks < 1000 && !hasTurned; chunks++) {
+      for (const endMs = performance.now() + 1; performance.now() < endMs;);
+      yield new Uint8Array(1);
+    }
+    assert(hasTurned);
+    await turning;
+  }
+  await put(store, "key", body());
 });

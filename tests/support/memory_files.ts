@@ -228,6 +228,10 @@ class MemoryFile implements OpenFile {
     this.#node.mtimeMs = mtimeMs;
   }
 
+  backdate(mtimeMs: number): Promise<void> {
+    return Promise.resolve(this.setMtime(mtimeMs));
+  }
+
   sync(): Promise<void> {
     return Promise.resolve();
   }

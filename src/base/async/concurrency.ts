@@ -3,7 +3,7 @@ import { setImmediate } from "node:timers";
 export const TURN_MS_MAX = 10; // how long a loop runs before it yields to the event loop
 /** While other work is ready, Deno 2.9 polls its sockets only in every 61st turn of the loop. */
 export const TURNS_PER_POLL = 64;
-/** Long loops pause at this interval to let requests in, and for at most a fifth of it. */
+/** Long loops and uploads pause at this interval to let requests in. */
 const POLL_INTERVAL_MS = 25;
 
 /** Yields to callbacks that are ready to run. Costs about 12 µs. */
@@ -30,11 +30,19 @@ let polling: Promise<void> | undefined;
  */
 export async function yieldToEventLoop(): Promise<void> {
   await new Promise((resolve) => setTimeout(resolve, 0));
-  if (performance.now() - polledMs >= POLL_INTERVAL_MS) await (polling ??= pollSockets());
+  await pollIfDue(POLL_INTERVAL_MS / 5);
 }
 
-async function pollSockets(): Promise<void> {
-  const endMs = performance.now() + POLL_INTERVAL_MS / 5;
+/**
+ * Waits up to `waitMs` until Deno has polled its sockets, or returns undefined if no poll is due.
+ * All callers wait together, which keeps the turns before the poll short.
+ */
+export function pollIfDue(waitMs = POLL_INTERVAL_MS): Promise<void> | undefined {
+  if (performance.now() - polledMs >= POLL_INTERVAL_MS) return polling ??= pollSockets(waitMs);
+}
+
+async function pollSockets(waitMs: number): Promise<void> {
+  const endMs = performance.now() + waitMs;
   let turns = 0;
   do await nextTurn(); while (++turns < TURNS_PER_POLL && performance.now() < endMs);
   polledMs = performance.now();

@@ -79,6 +79,8 @@ export interface OpenFile extends Disposable {
   writeSync(bytes: Uint8Array): void;
   seekSync(offset: number): void;
   setMtime(mtimeMs: number): void;
+  /** Sets the mtime if that is permitted (see `ifOwner`), without blocking on a busy disk. */
+  backdate(mtimeMs: number): Promise<void>;
   /** Resolves when the bytes and the size are on stable storage. */
   sync(): Promise<void>;
   close(): void;
@@ -386,6 +388,12 @@ class DiskFile implements OpenFile {
 
   setMtime(mtimeMs: number): void {
     this.#file.utimeSync(mtimeMs / 1000, mtimeMs / 1000);
+  }
+
+  async backdate(mtimeMs: number): Promise<void> {
+    await this.#file.utime(mtimeMs / 1000, mtimeMs / 1000).catch((error) => {
+      if (!(error instanceof Deno.errors.PermissionDenied)) throw error;
+    });
   }
 
   async sync(): Promise<void> {

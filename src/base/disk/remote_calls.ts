@@ -58,6 +58,7 @@ function remoteFile(channel: DiskChannel, handle: number): SystemFile {
     seekSync: (...values) => channel.callSync(handle, "seekSync", ...values),
     syncData: () => channel.call(handle, "syncData"),
     utimeSync: (...values) => channel.callSync(handle, "utimeSync", ...values),
+    utime: (...values) => channel.call(handle, "utime", ...values),
     tryLockSync: (...values) => channel.callSync(handle, "tryLockSync", ...values),
     unlockSync: () => channel.callSync(handle, "unlockSync"),
     close: () => channel.close(handle),

@@ -6,7 +6,7 @@ export type SystemCalls = ReturnType<typeof createSystemCalls>;
 
 export type SystemFile =
   & Pick<Deno.FsFile, "readSync" | "read" | "writeSync" | "write" | "seekSync" | "syncData">
-  & Pick<Deno.FsFile, "utimeSync" | "tryLockSync" | "unlockSync" | "close">;
+  & Pick<Deno.FsFile, "utimeSync" | "utime" | "tryLockSync" | "unlockSync" | "close">;
 
 type Fs = Pick<typeof NodeFs, "existsSync" | "rmdirSync" | "statfsSync">;
 type Kinds = Pick<Deno.DirEntry, "isFile" | "isDirectory" | "isSymlink">;

@@ -1,8 +1,9 @@
 /** Streams a body to a temp file. Receiving, hashing and writing run concurrently. */
 
+import { pollIfDue } from "../../base/async/concurrency.ts";
 import { S3Error } from "../../base/errors.ts";
 import { KiB, MiB } from "../../base/limits.ts";
-import { type Files, ifOwner, type OpenFile } from "../../base/disk/files.ts";
+import type { Files, OpenFile } from "../../base/disk/files.ts";
 import type { BodyMd5 } from "../../base/hashes/body_md5.ts";
 import { type PartPlace, WHOLE_FILE } from "./part_places.ts";
 import type { DiskReserve } from "../../base/disk/disk_reserve.ts";
@@ -75,6 +76,8 @@ export class Spool {
 
   /** Copies the chunk, so the caller may reuse its buffer. Throws StorageFull. */
   async take(chunk: Uint8Array): Promise<void> {
+    // Concurrent uploads always have data ready, and would delay new requests for 61 long turns.
+    await pollIfDue();
     const halfBytes = this.#ring.length / 2;
     for (let rest = chunk; rest.length > 0;) {
       const piece = rest.subarray(0, halfBytes - this.#size % halfBytes);
@@ -92,7 +95,7 @@ export class Spool {
     await this.#write();
     await this.#writing;
     await this.#syncing;
-    await runOnDisk(temps.path(this.#place.temp), () => ifOwner(() => file.setMtime(mtime)));
+    await file.backdate(mtime);
     if (isSynced) await Promise.all([file.sync(), temps.syncFolder(this.#place.temp)]);
     const md5 = await this.#md5.digest();
     file.close();
