@@ -132,12 +132,22 @@ export class Disk implements Disposable {
       (!separate.has(this) || this.#timers.elapsed() - this.#prefetchedMs < AWAKE_MS);
   }
 
-  /** Separates the disk unless it promptly proves to be on `device`. Returns whether it did. */
+  /**
+   * Separates the disk unless it promptly proves to be on `device`, and returns whether it did. A
+   * late proof ends the separation, because a busy machine can delay the answer too.
+   */
   async locate(device: number | undefined): Promise<boolean> {
     if (this.#isElsewhere) return true;
-    const comparing = Deno.stat(this.root).then(({ dev }) => dev !== device, () => false);
-    this.#isElsewhere = await waitAtMost(this.#timers, STALLED_MS, comparing) ?? true;
+    const comparing = Deno.stat(this.root).then(
+      ({ dev }) => dev !== device,
+      (error) => error instanceof Deno.errors.NotFound ? false : Promise.reject(error),
+    );
+    const answer = comparing.catch(() => false);
+    this.#isElsewhere = await waitAtMost(this.#timers, STALLED_MS, answer) ?? true;
     this.setSeparate(this.#isElsewhere);
+    if (this.#isElsewhere) {
+      comparing.then((isOther) => isOther || this.setSeparate(this.#isElsewhere = false), () => {});
+    }
     return this.#isElsewhere;
   }
 

@@ -12,6 +12,7 @@ import { GroupCommit } from "../../../src/base/disk/group_commit.ts";
 import { trackProblems } from "../../../src/jobs/alerts/problem_tracker.ts";
 import { settle, StepTimers } from "../../support/step_timers.ts";
 import { TempDir } from "../../support/temp_dir.ts";
+import { until } from "../../support/until.ts";
 import { FileObject } from "../../../src/standalone/files/file_object.ts";
 import { applyAccess } from "../../../src/base/disk/file_access.ts";
 
@@ -61,6 +62,18 @@ Deno.test("a disk that spins up for 15 s blocks no thread, and fails nothing", a
   assertEquals(disk.findProblem("the disk"), undefined);
   await disk.timers.pass(1_000);
   assertEquals([await Promise.all(reads), disk.state, disk.loans], [[7, 7], "fast", 0]);
+});
+
+Deno.test("a late answer shows that a disk needs no thread", async () => {
+  await using temp = await TempDir.make();
+  const timers = new StepTimers();
+  // The timeout expires immediately, as it does while the thread is busy.
+  const hasty = Object.assign(timers, { after: (_: number, run: () => void) => (run(), () => {}) });
+  for (const path of [temp.path, `${temp.path}/missing`]) {
+    using disk = new Disk(path, hasty);
+    assertEquals([await disk.locate(Deno.statSync(temp.path).dev), disk.isDirect], [true, false]);
+    await until(() => disk.isDirect, "direct calls");
+  }
 });
 
 Deno.test("a hanging disk fails its callers, raises an alert, and recovers", async () => {
