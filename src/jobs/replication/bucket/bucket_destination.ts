@@ -37,7 +37,7 @@ import {
   type KeyRange,
   type PingOptions,
 } from "../targets/destination.ts";
-import type { LocalKey } from "../format/local_keys.ts";
+import { type LocalKey, withoutListed } from "../format/local_keys.ts";
 import { RangeListing } from "./range_listing.ts";
 
 /** MinIO stores each object as a directory, and its listings do not descend into one. */
@@ -135,11 +135,12 @@ export class BucketDestination implements Destination<RangeListing> {
     }
   }
 
-  /** Looks up each listed key on both sides, so the listing's order does not matter. */
+  /** Confirms each extra key with a lookup on both sides, so the listing's order does not matter. */
   async findExtras({ prefix, covers, token }: ExtrasQuery): Promise<ExtrasPage> {
     const bucket = this.#bucket;
     const page = await this.remote.listPage(prefix, token);
-    const keys = page.objects.map(({ key }) => key).filter(covers);
+    const covered = page.objects.map(({ key }) => key).filter(covers);
+    const keys = await withoutListed(this.#store, bucket, prefix, covered);
     const found = new Set<string>();
     await eachLimited(keys, INSPECT_CONCURRENCY, async (key) => {
       if (isKey(key) && await findObject(this.#store, { bucket, key, isBackground: true })) return;

@@ -1,7 +1,9 @@
 /** Reads keys with their versions, which are the unit of copying and inspecting. */
 
+import { LIMITS } from "../../../base/limits.ts";
 import { allObjects, allVersions, infoOf } from "../../../store/all_versions.ts";
 import type { Version } from "../../../store/model.ts";
+import { compareUtf8, isKey } from "../../../store/names.ts";
 import type {
   KeyAddress,
   ListedVersionEntry,
@@ -64,6 +66,25 @@ async function* listCurrentKeys(
   query: KeyQuery,
 ): AsyncGenerator<LocalKey> {
   for await (const info of allObjects(store, bucket, query)) yield toLocalKey(info);
+}
+
+/**
+ * Removes the keys that one list page shows to have an object. That spares a lookup for most keys
+ * of a target's page. A remaining key may still exist, so the caller must look it up.
+ */
+export async function withoutListed(
+  store: Store<unknown>,
+  bucket: string,
+  prefix: string,
+  keys: readonly string[],
+): Promise<readonly string[]> {
+  const [key] = keys.filter(isKey).sort(compareUtf8);
+  if (key === undefined) return keys;
+  const limit = Math.min(keys.length, LIMITS.listKeysMax);
+  const query = { prefix, delimiter: "", limit, skipsHashing: true };
+  const { entries } = await store.list(bucket, { ...query, after: { kind: "key", key } });
+  const listed = new Set(entries.flatMap((it) => it.kind === "object" ? it.object.key : []));
+  return keys.filter((it) => !listed.has(it));
 }
 
 /** Returns the key whose current version is `info`, followed by the others among `versions`. */

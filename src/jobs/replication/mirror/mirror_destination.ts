@@ -27,6 +27,7 @@ import {
   readVersions,
   sizeOf,
   type Versions,
+  withoutListed,
 } from "../format/local_keys.ts";
 import { keepPast, type KeyChange } from "../past/past_keeper.ts";
 import { addressOf, findGap } from "./compare_versions.ts";
@@ -179,14 +180,16 @@ export class MirrorDestination implements Destination<Listing> {
     const bucket = this.#bucket;
     await this.#mirror.syncBucket(bucket);
     return await this.#use(async (mirror) => {
-      const keys: string[] = [];
-      let listed = 0;
+      // Stopping short of a whole page avoids reading the next one.
+      const [page, size]: [string[], number] = [[], LIMITS.listKeysMax - 1];
       for await (const { key } of listVersionedKeys(mirror, bucket, { prefix, after })) {
-        if (covers(key) && !await this.#source.index.find({ bucket, key })) keys.push(key);
-        // Stopping short of a whole page avoids reading the next one.
-        if (++listed === LIMITS.listKeysMax - 1) return { keys, token: key };
+        if (page.push(key) === size) break;
       }
-      return { keys, token: undefined };
+      const keys: string[] = [];
+      for (const key of await withoutListed(this.#source, bucket, prefix, page.filter(covers))) {
+        if (!await this.#source.index.find({ bucket, key })) keys.push(key);
+      }
+      return { keys, token: page[size - 1] };
     });
   }
 
