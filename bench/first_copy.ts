@@ -21,11 +21,15 @@ export const benchmark: Benchmark = {
   pages: { "bench/README.md": [caption, firstCopyTable] },
   async measure(run): Promise<string> {
     const rclone = await requireProgram("rclone");
-    for (const files of run.flags.string("files").split(",").map(Number)) {
+    const targets = run.flags.select([{ name: "directory" }, { name: "minio" }]);
+    const sizes = run.flags.string("files").split(",").map(Number);
+    for (const files of sizes) {
+      // The further sizes show the growth of time and memory, for which one target suffices.
+      const measured = files === sizes[0] ? targets : targets.slice(0, 1);
       await using outer = new AsyncDisposableStack();
       const folder = await run.makeDir(outer);
       writeFiles(folder, files);
-      for (const { name } of run.flags.select([{ name: "directory" }, { name: "minio" }])) {
+      for (const { name } of measured) {
         const servers = name === "minio" ? (await findServers(run, [name])).slice(-1) : [];
         await run.rounds([...run.builds, "rclone" as const], async (copiers) => {
           for (const copier of copiers) {

@@ -26,14 +26,15 @@ export async function runCommand(
 }
 
 /** Polls less often as time passes, because a status request costs the server CPU time too. */
-export async function untilStatus(
+export async function untilStatus<Report = Status>(
   server: Subject,
-  isDone: (status: Status) => boolean,
-): Promise<Status> {
+  isDone: (status: Report) => boolean,
+  path = "/_zs3/status",
+): Promise<Report> {
   const send = clientOf(server);
   const startMs = performance.now();
   while (performance.now() < startMs + WAIT_MS_MAX) {
-    const status: Status = JSON.parse(await send("GET", "/_zs3/status"));
+    const status: Report = JSON.parse(await send("GET", path));
     if (isDone(status)) return status;
     await delay(100 + (performance.now() - startMs) / 50);
   }

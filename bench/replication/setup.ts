@@ -1,6 +1,7 @@
 /** The servers, objects and waits that the benchmarks of copies and restores share. */
 
 import { KiB } from "../../src/base/limits.ts";
+import type { ReplicationOverview } from "../../src/jobs/replication/reports.ts";
 import type { TargetReport } from "../../src/jobs/replication/sync/target_report.ts";
 import type { Build } from "../harness/builds.ts";
 import { untilStatus } from "../harness/client.ts";
@@ -44,16 +45,17 @@ export async function untilCurrent(
   source: Subject,
   sample = (): void => {},
 ): Promise<readonly TargetReport[]> {
-  const status = await untilStatus(source, ({ replication = [], serverTargets = [] }) => {
+  const isCurrent = ({ targets, serverTargets = [] }: ReplicationOverview): boolean => {
     sample();
-    const failed = replication.find(({ state, failedObjects }) =>
+    const failed = targets.find(({ state, failedObjects }) =>
       state === "down" || failedObjects > 0
     );
     if (failed !== undefined) throw new Error(`the copy failed: ${JSON.stringify(failed)}`);
-    const targets = [...replication, ...serverTargets];
-    return targets.length > 0 && targets.every(({ state }) => state === "current");
-  });
-  return status.replication ?? [];
+    const all = [...targets, ...serverTargets];
+    return all.length > 0 && all.every(({ state }) => state === "current");
+  };
+  // Each request for the whole status would open 1,000 files, and so slow the copy down.
+  return (await untilStatus(source, isCurrent, "/_zs3/replication")).targets;
 }
 
 /** Returns rclone's name for the benchmark's bucket on a server. */
