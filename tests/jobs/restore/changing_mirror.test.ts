@@ -7,7 +7,7 @@ import { openCopyReader } from "../../../src/jobs/replication/past/copy_reader.t
 import { keepPast } from "../../../src/jobs/replication/past/past_keeper.ts";
 import { openLocalBucket } from "../../support/local_bucket.ts";
 
-for (const moment of ["before it is opened"]) {
+for (const moment of ["before the listing of keys", "before its lookup", "before it is opened"]) {
   Deno.test(`a key that leaves the mirror ${moment} is still restored`, async () => {
     for (const isLatest of [false, true]) {
       await using mirror = await openLocalBucket();

@@ -163,15 +163,22 @@ export async function openCopyReader(
       if (found === "damaged") onDamaged(BUCKET_PAST);
       await storage.noteLosses?.(prefix);
       using recorded = new ScratchSet();
+      using seen = new ScratchSet();
       let hasRecords = false;
       for await (const name of storage.listNames(pastPrefixOf(prefix))) {
         hasRecords = recorded.add(name) || hasRecords;
       }
       for await (const key of storage.listKeys(prefix, onDamaged, () => hasTraces(prefix))) {
-        const isListed = hasRecords && recorded.delete(pastNameOf(key));
+        const name = pastNameOf(key);
+        const isListed = hasRecords && recorded.delete(name);
         const read = (isLater: boolean) =>
-          isListed || isLater ? findPast(storage, pastNameOf(key)) : undefined;
+          isListed || isLater ? findPast(storage, name) : undefined;
+        seen.add(name);
         yield readKey(storage, key, read, reachMs);
+      }
+      // A key that was deleted during the listing is in neither list, but has a record by now.
+      for await (const name of storage.listNames(pastPrefixOf(prefix))) {
+        if (seen.add(name)) recorded.add(name);
       }
       for await (const names of inBatches(recorded.values(), IMPORT_CONCURRENCY)) {
         const pasts = await Promise.all(names.map((name) => findPast(storage, name)));
@@ -217,7 +224,7 @@ function readKey(
   // A key may change during the listing. Its past is written first, so it is read last.
   const load = async (atMs: number): Promise<[CopiedKey, FoundPast]> => {
     const copied = await (finding ??= storage.findKey(key));
-    return [copied, await (reading ??= readPast((copied.current?.fromMs ?? Infinity) > atMs))];
+    return [copied, await (reading ??= readPast((copied.current?.fromMs ?? Infinity) >= atMs))];
   };
   const states = new Map<number, Promise<KeptState>>();
   return {
