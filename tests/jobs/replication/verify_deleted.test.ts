@@ -41,4 +41,8 @@ Deno.test("only a whole run without a failure clears that of a deleted bucket", 
   assertEquals(await verify(), [true, true]);
   damaged = undefined;
   assertEquals(await verify(), [true, false]);
+  // A bucket that expires during a run does not end the run.
+  site.listDeleted = () => [];
+  const gone = await verifyDeleted(store, copies, "copy", originOf(bucket));
+  assertEquals([gone.unverified.length, gone.differences, gone.next], [1, [], undefined]);
 });

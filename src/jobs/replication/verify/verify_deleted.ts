@@ -1,6 +1,5 @@
 /** Verifies the past of deleted buckets, which only a server-wide target can still reach. */
 
-import { S3Error } from "../../../base/errors.ts";
 import { originOf } from "../../remote/marker.ts";
 import type { ObjectStore } from "../../../store/object_store.ts";
 import {
@@ -14,7 +13,7 @@ import type { ServerTarget } from "../targets/server_target.ts";
 import type { ServerTargetStore } from "../targets/server_target_store.ts";
 import type { Sites } from "../sites.ts";
 import { idOfName } from "../targets/target_store.ts";
-import { tallyPast, type VerifiedBatch } from "./verify_batch.ts";
+import { tally, tallyPast, type VerifiedBatch } from "./verify_batch.ts";
 import type { BucketId } from "../past/past_storage.ts";
 import { verifyPastPage } from "./verify_past.ts";
 import { batchBytesOf } from "../sync/walk.ts";
@@ -43,7 +42,7 @@ export function listDeleted(copies: Copies, name: string | undefined): Promise<D
   );
 }
 
-/** Runs one step of `verify --read` for a deleted bucket. Throws NoSuchBucket and RemoteError. */
+/** Runs one step of `verify --read` for a deleted bucket. Throws RemoteError. */
 export async function verifyDeleted(
   store: ObjectStore,
   copies: Copies,
@@ -72,7 +71,8 @@ export async function verifyDeleted(
     }
     return { ...batch, next: page.next && state + page.next, deletes: server.copiesDeletions };
   }
-  throw new S3Error("NoSuchBucket");
+  const reason = "the copy no longer has this bucket, which may have expired during the run";
+  return { ...tally([{ key: "the past", kind: "unverified", reason }]), deletes: false };
 }
 
 async function* eachDeleted(
