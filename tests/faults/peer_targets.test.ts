@@ -5,11 +5,11 @@ import { systemTimers } from "../../src/base/async/timers.ts";
 import { tombstone } from "../../src/cluster/peers/index/object_record.ts";
 import { openDiskContent } from "../../src/cluster/peers/records/disk_content.ts";
 import { objectName } from "../../src/cluster/peers/records/record.ts";
-import { findOwner } from "../../src/jobs/replication/targets/ownership.ts";
+import { claim, findOwner } from "../../src/jobs/replication/targets/ownership.ts";
 import { assertReadable, bodyOf, insist, openSite } from "../support/operated_cluster.ts";
 import { Program } from "../support/program.ts";
 import { findRelease } from "../support/releases.ts";
-import { openRemote } from "../support/remote_targets.ts";
+import { createRemoteBucket, openRemote, startZs3 } from "../support/remote_targets.ts";
 import { until } from "../support/until.ts";
 import { clientOf, startSource } from "../support/whole_server.ts";
 
@@ -62,22 +62,85 @@ Deno.test("a running cluster replaces its token, which outdates images of its ma
   await node.settle();
 });
 
-Deno.test("an image of a running peer leaves the target alone until it is confirmed", async () => {
-  await using site = await openSite();
+/** Leaves the files of a peer with a whole-server target, a bucket's target and a queued event. */
+async function runOriginal(site, signal: Deno.Signal): Promise<void> {
+  site.webhook.isUp = false;
   const original = await site.start("node", ...flags);
+  const { replication, settle } = clientOf(original.url);
   await site.configure(original);
-  await clientOf(original.url).settle();
+  await createRemoteBucket(site.target, "single");
+  await replication(site.target, "add", "bkt", `--to=${site.target.url}/single`, "--deletions");
+  await insist(original, "PUT", "live", bodyOf("live"));
+  await until(async () => (await listSent(site)).flat().length === 2, "both copies");
+  await settle();
+  await original.stop(signal);
+  site.webhook.isUp = true;
+}
+
+/** Returns the keys that each target has, and those that the webhook was notified of. */
+async function listSent(site): Promise<string[][]> {
+  using single = openRemote(site.target, "single");
+  const keys = (await Array.fromAsync(single.list(""))).map(({ key }) => key);
+  return [await site.listCopied(), keys, [...site.webhook.keys]];
+}
+
+function untilSent(site, key: string) {
+  return until(async () => (await listSent(site)).every((keys) => keys.includes(key)), key);
+}
+
+/** Changes the objects of an image, and checks that its jobs run without sending anything. */
+async function assertPaused(site, image: Program, reason: RegExp): Promise<void> {
+  const { status } = clientOf(image.url);
+  await insist(image, "PUT", "trial", bodyOf("trial"));
+  await insist(image, "DELETE", "live");
+  const findLastRun = async (job: string) =>
+    (await status()).jobs.find(({ name }) => name === job).lastRun;
+  // Without a pause, these runs would start the replicators and deliver the event.
+  for (const job of ["replication", "events", "events", "events"]) {
+    const before = job === "events" ? await findLastRun(job) : null;
+    await until(async () => await findLastRun(job) !== before, `a run of ${job}`);
+  }
+  const { serverTargets, replication } = await status();
+  assertMatch(serverTargets[0].problems[0], reason);
+  assertEquals(await listSent(site), [["live"], ["live"], []]);
+  assertEquals(replication.map(({ state }) => state), ["down", "down"]);
+}
+
+Deno.test("an image of a running peer sends nothing until it is confirmed", async () => {
+  await using site = await openSite();
+  // A killed node leaves the same files as a snapshot of its disk does.
+  await runOriginal(site, "SIGKILL");
   using root = openRemote(site.target, "copy");
   const token = await findOwner(root);
-  // A killed node leaves the same files as a snapshot of its disk does.
-  await original.stop("SIGKILL");
   const image = await site.start("node", ...flags);
-  const { settle, status } = clientOf(image.url);
-  await insist(image, "PUT", "trial", bodyOf("trial"));
-  await settle("down");
-  assertMatch((await status()).serverTargets[0].problems[0], /could be images/);
-  assertEquals([await findOwner(root), await site.listCopied()], [token, []]);
+  await assertPaused(site, image, /could be images/);
+  assertEquals(await findOwner(root), token);
   await site.command(image, "nodes", "confirm");
-  await settle();
-  assertEquals(await site.listCopied(), ["trial"]);
+  await untilSent(site, "trial");
+});
+
+Deno.test("an image of a stopped peer sends nothing once its original has started", async () => {
+  await using site = await openSite();
+  await runOriginal(site, "SIGTERM");
+  using root = openRemote(site.target, "copy");
+  // The start of the original leaves only a new token where its image can see it.
+  await claim(root, "original");
+  const image = await site.start("node", ...flags);
+  await assertPaused(site, image, /another server.*webhooks are paused/);
+  const to = `--to=${site.target.url}/copy`;
+  await clientOf(image.url).replication(site.target, "add", "--all", to, "--take-over");
+  await untilSent(site, "trial");
+});
+
+Deno.test("an outage of the whole-server target does not pause a restarted peer", async () => {
+  await using site = await openSite();
+  const original = await site.start("node", ...flags);
+  {
+    await using other = await startZs3({ buckets: ["copy"] });
+    await site.configure(original);
+    await clientOf(original.url).replication(other, "add", "--all", `--to=${other.url}/copy`);
+    await original.stop();
+  }
+  await insist(await site.start("node", ...flags), "PUT", "later", bodyOf("later"));
+  await until(() => site.webhook.keys.has("later"), "the event");
 });

@@ -163,6 +163,8 @@ Deno.test("a clone uses neither the live nodes nor their targets", { ignore }, a
 
   await Promise.all(nodes.map((node) => node.stop()));
   await cluster.command(trial[0], "nodes", "confirm");
+  const to = `--to=${cluster.target.url}/copy`;
+  await clientOf(trial[0].url).replication(cluster.target, "add", "--all", to, "--take-over");
   await until(() => cluster.webhook.keys.has("trial/0"), "the confirmed clone to run its jobs");
 });
 

@@ -1,7 +1,7 @@
 /**
- * Keeps images of running machines away from the whole-server target of their original. At the same
- * addresses, they look exactly like the original after a power failure, and have its owner token.
- * A running original soon replaces that token, so the nodes wait that long before they use it.
+ * Keeps images of running machines away from the targets and webhooks of their original. At the
+ * same addresses, they look exactly like the original after a power failure, and have its token for
+ * the whole-server target. A running original soon replaces that token, so they wait that long.
  */
 
 import type { Timers } from "../../base/async/timers.ts";

@@ -86,11 +86,13 @@ export class Replication implements AsyncDisposable {
   #runsToSkip = 0;
   /** Whether the last `refresh` found server-wide targets, and no bucket with its own. */
   #hasOnlyServerTargets = false;
+  #isPaused: boolean;
   #isDisposed = false;
   #backlog = 0;
 
   constructor(options: ReplicationOptions) {
     this.#options = options;
+    this.#isPaused = !options.isAlone;
     const targets = this.targets = new TargetStore(options.store, options.cipher);
     const serverTargets = this.serverTargets = new ServerTargetStore(options.store, options.cipher);
     const onChange = () => this.refresh();
@@ -114,6 +116,11 @@ export class Replication implements AsyncDisposable {
     return this.#backlog;
   }
 
+  /** Whether this node may belong to a copy of a cluster, as it may until the job has checked. */
+  get isPaused(): boolean {
+    return this.#isPaused;
+  }
+
   /** Applies the configuration, and starts and stops replicators to match the bucket settings. */
   async run(pass: Pick<Pass, "listBuckets" | "eachBucket">): Promise<void> {
     const { store, declared, isAlone } = this.#options;
@@ -128,6 +135,7 @@ export class Replication implements AsyncDisposable {
     const buckets = await pass.listBuckets();
     this.#runsToSkip = Math.floor(buckets.length / REPLICATION_POLLED_BUCKETS);
     const servers = await this.#settings.maintainServerTargets();
+    if (servers.length === 0) this.#isPaused = false;
     this.#isUsed = this.#replicators.size + declared.length + servers.length > 0 ||
       this.#refreshes > refreshes ||
       listTargets(buckets).length > 0 || (isAlone && (await listProgress(store)).length > 0);
@@ -151,14 +159,14 @@ export class Replication implements AsyncDisposable {
       if ([...servers, ...all.map((it) => it.target)].some((it) => it.keepMs !== undefined)) {
         await this.holds.update();
       }
-      const writable = new Set<string>();
-      for (const server of servers) {
-        if ((await this.sites.ofServer(server).findHealth(server)).mayWrite) {
-          writable.add(server.id);
-        }
-      }
+      const healths = await Promise.all(servers.map((server) => {
+        const site = this.sites.ofServer(server);
+        return site.confirmHealth?.(server) ?? site.findHealth(server);
+      }));
+      const isPaused = this.#isPaused = healths.some(({ pausesAll }) => pausesAll);
+      const writable = servers.filter((_, at) => healths[at]?.mayWrite && !isPaused);
       const own = active.filter(({ bucket }) => isOwn(bucket));
-      await this.#replicators.update(own, active, writable);
+      await this.#replicators.update(isPaused ? [] : own, active, writable);
       await this.sites.update(active, servers, buckets);
       this.#backlog = await limitQueues({
         ...this.#options,
@@ -167,7 +175,7 @@ export class Replication implements AsyncDisposable {
         isStopping: () => this.#isDisposed,
       }, own);
       void this.drills.update(active);
-      this.#deletedBuckets.update(servers.filter(({ id }) => writable.has(id)), buckets);
+      this.#deletedBuckets.update(writable, buckets);
     });
   }
 

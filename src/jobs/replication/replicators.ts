@@ -95,11 +95,11 @@ export class Replicators implements AsyncDisposable {
   update(
     own: readonly BucketTarget[],
     active: readonly BucketTarget[],
-    writable: ReadonlySet<string>,
+    writable: readonly { readonly id: string }[],
   ): Promise<void> {
     return this.#updates.run("", async () => {
       if (this.#background.isStopping) return;
-      this.#writable = writable;
+      this.#writable = new Set(writable.map(({ id }) => id));
       const wanted = new Map(own.map((each) => [nameOf(each), each]));
       await this.#dropOutdated(wanted, active);
       for (const [name, { bucket, target }] of wanted) {
@@ -107,9 +107,9 @@ export class Replicators implements AsyncDisposable {
           { bucket, target, scan: new FileScan(), busyMs: -Infinity };
         this.#replicas.set(name, Object.assign(replica, { target, startError: undefined }));
         if (target.serverTargetId === undefined) await this.#start(replica);
-        else if (!writable.has(target.serverTargetId)) await this.#stop(replica);
+        else if (!this.#writable.has(target.serverTargetId)) await this.#stop(replica);
       }
-      if (writable.size > 0) this.#watch();
+      if (writable.length > 0) this.#watch();
     });
   }
 

@@ -125,6 +125,8 @@ export async function reportTargets(
   for (const server of servers) {
     checks.set(server.id, await sites.ofServer(server).findHealth(server));
   }
+  const pausing = servers.find(({ id }) => checks.get(id)?.pausesAll);
+  const pause = pausing && `it is paused until this cluster may write to ${pausing.url}`;
   const reports: TargetReport[] = [];
   const withProof = drills.reporter();
   for (const { isScanned, isOutdated, unwatchedMs, ...each } of searches) {
@@ -137,7 +139,8 @@ export async function reportTargets(
     onProgress?.(bucket, progress);
     const check = checks.get(target.serverTargetId);
     const probe = sites.of(target).findProbe(each);
-    const outage = replica?.startError ?? check?.outage ?? progress.outage ?? probe?.outage;
+    const outage = replica?.startError ?? check?.outage ?? pause ?? progress.outage ??
+      probe?.outage;
     const isProbed = probe !== undefined && check?.mayWrite !== false;
     const doubt = !isProbed ? NOT_PROBED : isScanned ? undefined : NOT_SCANNED;
     const backlog = await measure(sources, queues.get(queueNameOf(each)));

@@ -46,6 +46,7 @@ import {
   requireOutsideOtherCopies,
   type ServerProgress,
   serverProgressKeyOf,
+  SUPERSEDED,
   TAKEN,
   withTokens,
 } from "../targets/ownership.ts";
@@ -62,6 +63,8 @@ const OWNER_STALE_MS = 3 * OWNER_CHECK_MS;
 const RETRY_MS = 1_000;
 const RETRY_MS_MAX = 40_000;
 const UPDATE_TIMEOUT_MS = 30_000;
+/** The longest time for which a hanging target delays a starting node's other targets. */
+const OWNER_READ_TIMEOUT_MS = 10_000;
 const SAVE_ATTEMPTS_MAX = 4;
 /** Matches the folder of a bucket's records, or that of its ordinary copies. */
 const BUCKET_FOLDER = /^(?:\.zs3\/buckets\/([^/]+)\/([^/]+)|[^./][^/]*)\//;
@@ -77,6 +80,8 @@ export class HistorySite implements ServerSite {
   /** The number of consecutive failures, and the elapsed time of the next check. */
   #schedule = { failures: 0, dueMs: -Infinity };
   #claimedMs = 0;
+  /** Whether this node has looked for another owner since its start or the last pause. */
+  #hasReadOwner = false;
   #isRunning = false;
   /** The number of buckets at the last update. */
   #bucketCount = 0;
@@ -172,11 +177,12 @@ export class HistorySite implements ServerSite {
   }
 
   async findHealth(server: ServerTarget, buckets?: readonly BucketInfo[]): Promise<ServerHealth> {
-    const { store, timers, isOwn } = this.#context;
+    const { store, timers, isOwn, isAlone, mayBeImage } = this.#context;
     const record = await findSystemRecord<ServerProgress>(store, serverProgressKeyOf(server.id));
     const { claimedFor, isTaken, outage, savedMs, stateHash, stateKeys } = record?.value ?? {};
-    if (claimedFor !== undefined && this.#context.mayBeImage?.()) {
-      return { mayWrite: false, outage: AWAITING_ORIGINAL, savedMs, isSaved: false };
+    const pause = isTaken ? SUPERSEDED : mayBeImage?.() ? AWAITING_ORIGINAL : undefined;
+    if (pause !== undefined && claimedFor !== undefined && !isAlone) {
+      return { mayWrite: false, pausesAll: true, outage: pause, savedMs, isSaved: false };
     }
     const checkedMs = (isOwn(SYSTEM_BUCKET) ? this.#checkedMs : record?.value.checkedMs) ??
       -Infinity;
@@ -188,6 +194,16 @@ export class HistorySite implements ServerSite {
     // An operator who waits for a change to be copied need not also wait for the job.
     if (buckets && mayWrite && !isSaved) this.update({ server, buckets });
     return { mayWrite, outage: isTaken ? TAKEN : outage, savedMs, isSaved };
+  }
+
+  /** The stored result of the last check is part of an image, so each node makes its own. */
+  async confirmHealth(server: ServerTarget): Promise<ServerHealth> {
+    const health = await this.findHealth(server);
+    if (health.pausesAll) this.#hasReadOwner = false;
+    if (health.pausesAll || this.#hasReadOwner || this.#context.isAlone) return health;
+    await this.#readOwner(server);
+    this.#hasReadOwner = true;
+    return await this.findHealth(server);
   }
 
   async listDeleted(): Promise<BucketId[]> {
@@ -319,6 +335,22 @@ export class HistorySite implements ServerSite {
         log.notice(`replication to ${server.url} is interrupted: ${reason}`);
       }
     }
+  }
+
+  /** Records that another server has taken the target. An outage is no evidence of that. */
+  async #readOwner(server: ServerTarget): Promise<void> {
+    const { store, background } = this.#context;
+    if ((await ProgressRecord.open(store, server.id)).value.claimedFor === undefined) return;
+    let owner: string | undefined;
+    try {
+      using root = await this.#clients.open(server, background.signal);
+      owner = await root.within(OWNER_READ_TIMEOUT_MS, root.features().then(() => findOwner(root)));
+    } catch (error) {
+      if (!(error instanceof RemoteError || error instanceof S3Error)) throw error;
+    }
+    // Another node stores a new token before it writes it, so the record is read last.
+    const progress = await ProgressRecord.open(store, server.id);
+    if (owner && !progress.value.tokens.includes(owner)) await progress.patch({ isTaken: true });
   }
 
   /** Throws RemoteError unless this server owns the target. */

@@ -3,6 +3,7 @@
  * owner, and the owner replaces that token at every start. Two servers with the same data, such as
  * the original and a restored or cloned one, therefore diverge as soon as the second one starts.
  * A cluster also replaces it periodically, so that an image of its machines soon loses its claim.
+ * No other target has an owner, so a cluster that has lost a claim pauses them and its webhooks.
  */
 
 import { S3Error } from "../../../base/errors.ts";
@@ -52,8 +53,11 @@ export const TAKEN = "the target holds the copy of another server, so nothing is
   "Restore that copy with zs3 restore --all, or use another prefix. If the other " +
   "server is gone or was a trial, run zs3 replication add --all --take-over";
 
+export const SUPERSEDED = `${TAKEN}. While this cluster has the target without owning it, its ` +
+  "other targets and its webhooks are paused too";
+
 export const AWAITING_ORIGINAL = "all nodes were interrupted, and could be images of a running " +
-  "cluster. They use the target again within 12 minutes, or after zs3 nodes confirm";
+  "cluster. They resume replication and webhooks within 12 minutes, or after zs3 nodes confirm";
 
 /** Returns the key of a target's `ServerProgress` in the system bucket. */
 export function serverProgressKeyOf(targetId: string): string {

@@ -35,6 +35,8 @@ export interface ServerSite extends Site, Partial<AsyncDisposable> {
   verifyState(): Promise<Finding>;
   /** `buckets` is needed only for `isSaved`. */
   findHealth(server: ServerTarget, buckets?: readonly BucketInfo[]): Promise<ServerHealth>;
+  /** Works like `findHealth`, but first looks for another owner unless this node has done so. */
+  confirmHealth?(server: ServerTarget): Promise<ServerHealth>;
   /** Returns the deleted buckets whose past has not expired yet. */
   listDeleted?(): Promise<BucketId[]>;
   /** Stops listing a deleted bucket of which nothing is left. */
@@ -59,6 +61,8 @@ export interface OtherBuckets {
 export interface ServerHealth {
   /** Whether this server is known to own the target. */
   readonly mayWrite: boolean;
+  /** Whether this cluster may be a copy of the owner, and must pause all targets and webhooks. */
+  readonly pausesAll?: boolean;
   readonly outage: string | undefined;
   readonly savedMs: number | undefined;
   /** Whether the target has the present settings and users. */
