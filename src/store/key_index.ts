@@ -26,8 +26,8 @@ export type WatchGap =
 export interface FileChanges {
   /** Returns a number that differs after every change of the bucket that is known. */
   revisionOf(bucket: string): number;
-  /** Returns the number of changes that the watcher has reported. */
-  countReports(bucket: string): number;
+  /** Counts the watcher's reports up to the last one that may concern a key with the prefix. */
+  countReports(bucket: string, prefix?: string): number;
   findWatchGap(bucket: string): WatchGap | undefined;
   /** With `datesChanges`, the search must list all keys, and then bounds the times of changes. */
   openSearch(bucket: string, datesChanges?: boolean): FileSearch;

@@ -28,6 +28,13 @@ async function countContent(world, bucket = "photos"): Promise<number[]> {
   );
 }
 
+/** Accepts the next unexplained removal in a bucket, and returns the command's output. */
+async function acceptRemoval(world, bucket: string): Promise<string> {
+  const isAsked = ({ remedy }) => remedy.includes(`replication accept ${bucket},`);
+  await world.until(({ problemDetails }) => problemDetails.some(isAsked), `a hold of ${bucket}`);
+  return await world.run("accept", bucket);
+}
+
 function untilContent(world, counts: number[], bucket?: string) {
   return world.until(
     async () => `${await countContent(world, bucket)}` === `${counts}`,
@@ -120,7 +127,7 @@ Deno.test("deleted versions expire, and an unseen removal only after an answer",
   await world.settle("unexplained-removal");
   await untilContent(world, [2, 2], "docs");
   assertEquals(await countContent(world), [1, 1]);
-  await world.run("accept");
+  for (const _copy of world.copies) await acceptRemoval(world, "photos");
   await untilContent(world, [0, 0]);
   await world.settle();
   await world.run("verify", "--all", "--read");
@@ -244,14 +251,36 @@ Deno.test("a bucket that was deleted while its copy kept no past expires after a
     past.deletedBuckets.length === 2 && Math.floor(past.storedBytes / BYTES) === 3;
   await world.until(({ serverTargets }) => serverTargets.every(isCounted), "both totals");
   world.clock.advance(32 * DAY);
-  const { problemDetails } = await world.settle("unexplained-removal", "unexplained-removal");
+  await world.settle("unexplained-removal", "unexplained-removal");
   for (const bucket of ["project", "older"]) {
-    assert(problemDetails.some(({ remedy }) => remedy.includes(`replication accept ${bucket}`)));
     assertEquals(await countContent(world, bucket), [1, 1]);
-    await world.run("accept", bucket);
+    for (const _copy of world.copies) await acceptRemoval(world, bucket);
     await world.until(async () => (await world.listStored(bucket)).flat().length === 0, bucket);
   }
   assertEquals(await countContent(world), [1, 1]);
+});
+
+Deno.test("an answer covers only the copy that its question named", async () => {
+  await using world = await openAgingCopies();
+  await world.start();
+  await world.server.must("PUT", "/docs");
+  await put(world, "/docs/plan");
+  await world.add();
+  await world.settle();
+  await world.run("remove", "--all");
+  for (const path of ["/docs/plan", "/docs"]) await world.server.must("DELETE", path);
+  await world.add();
+  const isCounted = ({ past }) => past.deletedBuckets.length === 1;
+  await world.until(({ serverTargets }) => serverTargets.every(isCounted), "both totals");
+  world.clock.advance(32 * DAY);
+  const first = await acceptRemoval(world, "docs");
+  assertMatch(first, /objects of the deleted bucket docs/);
+  const other = first.includes(world.mirror) ? 1 : 0;
+  const { problems } = await world.settle("unexplained-removal");
+  assert(problems.some((text) => text.includes(`only ${world.copies[other]} `)), problems.join());
+  assertEquals((await countContent(world, "docs"))[other], 1);
+  await acceptRemoval(world, "docs");
+  await untilContent(world, [0, 0], "docs");
 });
 
 Deno.test("a folder that zs3 did not write to a mirror is counted, and never expires", async () => {
@@ -310,9 +339,9 @@ Deno.test("a copy is current only after the reported changes, or as of a time", 
   const { countReports } = FolderWatches.prototype;
   world.stack.defer(() => void (FolderWatches.prototype.countReports = countReports));
   let readReports: () => number;
-  FolderWatches.prototype.countReports = function (bucket) {
+  FolderWatches.prototype.countReports = function (bucket, prefix) {
     if (bucket === "photos") readReports = () => countReports.call(this, bucket);
-    return countReports.call(this, bucket);
+    return countReports.call(this, bucket, prefix);
   };
   await world.start();
   await world.add();
@@ -336,6 +365,34 @@ Deno.test("a copy is current only after the reported changes, or as of a time", 
     await world.settle();
     return /^photos: current as of 20/m.test(await world.run("status"));
   }, "the time of the last search");
+});
+
+Deno.test("only the changes that a rule covers keep a copy from being current", async () => {
+  await using world = await openAgingCopies();
+  const { countReports } = FolderWatches.prototype;
+  world.stack.defer(() => void (FolderWatches.prototype.countReports = countReports));
+  let readReports: (prefix: string) => number;
+  FolderWatches.prototype.countReports = function (bucket, prefix) {
+    if (bucket === "photos") readReports = (prefix) => countReports.call(this, bucket, prefix);
+    return countReports.call(this, bucket, prefix);
+  };
+  const append = (key: string) =>
+    Deno.writeTextFileSync(`${world.folder}/${key}`, "line", { append: true });
+  await Deno.mkdir(`${world.folder}/a/b`, { recursive: true });
+  for (const key of ["a/log", "a/b/file"]) append(key);
+  await world.start();
+  await world.run("add", "photos", `--to=${world.mirror}`, "--prefix=a/b/");
+  const isWatched = ({ state, currentAsOf }) => state === "current" && currentAsOf === undefined;
+  /** Repeats a change until the watcher has reported it for the prefix. */
+  const change = async (prefix: string, edit: () => void) => {
+    await world.until(({ replication }) => replication.every(isWatched), "the watch");
+    const before = readReports(prefix);
+    await until(() => (edit(), readReports(prefix) > before), "the watcher's report");
+  };
+  await change("", () => append("a/log"));
+  assertEquals((await world.server.status()).replication[0].state, "current");
+  await change("a/b/", () => append("a/b/file"));
+  await change("a/b/", () => Deno.utimeSync(`${world.folder}/a`, new Date(), new Date()));
 });
 
 Deno.test("the totals follow a move, and count what a mass change holds", async () => {

@@ -134,16 +134,18 @@ export class DeletedBuckets implements AsyncDisposable {
   /** Returns the bytes that remain. A bucket's own mirror has its settings only in the record. */
   async #expire(
     storage: PastStorage,
-    { url, name, deletedMs, isUnknown }: DeletedEntry,
+    entry: DeletedEntry,
     record: BucketPast | undefined,
     server: KeepSettings | undefined,
   ): Promise<number> {
     const { store, holds } = this.#options;
+    const { url, name, deletedMs, isUnknown } = entry;
     const isReused = async (): Promise<boolean> => await store.findBucket(name) !== undefined;
     const { keepMs = Infinity, expiresRemovals } = server ?? record ?? {};
     const horizon = () => holds.horizonOf(name, keepMs);
     const horizonMs = horizon().expiredMs;
-    const confirm = (key: string) => holds.confirm(deletedMs, unexplainedRemoval(name, key, url));
+    const copy = { bucket: name, url, origin: originOf(entry) };
+    const confirm = (key: string) => holds.confirm(unexplainedRemoval(copy, key, deletedMs));
     const mayDelete = expiresRemovals && (keepMs > 0 || record?.keepMs !== 0);
     // A mirror without any object of the bucket has only its past, which always expires.
     const isDue = deletedMs <= horizonMs && (mayDelete || storage.holdsPaths);

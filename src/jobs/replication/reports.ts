@@ -115,7 +115,7 @@ export async function reportTargets(
     return {
       ...each,
       isScanned: !isAlone || scan?.hasScanned,
-      isOutdated: scan?.isOutdated(fileChanges, each.bucket) === true,
+      isOutdated: scan?.isOutdated(fileChanges, each) === true,
       unwatchedMs: scan?.findUnwatchedMs(fileChanges, each.bucket),
     };
   });

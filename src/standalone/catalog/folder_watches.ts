@@ -13,6 +13,7 @@ import { admits, type DailyWindow } from "../../jobs/daily_window.ts";
 import type { FileChanges, FileSearch, WatchGap } from "../../store/key_index.ts";
 import type { FileTree } from "../files/file_tree.ts";
 import { FILE_RECHECK_MS } from "../files/folder_names.ts";
+import { pathToKey } from "../files/key_path.ts";
 import type { Catalog } from "./catalog.ts";
 import { SearchTimes } from "./search_times.ts";
 
@@ -34,6 +35,8 @@ const STALLED =
 interface Watched {
   revision: number;
   reports: number;
+  /** The results of `countReports` for the prefixes that it was called with. */
+  readonly prefixReports: Map<string, number>;
   /** The time of the last change by a request. */
   changedMs: number;
   startedMs: number;
@@ -73,8 +76,9 @@ export class FolderWatches implements FileChanges, Disposable {
     return this.#of(bucket).revision;
   }
 
-  countReports(bucket: string): number {
-    return this.#of(bucket).reports;
+  countReports(bucket: string, prefix = ""): number {
+    const { reports, prefixReports } = this.#of(bucket);
+    return prefix === "" ? reports : prefixReports.getOrInsert(prefix, reports);
   }
 
   findWatchGap(bucket: string): WatchGap | undefined {
@@ -176,6 +180,9 @@ export class FolderWatches implements FileChanges, Disposable {
       watched.gap = event.isComplete ? undefined : { kind: "failed", reason: INCOMPLETE };
     } else {
       watched.reports++;
+      for (const prefix of watched.prefixReports.keys()) {
+        if (mayConcern(event.paths, prefix)) watched.prefixReports.set(prefix, watched.reports);
+      }
       watched.foldersHash = undefined;
       for (const path of event.paths) this.onFileEvent(bucket, withSlashes(path), event.how);
     }
@@ -190,9 +197,22 @@ export class FolderWatches implements FileChanges, Disposable {
   #of(bucket: string): Watched {
     return this.#buckets.getOrInsertComputed(
       bucket,
-      () => ({ revision: 0, reports: 0, changedMs: -Infinity, startedMs: -Infinity }),
+      () => ({
+        revision: 0,
+        reports: 0,
+        prefixReports: new Map(),
+        changedMs: -Infinity,
+        startedMs: -Infinity,
+      }),
     );
   }
+}
+
+/** A path can also be a directory above the prefix. An event without a path can be anything. */
+function mayConcern(paths: readonly string[], prefix: string): boolean {
+  const keys = paths.map((path) => pathToKey(withSlashes(path))?.key);
+  return keys.length === 0 ||
+    keys.some((key) => key === undefined || key.startsWith(prefix) || prefix.startsWith(`${key}/`));
 }
 
 function fail(watched: Watched, reason: string): void {

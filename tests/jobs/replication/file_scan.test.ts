@@ -35,6 +35,31 @@ Deno.test("a watched bucket is searched right after a change, and not otherwise"
   assertEquals(await simulate(undefined, [70, 73], 300), { starts: [0, 70, 81], note: undefined });
 });
 
+Deno.test("only the attributes of covered files make the record of the folders due", async () => {
+  const files = ["log", "copied"].map((key) => ({ key, mode: 0o600 }));
+  const tree = {
+    listFolders: () => [{ prefix: "", mode: 0o755, isEmpty: false, files }],
+  };
+  const [scan, past] = [new FileScan(), {}];
+  let nowMs = 0;
+  const search = async () => {
+    nowMs += 60_000;
+    await scan.runIfDue({
+      store: { index: { tree }, list: () => ({}) },
+      target: { rules: [{ prefix: "copied", isEnabled: true }] },
+      progress: { past },
+      timers: { elapsed: () => nowMs, now: () => nowMs },
+      signal: new AbortController().signal,
+    });
+    return past.foldersChangedMs;
+  };
+  const firstMs = await search();
+  files[0].mode = 0o640;
+  assertEquals(await search(), firstMs);
+  files[1].mode = 0o640;
+  assertEquals(await search(), nowMs);
+});
+
 Deno.test("a bucket that cannot be watched is searched at the stated interval", async () => {
   const { starts, note } = await simulate({ kind: "failed", reason: "no watches" }, [], 300);
   assertEquals(starts, [0, 31, 132, 233]);

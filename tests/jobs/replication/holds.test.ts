@@ -40,11 +40,11 @@ Deno.test("a hold that is still being stored survives an update, and can be acce
   });
   const holds = new Holds({ store, timers: systemTimers, isOwn: () => true });
   await holds.update();
-  const problem = unexplainedRemoval("photos", "a", "/mirror");
-  const [earlier, confirming] = [holds.update(), holds.confirm(1, problem)];
+  const hold = unexplainedRemoval({ bucket: "photos", url: "/mirror" }, "a", 1);
+  const [earlier, confirming] = [holds.update(), holds.confirm(hold)];
   const later = holds.update().then(() => holds.horizonOf("photos", 1000));
   const accepting = holds.accept("photos");
   await Promise.all([earlier, confirming, accepting]);
-  assertEquals([await later, await accepting], [AGELESS, [problem.message]]);
+  assertEquals([await later, await accepting], [AGELESS, [hold.problem.message]]);
   assertEquals(holds.listProblems(), []);
 });

@@ -28,11 +28,11 @@ Deno.test("files found before a restart wake a replicator, even after an idle se
     sites: { open: () => Promise.reject(new S3Error("InvalidRequest")) },
   });
   const places = [{ bucket, target }];
-  await replicators.update(places, places, new Set(["other"]));
+  await replicators.update(places, places, [{ id: "other" }]);
   const replica = replicators.find(places[0]);
   await until(() => replica.scan.hasScanned, "the idle search");
   assertEquals(replica.progress.hasFoundFiles, true);
 
-  await replicators.update(places, places, new Set(["other", "late"]));
+  await replicators.update(places, places, [{ id: "other" }, { id: "late" }]);
   await until(() => replica.startError !== undefined, "the attempt to start a replicator");
 });

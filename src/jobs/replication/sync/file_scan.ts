@@ -10,6 +10,8 @@ import type { ListPosition } from "../../../store/object_store.ts";
 import { commonPrefix, holdsVersions } from "../../../store/rules/replication_targets.ts";
 import type { TargetContext } from "./key_copier.ts";
 import type { FileChanges, FileSearch, WatchGap } from "../../../store/key_index.ts";
+import type { BucketTarget } from "../targets/destination.ts";
+import { listCovered } from "./past_upkeep.ts";
 import { hashFolders } from "../past/bucket_past.ts";
 
 const SCAN_BATCH = 1000;
@@ -59,9 +61,12 @@ export class FileScan {
     return `${delay} at most, because a search takes ${formatSeconds(tookMs)}`;
   }
 
-  /** Returns whether the watcher has reported a change that no search has put into the queue. */
-  isOutdated(changes: FileChanges | undefined, bucket: string): boolean {
-    return this.#last !== undefined && this.#last.reports !== changes?.countReports(bucket);
+  /** Returns whether the watcher has reported a change that a search has yet to queue. */
+  isOutdated(changes: FileChanges | undefined, { bucket, target }: BucketTarget): boolean {
+    const searched = this.#last?.reports ?? Infinity;
+    return target.rules.some(({ isEnabled, prefix }) =>
+      isEnabled && (changes?.countReports(bucket, prefix) ?? 0) > searched
+    );
   }
 
   /** Returns the time of the last search, unless a watch has covered all the time since then. */
@@ -85,7 +90,7 @@ export class FileScan {
     this.#reportFolders(context);
     const startedMs = timers.elapsed();
     const isAwaited = this.#awaited > this.#searched;
-    const kind = gap === undefined || this.isOutdated(fileChanges, bucket) ? "watched" : gap.kind;
+    const kind = this.isOutdated(fileChanges, context) || gap === undefined ? "watched" : gap.kind;
     const restMs = this.#restMs(isAwaited || progress.hasFoundFiles ? "found" : kind);
     // The first copy lists every file itself, so further searches only have to keep up with edits.
     const firstRestMs = Math.min(PROMISED_DELAY_MS, RESTS.watched.share * this.#durationsMs[1]);
@@ -118,10 +123,10 @@ export class FileScan {
   }
 
   async #readFolders(context: ScanContext): Promise<void> {
-    const { store: { index: { tree } }, bucket, progress, timers } = context;
+    const { store: { index: { tree } }, progress, timers } = context;
     if (tree === undefined || progress.past === undefined) return;
     const timeMs = timers.now();
-    this.#folders = { hash: await hashFolders(tree.listFolders(bucket)), timeMs };
+    this.#folders = { hash: await hashFolders(listCovered(tree, context, true)), timeMs };
     this.#reportFolders(context);
   }
 

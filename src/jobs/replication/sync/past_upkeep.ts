@@ -166,7 +166,7 @@ export class PastUpkeep {
       tree &&
       updateFolders(
         old?.folders,
-        this.#covered(tree, hasTimes),
+        listCovered(tree, this.#options, hasTimes),
         keepMs && nowMs - horizonMs,
         nowMs,
       );
@@ -204,19 +204,6 @@ export class PastUpkeep {
     if (past.coverage === coverage) past.hasNewCoverage = undefined;
     past.hasTooManyFolders = (tree && !folders) || undefined;
     if (past.foldersChangedMs === foldersChangedMs) past.foldersChangedMs = undefined;
-  }
-
-  /** Yields the folders and files that the target's rules cover. */
-  async *#covered(tree: FolderTree, hasTimes: boolean): AsyncGenerator<ListedFolder> {
-    const { bucket, target, signal } = this.#options;
-    for await (const folder of tree.listFolders(bucket)) {
-      signal.throwIfAborted();
-      const files = folder.files.filter(({ key }) => findRule(target, key))
-        .map(({ times, ...file }) => hasTimes && times ? { ...file, times } : file);
-      const extras = folder.extras?.filter(({ key }) => findRule(target, key));
-      const isCovered = files.length > 0 || extras?.length || findRule(target, folder.prefix);
-      if (isCovered) yield { ...folder, files, extras };
-    }
   }
 
   /** Thins out and expires all keys, and counts what remains. */
@@ -281,8 +268,24 @@ export class PastUpkeep {
       exists: async (key) => (await store.index.find({ bucket, key }))?.kind === "object",
       exclusively: (key, work) => copier.exclusively(key, work),
       confirm: (key, sinceMs) =>
-        holds.confirm(sinceMs, unexplainedRemoval(bucket, key, target.url)),
+        holds.confirm(unexplainedRemoval({ bucket, url: target.url }, key, sinceMs)),
     };
+  }
+}
+
+/** Yields the folders and files that the target's rules cover. */
+export async function* listCovered(
+  tree: FolderTree,
+  { bucket, target, signal }: Pick<TargetContext, "bucket" | "target" | "signal">,
+  hasTimes: boolean,
+): AsyncGenerator<ListedFolder> {
+  for await (const folder of tree.listFolders(bucket)) {
+    signal.throwIfAborted();
+    const files = folder.files.filter(({ key }) => findRule(target, key))
+      .map(({ times, ...file }) => hasTimes && times ? { ...file, times } : file);
+    const extras = folder.extras?.filter(({ key }) => findRule(target, key));
+    const isCovered = files.length > 0 || extras?.length || findRule(target, folder.prefix);
+    if (isCovered) yield { ...folder, files, extras };
   }
 }
 

@@ -91,7 +91,7 @@ export class Replicator implements AsyncDisposable {
     await this.#drain.updateSyncedTime();
     await detectMassChange(store, bucket, progress.changes, timers.now()).finally(this.save);
     const change = findUnaccepted(holds, bucket, progress, timers.now());
-    if (change && progress.past?.keepMs) await holds.confirm(change.sinceMs, change.problem);
+    if (change && progress.past?.keepMs) await holds.confirm(change);
     if (scan.hasScanned) await this.#completeTime.update();
   }
 }

@@ -26,6 +26,8 @@ import { findMassChange } from "./mass_change.ts";
 export interface Hold {
   readonly sinceMs: number;
   readonly problem: Problem;
+  /** The copy that an answer is limited to, if the problem does not concern all of them. */
+  readonly scope?: string;
 }
 
 interface HoldsRecord {
@@ -34,7 +36,7 @@ interface HoldsRecord {
   readonly answers: number;
   readonly clockAnswer?: number | undefined;
   readonly held: readonly Hold[];
-  /** The time up to which the problems with each `idOf` are accepted. */
+  /** The time up to which the holds with each `answerIdOf` are accepted. */
   readonly accepted: readonly (readonly [id: string, timeMs: number])[];
 }
 
@@ -119,9 +121,9 @@ export class Holds {
     return { expiredMs: timeAtAge(clock, keepMs), dailyMs: timeAtAge(clock, HOURLY_MS) };
   }
 
-  isAccepted(problem: Problem, sinceMs: number): boolean {
+  isAccepted(hold: Hold): boolean {
     return this.#record.accepted.some(([name, ms]) =>
-      name === idOf(problem) && sinceMs <= correctRecorded(this.clock, ms)
+      name === answerIdOf(hold) && hold.sinceMs <= correctRecorded(this.clock, ms)
     );
   }
 
@@ -129,27 +131,28 @@ export class Holds {
    * Returns whether the owner has accepted a change that began at `sinceMs`. If not, holds the
    * bucket that is the problem's subject. The first problem stays, because it has the time to undo.
    */
-  async confirm(sinceMs: number, problem: Problem): Promise<boolean> {
-    if (this.isAccepted(problem, sinceMs)) return true;
-    if (this.#record.held.some((it) => idOf(it.problem) === idOf(problem))) return false;
-    const add = ({ held }: HoldsRecord) => ({ held: withHold(held, { sinceMs, problem }) });
-    await this.#steps.run("", () => {
+  confirm(hold: Hold): Promise<boolean> {
+    const add = ({ held }: HoldsRecord) => ({ held: withHold(held, hold) });
+    return this.#steps.run("", async () => {
+      if (this.isAccepted(hold)) return true;
+      if (this.#record.held.some((it) => idOf(it.problem) === idOf(hold.problem))) return false;
       this.#record = { ...this.#record, ...add(this.#record) };
-      return this.#change(add);
+      await this.#change(add);
+      return false;
     });
-    return false;
   }
 
   /** Ends the hold of a bucket, or all holds. Returns the messages of their problems. */
   async accept(bucket: string | undefined): Promise<string[]> {
     await this.update();
-    const ended = this.listProblems().filter(({ subject }) => subject === (bucket ?? subject));
-    const names = ended.map(idOf);
+    const isEnded = ({ subject }: Problem): boolean => subject === (bucket ?? subject);
+    const ended = this.listProblems().filter(isEnded);
+    const names = this.#record.held.filter(({ problem }) => isEnded(problem)).map(answerIdOf);
     const { nowMs } = this.clock;
     await this.#change(({ answers, clockAnswer, held, accepted }) => ({
       answers: answers + 1,
       clockAnswer: bucket === undefined ? answers + 1 : clockAnswer,
-      held: held.filter(({ problem }) => !names.includes(idOf(problem))),
+      held: held.filter((hold) => !names.includes(answerIdOf(hold))),
       accepted: [...new Map([...accepted, ...names.map((name) => [name, nowMs] as const)])],
     }));
     await this.update();
@@ -208,18 +211,24 @@ export function findUnaccepted(
   const problem = findMassChange(bucket, changes, nowMs);
   if (problem === undefined) return undefined;
   const sinceMs = correctReading(holds.clock, changes?.found.at(-1)?.sinceMs ?? nowMs);
-  return holds.isAccepted(problem, sinceMs) ? undefined : { sinceMs, problem };
+  return holds.isAccepted({ sinceMs, problem }) ? undefined : { sinceMs, problem };
 }
 
-export function unexplainedRemoval(bucket: string, key: string, url: string): Problem {
-  return {
+/** `origin` identifies a deleted bucket among those that have had its name. */
+export function unexplainedRemoval(
+  { bucket, url, origin }: { bucket: string; url: string; origin?: string },
+  key: string,
+  sinceMs: number,
+): Hold {
+  const name = origin === undefined ? bucket : `the deleted bucket ${bucket}`;
+  const problem = {
     kind: "unexplained-removal",
     subject: bucket,
-    message: `only ${url} still has objects of ${bucket} whose deletion zs3 did not see, such as ${
-      JSON.stringify(key)
-    }`,
+    message: `only ${url} still has objects of ${name} whose deletion zs3 did not see, such as ` +
+      JSON.stringify(key),
     remedy: "Restore them first if you need them",
   };
+  return { sinceMs, problem, scope: [url, origin].join(" ") };
 }
 
 /** Returns the last time that release 0.5.0, which stored no clock, is known to have seen. */
@@ -234,6 +243,10 @@ async function findLastActivityMs(store: ObjectStore): Promise<number> {
 
 function withHold(held: readonly Hold[], hold: Hold): Hold[] {
   return [...held.filter(({ problem }) => idOf(problem) !== idOf(hold.problem)), hold];
+}
+
+function answerIdOf({ problem, scope }: Hold): string {
+  return scope === undefined ? idOf(problem) : `${idOf(problem)} ${scope}`;
 }
 
 function idOf({ kind, subject }: Problem): string {
