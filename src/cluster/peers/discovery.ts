@@ -176,7 +176,9 @@ export class Discovery {
   }
 
   async #mayMerge(contact: Contact): Promise<boolean> {
-    const { transport, guard } = this.#options;
+    const { transport, membership, guard } = this.#options;
+    // A member that is named by an alias is contacted repeatedly, and would echo old summaries.
+    if (membership.staying().map(nodeOf).includes(contact.id)) return true;
     const vacatedMs = this.#findVacatedMs(contact) ?? null;
     const message = { kind: "cluster.buckets", data: { ...guard.describe(), vacatedMs } };
     try {

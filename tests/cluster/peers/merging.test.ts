@@ -66,6 +66,23 @@ Deno.test("the deletions of another cluster remove nothing, and delay the merge"
   assertEquals(bench.node(0).conflict, undefined);
 });
 
+Deno.test("members that name each other by host name forget a purged bucket", async () => {
+  await using bench = await openClusters(1);
+  await fill(bench, 0);
+  bench.alias(0, "first:9000");
+  await bench.drive((await bench.start(1, { bootstrap: ["first:9000"] })).ready);
+  const { store } = bench.node(0);
+  await bench.drive(store.delete({ bucket, key: "key" }));
+  await bench.drive(store.deleteBucket(bucket));
+  await bench.drive((await bench.start(2, bootstrapOf())).ready);
+  await fill(bench, 2);
+  await bench.sleep(90_000);
+  bench.node(2).discovered(contactOf(0).address);
+  await bench.sleep(15_000);
+  assertEquals(bench.node(0).conflict, undefined);
+  assertEquals(await bench.get(0, "key"), "from 2");
+});
+
 for (const caller of [0, 2]) {
   Deno.test(`an unused bucket replaces no settings if node ${caller} calls first`, async () => {
     await using bench = await openClusters(2, 2);

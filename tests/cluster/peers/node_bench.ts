@@ -104,6 +104,11 @@ export class NodeBench implements AsyncDisposable {
     return node;
   }
 
+  /** Makes a running node respond at a second address, as it does under a host name. */
+  alias(index: number, address: string): void {
+    this.#listeners.set(address, index);
+  }
+
   node(index: number): ClusterNode {
     const node = this.nodes[index];
     if (node === undefined) throw new RangeError(`no node ${index}`);
