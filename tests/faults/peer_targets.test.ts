@@ -100,10 +100,11 @@ async function assertPaused(site, image: Program, reason: RegExp): Promise<void>
     const before = job === "events" ? await findLastRun(job) : null;
     await until(async () => await findLastRun(job) !== before, `a run of ${job}`);
   }
-  const { serverTargets, replication } = await status();
+  const { serverTargets, replication, jobs } = await status();
   assertMatch(serverTargets[0].problems[0], reason);
   assertEquals(await listSent(site), [["live"], ["live"], []]);
   assertEquals(replication.map(({ state }) => state), ["down", "down"]);
+  assertEquals(jobs.find(({ name }) => name === "events").backlog, 2);
 }
 
 Deno.test("an image of a running peer sends nothing until it is confirmed", async () => {
@@ -143,4 +144,39 @@ Deno.test("an outage of the whole-server target does not pause a restarted peer"
   }
   await insist(await site.start("node", ...flags), "PUT", "later", bodyOf("later"));
   await until(() => site.webhook.keys.has("later"), "the event");
+});
+
+Deno.test("the status of a peer that has lost its target names each step out of the pause", async () => {
+  await using site = await openSite();
+  await runOriginal(site, "SIGTERM");
+  using root = openRemote(site.target, "copy");
+  await claim(root, "other");
+  const untilProblem = ({ url }: Program, text: string) =>
+    until(async () => (await clientOf(url).status()).problems.join().includes(text), text);
+  const first = await site.start("node", ...flags);
+  await untilProblem(first, "another server");
+  await first.stop("SIGKILL");
+  const node = await site.start("node", ...flags);
+  await untilProblem(node, "could be images");
+  await site.command(node, "nodes", "confirm");
+  await untilProblem(node, "zs3 replication remove --all --to=");
+  await site.command(node, "replication", "remove", "--all", `--to=${site.target.url}/copy`);
+  await insist(node, "PUT", "later", bodyOf("later"));
+  const isSent = async () => (await listSent(site)).slice(1).every((it) => it.includes("later"));
+  await until(isSent, "the copy and the event");
+});
+
+Deno.test("a replication job that keeps failing does not pause the webhooks of a peer", async () => {
+  await using site = await openSite();
+  const original = await site.start("node", ...flags);
+  await site.configure(original);
+  await original.stop();
+  const { accessKey, secretKey, url } = site.target;
+  const overlapping = `${url.replace("//", `//${accessKey}:${secretKey}@`)}/copy/inner`;
+  Object.assign(site.environment, { ZS3_REPLICATE: `*=${overlapping}` });
+  const node = await site.start("node", ...flags);
+  await insist(node, "PUT", "later", bodyOf("later"));
+  await until(() => site.webhook.keys.has("later"), "the event");
+  const hasFailed = ({ lastError }) => /overlaps/.test(lastError?.message);
+  await until(async () => (await clientOf(node.url).status()).jobs.some(hasFailed), "the failure");
 });

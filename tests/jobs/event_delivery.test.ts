@@ -10,6 +10,7 @@ import { Listeners } from "../../src/store/listeners.ts";
 import type { BucketInfo } from "../../src/store/object_store.ts";
 import { openTestServer } from "../support/s3_client.ts";
 import { runJob } from "../support/run_job.ts";
+import { until } from "../support/until.ts";
 
 Deno.test("the queue of a removed webhook stays bounded", async () => {
   const queue = { bucket: "bkt", target: "arn:minio:sqs::gone:webhook" };
@@ -83,4 +84,29 @@ Deno.test("rejected events block no others, and are delivered once the webhook a
   const ofFirst = received.filter((text) => text.startsWith("0 "));
   assertEquals(ofFirst, ["0 ObjectCreated:Put", "0 ObjectRemoved:Delete"]);
   assertEquals(new Set(received).size, count + 2);
+});
+
+Deno.test("no read event reaches a webhook during a pause", async () => {
+  const received: string[] = [];
+  const options = { hostname: "127.0.0.1", port: 0, onListen: () => {} };
+  await using receiver = Deno.serve(options, async (request) => {
+    received.push((await request.json()).Records[0].s3.object.key);
+    return new Response();
+  });
+  let isPaused = true;
+  await using delivery = new EventDelivery({
+    listeners: new Listeners(),
+    webhooks: [{ name: "hook", url: `http://127.0.0.1:${receiver.addr.port}/` }],
+    region: "us-east-1",
+    timers: systemTimers,
+    log: silentLog,
+    isPaused: () => isPaused,
+  });
+  const [target, name] = ["arn:minio:sqs::hook:webhook", "ObjectAccessed:Get"];
+  delivery.setNotifications("bkt", [{ id: "1", target, events: [name], prefix: "", suffix: "" }]);
+  delivery.notify({ name, bucket: "bkt", key: "paused", timeMs: 0, cause: {} });
+  isPaused = false;
+  delivery.notify({ name, bucket: "bkt", key: "resumed", timeMs: 0, cause: {} });
+  await until(() => delivery.counts.delivered + delivery.counts.dropped === 2, "both events");
+  assertEquals(received, ["resumed"]);
 });

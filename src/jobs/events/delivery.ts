@@ -47,6 +47,8 @@ export interface EventDeliveryOptions {
   readonly log: Log;
   /** Selects the buckets that this server is responsible for. In a cluster, one node is enough. */
   readonly isOwn?: (bucket: string) => boolean;
+  /** Whether no webhook may be called. Queued events wait, and read events are dropped. */
+  readonly isPaused?: () => boolean;
 }
 
 export interface EventCounts {
@@ -136,7 +138,7 @@ export class EventDelivery implements ReadEvents, AsyncDisposable {
     const sequencer = timeMs.toString(16).toUpperCase().padStart(16, "0");
     for (const notification of this.#readRules.get(bucket) ?? []) {
       if (!matchesEvent(notification, event)) continue;
-      if (this.#sending >= READ_EVENTS_IN_FLIGHT_MAX) {
+      if (this.#sending >= READ_EVENTS_IN_FLIGHT_MAX || this.#options.isPaused?.()) {
         this.#counts.dropped++;
         continue;
       }
@@ -200,12 +202,12 @@ export class EventDelivery implements ReadEvents, AsyncDisposable {
    * rest of the queue has been attempted.
    */
   async #drain(id: string, queue: EventQueue, report: Pass["report"]): Promise<void> {
-    const { index, timers, log, isOwn = () => true } = this.#options;
+    const { index, timers, log, isPaused, isOwn = () => true } = this.#options;
     const { signal } = this.#background;
     const name = `events of ${queue.bucket} for ${queue.target}`;
     let failures = 0;
     let round = newRound();
-    while (!signal.aborted && isOwn(queue.bucket)) {
+    while (!signal.aborted && isOwn(queue.bucket) && !isPaused?.()) {
       const events = await index.listEvents(queue, EVENT_BATCH_MAX, round.after);
       const isEnd = events.length === 0;
       if (isEnd && round.after === undefined) {

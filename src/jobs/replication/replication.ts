@@ -23,7 +23,7 @@ import {
   type ReportSources,
   reportTargets,
 } from "./reports.ts";
-import { ALL_BUCKETS } from "./targets/server_target.ts";
+import { ALL_BUCKETS, type ServerTarget } from "./targets/server_target.ts";
 import { ServerTargetStore } from "./targets/server_target_store.ts";
 import { Sites, type SitesOptions } from "./sites.ts";
 import { type TargetReport, unknownState } from "./sync/target_report.ts";
@@ -116,7 +116,7 @@ export class Replication implements AsyncDisposable {
     return this.#backlog;
   }
 
-  /** Whether this node may belong to a copy of a cluster, as it may until the job has checked. */
+  /** Whether the cluster may be a copy of another one. It is true until the job has checked. */
   get isPaused(): boolean {
     return this.#isPaused;
   }
@@ -124,6 +124,10 @@ export class Replication implements AsyncDisposable {
   /** Applies the configuration, and starts and stops replicators to match the bucket settings. */
   async run(pass: Pick<Pass, "listBuckets" | "eachBucket">): Promise<void> {
     const { store, declared, isAlone } = this.#options;
+    // This comes first, so that a failure below cannot keep the webhooks paused.
+    if (this.#isPaused) {
+      await this.#updates.run("", async () => this.#checkOwners(await this.serverTargets.list()));
+    }
     // On a single server, targets appear only through calls that end in `refresh`.
     if (this.#isUsed === false && (isAlone || this.#runsToSkip-- > 0)) return;
     if (this.#hasOnlyServerTargets) {
@@ -135,7 +139,6 @@ export class Replication implements AsyncDisposable {
     const buckets = await pass.listBuckets();
     this.#runsToSkip = Math.floor(buckets.length / REPLICATION_POLLED_BUCKETS);
     const servers = await this.#settings.maintainServerTargets();
-    if (servers.length === 0) this.#isPaused = false;
     this.#isUsed = this.#replicators.size + declared.length + servers.length > 0 ||
       this.#refreshes > refreshes ||
       listTargets(buckets).length > 0 || (isAlone && (await listProgress(store)).length > 0);
@@ -159,14 +162,9 @@ export class Replication implements AsyncDisposable {
       if ([...servers, ...all.map((it) => it.target)].some((it) => it.keepMs !== undefined)) {
         await this.holds.update();
       }
-      const healths = await Promise.all(servers.map((server) => {
-        const site = this.sites.ofServer(server);
-        return site.confirmHealth?.(server) ?? site.findHealth(server);
-      }));
-      const isPaused = this.#isPaused = healths.some(({ pausesAll }) => pausesAll);
-      const writable = servers.filter((_, at) => healths[at]?.mayWrite && !isPaused);
+      const writable = await this.#checkOwners(servers);
       const own = active.filter(({ bucket }) => isOwn(bucket));
-      await this.#replicators.update(isPaused ? [] : own, active, writable);
+      await this.#replicators.update(this.#isPaused ? [] : own, active, writable);
       await this.sites.update(active, servers, buckets);
       this.#backlog = await limitQueues({
         ...this.#options,
@@ -272,6 +270,16 @@ export class Replication implements AsyncDisposable {
     });
     // A check that has just succeeded calls `refresh`, so it must end outside the queue.
     await this.sites[Symbol.asyncDispose]();
+  }
+
+  /** Updates `isPaused`, and returns the server-wide targets that may be written to. */
+  async #checkOwners(servers: readonly ServerTarget[]): Promise<ServerTarget[]> {
+    const healths = await Promise.all(servers.map((server) => {
+      const site = this.sites.ofServer(server);
+      return site.confirmHealth?.(server) ?? site.findHealth(server);
+    }));
+    this.#isPaused = healths.some(({ pausesAll }) => pausesAll);
+    return this.#isPaused ? [] : servers.filter((_, at) => healths[at]?.mayWrite);
   }
 }
 

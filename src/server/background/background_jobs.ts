@@ -54,9 +54,9 @@ export async function openJobs(
   const mirroring = await locateMirrors(config, log);
   const opened = new AsyncDisposableStack();
 
-  const deliversEvents = (bucket: string): boolean => ownsEvents(bucket) && !replication.isPaused;
+  const isPaused = (): boolean => replication.isPaused;
   const events = opened.use(
-    new EventDelivery({ ...common, index, listeners, webhooks, isOwn: deliversEvents }),
+    new EventDelivery({ ...common, index, listeners, webhooks, isOwn: ownsEvents, isPaused }),
   );
   const accessLogs = opened.use(new AccessLogs({ ...common, random: systemRandom }));
   const cipher = new SecretCipher(config.keyPairs, config.cluster?.clusterSecret);

@@ -188,7 +188,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       async confirm(): Promise<string[]> {
         if (!node.standing.isClone && !node.imageWait.isActive) return [];
         await node.confirm();
-        return ["These nodes now count as the original cluster, and use its targets."];
+        return ["These nodes now count as the original cluster."];
       },
       checkStop(name) {
         const members = listMembers().filter(({ stage }) => isStaying(stage))

@@ -180,7 +180,8 @@ export class HistorySite implements ServerSite {
     const { store, timers, isOwn, isAlone, mayBeImage } = this.#context;
     const record = await findSystemRecord<ServerProgress>(store, serverProgressKeyOf(server.id));
     const { claimedFor, isTaken, outage, savedMs, stateHash, stateKeys } = record?.value ?? {};
-    const pause = isTaken ? SUPERSEDED : mayBeImage?.() ? AWAITING_ORIGINAL : undefined;
+    // The wait is named first, because a takeover has no effect until the wait has ended.
+    const pause = mayBeImage?.() ? AWAITING_ORIGINAL : isTaken ? SUPERSEDED : undefined;
     if (pause !== undefined && claimedFor !== undefined && !isAlone) {
       return { mayWrite: false, pausesAll: true, outage: pause, savedMs, isSaved: false };
     }

@@ -53,8 +53,8 @@ export const TAKEN = "the target holds the copy of another server, so nothing is
   "Restore that copy with zs3 restore --all, or use another prefix. If the other " +
   "server is gone or was a trial, run zs3 replication add --all --take-over";
 
-export const SUPERSEDED = `${TAKEN}. While this cluster has the target without owning it, its ` +
-  "other targets and its webhooks are paused too";
+export const SUPERSEDED = `${TAKEN}. The other targets and the webhooks are paused until you ` +
+  "take this target over, or remove it with zs3 replication remove --all --to=TARGET";
 
 export const AWAITING_ORIGINAL = "all nodes were interrupted, and could be images of a running " +
   "cluster. They resume replication and webhooks within 12 minutes, or after zs3 nodes confirm";
