@@ -20,7 +20,6 @@ import { originOf } from "../../remote/marker.ts";
 import { listVersionedKeys, readVersions } from "../format/local_keys.ts";
 import {
   type KeyPast,
-  pastNameOf,
   PASTS,
   recordOf,
   retain,
@@ -32,8 +31,6 @@ import {
   type BucketId,
   type CopiedKey,
   type CopiedObject,
-  describeSaved,
-  findPast,
   findVersionOf,
   inBatches,
   type KeyVersions,
@@ -272,7 +269,7 @@ export class MirrorPast implements PastStorage {
         bytes: info.size,
         // A file can be dated in the future.
         fromMs: info.modifiedMs > Date.now() ? this.#bucket.createdMs : info.modifiedMs,
-        describe: () => this.#describeCurrent(info),
+        describe: () => this.#describe(info),
         save: () => this.#save(info),
       },
       listRestorable: () => this.#listRestorable(key),
@@ -352,19 +349,6 @@ export class MirrorPast implements PastStorage {
   async #findBucket(): Promise<BucketInfo | undefined> {
     const bucket = await this.#store.findBucket(this.#bucket.name);
     return bucket?.createdMs === this.#bucket.createdMs ? bucket : undefined;
-  }
-
-  /** Falls back to the saved content, because replication may remove the key after its lookup. */
-  async #describeCurrent(info: ObjectInfo): Promise<CopiedObject> {
-    const { open } = await this.#describe(info);
-    const openSaved = async (error: unknown): Promise<SourceObject> => {
-      const past = await findPast(this, pastNameOf(info.key));
-      const states = typeof past === "object" ? past.states : [];
-      const saved = states.find(({ id }) => id === stateIdOf(info))?.saved;
-      if (saved === undefined) throw error;
-      return await describeSaved(this, saved).open();
-    };
-    return { info, open: () => open().catch(openSaved) };
   }
 
   #describe(info: ObjectInfo): Promise<CopiedObject> {

@@ -1,4 +1,7 @@
-/** Reads one bucket of a copy as it was at any time. The cost depends only on the selected keys. */
+/**
+ * Reads one bucket of a copy as it was at any time. The cost depends only on the selected keys,
+ * except in the searches for lost records.
+ */
 
 import { ScratchSet } from "../../../base/disk/scratch_set.ts";
 import { LIMITS } from "../../../base/limits.ts";
@@ -30,6 +33,7 @@ import {
 } from "./past_storage.ts";
 import type { KeyScope } from "./key_scope.ts";
 import { findLostRecords, findOrphans } from "./lost_records.ts";
+import { findWithFallback } from "./saved_fallback.ts";
 
 export interface CopyReader {
   /** The earliest time for which all keys are known, or undefined if the copy keeps no past. */
@@ -223,7 +227,7 @@ function readKey(
   let reading: ReturnType<typeof readPast>;
   // A key may change during the listing. Its past is written first, so it is read last.
   const load = async (atMs: number): Promise<[CopiedKey, FoundPast]> => {
-    const copied = await (finding ??= storage.findKey(key));
+    const copied = await (finding ??= findWithFallback(storage, key));
     return [copied, await (reading ??= readPast((copied.current?.fromMs ?? Infinity) >= atMs))];
   };
   const states = new Map<number, Promise<KeptState>>();
