@@ -31,7 +31,7 @@ const IDLE_TIMEOUT_MS = 60_000;
 
 /**
  * Returns the JSON response of an admin endpoint. Throws StartError if the server is unreachable or
- * rejects the request.
+ * rejects the request. The `cause` of a rejection is its HTTP status.
  */
 export async function callAdminEndpoint<Answer = JsonObject>(
   config: Config,
@@ -107,7 +107,8 @@ async function ask(
   const advice = status === 403 && config.endpoint === undefined
     ? " Set the administrator's credentials in ZS3_ACCESS_KEY and ZS3_SECRET_KEY"
     : "";
-  throw new StartError(`the server at ${base} rejected the request: ${message}${advice}`);
+  const rejection = `the server at ${base} rejected the request: ${message}${advice}`;
+  throw new StartError(rejection, { cause: status });
 }
 
 /**

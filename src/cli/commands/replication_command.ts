@@ -41,6 +41,11 @@ type NewFields = "verified" | "unverified";
 const VERIFY_TIMEOUT_MS = 6 * 3_600_000;
 const OLD_SERVER = "the server is older than this command, and compared only ETags and " +
   "metadata: upgrade it to verify the content";
+/** The result for a deleted bucket that the server has listed, and then no longer finds. */
+const EXPIRED: VerifiedBatch = {
+  ...{ differences: [], verified: 0, compared: 0, deletes: false },
+  unverified: [{ key: "the past", reason: "it is gone, and may have expired during the run" }],
+};
 
 const TEMPORARY =
   "the credentials are temporary: run this command with new ones before they expire";
@@ -269,7 +274,10 @@ async function verify(config: Config, print: Print): Promise<number> {
       const query = { all: undefined, bucket, id: url, after, read, origin };
       batch = config.deletesExtra && origin === undefined
         ? await call(config, "POST", "/prune", query)
-        : await call(config, "GET", "/verify", query);
+        : await call<VerifiedBatch>(config, "GET", "/verify", query).catch((error) => {
+          if (origin === undefined || error.cause !== 404) throw error;
+          return EXPIRED;
+        });
       bar.erase();
       for (const key of batch.deleted ?? []) {
         print(isJson ? JSON.stringify({ ...source, deleted: key }) : `deleted: ${subjectOf(key)}`);

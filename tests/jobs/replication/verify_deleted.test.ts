@@ -1,4 +1,4 @@
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { originOf } from "../../../src/jobs/remote/marker.ts";
 import {
   changeDeletedEntries,
@@ -6,6 +6,9 @@ import {
 } from "../../../src/jobs/replication/targets/deleted_entries.ts";
 import { verifyDeleted } from "../../../src/jobs/replication/verify/verify_deleted.ts";
 import { openLocalBucket } from "../../support/local_bucket.ts";
+import { runInProcess } from "../../support/run_in_process.ts";
+import { TempDir } from "../../support/temp_dir.ts";
+import { startSource } from "../../support/whole_server.ts";
 
 Deno.test("only a whole run without a failure clears that of a deleted bucket", async () => {
   await using local = await openLocalBucket();
@@ -41,8 +44,31 @@ Deno.test("only a whole run without a failure clears that of a deleted bucket", 
   assertEquals(await verify(), [true, true]);
   damaged = undefined;
   assertEquals(await verify(), [true, false]);
-  // A bucket that expires during a run does not end the run.
-  site.listDeleted = () => [];
-  const gone = await verifyDeleted(store, copies, "copy", originOf(bucket));
-  assertEquals([gone.unverified.length, gone.differences, gone.next], [1, [], undefined]);
+});
+
+Deno.test("the verification of an unknown origin is refused", async () => {
+  await using temp = await TempDir.make();
+  await using server = await startSource({ dataDir: temp.path });
+  const { status, text } = await server.send("GET", "/_zs3/replication/verify?bucket=old&origin=x");
+  assertEquals(status, 404);
+  assertMatch(JSON.parse(text).error, /no deleted bucket with this origin/);
+});
+
+Deno.test("a deleted bucket that expires during verify --read does not end the run", async () => {
+  const deletedBuckets = ["gone", "kept"].map((it) => ({ url: "/copy", bucket: it, origin: it }));
+  let status = 404;
+  await using server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, ({ url }) => {
+    if (url.includes("origin=gone")) return Response.json({ error: "refused" }, { status });
+    // One body serves as the overview, the list of deleted buckets and a batch.
+    const batch = { differences: [], verified: 0, compared: 0, pastStates: 2 };
+    const overview = { targets: [], serverTargets: [{ id: "0123456789ab" }] };
+    return Response.json({ ...overview, states: [], deletedBuckets, ...batch });
+  });
+  const verify = () =>
+    runInProcess(["replication", "verify", "--all", "--read", `--port=${server.addr.port}`]);
+  const { output } = await verify();
+  assertMatch(output, /^the past of the deleted bucket gone .*: not verified: .* expired/m);
+  assertMatch(output, /read 2 earlier states/);
+  status = 500;
+  await assertRejects(verify, Error, "refused");
 });

@@ -1,5 +1,6 @@
 /** Verifies the past of deleted buckets, which only a server-wide target can still reach. */
 
+import { S3Error } from "../../../base/errors.ts";
 import { originOf } from "../../remote/marker.ts";
 import type { ObjectStore } from "../../../store/object_store.ts";
 import {
@@ -13,7 +14,7 @@ import type { ServerTarget } from "../targets/server_target.ts";
 import type { ServerTargetStore } from "../targets/server_target_store.ts";
 import type { Sites } from "../sites.ts";
 import { idOfName } from "../targets/target_store.ts";
-import { tally, tallyPast, type VerifiedBatch } from "./verify_batch.ts";
+import { tallyPast, type VerifiedBatch } from "./verify_batch.ts";
 import type { BucketId } from "../past/past_storage.ts";
 import { verifyPastPage } from "./verify_past.ts";
 import { batchBytesOf } from "../sync/walk.ts";
@@ -42,7 +43,7 @@ export function listDeleted(copies: Copies, name: string | undefined): Promise<D
   );
 }
 
-/** Runs one step of `verify --read` for a deleted bucket. Throws RemoteError. */
+/** Runs one step of `verify --read` for a deleted bucket. Throws NoSuchBucket and RemoteError. */
 export async function verifyDeleted(
   store: ObjectStore,
   copies: Copies,
@@ -71,8 +72,9 @@ export async function verifyDeleted(
     }
     return { ...batch, next: page.next && state + page.next, deletes: server.copiesDeletions };
   }
-  const reason = "the copy no longer has this bucket, which may have expired during the run";
-  return { ...tally([{ key: "the past", kind: "unverified", reason }]), deletes: false };
+  throw new S3Error("NoSuchBucket", {
+    message: "The copy has no deleted bucket with this origin. The bucket may have expired.",
+  });
 }
 
 async function* eachDeleted(

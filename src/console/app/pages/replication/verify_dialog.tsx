@@ -2,6 +2,7 @@
 
 import type { VerifiedBatch } from "../../../../jobs/replication/verify/verify_batch.ts";
 import { client } from "../../api/client.ts";
+import { hasCode } from "../../api/server_error.ts";
 import { counted } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
 import { type Task, TaskDialog } from "../../parts/progress.tsx";
@@ -27,7 +28,11 @@ export function VerifyDialog({ url, hasSettings, buckets }: VerifyDialogProps) {
     for (const { bucket, url: id, origin } of [...buckets, ...settings.deletedBuckets ?? []]) {
       let after: string | undefined;
       do {
-        const batch: VerifiedBatch = await ask({ bucket, id, origin, after });
+        const batch = await ask<VerifiedBatch>({ bucket, id, origin, after }).catch((error) => {
+          if (origin === undefined || !hasCode(error, "404")) throw error;
+          problems.push(`${bucket}: its past is gone, and may have expired during the run`);
+        });
+        if (batch === undefined) break;
         for (const it of [...batch.differences, ...batch.unverified, ...batch.omissions ?? []]) {
           problems.push(`${bucket}/${it.key}: ${it.reason}`);
         }
