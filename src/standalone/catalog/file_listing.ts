@@ -55,6 +55,7 @@ const RECHECKED_PAGES_MAX = 4096;
 const REFRESH_CONCURRENCY = 64;
 /** The time slice for comparing files. A page of cached files fits, and so needs no pause. */
 const COMPARING_MS = 25;
+const STILL_INDEXING = "The bucket's files are still being indexed; try again.";
 
 /** A list page read from the catalog, with the rows that produced it. */
 interface CatalogPage {
@@ -140,7 +141,7 @@ export class FileListing {
       if (query.limit <= 0) return page;
       const missing = await this.#reconcileDirectories(bucket, query, found, directories);
       if (missing === undefined) {
-        if (isLate) throw new S3Error("SlowDown");
+        if (isLate) throw new S3Error("SlowDown", { message: STILL_INDEXING });
       } else if (isLate || await this.#reconcileFiles(bucket, query, found, missing, progress)) {
         return page;
       }
