@@ -65,7 +65,8 @@ Deno.test("files that a program ruins return with their times, modes and folders
     served.push(past.record.servedFolder?.path);
     target.requests.length = 0;
     assertEquals(await readPast(past, "2023/", goodMs), { "2023/a": "2023/a", "2023/b": "2023/b" });
-    assert(target.requests.length < others.length, `${target.requests.length} requests`);
+    // The folder takes 21 requests, and one for each other key would double that.
+    assert(target.requests.length < 25, `${target.requests.length} requests`);
     assertEquals(await readPast(past, "2023/", badMs), { "2023/a": "bad" });
     assertEquals(await readPast(past, "2023/", Infinity), { "2023/a": "bad", "2023/b": "2023/b" });
     for (const [key, atMs] of [["2023/a", goodMs], ["2023/b", Infinity], ["other 1", goodMs]]) {

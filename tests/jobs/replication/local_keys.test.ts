@@ -1,7 +1,10 @@
 /** Tests the listing that spares the lookups of a target's keys. */
 
 import { assertEquals } from "@std/assert";
+import { BucketDestination } from "../../../src/jobs/replication/bucket/bucket_destination.ts";
 import { withoutListed } from "../../../src/jobs/replication/format/local_keys.ts";
+import { MirrorDestination } from "../../../src/jobs/replication/mirror/mirror_destination.ts";
+import { openLocalBucket } from "../../support/local_bucket.ts";
 import { openTemporaryStore } from "../../support/temporary_store.ts";
 
 Deno.test("a listing dismisses existing keys in any order, but no key without a file", async () => {
@@ -17,4 +20,22 @@ Deno.test("a listing dismisses existing keys in any order, but no key without a 
   Deno.removeSync(`${folder}/c`);
   assertEquals(await remaining("a", "b", "c", "d", "e"), ["a", "c"]);
   assertEquals(await remaining(), []);
+});
+
+Deno.test("a listing that omits a key does not make its copy extra", async () => {
+  await using source = await openLocalBucket();
+  await using copy = await openLocalBucket();
+  const [{ store, bucket }, keys] = [source, ["a", "b", "extra"]];
+  for (const key of keys) await copy.put(key, key);
+  for (const key of ["a", "b"]) await source.put(key, key);
+  store.list = () => Promise.resolve({ entries: [] });
+  const remote = { listPage: () => ({ objects: keys.map((key) => ({ key })) }), head: () => ({}) };
+  const mirror = { syncBucket() {}, disk: { use: (work) => work(copy) } };
+  const destinations = [
+    new BucketDestination(store, { bucket }, remote),
+    new MirrorDestination({ store, mirror, bucket }),
+  ];
+  for (const it of destinations) {
+    assertEquals((await it.findExtras({ prefix: "", covers: () => true })).keys, ["extra"]);
+  }
 });
