@@ -66,14 +66,18 @@ Deno.test("a listing includes a file that another request finds during its pause
   assertEquals(await listing, [key]);
 });
 
-Deno.test("a listing that runs out of time fails instead of omitting files", async () => {
-  await using temp = await TempDir.make();
-  mkdirSync(`${temp.path}/${BUCKET}`);
-  writeFileSync(`${temp.path}/${BUCKET}/file`, "x");
-  await using store = await openFileStore({ dataDir: temp.path, durability: "relaxed" });
+Deno.test("a listing that runs out of time fails on a server, and continues in a command", async () => {
   using restoring = new DisposableStack();
   restoring.adopt(LIMITS.listMsMax, (listMsMax) => Object.assign(LIMITS, { listMsMax }));
   Object.assign(LIMITS, { listMsMax: -1 });
-  assertEquals((await assertRejects(() => listNames(store))).code, "SlowDown");
-  assertEquals(await listNames(store), ["file"]);
+  for (const separatesDisks of [true, false]) {
+    await using temp = await TempDir.make();
+    mkdirSync(`${temp.path}/${BUCKET}`);
+    writeFileSync(`${temp.path}/${BUCKET}/file`, "x");
+    await using store = await openFileStore({ dataDir: temp.path, separatesDisks });
+    if (separatesDisks) {
+      assertEquals((await assertRejects(() => listNames(store))).code, "SlowDown");
+    }
+    assertEquals(await listNames(store), ["file"]);
+  }
 });

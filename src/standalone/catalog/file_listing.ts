@@ -128,7 +128,10 @@ export class FileListing {
     complete: (page: ListPage) => Page,
   ): Promise<Page> {
     await this.#context.journal.recordNewDirectories();
-    const end = performance.now() + LIMITS.listMsMax;
+    // A command has no client that times out or retries.
+    const end = this.#context.tree.disks.isServing
+      ? performance.now() + LIMITS.listMsMax
+      : Infinity;
     const unreadable: Unreadable = new Set();
     const progress: PageProgress = { unreadable, recorded: new Map(), deferred: new Set() };
     using directories = new PageDirectories(this.#context.catalog.read, this.#scan);
