@@ -9,16 +9,17 @@ import { LIMITS } from "../../base/limits.ts";
 import { type Contact, PeerError, PeerFault } from "../transport/transport.ts";
 import { findRejection, isOtherNode } from "../transport/rejection.ts";
 import type { Timers } from "../../base/async/timers.ts";
+import { belongsTo } from "./lineage.ts";
 import type { Membership } from "./membership.ts";
+import { parseView } from "./membership_view.ts";
 import { isBeforeSummaries, type MergeGuard } from "./merge_guard.ts";
 import { findTakenAddresses } from "./replacement.ts";
 import type { QuorumUpgrade } from "./quorum_upgrade.ts";
 import type { Standing } from "./standing.ts";
 import { VIEW_CALL_MS } from "../members/peers.ts";
 import type { Relay } from "../members/relay.ts";
-import { incarnationOf, isMemberKey, nodeOf } from "../members/member.ts";
+import { incarnationOf, nodeOf } from "../members/member.ts";
 import type { JsonObject } from "../../base/json.ts";
-import { malformed } from "../transport/message_fields.ts";
 
 const ATTEMPTS_BEFORE_NOTICE = 3; // failed attempts to contact a node before that is logged
 const SUMMARY_CALL_MS = 5 * VIEW_CALL_MS; // leaves time to examine every bucket
@@ -88,9 +89,7 @@ export class Discovery {
         const isSelf = contact?.id === this.#options.self.id;
         if (isSelf) this.#ownAddresses.add(address);
         // A refused address stays pending, so that it is asked again and no cluster is founded.
-        if (contact && !isSelf && !await this.#mayMerge(contact)) {
-          return void this.#refused.add(address);
-        }
+        if (contact && !isSelf && !await this.#mayMerge(contact)) return;
         this.#refused.delete(address);
         this.#discovered.delete(address);
         if (contact && !isSelf) await this.#exchangeViews(contact);
@@ -150,8 +149,13 @@ export class Discovery {
    */
   async answerView(from: Contact, data: JsonObject): Promise<JsonObject> {
     const { transport, membership, standing } = this.#options;
-    const { as } = data;
-    if (!isMemberKey(as)) throw malformed("a view");
+    const { as, stages, lineage } = parseView(data);
+    // A cluster that knows this node's id from an emptied directory has compared no buckets.
+    const isMistaken = [...stages.keys()].map(nodeOf).includes(membership.contact.id) &&
+      !belongsTo(lineage, membership.lineage);
+    if (isMistaken && membership.hasOthers && !await this.#mayMerge(from)) {
+      throw new PeerFault("diverged", `${membership.contact.address} is in a separate cluster now`);
+    }
     const isRejoining = incarnationOf(as) > 1 && membership.stageOf(as) === undefined;
     if (isRejoining || membership.liveness.isLost(from.id)) {
       if (await transport.reaches(from, CALL_BACK_MS)) membership.liveness.recordAnswer(from.id);
@@ -189,6 +193,7 @@ export class Discovery {
     } catch (error) {
       if (!(error instanceof PeerError || error instanceof PeerFault)) throw error;
       if (isBeforeSummaries(error)) return true;
+      this.#refused.add(contact.address);
       this.#noteRefusal(contact.address, error);
       this.#noteUnreached(contact.address, error);
       return false;

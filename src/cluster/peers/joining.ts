@@ -225,7 +225,8 @@ export class Joining {
     const purgedBefore = versionAt(timers.now() - tombstoneAgeMs + marginMs);
     for (const member of membership.complete()) {
       const isUnshared = (version: Timestamp) => membership.isUnshared(version, member);
-      if (!await succeeds(this.#reconcile(member, { purgedBefore, isUnshared }))) continue;
+      const returning = { purgedBefore, isUnshared, isStranger: membership.isStranger(member) };
+      if (!await succeeds(this.#reconcile(member, returning))) continue;
       await membership.reconciled(member);
       this.#isReturning = false;
       return;

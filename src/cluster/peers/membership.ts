@@ -16,6 +16,7 @@ import { isStorageFull } from "../members/unavailable.ts";
 import { versionMs, versionNode } from "./consensus/hybrid_clock.ts";
 import type { Timestamp } from "./records/record.ts";
 import { FailedDisks } from "./failed_disks.ts";
+import { type Lineage, mergeLineage, overlap, parseLineage } from "./lineage.ts";
 import { Liveness } from "./liveness.ts";
 import { CLUSTER_RULES, type ClusterRules } from "./rules.ts";
 import { isReplaced } from "./replacement.ts";
@@ -71,7 +72,9 @@ export class Membership implements Members {
   #isEvicted = false;
   /** The highest incarnation that this node had before it was rolled back. */
   #lostIncarnation = 0;
-  #formerNodes: readonly NodeId[] = [];
+  #lineage: Lineage;
+  /** The members whose views show the cluster for which the foreign records were written. */
+  readonly #relatives = new Set<MemberKey>();
   /** The time from which this node wrote after a rollback, until a member has pulled from it. */
   #unsharedSinceMs: number | undefined;
   /** The nodes of this node's cluster when it met another, until that one has pulled from it. */
@@ -88,6 +91,7 @@ export class Membership implements Members {
     this.liveness = new Liveness(options.timers, options.goneAfterMs);
     this.#failedDisks = new FailedDisks(options.timers, options.goneAfterMs);
     this.#self = memberKey(options.self.id, 1);
+    this.#lineage = parseLineage(undefined, [`${options.self.id}@${options.timers.now()}`]);
     this.#load();
     if (!this.#stages.has(this.#self)) this.#setStage(this.#self, STAGE.known);
     this.#gossipedEpoch = this.#epoch;
@@ -153,12 +157,11 @@ export class Membership implements Members {
    * may be arbitrarily stale, and must be reconciled with a member before they are served.
    */
   get hasForeignRecords(): boolean {
-    return this.#formerNodes.length > 0;
+    return this.#lineage.former.length > 0;
   }
 
-  /** The nodes of the cluster for which the records were written, if they are foreign. */
-  get formerNodes(): readonly NodeId[] {
-    return this.#formerNodes;
+  get lineage(): Lineage {
+    return this.#lineage;
   }
 
   /** Whether this node has called `abandonCluster`, and has yet to reconcile its records. */
@@ -178,11 +181,17 @@ export class Membership implements Members {
    */
   isUnshared(version: Timestamp, member: MemberKey): boolean {
     const writer = versionNode(version);
-    const sinceMs = writer === this.#options.self.id ? this.#unsharedSinceMs : undefined;
-    if (versionMs(version) >= (sinceMs ?? Infinity) || this.#isStranger(member)) return true;
+    const sinceMs = this.hasForeignRecords ? 0 : this.#unsharedSinceMs ?? Infinity;
+    if (writer === this.#options.self.id && versionMs(version) >= sinceMs) return true;
+    if (this.isStranger(member)) return true;
     if (this.#ownNodes.length === 0 || this.#ownNodes.includes(nodeOf(member))) return false;
     // An unknown writer is an earlier id of this node, or a source of `zs3 import`.
     return this.#ownNodes.includes(writer) || this.#lastIncarnation(writer) === 0;
+  }
+
+  /** Returns whether the local records were written in another cluster than the member's. */
+  isStranger(member: MemberKey): boolean {
+    return this.hasForeignRecords && !this.#relatives.has(member);
   }
 
   /** The failure of this node's data directory that makes it unfit to be a member, if any. */
@@ -283,6 +292,7 @@ export class Membership implements Members {
       as: this.#self,
       usesMajorities: true,
       stages: this.#savedStages,
+      lineage: this.#lineage,
       addresses: Object.fromEntries(this.#addresses),
       storage: encodeStorage(this.storage.find(this.#options.self.id) ?? "legacy"),
       ...(this.diskFailure !== undefined && { hasFailedDisk: true }),
@@ -297,12 +307,15 @@ export class Membership implements Members {
    * PeerFault.
    */
   async take(from: Contact, data: JsonObject): Promise<void> {
-    const { as, stages, addresses, expelled } = parseView(data);
+    const { as, stages, addresses, lineage, expelled } = parseView(data);
     const storage = parseStorage(data["storage"]);
     if (nodeOf(as) !== from.id) throw malformed("its sender's own view");
     this.recordContact(from);
     const wasAlone = this.#stages.size === 1 && this.isSettled;
-    let isNew = this.#admit(as, STAGE.known);
+    if (overlap(this.#lineage.former, lineage.own)) this.#relatives.add(as);
+    const known = JSON.stringify(this.#lineage);
+    this.#lineage = mergeLineage(this.#lineage, lineage);
+    let isNew = this.#admit(as, STAGE.known) || known !== JSON.stringify(this.#lineage);
     for (const [member, stage] of stages) isNew = this.#admit(member, stage) || isNew;
     if (this.#stages.has(as)) isNew = this.storage.set(from.id, storage) || isNew;
     // A node whose own disk has failed could not persist an eviction.
@@ -333,9 +346,9 @@ export class Membership implements Members {
     this.#ownNodes = [];
   }
 
-  /** Gives up the cluster that this lone node founded, to reconcile with that of `nodes`. */
-  abandonCluster(nodes: readonly NodeId[]): Promise<void> {
-    this.#formerNodes = nodes;
+  /** Gives up the cluster that this lone node founded, to reconcile with another. */
+  abandonCluster(other: Lineage): Promise<void> {
+    this.#lineage = { ...this.#lineage, former: other.own };
     this.#ownNodes = [this.#options.self.id];
     return this.#save();
   }
@@ -354,10 +367,10 @@ export class Membership implements Members {
 
   /** Records a reconciliation with a member. An evicted node or a former founder then rejoins. */
   reconciled(member: MemberKey): Promise<void> {
-    if (this.#isStranger(member)) this.#ownNodes = [this.#options.self.id];
+    if (this.isStranger(member)) this.#ownNodes = [this.#options.self.id];
     const { isAbandoning } = this;
     if (isAbandoning) this.#setStage(this.#self, STAGE.gone);
-    this.#formerNodes = [];
+    this.#lineage = { ...this.#lineage, former: [] };
     return this.#isEvicted || isAbandoning ? this.rejoin() : this.#save();
   }
 
@@ -417,12 +430,6 @@ export class Membership implements Members {
     const isDue = this.#dueMoves().some((move) => move.member === member);
     if (!isDue) this.#removed.delete(member);
     return isDue;
-  }
-
-  /** Returns whether the local records were written in another cluster than the member's. */
-  #isStranger(member: MemberKey): boolean {
-    const known = Array.from(this.#peerViews.get(member)?.keys() ?? [], nodeOf);
-    return this.hasForeignRecords && !known.some((id) => this.#formerNodes.includes(id));
   }
 
   /** Updates the unshared writes from a member's view. Returns true if that must be saved. */
@@ -543,7 +550,8 @@ export class Membership implements Members {
         storage: this.storage.encode(),
         unsharedSinceMs: this.#unsharedSinceMs ?? null,
         ownNodes: this.#ownNodes,
-        ...(this.hasForeignRecords && { isOfAnotherLife: true, formerNodes: this.#formerNodes }),
+        lineage: this.#lineage,
+        ...(this.hasForeignRecords && { isOfAnotherLife: true }),
       });
       this.#savedStages = stages;
     };
@@ -557,22 +565,22 @@ export class Membership implements Members {
   #load(): void {
     const saved = this.#options.values.getValue(VIEW);
     if (!isJsonObject(saved)) return;
-    const { as, stages, addresses } = parseView({ ...saved, as: saved["self"] ?? null });
+    const { as, stages, addresses, lineage } = parseView({ ...saved, as: saved["self"] ?? null });
     if (nodeOf(as) !== this.#options.self.id) {
-      if (addresses.size > 0 || stages.size > 1) this.#formerNodes = [...stages.keys()].map(nodeOf);
+      const former = lineage.former.length > 0 ? lineage.former : lineage.own;
+      if (addresses.size > 0 || stages.size > 1) this.#lineage = { ...this.#lineage, former };
       else this.#ownNodes = [this.#options.self.id];
       return;
     }
     this.#self = as;
     for (const [member, stage] of stages) this.#setStage(member, stage);
     this.storage.load(saved["storage"], stages.keys().map(nodeOf));
-    const { unsharedSinceMs, ownNodes, isOfAnotherLife, formerNodes = [...addresses.keys()] } =
-      saved;
+    const { unsharedSinceMs, ownNodes, isOfAnotherLife } = saved;
     if (typeof unsharedSinceMs === "number") this.#unsharedSinceMs = unsharedSinceMs;
     if (isArray(ownNodes)) this.#ownNodes = ownNodes.map(String);
-    if (isOfAnotherLife === true && isArray(formerNodes)) {
-      this.#formerNodes = formerNodes.map(String);
-    }
+    // Release 0.5.0 saved only the addresses of the former cluster.
+    const isUnnamed = isOfAnotherLife === true && lineage.former.length === 0;
+    this.#lineage = isUnnamed ? { ...lineage, former: [...addresses.keys()] } : lineage;
     for (const [id, address] of addresses) this.#addresses.set(id, address);
   }
 }

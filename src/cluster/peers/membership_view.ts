@@ -4,19 +4,21 @@ import { LIMITS } from "../../base/limits.ts";
 import type { NodeId } from "../transport/transport.ts";
 import { isJsonObject, type Json, type JsonObject } from "../../base/json.ts";
 import { malformed } from "../transport/message_fields.ts";
+import { type Lineage, parseLineage } from "./lineage.ts";
 import { STAGE, type Stage } from "./stages.ts";
-import { isMemberKey, type MemberKey } from "../members/member.ts";
+import { isMemberKey, type MemberKey, nodeOf } from "../members/member.ts";
 
 export interface View {
   readonly as: MemberKey;
   readonly stages: ReadonlyMap<MemberKey, Stage>;
   readonly addresses: ReadonlyMap<NodeId, string>;
+  readonly lineage: Lineage;
   /** The receiver's incarnation that the sender knows to be evicted. */
   readonly expelled: MemberKey | undefined;
 }
 
 /** Throws PeerFault if the view is malformed. */
-export function parseView({ as, stages, addresses, expelled }: JsonObject): View {
+export function parseView({ as, stages, addresses, lineage, expelled }: JsonObject): View {
   if (!isMemberKey(as) || !isJsonObject(stages) || !isJsonObject(addresses)) {
     throw malformed("a view");
   }
@@ -29,6 +31,7 @@ export function parseView({ as, stages, addresses, expelled }: JsonObject): View
     as,
     stages: new Map(entries.map(([member, stage]) => [parseKey(member), parseStage(stage)])),
     addresses: new Map(places.map(([id, address]) => [id, parseAddress(address)])),
+    lineage: parseLineage(lineage, Object.keys(stages).map(parseKey).map(nodeOf)),
     expelled: isMemberKey(expelled) ? expelled : undefined,
   };
 }

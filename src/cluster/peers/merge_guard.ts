@@ -22,6 +22,7 @@ import { isOtherNode } from "../transport/rejection.ts";
 import { type Contact, type NodeId, PeerError, type Transport } from "../transport/transport.ts";
 import { isVersion, type VersionClock } from "./consensus/hybrid_clock.ts";
 import { bucketInfo } from "./index/object_record.ts";
+import { areRelated, belongsTo, type Lineage, parseLineage } from "./lineage.ts";
 import type { Membership } from "./membership.ts";
 import type { RecordStore } from "./records/content_store.ts";
 import { bucketName, objectName, type RecordName, type Timestamp } from "./records/record.ts";
@@ -36,7 +37,7 @@ const CONTENTS = ["nothing", "tombstones", "objects"] as const;
 
 type Entry = readonly [bucket: string, version: Timestamp, content: typeof CONTENTS[number]];
 type Summary = Pick<Contact, "id" | "address"> & {
-  readonly nodes: readonly NodeId[];
+  readonly lineage: Lineage;
   readonly buckets: readonly Entry[];
 };
 /** A summary, and the address of the node that sent it or passed it on. */
@@ -81,7 +82,7 @@ export class MergeGuard {
       const record = records.find(name);
       return record?.isDeleted === false && bucketInfo(record).createdMs < sinceMs;
     });
-    if (names.length > 0 && !isOlder) await membership.abandonCluster(parseSummary(data).nodes);
+    if (names.length > 0 && !isOlder) await membership.abandonCluster(parseSummary(data).lineage);
   }
 
   /** Records a node's summaries. Returns a reason not to exchange views. Throws PeerFault. */
@@ -109,7 +110,7 @@ export class MergeGuard {
     const all = [this.#summarize(), ...others];
     for (const one of all) {
       for (const other of all) {
-        const bucket = areRelated(one, other) ? undefined : findThreats(one, other)[0]?.[0];
+        const bucket = findThreats(one, other)[0]?.[0];
         if (bucket !== undefined) return conflictProblem(bucket, one.address, other.address);
       }
     }
@@ -135,7 +136,7 @@ export class MergeGuard {
   async #consultNeighbors(stranger: Summary): Promise<string | undefined> {
     const { membership, transport } = this.#options;
     const met = this.#listReceived().filter((one) =>
-      isFirstHand(one) && !areRelated(stranger, one)
+      isFirstHand(one) && !areRelated(stranger.lineage, one.lineage)
     );
     const neighbors = new Map<NodeId, string | undefined>(met.map((one) => [one.id, one.address]));
     for (const id of membership.staying().map(nodeOf)) {
@@ -161,36 +162,30 @@ export class MergeGuard {
   /** Makes this cluster's settings win over those of an unused bucket, as `--buckets` creates. */
   async #outdateEmptyBuckets(): Promise<void> {
     const { membership, records, clock, renew } = this.#options;
-    if (membership.hasForeignRecords) return;
-    const own = { buckets: this.#listOwn() };
+    if (membership.isAbandoning) return;
+    const own = { lineage: membership.lineage, buckets: this.#listOwn() };
     const threats = this.#listUnmerged().flatMap((other) => findThreats(own, other));
     for (const [bucket, version, content] of threats) {
       if (content !== "nothing" || clock.isFromTheFuture(version)) continue;
       clock.observe(version);
       const record = records.find(bucketName(bucket));
       if (membership.isSettled) await renew(bucketName(bucket));
-      // A lone node with a new id has no quorum yet, but holds the only copy of the record.
+      // A node with a new id has no quorum yet.
       else if (record) await records.apply([{ ...record, version: await clock.next(version) }]);
     }
   }
 
   /** Describes this node's buckets, and those of the members that it has yet to pull from. */
   #summarize(): Summary {
-    const { contact: { id, address }, formerNodes } = this.#options.membership;
+    const { contact: { id, address }, lineage } = this.#options.membership;
     const merged = this.#listReceived().filter((other) => this.#isMerged(other));
     const entries = [this.#listOwn(), ...merged.map(({ buckets }) => buckets)].flat();
     const buckets = [...new Map(entries.map((entry) => [entry.join(), entry])).values()];
-    // Foreign records are related only to the cluster in which they were written.
-    const nodes = [...this.#listNodes(), ...formerNodes].slice(0, LIMITS.membersEverMax);
-    return { id, address, nodes, buckets: buckets.slice(0, ENTRIES_MAX) };
-  }
-
-  #listNodes(): NodeId[] {
-    return [...this.#options.membership.stages.keys()].map(nodeOf);
+    return { id, address, lineage, buckets: buckets.slice(0, ENTRIES_MAX) };
   }
 
   #isOwn(other: Summary): boolean {
-    return areRelated({ nodes: this.#listNodes() }, other);
+    return belongsTo(other.lineage, this.#options.membership.lineage);
   }
 
   /** Returns whether the summary counts as part of this node's own, which may be more recent. */
@@ -199,14 +194,12 @@ export class MergeGuard {
   }
 
   #listOwn(): Entry[] {
-    const { records, membership } = this.#options;
+    const { records } = this.#options;
     return [...namePages(records, "bucket")].flat().map((name) => {
       const { bucket } = name;
       const first = records.names(objectName(bucket, ""), undefined, 1)[0]?.name;
       const unused = first?.kind === "object" && first.bucket === bucket ? "tombstones" : "nothing";
-      // A foreign record of a bucket loses to the cluster's, whatever its version.
-      const record = membership.hasForeignRecords ? undefined : records.find(name);
-      const version = record?.version ?? OLDEST_VERSION;
+      const version = records.find(name)?.version ?? OLDEST_VERSION;
       return [bucket, version, records.hasObjects(bucket) ? "objects" : unused];
     });
   }
@@ -235,12 +228,9 @@ function isFirstHand({ source, address }: Received): boolean {
   return source === address;
 }
 
-function areRelated(one: Pick<Summary, "nodes">, other: Pick<Summary, "nodes">): boolean {
-  return !new Set(one.nodes).isDisjointFrom(new Set(other.nodes));
-}
-
 /** Returns the entries of `other` that could replace an object of `holder`, or its settings. */
-function findThreats(holder: Pick<Summary, "buckets">, other: Summary): Entry[] {
+function findThreats(holder: Pick<Summary, "lineage" | "buckets">, other: Summary): Entry[] {
+  if (areRelated(holder.lineage, other.lineage)) return [];
   const filled = holder.buckets.filter(([, , content]) => content === "objects");
   const held = Map.groupBy(filled, ([bucket]) => bucket);
   return other.buckets.filter(([bucket, version, content]) =>
@@ -249,11 +239,11 @@ function findThreats(holder: Pick<Summary, "buckets">, other: Summary): Entry[] 
 }
 
 function parseSummary(json: Json): Summary {
-  const { id, address, nodes, buckets }: JsonObject = isJsonObject(json) ? json : {};
+  const { id, address, lineage, buckets }: JsonObject = isJsonObject(json) ? json : {};
   return {
     id: String(id),
     address: String(address),
-    nodes: list(nodes, LIMITS.membersEverMax, "nodes").map(String),
+    lineage: parseLineage(lineage),
     buckets: list(buckets, ENTRIES_MAX, "buckets").map(parseEntry),
   };
 }

@@ -349,6 +349,99 @@ Deno.test("a member with a new id rejoins its own cluster through an empty node"
   for (const index of [3, 4]) assertEquals(await bench.get(index, "key"), "from 0");
 });
 
+for (const first of [0, 2]) {
+  const age = first === 0 ? "an older" : "a newer";
+  Deno.test(`another cluster's member with a new id outranks ${age} unused bucket`, async () => {
+    await using bench = await openClusters(2, 2);
+    if (first === 0) await bench.createBucket(0);
+    await fill(bench, 2);
+    await bench.drive(bench.node(2).store.updateBucket(bucket, { versioning: "Enabled" }));
+    await reuseRecords(bench, [2, 3], 4);
+    if (first === 2) await bench.createBucket(0);
+    await bench.start(4, bootstrapOf(0));
+    await bench.sleep(15_000);
+    assertEquals([bench.node(4).obstacle, bench.node(0).conflict], [undefined, undefined]);
+    assertEquals(await bench.get(1, "key"), "from 2");
+    assertEquals((await bench.drive(bench.node(1).store.findBucket(bucket))).versioning, "Enabled");
+  });
+}
+
+Deno.test("copies with new ids join an empty node one by one, but not their original", async () => {
+  await using bench = await openClusters(3, 1);
+  await fill(bench, 0);
+  await bench.sleep(5_000);
+  for (const index of [0, 1, 2]) bench.contents[4 + index] = bench.content(index).snapshot();
+  for (const index of [4, 5, 6]) {
+    await bench.start(index, bootstrapOf(3));
+    await bench.sleep(30_000);
+    assertEquals(bench.node(index).obstacle, undefined);
+    assertEquals(await bench.get(index, "key"), "from 0");
+  }
+  await bench.put(3, "key", "trial");
+  bench.node(3).discovered(contactOf(0).address);
+  await bench.sleep(15_000);
+  assertEquals(await bench.get(0, "key"), "from 0");
+  assert(bench.node(0).conflict);
+});
+
+/** Empties node 2 but keeps its id. It founds a cluster of `size`, out of reach of 0 and 1. */
+async function refound(bench: NodeBench, size: number, awayMs: number): Promise<void> {
+  await bench.drive(bench.node(2)[Symbol.asyncDispose]());
+  bench.gate = (from, to) => {
+    if (from < 2 !== to < 2) throw new PeerError("timeout", "lost");
+  };
+  delete bench.contents[2];
+  await bench.start(2, { ...bootstrapOf(), random: new SeededRandom(99) });
+  if (size === 2) await bench.start(3, bootstrapOf(2));
+  await bench.sleep(awayMs);
+  await fill(bench, 2);
+  bench.gate = () => undefined;
+}
+
+for (const [size, isEvicted] of [[1, true], [2, true], [2, false]] as const) {
+  const member = isEvicted ? "an evicted member" : "a member";
+  Deno.test(`a cluster of ${size} that reuses the id of ${member} stays apart`, async () => {
+    await using bench = await NodeBench.open(3, { goneAfterMs: isEvicted ? 20_000 : 900_000 });
+    await fill(bench, 0);
+    await refound(bench, size, 60_000);
+    bench.node(bench.nodes.length - 1).discovered(contactOf(0).address);
+    await bench.sleep(60_000);
+    for (const index of [0, 1]) assertEquals(await bench.get(index, "key"), "from 0");
+    assertEquals(await bench.get(2, "key"), "from 2");
+    assertMatch(bench.node(0).conflict.message, /both use the bucket bucket/);
+  });
+}
+
+Deno.test("an emptied member that has kept its id and served alone rejoins", async () => {
+  await using bench = await NodeBench.open(3, { goneAfterMs: 900_000 });
+  await bench.createBucket(0);
+  await bench.put(0, "kept", "from 0");
+  await refound(bench, 1, 10_000);
+  await bench.sleep(40_000);
+  assertEquals(await bench.get(2, "kept"), "from 0");
+  assertEquals(await bench.get(0, "key"), "from 2");
+  for (const node of bench.nodes) assertEquals(node.conflict, undefined);
+});
+
+for (const id of ["its", "a new"]) {
+  Deno.test(`an evicted node of 0.5.0 rejoins the upgraded cluster with ${id} id`, async () => {
+    await using bench = await openClusters(3);
+    await fill(bench, 0);
+    await reuseRecords(bench, [2], 3);
+    await bench.sleep(60_000);
+    await bench.put(0, "key", "later");
+    for (const index of [0, 1]) await bench.drive(bench.node(index)[Symbol.asyncDispose]());
+    for (const { records } of bench.contents) {
+      const { lineage: _, ...released } = records.getValue("cluster.view");
+      await bench.drive(records.setValue("cluster.view", released));
+    }
+    const returning = id === "its" ? 2 : 3;
+    for (const index of [0, 1, returning]) await bench.start(index);
+    await bench.sleep(30_000);
+    assertEquals(await bench.get(returning, "key"), "later");
+  });
+}
+
 /** Asserts that the lone nodes 0 and 1 have neither met nor exchanged records. */
 async function assertApart(bench: NodeBench): Promise<void> {
   for (const index of [0, 1]) {

@@ -57,6 +57,8 @@ export interface Returning {
   readonly purgedBefore: Timestamp;
   /** Returns whether a version may never have reached the member's cluster. */
   isUnshared(version: Timestamp): boolean;
+  /** Whether the records come from another cluster, whose used buckets keep their settings. */
+  readonly isStranger?: boolean;
 }
 
 /** The numbers of records that a comparison has handled. */
@@ -86,6 +88,8 @@ export class RangeSync {
     const member = members[Math.floor(this.#rounds / RANGE_EVERY_ROUNDS) % members.length];
     if (member === undefined) return;
     try {
+      // A node that has joined another cluster under this member's id refuses the pull.
+      await this.#options.sync.pull(member);
       const { fetched, pushed } = await this.compare(member);
       counters.add("range_sync_fetched", fetched);
       counters.add("range_sync_pushed", pushed);
@@ -183,6 +187,9 @@ export class RangeSync {
   #undoStaleChanges(theirs: readonly Omit<Change, "seq">[], returning: Returning): Promise<void> {
     const { records } = this.#options;
     return records.purge(theirs.flatMap(({ name, stamp }) => {
+      if (returning.isStranger && name.kind === "bucket" && records.hasObjects(name.bucket)) {
+        return [];
+      }
       const own = records.find(name);
       const wouldWin = own !== undefined && own.version > stamp &&
         returning.isUnshared(own.version);
