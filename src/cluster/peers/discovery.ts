@@ -154,7 +154,7 @@ export class Discovery {
     const isMistaken = [...stages.keys()].map(nodeOf).includes(membership.contact.id) &&
       !belongsTo(lineage, membership.lineage);
     if (isMistaken && membership.hasOthers && !await this.#mayMerge(from)) {
-      throw new PeerFault("diverged", `${membership.contact.address} is in a separate cluster now`);
+      throw refounded(membership.contact, from);
     }
     const isRejoining = incarnationOf(as) > 1 && membership.stageOf(as) === undefined;
     if (isRejoining || membership.liveness.isLost(from.id)) {
@@ -270,4 +270,14 @@ export class Discovery {
       dht.failed(contact.id);
     }
   }
+}
+
+/** The remedy keeps the node ids, because a cluster without a majority admits no new node. */
+function refounded(emptied: Contact, member: Contact): PeerFault {
+  return new PeerFault(
+    "diverged",
+    `${emptied.address} was emptied, and now belongs to a separate cluster. Copy that cluster's ` +
+      "data with an S3 client, and stop all of its nodes. Then empty the data directory of each " +
+      `former member except for .node_id, and start it with --bootstrap=${member.address}`,
+  );
 }

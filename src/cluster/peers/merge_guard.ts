@@ -95,7 +95,10 @@ export class MergeGuard {
     if (!hasStrangers) return undefined;
     if (!isConsulted && (membership.isSettled || !membership.hasOthers)) {
       // The summary of a restarted member may lack its cluster's latest buckets.
-      if (membership.hasOthers && !isReady()) return `${membership.contact.address} is starting`;
+      if (membership.hasOthers && !isReady()) {
+        return `${membership.contact.address} joins no other cluster until it is ready. ` +
+          "Run zs3 status on it for the cause";
+      }
       await succeeds(this.#outdateEmptyBuckets());
     }
     const conflict = this.findConflict();

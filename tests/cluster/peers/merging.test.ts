@@ -412,6 +412,31 @@ for (const [size, isEvicted] of [[1, true], [2, true], [2, false]] as const) {
   });
 }
 
+Deno.test("a member whose emptied peers have founded a cluster names a remedy", async () => {
+  await using bench = await NodeBench.open(3, { goneAfterMs: 900_000 });
+  const startEmptied = async (first: number, seed: number) => {
+    for (const index of [1, 2]) await bench.drive(bench.node(index)[Symbol.asyncDispose]());
+    for (const index of [1, 2]) {
+      delete bench.contents[index];
+      await bench.start(index, { ...bootstrapOf(first), random: new SeededRandom(seed + index) });
+    }
+    await bench.sleep(15_000);
+  };
+  await fill(bench, 0);
+  await bench.drive(bench.node(0)[Symbol.asyncDispose]());
+  bench.gate = (from, to) => {
+    if (from === 0 || to === 0) throw new PeerError("timeout", "lost");
+  };
+  await startEmptied(1, 80);
+  await bench.createBucket(1);
+  await bench.start(0);
+  bench.gate = () => undefined;
+  await bench.sleep(15_000);
+  assertMatch(bench.node(0).obstacle, /was emptied.*except for \.node_id.*--bootstrap=\S+:9000/);
+  await startEmptied(0, 90);
+  for (const index of [0, 1, 2]) assertEquals(await bench.get(index, "key"), "from 0");
+});
+
 Deno.test("an emptied member that has kept its id and served alone rejoins", async () => {
   await using bench = await NodeBench.open(3, { goneAfterMs: 900_000 });
   await bench.createBucket(0);
