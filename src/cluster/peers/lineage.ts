@@ -12,24 +12,17 @@ export type Lineage = {
   readonly own: readonly string[];
   /** The directories of the cluster for which this node's records were written, if foreign. */
   readonly former: readonly string[];
-  /** The `former` of all nodes that have joined. Those clusters may still run, and diverge. */
-  readonly adopted: readonly string[];
 };
 
 /** Parses a lineage. Releases before 0.6.0 have none, and their node ids stand in for it. */
 export function parseLineage(json: Json | undefined, nodes: readonly string[] = []): Lineage {
-  if (!isJsonObject(json)) return { own: nodes, former: [], adopted: [] };
+  if (!isJsonObject(json)) return { own: nodes, former: [] };
   const parse = (name: string) => list(json[name], LIMITS.membersEverMax, "a lineage").map(String);
-  return { own: parse("own"), former: parse("former"), adopted: parse("adopted") };
+  return { own: parse("own"), former: parse("former") };
 }
 
-export function mergeLineage({ own, former, adopted }: Lineage, other: Lineage): Lineage {
-  const unite = (ids: string[]) => [...new Set(ids)].slice(0, LIMITS.membersEverMax);
-  return {
-    own: unite([...own, ...other.own]),
-    former,
-    adopted: unite([...adopted, ...other.adopted, ...other.former]),
-  };
+export function mergeLineage({ own, former }: Lineage, other: Lineage): Lineage {
+  return { own: [...new Set([...own, ...other.own])].slice(0, LIMITS.membersEverMax), former };
 }
 
 /** Returns whether a node is a member of the cluster, or has the records of one. */
@@ -39,8 +32,7 @@ export function belongsTo(node: Lineage, cluster: Lineage): boolean {
 
 /** Returns whether the records of two nodes come from one cluster, so that they may be merged. */
 export function areRelated(one: Lineage, other: Lineage): boolean {
-  return overlap([...one.own, ...one.former], [...other.own, ...other.former]) ||
-    overlap(one.former, other.adopted) || overlap(other.former, one.adopted);
+  return overlap([...one.own, ...one.former], [...other.own, ...other.former]);
 }
 
 export function overlap(one: readonly string[], other: readonly string[]): boolean {

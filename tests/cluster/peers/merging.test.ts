@@ -366,14 +366,18 @@ for (const first of [0, 2]) {
   });
 }
 
-Deno.test("copies with new ids join an empty node one by one, but not their original", async () => {
+Deno.test("copies with new ids join an empty node together, but not their original", async () => {
   await using bench = await openClusters(3, 1);
   await fill(bench, 0);
   await bench.sleep(5_000);
+  await bench.drive(bench.node(3)[Symbol.asyncDispose]());
+  delete bench.contents[3];
   for (const index of [0, 1, 2]) bench.contents[4 + index] = bench.content(index).snapshot();
+  for (const index of [4, 5, 6]) await bench.start(index, bootstrapOf(3, 4, 5, 6));
+  await bench.sleep(15_000);
+  await bench.start(3, bootstrapOf());
+  await bench.sleep(60_000);
   for (const index of [4, 5, 6]) {
-    await bench.start(index, bootstrapOf(3));
-    await bench.sleep(30_000);
     assertEquals(bench.node(index).obstacle, undefined);
     assertEquals(await bench.get(index, "key"), "from 0");
   }
@@ -382,6 +386,23 @@ Deno.test("copies with new ids join an empty node one by one, but not their orig
   await bench.sleep(15_000);
   assertEquals(await bench.get(0, "key"), "from 0");
   assert(bench.node(0).conflict);
+});
+
+Deno.test("a later copy of a cluster cannot overwrite one that began with an earlier copy", async () => {
+  await using bench = await openClusters(3, 1);
+  await fill(bench, 0);
+  const startCopy = async (index: number): Promise<void> => {
+    await bench.sleep(5_000);
+    bench.contents[4 + index] = bench.content(index).snapshot();
+    await bench.start(4 + index, bootstrapOf(3));
+    await bench.sleep(30_000);
+  };
+  await startCopy(0);
+  await bench.put(3, "key", "trial");
+  await bench.put(0, "key", "later");
+  await startCopy(1);
+  assertEquals(await bench.get(3, "key"), "trial");
+  assert(bench.node(3).conflict);
 });
 
 /** Empties node 2 but keeps its id. It founds a cluster of `size`, out of reach of 0 and 1. */
