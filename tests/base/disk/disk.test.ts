@@ -71,7 +71,12 @@ Deno.test("a late answer shows that a disk needs no thread", async () => {
   const hasty = Object.assign(timers, { after: (_: number, run: () => void) => (run(), () => {}) });
   for (const path of [temp.path, `${temp.path}/missing`]) {
     using disk = new Disk(path, hasty);
-    assertEquals([await disk.locate(Deno.statSync(temp.path).dev), disk.isDirect], [true, false]);
+    const [{ stat }, late] = [Deno, Promise.withResolvers<void>()];
+    Deno.stat = (name) => late.promise.then(() => stat(name));
+    const locating = disk.locate(Deno.statSync(temp.path).dev);
+    Deno.stat = stat;
+    assertEquals([await locating, disk.isDirect], [true, false]);
+    late.resolve();
     await until(() => disk.isDirect, "direct calls");
   }
 });

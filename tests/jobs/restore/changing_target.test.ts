@@ -1,4 +1,4 @@
-/** Reads a copy on S3 while replication replaces a key there, as a restore after an accident does. */
+/** Reads a copy on S3 while replication replaces a key there, as after an accident. */
 
 import { assertEquals, assertRejects } from "@std/assert";
 import { ContentCheck } from "../../../src/jobs/import/source_content.ts";
