@@ -135,7 +135,7 @@ export class BucketDestination implements Destination<RangeListing> {
     }
   }
 
-  /** Confirms each extra key with a lookup on both sides, so the listing's order does not matter. */
+  /** Looks up each extra key on both sides, so the listing's order does not matter. */
   async findExtras({ prefix, covers, token }: ExtrasQuery): Promise<ExtrasPage> {
     const bucket = this.#bucket;
     const page = await this.remote.listPage(prefix, token);

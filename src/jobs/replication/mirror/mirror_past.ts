@@ -24,6 +24,7 @@ import {
   recordOf,
   retain,
   type SavedObject,
+  savedOf,
   stateIdOf,
   WITNESSES,
 } from "../past/key_past.ts";
@@ -44,7 +45,6 @@ import type { OpenMirror } from "./mirror_store.ts";
 import { removeKey } from "./mirror_key.ts";
 import { TimeSlice } from "../../../base/async/concurrency.ts";
 import type { Horizon } from "../past/retention.ts";
-import { savedOf } from "../past/past_keeper.ts";
 import { readJsonFile, readSmallFile, replaceFile } from "../../../base/disk/small_files.ts";
 import { type CopyReader, openCopyReader } from "../past/copy_reader.ts";
 

@@ -1,13 +1,12 @@
 /** Thins and expires the past of a bucket. Nothing else deletes content for its age. */
 
-import { type KeyPast, pastNameOf, retain } from "./key_past.ts";
+import { type KeyPast, pastNameOf, retain, savedOf } from "./key_past.ts";
 import {
   addUsage,
   findFirstRemovalMs,
   type Keeping,
   type PastUsage,
   replacePast,
-  savedOf,
   scheduleExpiry,
 } from "./past_keeper.ts";
 import { eachPast, findPast, type PastStorage } from "./past_storage.ts";

@@ -10,7 +10,7 @@ import { crc32 } from "node:zlib";
 import type { ObjectInfo } from "../../../store/object_store.ts";
 import type { Evidence } from "../../import/import_contract.ts";
 import { originalOf } from "../../remote/marker.ts";
-import type { RecordedObject } from "../format/key_history.ts";
+import { recordedIdOf, type RecordedObject } from "../format/key_history.ts";
 import { type Horizon, HOURLY_MS, type Period, thinTo } from "./retention.ts";
 
 export interface KeyPast {
@@ -242,4 +242,8 @@ export function findDueMs(states: readonly KeyState[], keepMs: number): number {
   const willThin =
     retain(states, { expiredMs: -Infinity, dailyMs: Infinity }).length < states.length;
   return Math.min(...ends.map((ms) => ms + (willThin ? Math.min(HOURLY_MS, keepMs) : keepMs)));
+}
+
+export function savedOf(states: readonly KeyState[]): Map<string, SavedObject> {
+  return new Map(states.flatMap(({ saved }) => saved ? [[recordedIdOf(saved), saved]] : []));
 }

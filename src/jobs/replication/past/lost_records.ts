@@ -5,8 +5,7 @@
 
 import { sleep, systemTimers } from "../../../base/async/timers.ts";
 import { ScratchSet } from "../../../base/disk/scratch_set.ts";
-import { pastPrefixOf, PASTS, recordOf, WITNESSES, witnessNameOf } from "./key_past.ts";
-import { savedOf } from "./past_keeper.ts";
+import { pastPrefixOf, PASTS, recordOf, savedOf, WITNESSES, witnessNameOf } from "./key_past.ts";
 import { eachPast, findPast, type PastStorage } from "./past_storage.ts";
 
 /** The usual longest time between saving content or a witness and writing its record. */

@@ -5,7 +5,6 @@
 
 import { storedBytesOf } from "../../../store/etag_hash.ts";
 import type { ObjectInfo } from "../../../store/object_store.ts";
-import { recordedIdOf } from "../format/key_history.ts";
 import { encodeDocument } from "../format/reserved_objects.ts";
 import type { Census } from "./census.ts";
 import {
@@ -17,6 +16,7 @@ import {
   pastNameOf,
   retain,
   type SavedObject,
+  savedOf,
   stateIdOf,
   statesOf,
   type Timing,
@@ -182,10 +182,6 @@ export function scheduleExpiry({ usage, keepMs, expiresRemovals }: Keeping, past
 export function findFirstRemovalMs({ states: [last], copyBytes, removed = [] }: KeyPast): number {
   const copyMs = last && copyBytes !== undefined ? last.fromMs : Infinity;
   return removed.reduce((ms, { removedMs }) => Math.min(ms, removedMs), copyMs);
-}
-
-export function savedOf(states: readonly KeyState[]): Map<string, SavedObject> {
-  return new Map(states.flatMap(({ saved }) => saved ? [[recordedIdOf(saved), saved]] : []));
 }
 
 /** Returns whether the copy has an object that it does not know to be deleted. */

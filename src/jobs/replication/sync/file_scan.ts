@@ -5,13 +5,13 @@
 
 import { yieldToEventLoop } from "../../../base/async/concurrency.ts";
 import { count } from "../../../base/quantities.ts";
+import type { FolderTree, ListedFolder } from "../../../store/folder_tree.ts";
 import type { QueuedEvent } from "../../../store/model.ts";
 import type { ListPosition } from "../../../store/object_store.ts";
-import { commonPrefix, holdsVersions } from "../../../store/rules/replication_targets.ts";
+import { commonPrefix, findRule, holdsVersions } from "../../../store/rules/replication_targets.ts";
 import type { TargetContext } from "./key_copier.ts";
 import type { FileChanges, FileSearch, WatchGap } from "../../../store/key_index.ts";
 import type { BucketTarget } from "../targets/destination.ts";
-import { listCovered } from "./past_upkeep.ts";
 import { hashFolders } from "../past/bucket_past.ts";
 
 const SCAN_BATCH = 1000;
@@ -153,4 +153,20 @@ async function listAll({ store, bucket, target, signal }: ScanContext): Promise<
 
 function formatSeconds(ms: number): string {
   return count(Math.round(ms / 1000), "second");
+}
+
+/** Yields the folders and files that the target's rules cover. */
+export async function* listCovered(
+  tree: FolderTree,
+  { bucket, target, signal }: Pick<TargetContext, "bucket" | "target" | "signal">,
+  hasTimes: boolean,
+): AsyncGenerator<ListedFolder> {
+  for await (const folder of tree.listFolders(bucket)) {
+    signal.throwIfAborted();
+    const files = folder.files.filter(({ key }) => findRule(target, key))
+      .map(({ times, ...file }) => hasTimes && times ? { ...file, times } : file);
+    const extras = folder.extras?.filter(({ key }) => findRule(target, key));
+    const isCovered = files.length > 0 || extras?.length || findRule(target, folder.prefix);
+    if (isCovered) yield { ...folder, files, extras };
+  }
 }

@@ -3,7 +3,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { backoffMs } from "../../../base/async/backoff.ts";
 import { DAY_MS } from "../../../base/quantities.ts";
-import type { FolderTree, ListedFolder } from "../../../store/folder_tree.ts";
 import { findRule } from "../../../store/rules/replication_targets.ts";
 import { admits, type DailyWindow, windowFor } from "../../daily_window.ts";
 import {
@@ -29,6 +28,7 @@ import {
   updateDoubts,
 } from "../past/past_clock.ts";
 import { AGELESS, HOUR_MS } from "../past/retention.ts";
+import { listCovered } from "./file_scan.ts";
 import { readQueue } from "./lost_copies.ts";
 import { INSPECT_CONCURRENCY, listExtras } from "../targets/destination.ts";
 import { eachLimited } from "../../../base/async/concurrency.ts";
@@ -270,22 +270,6 @@ export class PastUpkeep {
       confirm: (key, sinceMs) =>
         holds.confirm(unexplainedRemoval({ bucket, url: target.url }, key, sinceMs)),
     };
-  }
-}
-
-/** Yields the folders and files that the target's rules cover. */
-export async function* listCovered(
-  tree: FolderTree,
-  { bucket, target, signal }: Pick<TargetContext, "bucket" | "target" | "signal">,
-  hasTimes: boolean,
-): AsyncGenerator<ListedFolder> {
-  for await (const folder of tree.listFolders(bucket)) {
-    signal.throwIfAborted();
-    const files = folder.files.filter(({ key }) => findRule(target, key))
-      .map(({ times, ...file }) => hasTimes && times ? { ...file, times } : file);
-    const extras = folder.extras?.filter(({ key }) => findRule(target, key));
-    const isCovered = files.length > 0 || extras?.length || findRule(target, folder.prefix);
-    if (isCovered) yield { ...folder, files, extras };
   }
 }
 
