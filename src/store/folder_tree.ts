@@ -25,7 +25,7 @@ export interface FolderTree {
   link(from: KeyAddress, md5: string): Promise<unknown>;
   /** Returns the file of a current version, unless the journal has yet to write it. */
   findPath(target: KeyAddress): string | undefined;
-  /** Returns a hint of whether the key has a current object. A failed disk has none. */
+  /** Returns whether the key seems to have a current object. A failed lookup also gives false. */
   mayExist(target: KeyAddress): boolean;
   /** Returns the ctime of the entry that has the key's name, without following a link. */
   findChangedMs(target: KeyAddress): number | undefined;

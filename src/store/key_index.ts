@@ -26,7 +26,7 @@ export type WatchGap =
 export interface FileChanges {
   /** Returns a number that differs after every change of the bucket that is known. */
   revisionOf(bucket: string): number;
-  /** Counts the watcher's reports up to the last one that may concern a key with the prefix. */
+  /** Returns the sequence number of the watcher's last report that may concern the prefix. */
   countReports(bucket: string, prefix?: string): number;
   findWatchGap(bucket: string): WatchGap | undefined;
   /** With `datesChanges`, the search must list all keys, and then bounds the times of changes. */

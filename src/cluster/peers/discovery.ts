@@ -150,7 +150,8 @@ export class Discovery {
   async answerView(from: Contact, data: JsonObject): Promise<JsonObject> {
     const { transport, membership, standing } = this.#options;
     const { as, stages, lineage } = parseView(data);
-    // A cluster that knows this node's id from an emptied directory has compared no buckets.
+    // If this node was emptied but kept its id, its old cluster takes it for a member, and skips
+    // the comparison of buckets. This node must then start that comparison.
     const isMistaken = [...stages.keys()].map(nodeOf).includes(membership.contact.id) &&
       !belongsTo(lineage, membership.lineage);
     if (isMistaken && membership.hasOthers && !await this.#mayMerge(from)) {

@@ -118,8 +118,8 @@ export class FileListing {
 
   /**
    * Reads a page and reconciles it with the files until both agree. Returns the result of
-   * `complete`, which runs on the same catalog snapshot as the page. After the time limit, throws
-   * SlowDown if the page may still lack files. The client's retry keeps the finished scans.
+   * `complete`, which runs on the same catalog snapshot as the page. After the time limit, only the
+   * directories are compared, and a difference throws SlowDown. A retry repeats no finished scan.
    */
   async #listFiles<Page>(
     bucket: string,

@@ -57,7 +57,7 @@ export interface Returning {
   readonly purgedBefore: Timestamp;
   /** Returns whether a version may never have reached the member's cluster. */
   isUnshared(version: Timestamp): boolean;
-  /** Whether the records come from another cluster, whose used buckets keep their settings. */
+  /** Whether the records are from another cluster. Non-empty buckets then keep their settings. */
   readonly isStranger?: boolean;
 }
 
