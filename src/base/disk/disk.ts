@@ -146,7 +146,12 @@ export class Disk implements Disposable {
     this.#isElsewhere = await waitAtMost(this.#timers, STALLED_MS, answer) ?? true;
     this.setSeparate(this.#isElsewhere);
     if (this.#isElsewhere) {
-      comparing.then((isOther) => isOther || this.setSeparate(this.#isElsewhere = false), () => {});
+      // A late error proves nothing, so the disk then stays separate.
+      comparing.catch(() => true).then((isElsewhere) => {
+        if (isElsewhere) return;
+        this.#isElsewhere = false;
+        this.setSeparate(false);
+      });
     }
     return this.#isElsewhere;
   }

@@ -43,7 +43,10 @@ const OLD_SERVER = "the server is older than this command, and compared only ETa
   "metadata: upgrade it to verify the content";
 /** The result for a deleted bucket that the server has listed, and then no longer finds. */
 const EXPIRED: VerifiedBatch = {
-  ...{ differences: [], verified: 0, compared: 0, deletes: false },
+  differences: [],
+  verified: 0,
+  compared: 0,
+  deletes: false,
   unverified: [{ key: "the past", reason: "it is gone, and may have expired during the run" }],
 };
 

@@ -16,7 +16,7 @@ import { isStorageFull } from "../members/unavailable.ts";
 import { versionMs, versionNode } from "./consensus/hybrid_clock.ts";
 import type { Timestamp } from "./records/record.ts";
 import { FailedDisks } from "./failed_disks.ts";
-import { type Lineage, mergeLineage, overlap, parseLineage } from "./lineage.ts";
+import { type Lineage, mergeLineage, overlap } from "./lineage.ts";
 import { Liveness } from "./liveness.ts";
 import { CLUSTER_RULES, type ClusterRules } from "./rules.ts";
 import { isReplaced } from "./replacement.ts";
@@ -91,7 +91,7 @@ export class Membership implements Members {
     this.liveness = new Liveness(options.timers, options.goneAfterMs);
     this.#failedDisks = new FailedDisks(options.timers, options.goneAfterMs);
     this.#self = memberKey(options.self.id, 1);
-    this.#lineage = parseLineage(undefined, [`${options.self.id}@${options.timers.now()}`]);
+    this.#lineage = { own: [`${options.self.id}@${options.timers.now()}`], former: [] };
     this.#load();
     if (!this.#stages.has(this.#self)) this.#setStage(this.#self, STAGE.known);
     this.#gossipedEpoch = this.#epoch;

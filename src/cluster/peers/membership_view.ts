@@ -27,11 +27,12 @@ export function parseView({ as, stages, addresses, lineage, expelled }: JsonObje
   if (entries.length > LIMITS.membersEverMax || places.length > LIMITS.membersEverMax) {
     throw malformed("a view");
   }
+  const members = new Map(entries.map(([member, stage]) => [parseKey(member), parseStage(stage)]));
   return {
     as,
-    stages: new Map(entries.map(([member, stage]) => [parseKey(member), parseStage(stage)])),
+    stages: members,
     addresses: new Map(places.map(([id, address]) => [id, parseAddress(address)])),
-    lineage: parseLineage(lineage, Object.keys(stages).map(parseKey).map(nodeOf)),
+    lineage: parseLineage(lineage, Array.from(members.keys(), nodeOf)),
     expelled: isMemberKey(expelled) ? expelled : undefined,
   };
 }

@@ -192,7 +192,7 @@ async function* readRange(store: SourceStore, info: ObjectInfo, start: number, s
   yield* chunksOf(object.body({ start, end: start + size - 1 }));
 }
 
-async function* chunksOf(body: ReturnType<OpenObject["body"]>): Body {
+export async function* chunksOf(body: Body | Uint8Array): Body {
   // The body of an empty object may be one empty chunk, which `hashParts` would take for excess.
   for await (const chunk of body instanceof Uint8Array ? [body] : body) {
     if (chunk.length > 0) yield chunk;

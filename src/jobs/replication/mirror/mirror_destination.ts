@@ -181,7 +181,8 @@ export class MirrorDestination implements Destination<Listing> {
     await this.#mirror.syncBucket(bucket);
     return await this.#use(async (mirror) => {
       // Stopping short of a whole page avoids reading the next one.
-      const [page, size]: [string[], number] = [[], LIMITS.listKeysMax - 1];
+      const size = LIMITS.listKeysMax - 1;
+      const page: string[] = [];
       for await (const { key } of listVersionedKeys(mirror, bucket, { prefix, after })) {
         if (page.push(key) === size) break;
       }

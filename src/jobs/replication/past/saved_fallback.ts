@@ -7,6 +7,7 @@ import type { Body } from "../../../store/object_store.ts";
 import { versionIdOf } from "../../../store/version_id.ts";
 import type { SourceObject } from "../../import/import_contract.ts";
 import { RemoteError } from "../../remote/remote_error.ts";
+import { chunksOf } from "../../remote/source_bytes.ts";
 import { type KeyState, pastNameOf, stateIdOf } from "./key_past.ts";
 import {
   type CopiedKey,
@@ -59,7 +60,7 @@ async function* readBody(
 ): Body {
   let hasStarted = false;
   try {
-    for await (const chunk of chunksOf(object)) {
+    for await (const chunk of chunksOf(object.body())) {
       hasStarted = true;
       yield chunk;
     }
@@ -68,7 +69,7 @@ async function* readBody(
     using saved = await openSaved(error);
     // A history saves the ciphertext of a version whose ordinary copy is plaintext.
     if (!saved.info.meta.encryption?.bytes !== !object.info.meta.encryption?.bytes) throw error;
-    yield* chunksOf(saved);
+    yield* chunksOf(saved.body());
   }
 }
 
@@ -84,9 +85,4 @@ async function requireSaved(
   const saved = typeof past === "object" ? past.states.find(isWanted)?.saved : undefined;
   if (saved === undefined) throw error;
   return describeSaved(storage, saved);
-}
-
-function chunksOf(object: SourceObject): Body | Uint8Array[] {
-  const body = object.body();
-  return body instanceof Uint8Array ? [body] : body;
 }
