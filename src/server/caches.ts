@@ -17,7 +17,7 @@ export async function declareCaches(
 ): Promise<void> {
   const owner = keyPairs.find(({ role }) => role === "admin")?.accessKeyId;
   for (const spec of caches) {
-    const { putCache } = await import("../api/admin/caches/put_cache.ts");
+    const { putCache } = await import("../api/admin/caches/provision.ts");
     try {
       await putCache({ ...services, random: systemRandom }, spec, owner);
     } catch (cause) {

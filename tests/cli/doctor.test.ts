@@ -5,8 +5,12 @@ import { examineBuckets } from "../../src/cli/doctor/buckets.ts";
 import { examineDataDir, judgeClock, judgeSpace } from "../../src/cli/doctor/data_dir.ts";
 import { type FileSystem, findMountOf, judgeFileSystem } from "../../src/cli/doctor/file_system.ts";
 import { findingLine } from "../../src/cli/doctor/finding.ts";
-import { judgeGlibc, judgeKernel } from "../../src/cli/doctor/linux.ts";
-import { judgeChain, judgeOpenFiles } from "../../src/cli/doctor/machine.ts";
+import {
+  judgeChain,
+  judgeGlibc,
+  judgeKernel,
+  judgeOpenFiles,
+} from "../../src/cli/doctor/machine.ts";
 import { judgeSyncs, timeSyncs } from "../../src/cli/doctor/sync_speed.ts";
 import { readValidities } from "../../src/server/ports/certificate_expiry.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";

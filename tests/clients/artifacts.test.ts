@@ -1,7 +1,7 @@
 /** Runs the AWS CLI with the settings that `zs3 artifacts create` prints. */
 
 import { assertEquals } from "@std/assert";
-import { createArtifacts } from "../../src/cli/commands/artifacts_command.ts";
+import { createArtifacts } from "../../src/cli/commands/cache_command.ts";
 import { startServer } from "../../src/mod.ts";
 import { parseConfig } from "../../src/server/config/config.ts";
 import { TempDir } from "../support/temp_dir.ts";

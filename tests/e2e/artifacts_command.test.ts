@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { AwsClient } from "aws4fetch";
-import { createArtifacts } from "../../src/cli/commands/artifacts_command.ts";
+import { createArtifacts } from "../../src/cli/commands/cache_command.ts";
 import { startServer } from "../../src/mod.ts";
 import { parseConfig } from "../../src/server/config/config.ts";
 

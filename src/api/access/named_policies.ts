@@ -45,12 +45,8 @@ export function putPolicy(draft: Draft, name: string, text: PolicyText): Managed
   const { identities, nowMs } = draft;
   let policy = identities.policies.find((each) => each.name === name);
   if (policy === undefined) {
-    policy = {
-      ...newEntity(draft, "ANPA", name),
-      description: "",
-      versions: [],
-      defaultVersion: "",
-    };
+    const entity = newEntity(draft, "ANPA", name);
+    policy = { ...entity, description: "", versions: [], defaultVersion: "" };
     addManagedPolicy(identities, policy);
   }
   const current = findDefaultVersion(policy);

@@ -72,9 +72,8 @@ export function listPeers(view: ClusterView, { services }: AdminRequest): object
 
 export async function checkStop(view: ClusterView, { raw }: AdminRequest): Promise<object> {
   view.requireReady();
-  const { obstacles, checked } = await view.checkStop(
-    new URL(raw.url).searchParams.get("node") ?? "",
-  );
+  const name = new URL(raw.url).searchParams.get("node") ?? "";
+  const { obstacles, checked } = await view.checkStop(name);
   return { isSafe: obstacles.length === 0, obstacles, checked };
 }
 
@@ -91,8 +90,7 @@ export async function confirm(view: ClusterView, { raw }: AdminRequest): Promise
 export async function locate(view: ClusterView, { rawPath }: AdminRequest): Promise<object> {
   const hash = rawPath.slice("/_zs3/providers/".length).toLowerCase();
   if (!/^[0-9a-f]{64}$/.test(hash)) {
-    const message = "The hash must be a BLAKE3 hash of 64 hex digits.";
-    throw invalidArgument(message);
+    throw invalidArgument("The hash must be a BLAKE3 hash of 64 hex digits.");
   }
   const providers = await view.providers(hash);
   return { hash, providers: providers.map(({ id, address }) => ({ id, address })) };

@@ -34,7 +34,10 @@ export async function report(request: AdminRequest): Promise<unknown> {
   const replication = requireReplication(request.services);
   const { bucket } = parseQuery(request, { needsScope: false });
   if (bucket !== undefined) return { targets: await replication.report(bucket) };
-  return { ...await replication.describe(), canChange: isAdmin(request) };
+  const overview = await replication.describe();
+  // The console hides its buttons unless the caller may add and remove targets.
+  const canChange = unlessThrown(S3Error, () => requireAdmin(request)) !== undefined;
+  return { ...overview, canChange };
 }
 
 export async function add(request: AdminRequest): Promise<unknown> {
@@ -92,9 +95,8 @@ export async function verify(request: AdminRequest): Promise<unknown> {
   const replication = requireReplication(request.services);
   const { bucket, id, after, read, origin } = parseQuery(request);
   if (origin !== undefined) {
-    return await explainRemoteError(
-      verifyDeleted(request.services.store, replication, id, origin, after),
-    );
+    const { store } = request.services;
+    return await explainRemoteError(verifyDeleted(store, replication, id, origin, after));
   }
   if (bucket !== undefined) return await verifyTarget(request, { deletesExtra: false });
   const states = await replication.sites.verifyStates(id);
@@ -127,26 +129,27 @@ function parseQuery({ raw }: AdminRequest, { needsScope = true } = {}): Query {
 }
 
 async function addForAll(services: Services, fields: Fields): Promise<unknown> {
+  const replication = requireReplication(services);
   const excluded = parseBucketNames(fields, "excluded");
   const included = parseBucketNames(fields, "included");
   const both = excluded.find((name) => included.includes(name));
   if (both !== undefined) throw invalidArgument(`${both} cannot be both excluded and included.`);
   const takesOver = fields.boolean("takesOver") ?? false;
-  const known = (await requireReplication(services).serverTargets.list())
+  const known = (await replication.serverTargets.list())
     .map((server) => ({ ...deriveTarget(server, "", 0), url: server.url }));
   const spec = { ...parseSpec(fields, known), excluded, included };
   if (spec.rules.some(({ prefix }) => prefix !== "")) {
     throw invalidArgument("A target for all buckets cannot have a prefix rule.");
   }
   const { id, capabilities } = await addServerTarget(services, spec, takesOver);
-  const { serverTargets, targets } = await requireReplication(services).describe();
+  const { serverTargets, targets } = await replication.describe();
   const copied = new Set(targets.filter((it) => it.serverTargetId === id).map((it) => it.bucket));
   const skipped = (await services.store.listBuckets()).map(({ name }) => name)
     .filter((name) => isOperatorBucketName(name) && !copied.has(name));
   const target = serverTargets.find((report) => report.id === id);
   // Histories record the locks, and hold the objects that the target cannot encrypt.
   const fallbacks = describeFallbacks({ ...capabilities, hasLock: true, hasEncryption: true });
-  const omissions = await requireReplication(services).previewOmissions(id);
+  const omissions = await replication.previewOmissions(id);
   const { usesDefaultKeys } = services;
   return { target, capabilities, fallbacks, skipped, omissions, usesDefaultKeys };
 }
@@ -156,11 +159,6 @@ function parseBucketNames(fields: Fields, name: string): string[] {
   const isName = (item: unknown): boolean => typeof item === "string" && isOperatorBucketName(item);
   if (Array.isArray(value) && value.every(isName)) return value;
   throw invalidArgument(`${name} must be a list of bucket names.`);
-}
-
-/** Returns whether the caller may add and remove targets. The console hides its buttons if not. */
-function isAdmin(request: AdminRequest): boolean {
-  return unlessThrown(S3Error, () => requireAdmin(request)) !== undefined;
 }
 
 /** Parses the body of `add`. A known target keeps every setting that the body does not name. */

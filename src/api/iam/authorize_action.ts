@@ -1,15 +1,20 @@
 /** Authorizes IAM and STS operations. Administrators may do everything that no policy denies. */
 
-import { accessDenied } from "../../base/errors.ts";
-import type { Caller, SignedCaller } from "../auth/keyring.ts";
+import { accessDenied, S3Error } from "../../base/errors.ts";
+import type { Caller, Claims, SignedCaller } from "../auth/keyring.ts";
 import { type FactSources, RequestFacts } from "../access/policy/facts.ts";
-import { evaluatePolicy, type Verdict } from "../access/policy/evaluate.ts";
-import { evaluateOwnPolicies, mergeOwnPolicies } from "../access/policy/policy_cache.ts";
+import { evaluatePolicy, type PolicyRequest, type Verdict } from "../access/policy/evaluate.ts";
+import {
+  evaluateOwnPolicies,
+  findOwnPolicy,
+  mergeOwnPolicies,
+} from "../access/policy/policy_cache.ts";
 import type { ServiceCall } from "./actions/action.ts";
-import { findByArn, type Identities } from "../access/identities/identities.ts";
+import { arnOf, findByArn, type Identities, type Role } from "../access/identities/identities.ts";
+import type { RoleTerms } from "./issue_credentials.ts";
 
 /** An action such as "iam:CreateUser" on an ARN, with the condition keys of the operation. */
-export interface Right extends Pick<FactSources, "claims" | "resourceTags" | "written"> {
+interface Right extends Pick<FactSources, "claims" | "resourceTags" | "written"> {
   readonly action: string;
   readonly resource: string;
 }
@@ -41,9 +46,8 @@ export async function authorizeAction(
   // Tagging an entity at its creation also needs the permission to tag it.
   const tagging = Object.keys(requestTags).length > 0 ? name.replace(/^Create/, "Tag") : name;
   for (const each of new Set([name, tagging])) {
-    if (await evaluateCaller(caller, { ...right, action: `iam:${each}` }, call) === "allow") {
-      continue;
-    }
+    const verdict = await evaluateCaller(caller, { ...right, action: `iam:${each}` }, call);
+    if (verdict === "allow") continue;
     throw accessDenied(
       `${caller.identity?.name ?? caller.accessKeyId} is not authorized to perform: ` +
         `iam:${each} on resource: ${resource}`,
@@ -59,7 +63,7 @@ export function evaluateCaller(
   right: Right,
   call: ServiceCall,
 ): Promise<Verdict> {
-  const question = { ...right, caller, facts: factsOf(caller, right, call) };
+  const question = questionOf(caller, right, call);
   return evaluateOwnPolicies(caller, (policy) => evaluatePolicy(policy, question));
 }
 
@@ -77,16 +81,61 @@ export function refuseDeniedSession(
   if (policy === undefined) return; // Every request of the session is denied.
   const statements = policy.statements
     .filter(({ actions }) => !actions.isExcept && actions.of.some((name) => /^sts:/i.test(name)));
-  const right = { action, resource: "*", claims };
-  const question = { ...right, caller, facts: factsOf(caller, right, call) };
+  const question = questionOf(caller, { action, resource: "*", claims }, call);
   if (evaluatePolicy({ ...policy, statements }, question) !== "deny") return;
   throw accessDenied(`A policy of the user denies ${action}.`);
 }
 
-export function factsOf(
+/** Lists the permissions that a session needs. Tags and a source identity each need their own. */
+export function rightsOf(
+  action: string,
+  { role, sessionName, attributes }: Pick<RoleTerms, "role" | "sessionName" | "attributes">,
+  claims: Claims,
+): Right[] {
+  const { tags, transitiveKeys, sourceIdentity } = attributes;
+  const actions = [
+    action,
+    ...(Object.keys(tags).length === 0 ? [] : ["sts:TagSession"]),
+    ...(sourceIdentity === undefined ? [] : ["sts:SetSourceIdentity"]),
+  ];
+  return actions.map((action) => ({
+    action,
+    resource: arnOf("role", role),
+    resourceTags: role.tags,
+    written: { requestTags: tags },
+    claims: {
+      ...claims,
+      "sts:rolesessionname": [sessionName],
+      "sts:transitivetagkeys": transitiveKeys,
+      "sts:sourceidentity": sourceIdentity === undefined ? [] : [sourceIdentity],
+    },
+  }));
+}
+
+/** Throws AccessDenied unless the role's trust policy grants the right. */
+export function requireTrust(
+  role: Role,
   caller: Caller,
   right: Right,
-  { request, nowMs, region }: ServiceCall,
-): RequestFacts {
-  return new RequestFacts({ ...right, request, caller, nowMs, region });
+  call: ServiceCall,
+  principal: Pick<PolicyRequest, "provider" | "isAllowedByOwn">,
+): void {
+  const trust = findOwnPolicy(role.trust, "trust");
+  const question = { ...questionOf(caller, right, call), ...principal, ids: role.trustedIds };
+  if (trust !== undefined && evaluatePolicy(trust, question) === "allow") return;
+  throw notTrusted(right.action, right.resource);
+}
+
+/**
+ * Returns the error for an untrusted caller. A missing role gets the same error, so that callers
+ * cannot probe for role names.
+ */
+export function notTrusted(action: string, roleArn: string): S3Error {
+  return accessDenied(`Not authorized to perform ${action} on resource: ${roleArn}`);
+}
+
+function questionOf(caller: Caller, right: Right, call: ServiceCall): PolicyRequest {
+  const { request, nowMs, region } = call;
+  const facts = new RequestFacts({ ...right, request, caller, nowMs, region });
+  return { ...right, caller, facts };
 }

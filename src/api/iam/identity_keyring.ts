@@ -20,6 +20,7 @@ import {
   boundaryOf,
   documentsOf,
   type Holder,
+  type Identities,
   idsOf,
   isDisabled,
   policiesOf,
@@ -29,7 +30,7 @@ import {
 import type { IdentityStore, Snapshot } from "../access/identities/identity_store.ts";
 import type { OpenIdConfig } from "./openid_config.ts";
 import { unseal } from "../access/identities/secret_box.ts";
-import { findRole, isOriginValid, openSession, type Session } from "./session_token.ts";
+import { isOriginValid, openSession, type Session } from "./session_token.ts";
 import { unknownKey } from "../auth/authenticate.ts";
 import { reuseBriefly } from "../../base/async/reuse_briefly.ts";
 
@@ -41,14 +42,11 @@ export class IdentityKeyring implements Keyring {
   readonly #clock: Clock;
   readonly #openId: OpenIdConfig | undefined;
   /** A cache of decrypted sessions, by session token. */
-  readonly #sessions = new LRUCache<
-    string,
-    { readonly dataKey: Uint8Array; readonly session: Session }
-  >({ max: SESSIONS_CACHED_MAX });
+  readonly #sessions = new LRUCache<string, OpenedSession>({ max: SESSIONS_CACHED_MAX });
   /** The access keys that have been used since the snapshot was read, by access key ID. */
   #keys: { readonly of: Snapshot; readonly found: Map<string, UsableKey> } | undefined;
   /** A cache of each holder's policy list, by snapshot, because snapshots share their holders. */
-  readonly #policies = new WeakMap<Snapshot["identities"], Map<Holder, readonly string[]>>();
+  readonly #policies = new WeakMap<Identities, Map<Holder, readonly string[]>>();
 
   constructor(configured: Keyring, identities: IdentityStore, clock: Clock, openId?: OpenIdConfig) {
     this.#configured = configured;
@@ -193,7 +191,7 @@ export class IdentityKeyring implements Keyring {
     });
   }
 
-  #policiesOf(identities: Snapshot["identities"], holder: Holder): readonly string[] {
+  #policiesOf(identities: Identities, holder: Holder): readonly string[] {
     return this.#policies.getOrInsertComputed(identities, () => new Map())
       .getOrInsertComputed(holder, () => policiesOf(identities, holder));
   }
@@ -201,6 +199,7 @@ export class IdentityKeyring implements Keyring {
 
 /** The mutable attributes of a user or role that are visible to policies. */
 type Attributes = Pick<Identity, "name" | "path" | "tags">;
+type OpenedSession = { readonly dataKey: Uint8Array; readonly session: Session };
 type FixedFields = Omit<Identity, keyof Attributes | "findPolicies">;
 type CurrentPolicies = IdentityPolicies & { readonly attributes: Attributes };
 
@@ -266,7 +265,7 @@ function findActiveKey({ identities, dataKey }: Snapshot, id: string): UsableKey
  * Returns the user or role whose policies apply to a session, or undefined if the session was
  * created with configured credentials or through single sign-on.
  */
-function findHolder({ origin }: Session, identities: Snapshot["identities"]): Holder | undefined {
-  if (origin.kind === "user") return identities.users.find(({ id }) => id === origin.userId);
-  return origin.kind === "role" ? findRole(identities, origin.roleId) : undefined;
+function findHolder({ origin }: Session, { users, roles }: Identities): Holder | undefined {
+  if (origin.kind === "user") return users.find(({ id }) => id === origin.userId);
+  return origin.kind === "role" ? roles.find(({ id }) => id === origin.roleId) : undefined;
 }

@@ -35,7 +35,7 @@ export interface IdentityServices extends Pick<ServiceCall, "findDocuments"> {
 export function openIdentityServices(
   { store, configured, pairs, clusterSecret, openId, clock, log }: IdentityOptions,
 ): IdentityServices {
-  const identities = openIdentities({ store, pairs, clusterSecret, log });
+  const identities = new IdentityStore(store, secretsOf(pairs, clusterSecret), log);
   configured.onReplace((next) => {
     identities.replaceSecrets(secretsOf(next, clusterSecret))
       .catch((error) => log.fault("-", error));
@@ -55,11 +55,4 @@ export function openIdentityServices(
       return await answerAction({ ...parts, openId, findDocuments }, call);
     },
   };
-}
-
-/** Opens only the identity store, for commands that modify it without a running server. */
-export function openIdentities(
-  { store, pairs, clusterSecret, log }: Omit<IdentityOptions, "configured" | "clock">,
-): IdentityStore {
-  return new IdentityStore(store, secretsOf(pairs, clusterSecret), log);
 }

@@ -24,11 +24,8 @@ export async function originOfUser(
   { issuer, subject, payload, claims }: WebIdentity,
 ): Promise<OpenIdOrigin> {
   const { grant } = config;
-  const names = grant.kind === "claim"
-    ? namesInClaim(claims, grant.claim)
-    : grant.kind === "policies"
-    ? grant.names
-    : [];
+  const fixed = grant.kind === "policies" ? grant.names : [];
+  const names = grant.kind === "claim" ? namesInClaim(claims, grant.claim) : fixed;
   const attached = await findArns(call, [...new Set(names)]);
   if (attached.length === 0) {
     const source = grant.kind === "claim" ? `the claim "${grant.claim}"` : "the configuration";

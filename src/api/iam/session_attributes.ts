@@ -9,6 +9,7 @@ import type { Tags } from "../../store/object_store.ts";
 import type { Identity } from "../auth/keyring.ts";
 import { findIgnoringCase } from "../access/policy/facts.ts";
 import { checkTags, type Input, invalid } from "./actions/input.ts";
+import type { Fields } from "../protocol/json_body.ts";
 
 export interface SessionAttributes {
   readonly tags: Tags;
@@ -39,9 +40,7 @@ export function parseRequestAttributes(
 }
 
 /** Reads the attributes from a web identity token, in AWS's nested or flattened format. */
-export function parseTokenAttributes(
-  payload: Readonly<Record<string, unknown>>,
-): SessionAttributes {
+export function parseTokenAttributes(payload: Fields): SessionAttributes {
   const nested = requireObject(payload[TAGS_CLAIM] ?? {});
   const prefix = `${TAGS_CLAIM}/principal_tags/`;
   const flattened = Object.entries(payload).filter(([name]) => name.startsWith(prefix))
@@ -78,8 +77,8 @@ function checkAttributes(
   return { tags, transitiveKeys, sourceIdentity };
 }
 
-function requireObject(value: unknown): Readonly<Record<string, unknown>> {
-  if (isJsonObject(value)) return { ...value };
+function requireObject(value: unknown): Fields {
+  if (isJsonObject(value)) return value;
   throw malformedClaim();
 }
 

@@ -6,12 +6,7 @@
 import { createHmac } from "node:crypto";
 import type { Tags } from "../../store/object_store.ts";
 import type { Claims, Keyring, SignedCaller } from "../auth/keyring.ts";
-import {
-  type AccessKey,
-  type Identities,
-  providerArn,
-  type Role,
-} from "../access/identities/identities.ts";
+import { type AccessKey, type Identities, providerArn } from "../access/identities/identities.ts";
 import type { OpenIdConfig } from "./openid_config.ts";
 import { seal, unseal } from "../access/identities/secret_box.ts";
 import { accessDenied, S3Error } from "../../base/errors.ts";
@@ -128,7 +123,7 @@ export function isOriginValid(
       return secretKey !== undefined && proofOf(secretKey, dataKey) === origin.proof;
     }
     case "role":
-      return findRole(identities, origin.roleId) !== undefined &&
+      return identities.roles.some(({ id }) => id === origin.roleId) &&
         isOriginValid(origin.by, identities, configured, dataKey, openId);
     case "provider":
       return identities.providers.some((provider) => providerArn(provider) === origin.arn);
@@ -149,8 +144,4 @@ function findUserKey(
 ): AccessKey | undefined {
   const user = users.find(({ id }) => id === userId);
   return user?.keys.find(({ id, isActive }) => id === keyId && isActive);
-}
-
-export function findRole({ roles }: Identities, roleId: string): Role | undefined {
-  return roles.find(({ id }) => id === roleId);
 }

@@ -10,7 +10,13 @@ import type { Result, ServiceCall } from "./actions/action.ts";
 import { checkDocument } from "../access/policy/check_document.ts";
 import { type Input, invalid } from "./actions/input.ts";
 import { requirePolicy } from "./actions/policies.ts";
-import { evaluateCaller, refuseDeniedSession } from "./authorize_action.ts";
+import {
+  evaluateCaller,
+  notTrusted,
+  refuseDeniedSession,
+  requireTrust,
+  rightsOf,
+} from "./authorize_action.ts";
 import {
   arnOf,
   boundaryOf,
@@ -27,7 +33,6 @@ import { HOUR, issue, issueForRole, issueOwn, sessionArn } from "./issue_credent
 import { originOf } from "./session_token.ts";
 import type { OpenIdConfig } from "./openid_config.ts";
 import { originOfUser } from "./openid_session.ts";
-import { notTrusted, requireTrust, rightsOf } from "./role_trust.ts";
 import { parseRequestAttributes, parseTokenAttributes } from "./session_attributes.ts";
 import { verifyConfigured, verifyRegistered } from "./web_identity.ts";
 

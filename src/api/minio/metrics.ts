@@ -84,11 +84,8 @@ async function exposeCluster(metrics: Exposition, sources: MetricSources): Promi
   gauge("capacity_usable_total_bytes", "Size of a single server's disk.", totalBytes);
   gauge("bucket_total", "Buckets.", status.buckets);
   gauge("usage_object_total", "Current objects.", objects);
-  gauge(
-    "usage_total_bytes",
-    "Size of all versions.",
-    bytes === undefined ? bytes : bytes + olderBytes,
-  );
+  const allBytes = bytes === undefined ? undefined : bytes + olderBytes;
+  gauge("usage_total_bytes", "Size of all versions.", allBytes);
 }
 
 async function exposeNode(metrics: Exposition, { own, status }: MetricSources): Promise<void> {
@@ -107,24 +104,16 @@ async function exposeBuckets(metrics: Exposition, sources: MetricSources): Promi
   const versioned = new Set(buckets.filter((bucket) => bucket.versioning).map(({ name }) => name));
   const sum = (...names: string[]) =>
     sumByLabels(names.flatMap((name) => sources.own.samplesOf(`zs3_bucket_${name}`)));
+  const versions = sum("objects", "older_versions")
+    .filter(([{ bucket = "" }]) => versioned.has(bucket));
+  const quotas = buckets.flatMap(({ name: bucket, settings }): Sample[] =>
+    settings?.quota === undefined ? [] : [[{ bucket }, parseQuota(settings.quota).bytes]]
+  );
+  const bytes = sum("bytes", "older_bytes");
   metrics.gauge("minio_bucket_usage_object_total", "Current objects.", sum("objects"));
-  metrics.gauge(
-    "minio_bucket_usage_total_bytes",
-    "Size of all versions.",
-    sum("bytes", "older_bytes"),
-  );
-  metrics.gauge(
-    "minio_bucket_usage_version_total",
-    "Versions in a versioned bucket.",
-    sum("objects", "older_versions").filter(([{ bucket = "" }]) => versioned.has(bucket)),
-  );
-  metrics.gauge(
-    "minio_bucket_quota_total_bytes",
-    "Quota in bytes.",
-    buckets.flatMap(({ name: bucket, settings }): Sample[] =>
-      settings?.quota === undefined ? [] : [[{ bucket }, parseQuota(settings.quota).bytes]]
-    ),
-  );
+  metrics.gauge("minio_bucket_usage_total_bytes", "Size of all versions.", bytes);
+  metrics.gauge("minio_bucket_usage_version_total", "Versions in a versioned bucket.", versions);
+  metrics.gauge("minio_bucket_quota_total_bytes", "Quota in bytes.", quotas);
 }
 
 /** Adds the metrics that the cluster and node endpoints share, and returns the node counts. */

@@ -24,8 +24,7 @@ export async function restartService(call: AdminCall): Promise<unknown> {
     log.notice("mc admin service restart: reloading the configuration, as on SIGHUP");
     const problem = await operator.reload();
     if (problem !== undefined) {
-      const message = `zs3 reloads its configuration instead of restarting: ${problem}.`;
-      throw invalidRequest(message);
+      throw invalidRequest(`zs3 reloads its configuration instead of restarting: ${problem}.`);
     }
   }
   return { action, dryRun, results: [{ host: request.headers.get("host") }] };

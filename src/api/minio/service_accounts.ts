@@ -6,7 +6,7 @@ import { isJsonObject } from "../../base/json.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { type Draft, isKeyTaken, newId, newSecret } from "../access/identities/access_keys.ts";
 import {
-  findManagedPolicy,
+  attachedTo,
   type Identities,
   type ServiceAccount,
 } from "../access/identities/identities.ts";
@@ -34,9 +34,6 @@ import { badJson, type Fields, findString, parseFields } from "../protocol/json_
 import { findDefaultVersion, fromMinio } from "../access/named_policies.ts";
 import { presentPolicy } from "./policies.ts";
 import { noContent, Reply } from "../protocol/reply.ts";
-
-/** Clients show this time as "no expiry". */
-const NEVER = new Date(0);
 
 /** Admits callers that may create a service account for themselves. The body names the parent. */
 export function authorizeCreation(context: AdminContext): Promise<void> {
@@ -227,8 +224,7 @@ function parentPolicy(identities: Identities, { parent }: ServiceAccount): unkno
     ...identities.users.filter(({ id }) => id === parent.id),
     ...identities.groups.filter(({ members }) => members.includes(parent.id)),
   ];
-  const managed = [...new Set(holders.flatMap(({ attached }) => attached))]
-    .flatMap((arn) => findManagedPolicy(identities, arn) ?? [])
+  const managed = [...new Set(holders.flatMap((holder) => attachedTo(identities, holder)))]
     .flatMap((policy) => findDefaultVersion(policy) ?? []);
   const Statement = [...holders.flatMap(({ inline }) => inline), ...managed]
     .flatMap((text) => presentPolicy(text).Statement ?? []);
@@ -240,8 +236,9 @@ function accountsOf({ users, serviceAccounts = [] }: Identities, name: string): 
   return serviceAccounts.filter(({ parent }) => parent.id === id);
 }
 
-function summarize(account: ServiceAccount): object {
-  return { accessKey: account.id, expiration: expirationOf(account) ?? NEVER };
+function summarize({ id, expiresMs }: ServiceAccount): object {
+  // Clients show the Unix epoch as "no expiry".
+  return { accessKey: id, expiration: new Date(expiresMs ?? 0) };
 }
 
 function describe(identities: Identities, account: ServiceAccount): object {
@@ -252,10 +249,6 @@ function describe(identities: Identities, account: ServiceAccount): object {
     impliedPolicy: account.policy === undefined,
     name: account.name,
     description: account.description,
-    expiration: expirationOf(account),
+    expiration: account.expiresMs === undefined ? undefined : new Date(account.expiresMs),
   };
-}
-
-function expirationOf({ expiresMs }: ServiceAccount): Date | undefined {
-  return expiresMs === undefined ? undefined : new Date(expiresMs);
 }

@@ -133,9 +133,8 @@ function requireKeysOf(previous: string, source: string, { encryptionKeys }: Con
   if (lost === undefined) return;
   throw new StartError(
     `the master key ${lost.name} is missing from ${source}, and the earlier backup may hold its only copy: ` +
-      `copy the key back from ${
-        keyFilePath(previous)
-      }, or delete that file if you keep the key elsewhere`,
+      `copy the key back from ${keyFilePath(previous)}, ` +
+      "or delete that file if you keep the key elsewhere",
   );
 }
 

@@ -192,14 +192,11 @@ function problemText({ subject, what, isRepaired }: CheckProblem): string {
 function summaryText(summary: CheckSummary): string {
   switch (summary.kind) {
     case "files": {
-      const unrecorded = summary.unrecorded === 0
-        ? ""
-        : `, and found ${count(summary.unrecorded, "file")} added outside zs3`;
-      const unread = summary.unreadBytes === 0
-        ? ""
-        : `, without reading ${count(summary.unreadBytes, "more byte")}`;
-      return `${count(summary.objects, "object")} of ${count(summary.bytes, "byte")} in ` +
-        count(summary.buckets, "bucket") + unread + unrecorded;
+      const { objects, bytes, buckets, unreadBytes, unrecorded } = summary;
+      return `${count(objects, "object")} of ${count(bytes, "byte")} in ` +
+        count(buckets, "bucket") +
+        (unreadBytes === 0 ? "" : `, without reading ${count(unreadBytes, "more byte")}`) +
+        (unrecorded === 0 ? "" : `, and found ${count(unrecorded, "file")} added outside zs3`);
     }
     case "content": {
       const blocks = `${count(summary.blocks, "block")} of ${count(summary.bytes, "byte")}`;

@@ -6,8 +6,7 @@
 import type { Loaded } from "../../server/config/load.ts";
 import { examineDataDir } from "../doctor/data_dir.ts";
 import { findingLine } from "../doctor/finding.ts";
-import { examineLinux } from "../doctor/linux.ts";
-import { describeVersions, examineMachine } from "../doctor/machine.ts";
+import { describeVersions, examineLinux, examineMachine } from "../doctor/machine.ts";
 import { oneLine } from "../../base/one_line.ts";
 import { count } from "../../base/quantities.ts";
 import type { Print } from "../print.ts";

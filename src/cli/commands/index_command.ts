@@ -30,10 +30,7 @@ export async function printIndex(
   }
 }
 
-function describe(
-  entry: ListedVersionEntry,
-  hashes: Listing["hashes"],
-): string {
+function describe(entry: ListedVersionEntry, hashes: Listing["hashes"]): string {
   const { bucket, key, versionId } = infoOf(entry);
   const name = entry.isLatest && entry.kind === "object"
     ? `${bucket}/${key}`

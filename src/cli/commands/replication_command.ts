@@ -203,9 +203,7 @@ async function change(config: Config, action: keyof typeof CHANGES, print: Print
 }
 
 /** Returns the targets that `verify` compares. */
-async function listVerified(
-  config: Config,
-): Promise<VerifiedPlace[]> {
+async function listVerified(config: Config): Promise<VerifiedPlace[]> {
   const { replicationTarget: named, operands: [, bucket], wholeServer } = config;
   if (wholeServer === undefined && named !== undefined) return [{ bucket, url: named }];
   const { targets, serverTargets } = await readOverview(config);
@@ -228,12 +226,8 @@ async function verifyState(
   id?: string,
 ): Promise<DeletedBucket[]> {
   type Result = { url: string; problem?: string };
-  const query = {
-    all: "true",
-    bucket: undefined,
-    id,
-    read: config.readsCopies ? "true" : undefined,
-  };
+  const read = config.readsCopies ? "true" : undefined;
+  const query = { all: "true", bucket: undefined, id, read };
   type Response = { states: Result[]; deletedBuckets?: DeletedBucket[] };
   const { states, deletedBuckets = [] } = await call<Response>(config, "GET", "/verify", query);
   for (const { url, problem } of states) {

@@ -74,10 +74,9 @@ export function describeKeep(keepMs: number | undefined): string {
 export function describeShortening(past: PastReport, keepMs: number): string {
   const time = new Date(Date.now() - keepMs).toISOString();
   const names = past.deletedBuckets?.map(({ name }) => `, and the deleted bucket ${name}`) ?? [];
-  return `keeping ${
-    keepMs ? `the past ${formatKeep(keepMs)}` : "no past"
-  } deletes what was replaced or ` +
-    `removed before ${time}: up to ${describeEarlier(past)}${names.join("")}`;
+  const kept = keepMs ? `the past ${formatKeep(keepMs)}` : "no past";
+  return `keeping ${kept} deletes what was replaced or removed before ${time}: ` +
+    `up to ${describeEarlier(past)}${names.join("")}`;
 }
 
 function formatKeep(keepMs: number): string {
@@ -147,15 +146,12 @@ function listRow(
   { prefix, copiesDeletions, isEnabled }: Omit<TargetReport["rules"][number], "id" | "priority">,
   remarks: readonly (string | false)[],
 ): string[] {
+  const deletions = copiesDeletions ? "copied" : "not copied";
   return [
     bucket,
     url,
     prefix || "(all)",
-    keepMs && expiresRemovals
-      ? `kept ${formatKeep(keepMs)}`
-      : copiesDeletions
-      ? "copied"
-      : "not copied",
+    keepMs && expiresRemovals ? `kept ${formatKeep(keepMs)}` : deletions,
     bytesPerSecond ? `${formatBytes(bytesPerSecond)}/s` : "unlimited",
     [isDeclared && "from the configuration", !isEnabled && "disabled", ...remarks].filter(Boolean)
       .join(", "),

@@ -189,11 +189,10 @@ class RestoreView implements Disposable {
       );
     }
     if (report.completeAsOf) this.#print(`complete as of ${report.completeAsOf}`);
+    const asOf = at ? ` as of ${at}` : "";
     this.#print(account.summarize(
       `${isDryRun ? "would restore" : "restored"} ${count(added + replaced, "file")} of ` +
-        `${count(bytes, "byte")}${
-          at ? ` as of ${at}` : ""
-        } (${added} added, ${replaced} replaced, ` +
+        `${count(bytes, "byte")}${asOf} (${added} added, ${replaced} replaced, ` +
         (removed ? `${removed} removed, ` : "") +
         `${unchanged} unchanged, ${newer} newer left alone${describeOlder(report)})`,
     ));

@@ -89,11 +89,8 @@ function receive(to: string, file: PlainFile): Arrival {
   const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
   const failure = placePlainFile(to, file)
     .then(async (place) => {
-      const step = planPlace(
-        { kind: "object", info: { modifiedMs: file.mtimeMs } },
-        place,
-        PLAIN_FILES,
-      );
+      const wanted = { kind: "object", info: { modifiedMs: file.mtimeMs } } as const;
+      const step = planPlace(wanted, place, PLAIN_FILES);
       const reason = "saves" in step && await place.apply?.(step, readable);
       return reason ? { outcome: "notVerified", reason } as const : undefined;
     })

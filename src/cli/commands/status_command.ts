@@ -102,9 +102,8 @@ function describeTotals(status: Partial<Status>): string {
   if (objects === undefined || bytes === undefined || buckets === undefined) {
     return "this server does not count the objects";
   }
-  const totals = `${count(objects, "object")} of ${formatBytes(bytes)} in ${
-    count(buckets, "bucket")
-  }`;
+  const size = `${count(objects, "object")} of ${formatBytes(bytes)}`;
+  const totals = `${size} in ${count(buckets, "bucket")}`;
   return [
     status.indexing === undefined ? totals : `so far ${totals}`,
     ...(age === undefined ? ["counted at an unknown time"] : []),

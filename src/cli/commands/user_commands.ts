@@ -189,9 +189,8 @@ async function putPolicy(ask: Ask, name: string, file: string): Promise<string> 
   const policy = await findPolicy(ask, name);
   if (policy === undefined) {
     await ask("CreatePolicy", { PolicyName: name, PolicyDocument });
-    return `created policy ${name}. \`zs3 policy attach ${
-      asWord(name)
-    } USER\` attaches it to a user`;
+    const command = `zs3 policy attach ${asWord(name)} USER`;
+    return `created policy ${name}. \`${command}\` attaches it to a user`;
   }
   const PolicyArn = textOf(policy, "Arn");
   const versions = itemsOf(await ask("ListPolicyVersions", { PolicyArn }), "Versions");

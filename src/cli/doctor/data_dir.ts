@@ -73,13 +73,9 @@ function failedReport(text: string): DataDirReport {
 }
 
 /** Returns the file's status, undefined if it does not exist, or the error if `stat` fails. */
-async function statOf(path: string): Promise<Deno.FileInfo | Error | undefined> {
-  try {
-    return await Deno.stat(path);
-  } catch (error) {
-    if (error instanceof Deno.errors.NotFound) return undefined;
-    return error instanceof Error ? error : new Error(String(error));
-  }
+function statOf(path: string): Promise<Deno.FileInfo | Error | undefined> {
+  const { NotFound } = Deno.errors;
+  return Deno.stat(path).catch((error) => error instanceof NotFound ? undefined : error);
 }
 
 /** Returns the closest ancestor of `path` that exists. */

@@ -81,8 +81,7 @@ export function judgeFileSystem({ name, options, isJournaled, isRotating }: File
   return note(`${known}, mount options unknown: ${advice}`);
 }
 
-function journalOf(name: string | undefined): boolean | undefined {
-  if (name === undefined) return undefined;
+function journalOf(name = ""): boolean | undefined {
   if (SAFE_BY_DESIGN.includes(name)) return true;
   return WITHOUT_JOURNAL.includes(name) ? false : undefined;
 }

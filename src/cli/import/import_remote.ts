@@ -39,11 +39,8 @@ export async function importRemote(
     const remote = remotes.use(new RemoteBucket({ ...target, url }));
     const name = remote.bucket;
     if (!isOperatorBucketName(name)) {
-      run.account.add(
-        "leftOut",
-        name,
-        "the bucket cannot be imported, because its name is not valid",
-      );
+      const reason = "the bucket cannot be imported, because its name is not valid";
+      run.account.add("leftOut", name, reason);
       continue;
     }
     try {

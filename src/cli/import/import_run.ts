@@ -35,12 +35,8 @@ export async function restoreInto(transfer: Transfer, bucket: string | undefined
   const copy = { config, target: remote.target };
   return await importInto(transfer, async (open, run) => {
     let opened: ImportDestination | undefined;
-    const totals = await kindOf(copy.target).restore(
-      copy,
-      bucket,
-      async () => opened = await open(),
-      run,
-    );
+    const openAndKeep = async () => opened = await open();
+    const totals = await kindOf(copy.target).restore(copy, bucket, openAndKeep, run);
     const isDetached = config.wholeServer?.isDetached || run.account.exitCode !== 0;
     if (opened && bucket === undefined && isDetached) await recordDetachment(opened.store);
     if (run.account.exitCode !== 0) totals.completeAsOf = undefined;

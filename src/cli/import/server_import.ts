@@ -8,11 +8,15 @@ import { findSpace } from "../../base/disk/disk_usage.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import { formatBytes } from "../../base/quantities.ts";
 import { Account } from "../../jobs/account.ts";
-import type { ImportSource } from "../../jobs/import/import_contract.ts";
+import type { ImportDestination, ImportSource } from "../../jobs/import/import_contract.ts";
 import { importStore, measure } from "../../jobs/restore/import_store.ts";
 import { ObjectProblem } from "../../jobs/import/source_content.ts";
 import { enterUnfinished } from "../../jobs/import/store_source.ts";
-import { deleteSystemRecord } from "../../jobs/replication/targets/system_record.ts";
+import {
+  changeSystemRecord,
+  deleteSystemRecord,
+  findSystemRecord,
+} from "../../jobs/replication/targets/system_record.ts";
 import { findClusterKind } from "../../server/deployments/deployment_kinds.ts";
 import { openSnapshot } from "../../server/deployments/standalone.ts";
 import { openStandaloneSource } from "../../server/restore/standalone_source.ts";
@@ -21,8 +25,12 @@ import { createKeyCheck, keyFilePath } from "../../store/encryption/key_file.ts"
 import { SYSTEM_BUCKET } from "../../store/names.ts";
 import { NULL_VERSION } from "../../store/version_id.ts";
 import type { Transfer } from "../print.ts";
-import { earlyBucketsKey, recordEarlyBuckets, removeEarlyBuckets } from "./early_buckets.ts";
 import { importInto } from "./import_run.ts";
+import { blake3Hex } from "../../base/hashes/blake3.ts";
+import { StartError } from "../../base/start_error.ts";
+import type { ImportRun } from "../../jobs/import/import_report.ts";
+import { allVersions, infoOf } from "../../store/all_versions.ts";
+import type { BucketInfo, ObjectStore } from "../../store/object_store.ts";
 
 /** Returns the exit code. The destination is a cluster even without --distributed. */
 export async function importServer(dataDir: string, transfer: Transfer): Promise<number> {
@@ -34,7 +42,8 @@ export async function importServer(dataDir: string, transfer: Transfer): Promise
   return await importInto(transfer, async (open, run) => {
     const { account, print } = run;
     const stored = await openStandaloneSource(snapshot.store, dataDir, account);
-    const recordKey = earlyBucketsKey(dataDir);
+    // The key of the record of early buckets, in the destination's system bucket.
+    const recordKey = `import/${blake3Hex(dataDir)}.json`;
     const source: ImportSource = {
       ...stored,
       // The record must not be taken for an object that the source has deleted.
@@ -61,11 +70,8 @@ export async function importServer(dataDir: string, transfer: Transfer): Promise
     const checkKey = createKeyCheck(dataDir, config.encryptionKeys, diskFiles);
     if (!live) {
       await removeEarlyBuckets(destination, recordKey, snapshot.store, run);
-      const totals = await importStore(source, destination, {
-        ...run,
-        checkKey,
-        rereads: !isResumed,
-      });
+      const pass = { ...run, checkKey, rereads: !isResumed };
+      const totals = await importStore(source, destination, pass);
       await deleteSystemRecord(store, recordKey);
       return totals;
     }
@@ -98,4 +104,45 @@ function recordedOnly(source: ImportSource, { read }: CatalogView): ImportSource
       throw new ObjectProblem("it changed during the import");
     },
   };
+}
+
+/**
+ * Records the buckets that a pass over a running server is about to create. Only these may be
+ * deleted by the last pass, because the destination can have buckets of its own.
+ */
+async function recordEarlyBuckets(
+  store: ObjectStore,
+  key: string,
+  buckets: readonly BucketInfo[],
+): Promise<void> {
+  const existing = new Set([SYSTEM_BUCKET, ...(await store.listBuckets()).map(({ name }) => name)]);
+  const added = buckets.map(({ name }) => name).filter((name) => !existing.has(name));
+  await changeSystemRecord<string[]>(store, key, (known = []) => [...known, ...added]);
+}
+
+/** Deletes the recorded buckets that the source has deleted or created again. Throws StartError. */
+async function removeEarlyBuckets(
+  { store, preserve }: ImportDestination,
+  key: string,
+  source: ObjectStore,
+  { deletes, print }: ImportRun,
+): Promise<void> {
+  const record = await findSystemRecord<string[]>(store, key);
+  if (record !== undefined && !deletes) {
+    throw new StartError(
+      "the last pass needs --delete, or objects that were deleted meanwhile would return",
+    );
+  }
+  for (const name of record?.value ?? []) {
+    const [copy, original] = [await store.findBucket(name), await source.findBucket(name)];
+    if (copy === undefined || copy.createdMs === original?.createdMs) continue;
+    for await (const versions of allVersions(store, name)) {
+      for (const { key, versionId = NULL_VERSION } of versions.map(infoOf)) {
+        await preserve?.({ bucket: name, key, versionId });
+        await store.delete({ bucket: name, key, versionId });
+      }
+    }
+    await store.deleteBucket(name);
+    print(`${name}: deleted, because the server has deleted this bucket since an earlier pass`);
+  }
 }

@@ -1,7 +1,7 @@
 /** Parses the setting `caches`. Messages never contain a secret key. */
 
 import { CACHE_ACCESSES, type CacheAccess } from "../../api/admin/caches/cache_types.ts";
-import type { CacheSpec } from "../../api/admin/caches/put_cache.ts";
+import type { CacheSpec } from "../../api/admin/caches/provision.ts";
 import type { Fields } from "../../api/protocol/json_body.ts";
 import { isJsonObject } from "../../base/json.ts";
 import { isOperatorBucketName } from "../../store/names.ts";

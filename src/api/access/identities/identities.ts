@@ -127,7 +127,7 @@ export interface Provider {
   tags: Readonly<Record<string, string>>;
 }
 
-export type EntityKind = "user" | "group" | "role" | "policy";
+type EntityKind = "user" | "group" | "role" | "policy";
 
 const DENY_ALL = JSON.stringify({ Statement: { Effect: "Deny", Action: "*", Resource: "*" } });
 
@@ -210,8 +210,7 @@ export function policiesOf(identities: Identities, holder: Holder): readonly str
 
 /** Returns the documents of a permissions boundary. A deleted policy allows nothing. */
 export function boundaryOf(identities: Identities, { boundary }: Holder): string[] | undefined {
-  if (boundary === undefined) return undefined;
-  return findManagedPolicy(identities, boundary) ? [documentOf(identities, boundary)] : [];
+  return boundary === undefined ? undefined : documentsOf(identities, [boundary]);
 }
 
 export function findManagedPolicy(

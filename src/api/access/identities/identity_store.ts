@@ -95,33 +95,28 @@ export class IdentityStore {
     change: (identities: Identities, dataKey: Uint8Array) => Answer,
     confirm?: (identities: Identities) => Promise<void>,
   ): Promise<Answer> {
-    return this.#changes.run("", () => this.#change(change, confirm));
-  }
-
-  async #change<Answer>(
-    change: (identities: Identities, dataKey: Uint8Array) => Answer,
-    confirm?: (identities: Identities) => Promise<void>,
-  ): Promise<Answer> {
-    for (let attempt = 1;; attempt++) {
-      const before = await this.current();
-      const { dataKey, identities } = before;
-      await confirm?.(identities);
-      const copy = this.#spare?.of === before ? this.#spare.copy : new WorkingCopy(identities);
-      // A change that fails may leave the copy partly modified.
-      this.#spare = undefined;
-      const draft = copy.identities;
-      const key = dataKey ?? await this.#renewDataKey(identities, draft);
-      const answer = change(draft, key);
-      try {
-        await this.#write(copy, before);
-        return answer;
-      } catch (error) {
-        const isConflict = error instanceof S3Error &&
-          ["PreconditionFailed", "NoSuchKey"].includes(error.code);
-        if (!isConflict) throw error;
-        if (attempt === ATTEMPTS_MAX) throw new S3Error("ServiceUnavailable", { cause: error });
+    return this.#changes.run("", async () => {
+      for (let attempt = 1;; attempt++) {
+        const before = await this.current();
+        const { dataKey, identities } = before;
+        await confirm?.(identities);
+        const copy = this.#spare?.of === before ? this.#spare.copy : new WorkingCopy(identities);
+        // A change that fails may leave the copy partly modified.
+        this.#spare = undefined;
+        const draft = copy.identities;
+        const key = dataKey ?? await this.#renewDataKey(identities, draft);
+        const answer = change(draft, key);
+        try {
+          await this.#write(copy, before);
+          return answer;
+        } catch (error) {
+          const isConflict = error instanceof S3Error &&
+            ["PreconditionFailed", "NoSuchKey"].includes(error.code);
+          if (!isConflict) throw error;
+          if (attempt === ATTEMPTS_MAX) throw new S3Error("ServiceUnavailable", { cause: error });
+        }
       }
-    }
+    });
   }
 
   /**
@@ -234,28 +229,25 @@ export class IdentityStore {
     if (isGrowing && sizeBytes > LIMITS.identitiesBytesMax) {
       throw new S3Error("LimitExceeded", { message: "There are too many users and policies." });
     }
-    const put = () =>
-      this.#store.put({
-        ...TARGET,
-        body: new HashedChunks(json, this.#md5.digest(json)),
-        sizeHint: sizeBytes,
-        seal: () => ({
-          headers: { "content-type": "application/json" },
-          user: {},
-          tags: {},
-          acl: "private",
-        }),
-        condition: etag === undefined ? { ifAbsent: true } : { ifMatch: etag },
-      });
     if (await this.#store.findBucket(SYSTEM_BUCKET) === undefined) {
       await this.#store.createBucket(SYSTEM_BUCKET, { owner: undefined, acl: "private" })
         .catch(ignoreCodes("BucketAlreadyExists"));
     }
-    const written = await put();
+    const written = await this.#store.put({
+      ...TARGET,
+      body: new HashedChunks(json, this.#md5.digest(json)),
+      sizeHint: sizeBytes,
+      seal: () => ({
+        headers: { "content-type": "application/json" },
+        user: {},
+        tags: {},
+        acl: "private",
+      }),
+      condition: etag === undefined ? { ifAbsent: true } : { ifMatch: etag },
+    });
     // Saves reading and parsing the object again, unless a concurrent read has already seen more.
-    if (
-      this.#known === before && identities.dataKey?.sealed === before.identities.dataKey?.sealed
-    ) {
+    const hasSameKey = identities.dataKey?.sealed === before.identities.dataKey?.sealed;
+    if (this.#known === before && hasSameKey) {
       this.#known = { etag: written.etag, sizeBytes, identities, dataKey };
       this.#spare = { of: this.#known, copy };
     }

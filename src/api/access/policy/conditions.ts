@@ -37,6 +37,8 @@ interface Operator {
 const VALUE_STEPS = 20;
 const TIME_STEPS = 100;
 
+const ISO_DATE = /^\d{4}-\d\d-\d\d(?:T\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:\d\d))?$/;
+
 const isText = () => true;
 const isNumber = (text: string) => /^-?\d+(?:\.\d+)?$/.test(text);
 const isTime = (text: string) => timeOf(text) !== undefined;
@@ -126,8 +128,7 @@ function isNegated(operator: OperatorName): boolean {
 }
 
 /** Returns whether the condition rejects both an absent condition key and any unlisted value. */
-export function isSelective(condition: Condition): boolean {
-  const { operator, isOptional, quantifier } = condition;
+export function isSelective({ operator, isOptional, quantifier }: Condition): boolean {
   return !isNegated(operator) && !isOptional && quantifier !== "all" && operator !== "Null";
 }
 
@@ -196,10 +197,7 @@ function literal(value: string): string {
 /** Parses an ISO 8601 date or Unix time in seconds, and returns milliseconds. */
 function timeOf(text: string): number | undefined {
   if (/^\d+$/.test(text)) return Number(text) * 1000;
-  const isDate = /^\d{4}-\d\d-\d\d(?:T\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:\d\d))?$/.test(
-    text,
-  );
-  const ms = isDate ? Date.parse(text) : NaN;
+  const ms = ISO_DATE.test(text) ? Date.parse(text) : NaN;
   return Number.isNaN(ms) ? undefined : ms;
 }
 

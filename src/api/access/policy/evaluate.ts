@@ -10,9 +10,9 @@ import {
   type PrincipalIds,
 } from "../../auth/keyring.ts";
 import type { PolicyBudget } from "../../../base/http/incoming_request.ts";
-import { evaluateCondition, isSelective, networkOf } from "./conditions.ts";
+import { type Condition, evaluateCondition, isSelective, networkOf } from "./conditions.ts";
 import { type Facts, UNKNOWN } from "./facts.ts";
-import type { Except, Policy, Principal, Statement } from "./policy.ts";
+import type { Policy, Principal, Statement } from "./policy.ts";
 import { matchesPattern, matchesText } from "./wildcards.ts";
 import { escapeUserName } from "../identities/names.ts";
 
@@ -87,9 +87,8 @@ function matchesStatement(statement: Statement, question: PolicyRequest): Match 
   const effective = isByName && question.ids !== undefined
     ? { ...question, ids: undefined }
     : question;
-  if (!names(statement.principals, (of) => of.some((each) => isPrincipal(each, effective)))) {
-    return false;
-  }
+  const { isExcept, of: principals } = statement.principals;
+  if (principals.some((each) => isPrincipal(each, effective)) === isExcept) return false;
   if (!matchesAction(statement.actions, action, facts.effort)) return false;
   const matches = [
     coversResource(statement, question),
@@ -100,19 +99,12 @@ function matchesStatement(statement: Statement, question: PolicyRequest): Match 
 }
 
 export function matchesAction(
-  actions: Statement["actions"],
+  { isExcept, of }: Statement["actions"],
   action: string,
   effort: PolicyBudget,
 ): boolean {
   const name = action.toLowerCase();
-  return names(
-    actions,
-    (of) => of.some((pattern) => matchesText(pattern.toLowerCase(), name, effort)),
-  );
-}
-
-function names<T>({ isExcept, of }: Except<T>, isIn: (of: T) => boolean): boolean {
-  return isIn(of) !== isExcept;
+  return of.some((pattern) => matchesText(pattern.toLowerCase(), name, effort)) !== isExcept;
 }
 
 function isPrincipal(principal: Principal, question: PolicyRequest): boolean {
@@ -182,11 +174,10 @@ const NARROW_FACTS = [
 /** The shortest network prefixes that count as a restriction. Larger networks are public. */
 const NETWORK_BITS_MIN = { ipv4: 8, ipv6: 32 };
 
-function isNarrow(condition: Statement["conditions"][number]): boolean {
+function isNarrow(condition: Condition): boolean {
   const { fact, values } = condition;
   const name = fact.toLowerCase();
-  if (!isSelective(condition)) return false;
-  if (!NARROW_FACTS.includes(name)) return false;
+  if (!isSelective(condition) || !NARROW_FACTS.includes(name)) return false;
   if (name !== "aws:sourceip") {
     return values.every((value) => !/[*?]|\$\{|^anonymous$/i.test(value));
   }

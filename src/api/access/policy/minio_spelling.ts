@@ -73,9 +73,7 @@ function respellCondition(condition: Fields): Fields {
       // MinIO takes aws:groups from the claims of an identity provider.
       const nameOf = (key: string) => key === "aws:groups" ? "jwt:groups" : key;
       const valueOf = (value: unknown) => operator === "Null" ? respellBoolean(value) : value;
-      const entries = Object.entries(tests).map((
-        [key, value],
-      ): Entry => [nameOf(key), valueOf(value)]);
+      const entries = Object.entries(tests).map(([key, it]): Entry => [nameOf(key), valueOf(it)]);
       return [operator, fromUniqueEntries(entries)];
     }),
   );
@@ -92,6 +90,7 @@ function respellFields(object: Fields): Fields {
     FIELDS.find((field) => field.toLowerCase() === name.toLowerCase()) ?? name,
     value,
   ]);
+  const isEmptyList = (value: unknown) => Array.isArray(value) && value.length === 0;
   const isSet = ([name, value]: Entry) =>
     /^S?id$/i.test(name) || (value !== null && value !== "" && !isEmptyList(value));
   const isComment = ([name, value]: Entry) => COMMENT.test(name) && typeof value === "string";
@@ -99,10 +98,6 @@ function respellFields(object: Fields): Fields {
 }
 
 type Entry = readonly [name: string, value: unknown];
-
-function isEmptyList(value: unknown): boolean {
-  return Array.isArray(value) && value.length === 0;
-}
 
 function fromUniqueEntries(entries: readonly Entry[]): Fields {
   const fields = Object.fromEntries(entries);

@@ -12,6 +12,7 @@ import { type Condition, isOperator, isValueOf } from "./conditions.ts";
 import { isClaimName, isFactName, normalised } from "./facts.ts";
 import { matchesText, variablesOf } from "./wildcards.ts";
 import { JsonError, parseJsonText } from "../../../base/json_syntax.ts";
+import type { Fields } from "../../protocol/json_body.ts";
 
 export interface Policy {
   readonly statements: readonly Statement[];
@@ -59,8 +60,6 @@ export type PolicyScope =
   /** A role's trust policy, which determines who may assume the role. */
   | { readonly kind: "trust" };
 
-type Json = { readonly [name: string]: unknown };
-
 export const S3_ARN = "arn:aws:s3:::";
 /** The start of an IAM ARN whose account is an ID, or a policy variable that stands for one. */
 const IAM_ACCOUNT =
@@ -96,7 +95,7 @@ export function parsePolicy(text: string, scope: PolicyScope): Policy {
   if (version !== undefined && !VERSIONS.includes(String(version))) {
     throw malformed("The policy must contain a valid version string");
   }
-  const found = listOf(given ?? []);
+  const found = [given ?? []].flat();
   // MinIO accepts a bucket policy without statements.
   if (given === undefined || (found.length === 0 && scope.kind !== "bucket")) {
     throw malformed("Missing required field Statement");
@@ -139,13 +138,9 @@ export function refuseAmbiguousPrincipals(
     if (principal.kind !== "key" || principal.withPath === undefined) continue;
     const { accessKeyId, withPath } = principal;
     if (ids[`user/${withPath}`] === undefined) continue;
-    throw new S3Error(code, {
-      message: `The principal user/${withPath} is ambiguous. Write user/${
-        escapeUserName(withPath)
-      } for the user ${withPath}, or user/${
-        escapeUserName(accessKeyId)
-      } for the user ${accessKeyId}.`,
-    });
+    const spell = (name: string) => `user/${escapeUserName(name)} for the user ${name}`;
+    const advice = `Write ${spell(withPath)}, or ${spell(accessKeyId)}.`;
+    throw new S3Error(code, { message: `The principal user/${withPath} is ambiguous. ${advice}` });
   }
 }
 
@@ -153,7 +148,7 @@ export function refuseAmbiguousPrincipals(
  * Parses a statement. As in MinIO, an Allow may list principals, actions and variables that match
  * nothing, because it then only grants less. Anywhere else they would void a restriction.
  */
-function parseStatement(statement: Json, scope: PolicyScope, hasVariables: boolean): Statement {
+function parseStatement(statement: Fields, scope: PolicyScope, hasVariables: boolean): Statement {
   const fields: readonly string[] = STATEMENT_FIELDS[scope.kind];
   requireFields(statement, ["Sid", "Effect", "Action", "NotAction", "Condition", ...fields]);
   const { Effect: effect } = statement;
@@ -163,11 +158,7 @@ function parseStatement(statement: Json, scope: PolicyScope, hasVariables: boole
   const read = (text: string) => readVariables(text, hasVariables, scope, false);
   const readResource = (text: string) =>
     parseResource(readVariables(text, hasVariables, scope, grants("Resource")), scope);
-  const actions = either(
-    statement,
-    "Action",
-    (value) => parseStrings(value, "Action").map(parseAction),
-  );
+  const actions = either(statement, "Action", (of) => parseStrings(of, "Action").map(parseAction));
   const resources = scope.kind === "trust"
     ? EVERYTHING
     : either(statement, "Resource", (value) => parseStrings(value, "Resource").map(readResource));
@@ -206,14 +197,13 @@ function readVariables(
 }
 
 /** Parses either the field `name` or its `Not` form. Exactly one of the two must be present. */
-function either<T>(statement: Json, name: string, parse: (value: unknown) => T): Except<T> {
+function either<T>(statement: Fields, name: string, parse: (value: unknown) => T): Except<T> {
   const [own, opposite] = [statement[name], statement[`Not${name}`]];
   if ((own === undefined) === (opposite === undefined)) {
     throw malformed(`Missing required field ${name}`);
   }
-  return own === undefined
-    ? { isExcept: true, of: parse(opposite) }
-    : { isExcept: false, of: parse(own) };
+  const isExcept = own === undefined;
+  return { isExcept, of: parse(isExcept ? opposite : own) };
 }
 
 /** Accepts any service's actions, because identity and trust policies are often written for AWS. */
@@ -355,7 +345,7 @@ function comparable(fact: string, value: string): string {
 }
 
 /** Parses a policy's JSON, and checks its size and depth. Throws MalformedPolicy. */
-export function parsePolicyJson(text: string): Json {
+export function parsePolicyJson(text: string): Fields {
   if (text.length > LIMITS.policyBytesMax) {
     throw malformed(`Policies must not be longer than ${LIMITS.policyBytesMax} bytes.`);
   }
@@ -381,13 +371,11 @@ function countFields(value: unknown, depth = 0): number {
   if (typeof value !== "object" || value === null) return 0;
   if (depth > DEPTH_MAX) throw malformed("The policy is nested too deeply");
   const own = Array.isArray(value) ? 0 : Object.keys(value).length;
-  return Object.values(value).reduce<number>(
-    (sum, each) => sum + countFields(each, depth + 1),
-    own,
-  );
+  const children: unknown[] = Object.values(value);
+  return children.reduce<number>((sum, each) => sum + countFields(each, depth + 1), own);
 }
 
-function requireFields(object: Json, names: readonly string[]): void {
+function requireFields(object: Fields, names: readonly string[]): void {
   const unknown = Object.keys(object).find((name) => !names.includes(name));
   if (unknown !== undefined) throw malformed("Unknown field", unknown);
 }
@@ -396,19 +384,13 @@ function requireFields(object: Json, names: readonly string[]): void {
  * Parses a scalar or a non-empty list of scalars. Numbers and booleans are converted to strings.
  */
 function parseStrings(value: unknown, name: string): string[] {
-  const values = listOf(value);
+  const values = [value].flat();
   const isValid = (each: unknown) => ["string", "number", "boolean"].includes(typeof each);
   if (values.length === 0 || !values.every(isValid)) throw malformed(`Invalid ${name}`);
   return values.map(String);
 }
 
-function listOf(value: unknown): readonly unknown[] {
-  return Array.isArray(value) ? value : [value];
-}
-
 function malformed(message: string, detail?: string): S3Error {
-  return new S3Error("MalformedPolicy", {
-    message,
-    ...(detail !== undefined && { details: { Detail: detail } }),
-  });
+  const details = detail === undefined ? {} : { Detail: detail };
+  return new S3Error("MalformedPolicy", { message, details });
 }

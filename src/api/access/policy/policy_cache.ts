@@ -27,9 +27,7 @@ export function findOwnPolicy(text: string, kind: "identity" | "trust"): Policy 
 
 /** Merges the identity policies of a user or role. Returns undefined if any cannot be parsed. */
 export function mergeOwnPolicies(texts: readonly string[]): Policy | undefined {
-  let policy = merged.get(texts);
-  if (policy === undefined) merged.set(texts, policy = merge(texts));
-  return policy;
+  return merged.getOrInsertComputed(texts, merge);
 }
 
 function merge(texts: readonly string[]): Policy | undefined {

@@ -6,7 +6,7 @@ import { accessKeyIdOf } from "../../auth/keyring.ts";
 import type { Fields } from "../../protocol/json_fields.ts";
 import { type AdminRequest, readCommandBody } from "../admin_request.ts";
 import type { OperatorView } from "../operator_endpoints.ts";
-import { findPublicAddress } from "../public_address.ts";
+import { findPublicAddress, type PublicAddress } from "../public_address.ts";
 import {
   ARTIFACT_DAYS_MAX,
   type ArtifactBucket,
@@ -14,10 +14,8 @@ import {
   type CreatedCache,
   type RemovedBatch,
 } from "./cache_types.ts";
-import { clearCache, removeCache } from "./clear_cache.ts";
-import { putWithUsers } from "./provision.ts";
-import { putArtifactBucket } from "./put_artifacts.ts";
-import { putCache } from "./put_cache.ts";
+import { type BatchRequest, clearCache, removeCache } from "./clear_cache.ts";
+import { putArtifactBucket, putCache, putWithUsers } from "./provision.ts";
 import { listToolSettings, splitToken } from "./tool_settings.ts";
 
 export async function create(view: OperatorView, request: AdminRequest): Promise<CreatedCache> {
@@ -95,7 +93,7 @@ export async function remove(view: OperatorView, request: AdminRequest): Promise
   return { ...removed, warnings: [...removed.warnings, ...undone] };
 }
 
-async function readBatch(request: AdminRequest): Promise<Parameters<typeof clearCache>[1]> {
+async function readBatch(request: AdminRequest): Promise<BatchRequest> {
   const { requestId, progress: { caller, sender: { address } } } = request;
   const fields = await readCommandBody(request);
   const cause = { accessKeyId: caller && accessKeyIdOf(caller), address, requestId };
@@ -111,7 +109,7 @@ function checkTarget(
   fields: Fields,
   name: string,
   noun: string,
-): ReturnType<typeof findPublicAddress> {
+): PublicAddress {
   const origin = fields.string("origin");
   fields.refuseOthers();
   if (origin !== undefined && URL.parse(origin)?.origin !== origin) {

@@ -21,15 +21,13 @@ import { unseal } from "../../access/identities/secret_box.ts";
 import { S3_ARN } from "../../access/policy/policy.ts";
 import { CACHE_ACCESSES, type CacheAccess, type CacheTokens } from "./cache_types.ts";
 
-/** The secret keys that the configuration chooses. The others are generated. */
-export type DeclaredSecrets = Readonly<Partial<Record<CacheAccess, string>>>;
-
 /** The purpose of the bucket, which is the first word of its users' names. */
 export type BucketKind = "cache" | "artifacts";
 
 export interface UserChanges {
   readonly rotates?: boolean | undefined;
-  readonly secrets?: DeclaredSecrets | undefined;
+  /** The secret keys that the configuration chooses. The others are generated. */
+  readonly secrets?: Readonly<Partial<Record<CacheAccess, string>>> | undefined;
 }
 
 const PATH = "/zs3/caches/";

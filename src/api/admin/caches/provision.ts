@@ -1,6 +1,6 @@
-/** The steps that the creation of a cache and of an artifact bucket share. */
+/** Creates or updates caches and artifact buckets, together with their users. */
 
-import { S3Error } from "../../../base/errors.ts";
+import { invalidArgument, S3Error } from "../../../base/errors.ts";
 import type { BucketInfo, BucketSettings, ObjectStore } from "../../../store/object_store.ts";
 import type { Services } from "../../s3/call.ts";
 import {
@@ -10,8 +10,106 @@ import {
   type UserChanges,
 } from "./cache_users.ts";
 import { createOrFind } from "../../s3/buckets/create_bucket.ts";
+import { findQuota, isCache, type Quota } from "../../../store/quota.ts";
+import type {
+  ArtifactBucket,
+  ArtifactsRequest,
+  Cache,
+  CacheLimits,
+  CacheRequest,
+} from "./cache_types.ts";
+import { type LifecycleRule, parseStoredLifecycle } from "../../../store/rules/lifecycle.ts";
+import { formatLifecycle } from "../../s3/buckets/lifecycle_rules.ts";
 
 export type CacheServices = Pick<Services, "store" | "identities" | "clock" | "random">;
+export type CacheSpec = Pick<CacheRequest, "name" | "converts"> & CacheLimits & UserChanges;
+
+const RULE_ID = "zs3-artifacts";
+
+/** Serves the admin endpoint and the `caches` setting. `owner` is the owner of a new bucket. */
+export async function putCache(
+  services: CacheServices,
+  spec: CacheSpec,
+  owner: string | undefined,
+): Promise<Cache> {
+  const { store } = services;
+  const { name } = spec;
+  const result = await putWithUsers(services, "cache", spec, () => putBucket(store, spec, owner));
+  const { quota: { bytes, unusedMs }, outcome, ...users } = result;
+  const locks = store.knownSettings(name)?.lock === undefined
+    ? []
+    : [`the bucket ${name} has Object Lock, and locked entries are never evicted`];
+  return { name, bytes, unusedMs, outcome, ...users, warnings: [...users.warnings, ...locks] };
+}
+
+async function putBucket(
+  store: ObjectStore,
+  spec: CacheSpec,
+  owner: string | undefined,
+): Promise<{ readonly quota: Quota; readonly outcome: Cache["outcome"] }> {
+  const { name } = spec;
+  const initial = () => ({ quota: JSON.stringify(quotaOf(spec, undefined)) });
+  const bucket = await createUnlessExists(store, name, owner, initial);
+  if (bucket === undefined) return { quota: quotaOf(spec, undefined), outcome: "created" };
+  const old = isCache(bucket.settings) ? findQuota(bucket.settings) : undefined;
+  if (old === undefined && !spec.converts) {
+    const message =
+      `The bucket ${name} is not a cache, and has objects that a cache would evict. ` +
+      "Choose another name, or accept their loss with " +
+      `\`zs3 cache create ${name} --size=SIZE --force\`.`;
+    await requireEmpty(store, name, message);
+  }
+  const quota = quotaOf(spec, old);
+  if (old?.bytes === quota.bytes && old.unusedMs === quota.unusedMs) {
+    return { quota, outcome: "unchanged" };
+  }
+  await store.updateBucket(name, { settings: { quota: JSON.stringify(quota) } });
+  return { quota, outcome: old === undefined ? "converted" : "updated" };
+}
+
+function quotaOf(spec: CacheSpec, old: Quota | undefined): Quota {
+  const { name, bytes = old?.bytes, unusedMs = old?.unusedMs } = spec;
+  if (bytes !== undefined) return { bytes, whenFull: "evict", ...(unusedMs && { unusedMs }) };
+  throw invalidArgument(`There is no cache ${name} yet, so it needs a size, such as --size=50G.`);
+}
+
+/** Sets the lifecycle rule that makes a bucket an artifact bucket, and preserves other rules. */
+export async function putArtifactBucket(
+  store: ObjectStore,
+  { name, days, converts }: ArtifactsRequest,
+  owner: string | undefined,
+): Promise<Pick<ArtifactBucket, "outcome">> {
+  const rule: LifecycleRule = {
+    id: RULE_ID,
+    isEnabled: true,
+    filter: {},
+    expiration: { kind: "days", days },
+    noncurrent: { days },
+    uploadDays: days,
+  };
+  const initial = () => ({ lifecycle: formatLifecycle([rule]) });
+  const bucket = await createUnlessExists(store, name, owner, initial);
+  if (bucket === undefined) return { outcome: "created" };
+  if (isCache(bucket.settings)) {
+    throw invalidArgument(`The bucket ${name} is a cache, which evicts. Choose another name.`);
+  }
+  const rules = parseStoredLifecycle(bucket.settings?.lifecycle ?? "[]");
+  // A rule that was disabled or narrowed by hand no longer shows that all objects may expire.
+  const isOwn = rules.some(({ id, isEnabled, filter }) =>
+    id === RULE_ID && isEnabled && !Object.values(filter).some(Boolean)
+  );
+  if (!isOwn && !converts) {
+    const message = `The bucket ${name} has objects that would expire. ` +
+      "Choose another name, or accept their loss with --force.";
+    await requireEmpty(store, name, message);
+  }
+  const lifecycle = formatLifecycle([...rules.filter(({ id }) => id !== RULE_ID), rule]);
+  if (lifecycle === bucket.settings?.lifecycle) return { outcome: "unchanged" };
+  await store.updateBucket(name, {
+    settings: { lifecycle, lifecycleDocument: null, lifecycleUpdated: null },
+  });
+  return { outcome: isOwn ? "updated" : "converted" };
+}
 
 /**
  * Runs `putBucket`, and then creates the bucket's users. Everything that can be refused is checked
@@ -36,7 +134,7 @@ export async function putWithUsers<Result>(
 }
 
 /** Returns the existing bucket, or creates a private one and returns undefined. */
-export async function createUnlessExists(
+async function createUnlessExists(
   store: ObjectStore,
   name: string,
   owner: string | undefined,
@@ -47,7 +145,7 @@ export async function createUnlessExists(
 }
 
 /** Throws BucketNotEmpty with `message` if the bucket has a version or an incomplete upload. */
-export async function requireEmpty(store: ObjectStore, name: string, message: string) {
+async function requireEmpty(store: ObjectStore, name: string, message: string) {
   const query = { prefix: "", delimiter: "", after: undefined, limit: 1 };
   const versions = await store.listVersions(name, { ...query, skipsHashing: true });
   const uploads = await store.listUploads(name, query);

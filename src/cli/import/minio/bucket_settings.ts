@@ -25,6 +25,9 @@ import type { Fields } from "../../../jobs/minio_drives/xl_meta.ts";
 import type { Layout } from "../../../jobs/minio_drives/layout.ts";
 import { decodeUtf8 } from "../../../base/text.ts";
 
+/** Parses one setting, and reports the parts that it drops to `note`. */
+type Reader<T> = (bytes: Uint8Array, note: (reason: string) => void) => T;
+
 /** The size of the format and version numbers that precede the MessagePack value. */
 const HEAD_BYTES = 4;
 /** The files that held a bucket's settings until MinIO merged them into `.metadata.bin`. */
@@ -46,10 +49,10 @@ export async function readBucket(
   const fields = found ?? {};
   const has = (field: string) => bytesOf(fields, field).length > 0;
   /** Parses one setting. Returns undefined if it is unset or invalid. */
-  const take = <T>(field: string, what: string, read: (bytes: Uint8Array) => T): T | undefined => {
+  const take = <T>(field: string, what: string, read: Reader<T>): T | undefined => {
     if (!has(field)) return undefined;
     try {
-      return read(bytesOf(fields, field));
+      return read(bytesOf(fields, field), note);
     } catch (error) {
       note(`its ${what} cannot be imported: ${(error as Error).message}`);
       return undefined;
@@ -60,19 +63,11 @@ export async function readBucket(
     const exists = await layout.findSystem(`buckets/${name}/${file}`).then(Boolean, () => true);
     if (exists) note(`its ${file} is not imported, because a MinIO from before 2021 wrote it`);
   }
-  const lifecycle = take(
-    "LifecycleConfigXML",
-    "lifecycle rules",
-    (xml) => readLifecycle(xml, note),
-  );
-  const lock = take("ObjectLockConfigXML", "object lock", (xml) => parseLockXml(xml));
+  const lifecycle = take("LifecycleConfigXML", "lifecycle rules", readLifecycle);
+  const lock = take("ObjectLockConfigXML", "object lock", parseLockXml);
   const encryption = take("EncryptionConfigXML", "encryption", parseEncryptionXml);
   const quota = take("QuotaConfigJSON", "quota", parseQuotaJson);
-  const notifications = take(
-    "NotificationConfigXML",
-    "event notifications",
-    (xml) => readNotifications(xml, note),
-  );
+  const notifications = take("NotificationConfigXML", "event notifications", readNotifications);
   const policy = take("PolicyConfigJSON", "policy", (json) => {
     const source = decodeUtf8(json);
     const document = translateBucketPolicy(source, name);

@@ -3,12 +3,11 @@
 import { systemRandom } from "../../../base/async/clock.ts";
 import type { Config } from "../../../server/config/config.ts";
 import { S3Error } from "../../../base/errors.ts";
-import { openIdentities } from "../../../api/iam/identity_services.ts";
 import type { Log } from "../../../base/log.ts";
 import type { ImportRun } from "../../../jobs/import/import_report.ts";
 import type { Layout } from "../../../jobs/minio_drives/layout.ts";
 import { compareUsers } from "./compare_users.ts";
-import { type MinioHolder, type MinioKey, type MinioUsers, readUsers } from "./users.ts";
+import { type MinioHolder, type MinioKey, type MinioUsers, UserReader } from "./users.ts";
 import type { ObjectStore } from "../../../store/object_store.ts";
 import { count } from "../../../base/quantities.ts";
 import { StartError } from "../../../base/start_error.ts";
@@ -21,29 +20,25 @@ import {
 } from "../../../api/access/identities/identities.ts";
 import { seal } from "../../../api/access/identities/secret_box.ts";
 import { findAttachableArn, putPolicy } from "../../../api/access/named_policies.ts";
-
-export type ImportUsersConfig = Pick<Config, "keyPairs" | "encryptionKeys" | "cluster">;
+import { IdentityStore } from "../../../api/access/identities/identity_store.ts";
+import { secretsOf } from "../../../api/access/identities/secret_cipher.ts";
 
 /** Throws StartError if the store already has users whose secret keys cannot be decrypted. */
 export async function importUsers(
   layout: Layout,
   store: ObjectStore,
-  { keyPairs, encryptionKeys, cluster }: ImportUsersConfig,
+  { keyPairs, encryptionKeys, cluster }: Pick<Config, "keyPairs" | "encryptionKeys" | "cluster">,
   log: Log,
   { account, print, deletes }: Omit<ImportRun, "bar">,
 ): Promise<void> {
-  const found = await readUsers(layout, { keyPairs, encryptionKeys }, account);
+  const found = await new UserReader(layout, { keyPairs, encryptionKeys }, account).read();
   const { users, groups, accounts, policies, sessionCount } = found;
   if (sessionCount > 0) {
-    print(
-      `skipped the temporary credentials of ${
-        count(sessionCount, "session")
-      }: clients must request new ones`,
-    );
+    const sessions = count(sessionCount, "session");
+    print(`skipped the temporary credentials of ${sessions}: clients must request new ones`);
   }
   if (users.length + groups.length + accounts.length + policies.size === 0 && !deletes) return;
-  const clusterSecret = cluster?.clusterSecret;
-  const identities = openIdentities({ store, pairs: keyPairs, clusterSecret, log });
+  const identities = new IdentityStore(store, secretsOf(keyPairs, cluster?.clusterSecret), log);
   const given = { random: systemRandom, nowMs: Date.now() };
   try {
     await identities.change((draft, dataKey) =>
@@ -86,10 +81,8 @@ function mergeUsers(found: MinioUsers, draft: Draft, deletes: boolean): void {
   for (const user of found.users) {
     const key = toAccessKey(draft, user.key);
     const keys = [key.isActive ? key : { ...key, isSuspended: true as const }];
-    upsert<User>(identities.users, newEntity(draft, "AIDA", user.name), {
-      ...holderOf(user),
-      keys,
-    });
+    const entity = newEntity(draft, "AIDA", user.name);
+    upsert<User>(identities.users, entity, { ...holderOf(user), keys });
   }
   for (const group of found.groups) {
     const ids = identities.users.filter(({ name }) => group.members.includes(name))

@@ -75,19 +75,12 @@ export class MinioDir implements ImportSource {
     const folders = await this.#layout.buckets((name, why) => this.#report("leftOut", name, why));
     this.#buckets.clear();
     for (const name of [...folders.keys()].sort()) {
+      const leaveOut = (why: string) => this.#report("leftOut", name, why);
       if (!isOperatorBucketName(name)) {
-        this.#report(
-          "leftOut",
-          name,
-          "the bucket is not imported, because its name is invalid in zs3",
-        );
+        leaveOut("the bucket is not imported, because its name is invalid in zs3");
         continue;
       }
-      const bucket = await readBucket(
-        this.#layout,
-        name,
-        (why) => this.#report("leftOut", name, why),
-      );
+      const bucket = await readBucket(this.#layout, name, leaveOut);
       const createdMs = bucket.createdMs ?? folders.get(name) ?? 0;
       const { fromMinio: _, ...unmarked } = bucket.settings ?? {};
       const settings = this.#unmarked.has(name) ? unmarked : bucket.settings;
@@ -211,12 +204,11 @@ export class MinioDir implements ImportSource {
 
   async #keysOf(bucket: string): Promise<readonly string[]> {
     if (this.#listed?.bucket !== bucket) {
-      const keys: string[] = [];
       const onSkipped: OnSkipped = (path, reason) => {
         this.#report("leftOut", `${bucket}/${path}`, reason);
         if (path === "" || path.endsWith("/")) this.#unreadableFolders.add(`${bucket}/${path}`);
       };
-      for await (const key of this.#layout.keys(bucket, onSkipped)) keys.push(key);
+      const keys = await Array.fromAsync(this.#layout.keys(bucket, onSkipped));
       this.#listed = { bucket, keys: keys.sort(compareUtf8) };
     }
     return this.#listed.keys;

@@ -10,10 +10,7 @@ import { importReplication } from "./replication.ts";
 import { reportLostSettings } from "./server_settings.ts";
 
 /** Returns the exit code. */
-export async function importMinio(
-  drives: readonly string[],
-  transfer: Transfer,
-): Promise<number> {
+export async function importMinio(drives: readonly string[], transfer: Transfer): Promise<number> {
   const { config, log } = transfer;
   return await importInto(transfer, async (open, run) => {
     const { account, print } = run;

@@ -3,7 +3,6 @@
 import { createHash } from "node:crypto";
 import { dirname } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { openIdentities } from "../../../api/iam/identity_services.ts";
 import { count } from "../../../base/quantities.ts";
 import { StartError, systemReason } from "../../../base/start_error.ts";
 import { exists, findDataDir, findMinioFormat } from "../../../server/deployments/data_dir.ts";
@@ -19,7 +18,7 @@ import type { Store } from "../../../store/store.ts";
 import type { Transfer } from "../../print.ts";
 import { orMissing, readBucketFolders } from "../../../jobs/minio_drives/layout.ts";
 import { compareUsers } from "./compare_users.ts";
-import { readUsers } from "./users.ts";
+import { UserReader } from "./users.ts";
 import { MinioDir } from "./minio_dir.ts";
 import { openLayout } from "../../../jobs/minio_drives/open_layout.ts";
 import { findMinioStart, findState, saveState, STATE_FILE } from "./volume_state.ts";
@@ -28,6 +27,8 @@ import {
   hasSameFields,
   hasVersion,
 } from "../../../jobs/restore/writers/compare_records.ts";
+import { IdentityStore } from "../../../api/access/identities/identity_store.ts";
+import { secretsOf } from "../../../api/access/identities/secret_cipher.ts";
 
 /** Returns the exit code. `config.dataDir` is zs3's folder inside the volume. */
 export async function removeMinioFiles(transfer: Transfer): Promise<number> {
@@ -66,9 +67,8 @@ export async function removeMinioFiles(transfer: Transfer): Promise<number> {
     }
     if (leftOut > 0 && !config.isForced) {
       throw new StartError(
-        `only MinIO has ${
-          count(leftOut, "item")
-        }: nothing was deleted. If they are no longer needed, add --force`,
+        `only MinIO has ${count(leftOut, "item")}: nothing was deleted. ` +
+          "If they are no longer needed, add --force",
       );
     }
     if (minioStart !== await findMinioStart(volume)) {
@@ -101,13 +101,8 @@ async function verify<Blob>(
   // Damage to MinIO's own files must not prevent their removal with --force.
   const unreadable: Pick<Account, "add"> = { add: (_, ...item) => account.add("leftOut", ...item) };
   const source = new MinioDir(layout, unreadable);
-  const identities = openIdentities({
-    store,
-    pairs: config.keyPairs,
-    clusterSecret: undefined,
-    log,
-  });
-  const users = await readUsers(layout, config, unreadable);
+  const identities = new IdentityStore(store, secretsOf(config.keyPairs, undefined), log);
+  const users = await new UserReader(layout, config, unreadable).read();
   compareUsers(users, (await identities.current()).identities, account, "leftOut");
   await source.enterUploads(account, "notVerified");
   for (const bucket of await source.listBuckets()) {
@@ -177,10 +172,8 @@ async function compare<Blob>(
     return { outcome: "failed", reason: `the copy cannot be read: ${systemReason(copy.reason)}` };
   }
   if (original.status === "rejected") {
-    return {
-      outcome: "leftOut",
-      reason: `it cannot be compared: ${systemReason(original.reason)}`,
-    };
+    const reason = `it cannot be compared: ${systemReason(original.reason)}`;
+    return { outcome: "leftOut", reason };
   }
   if (original.value !== copy.value) return { outcome: "failed", reason: "the copy differs" };
   const [{ meta }, { meta: theirs }] = [await store.head(version.object), version.object];
