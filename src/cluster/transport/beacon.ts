@@ -9,7 +9,7 @@ import { sleep, type Timers } from "../../base/async/timers.ts";
 import { joinAddress } from "./address.ts";
 import { encodeBeacon, findBeacon } from "./beacon_packet.ts";
 import type { SelfNode } from "./hello.ts";
-import { joinMulticast, type Multicast, type MulticastGroup } from "./multicast.ts";
+import { joinMulticast, type Multicast } from "./multicast.ts";
 import type { ProofKey } from "./proof_key.ts";
 import type { LoopRecords } from "../../base/async/run_record.ts";
 
@@ -51,7 +51,6 @@ const FIRST_PAUSES_MS = [250, 250, 500, 1000, 2000, 4000];
 
 export class Beacon implements AsyncDisposable {
   readonly #options: BeaconOptions;
-  readonly #group: MulticastGroup;
   readonly #stop = new AbortController();
   /** The time at which each node was last passed to `found`, by address and boot id. */
   readonly #foundMs = new LRUCache<string, number>({ max: BEACON_SENDERS_MAX });
@@ -65,7 +64,6 @@ export class Beacon implements AsyncDisposable {
 
   constructor(options: BeaconOptions) {
     this.#options = options;
-    this.#group = { address: options.group ?? GROUP, port: options.port ?? BEACON_PORT };
   }
 
   /** Starts sending and listening. Call this once, after the node accepts connections. */
@@ -100,9 +98,9 @@ export class Beacon implements AsyncDisposable {
     if (!this.#hasFailed) this.#reported.clear();
     this.#hasFailed = false;
     try {
-      const only = this.#options.interfaceAddress;
+      const { group = GROUP, port = BEACON_PORT, interfaceAddress: only } = this.#options;
       const interfaces = only === undefined ? chooseInterfaces(Deno.networkInterfaces()) : [only];
-      this.#sockets = await joinMulticast(this.#group, interfaces, {
+      this.#sockets = await joinMulticast({ address: group, port }, interfaces, {
         onMessage: (bytes, source) => this.#receive(bytes, source),
         failed: (cause) => this.#report(cause),
       });

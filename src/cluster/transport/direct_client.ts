@@ -18,9 +18,7 @@ const PROXY_VARIABLES = ["http_proxy", "https_proxy", "all_proxy"]
  * closes its connection. An HTTP/2 connection that a partition has broken would be reused for many
  * minutes. Idle connections are closed quickly for the same reason.
  */
-export function openDirectClient(
-  { caCerts }: DirectClientOptions,
-): Deno.HttpClient {
+export function openDirectClient({ caCerts }: DirectClientOptions): Deno.HttpClient {
   return withoutProxies(() =>
     Deno.createHttpClient({
       http2: false,

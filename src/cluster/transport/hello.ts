@@ -98,7 +98,7 @@ export function parseHello(value: JsonObject): Hello {
 
 export function isWelcome(value: JsonObject): value is JsonObject & Welcome {
   const { id, bootId, token, tokenMs, seenAs } = value;
-  return isMatch(id, NODE_ID) && isMatch(bootId, BOOT_ID) && isMatch(token, TOKEN) &&
+  return isNodeId(id) && isBootId(bootId) && isMatch(token, TOKEN) &&
     typeof tokenMs === "number" && typeof seenAs === "string" && isAddress(seenAs);
 }
 
@@ -125,8 +125,8 @@ export function checkProtocols({ protocols }: JsonObject, ours: Protocols = PROT
 }
 
 function isProtocols(value: Json | undefined): value is JsonObject & Protocols {
-  if (typeof value !== "object" || value === null || !("oldest" in value)) return false;
-  return Number.isInteger(value["oldest"]) && Number.isInteger(value["newest"]);
+  return isJsonObject(value) && Number.isInteger(value["oldest"]) &&
+    Number.isInteger(value["newest"]);
 }
 
 /**

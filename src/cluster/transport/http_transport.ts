@@ -21,7 +21,7 @@ import { abortable } from "@std/async/abortable";
 import { BlockClient, type BlockClientOptions } from "./block_client.ts";
 import { Deadline } from "./deadline.ts";
 import { openDirectClient } from "./direct_client.ts";
-import { decodeFrame, decodeJson, FRAME_BYTES_MAX, type SplitFrame } from "./frame.ts";
+import { decodeJson, FRAME_BYTES_MAX, type SplitFrame } from "./frame.ts";
 import {
   checkProtocols,
   createHello,
@@ -61,7 +61,7 @@ export interface HttpTransportOptions extends BlockClientOptions {
 
 /** A session that a peer granted in a handshake. */
 interface Session {
-  readonly peer: NodeId;
+  readonly id: NodeId;
   readonly bootId: string;
   readonly token: string;
   /** The expiry time by the local clock, which is earlier than the expiry on the peer. */
@@ -69,14 +69,7 @@ interface Session {
   calls: number;
 }
 
-interface Post {
-  readonly path: string;
-  readonly purpose: "hello" | "call";
-  readonly answerPurpose: "welcome" | "reply";
-  readonly words: readonly string[];
-  readonly body: Uint8Array<ArrayBuffer> | SplitFrame;
-  readonly answerBytesMax: number;
-}
+type PostBody = Uint8Array<ArrayBuffer> | SplitFrame;
 
 interface Answer {
   readonly bytes: Uint8Array<ArrayBuffer>;
@@ -84,6 +77,12 @@ interface Answer {
 }
 
 const TRIES = 2;
+
+/** The two kinds of request, by the purpose of their seal. */
+const POSTS = {
+  hello: { path: HELLO_PATH, answerPurpose: "welcome", answerBytesMax: PEER_HELLO_BYTES_MAX },
+  call: { path: CALL_PATH, answerPurpose: "reply", answerBytesMax: FRAME_BYTES_MAX },
+} as const;
 
 export class HttpTransport implements Transport, AsyncDisposable {
   readonly #options: HttpTransportOptions;
@@ -120,8 +119,8 @@ export class HttpTransport implements Transport, AsyncDisposable {
   /** Returns the node id and boot id of the process at the address. Throws like `identify`. */
   async meet(address: string, timeoutMs: number): Promise<Pick<SelfNode, "id" | "bootId">> {
     return await this.#within(address, timeoutMs, async (signal) => {
-      const { peer, bootId } = await abortable(this.#handshake(address), signal);
-      return { id: peer, bootId };
+      const { id, bootId } = await abortable(this.#handshake(address), signal);
+      return { id, bootId };
     });
   }
 
@@ -137,9 +136,11 @@ export class HttpTransport implements Transport, AsyncDisposable {
       using _slot = await this.#acquireSlot(address, signal);
       for (let tries = 1;; tries++) {
         const session = await this.#findSession(to, signal);
-        const post = callPost(session, body);
-        const { bytes, bodyHash } = await this.#post(address, post, signal);
-        const reply = readReply(address, decodeAnswer(address, () => decodeFrame(bytes)));
+        // The call is sent as soon as it has its sequence number, so that calls arrive roughly in
+        // order and stay within the replay window.
+        const words = [session.id, session.token, String(++session.calls)];
+        const { bytes, bodyHash } = await this.#post(address, "call", words, body, signal);
+        const reply = readReply(address, bytes);
         if (reply !== "unknownSession") {
           return bodyHash === undefined ? reply : { ...reply, bodyHash };
         }
@@ -162,8 +163,8 @@ export class HttpTransport implements Transport, AsyncDisposable {
     outgoing: ReadableStream<Uint8Array<ArrayBuffer>>,
     signal: AbortSignal,
   ): Promise<ReadableStream<Uint8Array<ArrayBuffer>>> {
-    if (this.#isClosed) throw closed();
-    const { status, body } = await this.#fetch(address, { path, body: outgoing }, head, signal);
+    if (this.#isClosed) throw nodeStopping();
+    const { status, body } = await this.#fetch(address, path, outgoing, head, signal);
     if (status === 200 && body !== null) return body;
     void body?.cancel().catch(() => {});
     throw new PeerError("stranger", `${address} did not accept the link`);
@@ -172,7 +173,7 @@ export class HttpTransport implements Transport, AsyncDisposable {
   /** Aborts the calls in flight and closes the connections. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isClosed = true;
-    for (const deadline of this.#running.keys()) deadline.abort(closed());
+    for (const deadline of this.#running.keys()) deadline.abort(nodeStopping());
     await Promise.allSettled(this.#running.values());
     this.#client.close();
     this.#blockClient?.[Symbol.dispose]();
@@ -184,7 +185,7 @@ export class HttpTransport implements Transport, AsyncDisposable {
     timeoutMs: number,
     work: (signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
-    if (this.#isClosed) return Promise.reject(closed());
+    if (this.#isClosed) return Promise.reject(nodeStopping());
     const late = () => new PeerError("timeout", `${address} didn't answer in ${timeoutMs} ms`);
     const deadline = new Deadline(this.#options.timers, timeoutMs, late);
     const running = work(deadline.signal).finally(() => {
@@ -219,10 +220,10 @@ export class HttpTransport implements Transport, AsyncDisposable {
 
   async #findSession(to: Contact, signal: AbortSignal): Promise<Session> {
     const known = this.#sessions.peek(to.address);
-    const isGood = known?.peer === to.id && this.#options.timers.elapsed() < known.endsMs;
+    const isGood = known?.id === to.id && this.#options.timers.elapsed() < known.endsMs;
     const session = isGood ? known : await abortable(this.#handshake(to.address), signal);
-    if (session.peer === to.id) return session;
-    throw new PeerError("otherNode", `${to.address} is ${session.peer}, not ${to.id}`);
+    if (session.id === to.id) return session;
+    throw new PeerError("otherNode", `${to.address} is ${session.id}, not ${to.id}`);
   }
 
   /** Performs a handshake. Concurrent callers for the same address share one handshake. */
@@ -237,7 +238,7 @@ export class HttpTransport implements Transport, AsyncDisposable {
     const { self, config, random, timers } = this.#options;
     const startedMs = timers.elapsed();
     const body = new TextEncoder().encode(JSON.stringify(createHello(self, config, random)));
-    const { bytes } = await this.#post(address, helloPost(body), signal);
+    const { bytes } = await this.#post(address, "hello", [], body, signal);
     const welcome = decodeAnswer(address, () => decodeJson(bytes));
     if (!isWelcome(welcome)) throw errorOfOutcome(address, welcome);
     try {
@@ -246,26 +247,27 @@ export class HttpTransport implements Transport, AsyncDisposable {
       throw new PeerError("refused", `${address}: ${(cause as Error).message}`, "protocol");
     }
     this.#observedAddress = welcome.seenAs;
-    const { id: peer, bootId, token, tokenMs } = welcome;
-    const session = { peer, bootId, token, endsMs: startedMs + tokenMs * 3 / 4, calls: 0 };
+    const { id, bootId, token, tokenMs } = welcome;
+    const session = { id, bootId, token, endsMs: startedMs + tokenMs * 3 / 4, calls: 0 };
     this.#sessions.set(address, session);
     return session;
   }
 
   /** Sends a request and returns the authenticated response body. Throws PeerError. */
-  async #post(address: string, post: Post, signal: AbortSignal): Promise<Answer> {
+  async #post(
+    address: string,
+    purpose: keyof typeof POSTS,
+    words: readonly string[],
+    body: PostBody,
+    signal: AbortSignal,
+  ): Promise<Answer> {
     const { key } = this.#options;
-    const { purpose, path, words, body } = post;
+    const { path, answerPurpose, answerBytesMax } = POSTS[purpose];
     const request = seal(key, purpose, [path], words, body);
-    const response = await this.#fetch(
-      address,
-      post,
-      request.text,
-      signal,
-    );
+    const response = await this.#fetch(address, path, body, request.text, signal);
     const head = response.status === 200 ? response.headers.get(SEAL_HEADER) : null;
-    const answer = findSeal(key, post.answerPurpose, [request.proof], head);
-    if (answer === undefined || answer.bodyBytes > post.answerBytesMax) {
+    const answer = findSeal(key, answerPurpose, [request.proof], head);
+    if (answer === undefined || answer.bodyBytes > answerBytesMax) {
       void response.body?.cancel().catch(() => {});
       const isHelloRefused = purpose === "hello" && response.status === 403;
       if (isHelloRefused && await this.#speaksProtocol1(address, signal)) {
@@ -303,7 +305,8 @@ export class HttpTransport implements Transport, AsyncDisposable {
 
   async #fetch(
     address: string,
-    { path, body }: { readonly path: string; readonly body: Post["body"] | ReadableStream },
+    path: string,
+    body: PostBody | ReadableStream,
     head: string,
     signal: AbortSignal,
   ): Promise<Response> {
@@ -338,33 +341,6 @@ export class HttpTransport implements Transport, AsyncDisposable {
   }
 }
 
-function helloPost(body: Uint8Array<ArrayBuffer>): Post {
-  return {
-    path: HELLO_PATH,
-    purpose: "hello",
-    answerPurpose: "welcome",
-    words: [],
-    body,
-    answerBytesMax: PEER_HELLO_BYTES_MAX,
-  };
-}
-
-/**
- * Assigns the call's sequence number. Send the result immediately, so that calls arrive roughly in
- * order and stay within the replay window.
- */
-function callPost(session: Session, body: Post["body"]): Post {
-  session.calls++;
-  return {
-    path: CALL_PATH,
-    purpose: "call",
-    answerPurpose: "reply",
-    words: [session.peer, session.token, String(session.calls)],
-    body,
-    answerBytesMax: FRAME_BYTES_MAX,
-  };
-}
-
-function closed(): PeerError {
+export function nodeStopping(): PeerError {
   return new PeerError("unreachable", "this node is stopping");
 }

@@ -1,7 +1,8 @@
 /** Encodes calls and decodes their responses. Single requests and links share this code. */
 
 import { isJsonObject, type JsonObject } from "../../base/json.ts";
-import { encodeFrame, type Frame, PEER_BODY_BYTES_MAX, type SplitFrame } from "./frame.ts";
+import type { Answer } from "./delivery.ts";
+import { decodeFrame, encodeFrame, PEER_BODY_BYTES_MAX, type SplitFrame } from "./frame.ts";
 import { PEER_READ_WHOLE_BYTES_MAX } from "./receive.ts";
 import { type Message, PeerError, PeerFault, type Reply } from "./transport.ts";
 
@@ -13,9 +14,7 @@ const encoded = new WeakMap<Message, Uint8Array<ArrayBuffer>>();
  * Throws PeerError "refused" with the code "tooLarge".
  */
 export function encodeMessage(message: Message): Uint8Array<ArrayBuffer> {
-  const bytes = encoded.get(message) ?? encode(message);
-  encoded.set(message, bytes);
-  return bytes;
+  return encoded.getOrInsertComputed(message, encode);
 }
 
 /** Works like `encodeMessage`, but does not copy a long body whose hash is known. */
@@ -40,16 +39,15 @@ export function decodeAnswer<T>(address: string, decode: () => T): T {
   try {
     return decode();
   } catch (cause) {
-    throw new PeerError("failed", `${address} sent a malformed response`, undefined, {
-      cause,
-    });
+    throw new PeerError("failed", `${address} sent a malformed response`, undefined, { cause });
   }
 }
 
 /**
  * Returns the reply, or "unknownSession" if a new handshake is needed. Otherwise throws PeerError.
  */
-export function readReply(address: string, { json, body }: Frame): Reply | "unknownSession" {
+export function readReply(address: string, bytes: Answer): Reply | "unknownSession" {
+  const { json, body } = decodeAnswer(address, () => decodeFrame(bytes));
   const { outcome, data } = json;
   if (outcome === "unknownSession") return outcome;
   if (outcome !== "done" || !isJsonObject(data)) throw errorOfOutcome(address, json);

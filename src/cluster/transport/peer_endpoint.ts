@@ -9,16 +9,14 @@
  * window before its body is read.
  */
 
-import type { Random } from "../../base/async/clock.ts";
 import { freeBytes } from "../../base/bytes.ts";
 import { splitUrl } from "../../base/http/incoming_request.ts";
 import { KiB } from "../../base/limits.ts";
 import { splitBodyMemory } from "../../base/memory.ts";
-import type { JsonObject } from "../../base/json.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import { CALL_PATH, HELLO_PATH, isPeerPath, joinAddress } from "./address.ts";
 import { Deadline } from "./deadline.ts";
-import { type Answer, deliver, encodeOutcome, outcomeOfError } from "./delivery.ts";
+import { type Answer, deliver, encodeOutcome, outcomeOfError, type Receiver } from "./delivery.ts";
 import { decodeJson, FRAME_BYTES_MAX } from "./frame.ts";
 import {
   type Caller,
@@ -26,27 +24,21 @@ import {
   parseHello,
   PEER_HELLO_BYTES_MAX,
   PROTOCOLS,
-  type SelfNode,
   type Welcome,
 } from "./hello.ts";
+import type { HttpTransportOptions } from "./http_transport.ts";
 import type { ProofKey } from "./proof_key.ts";
 import { findBytes, type Incoming, PEER_READ_WHOLE_BYTES_MAX } from "./receive.ts";
 import { ReceiveMemory } from "./receive_memory.ts";
 import { findSeal, openSealed, type Seal, seal, SEAL_HEADER } from "./seal.ts";
 import { PEER_SESSION_MS_MAX, SessionTable } from "./link/session_table.ts";
-import { type Contact, type MessageHandler, PeerFault } from "./transport.ts";
+import { type Contact, PeerFault } from "./transport.ts";
 
 const PEER_RECEIVE_GRACE_MS = 15_000; // the base timeout, extended according to the message size
 const PEER_RECEIVE_BYTES_PER_SECOND_MIN = 256 * KiB;
 
-export interface PeerEndpointOptions {
-  readonly self: SelfNode;
-  readonly key: ProofKey;
-  readonly timers: Timers;
-  readonly random: Random;
-  /** The settings that must be equal on all nodes of the cluster. */
-  readonly config: JsonObject;
-  readonly handler: MessageHandler;
+export interface PeerEndpointOptions
+  extends Receiver, Pick<HttpTransportOptions, "self" | "key" | "timers" | "random" | "config"> {
   /** The value of `--max-body-memory`. */
   readonly bodyMemoryBytesMax?: number | undefined;
   /**
@@ -54,18 +46,9 @@ export interface PeerEndpointOptions {
    * no side effects, because the hello may be a replay.
    */
   readonly checkCaller?: ((caller: Caller) => Promise<void>) | undefined;
-  /** Receives any error other than a PeerFault that a handler throws. */
-  readonly onFault: (cause: unknown) => void;
 }
 
 type PeerRequest = Incoming & Pick<Request, "method" | "url">;
-
-/** Produces an empty response with this status, for an unauthenticated or disconnected client. */
-class EmptyResponse extends Error {
-  constructor(readonly status: 403 | 404 | 405 | 408) {
-    super(`status ${status}`);
-  }
-}
 
 const NO_RESERVATION: Disposable = { [Symbol.dispose]: () => {} };
 
@@ -89,33 +72,28 @@ export class PeerEndpoint {
   /** Handles a request from the address `remote`. Never rejects. */
   async handle(request: PeerRequest, remote: Deno.NetAddr): Promise<Response> {
     try {
-      return await this.#answer(request, remote);
+      const { rawPath } = splitUrl(request.url);
+      if (!isPeerPath(rawPath)) return emptyResponse(404);
+      if (request.method !== "POST") return emptyResponse(405);
+      return rawPath === HELLO_PATH
+        ? await this.#answerHello(request, remote)
+        : await this.#answerCall(request);
     } catch (error) {
-      if (error instanceof EmptyResponse) return new Response(null, { status: error.status });
       this.#options.onFault(error);
-      return new Response(null, { status: 500 });
+      return emptyResponse(500);
     }
-  }
-
-  async #answer(request: PeerRequest, remote: Deno.NetAddr): Promise<Response> {
-    const { rawPath } = splitUrl(request.url);
-    if (!isPeerPath(rawPath)) throw new EmptyResponse(404);
-    if (request.method !== "POST") throw new EmptyResponse(405);
-    return rawPath === HELLO_PATH
-      ? await this.#answerHello(request, remote)
-      : await this.#answerCall(request);
   }
 
   async #answerHello(request: PeerRequest, remote: Deno.NetAddr): Promise<Response> {
     const { key, timers } = this.#options;
     const head = findSeal(key, "hello", [HELLO_PATH], request.headers.get(SEAL_HEADER));
     if (head === undefined || head.bodyBytes > PEER_HELLO_BYTES_MAX) {
-      throw new EmptyResponse(403);
+      return emptyResponse(403);
     }
     using deadline = receiveDeadline(timers, head.bodyBytes);
     const bytes = await findBytes(request, head.bodyBytes, deadline.signal);
-    if (bytes === undefined) throw new EmptyResponse(408);
-    if (openSealed(bytes, head) === undefined) throw new EmptyResponse(403);
+    if (bytes === undefined) return emptyResponse(408);
+    if (openSealed(bytes, head) === undefined) return emptyResponse(403);
     const answer = await this.#welcome(bytes, remote)
       .catch((error) => outcomeOfError(error, this.#options.onFault));
     const text = new TextEncoder().encode(JSON.stringify(answer));
@@ -147,7 +125,7 @@ export class PeerEndpoint {
   async #answerCall(request: PeerRequest): Promise<Response> {
     const { key } = this.#options;
     const head = findSeal(key, "call", [CALL_PATH], request.headers.get(SEAL_HEADER));
-    if (head === undefined) throw new EmptyResponse(403);
+    if (head === undefined) return emptyResponse(403);
     return sealedResponse(key, "reply", head, await this.#admit(head, request));
   }
 
@@ -159,14 +137,8 @@ export class PeerEndpoint {
     const { id } = this.#options.self;
     if (to !== id) return encodeOutcome({ outcome: "otherNode", id });
     const admission = this.#sessions.admit(token, Number(counter));
-    switch (admission.kind) {
-      case "unknown":
-        return encodeOutcome({ outcome: "unknownSession" });
-      case "replayed":
-        return encodeOutcome({ outcome: "replayed" });
-      case "admitted":
-        return await this.#receive(head, request, admission.from);
-    }
+    if (admission.kind !== "admitted") return encodeOutcome({ outcome: admission.kind });
+    return await this.#receive(head, request, admission.from);
   }
 
   async #receive(head: Seal, request: PeerRequest, from: Contact): Promise<Answer> {
@@ -202,6 +174,10 @@ export class PeerEndpoint {
 function receiveDeadline(timers: Timers, bytes: number): Deadline {
   const ms = PEER_RECEIVE_GRACE_MS + bytes / PEER_RECEIVE_BYTES_PER_SECOND_MIN * 1000;
   return new Deadline(timers, ms, () => new Error(`${bytes} bytes took longer than ${ms} ms`));
+}
+
+function emptyResponse(status: number): Response {
+  return new Response(null, { status });
 }
 
 /** Returns a response whose MAC covers the request's MAC, so it is valid only for that request. */

@@ -14,7 +14,6 @@ import type { JsonObject } from "../../base/json.ts";
 /** A node's id, as 40 hex digits. */
 export type NodeId = string;
 
-/** A node's id and address. */
 export interface Contact {
   readonly id: NodeId;
   /** The address, as `host:port` or `[v6]:port`. */

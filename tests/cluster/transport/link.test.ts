@@ -20,7 +20,7 @@ import {
 import {
   LINK_IDLE_MS,
   LinkTransport,
-  type StreamOpener,
+  type LinkTransportOptions,
 } from "../../../src/cluster/transport/link/link_transport.ts";
 import { LINK_PATH } from "../../../src/cluster/transport/address.ts";
 import { SEAL_HEADER } from "../../../src/cluster/transport/seal.ts";
@@ -31,7 +31,6 @@ import {
   PeerError,
   type PeerErrorReason,
   PeerFault,
-  type Transport,
 } from "../../../src/cluster/transport/transport.ts";
 import { patternBytes } from "../../support/bytes.ts";
 import { LONG_TIMEOUT_MS, testKey, TestTimers } from "../../support/peer_node.ts";
@@ -83,7 +82,7 @@ class Pair implements AsyncDisposable {
       (request) => this.endpoint.handle(request),
     );
     this.b = { id: "b".repeat(40), address: `127.0.0.1:${this.#server.addr.port}` };
-    const inner: Transport & StreamOpener = {
+    const inner: LinkTransportOptions["inner"] = {
       identify: () => Promise.resolve(this.b),
       call: async (_to, message) => {
         this.beneath.push(message.kind);

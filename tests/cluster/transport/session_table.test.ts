@@ -66,7 +66,7 @@ Deno.test("foreign, altered and forged tokens are unknown and use no memory", ()
     return token.slice(0, at) + (character === "0" ? "1" : "0") + token.slice(at + 1);
   }).filter((text) => text !== token);
   for (const wrong of [other, "", ".", "x", forged, `${forged}.${"0".repeat(64)}`, ...changed]) {
-    assertEquals(table.admit(wrong, 1), { kind: "unknown" }, wrong);
+    assertEquals(table.admit(wrong, 1), { kind: "unknownSession" }, wrong);
   }
   assertEquals(table.size, 0);
 });
@@ -77,9 +77,9 @@ Deno.test("a token expires, but replays of its admitted calls are still detected
   const [token, unused] = [table.issue(FROM), table.issue(FROM)];
   assertEquals(table.admit(token, 1).kind, "admitted");
   timers.skip(PEER_SESSION_MS_MAX + 1);
-  assertEquals(table.admit(token, 2), { kind: "unknown" });
+  assertEquals(table.admit(token, 2), { kind: "unknownSession" });
   assertEquals(table.admit(token, 1), { kind: "replayed" });
-  assertEquals(table.admit(unused, 1), { kind: "unknown" });
+  assertEquals(table.admit(unused, 1), { kind: "unknownSession" });
   assertEquals(table.size, 1);
 });
 
@@ -89,7 +89,7 @@ Deno.test("memory is bounded, and an evicted session cannot be reopened", () => 
   for (const token of tokens) assertEquals(table.admit(token, 1).kind, "admitted");
   assertEquals(table.size, PEER_SESSIONS_MAX);
   const kinds = tokens.map((token) => table.admit(token, 1).kind);
-  const expected = tokens.map((_, at) => at < 100 ? "unknown" : "replayed");
+  const expected = tokens.map((_, at) => at < 100 ? "unknownSession" : "replayed");
   assertEquals(kinds, expected);
 });
 
@@ -106,6 +106,6 @@ Deno.test("an unused token that is older than an evicted session is unknown", ()
   const table = new SessionTable(new TestTimers(), systemRandom);
   const unused = table.issue(FROM);
   for (let count = 0; count <= PEER_SESSIONS_MAX; count++) table.admit(table.issue(FROM), 1);
-  assertEquals(table.admit(unused, 1), { kind: "unknown" });
+  assertEquals(table.admit(unused, 1), { kind: "unknownSession" });
   assertEquals(table.admit(table.issue(FROM), 1).kind, "admitted");
 });

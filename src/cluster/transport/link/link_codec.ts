@@ -38,9 +38,7 @@ const PART_HEAD_BYTES = 9;
 /** The maximum number of bytes that one message may occupy in a piece. */
 const PART_BYTES_MAX = LINK_PIECE_BYTES_MAX / 4;
 
-interface Waiting {
-  readonly number: number;
-  readonly bytes: Uint8Array;
+interface Waiting extends LinkMessage {
   sent: number;
 }
 

@@ -5,16 +5,8 @@
 
 import { setImmediate } from "node:timers";
 import { type LinkDirection, type LinkMessage, LinkReader, LinkWriter } from "./link_codec.ts";
+import { PEER_CALLS_IN_FLIGHT_MAX } from "../http_transport.ts";
 import type { ProofKey } from "../proof_key.ts";
-
-export interface LinkEndOptions {
-  /** The MAC key, which is unique to this link. */
-  readonly key: ProofKey;
-  readonly sends: LinkDirection;
-  /** The maximum size of an incoming message. */
-  readonly messageBytesMax: number;
-  readonly messagesMax: number;
-}
 
 export class LinkEnd {
   /** The byte stream to send to the other end. */
@@ -25,13 +17,15 @@ export class LinkEnd {
   #isWaking = false;
   #isEnded = false;
 
-  constructor({ key, sends, messageBytesMax, messagesMax }: LinkEndOptions) {
+  /** `key` is the MAC key, which is unique to this link. */
+  constructor(key: ProofKey, sends: LinkDirection, incomingBytesMax: number) {
     const receives = sends === "calls" ? "answers" : "calls";
     this.#writer = new LinkWriter(key, sends);
-    this.#reader = new LinkReader(key, receives, messageBytesMax, messagesMax);
+    this.#reader = new LinkReader(key, receives, incomingBytesMax, PEER_CALLS_IN_FLIGHT_MAX);
     this.outgoing = new ReadableStream({
       pull: async (controller) => {
-        if (this.#writer.isEmpty && !this.#isEnded) await this.#woken();
+        const isIdle = this.#writer.isEmpty && !this.#isEnded;
+        if (isIdle) await new Promise<void>((resolve) => this.#wake = resolve);
         if (this.#writer.isEmpty) controller.close();
         else controller.enqueue(this.#writer.take());
       },
@@ -82,9 +76,5 @@ export class LinkEnd {
     } finally {
       await cancel();
     }
-  }
-
-  #woken(): Promise<void> {
-    return new Promise((resolve) => this.#wake = resolve);
   }
 }

@@ -4,7 +4,7 @@
  */
 
 import { KiB } from "../../../base/limits.ts";
-import { deliver, encodeOutcome } from "../delivery.ts";
+import { deliver, encodeOutcome, type Receiver } from "../delivery.ts";
 import type { LinkMessage } from "./link_codec.ts";
 import { LinkEnd } from "./link_end.ts";
 import { findTicket, LINK_KIND, linkKey, LinkTickets } from "./link_ticket.ts";
@@ -17,13 +17,9 @@ export const LINK_CALL_BYTES_MAX = 64 * KiB;
 /** A link that receives nothing for this long is closed. */
 export const LINK_RECEIVE_TIMEOUT_MS = 60_000;
 
-export interface LinkEndpointOptions
-  extends Pick<HttpTransportOptions, "key" | "timers" | "random"> {
-  /** The handler for the calls on all links. */
-  readonly handler: MessageHandler;
-  /** Receives any error other than a PeerFault that a handler throws. */
-  readonly onFault: (cause: unknown) => void;
-}
+export type LinkEndpointOptions =
+  & Receiver
+  & Pick<HttpTransportOptions, "key" | "timers" | "random">;
 
 export class LinkEndpoint {
   readonly #options: LinkEndpointOptions;
@@ -72,21 +68,16 @@ class ServedLink {
   readonly #options: LinkEndpointOptions;
   readonly #from: Contact;
   readonly #end: LinkEnd;
+  readonly #stopped = Promise.withResolvers<void>();
   #inFlight = 0;
   #receivedAt: number;
   #isClosing = false;
-  #cancelIncoming = () => {};
 
   constructor(options: LinkEndpointOptions, from: Contact, key: ProofKey) {
     this.#options = options;
     this.#from = from;
     this.#receivedAt = options.timers.elapsed();
-    this.#end = new LinkEnd({
-      key,
-      sends: "answers",
-      messageBytesMax: LINK_CALL_BYTES_MAX,
-      messagesMax: PEER_CALLS_IN_FLIGHT_MAX,
-    });
+    this.#end = new LinkEnd(key, "answers", LINK_CALL_BYTES_MAX);
   }
 
   get outgoing(): ReadableStream<Uint8Array<ArrayBuffer>> {
@@ -95,13 +86,11 @@ class ServedLink {
 
   /** Serves calls until the incoming stream ends, fails authentication or times out. */
   async serve(incoming: ReadableStream<Uint8Array>): Promise<void> {
-    const stopped = Promise.withResolvers<void>();
-    this.#cancelIncoming = stopped.resolve;
     const cancelWatch = this.#watch();
     try {
       await Promise.race([
         this.#end.receive(incoming, (messages) => this.#take(messages)),
-        stopped.promise,
+        this.#stopped.promise,
       ]);
     } catch {
       // The stream broke or failed authentication, so there is no caller to report the error to.
@@ -113,7 +102,7 @@ class ServedLink {
 
   close(): void {
     this.#isClosing = true;
-    this.#cancelIncoming();
+    this.#stopped.resolve();
     if (this.#inFlight === 0) this.#end.end();
   }
 

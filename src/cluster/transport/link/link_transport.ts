@@ -10,15 +10,15 @@
  */
 
 import { afterExcludingPauses, type Timers } from "../../../base/async/timers.ts";
-import { decodeFrame, FRAME_BYTES_MAX } from "../frame.ts";
+import { FRAME_BYTES_MAX } from "../frame.ts";
 import type { LinkMessage } from "./link_codec.ts";
 import { LinkEnd } from "./link_end.ts";
 import { LINK_KIND, linkHead, linkKey } from "./link_ticket.ts";
-import { decodeAnswer, encodeMessage, readReply } from "../message_bytes.ts";
+import { encodeMessage, readReply } from "../message_bytes.ts";
 import { LINK_PATH } from "../address.ts";
 import type { ProofKey } from "../proof_key.ts";
 import { type Contact, type Message, PeerError, type Reply, type Transport } from "../transport.ts";
-import { PEER_CALLS_IN_FLIGHT_MAX } from "../http_transport.ts";
+import { type HttpTransport, nodeStopping, PEER_CALLS_IN_FLIGHT_MAX } from "../http_transport.ts";
 import { LINK_CALL_BYTES_MAX } from "./link_endpoint.ts";
 
 const LINK_OPEN_MS_MAX = 5_000;
@@ -27,19 +27,9 @@ export const LINK_IDLE_MS = 10_000;
 
 export interface LinkTransportOptions {
   /** The underlying transport. Its owner must close it after this one. */
-  readonly inner: Transport & StreamOpener;
+  readonly inner: Transport & Pick<HttpTransport, "openStreams">;
   readonly key: ProofKey;
   readonly timers: Timers;
-}
-
-export interface StreamOpener {
-  openStreams(
-    address: string,
-    path: string,
-    head: string,
-    outgoing: ReadableStream<Uint8Array<ArrayBuffer>>,
-    signal: AbortSignal,
-  ): Promise<ReadableStream<Uint8Array<ArrayBuffer>>>;
 }
 
 export class LinkTransport implements Transport, AsyncDisposable {
@@ -71,7 +61,7 @@ export class LinkTransport implements Transport, AsyncDisposable {
 
   /** Closes the links and aborts their calls in flight. */
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#closing.abort(stopping());
+    this.#closing.abort(nodeStopping());
     await Promise.all(this.#running);
   }
 
@@ -103,10 +93,10 @@ export class LinkTransport implements Transport, AsyncDisposable {
     this.#forgetOldTries();
     this.#nextTry.set(to.address, Infinity);
     try {
-      const link = await this.#connect(to);
+      const { link, incoming } = await this.#connect(to);
       this.#links.set(to.address, link);
       this.#nextTry.delete(to.address);
-      await link.serve();
+      await link.serve(incoming);
       if (this.#links.get(to.address) === link) this.#links.delete(to.address);
     } catch {
       // Calls fall back to the inner transport, which reports any persistent error.
@@ -114,10 +104,10 @@ export class LinkTransport implements Transport, AsyncDisposable {
     }
   }
 
-  async #connect(to: Contact): Promise<Link> {
+  async #connect(to: Contact): Promise<{ link: Link; incoming: ReadableStream<Uint8Array> }> {
     const { inner, key, timers } = this.#options;
     const late = new AbortController();
-    const cancel = timers.after(LINK_OPEN_MS_MAX, () => late.abort(stopping()));
+    const cancel = timers.after(LINK_OPEN_MS_MAX, () => late.abort(nodeStopping()));
     try {
       const ask = { kind: LINK_KIND, data: {} };
       const { data: { ticket } } = await inner.call(to, ask, LINK_OPEN_MS_MAX);
@@ -126,8 +116,8 @@ export class LinkTransport implements Transport, AsyncDisposable {
       const head = linkHead(key, ticket);
       const signal = AbortSignal.any([link.signal, late.signal]);
       const { outgoing } = link.end;
-      link.incoming = await inner.openStreams(to.address, LINK_PATH, head, outgoing, signal);
-      return link;
+      const incoming = await inner.openStreams(to.address, LINK_PATH, head, outgoing, signal);
+      return { link, incoming };
     } finally {
       cancel();
     }
@@ -147,7 +137,6 @@ interface Call {
 class Link {
   readonly to: Contact;
   readonly end: LinkEnd;
-  incoming: ReadableStream<Uint8Array> | undefined;
   readonly #timers: Timers;
   readonly #closing = new AbortController();
   readonly #calls = new Map<number, Call>();
@@ -159,12 +148,7 @@ class Link {
     this.to = to;
     this.#timers = timers;
     this.#usedAt = timers.elapsed();
-    this.end = new LinkEnd({
-      key,
-      sends: "calls",
-      messageBytesMax: FRAME_BYTES_MAX,
-      messagesMax: PEER_CALLS_IN_FLIGHT_MAX,
-    });
+    this.end = new LinkEnd(key, "calls", FRAME_BYTES_MAX);
     const close = () => this.#close();
     stop.addEventListener("abort", close);
     this.signal.addEventListener("abort", () => stop.removeEventListener("abort", close));
@@ -191,8 +175,7 @@ class Link {
 
   async call(bytes: Uint8Array<ArrayBuffer>, timeoutMs: number): Promise<Reply> {
     const { address } = this.to;
-    const answer = await this.#exchange(bytes, timeoutMs);
-    const reply = readReply(address, decodeAnswer(address, () => decodeFrame(answer)));
+    const reply = readReply(address, await this.#exchange(bytes, timeoutMs));
     if (reply === "unknownSession") {
       throw new PeerError("failed", `${address} failed to handle the call`);
     }
@@ -206,11 +189,9 @@ class Link {
   }
 
   /** Receives responses until the link ends. Never rejects. */
-  async serve(): Promise<void> {
+  async serve(incoming: ReadableStream<Uint8Array>): Promise<void> {
     try {
-      if (this.incoming !== undefined) {
-        await this.end.receive(this.incoming, (messages) => this.#take(messages), this.signal);
-      }
+      await this.end.receive(incoming, (messages) => this.#take(messages), this.signal);
     } catch {
       // Closing the link rejects the calls in flight, whose outcome is unknown.
     } finally {
@@ -254,8 +235,4 @@ class Link {
     this.end.end();
     this.#closing.abort(error);
   }
-}
-
-function stopping(): PeerError {
-  return new PeerError("unreachable", "this node is stopping");
 }

@@ -26,7 +26,7 @@ export const PEER_REPLAY_WINDOW = 8192; // sequence numbers tracked per session
 export type Admission =
   | { readonly kind: "admitted"; readonly from: Contact }
   /** The token is from another process, expired or evicted. The caller needs a new handshake. */
-  | { readonly kind: "unknown" }
+  | { readonly kind: "unknownSession" }
   /** The call was already admitted, or is behind the replay window. */
   | { readonly kind: "replayed" };
 
@@ -73,12 +73,12 @@ export class SessionTable {
   /** Admits each call at most once. The call must already have been authenticated. */
   admit(token: string, counter: number): Admission {
     const session = this.#sessions.get(token) ?? this.#parse(token);
-    if (session === undefined) return { kind: "unknown" };
-    // Replays are checked before expiry. Reporting a delivered call as "unknown" would make the
+    if (session === undefined) return { kind: "unknownSession" };
+    // Replays are checked before expiry. Reporting a delivered call as unknown would make the
     // caller send it again.
     if (!session.window.claim(counter)) return { kind: "replayed" };
     const ageMs = this.#timers.elapsed() - session.issuedMs;
-    if (ageMs > PEER_SESSION_MS_MAX) return { kind: "unknown" };
+    if (ageMs > PEER_SESSION_MS_MAX) return { kind: "unknownSession" };
     this.#sessions.set(token, session);
     return { kind: "admitted", from: session.from };
   }
