@@ -9,8 +9,7 @@ import { count } from "../../base/quantities.ts";
 import type { Contact, NodeId } from "../transport/transport.ts";
 import { eachLimited } from "../../base/async/concurrency.ts";
 import type { Timers } from "../../base/async/timers.ts";
-import type { DhtKey } from "./dht.ts";
-import { commonPrefixBits, nearest } from "./distance.ts";
+import { commonPrefixBits, type DhtKey, nearest } from "./distance.ts";
 
 export const DHT_ANNOUNCED_KEYS_MAX = 1000; // keys per announcement message
 export const DHT_ANNOUNCE_DELAY_MS = 100;
@@ -130,8 +129,7 @@ export class Announcer {
     const settle = (settled: readonly DhtKey[], change: number) => {
       for (const key of settled) balance.set(key, (balance.get(key) ?? 0) + change);
     };
-    await eachLimited(await this.#plan(keys), DHT_UPKEEP_CONCURRENCY, async (delivery) => {
-      const { to, keys } = delivery;
+    await eachLimited(await this.#plan(keys), DHT_UPKEEP_CONCURRENCY, async ({ to, keys }) => {
       if (to.id === this.#options.self.id) keys.forEach((key) => this.#options.keep(key));
       const isAccepted = to.id === this.#options.self.id || await this.#options.send(to, keys);
       settle(keys, isAccepted ? 1 : -1);
@@ -174,12 +172,8 @@ function inMessages({ to, keys }: Delivery): Delivery[] {
 
 /** Removes a batch of the oldest keys from the set, and returns them sorted. */
 function takeSorted(due: Set<DhtKey>): DhtKey[] {
-  const keys: DhtKey[] = [];
-  for (const key of due) {
-    if (keys.length === DHT_ANNOUNCE_BATCH_MAX) break;
-    keys.push(key);
-    due.delete(key);
-  }
+  const keys = due.values().take(DHT_ANNOUNCE_BATCH_MAX).toArray();
+  for (const key of keys) due.delete(key);
   return keys.sort();
 }
 

@@ -1,23 +1,16 @@
 /**
- * The interface of the distributed hash table, which finds the nodes closest to an id and the
- * providers of a key. It knows nothing about objects. The implementation is Kademlia (Maymounkov
- * and Mazières, 2002).
+ * The interface of the distributed hash table, which finds the providers of a key. It knows nothing
+ * about objects. The implementation is Kademlia (Maymounkov and Mazières, 2002).
  */
 
 import type { Contact, NodeId } from "../transport/transport.ts";
-
-/** A DHT key: 40 hex digits, in the same space as node ids. */
-export type DhtKey = string;
+import type { DhtKey } from "./distance.ts";
 
 export interface Dht {
   /** Records an authenticated request or response from the node. */
   seen(contact: Contact): void;
   /** Records that a node did not respond. */
   failed(id: NodeId): void;
-  /** Returns the routing table's closest contacts to the key, closest first. Sends no messages. */
-  closest(key: DhtKey, limit: number): readonly Contact[];
-  /** Runs an iterative lookup, and returns the k closest other nodes to the key, closest first. */
-  findNode(key: DhtKey): Promise<readonly Contact[]>;
   /**
    * Returns the other nodes that have an unexpired provider record for the key. The lookup ends
    * early once it has found `enough` providers. Providers that `isWanted` rejects are neither

@@ -5,7 +5,9 @@
 
 import type { Random } from "../../base/async/clock.ts";
 import type { NodeId } from "../transport/transport.ts";
-import type { DhtKey } from "./dht.ts";
+
+/** A DHT key: 40 hex digits, in the same space as node ids. */
+export type DhtKey = string;
 
 export const ID_BITS = 160;
 const ID_DIGITS = ID_BITS / 4;

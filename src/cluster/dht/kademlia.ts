@@ -24,8 +24,8 @@ import { eachLimited } from "../../base/async/concurrency.ts";
 import type { LoopRecords } from "../../base/async/run_record.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import { Announcer, DHT_UPKEEP_CONCURRENCY, type Neighborhood } from "./announcer.ts";
-import type { Dht, DhtKey } from "./dht.ts";
-import { commonPrefixBits, isId } from "./distance.ts";
+import type { Dht } from "./dht.ts";
+import { commonPrefixBits, type DhtKey, isId } from "./distance.ts";
 import { driveLookup, Lookup, type LookupReport } from "./lookup.ts";
 import * as messages from "./messages.ts";
 import { Providers } from "./providers.ts";
@@ -81,7 +81,7 @@ const DEFAULTS = {
  * The node schedules no maintenance itself. Its owner passes messages to `handle`, calls `join`
  * once, and calls `maintain` about once a minute.
  */
-export class Kademlia implements Dht, AsyncDisposable {
+export class Kademlia implements Dht {
   readonly #options: KademliaOptions & typeof DEFAULTS;
   readonly #table: RoutingTable;
   readonly #providers: Providers;
@@ -89,9 +89,7 @@ export class Kademlia implements Dht, AsyncDisposable {
   /** The background tasks in flight. */
   readonly #background = new Set<Promise<void>>();
   readonly #stopping = new AbortController();
-  #lookups = 0;
-  #lookupMessages = 0;
-  #lookupFailures = 0;
+  readonly #totals = { lookups: 0, lookupMessages: 0, lookupFailures: 0 };
 
   constructor(options: KademliaOptions) {
     this.#options = { ...DEFAULTS, ...options };
@@ -120,10 +118,12 @@ export class Kademlia implements Dht, AsyncDisposable {
     this.#table.failed(id);
   }
 
+  /** Returns the routing table's closest contacts to the key, closest first. Sends no messages. */
   closest(key: DhtKey, limit: number): readonly Contact[] {
     return this.#table.closest(key, limit);
   }
 
+  /** Runs an iterative lookup, and returns the k closest other nodes to the key, closest first. */
   async findNode(key: DhtKey): Promise<readonly Contact[]> {
     const found = await this.#lookUp(key, []);
     return found.slice(0, this.#options.k);
@@ -140,12 +140,9 @@ export class Kademlia implements Dht, AsyncDisposable {
     const providers = new Map(known.map((found) => [found.id, found]));
     if (providers.size >= max) return [...providers.values()].slice(0, max);
     const lookup = this.#openLookup(key, []);
+    const message = messages.findProvidersMessage(key);
     await this.#drive(lookup, async (contact) => {
-      const answer = await this.#ask(
-        contact,
-        messages.findProvidersMessage(key),
-        messages.parseProviders,
-      );
+      const answer = await this.#ask(contact, message, messages.parseProviders);
       for (const provider of answer?.providers ?? []) {
         if (providers.size >= max) break;
         if (provider.id !== self.id && !providers.has(provider.id) && isWanted(provider)) {
@@ -218,9 +215,7 @@ export class Kademlia implements Dht, AsyncDisposable {
       providerKeys: this.#providers.keyCount,
       providerRecords: this.#providers.count,
       announcementsWaiting: this.#announcer.waiting,
-      lookups: this.#lookups,
-      lookupMessages: this.#lookupMessages,
-      lookupFailures: this.#lookupFailures,
+      ...this.#totals,
     };
   }
 
@@ -232,10 +227,6 @@ export class Kademlia implements Dht, AsyncDisposable {
     this.#stopping.abort();
     this.#announcer.stop();
     await Promise.all(this.#background);
-  }
-
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.stop();
   }
 
   #answer(from: Contact, { kind, data }: Message): Reply {
@@ -292,9 +283,9 @@ export class Kademlia implements Dht, AsyncDisposable {
     const { timers, onLookup } = this.#options;
     await driveLookup(lookup, ask, { timers, slowMs: DHT_SLOW_MS, signal: this.#stopping.signal });
     const { report } = lookup;
-    this.#lookups++;
-    this.#lookupMessages += report.messages;
-    this.#lookupFailures += report.failures;
+    this.#totals.lookups++;
+    this.#totals.lookupMessages += report.messages;
+    this.#totals.lookupFailures += report.failures;
     onLookup(report);
   }
 

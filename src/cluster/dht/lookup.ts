@@ -5,8 +5,7 @@
 
 import type { Contact, NodeId } from "../transport/transport.ts";
 import type { Timers } from "../../base/async/timers.ts";
-import type { DhtKey } from "./dht.ts";
-import { insertByDistance } from "./distance.ts";
+import { type DhtKey, insertByDistance } from "./distance.ts";
 
 export const DHT_LOOKUP_MESSAGES_MAX = 200;
 export const DHT_ADDRESSES_TRIED_MAX = 3;
@@ -45,7 +44,6 @@ export interface LookupOptions {
   readonly k: number;
   /** The number of concurrent requests. */
   readonly alpha: number;
-  readonly messagesMax?: number;
 }
 
 /** The cost of a lookup. */
@@ -64,7 +62,7 @@ export interface LookupReport {
  */
 export class Lookup {
   readonly #target: DhtKey;
-  readonly #options: Required<LookupOptions>;
+  readonly #options: LookupOptions;
   readonly #candidates = new Map<NodeId, Candidate>();
   /** The candidates, closest first. */
   readonly #byDistance: Candidate[] = [];
@@ -76,7 +74,7 @@ export class Lookup {
 
   constructor(target: DhtKey, options: LookupOptions) {
     this.#target = target;
-    this.#options = { messagesMax: DHT_LOOKUP_MESSAGES_MAX, ...options };
+    this.#options = options;
   }
 
   /** Adds the initial candidates. */
@@ -88,10 +86,10 @@ export class Lookup {
   take(): Contact[] {
     if (this.#isEnded) return [];
     const frontier = this.#frontier();
-    const { k, alpha, messagesMax } = this.#options;
+    const { k, alpha } = this.#options;
     const concurrency = this.#endedSinceNearer >= alpha ? k : alpha;
     const inFlight = frontier.filter(({ state }) => state === "asked").length;
-    const freeSlots = Math.min(concurrency - inFlight, messagesMax - this.#messages);
+    const freeSlots = Math.min(concurrency - inFlight, DHT_LOOKUP_MESSAGES_MAX - this.#messages);
     const taken = frontier.filter(({ state }) => state === "new").slice(0, Math.max(freeSlots, 0));
     this.#messages += taken.length;
     for (const candidate of taken) candidate.state = "asked";
@@ -139,7 +137,7 @@ export class Lookup {
     if (this.#isEnded) return true;
     const frontier = this.#frontier();
     if (frontier.some(({ state }) => state === "asked")) return false;
-    const canAsk = this.#messages < this.#options.messagesMax;
+    const canAsk = this.#messages < DHT_LOOKUP_MESSAGES_MAX;
     if (canAsk && frontier.some(({ state }) => state === "new")) return false;
     const answers = frontier.filter(({ state }) => state === "answered").length;
     return answers >= this.#options.k || !this.#byDistance.some(({ state }) => state === "slow");
@@ -174,12 +172,8 @@ export class Lookup {
 
   /** Returns the k closest candidates that are neither failed nor slow. */
   #frontier(): Candidate[] {
-    const frontier: Candidate[] = [];
-    for (const candidate of this.#byDistance) {
-      if (candidate.state === "failed" || candidate.state === "slow") continue;
-      if (frontier.push(candidate) >= this.#options.k) break;
-    }
-    return frontier;
+    const isLive = ({ state }: Candidate) => state !== "failed" && state !== "slow";
+    return this.#byDistance.values().filter(isLive).take(this.#options.k).toArray();
   }
 }
 

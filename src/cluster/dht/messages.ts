@@ -2,8 +2,7 @@
 
 import type { Contact, Message, Reply } from "../transport/transport.ts";
 import type { Json, JsonObject } from "../../base/json.ts";
-import type { DhtKey } from "./dht.ts";
-import { isId } from "./distance.ts";
+import { type DhtKey, isId } from "./distance.ts";
 import { DHT_ANSWER_CONTACTS_MAX } from "./lookup.ts";
 import { DHT_ANNOUNCED_KEYS_MAX } from "./announcer.ts";
 import { list, malformed } from "../transport/message_fields.ts";

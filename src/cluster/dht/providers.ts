@@ -5,7 +5,7 @@
 
 import type { Contact, NodeId } from "../transport/transport.ts";
 import type { Timers } from "../../base/async/timers.ts";
-import type { DhtKey } from "./dht.ts";
+import type { DhtKey } from "./distance.ts";
 
 export const DHT_PROVIDER_RECORDS_MAX = 250_000;
 
@@ -59,7 +59,9 @@ export class Providers {
       record.contact.id !== contact.id && this.#isAlive(record)
     );
     kept.push({ contact, expiresAt: this.#timers.elapsed() + this.#ttlMs });
-    this.#put(key, kept.slice(-this.#bounds.perKeyMax));
+    const records = kept.slice(-this.#bounds.perKeyMax);
+    this.#records.set(key, records);
+    this.#count += records.length;
     while (this.#count > this.#bounds.recordsMax) this.#dropOldest();
   }
 
@@ -92,11 +94,6 @@ export class Providers {
     this.#records.delete(key);
     this.#count -= records.length;
     return records;
-  }
-
-  #put(key: DhtKey, records: ProviderRecord[]): void {
-    this.#records.set(key, records);
-    this.#count += records.length;
   }
 
   #dropOldest(): void {

@@ -6,22 +6,16 @@
 import type { Random } from "../../base/async/clock.ts";
 import type { Contact, NodeId } from "../transport/transport.ts";
 import type { Timers } from "../../base/async/timers.ts";
-import type { DhtKey } from "./dht.ts";
-import { commonPrefixBits, ID_BITS, nearest, randomIdSharing } from "./distance.ts";
+import { commonPrefixBits, type DhtKey, ID_BITS, nearest, randomIdSharing } from "./distance.ts";
 
 export const DHT_REPLACEMENTS_MAX = 20; // the replacement cache of each bucket
 export const DHT_FRESH_MS = 15 * 60_000; // a contact seen this recently is not pinged
 export const DHT_FAILING_MS = 60_000; // how long a contact must fail before it is dropped
 
-export interface SeenContact {
-  readonly contact: Contact;
-  /** The time of the last message from the contact, by `Timers.elapsed`. */
-  readonly seenAt: number;
-}
-
 /** An entry is mutated in place, because every message updates one and most contacts are known. */
 interface Entry {
   contact: Contact;
+  /** The time of the last message from the contact, by `Timers.elapsed`. */
   seenAt: number;
   /** The time of the first failure since the contact was last seen. */
   failingSince: number | undefined;
@@ -77,7 +71,7 @@ export class RoutingTable {
     return this.#buckets.length;
   }
 
-  find(id: NodeId): SeenContact | undefined {
+  find(id: NodeId): Readonly<Entry> | undefined {
     const { entries } = this.#bucketOf(id);
     return entries[indexOfId(entries, id)];
   }

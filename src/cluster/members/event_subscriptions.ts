@@ -70,10 +70,7 @@ export class EventSubscriptions {
       await sleep(timers, LISTEN_CALL_MS, woken.signal);
     }
     const events = subscription.events.splice(0, LISTEN_BATCH_MAX);
-    subscription.cancelEnd = timers.after(
-      LISTEN_EXPIRY_MS,
-      () => subscription[Symbol.dispose](),
-    );
+    subscription.cancelEnd = timers.after(LISTEN_EXPIRY_MS, () => subscription[Symbol.dispose]());
     return { isNew: known === undefined, events: events as unknown as Json };
   }
 

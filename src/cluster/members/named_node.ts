@@ -9,8 +9,7 @@ interface NamedNode {
   readonly isSilent: boolean;
 }
 
-/** The minimum length of an id prefix. */
-const ID_CHARS_MIN = 6;
+const ID_PREFIX_CHARS_MIN = 6;
 
 /**
  * Returns the node with this address, id or id prefix. Prefers an unreachable node, because a new
@@ -18,7 +17,7 @@ const ID_CHARS_MIN = 6;
  */
 export function requireNamed<Node extends NamedNode>(nodes: readonly Node[], name: string): Node {
   const named = nodes.filter(({ id, address }) =>
-    address === name || (name.length >= ID_CHARS_MIN && id.startsWith(name))
+    address === name || (name.length >= ID_PREFIX_CHARS_MIN && id.startsWith(name))
   );
   const unreachable = named.filter(({ isSilent }) => isSilent);
   const [found, ...others] = unreachable.length > 0 ? unreachable : named;

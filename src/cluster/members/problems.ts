@@ -85,24 +85,21 @@ export function findObstacle(
   }
   const unreachable = others.filter(({ isSilent }) => isSilent).map(({ address }) => address);
   const [lost] = unreachable;
+  const addresses = unreachable.join(", ");
   const member = others.find(({ isSilent, isJoined }) => isJoined && !isSilent);
   if (member !== undefined) {
     if (lost === undefined) return "has found its cluster and is joining it";
     const command = removalCommand(lost, member.address);
-    return `has found its cluster, and will join it when ${
-      unreachable.join(", ")
-    } is reachable again or evicted (--gone-after). If it will not return, run: ${command}`;
+    return `has found its cluster, and will join it when ${addresses} is reachable again or ` +
+      `evicted (--gone-after). If it will not return, run: ${command}`;
   }
   if (unreachable.length > others.length / 2) {
-    return `is waiting for ${
-      unreachable.join(", ")
-    }. If they are permanently lost, stop this node, and create a new first node from its data directory: ` +
-      "zs3 import --from=DATA_DIR --data-dir=NEW";
+    return `is waiting for ${addresses}. If they are permanently lost, stop this node, and create ` +
+      "a new first node from its data directory: zs3 import --from=DATA_DIR --data-dir=NEW";
   }
   if (unanswered.length === 0) return "is looking for other nodes";
-  return `is waiting for other nodes, because a new cluster forms only when all bootstrap nodes are running: ${
-    unanswered.join("; ")
-  }`;
+  return "is waiting for other nodes, because a new cluster forms only when all bootstrap nodes " +
+    `are running: ${unanswered.join("; ")}`;
 }
 
 /**

@@ -8,11 +8,10 @@ import { PeerError, PeerFault } from "../transport/transport.ts";
 
 /** Returns the error for a missed quorum, where `answered` of `of` nodes responded. */
 export function unavailable(what: string, answered: number, of: number, needed: number): S3Error {
-  return new S3Error("ServiceUnavailable", {
-    message:
-      `${what}: ${answered} of the ${of} responsible nodes responded in time, but ${needed} are ` +
+  return serviceUnavailable(
+    `${what}: ${answered} of the ${of} responsible nodes responded in time, but ${needed} are ` +
       "needed. This node may be cut off from the others. Please try again.",
-  });
+  );
 }
 
 /**
@@ -33,7 +32,7 @@ export function missedWriteQuorum(
       message:
         `${cause} Too few nodes have room for the data. Free some space or add a node, and retry.`,
     })
-    : new S3Error("ServiceUnavailable", { message: `${cause} ${missed.message}` });
+    : serviceUnavailable(`${cause} ${missed.message}`);
 }
 
 /** Returns whether this node or a peer refused data for lack of space. */
@@ -46,31 +45,24 @@ export function isStorageFull(error: unknown): boolean {
  * writes have followed it.
  */
 export function unknownOutcome(): S3Error {
-  return new S3Error("ServiceUnavailable", {
-    message:
-      "Many requests are changing this object concurrently, and the outcome of this one is unknown. Please check the object and try again.",
-  });
+  return serviceUnavailable(
+    "Many requests are changing this object concurrently, and the outcome of this one is unknown. Please check the object and try again.",
+  );
 }
 
 /** The error for a write to a bucket that is being deleted. */
 export class BucketClosing extends S3Error {
   constructor() {
-    super("ServiceUnavailable", {
-      message: "The bucket is being deleted. Please try again.",
-    });
+    super("ServiceUnavailable", { message: "The bucket is being deleted. Please try again." });
   }
 }
 
 export function removed(): S3Error {
-  return new S3Error("ServiceUnavailable", {
-    message: "This node was removed from its cluster. Please use another node.",
-  });
+  return serviceUnavailable("This node was removed from its cluster. Please use another node.");
 }
 
 export function notReady(): S3Error {
-  return new S3Error("ServiceUnavailable", {
-    message: "This node is joining its cluster. Please try again.",
-  });
+  return serviceUnavailable("This node is joining its cluster. Please try again.");
 }
 
 /**
@@ -85,4 +77,8 @@ export function ignoreUnavailable(error: unknown): void {
 /** Resolves to false if the work fails with an error that `ignoreUnavailable` accepts. */
 export function succeeds(work: Promise<unknown>): Promise<boolean> {
   return work.then(() => true, (error) => (ignoreUnavailable(error), false));
+}
+
+function serviceUnavailable(message: string): S3Error {
+  return new S3Error("ServiceUnavailable", { message });
 }

@@ -316,8 +316,6 @@ export class BenchNode {
 const NO_DHT: Dht = {
   seen: () => {},
   failed: () => {},
-  closest: () => [],
-  findNode: () => Promise.resolve([]),
   findProviders: () => Promise.resolve([]),
   announce: () => {},
 };

@@ -22,25 +22,23 @@ export function readBlocks(
   fetcher: Fetcher,
   range?: ByteRange,
 ): ReadableStream<Uint8Array<ArrayBuffer>> {
-  const pieces = piecesOf(blocks, range).values();
-  let ahead = fetchNext(pieces, fetcher);
+  // The iterator is lazy, so each `next` starts one fetch.
+  const fetches = piecesOf(blocks, range).values().map((piece) => fetchPiece(piece, fetcher));
+  let ahead = fetches.next().value;
   return new ReadableStream({
     async pull(controller) {
       const bytes = await ahead;
       if (bytes === undefined) return controller.close();
-      ahead = fetchNext(pieces, fetcher);
+      ahead = fetches.next().value;
       controller.enqueue(bytes);
     },
   }, { highWaterMark: 0 });
 }
 
-function fetchNext(
-  pieces: ArrayIterator<Piece>,
+function fetchPiece(
+  { block, start, end }: Piece,
   fetcher: Fetcher,
-): Promise<Uint8Array<ArrayBuffer>> | undefined {
-  const next = pieces.next();
-  if (next.done) return undefined;
-  const { block, start, end } = next.value;
+): Promise<Uint8Array<ArrayBuffer>> {
   const fetching = fetcher.fetch(block)
     .then((bytes) => start === 0 && end === bytes.length ? bytes : bytes.subarray(start, end));
   // The pull that awaits this promise throws its error. If the reader has cancelled, the error must

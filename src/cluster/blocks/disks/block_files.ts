@@ -3,11 +3,12 @@
  * does not know which blocks are referenced.
  */
 
-import type { Random } from "../../../base/async/clock.ts";
+import { type Random, systemRandom } from "../../../base/async/clock.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { eachLimited } from "../../../base/async/concurrency.ts";
 import {
   DISCARD_CONCURRENCY,
+  errorCodeOf,
   type Files,
   isDiskFull,
   isMissing,
@@ -26,7 +27,7 @@ export interface BlockFilesOptions {
   readonly dataDir: string;
   readonly durability: Durability;
   readonly files: Files;
-  readonly random: Random;
+  readonly random?: Random;
 }
 
 /** The subdirectories of `.cas`, named after the first two hex digits of a block's hash. */
@@ -55,12 +56,10 @@ export class BlockFiles {
     this.#root = `${options.dataDir}/.cas`;
     this.#isStrict = options.durability === "strict";
     this.#files = options.files;
-    this.#random = options.random;
+    this.#random = options.random ?? systemRandom;
     this.#folderSyncs = new FolderSyncs(options.files);
     this.#probes = [".tmp", ".cas"].map((name) => this.#newProbe(name));
-    this.#folders = new Set(
-      options.files.readDirectorySync(this.#root).map(({ name }) => name),
-    );
+    this.#folders = new Set(options.files.readDirectorySync(this.#root).map(({ name }) => name));
   }
 
   /** Returns the size of the block's file in bytes, or undefined if there is no file. */
@@ -220,10 +219,8 @@ export class BlockFiles {
 
 /** Deletes the files that an earlier process left in a `.tmp` directory. */
 export async function emptyTemp(path: string, files: Files): Promise<void> {
-  const names: string[] = [];
-  for await (const { name, kind } of files.readDirectory(path)) {
-    if (kind === "file") names.push(name);
-  }
+  const entries = await Array.fromAsync(files.readDirectory(path));
+  const names = entries.filter(({ kind }) => kind === "file").map(({ name }) => name);
   await eachLimited(names, DISCARD_CONCURRENCY, (name) => files.discard(`${path}/${name}`));
 }
 
@@ -232,16 +229,11 @@ async function fill(bytes: Uint8Array, file: OpenFile): Promise<number> {
   let length = 0;
   while (length < bytes.length) {
     const count = await file.read(bytes.subarray(length)).catch((error) => {
-      if (isBadSector(error)) return 0;
+      if (errorCodeOf(error) === "EIO") return 0; // A media error is treated like corruption.
       throw error;
     });
     if (count === 0) break;
     length += count;
   }
   return length;
-}
-
-/** Returns whether the error is a media error (EIO), which is treated like corruption. */
-function isBadSector(error: unknown): boolean {
-  return error instanceof Error && "code" in error && error.code === "EIO";
 }

@@ -6,34 +6,19 @@
 
 import { Buffer } from "node:buffer";
 import { blake3Hex, isBlake3Hex } from "../../../base/hashes/blake3.ts";
-import { type Random, systemRandom } from "../../../base/async/clock.ts";
-import { BlockFiles, FOLDERS } from "./block_files.ts";
+import { BlockFiles, type BlockFilesOptions, FOLDERS } from "./block_files.ts";
 import { BlockIndex } from "./block_index.ts";
 import type { DiskStore } from "./disk.ts";
 import { type BlockStore, type BlockStoreStats, checkBlock } from "../block.ts";
 import type { Database } from "../../../base/disk/database.ts";
-import {
-  type Files,
-  ignoreUnreadable,
-  isUnreadable,
-  unlessUnavailable,
-} from "../../../base/disk/files.ts";
-import type { Durability } from "../../../base/disk/group_commit.ts";
+import { ignoreUnreadable, isUnreadable, unlessUnavailable } from "../../../base/disk/files.ts";
 import type { DiskReserve } from "../../../base/disk/disk_reserve.ts";
 import { TimeSlice } from "../../../base/async/concurrency.ts";
 import { runOnDisk } from "../../../base/disk/disk.ts";
 
-export interface DiskBlocksOptions {
-  /**
-   * The absolute path of a directory that contains `.cas`, `.index` and `.tmp`. With strict
-   * durability, the existing entries of `.cas` must already be durable.
-   */
-  readonly dataDir: string;
-  /** The path of the index, if it is not in `dataDir`. */
+export interface DiskBlocksOptions extends BlockFilesOptions {
+  /** The path of the index, if it is not in the `.index` folder of `dataDir`. */
   readonly indexPath?: string;
-  readonly durability: Durability;
-  readonly files: Files;
-  readonly random?: Random;
   /** The free-space check that runs before a block is written. */
   readonly reserve?: Pick<DiskReserve, "require" | "isFull">;
   /** Receives the errors of background work. */
@@ -68,9 +53,9 @@ export class DiskBlocks implements DiskStore {
    * background; see `reconciled`.
    */
   constructor(options: DiskBlocksOptions) {
-    const { dataDir, random = systemRandom, onFault = () => {} } = options;
+    const { dataDir, onFault = () => {} } = options;
     const path = options.indexPath ?? `${dataDir}/.index/blocks.db`;
-    this.#files = new BlockFiles({ ...options, random });
+    this.#files = new BlockFiles(options);
     this.#index = BlockIndex.open({ ...options, path });
     this.#root = dataDir;
     this.#isStrict = options.durability === "strict";

@@ -5,6 +5,7 @@
  */
 
 import { type Files, isUnreadable } from "../../../base/disk/files.ts";
+import { unlessThrown } from "../../../base/errors.ts";
 import { isJsonObject } from "../../../base/json.ts";
 import { StartError, systemReason } from "../../../base/start_error.ts";
 import { readSmallFile, replaceFile } from "../../../base/disk/small_files.ts";
@@ -40,8 +41,9 @@ export function readDiskList(dataDir: string, files: Files): DiskEntry[] | undef
   const path = listPath(dataDir);
   const size = files.stat(path)?.size;
   if (size === undefined) return undefined;
-  const entries = parseList(readSmallFile(files, path, size)?.toString() ?? "");
-  if (entries === undefined) {
+  const text = readSmallFile(files, path, size)?.toString() ?? "";
+  const entries: unknown = unlessThrown(SyntaxError, () => JSON.parse(text));
+  if (!Array.isArray(entries) || !entries.every(isEntry)) {
     throw new StartError(`${path} is damaged: delete it, and pass all disks in --block-dirs`);
   }
   return entries.map((entry) => entry.id === DATA_DIR_ID ? { ...entry, path: dataDir } : entry);
@@ -114,15 +116,6 @@ export function findMismatch(
         return `a disk of another node (${marker.nodeId.slice(0, 8)}) is mounted there`;
       }
       return marker.id === id ? undefined : "a different disk is mounted there";
-  }
-}
-
-function parseList(text: string): DiskEntry[] | undefined {
-  try {
-    const list: unknown = JSON.parse(text);
-    return Array.isArray(list) && list.every(isEntry) ? list : undefined;
-  } catch {
-    return undefined;
   }
 }
 

@@ -1,6 +1,5 @@
 /** Direct access to the blocks on a node's disks, whether or not the node is running. */
 
-import { systemRandom } from "../../../base/async/clock.ts";
 import { type Database, openDatabase, openDatabaseToRead } from "../../../base/disk/database.ts";
 import { isDamage } from "../../../base/disk/database_failure.ts";
 import { type Files, isUnreadable } from "../../../base/disk/files.ts";
@@ -35,8 +34,7 @@ export function openDiskViews(dataDir: string, files: Files): DiskViews {
       absent.push({ path, reason: `it cannot be read: ${systemReason(error)}` });
     }
   }
-  const kept = opened.move();
-  return { isListed: list !== undefined, present, absent, [Symbol.dispose]: () => kept.dispose() };
+  return Object.assign(opened.move(), { isListed: list !== undefined, present, absent });
 }
 
 export class DiskView implements Disposable {
@@ -50,8 +48,7 @@ export class DiskView implements Disposable {
     this.path = path;
     this.#indexPath = indexPath;
     this.#files = files;
-    const random = systemRandom;
-    this.#blocks = new BlockFiles({ dataDir: path, files, durability: "strict", random });
+    this.#blocks = new BlockFiles({ dataDir: path, files, durability: "strict" });
     this.#index = openIndex(indexPath, files);
   }
 

@@ -37,7 +37,6 @@ export interface BlockPushesOptions {
   readonly terms: QuorumTerms;
   /** The value of `--max-body-memory`. */
   readonly bodyMemoryBytesMax?: number | undefined;
-  /** Runs work in the background. */
   readonly run: RunInBackground;
 }
 

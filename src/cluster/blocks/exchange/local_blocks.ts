@@ -31,11 +31,7 @@ export class LocalBlocks {
   }
 
   /** Stores and leases the block on this node. `isChecked` means that the hash was verified. */
-  async store(
-    hash: string,
-    bytes: Uint8Array<ArrayBuffer>,
-    isChecked: boolean,
-  ): Promise<void> {
+  async store(hash: string, bytes: Uint8Array<ArrayBuffer>, isChecked: boolean): Promise<void> {
     const { leases, blocks, dht, counters } = this.#options;
     leases.renew(hash);
     await blocks.write(hash, bytes, isChecked);

@@ -36,7 +36,6 @@ export class Leases {
     }
   }
 
-  /** Returns whether the block is being removed. */
   isBeingRemoved(hash: string): boolean {
     return this.#leaving.has(hash);
   }

@@ -18,7 +18,6 @@ export interface PlacedRow extends VersionRow {
   readonly body: number | null;
 }
 
-/** The metadata columns of a version. */
 export const METADATA_COLUMNS = "modified, size, etag, part_count, meta";
 export const CONTENT_COLUMNS = "blocks, inline";
 

@@ -10,6 +10,7 @@
 import type { EventEmitter } from "node:events";
 import type { Socket } from "node:net";
 import pg from "pg";
+import { allSettled } from "../../../base/async/concurrency.ts";
 import type { PostgresAddress, PostgresHost } from "./address.ts";
 import type { Query, Row } from "./statement.ts";
 import type { TlsAttempt } from "./tls_attempts.ts";
@@ -161,8 +162,7 @@ export class Session {
 
   /** Commits a single statement. After a failed statement, COMMIT rolls back. */
   async #transactOne(begun: Promise<RawOutcome>, done: Promise<RawOutcome>): Promise<RawOutcome> {
-    const results = await Promise.allSettled([begun, done, this.#send("COMMIT")]);
-    for (const result of results) if (result.status === "rejected") throw result.reason;
+    await allSettled([begun, done, this.#send("COMMIT")]);
     return await done;
   }
 
