@@ -1,7 +1,7 @@
 /** Starts the locally installed PostgreSQL for tests, benchmarks and `deno task scale`. */
 
 import { dirname } from "node:path";
-import { findFreePort } from "./free_port.ts";
+import { findFreePorts } from "../tests/support/free_ports.ts";
 
 export interface LocalPostgresOptions {
   /** The data directory. Existing data is reused. */
@@ -50,7 +50,7 @@ export class LocalPostgres implements AsyncDisposable {
     if (binaries === undefined) throw new Error(POSTGRES_MISSING);
     const { dataDir } = options;
     if (!exists(`${dataDir}/PG_VERSION`)) await createData(binaries, dataDir);
-    const postgres = new LocalPostgres(options, binaries, findFreePort());
+    const postgres = new LocalPostgres(options, binaries, findFreePorts(1));
     await postgres.startExisting();
     return postgres;
   }

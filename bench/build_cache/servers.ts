@@ -1,7 +1,7 @@
 /** Starts the servers that the benchmark of build caches compares. */
 
 import { concat } from "@std/bytes/concat";
-import { findFreePort } from "../../scripts/free_port.ts";
+import { findFreePorts } from "../../tests/support/free_ports.ts";
 import { CREDENTIALS } from "../../tests/support/raw_request.ts";
 import { runCommand } from "../harness/client.ts";
 import { listen, type Peer, requireProgram } from "../harness/peers.ts";
@@ -63,7 +63,7 @@ export function tokenRequest(
 /** Starts nginx with its WebDAV module, one worker per core, an access log and a fixed token. */
 export async function startNginx(dir: string): Promise<CacheServer> {
   const { path: program } = await requireProgram("nginx");
-  const port = findFreePort();
+  const port = findFreePorts(1);
   const token = crypto.randomUUID();
   await Deno.mkdir(`${dir}/data`);
   await Deno.writeTextFile(`${dir}/nginx.conf`, nginxConfig(port, token));

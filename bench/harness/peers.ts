@@ -1,6 +1,5 @@
 /** Describes how to find, start and install the other S3 servers that zs3 is compared with. */
 
-import { findFreePort } from "../../scripts/free_port.ts";
 import { UsageError } from "../../src/server/config/usage_error.ts";
 import { findFreePorts } from "../../tests/support/free_ports.ts";
 import { configureGarage, initializeGarage } from "../../tests/support/other_servers.ts";
@@ -58,7 +57,7 @@ export async function findPeers(wanted: "auto" | readonly string[]): Promise<Pee
 }
 
 async function startMinio(program: string, dir: string): Promise<Subject> {
-  const port = findFreePort();
+  const port = findFreePorts(1);
   const words = [program, "server", `${dir}/data`, `--address=127.0.0.1:${port}`];
   const environment = {
     HOME: dir,
@@ -72,7 +71,7 @@ async function startMinio(program: string, dir: string): Promise<Subject> {
 
 async function startVersitygw(program: string, dir: string): Promise<Subject> {
   await Deno.mkdir(`${dir}/data`, { recursive: true });
-  const port = findFreePort();
+  const port = findFreePorts(1);
   const words = [
     ...[program, "--port", `127.0.0.1:${port}`, "--keep-alive"],
     ...["--access", CREDENTIALS.accessKey, "--secret", CREDENTIALS.secretKey],

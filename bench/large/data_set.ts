@@ -5,7 +5,7 @@
  */
 
 import { CreateBucketCommand, PutObjectCommand } from "@aws-sdk/client-s3";
-import { findFreePort } from "../../scripts/free_port.ts";
+import { findFreePorts } from "../../tests/support/free_ports.ts";
 import { openDatabase } from "../../src/base/disk/database.ts";
 import { blake3Hex } from "../../src/base/hashes/blake3.ts";
 import { type BlockRef, hashToBytes } from "../../src/cluster/blocks/block.ts";
@@ -48,7 +48,7 @@ export async function buildCluster(
   { blocks, objects }: { readonly blocks: number; readonly objects: number },
 ): Promise<void> {
   await Deno.mkdir(cluster.dir, { recursive: true });
-  await Deno.writeTextFile(`${cluster.dir}/ports`, `${findFreePort()} ${findFreePort()}`);
+  await Deno.writeTextFile(`${cluster.dir}/ports`, `${findFreePorts(1)} ${findFreePorts(1)}`);
   await uploadTemplate(cluster);
   const refs = listBlocks(0, blocks);
   for (const dataDir of [`${cluster.dir}/1/data`, `${cluster.dir}/2/data`]) {

@@ -1,7 +1,7 @@
 /** A PgBouncer in front of a test database. */
 
 import { existsSync } from "node:fs";
-import { findFreePort } from "../../scripts/free_port.ts";
+import { findFreePorts } from "./free_ports.ts";
 import { OWNER } from "../../scripts/local_postgres.ts";
 import { ChildOutput, killChild } from "./child.ts";
 import { TempDir } from "./temp_dir.ts";
@@ -19,7 +19,7 @@ export async function startPgBouncer(serverPort: number, ...settings: string[]) 
   await using opened = new AsyncDisposableStack();
   const dir = opened.use(await TempDir.make());
   await Deno.chmod(dir.path, 0o755);
-  const port = findFreePort();
+  const port = findFreePorts(1);
   const path = `${dir.path}/pgbouncer.ini`;
   const redirect = (target: number) =>
     Deno.writeTextFile(

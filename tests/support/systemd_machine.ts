@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { Manager } from "../../scripts/appliance/private_systemd.ts";
 import { StandIn } from "../../scripts/appliance/stand_in.ts";
-import { findFreePort } from "../../scripts/free_port.ts";
+import { findFreePorts } from "./free_ports.ts";
 
 const SCRIPTS = fileURLToPath(new URL("../../scripts", import.meta.url));
 
@@ -23,7 +23,7 @@ export async function bootMachine() {
       "PATH=/usr/local/bin:/run/bin:/usr/sbin:/usr/bin:/sbin:/bin; cd /run; unset TMPDIR";
     return manager.command("timeout", "400", "sh", "-ec", `${start}\n${script}`, "sh", ...words);
   };
-  const port = findFreePort();
+  const port = findFreePorts(1);
   // The settings file stays, because it keeps the service on a free loopback port.
   await shell(
     `

@@ -1,7 +1,7 @@
 /** Tests how nodes wait for their database, and how many connections and round trips they use. */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { findFreePort } from "../../../scripts/free_port.ts";
+import { findFreePorts } from "../../support/free_ports.ts";
 import { LocalPostgres } from "../../../scripts/local_postgres.ts";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { Session } from "../../../src/cluster/postgres/index/session.ts";
@@ -66,7 +66,7 @@ Deno.test("a change of an object with blocks takes two round trips", { ignore },
 
 Deno.test("a node waits for its database, but not with wrong settings", { ignore }, async () => {
   await using postgres = await LocalPostgres.startTemporary(false);
-  const port = findFreePort();
+  const port = findFreePorts(1);
   const start = (url) =>
     Program.start({ flags: ["--distributed", `--port=${port}`, `--index=${url}`] });
   const probe = (path) =>
