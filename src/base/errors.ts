@@ -63,17 +63,23 @@ export function notImplemented(message: string, details: S3Error["details"] = {}
   return new S3Error("NotImplemented", { message, details });
 }
 
+type ErrorClass = new (...args: never[]) => Error;
+
 /** Returns the result of `work`, or undefined if it throws an error of the class `kind`. */
-export function unlessThrown<T>(
-  kind: new (...args: never[]) => Error,
-  work: () => T,
-): T | undefined {
+export function unlessThrown<T>(kind: ErrorClass, work: () => T): T | undefined {
   try {
     return work();
   } catch (error) {
     if (error instanceof kind) return undefined;
     throw error;
   }
+}
+
+/** Returns a rejection handler that ignores errors of the class `kind`, and rethrows all others. */
+export function ignoreThrown(kind: ErrorClass): (error: unknown) => undefined {
+  return (error) => {
+    if (!(error instanceof kind)) throw error;
+  };
 }
 
 /** Returns a rejection handler that ignores S3 errors with these codes, and rethrows all others. */

@@ -26,7 +26,14 @@ const ALGORITHMS = [
   { kdf: PBKDF2, cipher: "aes-256-gcm" },
 ] as const;
 
-type Cipher = (typeof ALGORITHMS)[number]["cipher"];
+export type Cipher = (typeof ALGORITHMS)[number]["cipher"];
+
+/** The cipher, the key and the 8-byte nonce of a stream. */
+interface StreamKey {
+  readonly cipher: Cipher;
+  readonly key: Uint8Array;
+  readonly noncePrefix: Uint8Array;
+}
 
 /** Responses use PBKDF2, which clients can read and which is far cheaper than Argon2id. */
 const REPLY_ALGORITHM = 2;
@@ -40,7 +47,7 @@ export async function encryptBody(
 ): Promise<Uint8Array<ArrayBuffer>> {
   const header = Uint8Array.from(randomBytes(HEADER_BYTES));
   header[SALT_BYTES] = REPLY_ALGORITHM;
-  const stream = await openStream(header, password);
+  const stream = streamOf(await openHeader(header, password));
   const sealed = split(plaintext, FRAGMENT_BYTES).flatMap((fragment, at, all) => {
     const cipher = createCipheriv(stream.cipher, stream.key, stream.nonce(at + 1));
     cipher.setAAD(stream.associatedData(at === all.length - 1));
@@ -52,44 +59,46 @@ export async function encryptBody(
 /** Decrypts a message. Throws XMinioAdminConfigBadJSON if it is damaged or the password differs. */
 export async function decryptBody(message: Uint8Array, password: string): Promise<Uint8Array> {
   if (message.length < HEADER_BYTES + TAG_BYTES) throw undecryptable();
-  const stream = await openStream(message.slice(0, HEADER_BYTES), password);
-  return readFragments(message.subarray(HEADER_BYTES), stream);
+  const streamKey = await openHeader(message.slice(0, HEADER_BYTES), password);
+  return decryptFragments(message.subarray(HEADER_BYTES), streamKey);
 }
 
-/** Decrypts the fragments of a stream whose key and 8-byte nonce are known. */
-export function decryptFragments(
-  bytes: Uint8Array,
-  cipher: Cipher,
-  key: Uint8Array,
-  nonce: Uint8Array,
-): Uint8Array {
-  return readFragments(bytes, streamOf(cipher, key, nonce));
-}
-
-function readFragments(bytes: Uint8Array, stream: ReturnType<typeof streamOf>): Uint8Array {
+export function decryptFragments(bytes: Uint8Array, streamKey: StreamKey): Uint8Array {
+  const { cipher, key, nonce, associatedData } = streamOf(streamKey);
   const fragments = split(bytes, FRAGMENT_BYTES + TAG_BYTES);
   try {
-    return concat(fragments.flatMap((fragment, at) => {
-      const options = { authTagLength: TAG_BYTES };
-      const decipher = createDecipheriv(stream.cipher, stream.key, stream.nonce(at + 1), options);
-      decipher.setAAD(stream.associatedData(at === fragments.length - 1));
-      decipher.setAuthTag(fragment.subarray(-TAG_BYTES));
-      return [decipher.update(fragment.subarray(0, -TAG_BYTES)), decipher.final()];
+    return concat(fragments.map((fragment, at) => {
+      const data = associatedData(at === fragments.length - 1);
+      return openAead(cipher, { key, nonce: nonce(at + 1), associatedData: data }, fragment);
     }));
   } catch {
     throw undecryptable();
   }
 }
 
-/** Derives the key of a message, and returns the parameters of its fragments. */
-async function openStream(header: Uint8Array<ArrayBuffer>, password: string) {
+/** Decrypts and authenticates a ciphertext that ends with its tag. */
+export function openAead(
+  cipher: Cipher,
+  { key, nonce, associatedData }: Record<"key" | "nonce" | "associatedData", Uint8Array>,
+  sealed: Uint8Array,
+): Uint8Array {
+  // Both ciphers have the same interface, but Node's type declarations overload them separately.
+  const name = cipher as "aes-256-gcm";
+  const decipher = createDecipheriv(name, key, nonce, { authTagLength: TAG_BYTES });
+  decipher.setAAD(associatedData);
+  decipher.setAuthTag(sealed.subarray(-TAG_BYTES));
+  return concat([decipher.update(sealed.subarray(0, -TAG_BYTES)), decipher.final()]);
+}
+
+/** Derives the key of a message from its header. */
+async function openHeader(header: Uint8Array<ArrayBuffer>, password: string): Promise<StreamKey> {
   const algorithm = ALGORITHMS[header[SALT_BYTES] ?? -1];
   if (algorithm === undefined) throw undecryptable();
   const key = await deriveKey(algorithm.kdf, password, header.slice(0, SALT_BYTES));
-  return streamOf(algorithm.cipher, key, header.subarray(SALT_BYTES + 1));
+  return { cipher: algorithm.cipher, key, noncePrefix: header.subarray(SALT_BYTES + 1) };
 }
 
-function streamOf(name: Cipher, key: Uint8Array, noncePrefix: Uint8Array) {
+function streamOf({ cipher: name, key, noncePrefix }: StreamKey) {
   // Both ciphers have the same interface, but Node's type declarations overload them separately.
   const cipher = name as "aes-256-gcm";
   const nonce = (counter: number) => {

@@ -9,8 +9,3 @@ const BUILD: string = "dev";
 
 /** The version in the banner, status and metrics, such as `0.6.0` or `0.6.0+4cf5817a01b2`. */
 export const VERSION: string = BUILD === "" ? VERSION_NUMBER : `${VERSION_NUMBER}+${BUILD}`;
-
-/** Returns the output of `--version`. */
-export function versionText(): string {
-  return `zs3 ${VERSION}`;
-}

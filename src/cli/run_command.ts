@@ -1,6 +1,6 @@
 /** Runs every command except `serve`. Larger commands are loaded on demand. */
 
-import { versionText } from "../base/version.ts";
+import { VERSION } from "../base/version.ts";
 import type { Command } from "../server/config/arguments.ts";
 import type { Loaded } from "../server/config/load.ts";
 import { lineLog } from "../server/log/log.ts";
@@ -27,7 +27,7 @@ async function dispatch(command: ClientCommand, loaded: Loaded): Promise<number 
     case "help":
       return (await import("./commands/help_command.ts")).renderHelp(config.help);
     case "version":
-      return versionText();
+      return `zs3 ${VERSION}`;
     case "config":
       return (await import("./commands/config_command.ts")).configLines(loaded).join("\n");
     case "check":

@@ -40,7 +40,7 @@ Deno.test("a node's data directory from before versioning opens", async () => {
     const unreachable = () => Promise.reject(new PeerError("unreachable", "there is nobody else"));
     await using node = await ClusterNode.open({
       ...SIM_TIMES,
-      self: { id: await openNodeId({ dataDir: temp.path }), address: "127.0.0.1:1" },
+      self: { id: await openNodeId(temp.path), address: "127.0.0.1:1" },
       content,
       transport: { identify: unreachable, call: unreachable },
       timers: systemTimers,

@@ -7,7 +7,7 @@ interface Waiter {
 
 /** A weighted semaphore that serves waiters in FIFO order. */
 export class Semaphore {
-  readonly #total: number;
+  readonly total: number;
   readonly #waitingMax: number;
   readonly #queue = new Set<Waiter>();
   readonly #taken: Int32Array;
@@ -18,13 +18,9 @@ export class Semaphore {
    * capacity, but each thread has its own wait queue.
    */
   constructor(total: number, waitingMax = Infinity, taken: Int32Array = new Int32Array(1)) {
-    this.#total = total;
+    this.total = total;
     this.#waitingMax = waitingMax;
     this.#taken = taken;
-  }
-
-  get total(): number {
-    return this.#total;
   }
 
   get isIdle(): boolean {
@@ -57,8 +53,10 @@ export class Semaphore {
     let isHeld = true;
     return {
       [Symbol.dispose]: () => {
-        if (isHeld) this.#release(amount);
+        if (!isHeld) return;
         isHeld = false;
+        Atomics.sub(this.#taken, 0, amount);
+        this.#serve();
       },
     };
   }
@@ -78,13 +76,11 @@ export class Semaphore {
     const waiter = { amount, grant };
     signal?.addEventListener("abort", abort, { once: true });
     this.#queue.add(waiter);
-    this.#startPolling();
+    // A shared counter is polled, because a release on another thread does not notify this one.
+    if (this.#taken.buffer instanceof SharedArrayBuffer) {
+      this.#pollTimer ??= setInterval(() => this.#serve(), SHARED_POLL_MS);
+    }
     return promise;
-  }
-
-  #release(amount: number): void {
-    Atomics.sub(this.#taken, 0, amount);
-    this.#serve();
   }
 
   #serve(): void {
@@ -97,15 +93,9 @@ export class Semaphore {
     this.#pollTimer = undefined;
   }
 
-  /** Polls a shared counter, because a release on another thread does not notify this one. */
-  #startPolling(): void {
-    if (!(this.#taken.buffer instanceof SharedArrayBuffer)) return;
-    this.#pollTimer ??= setInterval(() => this.#serve(), SHARED_POLL_MS);
-  }
-
   #take(amount: number): boolean {
     const before = Atomics.add(this.#taken, 0, amount);
-    if (before + amount <= this.#total) return true;
+    if (before + amount <= this.total) return true;
     Atomics.sub(this.#taken, 0, amount);
     return false;
   }

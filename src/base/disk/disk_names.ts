@@ -5,6 +5,7 @@
  * the operating system.
  */
 
+import { succeeds } from "./file_access.ts";
 import type { Files } from "./files.ts";
 import { DiskStalled } from "./disk_channel.ts";
 
@@ -67,21 +68,12 @@ export function probeDiskNames(files: Files, folder: string): DiskNames {
 }
 
 function probeIn(files: Files, folder: string): DiskNames {
-  const takesOdd = tryToCreate(files, `${folder}/${ODD}`);
-  const takesLetter = tryToCreate(files, `${folder}/${LETTER}`);
+  const takesOdd = succeeds(() => files.create(`${folder}/${ODD}`).close());
+  const takesLetter = succeeds(() => files.create(`${folder}/${LETTER}`).close());
   const names = new Set(files.readDirectorySync(folder).map((entry) => entry.name));
   if (!takesLetter || !names.has(LETTER)) return "rewriting";
   const isFolding = SIMILAR.some((name) => files.stat(`${folder}/${name}`) !== undefined);
   return takesOdd && names.has(ODD) && !isFolding ? "exact" : "folding";
-}
-
-function tryToCreate(files: Files, path: string): boolean {
-  try {
-    files.create(path).close();
-    return true;
-  } catch {
-    return false;
-  }
 }
 
 // deno-lint-ignore no-control-regex -- the pattern must match control characters

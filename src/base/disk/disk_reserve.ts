@@ -15,9 +15,11 @@ const DISK_RESERVE_FILES_MAX = 1000; // reserved inodes
 const DISK_RESERVE_RECHECK_MS = 100;
 
 export class DiskReserve {
+  /** The size of the reserve, in bytes and in inodes. */
+  readonly bytes: number;
+  readonly #inodes: number;
   readonly #files: Files;
   readonly #path: string;
-  readonly #reserve: Pick<DiskSpace, "freeBytes" | "freeFiles">;
   readonly #findExtraBytes: () => number;
   /** The free space at the last measurement, minus the extra bytes and the space granted since. */
   #freeBytes = 0;
@@ -31,22 +33,14 @@ export class DiskReserve {
     this.#files = files;
     this.#path = path;
     const { totalBytes, totalFiles } = files.space(path);
-    this.#reserve = {
-      freeBytes: Math.min(
-        Math.max(Math.floor(totalBytes / 32), DISK_RESERVE_BYTES_MIN),
-        DISK_RESERVE_BYTES_MAX,
-      ),
-      freeFiles: Math.min(Math.floor(totalFiles / 32), DISK_RESERVE_FILES_MAX),
-    };
-  }
-
-  get bytes(): number {
-    return this.#reserve.freeBytes;
+    const shareBytes = Math.floor(totalBytes / 32);
+    this.bytes = Math.min(Math.max(shareBytes, DISK_RESERVE_BYTES_MIN), DISK_RESERVE_BYTES_MAX);
+    this.#inodes = Math.min(Math.floor(totalFiles / 32), DISK_RESERVE_FILES_MAX);
   }
 
   /** The share of the reserve that the catalog's write-ahead log may use. */
   get logBytesMax(): number {
-    return Math.floor(this.#reserve.freeBytes / 4);
+    return Math.floor(this.bytes / 4);
   }
 
   /** Whether a write of typical size (the minimum size of a part) would be refused. */
@@ -67,7 +61,7 @@ export class DiskReserve {
    */
   findShortfall(bytes: number, reserves: number): number {
     this.#measureIfNeeded(bytes);
-    const missing = reserves * this.#reserve.freeBytes + bytes - this.#freeBytes;
+    const missing = reserves * this.bytes + bytes - this.#freeBytes;
     return this.#fits(bytes, reserves) ? missing : Math.max(missing, 1);
   }
 
@@ -82,8 +76,8 @@ export class DiskReserve {
 
   /** Returns whether `reserves` times the reserve would remain free after writing `bytes`. */
   #fits(bytes: number, reserves: number): boolean {
-    return this.#freeBytes - bytes >= reserves * this.#reserve.freeBytes &&
-      this.#freeFiles >= reserves * this.#reserve.freeFiles;
+    return this.#freeBytes - bytes >= reserves * this.bytes &&
+      this.#freeFiles >= reserves * this.#inodes;
   }
 
   /**
@@ -92,15 +86,14 @@ export class DiskReserve {
    */
   #measureIfNeeded(bytes: number): void {
     const isOld = performance.now() - this.#measuredAt > DISK_RESERVE_RECHECK_MS ||
-      this.#grantedBytes > this.#reserve.freeBytes / 2;
+      this.#grantedBytes > this.bytes / 2;
     if (!isOld && this.#fits(2 * bytes, 2)) return;
     const measure = (): DiskSpace => this.#files.space(this.#path);
     // An upload in progress relies on the last measurement while its disk stalls.
     const space = this.#fits(2 * bytes, 2) ? unlessStalled(measure) : measure();
     if (space === undefined) return;
-    const { freeBytes, freeFiles } = space;
-    this.#freeBytes = freeBytes - this.#findExtraBytes();
-    this.#freeFiles = freeFiles;
+    this.#freeBytes = space.freeBytes - this.#findExtraBytes();
+    this.#freeFiles = space.freeFiles;
     this.#measuredAt = performance.now();
     this.#grantedBytes = 0;
   }

@@ -1,5 +1,6 @@
 /** Measures the disks under a data directory, and decides when one needs attention. */
 
+import { unlessThrown } from "../errors.ts";
 import { formatBytes } from "../quantities.ts";
 import { diskFiles, type DiskSpace, unlessUnreadable } from "./files.ts";
 import type { Problem } from "../problem.ts";
@@ -7,12 +8,8 @@ import { callsFor } from "./disk.ts";
 
 /** Returns the capacity of the file system at `path`, or undefined if it cannot be measured. */
 export function findSpace(path: string): DiskSpace | undefined {
-  try {
-    const space = diskFiles.space(path);
-    return space.totalBytes > 0 ? space : undefined; // Some FUSE file systems report only zeros.
-  } catch {
-    return undefined;
-  }
+  const space = unlessThrown(Error, () => diskFiles.space(path));
+  return space && space.totalBytes > 0 ? space : undefined; // Some FUSE mounts report only zeros.
 }
 
 /** Measures each subdirectory of `dataDir` that is on another file system, by its name. */
@@ -72,9 +69,6 @@ function usedPercent(free: number, total: number): number {
 }
 
 export function findDevice(path: string): number | undefined {
-  try {
-    return callsFor(path).deviceSync(path);
-  } catch {
-    return undefined; // The store reports a directory that is missing or unreadable.
-  }
+  // The store reports a directory that is missing or unreadable.
+  return unlessThrown(Error, () => callsFor(path).deviceSync(path));
 }

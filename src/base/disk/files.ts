@@ -3,7 +3,7 @@
  * faults.
  */
 
-import { S3Error } from "../errors.ts";
+import { ignoreThrown, S3Error, unlessThrown } from "../errors.ts";
 import { KiB, MiB } from "../limits.ts";
 import { withSlashes } from "./system_paths.ts";
 import { callsFor } from "./disk.ts";
@@ -223,11 +223,8 @@ export const diskFiles: Files = {
       guard(() => callsFor(path).mkdirSync(path, { mode }));
       return true;
     } catch (error) {
-      if (
-        error instanceof Deno.errors.AlreadyExists && diskFiles.stat(path)?.kind === "directory"
-      ) {
-        return false;
-      }
+      const isTaken = error instanceof Deno.errors.AlreadyExists;
+      if (isTaken && diskFiles.stat(path)?.kind === "directory") return false;
       throw error;
     }
   },
@@ -306,13 +303,7 @@ export function identityOf(stat: Pick<FileStat, "dev" | "ino"> | undefined): str
  * even a new file belongs to the user for whom the disk is mounted.
  */
 export function ifOwner(change: () => void): boolean {
-  try {
-    change();
-    return true;
-  } catch (error) {
-    if (error instanceof Deno.errors.PermissionDenied) return false;
-    throw error;
-  }
+  return unlessThrown(Deno.errors.PermissionDenied, () => (change(), true)) ?? false;
 }
 
 /** The fields of statfs(2) that describe capacity. */
@@ -391,9 +382,8 @@ class DiskFile implements OpenFile {
   }
 
   async backdate(mtimeMs: number): Promise<void> {
-    await this.#file.utime(mtimeMs / 1000, mtimeMs / 1000).catch((error) => {
-      if (!(error instanceof Deno.errors.PermissionDenied)) throw error;
-    });
+    const seconds = mtimeMs / 1000;
+    await this.#file.utime(seconds, seconds).catch(ignoreThrown(Deno.errors.PermissionDenied));
   }
 
   async sync(): Promise<void> {

@@ -1,6 +1,7 @@
 /** Finds the disks that the system expects, but that are not mounted. */
 
 import { basename, dirname } from "node:path";
+import { unlessThrown } from "../errors.ts";
 import { findDevice } from "./disk_usage.ts";
 import { diskFiles, isUnreadable } from "./files.ts";
 import { isWithin } from "./paths.ts";
@@ -47,12 +48,8 @@ function isMounted(mountPoint: string): boolean {
 
 /** Omits the root directory and bind mounts, which can have the device number of their parent. */
 function listMountPoints(fstabPath: string): string[] {
-  let text: string;
-  try {
-    text = Deno.readTextFileSync(fstabPath);
-  } catch {
-    return []; // Many systems have no such file.
-  }
+  // Many systems have no such file.
+  const text = unlessThrown(Error, () => Deno.readTextFileSync(fstabPath)) ?? "";
   return text.split("\n").flatMap((line) => {
     const [source = "", target = "", , options = ""] = line.trim().split(/\s+/);
     const mountPoint = target.replaceAll("\\040", " ").replace(/\/+$/, "");

@@ -1,15 +1,8 @@
 /** The node's identity: 160 random bits in `.node_id`, which last as long as the data directory. */
 
-import { type Random, systemRandom } from "../async/clock.ts";
+import { systemRandom } from "../async/clock.ts";
 import { diskFiles, type Files } from "./files.ts";
 import { readSmallFile, replaceFile } from "./small_files.ts";
-
-export interface NodeIdOptions {
-  /** The absolute path of an existing directory that no other process uses. */
-  readonly dataDir: string;
-  readonly files?: Files;
-  readonly random?: Random;
-}
 
 const ID_BYTES = 20;
 /** The trailing newline is optional, because the file may have been written with an editor. */
@@ -17,14 +10,13 @@ const TEXT = /^([0-9a-f]{40})\n?$/;
 
 /**
  * Returns the node id as 40 hex digits. If there is none, creates one and syncs it first. Throws if
- * the file has any other content.
+ * the file has any other content. `dataDir` must exist, and no other process may use it.
  */
-export async function openNodeId(options: NodeIdOptions): Promise<string> {
-  const { dataDir, files = diskFiles, random = systemRandom } = options;
+export async function openNodeId(dataDir: string, files: Files = diskFiles): Promise<string> {
   const path = `${dataDir}/.node_id`;
   const known = readSmallFile(files, path)?.toString();
   if (known === undefined) {
-    const id = random.bytes(ID_BYTES).toHex();
+    const id = systemRandom.bytes(ID_BYTES).toHex();
     await replaceFile(files, path, `${id}\n`);
     return id;
   }

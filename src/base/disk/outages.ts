@@ -23,9 +23,7 @@ export class Outages {
     this.#log = log;
   }
 
-  /**
-   * Starts an outage, unless it is already active.
-   */
+  /** Starts an outage, unless it is already active. */
   begin(subject: string, message: string, remedy: string): void {
     if (this.#problems.has(subject)) return;
     const problem = { kind: "directory-outage", subject, message, remedy };

@@ -136,7 +136,8 @@ export function combineFullObject(
 ): string {
   const { crc, sizeBytes }: AlgorithmFacts = ALGORITHMS[algorithm];
   if (crc === undefined) throw new RangeError(`${algorithm} values can't be combined`);
-  const crcs = pieces.map(({ value, size }) => ({ crc: bigintOfBase64(value), size }));
+  const toBigint = (value: string) => BigInt("0x" + Buffer.from(value, "base64").toString("hex"));
+  const crcs = pieces.map(({ value, size }) => ({ crc: toBigint(value), size }));
   const hex = combineCrcs(crc, crcs).toString(16).padStart(2 * sizeBytes, "0");
   return Buffer.from(hex, "hex").toString("base64");
 }
@@ -149,8 +150,4 @@ export function compositeChecksum(
   const digest = openDigest(algorithm);
   for (const value of values) digest.update(Buffer.from(value, "base64"));
   return `${digest.base64()}-${values.length}`;
-}
-
-function bigintOfBase64(value: string): bigint {
-  return BigInt("0x" + Buffer.from(value, "base64").toString("hex"));
 }

@@ -77,7 +77,7 @@ export class HttpPort {
   constructor(options: HttpPortOptions) {
     this.#options = options;
     this.#current = this.#start(options.port);
-    this.addr = this.#current.addr;
+    this.addr = this.#current.server.addr;
   }
 
   /**
@@ -109,7 +109,7 @@ export class HttpPort {
 
   #start(port: number): ServerRun {
     const run = new ServerRun(this.#options, port);
-    run.finished.catch((error) => {
+    run.server.finished.catch((error) => {
       // Closing the old connections frees the file descriptors that the next server needs.
       run.cut();
       this.#options.onFault(error);
@@ -145,8 +145,9 @@ function freeSentChunks(response: Response): Response {
 
 /** One `Deno.serve` instance. */
 class ServerRun {
+  /** The instance, whose `finished` rejects if it stops unexpectedly. */
+  readonly server: Server;
   readonly #options: HttpPortOptions;
-  readonly #server: Server;
   readonly #cut = new AbortController();
   /** The number of requests without a response. GET and HEAD count only while the server drains. */
   #unanswered = 0;
@@ -156,20 +157,11 @@ class ServerRun {
 
   constructor(options: HttpPortOptions, port: number) {
     this.#options = options;
-    this.#server = options.serve(
+    this.server = options.serve(
       port,
       this.#cut.signal,
       (request, info) => this.#answer(request, info).then(freeSentChunks),
     );
-  }
-
-  get addr(): Deno.NetAddr {
-    return this.#server.addr;
-  }
-
-  /** A promise that rejects if the server stops unexpectedly. */
-  get finished(): Promise<void> {
-    return this.#server.finished;
   }
 
   /** Whether the server has stopped listening or is about to stop. */
@@ -202,7 +194,7 @@ class ServerRun {
   /** Closes the port. Resolves when all responses have been sent, or after `msMax`. */
   async shutdown(msMax: number): Promise<void> {
     this.#isClosed = true;
-    await waitAtMost(this.#options.timers, msMax, this.#server.shutdown().catch(() => {}));
+    await waitAtMost(this.#options.timers, msMax, this.server.shutdown().catch(() => {}));
   }
 
   #answer(request: Request, info: RequestInfo<Response>): Promise<Response> {
@@ -212,10 +204,7 @@ class ServerRun {
       : this.#answerCounted(request, info);
   }
 
-  async #answerCounted(
-    request: Request,
-    info: RequestInfo<Response>,
-  ): Promise<Response> {
+  async #answerCounted(request: Request, info: RequestInfo<Response>): Promise<Response> {
     this.#unanswered++;
     try {
       const response = await this.#options.handler(request, info);

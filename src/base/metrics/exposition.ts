@@ -70,9 +70,7 @@ export class Exposition {
   }
 
   #sample(name: string, labels: Labels, value: number): void {
-    const samples = this.#samples.get(name) ?? [];
-    samples.push([labels, value]);
-    this.#samples.set(name, samples);
+    this.#samples.getOrInsert(name, []).push([labels, value]);
     const pairs = Object.entries({ ...labels, ...this.#commonLabels }).map(([label, text]) =>
       `${label}="${escapeLabel(text)}"`
     );

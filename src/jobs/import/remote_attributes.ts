@@ -7,10 +7,10 @@
 
 import { count } from "../../base/quantities.ts";
 import type { BucketInfo, ObjectLock, ObjectMeta } from "../../store/object_store.ts";
+import { findDefaultRetention, retentionMsOf } from "../../store/rules/object_lock.ts";
 import type { Account } from "../account.ts";
-import { hasTargetsRetention } from "../remote/own_retention.ts";
 import { parseTags } from "../remote/remote_bucket.ts";
-import { isFromMinio } from "../remote/remote_object.ts";
+import { isFromMinio, type RemoteObject } from "../remote/remote_object.ts";
 import { childrenOf, textOf, type XmlElement } from "../remote/response_xml.ts";
 import type { Described } from "./remote_evidence.ts";
 import { findSubresource, type RemotePlace } from "./remote_read.ts";
@@ -22,6 +22,9 @@ const SUBRESOURCES = {
   "legal-hold": ["legal hold", "s3:GetObjectLegalHold"],
   "acl": ["ACL", "s3:GetObjectAcl or s3:GetObjectVersionAcl"],
 } as const;
+
+/** Servers count a year as 365 days or by the calendar, and date an upload by its start or end. */
+const TOLERANCE = 1 / 365;
 
 type Subresource = keyof typeof SUBRESOURCES;
 
@@ -119,6 +122,19 @@ export function hasGrants(policy: XmlElement | undefined): boolean {
     if (textOf(grantee, "URI") || textOf(grantee, "EmailAddress")) return true;
     return owner !== undefined && (textOf(grantee, "ID") ?? "") !== owner;
   });
+}
+
+/** Returns whether the retention of a replica is the default of the target's `bucket`. */
+function hasTargetsRetention(
+  { marker, modifiedMs, meta: { lock } }: RemoteObject,
+  bucket: Pick<BucketInfo, "settings">,
+): boolean {
+  const rule = findDefaultRetention(bucket);
+  if (!rule || marker === undefined || lock?.retention?.mode !== rule.mode) return false;
+  const lengthMs = retentionMsOf(rule);
+  const startMs = lock.retention.untilMs - lengthMs;
+  // An equal default of the source starts with the original write, which precedes the copy.
+  return startMs > marker.modifiedMs && Math.abs(startMs - modifiedMs) <= lengthMs * TOLERANCE;
 }
 
 function retentionOf(

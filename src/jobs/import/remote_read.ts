@@ -1,6 +1,5 @@
 /** Reads documents and objects from the source server of an import. */
 
-import { Buffer } from "node:buffer";
 import { MiB } from "../../base/limits.ts";
 import type { Body } from "../../store/object_store.ts";
 import type { RemoteRequest } from "../remote/permissions.ts";
@@ -8,7 +7,7 @@ import type { RemoteBucket } from "../remote/remote_bucket.ts";
 import { RemoteError, unlessStatus } from "../remote/remote_error.ts";
 import type { RemoteObject } from "../remote/remote_object.ts";
 import { findRoot, type XmlElement } from "../remote/response_xml.ts";
-import type { StreamedResponse } from "../remote/s3_client.ts";
+import { readBytes, type StreamedResponse } from "../remote/s3_client.ts";
 
 /** A version on the server. `versionId` is the server's id. */
 export interface RemotePlace {
@@ -30,16 +29,11 @@ export async function findSubresource(
   const query = { [name]: "", versionId };
   const request: RemoteRequest = { method: "GET", ...remote.locate(key), query };
   const parse = async (response: StreamedResponse) => {
-    const chunks: Uint8Array[] = [];
-    let size = 0;
-    for await (const chunk of response.body) {
-      size += chunk.length;
-      // A server that does not know the subresource may send the object instead.
-      if (size > DOCUMENT_BYTES_MAX) return "ignored";
-      chunks.push(chunk);
-    }
+    const bytes = await readBytes(response.body, DOCUMENT_BYTES_MAX);
+    // A server that does not know the subresource may send the object instead.
     const isObject = response.headers["accept-ranges"] && response.headers["last-modified"];
-    return (isObject ? undefined : findRoot(Buffer.concat(chunks).toString())) ?? "ignored";
+    if (bytes === undefined || isObject) return "ignored";
+    return findRoot(bytes.toString()) ?? "ignored";
   };
   try {
     return await unlessStatus(ABSENT, remote.client.read(request, parse));
@@ -65,12 +59,8 @@ export async function* download(
       ...(etag !== "" && { "if-match": `"${etag}"` }),
       ...(end - offset < size && { range: `bytes=${offset}-${end - 1}` }),
     };
-    const request = {
-      method: "GET",
-      ...remote.locate(key),
-      query: { versionId },
-      headers,
-    } as const;
+    const query = { versionId };
+    const request: RemoteRequest = { method: "GET", ...remote.locate(key), query, headers };
     using response = await unlessStatus([404, 412], remote.client.open(request));
     if (response === undefined) throw new Error("it changed during the import");
     const before = offset;

@@ -97,12 +97,8 @@ export function concernsOneVersion(error: unknown): error is Error {
 }
 
 /** Converts a failure to read from the source into an ObjectProblem. */
-export async function asProblem<T>(reading: Promise<T>): Promise<T> {
-  try {
-    return await reading;
-  } catch (error) {
-    throw toProblem(error);
-  }
+export function asProblem<T>(reading: Promise<T>): Promise<T> {
+  return reading.catch((error) => Promise.reject(toProblem(error)));
 }
 
 /** Compares a stream with a full-object checksum, or with the composite checksum of its parts. */

@@ -6,10 +6,9 @@
  * 16-byte tag. The header holds the version, the cipher, the length minus one, and the nonce.
  */
 
-import { createDecipheriv, createHmac } from "node:crypto";
+import { createHmac } from "node:crypto";
 import { concat } from "@std/bytes/concat";
-
-export type Cipher = "aes-256-gcm" | "chacha20-poly1305";
+import { type Cipher, openAead } from "../../base/sio_stream.ts";
 
 const VERSION = 0x20;
 const CIPHERS: readonly Cipher[] = ["aes-256-gcm", "chacha20-poly1305"];
@@ -54,20 +53,6 @@ export async function* decryptPart(
     }
   }
   if (rest.length > 0) yield openPackage(rest, key, sequence);
-}
-
-/** Decrypts and authenticates a ciphertext that ends with its tag. */
-export function openAead(
-  cipher: Cipher,
-  { key, nonce, associatedData }: Record<"key" | "nonce" | "associatedData", Uint8Array>,
-  sealed: Uint8Array,
-): Uint8Array {
-  // Both ciphers have the same interface, but Node's type declarations overload them separately.
-  const name = cipher as "aes-256-gcm";
-  const decipher = createDecipheriv(name, key, nonce, { authTagLength: TAG_BYTES });
-  decipher.setAAD(associatedData);
-  decipher.setAuthTag(sealed.subarray(-TAG_BYTES));
-  return concat([decipher.update(sealed.subarray(0, -TAG_BYTES)), decipher.final()]);
 }
 
 /** Returns the HMAC-SHA-256 of the concatenated inputs, with which MinIO derives all its keys. */

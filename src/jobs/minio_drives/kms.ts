@@ -7,13 +7,14 @@
 import { Buffer } from "node:buffer";
 import { createCipheriv } from "node:crypto";
 import { posix } from "node:path";
-import { decryptFragments } from "../../base/sio_stream.ts";
+import { unlessThrown } from "../../base/errors.ts";
+import { decryptFragments, openAead } from "../../base/sio_stream.ts";
 import { decodeUtf8 } from "../../base/text.ts";
 import type { Encryption } from "../../store/encryption/encryption.ts";
 import type { MasterKey } from "../../store/encryption/master_keys.ts";
 import { compareUtf8 } from "../../store/names.ts";
 import type { KeyAddress } from "../../store/object_store.ts";
-import { decryptDare, decryptedSize, hmac, openAead } from "./dare.ts";
+import { decryptDare, decryptedSize, hmac } from "./dare.ts";
 import type { ObjectMetadata } from "./xl_meta.ts";
 
 /** Thrown if the key that something was encrypted with is not available. */
@@ -97,7 +98,8 @@ export function findDecryptedConfig(
   const context = { ".minio.sys": `.minio.sys/${path}` };
   const key = unsealDataKey(masterKeys, keyid, Buffer.from(kmskey, "base64"), context);
   const cipher = /^AES/.test(algorithm) ? "aes-256-gcm" : "chacha20-poly1305";
-  return decryptFragments(file.subarray(end), cipher, key, Buffer.from(nonce, "base64"));
+  const noncePrefix = Buffer.from(nonce, "base64");
+  return decryptFragments(file.subarray(end), { cipher, key, noncePrefix });
 }
 
 /** Returns a bucket's list of replication targets as plaintext. Throws MissingKey. */
@@ -133,11 +135,7 @@ function unsealObjectKey(
  * MinIO then returns none.
  */
 function findUnsealedChecksums(sealed: Uint8Array, objectKey: Uint8Array): Uint8Array | undefined {
-  try {
-    return decryptDare(sealed, hmac(objectKey, "object-checksum"));
-  } catch {
-    return undefined;
-  }
+  return unlessThrown(Error, () => decryptDare(sealed, hmac(objectKey, "object-checksum")));
 }
 
 /** With SSE-S3, clients see the decrypted ETag. Otherwise they see the end of the ciphertext. */

@@ -1,5 +1,6 @@
 /** The common interface to MinIO's on-disk formats, "xl" and "fs". */
 
+import { ignoreThrown } from "../../base/errors.ts";
 import { isMissing, isUnreadable } from "../../base/disk/files.ts";
 import { systemReason } from "../../base/start_error.ts";
 import type { Encryption } from "../../store/encryption/encryption.ts";
@@ -39,13 +40,8 @@ export interface FoundObject extends ObjectMetadata {
   read(): AsyncIterable<Uint8Array<ArrayBuffer>>;
 }
 
-export async function orMissing<T>(reading: Promise<T>): Promise<T | undefined> {
-  try {
-    return await reading;
-  } catch (error) {
-    if (error instanceof Deno.errors.NotFound) return undefined;
-    throw error;
-  }
+export function orMissing<T>(reading: Promise<T>): Promise<T | undefined> {
+  return reading.catch(ignoreThrown(Deno.errors.NotFound));
 }
 
 /**

@@ -104,10 +104,7 @@ export async function deleteCopy(
   if (copy.marker === undefined || await isOthers(copy.marker.origin)) return "kept";
   if (await findObject(store, { bucket, key, isBackground: true })) return "kept";
   const headers = origin === undefined ? {} : { "if-match": `"${copy.etag}"` };
-  const response = await unlessStatus(
-    [404, 412],
-    remote.call(key, { method: "DELETE", headers }),
-  );
+  const response = await unlessStatus([404, 412], remote.call(key, { method: "DELETE", headers }));
   if (response === undefined) return "kept";
   // The escaped object may have superseded an earlier copy under the plain key.
   if (remote.forget(key)) await deleteCopy(store, { bucket, key }, remote, isOthers);

@@ -22,10 +22,8 @@ export async function sendMultipart(
     query: { uploads: "" },
     headers: headers.create,
   } as const;
-  const uploadId = textOf(
-    await client.callXml(create, "InitiateMultipartUploadResult"),
-    "UploadId",
-  );
+  const created = await client.callXml(create, "InitiateMultipartUploadResult");
+  const uploadId = textOf(created, "UploadId");
   // Without an id, a server could take the requests below for those of the object itself.
   if (!uploadId) {
     throw new RemoteError("NotS3", `${client.origin} did not start a multipart upload`);

@@ -7,6 +7,7 @@
 import { Buffer } from "node:buffer";
 import { LRUCache } from "lru-cache";
 import { parentOf } from "../../base/disk/paths.ts";
+import { unlessThrown } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { RemoteError } from "./remote_error.ts";
 import { isProbeKey, type ProbedCapability } from "./round_trip.ts";
@@ -150,10 +151,7 @@ export function escapeKey(key: string): string {
 
 export function findEscapedKey(name: string): string | undefined {
   if (!name.startsWith(ESCAPED_FOLDER)) return undefined;
-  try {
-    const key = decodeURIComponent(name.slice(ESCAPED_FOLDER.length).replaceAll(CONTINUED, ""));
-    return escapeKey(key) === name ? key : undefined;
-  } catch {
-    return undefined;
-  }
+  const text = name.slice(ESCAPED_FOLDER.length).replaceAll(CONTINUED, "");
+  const key = unlessThrown(URIError, () => decodeURIComponent(text));
+  return key !== undefined && escapeKey(key) === name ? key : undefined;
 }

@@ -60,6 +60,8 @@ export class RemoteBucket implements Disposable {
   readonly client: S3Client;
   readonly bucket: string;
   readonly prefix: string;
+  /** The bucket and the prefix as an address. */
+  readonly root: KeyAddress;
   /** Limits the objects that are streamed concurrently, and with them the memory in use. */
   readonly streams: Semaphore;
   readonly knowledge: TargetKnowledge;
@@ -88,9 +90,10 @@ export class RemoteBucket implements Disposable {
     this.client = new S3Client({ ...target, origin, throttle }, undefined, other?.client.dialect);
     this.bucket = bucket;
     this.prefix = prefix;
+    this.root = { bucket, key: prefix };
     this.streams = other?.streams ?? new Semaphore(REMOTE_STREAM_CONCURRENCY);
     this.knowledge = other?.knowledge ?? new TargetKnowledge(target.capabilities);
-    this.#listing = new KeyListing(this.client, { bucket, key: prefix }, this.#names);
+    this.#listing = new KeyListing(this.client, this.root, this.#names);
     signal?.addEventListener("abort", () => this[Symbol.dispose](), { signal: this.signal });
     if (signal?.aborted) this[Symbol.dispose]();
   }

@@ -1,17 +1,14 @@
 /** Reads the XML responses of another S3 server, and escapes the text of requests to it. */
 
 import { parseXml, XmlElement } from "@rgrove/parse-xml";
+import { unlessThrown } from "../../base/errors.ts";
 
 export type { XmlElement };
 
 /** Returns the root element, or undefined if the text is not XML. */
 export function findRoot(text: string): XmlElement | undefined {
-  try {
-    // CompleteMultipartUpload sends whitespace to keep the connection open.
-    return parseXml(text.trimStart()).root ?? undefined;
-  } catch {
-    return undefined;
-  }
+  // CompleteMultipartUpload sends whitespace to keep the connection open.
+  return unlessThrown(Error, () => parseXml(text.trimStart()).root) ?? undefined;
 }
 
 /** Returns the children that have one of the names, in document order. */

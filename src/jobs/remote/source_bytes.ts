@@ -5,6 +5,7 @@
  */
 
 import { createHash, hash } from "node:crypto";
+import { ByteReader } from "../../base/bytes.ts";
 import { isChecksumTypeAllowed, openDigest } from "../../base/hashes/checksum.ts";
 import { MiB } from "../../base/limits.ts";
 import { EtagHash, findContentHash } from "../../store/etag_hash.ts";
@@ -160,26 +161,22 @@ async function hashParts(
 ) {
   const chunks = body[Symbol.asyncIterator]();
   try {
+    const reader = new ByteReader(chunks);
     const hashes = [];
-    let rest: Uint8Array = new Uint8Array();
     for (const size of sizes) {
       const md5 = createHash("md5");
       const digest = checksum && openDigest(checksum.algorithm);
       for (let left = size; left > 0;) {
-        if (rest.length === 0) {
-          const next = await chunks.next();
-          if (next.done) return undefined;
-          onChunk(rest = next.value);
-        }
-        const piece = rest.subarray(0, left);
+        const piece = await reader.some(left);
+        if (piece === undefined) return undefined;
+        onChunk(piece);
         md5.update(piece);
         digest?.update(piece);
         left -= piece.length;
-        rest = rest.subarray(piece.length);
       }
       hashes.push({ size, md5: md5.digest("base64"), checksum: digest?.base64() });
     }
-    return rest.length === 0 && (await chunks.next()).done ? hashes : undefined;
+    return await reader.some(1) === undefined ? hashes : undefined;
   } finally {
     await chunks.return?.();
   }
@@ -193,7 +190,7 @@ async function* readRange(store: SourceStore, info: ObjectInfo, start: number, s
 }
 
 export async function* chunksOf(body: Body | Uint8Array): Body {
-  // The body of an empty object may be one empty chunk, which `hashParts` would take for excess.
+  // The body of an empty object may be one empty chunk.
   for await (const chunk of body instanceof Uint8Array ? [body] : body) {
     if (chunk.length > 0) yield chunk;
   }

@@ -16,8 +16,7 @@ const REMOTE_FEATURES_MS = 60_000; // how long a target's probed features are ca
 /** The client that sends a probe, and the prefix that it may use. */
 export interface Prober {
   readonly client: S3Client;
-  readonly bucket: string;
-  readonly prefix: string;
+  readonly root: KeyAddress;
   ping(): Promise<void>;
 }
 
@@ -55,7 +54,7 @@ export class TargetKnowledge {
   }
 
   async hasEncryption(prober: Prober): Promise<boolean> {
-    return this.#hasEncryption ||= await probeEncryption(prober.client, rootOf(prober));
+    return this.#hasEncryption ||= await probeEncryption(prober.client, prober.root);
   }
 
   /** Returns whether the target has the capability, and probes it once if that is not known. */
@@ -65,7 +64,8 @@ export class TargetKnowledge {
     // A bucket lock refuses the write before it evaluates the condition.
     if (name === "hasConditions" && prober.client.dialect.isLocked) return false;
     if (name === "hasTags" && !hasTags) return false;
-    return this.#known[name] ?? await this.#probe(prober, name);
+    const probe = () => this.#probe(prober, name).finally(() => this.#probes.delete(name));
+    return this.#known[name] ?? await this.#probes.getOrInsertComputed(name, probe);
   }
 
   /** Returns whether the target is known to lack the capability. */
@@ -81,7 +81,7 @@ export class TargetKnowledge {
   async check(prober: Prober): Promise<Capabilities> {
     const { hasLock, isLockDenied } = await this.features(prober);
     const hasEncryption = await this.hasEncryption(prober);
-    await proveRoundTrip(prober.client, rootOf(prober));
+    await proveRoundTrip(prober.client, prober.root);
     const names = PROBED_CAPABILITIES.filter((name) => name !== "hasUnevenParts");
     const probes = names.map(async (name) => [name, await this.can(prober, name)] as const);
     // Each probe must have deleted its objects before the caller closes the client.
@@ -96,26 +96,16 @@ export class TargetKnowledge {
 
   async #probeFeatures(prober: Prober): Promise<Features> {
     await prober.ping();
-    const features = await probeFeatures(prober.client, rootOf(prober));
+    const features = await probeFeatures(prober.client, prober.root);
     if (features.isMinio) this.#known = { ...MINIO, ...this.#known };
     return features;
   }
 
-  #probe(prober: Prober, name: ProbedCapability): Promise<boolean> {
-    return this.#probes.getOrInsertComputed(
-      name,
-      () =>
-        probeCapability(prober.client, rootOf(prober), name).then((found) => {
-          // If a probe is denied, the object's own request names the missing permission. Conditions
-          // are not assumed, because an upload that relies on them skips its HEAD request.
-          const isCapable = found ?? name !== "hasConditions";
-          this.learn(name, isCapable);
-          return isCapable;
-        }).finally(() => this.#probes.delete(name)),
-    );
+  async #probe({ client, root }: Prober, name: ProbedCapability): Promise<boolean> {
+    // If a probe is denied, the object's own request names the missing permission. Conditions are
+    // not assumed, because an upload that relies on them skips its HEAD request.
+    const isCapable = await probeCapability(client, root, name) ?? name !== "hasConditions";
+    this.learn(name, isCapable);
+    return isCapable;
   }
-}
-
-function rootOf({ bucket, prefix }: Prober): KeyAddress {
-  return { bucket, key: prefix };
 }

@@ -145,13 +145,12 @@ async function send(
   upload: AdaptedUpload,
   isConditional: boolean,
 ): Promise<number> {
-  const { info: { key, meta: { checksum } }, bytes: { isMultipart, parts }, replaces } = upload;
+  const { info: { key, meta: { checksum } }, bytes, replaces, moved } = upload;
   const headers = await objectHeaders(remote, upload);
   const wanted: Headers = replaces === undefined
     ? { "if-none-match": "*" }
     : { "if-match": `"${replaces}"` };
   const condition = isConditional ? wanted : {};
-  const { moved, bytes } = upload;
   const copied = moved && await copyMovedObject(moved, key, { ...headers, ...condition });
   if (moved && copied !== undefined) {
     // Servers either hash the copy or keep the ETag. Any other result is overwritten.
@@ -159,8 +158,8 @@ async function send(
     if (hasOpaqueEtag || [bytes.hash, etag].includes(copied)) return 0;
     return await send(remote, { ...upload, replaces: copied, moved: undefined }, isConditional);
   }
-  const [first] = parts;
-  if (isMultipart || first === undefined) {
+  const [first] = bytes.parts;
+  if (bytes.isMultipart || first === undefined) {
     return await sendParts(remote, upload, headers, condition);
   }
   await remote.call(key, {

@@ -56,7 +56,7 @@ export async function openOfflineNode(
   const dataDir = await prepareDataDir(config.dataDir);
   await using opened = new AsyncDisposableStack();
   const content = opened.use(await openContent(config, log));
-  const id = await openNodeId({ dataDir });
+  const id = await openNodeId(dataDir);
   const node = opened.use(await openAlone(content, id, log, config.encryptionKeys));
   if (node.members().length > 1) {
     throw new StartError(

@@ -75,7 +75,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
   await using opened = new AsyncDisposableStack();
   const content = opened.use(await openContent(config, log));
   if (isRetired(content)) throw removedNodeError(dataDir);
-  const id = await openNodeId({ dataDir });
+  const id = await openNodeId(dataDir);
   await holdBallast(dataDir);
   let isStarted = false;
   const port = new PeerPort({

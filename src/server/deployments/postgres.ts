@@ -103,7 +103,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       ...outageLog(log),
     }),
   );
-  const id = await openNodeId({ dataDir });
+  const id = await openNodeId(dataDir);
   const describe = () => ({ zone, version: VERSION, ...measureBlockSpace(dataDir, blocks) });
   const damaged = new DamagedObjects(dataDir);
   const { node, port } = openNode(config, log, opened, {

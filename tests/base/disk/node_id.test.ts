@@ -8,12 +8,12 @@ import { TempDir } from "../../support/temp_dir.ts";
 Deno.test("a node id is created once and persisted", async () => {
   await using temp = await TempDir.make();
   const dataDir = temp.path;
-  const id = await openNodeId({ dataDir });
+  const id = await openNodeId(dataDir);
   assertMatch(id, /^[0-9a-f]{40}$/);
   assertEquals(await Deno.readTextFile(`${dataDir}/.node_id`), `${id}\n`);
-  assertEquals(await openNodeId({ dataDir }), id);
+  assertEquals(await openNodeId(dataDir), id);
   await using other = await TempDir.make();
-  assertEquals(await openNodeId({ dataDir: other.path }) === id, false);
+  assertEquals(await openNodeId(other.path) === id, false);
 });
 
 for (
@@ -30,7 +30,7 @@ for (
     await using temp = await TempDir.make();
     await Deno.writeTextFile(`${temp.path}/.node_id`, text);
     await assertRejects(
-      () => openNodeId({ dataDir: temp.path }),
+      () => openNodeId(temp.path),
       Error,
       "does not contain a valid node id",
     );
@@ -43,9 +43,9 @@ Deno.test("after any I/O failure the id is absent or complete, and a returned id
     await using temp = await TempDir.make();
     const disk = new FaultyDisk(n, "onwards");
     disk.arm();
-    const told = await openNodeId({ dataDir: temp.path, files: disk.files }).catch(() => undefined);
+    const told = await openNodeId(temp.path, disk.files).catch(() => undefined);
     isDone = !disk.hasFailed;
-    const id = await openNodeId({ dataDir: temp.path });
+    const id = await openNodeId(temp.path);
     assertEquals(told ?? id, id);
     const names = Array.from(Deno.readDirSync(temp.path), ({ name }) => name);
     assertEquals(names, [".node_id"]);

@@ -5,7 +5,7 @@
  * is none, it waits until a connection closes or another thread evicts one in its next sweep.
  */
 
-import { type LoopTracker, UNTRACKED } from "../../async/run_record.ts";
+import type { LoopTracker } from "../../async/run_record.ts";
 import type { Timers } from "../../async/timers.ts";
 import {
   addCount,
@@ -33,35 +33,31 @@ export interface Accepted {
   close(): void;
 }
 
+export interface ConnectionsOptions {
+  readonly limits: ConnectionLimits;
+  readonly counts: ConnectionCounts;
+  readonly timers: Timers;
+  readonly loops: LoopTracker;
+}
+
 export class Connections {
-  readonly #limits: ConnectionLimits;
-  readonly #counts: ConnectionCounts;
-  readonly #timers: Timers;
-  readonly #loops: LoopTracker;
+  readonly #options: ConnectionsOptions;
   readonly #open = new Set<Connection>();
   readonly #waiting: Accepted[] = [];
   #cancelSweep: (() => void) | undefined;
 
-  constructor(
-    limits: ConnectionLimits,
-    counts: ConnectionCounts,
-    timers: Timers,
-    loops: LoopTracker = UNTRACKED,
-  ) {
-    this.#limits = limits;
-    this.#counts = counts;
-    this.#timers = timers;
-    this.#loops = loops;
+  constructor(options: ConnectionsOptions) {
+    this.#options = options;
   }
 
   accept(accepted: Accepted): void {
-    addCount(this.#counts.accepted, 1);
+    addCount(this.#options.counts.accepted, 1);
     if (this.#waiting.length >= WAITING_CONNECTIONS_MAX) {
-      addCount(this.#counts.full, 1);
+      addCount(this.#options.counts.full, 1);
       return accepted.close();
     }
     this.#waiting.push(accepted);
-    addCount(this.#counts.waiting, 1);
+    addCount(this.#options.counts.waiting, 1);
     this.#admitWaiting();
     this.#sweepLater();
   }
@@ -73,22 +69,23 @@ export class Connections {
 
   /** Closes the waiting connections and those that `isSelected` accepts, by default all. */
   close(isSelected: (connection: Connection) => boolean = () => true): void {
-    addCount(this.#counts.waiting, -this.#waiting.length);
+    addCount(this.#options.counts.waiting, -this.#waiting.length);
     for (const accepted of this.#waiting.splice(0)) accepted.close();
     for (const connection of this.#open) if (isSelected(connection)) this.#close(connection);
   }
 
   #admitWaiting(): void {
+    const { counts, limits } = this.#options;
     while (this.#waiting.length > 0) {
-      if (incrementBelow(this.#counts.open, this.#limits.connectionsMax)) this.#admitFirst();
+      if (incrementBelow(counts.open, limits.connectionsMax)) this.#admitFirst();
       else if (!this.#evictLongestIdle()) return;
     }
   }
 
   #admitFirst(): void {
     const accepted = this.#waiting.shift();
-    addCount(this.#counts.waiting, -1);
-    const connection = new Connection(this.#timers, () => accepted?.close());
+    addCount(this.#options.counts.waiting, -1);
+    const connection = new Connection(this.#options.timers, () => accepted?.close());
     this.#open.add(connection);
     accepted?.serve(connection);
   }
@@ -106,14 +103,14 @@ export class Connections {
   }
 
   #close(connection: Connection, reason?: CloseReason): void {
-    if (reason !== undefined) addCount(this.#counts[reason], 1);
+    if (reason !== undefined) addCount(this.#options.counts[reason], 1);
     this.#remove(connection);
     connection.close();
   }
 
   #remove(connection: Connection): boolean {
     if (!this.#open.delete(connection)) return false;
-    addCount(this.#counts.open, -1);
+    addCount(this.#options.counts.open, -1);
     connection.onClosed();
     if (this.#open.size + this.#waiting.length === 0) {
       this.#cancelSweep?.();
@@ -124,22 +121,22 @@ export class Connections {
 
   #sweepLater(): void {
     if (this.#open.size + this.#waiting.length === 0) return;
-    this.#cancelSweep ??= this.#timers.after(CONNECTION_SWEEP_MS, () => {
+    this.#cancelSweep ??= this.#options.timers.after(CONNECTION_SWEEP_MS, () => {
       this.#cancelSweep = undefined;
-      void this.#loops.track("sweeping connections", () => this.#sweep());
+      void this.#options.loops.track("sweeping connections", () => this.#sweep());
       this.#sweepLater();
     });
   }
 
   #sweep(): void {
+    const { limits, counts: { open, waiting } } = this.#options;
     for (const connection of this.#open) {
-      const reason = connection.findTimeout(this.#limits);
+      const reason = connection.findTimeout(limits);
       if (reason !== undefined) this.#close(connection, reason);
     }
     this.#admitWaiting();
     // Makes room for connections that wait on other threads.
-    const { open, waiting } = this.#counts;
-    while (readCount(open) + readCount(waiting) > this.#limits.connectionsMax) {
+    while (readCount(open) + readCount(waiting) > limits.connectionsMax) {
       if (!this.#evictLongestIdle()) return;
     }
   }

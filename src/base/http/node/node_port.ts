@@ -10,14 +10,12 @@ import { once } from "node:events";
 import http from "node:http";
 import https from "node:https";
 import net from "node:net";
-import type { LoopTracker } from "../../async/run_record.ts";
-import { sleep, type Timers } from "../../async/timers.ts";
+import { sleep } from "../../async/timers.ts";
 import { KiB } from "../../limits.ts";
-import type { ConnectionCounts } from "../connection_counts.ts";
 import { isUnansweredExpectation } from "../expect_continue.ts";
 import { type Handler, LINGER_MS, type RequestInfo } from "../http_port.ts";
 import type { Connection } from "./connection.ts";
-import { type ConnectionLimits, Connections } from "./connections.ts";
+import { Connections, type ConnectionsOptions } from "./connections.ts";
 import { keepAccepting } from "./keep_accepting.ts";
 import { type MemoryResponse, memoryResponse } from "./memory_response.ts";
 import { readRequest } from "./read_request.ts";
@@ -29,19 +27,15 @@ const PARSED_HEADERS_MAX = 2000;
 /** The parser's limit. It exceeds `LIMITS.headerSectionBytesMax`, so clients get S3's error. */
 const PARSED_HEAD_BYTES_MAX = 64 * KiB;
 
-export interface NodePortOptions {
+export interface NodePortOptions extends ConnectionsOptions {
   readonly hostname: string;
   /** The port number, or 0 for any free one. */
   readonly port: number;
   /** Whether other threads listen on the same port. */
   readonly reusePort: boolean;
   readonly tls: Deno.TlsCertifiedKeyPem | undefined;
-  readonly limits: ConnectionLimits;
-  readonly counts: ConnectionCounts;
   readonly handler: Handler;
   readonly onFault: (error: unknown) => void;
-  readonly timers: Timers;
-  readonly loops: LoopTracker;
 }
 
 /** A connection, with the facts about it that every request passes to the handler. */
@@ -72,10 +66,9 @@ export class NodePort {
   }
 
   private constructor(options: NodePortOptions) {
-    const { limits, counts, timers, loops } = options;
     this.#options = options;
     this.#addr = { transport: "tcp", hostname: options.hostname, port: options.port };
-    this.#connections = new Connections(limits, counts, timers, loops);
+    this.#connections = new Connections(options);
     this.#http = createHttpServer(options);
     // Deno's HTTP server closes a connection after each response unless it is `listening` (2.9.6).
     Object.defineProperty(this.#http, "listening", { get: () => this.#tcp.listening });

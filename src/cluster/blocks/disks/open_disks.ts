@@ -42,7 +42,7 @@ export async function openDisks(options: DiskBlocksOptions & DisksOptions): Prom
   const known = readDiskList(dataDir, files);
   const paths = blockDirs ?? known?.filter(({ isDraining }) => !isDraining).map(({ path }) => path);
   if (paths === undefined) return new DiskBlocks(options);
-  const nodeId = await openNodeId({ dataDir, files });
+  const nodeId = await openNodeId(dataDir, files);
   await becomeDiskUser(dataDir, nodeId, files);
   const plan = { dataDir, nodeId, files, random: systemRandom };
   const all = [

@@ -1,4 +1,5 @@
 import { assertEquals } from "@std/assert";
+import { UNTRACKED } from "../../../../src/base/async/run_record.ts";
 import { createConnectionCounts, readCount } from "../../../../src/base/http/connection_counts.ts";
 import type { Connection } from "../../../../src/base/http/node/connection.ts";
 import {
@@ -15,7 +16,7 @@ function setUp() {
   const timers = new StepTimers();
   const counts = createConnectionCounts();
   const limits = { connectionsMax: 2, headMsMax: 30_000, idleMsMax: 60_000, replyMsMax: 10_000 };
-  const thread = () => new Connections(limits, counts, timers);
+  const thread = () => new Connections({ limits, counts, timers, loops: UNTRACKED });
   return { timers, counts, first: thread(), second: thread() };
 }
 
