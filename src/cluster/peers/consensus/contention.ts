@@ -16,7 +16,7 @@ const SLOW_PROPOSAL_MS = 1_000; // caps the proposal duration that scales the ba
 const RETRIES_MAX = 20;
 const BUSY = "Too many requests change this object or bucket at the same time. Please try again.";
 
-interface Proposer {
+export interface Proposer {
   readonly clock: VersionClock;
   readonly timers: Timers;
   readonly random: Random;

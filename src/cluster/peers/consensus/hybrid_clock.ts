@@ -17,6 +17,8 @@ const COUNTER_DIGITS = 6;
 const COUNTER_MAX = 16 ** COUNTER_DIGITS - 1;
 const CEILING = "clock.ceiling";
 
+type Values = Pick<RecordStore, "getValue" | "setValue">;
+
 /** A source of record versions. */
 export interface VersionClock {
   /** Returns a version greater than `known` and than every version observed or issued so far. */
@@ -29,7 +31,7 @@ export interface VersionClock {
 export class HybridClock implements VersionClock {
   readonly #timers: Timers;
   readonly #node: NodeId;
-  readonly #values: Pick<RecordStore, "getValue" | "setValue">;
+  readonly #values: Values;
   #ms: number;
   #counter = 0;
   /**
@@ -39,11 +41,7 @@ export class HybridClock implements VersionClock {
   #ceiling: number;
   #raising: Promise<void> | undefined;
 
-  constructor(
-    timers: Timers,
-    node: NodeId,
-    values: Pick<RecordStore, "getValue" | "setValue">,
-  ) {
+  constructor(timers: Timers, node: NodeId, values: Values) {
     this.#timers = timers;
     this.#node = node;
     this.#values = values;
@@ -71,7 +69,8 @@ export class HybridClock implements VersionClock {
   }
 
   observe(version: Timestamp): void {
-    const { ms, counter } = decodeVersion(version);
+    const ms = versionMs(version);
+    const counter = parseInt(version.slice(MS_DIGITS, MS_DIGITS + COUNTER_DIGITS), 16);
     if (ms < this.#ms || (ms === this.#ms && counter <= this.#counter)) return;
     this.#ms = ms;
     this.#counter = counter;
@@ -111,7 +110,7 @@ export function versionAt(ms: number): Timestamp {
 }
 
 export function versionMs(version: Timestamp): number {
-  return decodeVersion(version).ms;
+  return parseInt(version.slice(0, MS_DIGITS), 16);
 }
 
 /** Returns the id of the node that issued a version. */
@@ -125,13 +124,6 @@ export function isVersion(text: unknown): text is Timestamp {
 
 function encodeVersion(ms: number, counter: number, node: NodeId): Timestamp {
   return hex(ms, MS_DIGITS) + hex(counter, COUNTER_DIGITS) + node;
-}
-
-function decodeVersion(version: Timestamp): { ms: number; counter: number } {
-  return {
-    ms: parseInt(version.slice(0, MS_DIGITS), 16),
-    counter: parseInt(version.slice(MS_DIGITS, MS_DIGITS + COUNTER_DIGITS), 16),
-  };
 }
 
 function hex(value: number, digits: number): string {

@@ -45,7 +45,6 @@ export interface QuorumOptions extends QuorumReadsOptions {
   readonly clock: VersionClock;
   /** The local replica. */
   readonly replica: Replica;
-  /** Runs a task in the background. */
   readonly run: RunInBackground;
 }
 

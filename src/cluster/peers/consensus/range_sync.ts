@@ -227,8 +227,7 @@ export class RangeSync {
   }
 
   *#ownNames({ after, until }: Range) {
-    let from = after;
-    for (;;) {
+    for (let from = after;;) {
       const names = this.#options.records.names(from, until, RECORD_NAMES_MAX);
       yield* names;
       if (names.length < RECORD_NAMES_MAX) return;

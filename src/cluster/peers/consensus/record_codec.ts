@@ -120,23 +120,17 @@ export function batchRecords(records: readonly ClusterRecord[]): ClusterRecord[]
   let bytes = Infinity;
   for (const record of records) {
     const size = recordBytes(record);
-    const last = batches.at(-1);
-    if (
-      last === undefined || bytes + size > RECORD_BATCH_BYTES ||
-      last.length >= RECORD_BATCH_MAX
-    ) {
-      batches.push([record]);
+    bytes += size;
+    if (bytes > RECORD_BATCH_BYTES || batches.at(-1)?.length === RECORD_BATCH_MAX) {
+      batches.push([]);
       bytes = size;
-    } else {
-      last.push(record);
-      bytes += size;
     }
+    batches.at(-1)?.push(record);
   }
   return batches;
 }
 
-function decodePatches(json: Json | undefined): { [field: string]: Patch } {
-  if (json === undefined) return {};
+function decodePatches(json: Json = {}): { [field: string]: Patch } {
   if (!isJsonObject(json)) throw malformed("patches");
   const patches: { [field: string]: Patch } = {};
   for (const [field, patch] of Object.entries(json)) {

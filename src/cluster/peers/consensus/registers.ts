@@ -18,7 +18,6 @@
  * - Before a client's request is rejected, the record that caused the rejection is on a quorum.
  */
 
-import type { Random } from "../../../base/async/clock.ts";
 import { KeyedQueue } from "../../../base/async/keyed_queue.ts";
 import { S3Error } from "../../../base/errors.ts";
 import {
@@ -28,12 +27,11 @@ import {
   type RecordName,
   type Timestamp,
 } from "../records/record.ts";
-import type { Timers } from "../../../base/async/timers.ts";
-import { type VersionClock, versionMs } from "./hybrid_clock.ts";
+import { versionMs } from "./hybrid_clock.ts";
 import type { Membership } from "../membership.ts";
 import type { ClusterRules } from "../rules.ts";
 import { tombstone } from "../index/object_record.ts";
-import { Preempted, propose } from "./contention.ts";
+import { Preempted, propose, type Proposer } from "./contention.ts";
 import type { Prepared, Quorum } from "./quorum.ts";
 import type { MemberKey } from "../../members/member.ts";
 import { BucketClosing, unknownOutcome } from "../../members/unavailable.ts";
@@ -42,13 +40,10 @@ const PROPOSAL_MS_MAX = 10_000;
 const RETRIES_MIN = 3;
 export const CHANGES_REMEMBERED_MAX = 32; // change ids per record, for detecting retries
 
-export interface RegistersOptions {
+export interface RegistersOptions extends Proposer {
   readonly quorum: Pick<Quorum, "prepare" | "accept">;
-  readonly clock: VersionClock;
   readonly membership: Pick<Membership, "epoch" | "hasOthers">;
   readonly rules: Pick<ClusterRules, "isBucketDeleted">;
-  readonly timers: Timers;
-  readonly random: Random;
 }
 
 export interface Decision<Answer> {

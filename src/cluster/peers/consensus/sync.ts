@@ -92,9 +92,8 @@ export class Sync {
     const { membership, placement } = this.#options;
     const { members, needed } = placement.allReaders();
     const others = members.filter((member) => member !== membership.self);
-    const ownVote = members.length - others.length;
     await new Promise<void>((resolve, reject) => {
-      let answered = ownVote;
+      let answered = members.length - others.length; // This node's own vote, if it has one.
       let open = others.length;
       const checkQuorum = () => {
         if (answered >= needed) resolve();
@@ -168,11 +167,9 @@ export class Sync {
    * changes.
    */
   followedUpTo(): number {
-    let least = this.#options.records.lastSeq;
-    for (const member of this.#options.membership.others()) {
-      least = Math.min(least, this.#followed.get(member) ?? 0);
-    }
-    return least;
+    const { records, membership } = this.#options;
+    const followed = membership.others().map((member) => this.#followed.get(member) ?? 0);
+    return Math.min(records.lastSeq, ...followed);
   }
 
   /** Returns the latest local changes that may not have reached a write quorum. */
@@ -198,7 +195,10 @@ export class Sync {
    * Persists the cursors. A stored cursor may lag, but every change before it is always on disk.
    */
   async save(): Promise<void> {
-    this.#forgetGone();
+    const others = new Set(this.#options.membership.others());
+    for (const map of [this.#cursors, this.#followed, this.#behind]) {
+      for (const member of map.keys()) if (!others.has(member)) map.delete(member);
+    }
     await this.#options.records.setValue(CURSORS, Object.fromEntries(this.#cursors));
   }
 
@@ -265,13 +265,6 @@ export class Sync {
       await this.#applyCopies(decodeRecords(data["records"], batch.length));
     }
     return names.length;
-  }
-
-  #forgetGone(): void {
-    const others = new Set(this.#options.membership.others());
-    for (const map of [this.#cursors, this.#followed, this.#behind]) {
-      for (const member of map.keys()) if (!others.has(member)) map.delete(member);
-    }
   }
 
   #startPull(member: MemberKey): Promise<void> {

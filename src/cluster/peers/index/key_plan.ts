@@ -3,17 +3,15 @@
  * and after the key's own record changes.
  */
 
-import type { Random } from "../../../base/async/clock.ts";
 import type { Change, KeyState, Rule, Stamp, UploadState } from "../../../store/model.ts";
 import type { VersionAddress } from "../../../store/object_store.ts";
 import type { ClusterRecord, Timestamp as Ballot } from "../records/record.ts";
 import type { JsonObject } from "../../../base/json.ts";
 import { objectName, uploadName, versionName, withOrigin } from "../records/record.ts";
 import { newStamp } from "../../../store/version_id.ts";
-import type { Timers } from "../../../base/async/timers.ts";
 import type { BlockBlob } from "../../blocks/blobs/block_blobs.ts";
-import { Preempted } from "../consensus/contention.ts";
-import type { VersionClock } from "../consensus/hybrid_clock.ts";
+import { Preempted, type Proposer } from "../consensus/contention.ts";
+import { versionMs } from "../consensus/hybrid_clock.ts";
 import { planVersionSteps, type VersionStep } from "../../../store/rules/version_steps.ts";
 import { type KeyRecords, RecordChain } from "./record_chain.ts";
 import { eventsOf, newEvents, withEvents } from "./record_events.ts";
@@ -31,15 +29,15 @@ import {
   withMetadata,
 } from "./object_record.ts";
 
-interface KeyPlanOptions {
+interface KeyPlanOptions extends Proposer {
   readonly target: VersionAddress & { readonly uploadId?: string };
   readonly ballot: Ballot;
   readonly bucket: ClusterRecord;
   readonly records: KeyRecords;
-  readonly clock: VersionClock;
-  readonly timers: Timers;
-  readonly random: Random;
 }
+
+/** The recent multipart completions in a key's record, by upload id. */
+type Completions = Record<string, { readonly until: string; readonly object: JsonObject }>;
 
 export class KeyPlan<Answer> {
   /**
@@ -104,7 +102,7 @@ export class KeyPlan<Answer> {
     }
     if (this.record !== undefined) {
       this.record = withOrigin(this.record, current);
-      this.#carryCompletions();
+      this.record = this.#carryCompletions(this.record);
       this.record = withEvents(this.record, [...eventsOf(current), ...newEvents(events, ballot)]);
     }
     if (endsUpload === true && this.record !== undefined) await this.#endUpload(this.record);
@@ -178,19 +176,15 @@ export class KeyPlan<Answer> {
    * Carries forward recent multipart completions whose upload records may not be updated yet,
    * because their clients may retry.
    */
-  #carryCompletions(): void {
-    const done = this.#options.records.current?.data["done"] as JsonObject | undefined;
-    if (done === undefined || this.record === undefined) return;
-    const { target: { bucket, key }, ballot } = this.#options;
-    const open: [string, JsonObject][] = [];
-    for (const [id, entry] of Object.entries(done) as [string, JsonObject][]) {
-      const ended = completedUpload(
-        uploadName(bucket, key, id),
-        entry["object"] as JsonObject,
-        ballot,
-      );
-      if (ballot.slice(0, TIME_DIGITS) < String(entry["until"])) {
-        open.push([id, entry]);
+  #carryCompletions(record: ClusterRecord): ClusterRecord {
+    const { target: { bucket, key }, records: { current }, ballot } = this.#options;
+    const carried = completionsOf(current);
+    if (carried === undefined) return record;
+    const done: Completions = {};
+    for (const [id, entry] of Object.entries(carried)) {
+      const ended = completedUpload(uploadName(bucket, key, id), entry.object, ballot);
+      if (ballot.slice(0, TIME_DIGITS) < entry.until) {
+        done[id] = entry;
         this.after.push(ended);
       } else {
         // The completion is about to be dropped from the key's record. Close the upload first, or
@@ -198,22 +192,15 @@ export class KeyPlan<Answer> {
         this.before.push(ended);
       }
     }
-    const data = {
-      ...this.record.data,
-      ...(open.length > 0 && { done: Object.fromEntries(open) }),
-    };
-    this.record = { ...this.record, data };
+    return Object.keys(done).length === 0 ? record : { ...record, data: { ...record.data, done } };
   }
 
   async #endUpload(record: ClusterRecord): Promise<void> {
     const { target: { bucket, key, uploadId = "" }, ballot, clock, records } = this.#options;
     const object = completionData(record);
-    const untilMs = parseInt(ballot.slice(0, TIME_DIGITS), 16) + COMPLETIONS_CARRIED_MS;
+    const untilMs = versionMs(ballot) + COMPLETIONS_CARRIED_MS;
     const until = untilMs.toString(16).padStart(TIME_DIGITS, "0");
-    const done = {
-      ...record.data["done"] as JsonObject | undefined,
-      [uploadId]: { until, object },
-    };
+    const done = { ...completionsOf(record), [uploadId]: { until, object } };
     this.record = { ...record, data: { ...record.data, done } };
     const version = await clock.next(records.upload?.version);
     this.after.push(completedUpload(uploadName(bucket, key, uploadId), object, version));
@@ -228,15 +215,18 @@ const TIME_DIGITS = 12;
  */
 const COMPLETIONS_CARRIED_MS = 60_000;
 
+function completionsOf(record: ClusterRecord | undefined): Completions | undefined {
+  return record?.data["done"] as Completions | undefined;
+}
+
 function uploadState(
   { current, upload }: KeyRecords,
   uploadId: string,
   isVersioned: boolean,
 ): UploadState | undefined {
-  const done = current?.data["done"] as JsonObject | undefined;
-  const entry = done?.[uploadId] as JsonObject | undefined;
+  const entry = completionsOf(current)?.[uploadId];
   if (entry !== undefined && current !== undefined) {
-    const ended = completedUpload(current, entry["object"] as JsonObject, current.version);
+    const ended = completedUpload(current, entry.object, current.version);
     const state = decodeUploadState(ended, isVersioned);
     if (state !== undefined) return state;
   }

@@ -109,10 +109,7 @@ export function currentVersion(
   if (record === undefined) return undefined;
   if (!record.isDeleted) return { kind: "object", info: objectInfo(record, isVersioned) };
   const marker = record.data["marker"] as JsonObject | undefined;
-  if (marker === undefined) return undefined;
-  const { bucket, key } = record;
-  const versionId = String(marker["id"] ?? NULL_VERSION);
-  return { kind: "marker", info: { bucket, key, versionId, modifiedMs: Number(marker["time"]) } };
+  return marker && decodeMarker(record, marker);
 }
 
 /**
@@ -148,8 +145,11 @@ export function markerVersion(
 
 /** Decodes a history record into an object version or a delete marker. */
 export function versionOf(record: RecordHead): KeyVersion {
-  const { bucket, key, data } = record;
-  if (data["marker"] !== true) return { kind: "object", info: objectInfo(record, true) };
+  if (record.data["marker"] === true) return decodeMarker(record, record.data);
+  return { kind: "object", info: objectInfo(record, true) };
+}
+
+function decodeMarker({ bucket, key }: RecordName, data: JsonObject): KeyVersion {
   const versionId = String(data["id"] ?? NULL_VERSION);
   return { kind: "marker", info: { bucket, key, versionId, modifiedMs: Number(data["time"]) } };
 }
@@ -255,15 +255,14 @@ export function uploadRecord(upload: UploadInfo, version: Timestamp): ClusterRec
 }
 
 export function uploadInfo({ bucket, key, sub, data }: RecordHead): UploadInfo {
-  const { initiator = null, checksum = null } = data;
   return {
     bucket,
     key,
     uploadId: sub,
     initiatedMs: Number(data["time"]),
-    initiator: initiator === null ? undefined : String(initiator),
+    initiator: data["initiator"]?.toString(),
     meta: decodeMeta(String(data["meta"])),
-    checksum: checksum === null ? undefined : checksum as unknown as UploadInfo["checksum"],
+    checksum: (data["checksum"] ?? undefined) as unknown as UploadInfo["checksum"],
   };
 }
 

@@ -1,12 +1,10 @@
 /** Bucket operations in a cluster of peers. */
 
-import type { Random } from "../../../base/async/clock.ts";
 import { S3Error } from "../../../base/errors.ts";
 import type { RecordStore } from "../records/content_store.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import { bucketName, type ClusterRecord } from "../records/record.ts";
-import type { Timers } from "../../../base/async/timers.ts";
-import type { VersionClock } from "../consensus/hybrid_clock.ts";
+import type { Proposer } from "../consensus/contention.ts";
 import { bucketInfo, bucketRecord, closingBucket, isClosing, tombstone } from "./object_record.ts";
 import type { Quorum } from "../consensus/quorum.ts";
 import type { Registers } from "../consensus/registers.ts";
@@ -16,14 +14,11 @@ import { bucketRange, namePages } from "../records/record_ranges.ts";
 
 const CLOSING_MS_MAX = 2_000; // a bucket deletion that takes longer counts as interrupted
 
-export interface PeerBucketsOptions {
+export interface PeerBucketsOptions extends Proposer {
   readonly quorum: Quorum;
   readonly registers: Registers;
   readonly sync: Sync;
   readonly records: RecordStore;
-  readonly clock: VersionClock;
-  readonly timers: Timers;
-  readonly random: Random;
 }
 
 const UPLOAD_ABORTS_MAX = 1000;
@@ -143,9 +138,8 @@ export class PeerBuckets {
       await registers.change(bucketName(name), [], ({ current }, ballot) => {
         const isStillClosing = current !== undefined && isClosing(current) &&
           current.data["closing"] === id;
-        return isStillClosing
-          ? { record: bucketRecord(bucketInfo(current), ballot), answer: undefined }
-          : { answer: undefined };
+        const record = isStillClosing ? bucketRecord(bucketInfo(current), ballot) : undefined;
+        return { record, answer: undefined };
       }).then(() => this.#closing.delete(name), ignoreUnavailable);
     }
   }

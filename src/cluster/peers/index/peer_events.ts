@@ -81,14 +81,11 @@ export class PeerEvents {
     // A local record may come from a proposal that is later lost. A quorum read returns only chosen
     // records.
     const found = await this.#options.quorum.read(asked);
-    const events = asked.map((name, index) =>
-      eventsOf(found[index]).filter(({ target }) => target === queue.target)
-        .map((event) => ({ ...event, bucket: name.bucket, key: name.key }))
-    );
-    for (const [index, name] of asked.entries()) {
-      if (events[index]?.length === 0) this.#forget(queue, name);
-    }
-    return events.flat();
+    return asked.flatMap((name, index) => {
+      const events = eventsOf(found[index]).filter(({ target }) => target === queue.target);
+      if (events.length === 0) this.#forget(queue, name);
+      return events.map((event) => ({ ...event, bucket: name.bucket, key: name.key }));
+    });
   }
 
   async remove(events: readonly QueuedEvent[]): Promise<void> {

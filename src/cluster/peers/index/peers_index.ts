@@ -123,23 +123,15 @@ export class PeersIndex implements KeyIndex<BlockBlob> {
   ): Promise<Answer> {
     const { registers, buckets, quorum, intake, requireReady } = this.#options;
     requireReady();
-    const { bucket, key, uploadId } = target;
-    const names = [bucketName(bucket)];
-    if (uploadId !== undefined && UPLOAD_ID.test(uploadId)) {
-      names.push(uploadName(bucket, key, uploadId));
-    }
     const { answer: { plan, home } } = await registers.change(
-      objectName(bucket, key),
-      names,
-      async ({ current, others, confirm }, ballot) => {
-        const [bucketRecord, ...rest] = others;
+      objectName(target.bucket, target.key),
+      bucketAndUpload(target),
+      async ({ current, others: [bucketRecord, upload], confirm }, ballot) => {
         const home = buckets.requireOpen(bucketRecord);
-        const ofKind = (kind: ClusterRecord["kind"]) =>
-          rest.find((record) => record?.kind === kind);
         const records: KeyRecords = {
           current,
           named: async () => (await quorum.read(namedVersion(target)))[0],
-          upload: ofKind("upload"),
+          upload,
           lastVersions: () => this.#lastVersions(target),
           nullVersions: () => this.#nullVersions(target),
         };
@@ -260,14 +252,12 @@ export class PeersIndex implements KeyIndex<BlockBlob> {
     const heldSince = timers.elapsed();
     const names = [objectName(bucket, key), bucketName(bucket), ...namedVersion(target)];
     const [current, bucketRecord, named] = await quorum.read(names);
-    const exists = current !== undefined && !current.isDeleted;
     // A bucket that contains an object must exist.
-    if (!exists) requireBucket(bucketRecord);
+    if (current === undefined || current.isDeleted) requireBucket(bucketRecord);
     const isVersioned = bucketRecord !== undefined &&
       bucketInfo(bucketRecord).versioning !== undefined;
     const newest = currentVersion(current, isVersioned);
-    const isNewest = versionId === undefined || versionId === idOf(newest);
-    if (current !== undefined && newest !== undefined && isNewest) {
+    if (current && newest && (versionId === undefined || versionId === versionIdOf(newest.info))) {
       return { record: current, version: newest, heldSince };
     }
     if (!isVersioned) return undefined;
@@ -298,12 +288,9 @@ export class PeersIndex implements KeyIndex<BlockBlob> {
     return scanAnywhere(this.#options, scan);
   }
 
-  async #findUpload({ bucket, key, uploadId }: api.UploadAddress) {
+  async #findUpload(target: api.UploadAddress) {
     this.#options.requireReady();
-    const names = [bucketName(bucket)];
-    // A malformed id is not sent to the peers.
-    if (UPLOAD_ID.test(uploadId)) names.push(uploadName(bucket, key, uploadId));
-    const [bucketRecord, upload] = await this.#options.quorum.read(names);
+    const [bucketRecord, upload] = await this.#options.quorum.read(bucketAndUpload(target));
     const home = requireBucket(bucketRecord);
     return { home, upload, isVersioned: bucketInfo(home).versioning !== undefined };
   }
@@ -324,6 +311,10 @@ function namedVersion({ bucket, key, versionId }: api.VersionAddress): RecordNam
   return isOwn ? [versionName(bucket, key, versionId)] : [];
 }
 
-function idOf(version: ReturnType<typeof currentVersion>): string | undefined {
-  return version && versionIdOf(version.info);
+/** Returns the names of the bucket and the upload. A malformed id is not sent to the peers. */
+function bucketAndUpload(
+  { bucket, key, uploadId }: api.KeyAddress & { readonly uploadId?: string },
+): RecordName[] {
+  const hasUpload = uploadId !== undefined && UPLOAD_ID.test(uploadId);
+  return hasUpload ? [bucketName(bucket), uploadName(bucket, key, uploadId)] : [bucketName(bucket)];
 }

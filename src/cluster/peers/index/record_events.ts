@@ -25,8 +25,8 @@ export function eventsOf(record: Pick<ClusterRecord, "data"> | undefined): reado
   const events = record?.data["events"];
   if (!Array.isArray(events)) return [];
   return events.map((event: readonly Json[]) => {
-    const [sequencer, target, text] = event.map(String);
-    return { sequencer: sequencer ?? "", target: target ?? "", text: text ?? "" };
+    const [sequencer = "", target = "", text = ""] = event.map(String);
+    return { sequencer, target, text };
   });
 }
 

@@ -48,8 +48,7 @@ const RECHECK_DELAY_MS = 50;
 export class ContentCheck {
   readonly #content: ContentView;
   readonly #watch: CheckWatch;
-  readonly #isRepair: boolean;
-  readonly #refetch: ContentCheckOptions["refetch"];
+  readonly #options: ContentCheckOptions;
   /**
    * The damaged and missing blocks, by hash. Blocks beyond UNSOUND_BLOCKS_NAMED_MAX are
    * reported immediately.
@@ -62,8 +61,7 @@ export class ContentCheck {
   constructor(content: ContentView, watch: CheckWatch, options: ContentCheckOptions) {
     this.#content = content;
     this.#watch = watch;
-    this.#isRepair = options.isRepair;
-    this.#refetch = options.refetch;
+    this.#options = options;
   }
 
   /** Runs the check, optionally resuming from a checkpoint that was given to `watch.passed`. */
@@ -73,18 +71,12 @@ export class ContentCheck {
     await this.#verifyBlocks(from?.place[0] ?? "");
     for (const { path, reason } of this.#content.disks.absent) {
       const what = `its blocks cannot be checked, because ${reason}`;
-      const subject = `disk ${path}`;
-      this.#watch.problem({
-        kind: "unreadable",
-        subject,
-        what,
-        isRepaired: false,
-        isTracked: true,
-      });
+      const problem = { kind: "unreadable", subject: `disk ${path}`, what } as const;
+      this.#watch.problem({ ...problem, isRepaired: false, isTracked: true });
     }
     const records = await this.#readRecords();
     for (const [hash, users] of this.#unsound) this.#reportBlock(hash, users);
-    const blocksElsewhere = this.#refetch === undefined ? this.#countNotHeld() : 0;
+    const blocksElsewhere = this.#options.refetch === undefined ? this.#countNotHeld() : 0;
     const scope = this.#content.hasRecords ? {} : { hasOnlyBlocks: true } as const;
     return { kind: "content", ...this.#totals(), records, blocksElsewhere, ...scope };
   }
@@ -128,7 +120,7 @@ export class ContentCheck {
         this.#watch.progress(index + place / hashes.length, FOLDERS.length, blockText(hash));
         for (const { disk } of byHash.get(hash) ?? []) {
           await this.#verify(disk, hash).catch(async (error) => {
-            const isRepaired = isUnreadable(error) && await this.#refetch?.(hash);
+            const isRepaired = isUnreadable(error) && await this.#options.refetch?.(hash);
             this.#reportUnreadable(blockText(hash) + this.#onDisk(disk), error, isRepaired);
           });
         }
@@ -175,21 +167,16 @@ export class ContentCheck {
   }
 
   async #noteUnsound(disk: DiskView, hash: string, kind: ProblemKind): Promise<void> {
-    if (this.#refetch !== undefined) {
-      const what = kind === "missing" ? "its file is missing" : "its bytes are damaged";
-      const isRepaired = await this.#refetch(hash);
-      const problem = {
-        kind,
-        subject: blockText(hash),
-        what: what + this.#onDisk(disk),
-        isRepaired,
-      };
-      return this.#watch.problem({ ...problem, isTracked: true });
+    const { refetch, isRepair } = this.#options;
+    const onDisk = this.#onDisk(disk);
+    if (refetch !== undefined) {
+      const problem = { kind, subject: blockText(hash), what: faultText(kind) + onDisk };
+      return this.#watch.problem({ ...problem, isRepaired: await refetch(hash), isTracked: true });
     }
-    if (this.#isRepair && kind === "damaged") disk.quarantine(hash);
-    if (this.#isRepair && kind === "missing") disk.forget(hash);
-    if (this.#unsound.size < UNSOUND_BLOCKS_NAMED_MAX) this.#note(hash, kind, this.#onDisk(disk));
-    else this.#reportBlock(hash, { kind, onDisk: this.#onDisk(disk), first: undefined, count: 0 });
+    if (isRepair && kind === "damaged") disk.quarantine(hash);
+    if (isRepair && kind === "missing") disk.forget(hash);
+    if (this.#unsound.size < UNSOUND_BLOCKS_NAMED_MAX) this.#note(hash, kind, onDisk);
+    else this.#reportBlock(hash, { kind, onDisk, first: undefined, count: 0 });
   }
 
   #note(hash: string, kind: ProblemKind, onDisk = ""): void {
@@ -201,19 +188,15 @@ export class ContentCheck {
     const more = count > 1 ? ` and ${count - 1} more` : "";
     const owner = first === undefined ? "no object" : `${first}${more}`;
     const end = this.#content.hasRecords ? `; it belongs to ${owner}` : "";
-    const isKept = kind === "damaged" && !this.#isRepair;
-    const what = kind === "missing"
-      ? "its file is missing"
-      : isKept
-      ? "its bytes are damaged"
-      : "its bytes are damaged and were moved to .damaged";
+    const isKept = kind === "damaged" && !this.#options.isRepair;
+    const moved = kind === "missing" || isKept ? "" : " and were moved to .damaged";
     const remedy = isKept
       ? "the node will replace it from another node when it is next read"
       : "the running node will fetch it from another node";
     this.#watch.problem({
       kind,
       subject: blockText(hash),
-      what: `${what}${onDisk}: ${remedy}${end}`,
+      what: `${faultText(kind)}${moved}${onDisk}: ${remedy}${end}`,
       isRepaired: false, // Only another node can supply the bytes.
     });
   }
@@ -227,7 +210,7 @@ export class ContentCheck {
         for (const name of page) {
           const record = this.#readRecord(isDeleted, name);
           if (record !== undefined && !isDeleted) await this.#examine(record);
-          if (this.#refetch !== undefined) await this.#watch.pace(record?.inline?.length ?? 0);
+          if (this.#options.refetch) await this.#watch.pace(record?.inline?.length ?? 0);
         }
         count += page.length;
         const last = page.at(-1);
@@ -286,6 +269,10 @@ export class ContentCheck {
 
 function blockText(hash: string): string {
   return `block ${hash}`;
+}
+
+function faultText(kind: ProblemKind): string {
+  return kind === "missing" ? "its file is missing" : "its bytes are damaged";
 }
 
 function recordText(text: string): string {

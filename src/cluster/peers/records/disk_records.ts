@@ -80,11 +80,7 @@ export class DiskRecords implements RecordStore {
   /** The digest of all records, which anti-entropy requests periodically. */
   #wholeDigest: { readonly revision: string; readonly digest: RangeDigest } | undefined;
 
-  private constructor(
-    group: GroupCommit,
-    feed: RecordFeed,
-    { reserve }: DiskRecordsOptions,
-  ) {
+  private constructor(group: GroupCommit, feed: RecordFeed, { reserve }: DiskRecordsOptions) {
     this.#group = group;
     this.#statements = group.statements;
     this.#feed = feed;
@@ -140,7 +136,8 @@ export class DiskRecords implements RecordStore {
   }
 
   async apply(records: readonly ClusterRecord[]): Promise<void> {
-    this.#requireSpace(records);
+    const live = records.filter(({ isDeleted }) => !isDeleted);
+    if (live.length > 0) this.#reserve?.require(live.reduce((sum, one) => sum + sizeOf(one), 0));
     await this.#group.transact(() => this.#writer.apply(records));
   }
 
@@ -247,20 +244,8 @@ export class DiskRecords implements RecordStore {
   }
 
   async setValue(name: string, value: Json): Promise<void> {
-    await this.#group.transact(() => {
-      this.#statements.run(
-        "REPLACE INTO node_values(name, value) VALUES(?, ?)",
-        name,
-        JSON.stringify(value),
-      );
-    });
-  }
-
-  #requireSpace(records: readonly ClusterRecord[]): void {
-    const live = records.filter(({ isDeleted }) => !isDeleted);
-    if (live.length > 0) {
-      this.#reserve?.require(live.reduce((sum, record) => sum + sizeOf(record), 0));
-    }
+    const sql = "REPLACE INTO node_values(name, value) VALUES(?, ?)";
+    await this.#group.transact(() => void this.#statements.run(sql, name, JSON.stringify(value)));
   }
 
   #scan<T>(

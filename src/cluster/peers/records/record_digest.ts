@@ -7,7 +7,7 @@ import { blake3Hex } from "../../../base/hashes/blake3.ts";
 import type { RangeDigest } from "./content_store.ts";
 
 /** The modulus of hash sums. */
-const MODULUS = 2 ** 48;
+export const MODULUS = 2 ** 48;
 const HASH_DIGITS = 12;
 
 export const EMPTY_DIGEST: RangeDigest = { count: 0, sum: 0 };

@@ -52,13 +52,11 @@ export class RecordFeed {
   /** Returns the next sequence number. Must be called in the transaction that makes the change. */
   next(): number {
     this.#lastSeq++;
-    if (this.#ceiling - this.#lastSeq < FEED_STEP / 2) this.#raiseCeiling();
+    if (this.#ceiling - this.#lastSeq < FEED_STEP / 2) {
+      const ceiling = this.#lastSeq + FEED_STEP;
+      this.#group.statements.run("UPDATE feed SET ceiling = ?", ceiling);
+      this.#group.onCommit(() => this.#ceiling = ceiling);
+    }
     return this.#lastSeq;
-  }
-
-  #raiseCeiling(): void {
-    const ceiling = this.#lastSeq + FEED_STEP;
-    this.#group.statements.run("UPDATE feed SET ceiling = ?", ceiling);
-    this.#group.onCommit(() => this.#ceiling = ceiling);
   }
 }

@@ -9,7 +9,7 @@
 
 import type { RangeDigest } from "./content_store.ts";
 import { PAST_NAMES } from "./name_text.ts";
-import { addDigests, cutRanks, EMPTY_DIGEST, subtractDigests } from "./record_digest.ts";
+import { addDigests, cutRanks, MODULUS, subtractDigests } from "./record_digest.ts";
 import type { Statements } from "../../../base/disk/statements.ts";
 
 const PIECE_RECORDS_MAX = 512; // a piece with more records is split in half
@@ -37,19 +37,15 @@ interface PieceRow {
  * overflow a 64-bit integer.
  */
 interface SumRow {
-  readonly records: number | null;
   readonly live: number | null;
   readonly high: number | null;
   readonly low: number | null;
 }
 
 const HALF = 2 ** 24;
-const MODULUS = 2 ** 48;
 
-const PIECE_SUMS =
-  "sum(records) AS records, sum(live) AS live, sum(sum >> 24) AS high, sum(sum & 16777215) AS low";
-const ROW_SUMS =
-  "count(*) AS records, count(*) AS live, sum(hash >> 24) AS high, sum(hash & 16777215) AS low";
+const PIECE_SUMS = "sum(live) AS live, sum(sum >> 24) AS high, sum(sum & 16777215) AS low";
+const ROW_SUMS = "count(*) AS live, sum(hash >> 24) AS high, sum(hash & 16777215) AS low";
 const LIVE = "FROM records WHERE deleted = 0 AND name >= ?1";
 const DEAD = "FROM records WHERE deleted = 1 AND name >= ?1";
 
@@ -106,11 +102,9 @@ export class RecordPieces {
 
   #countUpTo(name: string): number {
     const first = this.#pieceOf(name);
-    const count = (sql: string, ...values: string[]) =>
-      this.#statements.get<{ n: number | null }>(sql, ...values)?.n ?? 0;
     return this.#sumOfRecordsBefore(first) +
-      count(`SELECT count(*) AS n ${LIVE} AND name <= ?2`, first, name) +
-      count(`SELECT count(*) AS n ${DEAD} AND name <= ?2`, first, name);
+      this.#count(`SELECT count(*) AS n ${LIVE} AND name <= ?2`, first, name) +
+      this.#count(`SELECT count(*) AS n ${DEAD} AND name <= ?2`, first, name);
   }
 
   /**
@@ -134,10 +128,11 @@ export class RecordPieces {
   }
 
   #sumOfRecordsBefore(first: string): number {
-    return this.#statements.get<{ n: number | null }>(
-      "SELECT sum(records) AS n FROM pieces WHERE first < ?",
-      first,
-    )?.n ?? 0;
+    return this.#count("SELECT sum(records) AS n FROM pieces WHERE first < ?", first);
+  }
+
+  #count(sql: string, ...values: string[]): number {
+    return this.#statements.get<{ n: number | null }>(sql, ...values)?.n ?? 0;
   }
 
   /** Returns the name at offset `skipped` from `first`. */
@@ -183,9 +178,7 @@ export class RecordPieces {
   }
 
   #sum(sql: string, ...values: string[]): RangeDigest {
-    const row = this.#statements.get<SumRow>(sql, ...values);
-    if (row === undefined) return EMPTY_DIGEST;
-    const { live, high, low } = row;
+    const { live, high, low } = this.#statements.get<SumRow>(sql, ...values) ?? {};
     // Only the low 24 bits of the upper half survive the modulus.
     const sum = ((high ?? 0) % HALF * HALF + (low ?? 0)) % MODULUS;
     return { count: live ?? 0, sum };

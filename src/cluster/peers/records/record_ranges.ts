@@ -36,13 +36,12 @@ export function* recordPages<Found extends RecordHead>(
   bucket: string,
   limit: number,
 ): Generator<readonly Found[]> {
-  let from: RecordRange["from"] = { kind: "from", key: "" };
-  for (;;) {
-    const page = scan({ kind, bucket, from, before: undefined }, limit);
+  for (let range = bucketRange(kind, bucket);;) {
+    const page = scan(range, limit);
     yield page;
     const last = page.at(-1);
     if (last === undefined || page.length < limit) return;
-    from = { kind: "after", key: last.key, sub: last.sub };
+    range = { ...range, from: { kind: "after", key: last.key, sub: last.sub } };
   }
 }
 

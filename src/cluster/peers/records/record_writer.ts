@@ -4,15 +4,10 @@
  */
 
 import type { BlockRefRows } from "./block_ref_rows.ts";
+import type { Change } from "./content_store.ts";
 import { nameToText } from "./name_text.ts";
 import type { CachedRecord, RecordCache } from "./record_cache.ts";
-import {
-  type ClusterRecord,
-  mergeRecords,
-  type RecordMark,
-  type RecordName,
-  stampOf,
-} from "./record.ts";
+import { type ClusterRecord, mergeRecords, type RecordMark, stampOf } from "./record.ts";
 import { packBlocks } from "../../blocks/block.ts";
 import { hashOfRecord } from "./record_digest.ts";
 import type { RecordFeed } from "./record_feed.ts";
@@ -55,7 +50,7 @@ export class RecordWriter {
     totals.write(this.#statements);
   }
 
-  purge(records: readonly { readonly name: RecordName; readonly stamp: string }[]): void {
+  purge(records: readonly Pick<Change, "name" | "stamp">[]): void {
     const totals = new TotalsChange();
     for (const { name, stamp } of records) {
       const text = nameToText(name);
