@@ -23,12 +23,11 @@ export async function list(
   parameters: Parameters,
 ): Promise<readonly Element[]> {
   const members: Element[] = [];
-  let marker = "";
-  do {
-    const more: Parameters = marker === "" ? parameters : { ...parameters, Marker: marker };
-    const result = await call(action, more);
+  for (let page = parameters;;) {
+    const result = await call(action, page);
     members.push(...childrenOf(childOf(result, name), "member"));
-    marker = textOf(result, "Marker");
-  } while (marker !== "");
-  return members;
+    const Marker = textOf(result, "Marker");
+    if (Marker === "") return members;
+    page = { ...parameters, Marker };
+  }
 }

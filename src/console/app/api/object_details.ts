@@ -19,7 +19,7 @@ export interface ObjectDetails {
   readonly metadata: Readonly<Record<string, string>>;
 }
 
-export type Tags = readonly (readonly [name: string, value: string])[];
+export type Pairs = readonly (readonly [name: string, value: string])[];
 
 const METADATA = "x-amz-meta-";
 
@@ -51,12 +51,10 @@ export async function readDetails(bucket: string, version: VersionId): Promise<O
   const headers = await readHeaders(bucket, version);
   const retainedUntil = headers.get("x-amz-object-lock-retain-until-date");
   const isHeld = headers.get("x-amz-object-lock-legal-hold") === "ON";
-  const locks = [
-    ...(retainedUntil === null
-      ? []
-      : [`until ${retainedUntil.slice(0, 10)} (${headers.get("x-amz-object-lock-mode")})`]),
-    ...(isHeld ? ["legal hold"] : []),
-  ];
+  const lockMode = headers.get("x-amz-object-lock-mode");
+  const retention = retainedUntil && `until ${retainedUntil.slice(0, 10)} (${lockMode})`;
+  const metadata = [...headers].filter(([name]) => name.startsWith(METADATA))
+    .map(([name, value]) => [name.slice(METADATA.length), decodeHeader(value)]);
   return {
     type: headers.get("content-type") ?? "",
     sizeBytes: Number(headers.get("content-length")),
@@ -64,13 +62,8 @@ export async function readDetails(bucket: string, version: VersionId): Promise<O
     etag: (headers.get("etag") ?? "").replaceAll('"', ""),
     versionId: headers.get("x-amz-version-id") ?? undefined,
     encryption: headers.get("x-amz-server-side-encryption") ?? undefined,
-    lock: locks.join(", ") || undefined,
-    metadata: Object.fromEntries(
-      [...headers].filter(([name]) => name.startsWith(METADATA)).map(([name, value]) => [
-        name.slice(METADATA.length),
-        decodeHeader(value),
-      ]),
-    ),
+    lock: [retention, isHeld && "legal hold"].filter(Boolean).join(", ") || undefined,
+    metadata: Object.fromEntries(metadata),
   };
 }
 
@@ -83,9 +76,8 @@ export async function writeMetadata(
   key: string,
   { type, metadata }: Pick<ObjectDetails, "type" | "metadata">,
 ): Promise<void> {
-  const named = Object.entries(metadata).map((
-    [name, value],
-  ) => [METADATA + name, encodeHeader(value)]);
+  const named = Object.entries(metadata)
+    .map(([name, value]) => [METADATA + name, encodeHeader(value)]);
   const path = pathOf(bucket, key);
   const headers = await readHeaders(bucket, { key });
   await client.read({
@@ -134,14 +126,14 @@ function granteeOf(element: Element | undefined): string {
   return uri ? `uri="${uri}"` : `id="${childOf(element, "ID")?.textContent ?? ""}"`;
 }
 
-export async function readTags(bucket: string, key: string, versionId?: string): Promise<Tags> {
+export async function readTags(bucket: string, key: string, versionId?: string): Promise<Pairs> {
   const root = await client.read({ path: pathOf(bucket, key), query: { tagging: "", versionId } });
   return childrenOf(childOf(root, "TagSet"), "Tag").map((tag) =>
     [textOf(tag, "Key"), textOf(tag, "Value")] as const
   );
 }
 
-export async function writeTags(bucket: string, key: string, tags: Tags): Promise<void> {
+export async function writeTags(bucket: string, key: string, tags: Pairs): Promise<void> {
   const request = { path: pathOf(bucket, key), query: { tagging: "" } };
   if (tags.length === 0) return void await client.send({ ...request, method: "DELETE" });
   const set = tags.map(([name, value]) => element("Tag", leaf("Key", name), leaf("Value", value)));

@@ -202,7 +202,6 @@ function CreateBucket({ onClose }: { readonly onClose: () => void }) {
         placeholder="photos"
         hint="Use lowercase letters, digits and hyphens. The name cannot be changed later."
         fault={name.length < 3 ? undefined : findNameError(name)}
-        isFocused
       />
       <Switch
         label="Object lock"

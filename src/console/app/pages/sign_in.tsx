@@ -1,15 +1,20 @@
 /** The sign-in screen. It verifies typed credentials with a ListBuckets request. */
 
-import { useState } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 import { Client } from "../api/client.ts";
 import { SERVER } from "../api/server.ts";
 import { hasCode, messageOf } from "../api/server_error.ts";
-import type { Session } from "../api/session.ts";
-import { LinkButton } from "../parts/button.tsx";
+import { type Session, takeEnding } from "../api/session.ts";
+import { finishSignOn, isCallback, NoAccessError, startSignOn } from "../api/sign_on.ts";
+import { Button, LinkButton } from "../parts/button.tsx";
 import { Field, useField } from "../parts/field.tsx";
-import { SignOn } from "./sign_on.tsx";
+import { Fault } from "../parts/states.tsx";
 
-export function SignIn({ onSignIn }: { readonly onSignIn: (session: Session) => void }) {
+interface SignInProps {
+  readonly onSignIn: (session: Session) => void;
+}
+
+export function SignIn({ onSignIn }: SignInProps) {
   const [accessKeyId, accessKeyIdField] = useField();
   const [secretAccessKey, secretAccessKeyField] = useField();
   const [sessionToken, setSessionToken] = useState<string>();
@@ -70,11 +75,49 @@ export function SignIn({ onSignIn }: { readonly onSignIn: (session: Session) => 
           <img src={import.meta.resolve("./icon.svg")} alt="" />
           Sign in to zs3
         </h1>
-        {SERVER.provider && <SignOn provider={SERVER.provider} onSignIn={onSignIn} />}
+        {SERVER.provider && <SignOn onSignIn={onSignIn} />}
         {usesKeys
           ? keyFields
           : <LinkButton onPress={() => setUsesKeys(true)}>Use an access key</LinkButton>}
       </form>
     </main>
+  );
+}
+
+/** Renders the single sign-on part of the screen. */
+function SignOn({ onSignIn }: SignInProps) {
+  const { provider } = SERVER;
+  const [ending] = useState(takeEnding);
+  const [isFinishing, setFinishing] = useState(isCallback);
+  const [error, setError] = useState<unknown>();
+  useEffect(() => {
+    if (isFinishing) finishSignOn().then(onSignIn, setError).finally(() => setFinishing(false));
+  }, []);
+  const signOutUrl = error instanceof NoAccessError
+    ? error.signOutUrl
+    : ending?.kind === "signedOut" && ending.signOutUrl;
+  return (
+    <div class="sign-on">
+      <Fault error={error} />
+      {error === undefined && ending !== undefined && (
+        <p role="status">
+          {ending.kind === "expired"
+            ? "Your session has expired. Sign in again to continue."
+            : "You have signed out of zs3."}
+        </p>
+      )}
+      {signOutUrl && (
+        <p>
+          <a href={signOutUrl}>Sign out of {provider}</a>
+        </p>
+      )}
+      <Button
+        kind="main"
+        isDisabled={isFinishing}
+        onPress={() => void startSignOn().catch(setError)}
+      >
+        {isFinishing ? "Signing in…" : `Sign in with ${provider}`}
+      </Button>
+    </div>
   );
 }

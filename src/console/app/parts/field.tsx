@@ -8,7 +8,7 @@ export interface FieldProps {
   readonly onChange: (value: string) => void;
   readonly hint?: string | undefined;
   readonly fault?: string | undefined;
-  readonly type?: "text" | "password" | "number" | "date" | "datetime-local" | "url";
+  readonly type?: "text" | "password" | "number" | "datetime-local";
   readonly step?: number;
   /** The values that the browser suggests while the user types. */
   readonly suggestions?: readonly string[] | undefined;
@@ -16,6 +16,7 @@ export interface FieldProps {
   /** The number of rows. If it is set, the field is a textarea. */
   readonly rows?: number;
   readonly autoComplete?: string;
+  /** Whether the field takes the focus. A dialog focuses its first field without this. */
   readonly isFocused?: boolean;
 }
 
@@ -35,12 +36,7 @@ export function Field({ label, hint, fault, rows, suggestions, ...props }: Field
     "aria-invalid": fault !== undefined,
     "aria-describedby": `${id}-hint`,
     onInput: (event: Event) => onChange((event.currentTarget as HTMLInputElement).value),
-    ref: (element: HTMLElement | null) => {
-      if (isFocused && element && !element.dataset["seen"]) {
-        element.dataset["seen"] = "1";
-        element.focus();
-      }
-    },
+    ref: isFocused ? focusOnMount : null,
   };
   return (
     <div class="field">
@@ -65,6 +61,10 @@ export function Field({ label, hint, fault, rows, suggestions, ...props }: Field
       </p>
     </div>
   );
+}
+
+function focusOnMount(element: HTMLElement | null): void {
+  element?.focus();
 }
 
 export interface ChoiceProps extends Pick<FieldProps, "label" | "value" | "onChange" | "hint"> {

@@ -5,7 +5,6 @@ import { messageOf } from "../api/server_error.ts";
 import { Icon } from "./icon.tsx";
 
 interface Notice {
-  readonly id: number;
   readonly text: string;
   readonly isError: boolean;
 }
@@ -15,10 +14,9 @@ const ERROR_SHOWN_MS = 15_000;
 const SHOWN_MAX = 4;
 
 const notices = new Store<readonly Notice[]>([]);
-let count = 0;
 
 export function notify(text: string, isError = false): void {
-  const notice = { id: count++, text, isError };
+  const notice = { text, isError };
   notices.change((shown) => [...shown.slice(1 - SHOWN_MAX), notice]);
   setTimeout(() => dismiss(notice), isError ? ERROR_SHOWN_MS : SHOWN_MS);
 }
@@ -30,7 +28,7 @@ export function notifyError(error: unknown): void {
 }
 
 function dismiss(notice: Notice): void {
-  notices.change((shown) => shown.filter(({ id }) => id !== notice.id));
+  notices.change((shown) => shown.filter((other) => other !== notice));
 }
 
 export function Notices() {
@@ -38,7 +36,7 @@ export function Notices() {
   return (
     <div class="notices" role="status">
       {shown.map((notice) => (
-        <div key={notice.id} class={`notice${notice.isError ? " error" : ""}`}>
+        <div key={notice} class={`notice${notice.isError ? " error" : ""}`}>
           <span>{notice.text}</span>
           <button type="button" aria-label="Dismiss" onClick={() => dismiss(notice)}>
             <Icon name="close" />

@@ -81,6 +81,6 @@ export function useRoute(): Route {
   return parseRoute(hash);
 }
 
-function encodePath(path: string): string {
+export function encodePath(path: string): string {
   return path.split("/").map(encodeURIComponent).join("/");
 }

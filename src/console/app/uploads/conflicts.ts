@@ -89,7 +89,9 @@ export class Destination {
         this.#condition = IF_ABSENT;
         if (hasCode(error, "404")) return true;
       }
-      const isVersioned = batch.resolution === undefined ? await this.#isVersioned() : undefined;
+      const isVersioned = batch.resolution === undefined
+        ? await readVersioning(this.bucket).then((status) => status === "Enabled", () => undefined)
+        : undefined;
       resolution = batch.resolution ?? await ask({ batch, key, existing, isVersioned }, signal);
       // Replaces only the object that the user was asked about.
       if (resolution === "replace") this.#condition = existing ? { "if-match": existing.etag } : {};
@@ -99,11 +101,6 @@ export class Destination {
       this.#condition = IF_ABSENT;
     }
     return resolution !== "skip";
-  }
-
-  #isVersioned(): Promise<boolean | undefined> {
-    return readVersioning(this.bucket)
-      .then((status) => status === "Enabled", () => undefined);
   }
 }
 

@@ -20,8 +20,9 @@ export function chosenFiles(files: FileList): readonly FoundFile[] {
 }
 
 async function* filesBelow(entry: FileSystemEntry): AsyncGenerator<FoundFile> {
-  if (isFile(entry)) {
-    const file = await new Promise<File>((resolve, reject) => entry.file(resolve, reject));
+  if (entry.isFile) {
+    const source = entry as FileSystemFileEntry;
+    const file = await new Promise<File>((resolve, reject) => source.file(resolve, reject));
     yield { path: entry.fullPath.slice(1), file };
     return;
   }
@@ -34,8 +35,4 @@ async function* filesBelow(entry: FileSystemEntry): AsyncGenerator<FoundFile> {
     if (entries.length === 0) return;
     for (const inner of entries) yield* filesBelow(inner);
   }
-}
-
-function isFile(entry: FileSystemEntry): entry is FileSystemFileEntry {
-  return entry.isFile;
 }

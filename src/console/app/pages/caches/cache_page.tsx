@@ -1,16 +1,30 @@
-/** The screen of one cache: its figures, charts and access keys. */
+/** The screen of one cache: its figures, charts, access keys and actions. */
 
 import type { CachePoint, CacheStats } from "../../../../api/admin/cache_stats.ts";
+import type { ClearedBatch, RemovedBatch } from "../../../../api/admin/caches/cache_types.ts";
+import { client } from "../../api/client.ts";
 import { DialogButton } from "../../parts/dialog.tsx";
 import { Figure } from "../../parts/figure.tsx";
 import { counted, formatBytes, formatCount, formatSeconds } from "../../parts/format.ts";
 import { Icon } from "../../parts/icon.tsx";
-import { linkTo } from "../../parts/route.ts";
+import { notify } from "../../parts/notices.tsx";
+import { type Task, TaskDialog } from "../../parts/progress.tsx";
+import { goTo, linkTo } from "../../parts/route.ts";
 import { Chart } from "../status/chart.tsx";
 import { AccessKeys, CacheReport, formatShare } from "./cache_report.tsx";
-import { ClearDialog } from "./clear_dialog.tsx";
 
 const PERIOD_SECONDS_MIN = 3600;
+
+const CLEAR_TEXTS = {
+  clear: {
+    verb: "Clear",
+    effect: "All entries are deleted. The tokens keep working, and builds fill the cache again.",
+  },
+  remove: {
+    verb: "Remove",
+    effect: "All entries, the bucket and both access keys are deleted. The tokens stop working.",
+  },
+};
 
 export function CachePage({ bucket }: { readonly bucket: string }) {
   const header = (_: unknown, reload: () => void) => {
@@ -108,5 +122,54 @@ function Charts({ points }: { readonly points: readonly CachePoint[] }) {
         lines={[{ name: "served", color: "--accent", values: valuesOf("servedBytes") }]}
       />
     </div>
+  );
+}
+
+interface ClearProps {
+  readonly bucket: string;
+  readonly action: "clear" | "remove";
+  readonly onChange: () => void;
+}
+
+type Batch = ClearedBatch & Partial<RemovedBatch>;
+
+/** Confirms clearing or removing a cache, and shows the progress. */
+function ClearDialog({ bucket, action, onChange }: ClearProps) {
+  const { verb, effect } = CLEAR_TEXTS[action];
+  const submit = async ({ signal, report }: Task) => {
+    let batch: Batch | undefined;
+    let [objects, bytes, locked, text] = [0, 0, 0, ""];
+    const warnings: string[] = [];
+    do {
+      signal.throwIfAborted();
+      const response = await client.command(`caches/${action}`, {
+        name: bucket,
+        after: batch?.next,
+      });
+      batch = await response.json() as Batch;
+      objects += batch.objects;
+      bytes += batch.bytes;
+      locked += batch.locked;
+      warnings.push(...batch.warnings ?? []);
+      text = `Deleted ${counted(objects, "object")} (${formatBytes(bytes)}).`;
+      report({ text });
+    } while (batch.next !== undefined);
+    const problems = [
+      ...(locked > 0 ? [`Object Lock protects ${counted(locked, "object")}.`] : []),
+      ...(action === "remove" && !batch.isBucketDeleted ? ["No bucket was deleted."] : []),
+    ];
+    if (problems.length > 0) throw new Error([text, ...problems, ...warnings].join(" "));
+    notify([text, ...warnings].join(" "));
+    if (action === "remove") goTo({ page: "caches" });
+  };
+  return (
+    <TaskDialog
+      title={`${verb} ${bucket}?`}
+      action={`${verb} cache`}
+      isDanger
+      onSubmit={(task) => submit(task).finally(action === "clear" ? onChange : undefined)}
+    >
+      <p>{effect}</p>
+    </TaskDialog>
   );
 }

@@ -9,7 +9,7 @@ import { Dialog, useClose } from "../../parts/dialog.tsx";
 import { Field, useField } from "../../parts/field.tsx";
 import { counted, formatBytes } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
-import { goTo } from "../../parts/route.ts";
+import { encodePath, goTo } from "../../parts/route.ts";
 import { Fault, Loading } from "../../parts/states.tsx";
 import { useLoad } from "../../parts/use_load.ts";
 import { listPublicFolders, withPublicFolder } from "../settings/public_folders.ts";
@@ -67,7 +67,7 @@ export function PublicDialog({ selection: { bucket, prefix } }: SelectionDialogP
     notify(isPublic ? "Public access removed" : "The folder is public");
   };
   const canChange = folders !== undefined && (isPublic || parent === undefined);
-  const path = prefix.split("/").map(encodeURIComponent).join("/");
+  const url = `${SERVER.url}/${bucket}/${encodePath(prefix)}`;
   return (
     <Dialog
       title="Public access"
@@ -89,7 +89,7 @@ export function PublicDialog({ selection: { bucket, prefix } }: SelectionDialogP
             changing them.
           </p>
         )}
-      {isPublic && <CopyText label="Folder URL" text={`${SERVER.url}/${bucket}/${path}`} />}
+      {isPublic && <CopyText label="Folder URL" text={url} />}
     </Dialog>
   );
 }

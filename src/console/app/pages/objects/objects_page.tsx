@@ -2,9 +2,9 @@
 
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { type Entry, folderEntry } from "../../api/objects.ts";
-import { Breadcrumbs, linksTo } from "../../parts/breadcrumbs.tsx";
+import { Breadcrumbs } from "../../parts/breadcrumbs.tsx";
 import { Closer } from "../../parts/dialog.tsx";
-import { Switch } from "../../parts/field.tsx";
+import { Switch, useField } from "../../parts/field.tsx";
 import { formatMoment } from "../../parts/format.ts";
 import { Icon } from "../../parts/icon.tsx";
 import { notifyError } from "../../parts/notices.tsx";
@@ -37,7 +37,7 @@ const showsDeleted = new Store(false);
 
 export function ObjectsPage({ bucket, prefix, at, openKey }: ObjectsPageProps) {
   const folder = { bucket, prefix, at };
-  const [searchText, setSearchText] = useState("");
+  const [searchText, searchField] = useField();
   const [isDeep, setDeep] = useState(false);
   const isWithDeleted = useStore(showsDeleted);
   const [order, setOrder] = useState<EntryOrder>({ by: "name", isDescending: false });
@@ -71,13 +71,12 @@ export function ObjectsPage({ bucket, prefix, at, openKey }: ObjectsPageProps) {
     if (isOpenObject && dialog?.action !== "copy") closePanel();
   };
   const ActionDialog = dialog && DIALOGS[dialog.action];
-  const links = linksTo(bucket, prefix, at);
   const isEmpty = entries.length === 0 && list.isComplete;
   return (
     <div class={`folder${openKey === undefined ? "" : " with-panel"}`}>
       <section class={dropping ? "content dropping" : "content"} aria-label="Objects" {...drop}>
         <header class="page-head">
-          <Breadcrumbs links={links.slice(0, -1)} title={links.at(-1)?.[0] ?? ""} />
+          <Breadcrumbs {...folder} />
           <FolderActions
             {...folder}
             onAction={(action) => setDialog({ action, entries: [folderEntry(prefix)] })}
@@ -99,7 +98,7 @@ export function ObjectsPage({ bucket, prefix, at, openKey }: ObjectsPageProps) {
           {chosen.length === 0
             ? (
               <>
-                <SearchField text={searchText} onChange={setSearchText} />
+                <SearchField {...searchField} />
                 {searchText !== "" && (
                   <Switch label="In subfolders" isOn={isDeep} onChange={setDeep} />
                 )}

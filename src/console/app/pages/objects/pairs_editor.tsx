@@ -5,6 +5,7 @@ import { useState } from "preact/hooks";
 import { Dialog } from "../../parts/dialog.tsx";
 import {
   type ObjectDetails,
+  type Pairs,
   readTags,
   writeMetadata,
   writeTags,
@@ -12,8 +13,6 @@ import {
 import { useLoad } from "../../parts/use_load.ts";
 import { Button, LinkButton } from "../../parts/button.tsx";
 import { Figure } from "../../parts/figure.tsx";
-
-type Pairs = readonly (readonly [name: string, value: string])[];
 
 export interface PairsProps {
   /** The section heading, such as "Tags". */

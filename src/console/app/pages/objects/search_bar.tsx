@@ -2,17 +2,13 @@
 
 import { useRef } from "preact/hooks";
 import { Button } from "../../parts/button.tsx";
+import type { FieldProps } from "../../parts/field.tsx";
 import { formatCount } from "../../parts/format.ts";
 import { useWindowEvent } from "../../parts/use_window_event.ts";
 import type { Entries } from "./use_entries.ts";
 
-export interface SearchFieldProps {
-  readonly text: string;
-  readonly onChange: (text: string) => void;
-}
-
 /** Renders the search field, which the "/" key focuses. */
-export function SearchField({ text, onChange }: SearchFieldProps) {
+export function SearchField({ value, onChange }: Pick<FieldProps, "value" | "onChange">) {
   const field = useRef<HTMLInputElement>(null);
   useWindowEvent("keydown", (event) => {
     const isTyping = (event.target as HTMLElement).matches(
@@ -28,7 +24,7 @@ export function SearchField({ text, onChange }: SearchFieldProps) {
       type="search"
       aria-label="Search by name"
       placeholder="Search by name…"
-      value={text}
+      value={value}
       onInput={(event) => onChange(event.currentTarget.value)}
     />
   );

@@ -95,13 +95,11 @@ export function AddRuleDialog({ isWhole, known, onAdded }: AddRuleDialogProps) {
           label="Source bucket"
           {...bind("bucket")}
           suggestions={buckets.map(({ name }) => name)}
-          isFocused
         />
       )}
       <Field
         label="Target URL"
         {...bind("url")}
-        isFocused={isWhole}
         placeholder={`https://s3.example.com/${isWhole ? "my-backup" : "photos-copy"}`}
         hint={"The URL includes the name of the target bucket, which must exist. " +
           "Adding a URL again replaces its credentials, and keeps the settings that you leave empty."}

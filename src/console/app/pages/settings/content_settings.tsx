@@ -44,7 +44,7 @@ function QuotaDialog({ document, write }: EditorProps) {
   };
   return (
     <Dialog title="Size limit" action="Save" onSubmit={submit}>
-      <Field label="GB" {...sizeField} hint="Leave empty for no limit." isFocused />
+      <Field label="GB" {...sizeField} hint="Leave empty for no limit." />
       <Choice label="When the bucket is full" {...whenFullField} options={WHEN_FULL} />
     </Dialog>
   );

@@ -45,7 +45,6 @@ export const CORS: RuleKind = {
   hint: "The origins that may access this bucket from a browser.",
   root: "CORSConfiguration",
   none: "Any origin",
-  isDeletable: true,
   describe,
   Form: CorsForm,
 };

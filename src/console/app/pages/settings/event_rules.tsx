@@ -5,7 +5,7 @@ import { Button } from "../../parts/button.tsx";
 import { Choice, Field, useField } from "../../parts/field.tsx";
 import type { RuleFormProps, RuleKind } from "./rule_setting.tsx";
 
-const EVENTS = {
+const EVENTS: Readonly<Record<string, string>> = {
   "s3:ObjectCreated:*": "New and changed objects",
   "s3:ObjectRemoved:*": "Deleted objects",
 };
@@ -47,19 +47,16 @@ function EventForm({ onAdd }: RuleFormProps) {
 function describe(rule: Element): string {
   const arn = textOf(rule, "Queue") || textOf(rule, "Topic") || textOf(rule, "CloudFunction");
   const [, name = arn] = /:([^:]+):webhook$/.exec(arn) ?? [];
-  const events = childrenOf(rule, "Event").map(({ textContent }) => {
-    const text = textContent ?? "";
-    return text in EVENTS ? EVENTS[text as keyof typeof EVENTS].toLowerCase() : text;
-  });
+  const events = childrenOf(rule, "Event")
+    .map(({ textContent: event }) => EVENTS[event]?.toLowerCase() ?? event);
   const filters = childrenOf(childOf(childOf(rule, "Filter"), "S3Key"), "FilterRule");
   const ends = filters.map((filter) =>
     textOf(filter, "Name").toLowerCase() === "suffix"
       ? `…${textOf(filter, "Value")}`
       : `${textOf(filter, "Value")}…`
   );
-  return `${name} is notified of ${events.join(", ")}${
-    ends.length === 0 ? "" : ` (${ends.join(" ")})`
-  }`;
+  const scope = ends.length === 0 ? "" : ` (${ends.join(" ")})`;
+  return `${name} is notified of ${events.join(", ")}${scope}`;
 }
 
 export const EVENT_RULES: RuleKind = {
@@ -67,7 +64,7 @@ export const EVENT_RULES: RuleKind = {
   hint: "Notifies webhooks when objects are created or deleted.",
   root: "NotificationConfiguration",
   none: "No notifications",
-  isDeletable: false,
+  keepsEmptyDocument: true,
   describe,
   Form: EventForm,
 };

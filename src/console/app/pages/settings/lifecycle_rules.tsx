@@ -1,10 +1,13 @@
 /** The editor for lifecycle rules, which delete objects after a number of days. */
 
-import { useState } from "preact/hooks";
+import { readVersioning } from "../../api/bucket_settings.ts";
+import type { Entry } from "../../api/objects.ts";
 import { childOf, element, leaf, textOf } from "../../api/xml.ts";
-import { DialogButton } from "../../parts/dialog.tsx";
+import { Dialog, DialogButton } from "../../parts/dialog.tsx";
 import { Choice, Field, useField } from "../../parts/field.tsx";
-import { LifecycleConfirmation } from "./lifecycle_confirmation.tsx";
+import { counted, formatBytes } from "../../parts/format.ts";
+import { useLoad } from "../../parts/use_load.ts";
+import { useTotal } from "../objects/use_total.ts";
 import type { RuleFormProps, RuleKind } from "./rule_setting.tsx";
 
 /** The lifecycle actions by XML element name. `days` names the child element with the day count. */
@@ -20,10 +23,20 @@ const DESCRIBED_ACTIONS = {
   DelMarkerExpiration: { days: "Days", text: "Deleted objects with all versions" },
 } as const;
 
+/** The data that each lifecycle action deletes, and the event from which it counts the days. */
+const EFFECTS = {
+  Expiration: ["object", "it was written"],
+  NoncurrentVersionExpiration: ["noncurrent version", "it was replaced or deleted"],
+  AbortIncompleteMultipartUpload: ["incomplete upload", "it was started"],
+} as const;
+
+const DAY_MS = 86_400_000;
+
 type Action = keyof typeof ACTIONS;
 
 function LifecycleForm({ bucket, onAdd }: RuleFormProps) {
-  const [action, setAction] = useState<Action>("Expiration");
+  const [chosen, actionField] = useField("Expiration");
+  const action = chosen as Action;
   const [days, daysField] = useField("30");
   const [prefix, prefixField] = useField();
   const isValid = /^[1-9]\d*$/.test(days);
@@ -46,12 +59,7 @@ function LifecycleForm({ bucket, onAdd }: RuleFormProps) {
   );
   return (
     <div class="rule-form">
-      <Choice
-        label="Remove"
-        value={action}
-        options={options}
-        onChange={(value) => setAction(value as Action)}
-      />
+      <Choice label="Remove" {...actionField} options={options} />
       <Field
         label="After days"
         type="number"
@@ -66,6 +74,64 @@ function LifecycleForm({ bucket, onAdd }: RuleFormProps) {
       />
       <DialogButton kind="main" isDisabled={!isValid} dialog={confirmation}>Add rule</DialogButton>
     </div>
+  );
+}
+
+interface NewRule {
+  readonly bucket: string;
+  readonly action: Action;
+  readonly prefix: string;
+  readonly days: number;
+  readonly onConfirm: () => Promise<void>;
+}
+
+/** States what a new rule will delete, and asks for confirmation. */
+function LifecycleConfirmation(props: NewRule) {
+  const { bucket, action, prefix, days, onConfirm } = props;
+  const [noun, event] = EFFECTS[action];
+  return (
+    <Dialog
+      title={`Delete ${noun}s automatically?`}
+      action="Add this rule"
+      isDanger
+      onSubmit={onConfirm}
+    >
+      <p>
+        This rule deletes{" "}
+        <strong>
+          every {noun}{" "}
+          {prefix === "" ? `in the whole bucket ${bucket}` : `whose key starts with “${prefix}”`}
+        </strong>, {counted(days, "day")} after {event}. It also applies to existing {noun}s.
+      </p>
+      {action === "Expiration" ? <ExpiredObjects {...props} /> : <p>This cannot be undone.</p>}
+    </Dialog>
+  );
+}
+
+/** Counts the objects that are already old enough, and says whether they can be restored. */
+function ExpiredObjects({ bucket, prefix, days }: NewRule) {
+  const { value: versioning } = useLoad(() => readVersioning(bucket), []);
+  const oldest = new Date(Date.now() - days * DAY_MS);
+  const isOld = ({ modified }: Entry) => modified !== undefined && modified <= oldest;
+  const { count, bytes, error, isComplete, isCounting } = useTotal({ bucket, prefix }, isOld);
+  const total = `${counted(count, "object")} (${formatBytes(bytes)})`;
+  return (
+    <>
+      <p role="status" aria-busy={isCounting}>
+        {error !== undefined
+          ? "The existing objects could not be counted."
+          : !isComplete
+          ? `Counting the objects that are already that old: ${total} so far…`
+          : count === 0
+          ? "No object is that old yet."
+          : `${total} will be deleted within a day.`}
+      </p>
+      <p>
+        {versioning === "Enabled"
+          ? "Versioning keeps the deleted objects as noncurrent versions."
+          : "Without versioning, this cannot be undone."}
+      </p>
+    </>
   );
 }
 
@@ -101,7 +167,6 @@ export const LIFECYCLE: RuleKind = {
   hint: "Deletes old objects automatically.",
   root: "LifecycleConfiguration",
   none: "No rules",
-  isDeletable: true,
   describe,
   Form: LifecycleForm,
 };

@@ -42,15 +42,14 @@ function statementFaults(statement: Statement, bucket: string): readonly string[
   const unknown = Object.keys(statement).find((name) => !KNOWN.includes(name));
   const effect = statement["Effect"];
   return [
-    ...(unknown === undefined
-      ? []
-      : [`${unknown} is not a known field. Field names start with a capital letter.`]),
-    ...(effect === "Allow" || effect === "Deny" ? [] : ['Effect must be "Allow" or "Deny".']),
-    ...(has("Principal") ? [] : ['Principal is missing. Name a user, or "*" for everyone.']),
-    ...(has("Action") ? [] : ['Action is missing. Example: "s3:GetObject".']),
-    ...(has("Resource") ? [] : [`Resource is missing. Example: "arn:aws:s3:::${bucket}/*".`]),
+    unknown !== undefined &&
+    `${unknown} is not a known field. Field names start with a capital letter.`,
+    effect !== "Allow" && effect !== "Deny" && 'Effect must be "Allow" or "Deny".',
+    !has("Principal") && 'Principal is missing. Name a user, or "*" for everyone.',
+    !has("Action") && 'Action is missing. Example: "s3:GetObject".',
+    !has("Resource") && `Resource is missing. Example: "arn:aws:s3:::${bucket}/*".`,
     ...resourceFaults(statement, bucket),
-  ];
+  ].filter((fault) => fault !== false);
 }
 
 /** Detects another bucket's ARN, and an object ARN for a bucket action or the reverse. */

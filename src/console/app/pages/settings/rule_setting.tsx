@@ -21,10 +21,8 @@ export interface RuleKind extends Pick<SettingKind, "title" | "hint"> {
   readonly root: string;
   /** The text to show when there are no rules. */
   readonly none: string;
-  /**
-   * Whether removing the last rule deletes the document. Otherwise an empty document is written.
-   */
-  readonly isDeletable: boolean;
+  /** Whether the setting cannot be deleted, so that an empty document is written instead. */
+  readonly keepsEmptyDocument?: boolean;
   /** Returns a one-line description of a rule. */
   readonly describe: (rule: Element) => string;
   readonly Form: ComponentType<RuleFormProps>;
@@ -44,9 +42,9 @@ export function ruleSetting(kind: RuleKind): SettingKind {
 function RulesDialog({ kind, ...setting }: EditorProps & { readonly kind: RuleKind }) {
   const rules = rulesOf(setting.document);
   const [isAdding, setAdding] = useState(rules.length === 0);
-  const { title, root, isDeletable, describe, Form } = kind;
+  const { title, root, keepsEmptyDocument, describe, Form } = kind;
   const write = (texts: readonly string[]) =>
-    setting.write(texts.length === 0 && isDeletable ? undefined : element(root, ...texts));
+    setting.write(texts.length === 0 && !keepsEmptyDocument ? undefined : element(root, ...texts));
   const texts = rules.map((rule) => new XMLSerializer().serializeToString(rule));
   const add = async (rule: string) => {
     await write([...texts, rule]);

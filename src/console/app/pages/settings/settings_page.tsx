@@ -2,7 +2,7 @@
 
 import { deleteBucket } from "../../api/buckets.ts";
 import { deleteAll, versionPages } from "../../api/objects.ts";
-import { Breadcrumbs, linksTo } from "../../parts/breadcrumbs.tsx";
+import { Breadcrumbs } from "../../parts/breadcrumbs.tsx";
 import { Dialog, DialogButton } from "../../parts/dialog.tsx";
 import { Field, useField } from "../../parts/field.tsx";
 import { notify } from "../../parts/notices.tsx";
@@ -32,7 +32,7 @@ export function SettingsPage({ bucket }: { readonly bucket: string }) {
   return (
     <>
       <header class="page-head">
-        <Breadcrumbs links={linksTo(bucket, "")} title="Settings" />
+        <Breadcrumbs bucket={bucket} prefix="" title="Settings" />
       </header>
       <div class="settings">
         {SETTINGS.map(([name, ...kinds]) => <Setting key={name} {...{ bucket, name, kinds }} />)}
@@ -63,7 +63,7 @@ function DeleteBucket({ bucket }: { readonly bucket: string }) {
   return (
     <Dialog title={`Delete ${bucket}?`} action="Delete" isDanger onSubmit={submit}>
       <p>All objects and versions will be permanently deleted.</p>
-      <Field label="Type the bucket name to confirm" {...nameField} isFocused />
+      <Field label="Type the bucket name to confirm" {...nameField} />
     </Dialog>
   );
 }

@@ -23,8 +23,10 @@ export interface ChartProps {
 }
 
 const HEIGHT = 150;
+const FONT = "11px system-ui, sans-serif";
 
-export function Chart({ title, times, lines, format, topMin, periodMin = 60 }: ChartProps) {
+export function Chart(props: ChartProps) {
+  const { title, times, lines, format } = props;
   const place = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot | undefined>(undefined);
   // The library may load after newer data has arrived, and a change of theme draws the chart again.
@@ -38,11 +40,7 @@ export function Chart({ title, times, lines, format, topMin, periodMin = 60 }: C
       const { default: Plot } = await import("uplot"); // Loaded lazily: it is half of the bundle.
       plot.current?.destroy();
       if (!element.isConnected) return;
-      plot.current = new Plot(
-        optionsOf(element, { lines, format, topMin, periodMin }),
-        data.current,
-        element,
-      );
+      plot.current = new Plot(optionsOf(element, props), data.current, element);
     };
     const resized = new ResizeObserver(() =>
       plot.current?.setSize({ width: element.clientWidth, height: HEIGHT })
@@ -68,7 +66,7 @@ export function Chart({ title, times, lines, format, topMin, periodMin = 60 }: C
           </span>
         ))}
       </figcaption>
-      <div ref={place} role="img" aria-label={describe({ title, times, lines, format })} />
+      <div ref={place} role="img" aria-label={describe(props)} />
     </figure>
   );
 }
@@ -79,7 +77,7 @@ function formatLast(values: Line["values"], format: ChartProps["format"]): strin
 }
 
 /** Returns the text alternative: the period, and the average and peak of each line. */
-function describe({ title, times, lines, format }: Omit<ChartProps, "topMin">): string {
+function describe({ title, times, lines, format }: ChartProps): string {
   if (times.length === 0) return `${title}: no data yet.`;
   const summaries = lines.map(({ name, values }) => {
     const known = values.filter((value) => value !== null);
@@ -95,11 +93,10 @@ function describe({ title, times, lines, format }: Omit<ChartProps, "topMin">): 
 
 function optionsOf(
   element: HTMLElement,
-  { lines, format, topMin, periodMin }: Required<Omit<ChartProps, "title" | "times">>,
+  { lines, format, topMin, periodMin = 60 }: ChartProps,
 ): uPlot.Options {
-  const [text, grid] = [colorOf("--text-soft"), colorOf("--line")];
-  const axis = { stroke: text, grid: { stroke: grid, width: 1 }, ticks: { show: false } };
-  const font = "11px system-ui, sans-serif";
+  const axis = { stroke: colorOf("--text-soft"), font: FONT, ticks: { show: false } };
+  const grid = { stroke: colorOf("--line"), width: 1 };
   return {
     width: element.clientWidth,
     height: HEIGHT,
@@ -113,14 +110,13 @@ function optionsOf(
     axes: [
       {
         ...axis,
-        font,
         size: 26,
         space: 70,
         incrs: [60, 120, 300, 600, 900, 1200, 1800, 3600, 7200, 10_800, 21_600, 43_200],
         grid: { show: false },
         values: (plot, at) => plot.data[0].length === 0 ? [] : at.map(clock),
       },
-      { ...axis, font, size: 74, space: 36, values: (_, at) => at.map(format) },
+      { ...axis, grid, size: 74, space: 36, values: (_, at) => at.map(format) },
     ],
     series: [
       {},

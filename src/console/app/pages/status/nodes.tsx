@@ -1,9 +1,9 @@
-/** The table of a cluster's nodes, with an explanation of each state that occurs in it. */
+/** The tables of a cluster's nodes and disks, with an explanation of each node state that occurs. */
 
 import type { NodeStatus } from "../../../../api/admin/status.ts";
+import type { DiskStatus } from "../../../../base/disk/disk_status.ts";
 import { formatBytes, formatCount } from "../../parts/format.ts";
 import { Table } from "../../parts/table.tsx";
-import { Disks } from "./disks.tsx";
 import { formatAge } from "./time.tsx";
 
 const MEANINGS = {
@@ -13,6 +13,13 @@ const MEANINGS = {
   Unreachable:
     "The node does not answer. Unless it returns in time, the other nodes replace its copies.",
   Incompatible: "The node is running but rejects this node. The list of problems says why.",
+} as const;
+
+const DISK_STATES = {
+  online: "Online",
+  failed: "Out of service",
+  draining: "Draining",
+  drained: "Drained",
 } as const;
 
 type State = keyof typeof MEANINGS;
@@ -78,4 +85,35 @@ function stateOf({ state, isReachable, rejection }: NodeStatus): State {
   if (["leaving", "unvoted", "cleared", "gone"].includes(state)) return "Leaving";
   if (!isReachable) return "Unreachable";
   return state === "settled" ? "Online" : "Joining";
+}
+
+/** Lists the disks of those nodes that have `--block-dirs`. */
+function Disks({ nodes }: { readonly nodes: readonly NodeStatus[] }) {
+  const rows = nodes.flatMap(({ id, address, disks = [] }) =>
+    disks.map((disk) => <DiskRow key={`${id} ${disk.path}`} address={address} disk={disk} />)
+  );
+  if (rows.length === 0) return null;
+  return (
+    <Table class="disks" columns={{ Disk: "", State: "", Stored: "number", Free: "number" }}>
+      {rows}
+    </Table>
+  );
+}
+
+function DiskRow({ address, disk }: { readonly address: string; readonly disk: DiskStatus }) {
+  const { path, state, outage, bytes, freeBytes } = disk;
+  const format = (bytes: number | undefined) =>
+    bytes !== undefined ? formatBytes(bytes) : state === "drained" ? "" : "unknown";
+  return (
+    <tr>
+      <td>
+        {path} <small>{address}</small>
+      </td>
+      <td title={outage}>
+        <span class={`node-state ${state}`}>{DISK_STATES[state]}</span>
+      </td>
+      <td class="number">{format(bytes)}</td>
+      <td class="number">{format(freeBytes)}</td>
+    </tr>
+  );
 }

@@ -1,18 +1,24 @@
 /** The status screen: nodes, problems, storage usage, activity and background jobs. */
 
 import type { BucketDisk, HistoryPoint, Status } from "../../../../api/admin/status.ts";
+import type { Problem } from "../../../../base/problem.ts";
+import { client } from "../../api/client.ts";
+import { folderEntry } from "../../api/objects.ts";
+import { findCopies } from "../../api/restore.ts";
 import { messageOf } from "../../api/server_error.ts";
+import { ConfirmButton, DialogButton } from "../../parts/dialog.tsx";
+import { Figure } from "../../parts/figure.tsx";
 import { counted, formatBytes, formatCount } from "../../parts/format.ts";
 import { Icon } from "../../parts/icon.tsx";
+import { Pending, Refused } from "../../parts/states.tsx";
+import { useLoad } from "../../parts/use_load.ts";
+import { isRefusal, useReport } from "../../parts/use_polling.ts";
+import { RestoreDialog } from "../objects/history_dialogs.tsx";
 import { Chart } from "./chart.tsx";
 import { Jobs, Scrub } from "./jobs.tsx";
 import { LogTable } from "./log_table.tsx";
-import { MassChange } from "./mass_change.tsx";
 import { Nodes } from "./nodes.tsx";
 import { formatAge, RelativeTime, withLocalTimes } from "./time.tsx";
-import { isRefusal, useReport } from "../../parts/use_polling.ts";
-import { Figure } from "../../parts/figure.tsx";
-import { Pending, Refused } from "../../parts/states.tsx";
 
 const EVERY_MS = 5_000;
 
@@ -69,6 +75,29 @@ function Problems({ status, onChange }: { status: Status; onChange: () => void }
         </li>
       ))}
     </ul>
+  );
+}
+
+/** Renders the buttons that undo or accept a mass change. */
+function MassChange({ problem, onChange }: { problem: Problem; onChange: () => void }) {
+  // A stored problem has the time only in its command.
+  const [, bucket = "", time = ""] = /zs3 restore (\S+) --at=(\S+Z)/.exec(problem.remedy) ?? [];
+  const { value: copies = [] } = useLoad(() => findCopies(bucket), [bucket]);
+  if (copies.length === 0) return null;
+  const accept = () => client.command("replication/accept", undefined, { query: { bucket } });
+  const selection = { bucket, prefix: "", at: new Date(time), entries: [folderEntry("")] };
+  const undo = <RestoreDialog {...{ selection, onChange }} />;
+  return (
+    <div class="buttons">
+      <DialogButton kind="main" icon="history" dialog={undo}>Undo…</DialogButton>
+      <ConfirmButton
+        text="Accept…"
+        question={`Accept ${bucket} as it is now?`}
+        onConfirm={() => accept().then(onChange)}
+      >
+        Its replaced and deleted files will expire from the copies after the usual time.
+      </ConfirmButton>
+    </div>
   );
 }
 

@@ -1,11 +1,26 @@
 /** The dialogs for one user and for one group. Each change takes effect immediately. */
 
+import { useState } from "preact/hooks";
 import * as iam from "../../api/iam.ts";
-import { type Holder, listAttached, listPolicies, setAttached } from "../../api/policies.ts";
+import {
+  type Holder,
+  listAttached,
+  listPolicies,
+  readInlinePolicies,
+  setAttached,
+  writeInlinePolicy,
+} from "../../api/policies.ts";
+import { messageOf } from "../../api/server_error.ts";
+import { Button } from "../../parts/button.tsx";
+import { ConfirmButton } from "../../parts/dialog.tsx";
+import { useLoad } from "../../parts/use_load.ts";
 import { Checklist } from "./checklist.tsx";
 import { DeleteSection, DetailsDialog } from "./details_dialog.tsx";
-import { InlinePolicies } from "./inline_policies.tsx";
 import { KeyList } from "./key_list.tsx";
+import { FOLDER_TEMPLATE, PolicyEditor } from "./policy_editor.tsx";
+
+/** The name of the inline policy that the console creates. Other clients choose their own. */
+const INLINE_NAME = "console";
 
 export function UserDialog({ name }: iam.Entity) {
   return (
@@ -54,6 +69,47 @@ function Policies({ holder }: { readonly holder: Holder }) {
         onChange={(arn, isOn) => setAttached(holder, arn, isOn)}
       />
       <InlinePolicies holder={holder} />
+    </>
+  );
+}
+
+function InlinePolicies({ holder }: { readonly holder: Holder }) {
+  const [isAdding, setAdding] = useState(false);
+  const { value: stored, error, reload } = useLoad(() => readInlinePolicies(holder), []);
+  if (error !== undefined) return <p class="fault">{messageOf(error)}</p>;
+  if (stored === undefined) return <section aria-busy />;
+  const hasOwn = stored.some(({ name }) => name === INLINE_NAME);
+  const draft = isAdding && !hasOwn ? [{ name: INLINE_NAME, document: FOLDER_TEMPLATE }] : [];
+  const write = async (name: string, document: string | undefined) => {
+    await writeInlinePolicy(holder, name, document);
+    if (name === INLINE_NAME && document === undefined) setAdding(false);
+    reload();
+  };
+  return (
+    <>
+      {[...stored, ...draft].map(({ name, document }) => (
+        <PolicyEditor
+          key={name}
+          label={name === INLINE_NAME ? "Inline policy" : `Inline policy ${name}`}
+          document={document}
+          onSave={(document) => write(name, document)}
+        >
+          {(name !== INLINE_NAME || hasOwn) && (
+            <ConfirmButton
+              text="Delete inline policy"
+              question="Delete the inline policy?"
+              onConfirm={() => write(name, undefined)}
+            >
+              It will no longer apply to {holder.name}. This cannot be undone.
+            </ConfirmButton>
+          )}
+        </PolicyEditor>
+      ))}
+      {!hasOwn && !isAdding && (
+        <section>
+          <Button icon="plus" onPress={() => setAdding(true)}>Add inline policy</Button>
+        </section>
+      )}
     </>
   );
 }

@@ -153,12 +153,7 @@ function CreateEntity({ kind, onCreated }: CreateProps & { readonly kind: "User"
   const parts = kind === "User" ? "access keys" : "members";
   return (
     <Dialog title={`Create ${kind.toLowerCase()}`} action="Create" onSubmit={submit}>
-      <Field
-        label="Name"
-        {...nameField}
-        hint={`You can add ${parts} and policies next.`}
-        isFocused
-      />
+      <Field label="Name" {...nameField} hint={`You can add ${parts} and policies next.`} />
     </Dialog>
   );
 }

@@ -32,7 +32,7 @@ export function CreatePolicy({ onCreated }: CreateProps) {
   };
   return (
     <Dialog title="Create policy" action="Create" isWide onSubmit={submit}>
-      <Field label="Name" {...nameField} isFocused />
+      <Field label="Name" {...nameField} />
       <Field label="Description" {...descriptionField} />
       <Choice
         label="Template"
