@@ -6,6 +6,7 @@
 import { isJsonObject, type Json } from "../../base/json.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { list } from "../transport/message_fields.ts";
+import type { NodeId } from "../transport/transport.ts";
 
 export type Lineage = {
   /** The directories that have ever been part of this node's cluster. */
@@ -14,11 +15,16 @@ export type Lineage = {
   readonly former: readonly string[];
 };
 
-/** Parses a lineage. Releases before 0.6.0 have none, and their node ids stand in for it. */
+/** Parses a lineage. Releases before 0.6.0 have none, so their node ids are used instead. */
 export function parseLineage(json: Json | undefined, nodes: readonly string[] = []): Lineage {
   if (!isJsonObject(json)) return { own: nodes, former: [] };
   const parse = (name: string) => list(json[name], LIMITS.membersEverMax, "a lineage").map(String);
   return { own: parse("own"), former: parse("former") };
+}
+
+/** Returns the lineage of a new data directory. */
+export function newLineage(id: NodeId, nowMs: number): Lineage {
+  return { own: [`${id}@${nowMs}`], former: [] };
 }
 
 export function mergeLineage({ own, former }: Lineage, other: Lineage): Lineage {
@@ -27,12 +33,15 @@ export function mergeLineage({ own, former }: Lineage, other: Lineage): Lineage 
 
 /** Returns whether a node is a member of the cluster, or has the records of one. */
 export function belongsTo(node: Lineage, cluster: Lineage): boolean {
-  return overlap([...node.own, ...node.former], cluster.own);
+  const shared = [...new Set(node.own).intersection(new Set(cluster.own))];
+  // One shared node id proves nothing, because that node may have been emptied before 0.6.0.
+  return shared.length > 1 || shared.some((id) => id.includes("@")) ||
+    overlap(node.former, cluster.own);
 }
 
 /** Returns whether the records of two nodes come from one cluster, so that they may be merged. */
 export function areRelated(one: Lineage, other: Lineage): boolean {
-  return overlap([...one.own, ...one.former], [...other.own, ...other.former]);
+  return belongsTo(one, other) || overlap([...one.own, ...one.former], other.former);
 }
 
 export function overlap(one: readonly string[], other: readonly string[]): boolean {

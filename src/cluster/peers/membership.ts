@@ -16,7 +16,7 @@ import { isStorageFull } from "../members/unavailable.ts";
 import { versionMs, versionNode } from "./consensus/hybrid_clock.ts";
 import type { Timestamp } from "./records/record.ts";
 import { FailedDisks } from "./failed_disks.ts";
-import { type Lineage, mergeLineage, overlap } from "./lineage.ts";
+import { type Lineage, mergeLineage, newLineage, overlap } from "./lineage.ts";
 import { Liveness } from "./liveness.ts";
 import { CLUSTER_RULES, type ClusterRules } from "./rules.ts";
 import { isReplaced } from "./replacement.ts";
@@ -91,7 +91,7 @@ export class Membership implements Members {
     this.liveness = new Liveness(options.timers, options.goneAfterMs);
     this.#failedDisks = new FailedDisks(options.timers, options.goneAfterMs);
     this.#self = memberKey(options.self.id, 1);
-    this.#lineage = { own: [`${options.self.id}@${options.timers.now()}`], former: [] };
+    this.#lineage = newLineage(options.self.id, options.timers.now());
     this.#load();
     if (!this.#stages.has(this.#self)) this.#setStage(this.#self, STAGE.known);
     this.#gossipedEpoch = this.#epoch;
@@ -580,7 +580,8 @@ export class Membership implements Members {
     if (isArray(ownNodes)) this.#ownNodes = ownNodes.map(String);
     // Release 0.5.0 saved only the addresses of the former cluster.
     const isUnnamed = isOfAnotherLife === true && lineage.former.length === 0;
-    this.#lineage = isUnnamed ? { ...lineage, former: [...addresses.keys()] } : lineage;
+    const loaded = isUnnamed ? { ...lineage, former: [...addresses.keys()] } : lineage;
+    this.#lineage = "lineage" in saved ? loaded : mergeLineage(loaded, this.#lineage);
     for (const [id, address] of addresses) this.#addresses.set(id, address);
   }
 }

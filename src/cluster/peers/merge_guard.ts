@@ -6,7 +6,8 @@
  * Two nodes therefore exchange summaries of their buckets before their first views. A node also
  * compares the summaries that it has received with each other, because by joining two clusters it
  * would connect them. Two nodes could also meet one cluster each at the same moment. Each records
- * its cluster's summary before it passes that on to its neighbors, so one of them sees both.
+ * its cluster's summary before it passes that on to its neighbors, and they do the same, so one of
+ * the nodes between the two clusters sees both.
  */
 
 import type { Timers } from "../../base/async/timers.ts";
@@ -40,6 +41,8 @@ type Summary = Pick<Contact, "id" | "address"> & {
   readonly lineage: Lineage;
   readonly buckets: readonly Entry[];
 };
+/** The reason not to exchange views, if there is one. */
+type Refusal = string | undefined;
 /** A summary, and the address of the node that sent it or passed it on. */
 type Received = Summary & { readonly source: string; readonly atMs: number };
 
@@ -62,10 +65,16 @@ export class MergeGuard {
     this.#options = options;
   }
 
-  /** Returns this node's summary, and those of the other clusters that it is meeting. */
+  /**
+   * Returns this node's summary, and those of the other clusters that it or a neighbor is meeting.
+   * Each has its age, because two nodes could otherwise renew it for each other indefinitely.
+   */
   describe(): JsonObject {
-    const direct = this.#listUnmerged().filter(isFirstHand);
-    const distinct = new Map(direct.map((other) => [other.buckets.join(), other]));
+    const nowMs = this.#options.timers.elapsed();
+    const others = this.#listUnmerged()
+      .map((one) => ({ ...one, ageMs: this.#isAwaited(one) ? 0 : nowMs - one.atMs }))
+      .sort((one, other) => other.ageMs - one.ageMs);
+    const distinct = new Map(others.map((other) => [other.buckets.join(), other]));
     return { ...this.#summarize(), others: [...distinct.values()].slice(0, LIMITS.membersMax) };
   }
 
@@ -85,11 +94,12 @@ export class MergeGuard {
     if (names.length > 0 && !isOlder) await membership.abandonCluster(parseSummary(data).lineage);
   }
 
-  /** Records a node's summaries. Returns a reason not to exchange views. Throws PeerFault. */
-  async findRefusal(from: Contact, data: JsonObject): Promise<string | undefined> {
+  /** Records a node's summaries. Throws PeerFault. */
+  async findRefusal(from: Contact, data: JsonObject): Promise<Refusal> {
     const { membership, isReady } = this.#options;
     const summary = this.#record(from, data);
-    const isConsulted = data["isConsulting"] === true;
+    const consulted = list(data["consulted"] ?? [], LIMITS.membersEverMax, "node ids");
+    const isConsulted = consulted.length > 0;
     if (!isConsulted && this.#isOwn(summary)) return undefined;
     const hasStrangers = this.#listUnmerged().some((other) => !this.#isOwn(other));
     if (!hasStrangers) return undefined;
@@ -102,8 +112,7 @@ export class MergeGuard {
       await succeeds(this.#outdateEmptyBuckets());
     }
     const conflict = this.findConflict();
-    if (conflict !== undefined) return describeProblem(conflict);
-    return isConsulted ? undefined : await this.#consultNeighbors(summary);
+    return conflict ? describeProblem(conflict) : await this.#consultNeighbors(summary, consulted);
   }
 
   /** Returns the reason why this node accepts no node that is new to its cluster, if any. */
@@ -124,42 +133,50 @@ export class MergeGuard {
   #record(from: Contact, data: JsonObject): Summary {
     const own = parseSummary({ ...data, ...from });
     const others = list(data["others"], LIMITS.membersMax, "summaries").map(parseSummary);
-    const [source, atMs] = [from.address, this.#options.timers.elapsed()];
-    const added = [own, ...others.filter((other) => !this.#isOwn(other))];
-    this.#received = this.#received
-      .filter((old) => old.source !== source && old.address !== source)
-      .concat(added.map((summary) => ({ ...summary, source, atMs })));
+    const [source, nowMs] = [from.address, this.#options.timers.elapsed()];
+    const kept = this.#received.filter((old) => old.source !== source && old.address !== source);
+    const isOutdated = ({ address, atMs }: Received): boolean =>
+      kept.some((old) => old.source === address && old.atMs > atMs);
+    const added = [own, ...others.filter((other) => !this.#isOwn(other))]
+      .map(({ ageMs, ...summary }) => ({ ...summary, source, atMs: nowMs - ageMs }));
+    this.#received = [...kept, ...added.filter((one) => !isOutdated(one))];
     return own;
   }
 
   /**
    * Passes the summaries on to the members, and to the other nodes that may be about to join them.
-   * Returns a refusal unless a majority has recorded them, because two majorities intersect.
+   * Each does the same for its own neighbors that are not among the `consulted` nodes. Returns a
+   * refusal unless all have recorded them, or for a cluster a majority, because two intersect.
    */
-  async #consultNeighbors(stranger: Summary): Promise<string | undefined> {
+  async #consultNeighbors(sender: Summary, consulted: readonly Json[]): Promise<Refusal> {
     const { membership, transport } = this.#options;
+    // An empty sender may have answered before this node received one of the summaries.
     const met = this.#listReceived().filter((one) =>
-      isFirstHand(one) && !areRelated(stranger.lineage, one.lineage)
+      isFirstHand(one) && (one.buckets.length === 0 || !areRelated(sender.lineage, one.lineage))
     );
+    const members = membership.staying().map(nodeOf);
     const neighbors = new Map<NodeId, string | undefined>(met.map((one) => [one.id, one.address]));
-    for (const id of membership.staying().map(nodeOf)) {
-      if (id !== membership.contact.id) neighbors.set(id, membership.addressOf(id));
-    }
-    const message = { kind: "cluster.buckets", data: { ...this.describe(), isConsulting: true } };
-    const unreachable: string[] = [];
-    const refusals = await Promise.all(Array.from(neighbors, async ([id, address]) => {
+    for (const id of members) neighbors.set(id, membership.addressOf(id));
+    const known = new Set([...consulted, membership.contact.id]);
+    const pending = [...neighbors].filter(([id]) => !known.has(id));
+    const data = { ...this.describe(), consulted: [...known, ...pending.map(([id]) => id)] };
+    const message = { kind: "cluster.buckets", data };
+    const unreachable: NodeId[] = [];
+    const refusals = await Promise.all(pending.map(async ([id, address]) => {
       if (address === undefined) return void unreachable.push(id);
       try {
         return (await transport.call({ id, address }, message, CONSULT_CALL_MS)).data["refusal"];
       } catch (error) {
         ignoreUnavailable(error);
-        if (!isOtherNode(error) && !isBeforeSummaries(error)) unreachable.push(address);
+        if (!isOtherNode(error) && !isBeforeSummaries(error)) unreachable.push(id);
       }
     }));
     const refusal = refusals.find((one) => typeof one === "string");
-    if (refusal !== undefined || 2 * unreachable.length <= neighbors.size) return refusal;
+    const spare = membership.isSettled && 2 * unreachable.length <= members.length ? members : [];
+    if (refusal !== undefined || unreachable.every((id) => spare.includes(id))) return refusal;
+    const addresses = unreachable.map((id) => neighbors.get(id) ?? id).join(", ");
     return `${membership.contact.address} joins no other cluster until it reaches its peers at ` +
-      `${unreachable.join(", ")}. Start them, or start it with an empty data directory`;
+      `${addresses}. Start them, or start it with an empty data directory`;
   }
 
   /** Makes this cluster's settings win over those of an unused bucket, as `--buckets` creates. */
@@ -213,18 +230,21 @@ export class MergeGuard {
 
   /** Returns the recent summaries, and those of members whose records are not here yet. */
   #listReceived(): readonly Received[] {
-    const { membership, timers } = this.#options;
-    const awaited = membership.list().filter(({ stage }) => stage < STAGE.synced);
-    return this.#received = this.#received.filter(({ id, atMs }) =>
-      timers.elapsed() - atMs <= SUMMARY_AGE_MS_MAX ||
-      awaited.some(({ member }) => nodeOf(member) === id)
+    const sinceMs = this.#options.timers.elapsed() - SUMMARY_AGE_MS_MAX;
+    return this.#received = this.#received.filter((one) =>
+      one.atMs >= sinceMs || this.#isAwaited(one)
     );
+  }
+
+  #isAwaited({ id }: Summary): boolean {
+    return this.#options.membership.stages.entries()
+      .some(([member, stage]) => stage < STAGE.synced && nodeOf(member) === id);
   }
 }
 
 /** Returns whether a release before 0.6.0 took a summary for a member's message without its key. */
 export function isBeforeSummaries(error: unknown): boolean {
-  return error instanceof PeerError && error.code === "malformed";
+  return error instanceof PeerError && error.message.includes("the member that sends it");
 }
 
 function isFirstHand({ source, address }: Received): boolean {
@@ -241,13 +261,14 @@ function findThreats(holder: Pick<Summary, "lineage" | "buckets">, other: Summar
   );
 }
 
-function parseSummary(json: Json): Summary {
-  const { id, address, lineage, buckets }: JsonObject = isJsonObject(json) ? json : {};
+function parseSummary(json: Json): Summary & { readonly ageMs: number } {
+  const { id, address, lineage, buckets, ageMs }: JsonObject = isJsonObject(json) ? json : {};
   return {
     id: String(id),
     address: String(address),
     lineage: parseLineage(lineage),
     buckets: list(buckets, ENTRIES_MAX, "buckets").map(parseEntry),
+    ageMs: typeof ageMs === "number" ? ageMs : 0,
   };
 }
 

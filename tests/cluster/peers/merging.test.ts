@@ -5,6 +5,7 @@ import { LIMITS } from "../../../src/base/limits.ts";
 import { versionNode } from "../../../src/cluster/peers/consensus/hybrid_clock.ts";
 import { objectName } from "../../../src/cluster/peers/records/record.ts";
 import { STAGE } from "../../../src/cluster/peers/stages.ts";
+import { malformed } from "../../../src/cluster/transport/message_fields.ts";
 import { PeerError } from "../../../src/cluster/transport/transport.ts";
 import { infoOf } from "../../../src/store/all_versions.ts";
 import { SeededRandom } from "../../support/seed.ts";
@@ -469,6 +470,14 @@ Deno.test("an emptied member that has kept its id and served alone rejoins", asy
   for (const node of bench.nodes) assertEquals(node.conflict, undefined);
 });
 
+/** Makes the saved views of the stopped nodes look like those of 0.5.0. */
+async function forgetLineages(bench: NodeBench): Promise<void> {
+  for (const { records } of bench.contents) {
+    const { lineage: _, ...released } = records.getValue("cluster.view");
+    await bench.drive(records.setValue("cluster.view", released));
+  }
+}
+
 for (const id of ["its", "a new"]) {
   Deno.test(`an evicted node of 0.5.0 rejoins the upgraded cluster with ${id} id`, async () => {
     await using bench = await openClusters(3);
@@ -477,10 +486,7 @@ for (const id of ["its", "a new"]) {
     await bench.sleep(60_000);
     await bench.put(0, "key", "later");
     for (const index of [0, 1]) await bench.drive(bench.node(index)[Symbol.asyncDispose]());
-    for (const { records } of bench.contents) {
-      const { lineage: _, ...released } = records.getValue("cluster.view");
-      await bench.drive(records.setValue("cluster.view", released));
-    }
+    await forgetLineages(bench);
     const returning = id === "its" ? 2 : 3;
     for (const index of [0, 1, returning]) await bench.start(index);
     await bench.sleep(30_000);
@@ -514,18 +520,53 @@ for (const isCut of [false, true]) {
   });
 }
 
-Deno.test("two empty nodes do not connect the clusters that they meet as they start", async () => {
-  for (let seed = 0; seed < 12; seed++) {
-    await using bench = await openClusters(1, 1);
-    await fill(bench, 0, 1);
-    const random = new SeededRandom(seed);
-    const startMs = bench.loop.nowMs + 100;
-    bench.gate = () => bench.loop.sleep(Math.max(0, startMs - bench.loop.nowMs) + random.below(20));
-    await bench.start(2, bootstrapOf(0));
-    await bench.start(3, bootstrapOf(1, 2));
-    await bench.sleep(10_000);
-    await assertApart(bench).catch((cause) => {
-      throw new Error(`seed ${seed}`, { cause });
-    });
-  }
+for (const length of [2, 3, 5]) {
+  Deno.test(`a chain of ${length} empty nodes does not connect two clusters as it starts`, async () => {
+    for (let seed = 0; seed < 12; seed++) {
+      await using bench = await openClusters(1, 1);
+      await fill(bench, 0, 1);
+      const random = new SeededRandom(seed);
+      const startMs = bench.loop.nowMs + 100;
+      const findDelayMs = () => Math.max(0, startMs - bench.loop.nowMs) + random.below(20);
+      bench.gate = () => bench.loop.sleep(findDelayMs());
+      await bench.start(2, bootstrapOf(0));
+      for (let index = 3; index <= length; index++) {
+        await bench.start(index, bootstrapOf(index - 1));
+      }
+      await bench.start(length + 1, bootstrapOf(1, length));
+      await bench.sleep(10_000);
+      await assertApart(bench).catch((cause) => {
+        throw new Error(`seed ${seed}`, { cause });
+      });
+    }
+  });
+}
+
+Deno.test("a summary that a node cannot read does not permit the merge", async () => {
+  await using bench = await openClusters(1, 1);
+  await fill(bench, 0, 1);
+  bench.gate = (_from, _to, { kind }) => {
+    if (kind === "cluster.buckets") throw malformed("a bucket");
+  };
+  bench.node(1).discovered(contactOf(0).address);
+  await bench.sleep(10_000);
+  await assertApart(bench);
 });
+
+for (const size of [1, 2]) {
+  Deno.test(`a cluster of ${size} that reused an evicted id under 0.5.0 stays apart`, async () => {
+    await using bench = await NodeBench.open(3, { goneAfterMs: 20_000 });
+    await fill(bench, 0);
+    await refound(bench, size, 60_000);
+    for (const node of bench.nodes) await bench.drive(node[Symbol.asyncDispose]());
+    await forgetLineages(bench);
+    for (const index of bench.nodes.keys()) {
+      await bench.start(index, { ...bootstrapOf(), random: new SeededRandom(200 + index) });
+    }
+    await bench.sleep(30_000);
+    bench.node(bench.nodes.length - 1).discovered(contactOf(0).address);
+    await bench.sleep(60_000);
+    assertEquals([await bench.get(0, "key"), await bench.get(2, "key")], ["from 0", "from 2"]);
+    assertMatch(bench.node(0).conflict.message, /both use the bucket bucket/);
+  });
+}

@@ -1,7 +1,7 @@
 /** Tests the versions of keys that both a cluster and a snapshot of its first node have changed. */
 
 import { assert, assertEquals } from "@std/assert";
-import { PeerFault } from "../../../src/cluster/transport/transport.ts";
+import { malformed } from "../../../src/cluster/transport/message_fields.ts";
 import { infoOf } from "../../../src/store/all_versions.ts";
 import { SeededRandom } from "../../support/seed.ts";
 import { contactOf } from "./bench.ts";
@@ -195,7 +195,7 @@ Deno.test("the versions in a data directory of another cluster join those of the
   bench.contents[3] = bench.content(0).snapshot();
   // Only a release before 0.6.0, which has no merge guard, admits such a node.
   bench.gate = (_from, _to, { kind }) => {
-    if (kind === "cluster.buckets") throw new PeerFault("malformed", "malformed message");
+    if (kind === "cluster.buckets") throw malformed("the member that sends it");
   };
   await bench.drive((await bench.start(3, { bootstrap: [contactOf(1).address] })).ready);
   await history.check(1);
