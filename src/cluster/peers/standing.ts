@@ -9,12 +9,12 @@
 import type { Random } from "../../base/async/clock.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import type { JsonObject } from "../../base/json.ts";
+import { ImageWait } from "../members/image_wait.ts";
 import { type MemberKey, nodeOf } from "../members/member.ts";
 import { malformed } from "../transport/message_fields.ts";
 import { type Contact, type NodeId, PeerFault } from "../transport/transport.ts";
 import { findIssuedMs } from "./consensus/hybrid_clock.ts";
 import { RECALL_INTERVAL_MS } from "./failure_detector.ts";
-import { ImageWait } from "./image_wait.ts";
 import { Marks, type SeenMark } from "./marks.ts";
 import type { Membership } from "./membership.ts";
 import { parseView } from "./membership_view.ts";
@@ -98,9 +98,9 @@ export class Standing {
     this.marks = new Marks(options.records, options.random);
     this.#isChecked = !options.membership.hasOthers;
     const { savedMs, isStopped } = this.#saved ?? {};
-    const isInterrupted = savedMs !== undefined && !isStopped;
-    const interruptedMs = isInterrupted ? Math.max(savedMs, this.marks.lastMs) : undefined;
-    this.imageWait = new ImageWait(options.timers, interruptedMs);
+    this.imageWait = new ImageWait(options.timers);
+    if (savedMs === undefined || isStopped) return;
+    this.imageWait.begin(options.timers.now() - Math.max(savedMs, this.marks.lastMs));
   }
 
   /** Starts a new run, and recognizes a clone. Must complete before any view is sent. */

@@ -121,6 +121,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
   const integrity = nodeIntegrity({ node, damaged, dataDir, hasRecords: false });
   const { store, registry, upkeep, listening, reads, usage } = node;
   const owns = (bucket: string) => node.isNearestTo(bucket);
+  const mayBeImage = () => node.interruptions.wait.isActive;
   const members = () =>
     registry.nodes.filter(({ isRemoved }) => !isRemoved)
       .map((member) => ({ ...member, isSilent: member.silentMs >= LIMITS.nodeUnreachableMs }));
@@ -145,7 +146,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       replicas,
       graceMs: 2 * cluster.gcGraceMs, // The grace period begins when the last lease has ended.
     }),
-    cooperation: { ownsLifecycle: owns, ownsEvents: owns, reads, usage, listening },
+    cooperation: { ownsLifecycle: owns, ownsEvents: owns, mayBeImage, reads, usage, listening },
     cluster: {
       ...port.view(node),
       isReady: () => node.isReady && !node.awaitsImport,
@@ -182,10 +183,11 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       },
       async confirm(isForced) {
         node.requireReady();
+        const waits = mayBeImage() ? ["all nodes were interrupted, and could be images"] : [];
         const holds = await node.confirm(isForced, () => scheduleComparisons(store, config));
         return holds.map((hold) =>
           holdProblem({ ...hold, pausesJobs: false, refusesClients: false }).message
-        );
+        ).concat(waits);
       },
       async checkStop(name) {
         await registry.refresh();

@@ -12,6 +12,8 @@ export const RECEIPT_HORIZON = -4;
 export const CENSUS = -5;
 /** The one row with the last background count of the deduplicated bytes, as JSON. */
 export const TOTALS = -6;
+/** One row for each node that is running, or did not stop normally. */
+export const RUNNING = -7;
 
 /** PostgreSQL's timeline and the table's id. Aurora shares its storage, and has no WAL files. */
 export const ERA = `(CASE WHEN to_regproc('aurora_version') IS NULL

@@ -14,12 +14,10 @@ const IMAGE_WAIT_MS = CLUSTER_TOKEN_MS + 120_000;
 
 export class ImageWait {
   readonly #timers: Timers;
-  #endMs = 0;
+  #endMs = -Infinity;
 
-  /** `interruptedMs` is the last known time of a run that did not stop normally. */
-  constructor(timers: Timers, interruptedMs = -Infinity) {
+  constructor(timers: Timers) {
     this.#timers = timers;
-    this.#set(IMAGE_WAIT_MS - Math.max(0, timers.now() - interruptedMs));
   }
 
   get remainingMs(): number {
@@ -28,6 +26,11 @@ export class ImageWait {
 
   get isActive(): boolean {
     return this.remainingMs > 0;
+  }
+
+  /** Begins the wait for a run that was last seen `silentMs` ago, and did not stop normally. */
+  begin(silentMs: number): void {
+    this.#set(IMAGE_WAIT_MS - Math.max(0, silentMs));
   }
 
   /**

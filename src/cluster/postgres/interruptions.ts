@@ -1,0 +1,71 @@
+/**
+ * Decides whether the nodes and their database may be images of a running cluster. A node has a row
+ * from the time when it is ready until it stops normally. A starting node that finds such rows
+ * waits, unless a node that is already running reports that it does not.
+ */
+
+import type { Timers } from "../../base/async/timers.ts";
+import type { JsonObject } from "../../base/json.ts";
+import { ImageWait } from "../members/image_wait.ts";
+import { succeeds } from "../members/unavailable.ts";
+import type { Reply } from "../transport/transport.ts";
+import type { Database } from "./index/database.ts";
+import { insertState, RUNNING } from "./index/state_rows.ts";
+import { bindQuery, statement } from "./index/statement.ts";
+
+export interface InterruptionsOptions {
+  readonly id: string;
+  readonly database: Database;
+  readonly timers: Timers;
+  /** Returns the result of `describe` on each of the other running nodes. */
+  readonly askOthers: () => Promise<readonly (Reply | undefined)[]>;
+}
+
+const FIND_SILENCE = statement(
+  `SELECT extract(epoch FROM now()) * 1000 - max(seen) AS silent FROM nodes
+    JOIN objects ON bucket = ${RUNNING} AND key = convert_to(id, 'UTF8') WHERE NOT is_removed`,
+);
+const ENTER = statement(`${insertState(RUNNING)} DO NOTHING`);
+const LEAVE = statement(`DELETE FROM objects WHERE bucket = ${RUNNING} AND key = $1`);
+
+export class Interruptions {
+  readonly wait: ImageWait;
+  readonly #options: InterruptionsOptions;
+  #isRunning = false;
+
+  constructor(options: InterruptionsOptions) {
+    this.#options = options;
+    this.wait = new ImageWait(options.timers);
+  }
+
+  /** Begins the wait. Must precede the first heartbeat, which would make an old row look recent. */
+  async open(): Promise<void> {
+    const [row] = await this.#options.database.read(bindQuery(FIND_SILENCE));
+    this.wait.begin(Number(row?.["silent"] ?? Infinity));
+    await this.#leave();
+  }
+
+  /** Follows the running nodes, and writes this node's row, which a restore may have removed. */
+  async round(): Promise<void> {
+    const { id, database, askOthers } = this.#options;
+    for (const reply of this.wait.isActive ? await askOthers() : []) {
+      if (reply) this.wait.follow(reply.data, false);
+    }
+    this.#isRunning = true;
+    await database.read(bindQuery(ENTER, id, 0, ""));
+  }
+
+  describe(): JsonObject {
+    return { imageWaitMs: this.wait.remainingMs, isChecked: this.#isRunning };
+  }
+
+  /** Records a normal stop, unless the database is unreachable. */
+  async close(): Promise<void> {
+    if (this.#isRunning) await succeeds(this.#leave());
+  }
+
+  async #leave(): Promise<void> {
+    const { id, database } = this.#options;
+    if (!this.wait.isActive) await database.read(bindQuery(LEAVE, id));
+  }
+}
