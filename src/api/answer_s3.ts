@@ -46,7 +46,7 @@ export async function answerS3(
   const cache = hasToken(received) ? await findCacheRequest(state, received, progress) : undefined;
   const sent = cache?.request ?? received;
   // The signature is verified against `sent`. All other steps use the normalized `request`.
-  const bucketRequest = isOtherApi ? findBucketRequest(sent) : undefined;
+  const bucketRequest = isOtherApi ? findTagsRequest(sent) : undefined;
   let request = bucketRequest ?? applyHoistedHeaders(sent);
   const { keyring, clock, signedRegion } = services;
   const hostBucket = bucketRequest === undefined ? findHostBucket(sent, domains) : undefined;
@@ -144,11 +144,6 @@ async function findCacheRequest(
   if (state.isOwn !== undefined) needMainThread();
   cacheRoutes ??= await import("./cache/cache_request.ts");
   return await cacheRoutes.findCacheRequest(state, request, progress);
-}
-
-/** Translates a request for S3 Control into the equivalent bucket request. */
-function findBucketRequest(sent: IncomingRequest): IncomingRequest | undefined {
-  return sent.rawPath.startsWith("/v20180820/") ? findTagsRequest(sent) : undefined;
 }
 
 /**

@@ -51,14 +51,10 @@ const OTHER_APIS = /^[^/]*\/\/[^/]*\/(?:_zs3|minio|v20180820)\//;
  * (measured with 2.9.6). A client that is still sending therefore gets the error response instead
  * of a connection reset.
  */
-export function createServer(
-  options: ServerOptions,
-): Handler {
+export function createServer(options: ServerOptions): Handler {
   const nextId = createRequestIds(options.services.random);
-  const { bodyMemoryBytesMax = LIMITS.bodyMemoryBytesMax, requestsMax = LIMITS.requestsMax } =
-    options;
-  const { load } = options;
-  const memory = new BodyMemory(bodyMemoryBytesMax, load);
+  const { load, requestsMax = LIMITS.requestsMax } = options;
+  const memory = new BodyMemory(options.bodyMemoryBytesMax ?? LIMITS.bodyMemoryBytesMax, load);
   const users = new UserRequests(requestsMax, load?.userRequests);
   const forms = new UnsignedForms(requestsMax);
   const health = new HealthCheck(options.services.store, undefined, options.admin?.isStarted);

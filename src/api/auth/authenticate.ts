@@ -7,12 +7,17 @@
 import type { Clock } from "../../base/async/clock.ts";
 import { invalidArgument, S3Error } from "../../base/errors.ts";
 import { findQuery, type IncomingRequest } from "../../base/http/incoming_request.ts";
-import { parseAuthorizationV2, parsePresignedV2, SCHEME_V2 } from "./authorization_v2.ts";
+import {
+  checkSignatureV2,
+  type ClaimV2,
+  parseAuthorizationV2,
+  parsePresignedV2,
+  SCHEME_V2,
+} from "./signature_v2.ts";
 import type { Caller, Credentials, Keyring, SignedCaller } from "./keyring.ts";
 import { parsePresignedQuery, signatureOfQuery, UNSIGNED_PAYLOAD } from "./presigned_query.ts";
 import { checkExpiry, checkPresignedTime, checkSkew, nowFor } from "./request_time.ts";
 import { parseAuthorizationHeader, type SignatureClaim } from "./signature_claim.ts";
-import { checkSignatureV2, type ClaimV2 } from "./signature_v2.ts";
 import { checkSignatureV4, checkSignedHeaders } from "./signature_v4.ts";
 import { hash } from "node:crypto";
 import { signingKeyOf } from "./signature.ts";
@@ -56,7 +61,7 @@ export interface Authentication {
  *
  * Throws AccessDenied (unsigned headers, expired or not yet valid), InvalidAccessKeyId,
  * InvalidToken, RequestTimeTooSkewed, SignatureDoesNotMatch, and the errors of the parsers in
- * signature_claim.ts, presigned_query.ts and authorization_v2.ts.
+ * signature_claim.ts, presigned_query.ts and signature_v2.ts.
  */
 export function authenticate(
   request: IncomingRequest,

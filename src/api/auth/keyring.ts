@@ -23,18 +23,6 @@ export interface KeyPair {
 export interface Credentials {
   readonly accessKeyId: string;
   readonly secretKey: string;
-  /** See `SignedCaller.role`. */
-  readonly role: Role | undefined;
-  readonly identity?: Identity;
-}
-
-export type Caller =
-  | { readonly kind: "anonymous" }
-  | SignedCaller;
-
-export interface SignedCaller {
-  readonly kind: "signed";
-  readonly accessKeyId: string;
   /**
    * The built-in role, which grants permissions without a policy. It is undefined for IAM users and
    * roles, which have only their policies.
@@ -42,6 +30,12 @@ export interface SignedCaller {
   readonly role: Role | undefined;
   /** The IAM identity, or undefined for configured credentials. */
   readonly identity?: Identity;
+}
+
+export type Caller = { readonly kind: "anonymous" } | SignedCaller;
+
+export interface SignedCaller extends Omit<Credentials, "secretKey"> {
+  readonly kind: "signed";
   /** Whether the caller sent a token instead of a signature, which only caches accept. */
   readonly usesToken?: boolean;
 }

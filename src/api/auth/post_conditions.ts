@@ -1,7 +1,8 @@
 /** Parses the policy of a POST form. Forms are checked against it in post_policy.ts. */
 
-import { S3Error } from "../../base/errors.ts";
+import { S3Error, unlessThrown } from "../../base/errors.ts";
 import { isJsonObject } from "../../base/json.ts";
+import { decodeUtf8 } from "../../base/text.ts";
 
 export interface PostPolicy {
   readonly expiresMs: number;
@@ -16,7 +17,7 @@ export type PostCondition =
 
 /** Parses the base64 `policy` field. Throws InvalidPolicyDocument. */
 export function parsePostPolicy(base64: string): PostPolicy {
-  const document = parseJson(base64);
+  const document = unlessThrown(Error, () => JSON.parse(decodeUtf8(Uint8Array.fromBase64(base64))));
   if (!isJsonObject(document)) throw invalidPolicy("Invalid JSON.");
   const { expiration, conditions } = document;
   if (typeof expiration !== "string") throw invalidPolicy("Policy missing expiration.");
@@ -25,15 +26,6 @@ export function parsePostPolicy(base64: string): PostPolicy {
     expiresMs: parseExpiration(expiration),
     conditions: conditions.map((condition: unknown) => parseCondition(condition)),
   };
-}
-
-function parseJson(base64: string): unknown {
-  try {
-    const bytes = Uint8Array.fromBase64(base64);
-    return JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(bytes));
-  } catch (cause) {
-    throw invalidPolicy("Invalid JSON.", cause);
-  }
 }
 
 function parseExpiration(text: string): number {
@@ -95,6 +87,6 @@ function sizeOf(value: unknown): number {
   throw invalidPolicy("Invalid content-length-range: its bounds must be non-negative integers.");
 }
 
-function invalidPolicy(reason: string, cause?: unknown): S3Error {
-  return new S3Error("InvalidPolicyDocument", { message: `Invalid Policy: ${reason}`, cause });
+function invalidPolicy(reason: string): S3Error {
+  return new S3Error("InvalidPolicyDocument", { message: `Invalid Policy: ${reason}` });
 }

@@ -7,18 +7,18 @@ import { memoizeLast } from "../../base/memoize_last.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { findHttpDate } from "../protocol/http_date.ts";
 
-/** The signing time of a request that is signed in its headers. */
-export interface RequestTime {
-  readonly ms: number;
-  /** The time as `YYYYMMDDTHHMMSSZ`. */
-  readonly timestamp: string;
-  /** The original header value. */
-  readonly sent: string;
-}
-
-interface SignedTime {
+export interface SignedTime {
+  /** The signing time as `YYYYMMDDTHHMMSSZ`. */
   readonly timestamp: string;
   readonly timeMs: number;
+}
+
+export interface RequestTime extends SignedTime {
+  /**
+   * The signing time as it was sent. S3 signs a `Date` header verbatim, but some clients convert it
+   * to `timestamp` first.
+   */
+  readonly sentTimestamp: string;
 }
 
 /** Returns the time by which to judge the skew, age or expiry of a signature. */
@@ -32,10 +32,10 @@ export function nowFor(
 /** Parses `x-amz-date`, or else `Date`. Throws AccessDenied if it is missing or invalid. */
 export function requireRequestTime({ headers }: IncomingRequest): RequestTime {
   const sent = headers.get("x-amz-date") ?? headers.get("date") ?? "";
-  const timestampMs = findTimestampMs(sent);
-  if (timestampMs !== undefined) return { ms: timestampMs, timestamp: sent, sent };
+  const timeMs = findTimestampMs(sent);
+  if (timeMs !== undefined) return { timeMs, timestamp: sent, sentTimestamp: sent };
   const ms = findHttpDate(sent, DATE_FORMS);
-  if (ms !== undefined) return { ms, timestamp: formatTimestamp(ms), sent };
+  if (ms !== undefined) return { timeMs: ms, timestamp: formatTimestamp(ms), sentTimestamp: sent };
   throw accessDenied("AWS authentication requires a valid Date or x-amz-date header");
 }
 

@@ -7,7 +7,7 @@ import { invalidArgument, invalidRequest, notImplemented, S3Error } from "../../
 import { fromHeaderText } from "../../base/http/header_text.ts";
 import type { IncomingRequest } from "../../base/http/incoming_request.ts";
 import { memoizeLast } from "../../base/memoize_last.ts";
-import { requireRequestTime } from "./request_time.ts";
+import { type RequestTime, requireRequestTime } from "./request_time.ts";
 import { EMPTY_SHA256 } from "./signature.ts";
 
 export const ALGORITHM = "AWS4-HMAC-SHA256";
@@ -24,16 +24,8 @@ export interface PresignedClaim extends AnyClaim {
   readonly expiresSeconds: number;
 }
 
-interface AnyClaim {
+interface AnyClaim extends RequestTime {
   readonly credential: Credential;
-  /** The signing time as `YYYYMMDDTHHMMSSZ`. */
-  readonly timestamp: string;
-  /**
-   * The signing time as it was sent. S3 signs a `Date` header verbatim, but some clients convert it
-   * to `timestamp` first.
-   */
-  readonly sentTimestamp: string;
-  readonly timeMs: number;
   /** The signed header names, in lowercase and sorted. */
   readonly signedHeaders: readonly string[];
   /** The signature as it was sent, which may be malformed. */
@@ -81,7 +73,7 @@ export function parseAuthorizationHeader(
   const [scheme = ""] = authorization.split(" ", 1);
   if (scheme !== ALGORITHM) throw unsupportedScheme(scheme);
   const { credential, signedHeaders, signature } = splitComponents(authorization);
-  const { ms: timeMs, timestamp, sent: sentTimestamp } = requireRequestTime(request);
+  const { timeMs, timestamp, sentTimestamp } = requireRequestTime(request);
   const contentSha256 = actionSha256 ?? request.headers.get("x-amz-content-sha256") ??
     requireEmptyBodyHash(request);
   const services = actionSha256 === undefined ? S3 : ACTIONS;

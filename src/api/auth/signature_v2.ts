@@ -1,15 +1,16 @@
 /**
- * Verifies Signature Version 2. By default boto3 and aws-cli 1 use it for presigned URLs, and older
- * clients use it in headers. Access keys and times are checked in authenticate.ts.
+ * Parses and verifies Signature Version 2. By default boto3 and aws-cli 1 use it for presigned
+ * URLs, and older clients use it in headers. Access keys and times are checked in authenticate.ts.
  */
 
-import { invalidArgument } from "../../base/errors.ts";
+import { accessDenied, invalidArgument } from "../../base/errors.ts";
 import { isSameString } from "../../base/hashes/constant_time.ts";
 import type { IncomingRequest } from "../../base/http/incoming_request.ts";
 import { hmacSha1Base64, signatureMismatch } from "./signature.ts";
 import { joinAsSigned } from "./signature_v4.ts";
 import { byName } from "./uri_encoding.ts";
-import { isHeaderName, toHeaderText } from "../../base/http/header_text.ts";
+import { fromHeaderText, isHeaderName, toHeaderText } from "../../base/http/header_text.ts";
+import { requireRequestTime, type SignedTime } from "./request_time.ts";
 
 /** The unverified Signature Version 2 fields of a request. */
 export type ClaimV2 = HeaderClaimV2 | PresignedClaimV2;
@@ -22,14 +23,11 @@ interface AnyClaimV2 {
   readonly dateLine: string;
 }
 
-export interface HeaderClaimV2 extends AnyClaimV2 {
+interface HeaderClaimV2 extends AnyClaimV2, SignedTime {
   readonly form: "header";
-  /** The signing time as `YYYYMMDDTHHMMSSZ`. */
-  readonly timestamp: string;
-  readonly timeMs: number;
 }
 
-export interface PresignedClaimV2 extends AnyClaimV2 {
+interface PresignedClaimV2 extends AnyClaimV2 {
   readonly form: "presigned";
   readonly expiresMs: number;
 }
@@ -93,6 +91,63 @@ export const SIGNED_PARAMETERS: ReadonlySet<string> = new Set([
   "versions",
   "website",
 ]);
+
+/** The prefix of a Version 2 header. */
+export const SCHEME_V2 = "AWS ";
+
+export function hasAuthorizationV2({ headers }: IncomingRequest): boolean {
+  return headers.get("authorization")?.startsWith(SCHEME_V2) ?? false;
+}
+
+/**
+ * Parses the header. Throws InvalidArgument if the access key or signature is missing, and
+ * AccessDenied if the request has no date.
+ */
+export function parseAuthorizationV2(request: IncomingRequest): HeaderClaimV2 {
+  const parameters = request.headers.get("authorization")?.slice(SCHEME_V2.length) ?? "";
+  const colon = parameters.lastIndexOf(":");
+  if (colon < 1 || colon === parameters.length - 1) {
+    throw invalidArgument(
+      "AWS authorization header is invalid.  Expected AwsAccessKeyId:signature",
+      "Authorization",
+    );
+  }
+  const { timeMs, timestamp, sentTimestamp } = requireRequestTime(request);
+  return {
+    form: "header",
+    accessKeyId: fromHeaderText(parameters.slice(0, colon)),
+    signature: parameters.slice(colon + 1),
+    // x-amz-date is signed among the x-amz-* headers.
+    dateLine: request.headers.has("x-amz-date") ? "" : sentTimestamp,
+    timestamp,
+    timeMs,
+  };
+}
+
+/**
+ * Parses the query. Like S3, this throws AccessDenied for a missing, empty or repeated parameter,
+ * and for a malformed Expires. The lifetime is not limited, because the URL has no signing time.
+ */
+export function parsePresignedV2(request: IncomingRequest): PresignedClaimV2 {
+  const accessKeyId = requiredParameter(request, "AWSAccessKeyId");
+  const signature = requiredParameter(request, "Signature");
+  const expires = requiredParameter(request, "Expires");
+  if (!/^\d{1,12}$/.test(expires)) {
+    throw accessDenied(`Invalid date (should be seconds since epoch): ${expires}`);
+  }
+  const expiresMs = Number(expires) * 1000;
+  return { form: "presigned", accessKeyId, signature, dateLine: expires, expiresMs };
+}
+
+function requiredParameter(request: IncomingRequest, name: string): string {
+  const [parameter, another] = request.query.filter((each) => each.name === name);
+  if (parameter !== undefined && parameter.value !== "" && another === undefined) {
+    return parameter.value;
+  }
+  throw accessDenied(
+    "Query-string authentication requires the Signature, Expires and AWSAccessKeyId parameters",
+  );
+}
 
 /**
  * Throws SignatureDoesNotMatch unless the signature is the HMAC-SHA1 (RFC 2104) of these lines:

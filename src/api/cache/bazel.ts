@@ -5,7 +5,7 @@ import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { requireSoundEntry } from "../../store/cache_entries.ts";
 import { findObject } from "../../store/find_object.ts";
-import { READ_WHOLE_BYTES_MAX } from "../../store/hashed_body.ts";
+import { INLINE_BODY_BYTES_MAX, READ_WHOLE_BYTES_MAX } from "../../store/hashed_body.ts";
 import type { BodyMemory } from "../admission/body_memory.ts";
 import {
   ACTION_RESULT,
@@ -14,11 +14,14 @@ import {
   type Schema,
   TREE,
 } from "./action_result.ts";
-import { requireDigest } from "./blob_digest.ts";
 import type { Protocol } from "./protocol.ts";
 import type { ObjectCall } from "../s3/call.ts";
+import { openBlake3 } from "../../base/hashes/blake3.ts";
+import type { Body } from "../../store/object_store.ts";
+import type { Payload } from "../auth/body/payload.ts";
 
 const DIGEST = /^(?:[0-9a-f]{64}|[0-9a-f]{40})$/;
+const SHA1_CHARS = 40;
 const CONCURRENT_LOOKUPS = 16;
 /** The memory for a message and its parsed references, as a multiple of the message's size. */
 const MEMORY_FACTOR = 3;
@@ -107,4 +110,32 @@ class BlobCheck {
 
 function miss(message: string): S3Error {
   return new S3Error("NoSuchKey", { message });
+}
+
+/**
+ * Returns a payload that throws BadDigest at its end, unless `name` is its hash. Bazel's requests
+ * do not say which hash the name is.
+ */
+function requireDigest(payload: Payload, name: string): Payload {
+  payload.wantChecksum(name.length === SHA1_CHARS ? "SHA1" : "SHA256");
+  return { ...payload, wantChecksum: () => {}, body: verifyBlob(payload, name) };
+}
+
+async function* verifyBlob(payload: Payload, name: string): Body {
+  let blake3: ReturnType<typeof openBlake3> | undefined;
+  // BLAKE3 is the slower hash here, so a small blob gets it only if its SHA-256 does not match.
+  const isSmall = (payload.length ?? Infinity) <= INLINE_BODY_BYTES_MAX;
+  const retained: Uint8Array[] = [];
+  for await (const chunk of payload.body) {
+    if (isSmall) retained.push(chunk);
+    else if (name.length !== SHA1_CHARS) (blake3 ??= openBlake3()).update(chunk);
+    yield chunk;
+  }
+  if (payload.checksum()?.value === Uint8Array.fromHex(name).toBase64()) return;
+  blake3 ??= openBlake3();
+  for (const chunk of retained) blake3.update(chunk);
+  if (blake3.finalize().toHex() === name) return;
+  throw new S3Error("BadDigest", {
+    message: "The name of the entry in cas/ is not its SHA-256, BLAKE3 or SHA-1 hash.",
+  });
 }

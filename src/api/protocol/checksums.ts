@@ -8,8 +8,7 @@ import { CHECKSUM_ALGORITHMS, findAlgorithm, isChecksumValue } from "../../base/
 import type { Checksum, ChecksumAlgorithm, ChecksumValue } from "../../store/object_store.ts";
 import type { XmlElement } from "./xml_reader.ts";
 import type { Members } from "./xml.ts";
-
-type Headers = ReadonlyMap<string, string>;
+import type { HeaderMap } from "../../base/http/incoming_request.ts";
 
 export const ALGORITHM_HEADER = "x-amz-checksum-algorithm";
 export const TYPE_HEADER = "x-amz-checksum-type";
@@ -21,7 +20,7 @@ export const DEFAULT_ALGORITHM: ChecksumAlgorithm = "CRC64NVME";
  * Parses the algorithm header, ignoring case. Returns undefined if it is absent. Throws
  * InvalidRequest for an unknown algorithm.
  */
-export function findChecksumAlgorithm(headers: Headers): ChecksumAlgorithm | undefined {
+export function findChecksumAlgorithm(headers: HeaderMap): ChecksumAlgorithm | undefined {
   const text = headers.get(ALGORITHM_HEADER);
   if (text === undefined) return undefined;
   const algorithm = findAlgorithm(text);
@@ -36,7 +35,7 @@ export function findChecksumAlgorithm(headers: Headers): ChecksumAlgorithm | und
 /**
  * Parses the type header, ignoring case. Returns undefined if it is absent. Throws InvalidRequest.
  */
-export function findChecksumType(headers: Headers): Checksum["type"] | undefined {
+export function findChecksumType(headers: HeaderMap): Checksum["type"] | undefined {
   const type = headers.get(TYPE_HEADER)?.toUpperCase();
   if (type === undefined || type === "COMPOSITE" || type === "FULL_OBJECT") return type;
   throw invalidRequest(`Value for ${TYPE_HEADER} header is invalid.`);
@@ -47,7 +46,6 @@ const ALGORITHM_OF_ELEMENT: ReadonlyMap<string, ChecksumAlgorithm> = new Map(
   CHECKSUM_ALGORITHMS.map((algorithm) => [`Checksum${algorithm}`, algorithm]),
 );
 
-/** The names of all checksum elements. */
 export const CHECKSUM_ELEMENTS: readonly string[] = [...ALGORITHM_OF_ELEMENT.keys()];
 
 /** Returns the checksum's element, or no element for undefined. */

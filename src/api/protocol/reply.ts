@@ -17,6 +17,8 @@ export const REPLY_CHUNK_BYTES = 256 * KiB;
  */
 export type ReplyHeaders = Record<string, string>;
 
+type ReplyInit = Partial<Pick<Reply, "status" | "headers">>;
+
 /**
  * A response whose headers are still a plain object. Adding a header to an existing Response costs
  * several percent of the time of a small request.
@@ -28,10 +30,7 @@ export class Reply {
   /** The keys of a DeleteObjects request, for the access log. They do not appear in the URL. */
   deleted?: readonly DeletedKey[];
 
-  constructor(
-    body: ReplyBody,
-    init: { readonly status?: number; readonly headers?: ReplyHeaders } = {},
-  ) {
+  constructor(body: ReplyBody, init: ReplyInit = {}) {
     this.body = body;
     this.status = init.status ?? 200;
     this.headers = init.headers ?? {};
@@ -102,15 +101,10 @@ export function noContent(headers: ReplyHeaders = {}): Reply {
   return new Reply(null, { status: 204, headers });
 }
 
-export function jsonReply(
-  { method }: Request,
-  value: unknown,
-  { status = 200, headers = {} }: { readonly status?: number; readonly headers?: ReplyHeaders } =
-    {},
-): Reply {
+export function jsonReply({ method }: Request, value: unknown, init: ReplyInit = {}): Reply {
   return new Reply(method === "HEAD" ? null : `${JSON.stringify(value)}\n`, {
-    status,
-    headers: { ...headers, "content-type": "application/json", "cache-control": "no-store" },
+    ...init,
+    headers: { ...init.headers, "content-type": "application/json", "cache-control": "no-store" },
   });
 }
 

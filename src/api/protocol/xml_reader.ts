@@ -40,6 +40,13 @@ export class XmlElement {
     return this.children.filter((child) => child.name === name);
   }
 
+  /** Parses the children named `name`, of which there must be 1 to `max`. */
+  parseAll<T>(name: string, max: number, parse: (child: XmlElement) => T): T[] {
+    const parsed = this.all(name).map(parse);
+    if (parsed.length >= 1 && parsed.length <= max) return parsed;
+    throw malformed(`${this.name} must hold 1 to ${max} ${name}s.`);
+  }
+
   /** Returns the child named `name`, which must not be repeated. */
   find(name: string): XmlElement | undefined {
     const found = this.all(name);

@@ -195,16 +195,6 @@ function evaluateBucketPolicy(
   return evaluateAccess(findPolicy(text, access.bucket), asking, access, ids);
 }
 
-async function findUploadHeaders(
-  asking: AuthorizationContext,
-  access: Access,
-): Promise<Record<string, string> | undefined> {
-  const upload = await findUpload(asking, access);
-  if (upload === undefined) return undefined;
-  const headers = Object.entries(encryptionHeaders(upload.meta.encryption));
-  return Object.fromEntries(headers.map(([name, value]) => [name.toLowerCase(), value]));
-}
-
 /** Returns the multipart upload that the `uploadId` parameter names, if it exists. */
 async function findUpload(
   { request, services: { store } }: AuthorizationContext,
@@ -227,9 +217,7 @@ async function evaluateAccess(
   const object = key === undefined || !policy.readsTags
     ? undefined
     : await findObject(store, { bucket, key, versionId });
-  const uploadHeaders = policy.readsEncryption
-    ? await findUploadHeaders(asking, access)
-    : undefined;
+  const upload = policy.readsEncryption ? await findUpload(asking, access) : undefined;
   const info = policy.readsBucket && bucket !== "*" ? await store.findBucket(bucket) : undefined;
   const facts = new RequestFacts({
     request,
@@ -241,7 +229,7 @@ async function evaluateAccess(
     objectTags: isPerKey ? UNKNOWN : object?.meta.tags,
     resourceTags: info?.tags,
     isListing: key === undefined && actions.every((action) => /^List(?:en)?Bucket/.test(action)),
-    uploadHeaders,
+    uploadHeaders: upload && encryptionHeaders(upload.meta.encryption),
     written,
     isCreation: actions[0] === "PutObject" && findQuery(request, "partNumber") === undefined &&
       (findQuery(request, "uploads") === undefined ||

@@ -58,7 +58,6 @@ export function findConsoleDecision(
   return { origin, rule: rulesFor(origin)[0] };
 }
 
-/** Adds the CORS headers to a response's headers. */
 export function addCorsHeaders(headers: ReplyHeaders, { origin, rule }: CorsDecision): void {
   headers.vary = headers.vary === undefined ? VARY : `${headers.vary}, ${VARY}`;
   if (rule === undefined) return;
@@ -86,10 +85,6 @@ export const preflight: Handler = async ({ operation, request, services }) => {
       headers: { vary: VARY },
     });
   }
-  return new Reply(null, { headers: preflightHeaders(question, rule) });
-};
-
-function preflightHeaders(question: CorsRequest, rule: CorsRule): ReplyHeaders {
   const headers: ReplyHeaders = { vary: VARY };
   setAllowed(headers, question.origin, rule);
   if (question.headers.length > 0) {
@@ -98,8 +93,8 @@ function preflightHeaders(question: CorsRequest, rule: CorsRule): ReplyHeaders {
   if (rule.maxAgeSeconds !== undefined) {
     headers["access-control-max-age"] = String(rule.maxAgeSeconds);
   }
-  return headers;
-}
+  return new Reply(null, { headers });
+};
 
 /**
  * Sets the allow headers as S3 does. A wildcard rule sends `*` and does not allow credentials. Any

@@ -17,8 +17,6 @@ import { DEFAULT_ALGORITHM } from "../protocol/checksums.ts";
 /** A request body and its integrity check. */
 export interface IncomingBody {
   readonly body: Body;
-  /** The body's length, if the request declares it. */
-  readonly sizeHint: number | undefined;
   /**
    * Called from `seal` after the body ends. Throws BadDigest if Content-MD5 does not match, and
    * otherwise returns the client's checksum or the computed one.
@@ -44,7 +42,6 @@ export function openIncomingBody(
   payload.wantChecksum(algorithm);
   return {
     body,
-    sizeHint: payload.length,
     check: ({ md5 }) => {
       checkMd5(payload.contentMd5, md5);
       // A fully read payload always has a sent or a computed checksum.

@@ -56,7 +56,7 @@ import type { RefusedResource } from "./refusals.ts";
 import { getReplicationMetrics, REPLICATION } from "./replication/bucket_replication.ts";
 import { CORS } from "./buckets/cors_rules.ts";
 import { ENCRYPTION } from "./buckets/bucket_encryption.ts";
-import { LIFECYCLE } from "./buckets/bucket_lifecycle.ts";
+import { LIFECYCLE } from "./buckets/lifecycle_rules.ts";
 import { LOGGING } from "./access_log/bucket_logging.ts";
 import { NOTIFICATION } from "./notification/notification_rules.ts";
 import { OBJECT_LOCK } from "./lock/bucket_lock.ts";

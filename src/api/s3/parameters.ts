@@ -1,12 +1,11 @@
 /** Rejects query parameters that do not belong to the operation, unless they are harmless. */
 
-import { hasAuthorizationV2 } from "../auth/authorization_v2.ts";
+import { hasAuthorizationV2, SIGNED_PARAMETERS } from "../auth/signature_v2.ts";
 import { signatureOfQuery } from "../auth/presigned_query.ts";
-import { SIGNED_PARAMETERS } from "../auth/signature_v2.ts";
 import { invalidArgument, notImplemented, S3Error } from "../../base/errors.ts";
 import type { IncomingRequest, QueryParameter } from "../../base/http/incoming_request.ts";
 import { isHoisted, repeatedParameter } from "./hoisted_headers.ts";
-import { ALL_OPERATIONS } from "./operations.ts";
+import { ALL_OPERATIONS, type ImplementedEntry } from "./operations.ts";
 
 /** The sub-resource names of all operations. */
 export const SUB_RESOURCES: ReadonlySet<string> = new Set(
@@ -34,13 +33,6 @@ const REPEATED = /^(?:Cache-Control|Content-(?:Disposition|Encoding|Language|MD5
 /** The only parameter that may be repeated, once for each subscribed event type. */
 const REPEATABLE = "events";
 
-interface OwnParameters {
-  /** The operation's name. */
-  readonly name: string;
-  readonly subResource: string;
-  readonly parameters: readonly string[];
-}
-
 /**
  * Throws unless every query parameter belongs to the operation or is harmless.
  *
@@ -52,7 +44,7 @@ interface OwnParameters {
  */
 export function checkParameters(
   request: IncomingRequest,
-  { name, subResource, parameters }: OwnParameters,
+  { name, subResource, implementation: { parameters } }: ImplementedEntry<never>,
 ): void {
   const isRead = request.method === "GET" || request.method === "HEAD";
   const inQuery = signatureOfQuery(request.query);

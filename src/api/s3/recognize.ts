@@ -156,10 +156,7 @@ function findEntry<O extends Operation>(
     throw notImplemented(message, { Operation: entry.name });
   }
   if (request.hasMinioHeaders) refuseMinioHeaders(request.headers, entry.name);
-  if (!isPlain) {
-    const { name, implementation: { parameters } } = entry;
-    checkParameters(request, { name, subResource, parameters });
-  }
+  if (!isPlain) checkParameters(request, entry);
   return entry;
 }
 

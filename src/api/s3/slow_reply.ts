@@ -12,28 +12,22 @@ import { Reply } from "../protocol/reply.ts";
 import { XML_DECLARATION } from "../protocol/xml.ts";
 import { systemTimers, waitAtMost } from "../../base/async/timers.ts";
 
-export interface SlowReplyTiming {
-  /** The delay before the 200 is sent. An error within this period keeps its own status. */
-  readonly graceMs: number;
-  /** The interval between whitespace heartbeats. */
-  readonly beatMs: number;
-}
-
-const TIMING: SlowReplyTiming = { graceMs: 4_000, beatMs: 4_000 };
+/** The delay before the 200 is sent, and the interval between whitespace heartbeats. */
+const BEAT_MS = 4_000;
 const encoder = new TextEncoder();
 
 /**
- * Returns the XML reply of `work`. If `work` settles within the grace period, its reply or error is
+ * Returns the XML reply of `work`. If `work` settles within `beatMs`, its reply or error is
  * passed through. Otherwise its document is streamed in a 200 response and its headers are lost.
  */
 export async function slowXmlReply(
   work: Promise<Reply>,
   request: IncomingRequest,
   log: Log,
-  timing: SlowReplyTiming = TIMING,
+  beatMs: number = BEAT_MS,
 ): Promise<Reply> {
-  if (await settlesWithin(work, timing.graceMs)) return await work;
-  const body = ReadableStream.from(beatUntilSettled(work, request, log, timing.beatMs));
+  if (await settlesWithin(work, beatMs)) return await work;
+  const body = ReadableStream.from(beatUntilSettled(work, request, log, beatMs));
   return new Reply(body, { headers: { "content-type": "application/xml" } });
 }
 

@@ -9,7 +9,7 @@ import { errorDocument } from "../protocol/error_reply.ts";
 import type { Recognized } from "../s3/recognize.ts";
 import { Reply } from "../protocol/reply.ts";
 import type { Exchange } from "../s3/request_log.ts";
-import { EARLY_STATUS_OPERATIONS, type Fault } from "./fault_rule.ts";
+import { EARLY_STATUS_OPERATIONS, type Fault } from "./fault_rules.ts";
 
 const TESTING_THROTTLE_STEP_MS = 20; // the interval between the slices of a throttled body
 

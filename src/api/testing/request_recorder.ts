@@ -2,7 +2,7 @@
 
 import { LIMITS } from "../../base/limits.ts";
 import type { Exchange, Progress } from "../s3/request_log.ts";
-import type { Fault } from "./fault_rule.ts";
+import type { Fault } from "./fault_rules.ts";
 
 /** An element of the response of `requests`. Undefined fields are omitted from the JSON. */
 export interface RecordedRequest {

@@ -14,8 +14,7 @@ import { openPayload, readSmallBody } from "../auth/body/payload.ts";
 import type { Reply } from "../protocol/reply.ts";
 import type { AdjustableClock } from "./adjustable_clock.ts";
 import { applyFault, type PendingCall } from "./apply_fault.ts";
-import { parseFaultRule } from "./fault_rule.ts";
-import { FaultRules } from "./fault_rules.ts";
+import { FaultRules, parseFaultRule } from "./fault_rules.ts";
 import { Fields } from "../protocol/json_fields.ts";
 import { RequestRecorder } from "./request_recorder.ts";
 

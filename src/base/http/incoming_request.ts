@@ -12,6 +12,9 @@ export interface QueryParameter {
   readonly value: string;
 }
 
+/** Headers, or the fields of a form, by lowercase name. */
+export type HeaderMap = ReadonlyMap<string, string>;
+
 /** The remaining budget for evaluating policies for this request, in comparison steps. */
 export interface PolicyBudget {
   left: number;
@@ -56,7 +59,7 @@ export interface IncomingRequest {
    * The headers by lowercase name. Repeated values are joined with ", ". Values hold the received
    * bytes as Latin-1 code units.
    */
-  readonly headers: ReadonlyMap<string, string>;
+  readonly headers: HeaderMap;
   /** The canned ACL that the bucket ignores. It is absent from `headers`, but policies see it. */
   readonly ignoredAcl?: string | undefined;
   /** Whether any header satisfies `isMinioHeader`. It saves ordinary requests a second scan. */

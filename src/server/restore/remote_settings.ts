@@ -2,14 +2,14 @@
 
 import { parseEncryptionXml } from "../../api/s3/buckets/bucket_encryption.ts";
 import { parseVersioningXml } from "../../api/s3/buckets/bucket_versioning.ts";
-import { formatStoredRules, parseCorsXml } from "../../api/s3/buckets/cors_rules.ts";
-import { formatLifecycle, parseLifecycleXml } from "../../api/s3/buckets/lifecycle_rules.ts";
+import { parseCorsXml } from "../../api/s3/buckets/cors_rules.ts";
+import { parseLifecycleXml } from "../../api/s3/buckets/lifecycle_rules.ts";
 import { isOwnership, parsePublicAccessXml } from "../../api/s3/buckets/public_access.ts";
 import { parseLockXml } from "../../api/s3/lock/bucket_lock.ts";
 import { parseNotificationXml } from "../../api/s3/notification/notification_rules.ts";
 import { parseTaggingXml } from "../../api/protocol/headers/tags.ts";
 import { parsePolicy } from "../../api/access/policy/policy.ts";
-import { formatStoredWebsite, parseWebsiteXml } from "../../api/s3/website/website_document.ts";
+import { parseWebsiteXml } from "../../api/s3/website/website_document.ts";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { decodeUtf8 } from "../../base/text.ts";
@@ -97,9 +97,9 @@ export async function readAllSettings(
   };
   const json = (value: unknown) => JSON.stringify(value);
   const found = {
-    lifecycle: await take("lifecycle", (xml) => formatLifecycle(parseLifecycleXml(xml))),
+    lifecycle: await take("lifecycle", (xml) => json(parseLifecycleXml(xml))),
     encryption: await take("encryption", (xml) => json(parseEncryptionXml(xml))),
-    website: await take("website", (xml) => formatStoredWebsite(parseWebsiteXml(xml))),
+    website: await take("website", (xml) => json(parseWebsiteXml(xml))),
     publicAccess: await take("publicAccessBlock", parsePublicAccessXml, "publicAccess"),
     ownership: await take("ownershipControls", (xml) => {
       const ownership = textOf(childrenOf(rootOf(xml), "Rule")[0], "ObjectOwnership") ?? "";
@@ -123,7 +123,7 @@ export async function readAllSettings(
       ...settings,
       ...Object.fromEntries(Object.entries(found).filter(([, set]) => set)),
     },
-    cors: await take("cors", (xml) => formatStoredRules(parseCorsXml(xml))),
+    cors: await take("cors", (xml) => json(parseCorsXml(xml))),
     tags: await take("tagging", (xml) => parseTaggingXml(xml, LIMITS.bucketTagsMax), "tags"),
     policy: await take("policy", (document) => {
       const text = decodeUtf8(document);

@@ -211,7 +211,7 @@ function matchesMarker(
     sizeUnder === undefined;
 }
 
-/** Parses rules that `formatLifecycle` serialized. */
+/** Parses the rules in a bucket's settings. */
 export function parseStoredLifecycle(text: string): readonly LifecycleRule[] {
   return JSON.parse(text) as readonly LifecycleRule[];
 }

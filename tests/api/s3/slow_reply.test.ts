@@ -9,8 +9,8 @@ import { XML_DECLARATION, xmlDocument, xmlReply } from "../../../src/api/protoco
 const request = openIncomingRequest(new Request("http://h/b/k?uploadId=u"), "0123456789ABCDEF");
 const document = xmlDocument("Result", { ETag: "e" });
 const decoder = new TextDecoder();
-/** No grace period, and a heartbeat on nearly every turn of the event loop. */
-const IMMEDIATE = { graceMs: 0, beatMs: 1 };
+/** Sends the status almost immediately, and a heartbeat on nearly every turn of the event loop. */
+const BEAT_MS = 1;
 
 function readerOf({ body }: Response): ReadableStreamDefaultReader<Uint8Array> {
   if (body === null) throw new Error("the reply has no body");
@@ -46,7 +46,7 @@ Deno.test("work that fails within the grace period keeps its error status", asyn
 
 Deno.test("slow work is answered with whitespace followed by the result", async () => {
   const { promise, resolve } = Promise.withResolvers<Reply>();
-  const response = (await slowXmlReply(promise, request, silentLog, IMMEDIATE)).toResponse();
+  const response = (await slowXmlReply(promise, request, silentLog, BEAT_MS)).toResponse();
   assertEquals([response.status, response.headers.get("content-type")], [200, "application/xml"]);
   const reader = readerOf(response);
   assertEquals(await readChunks(reader, 3), [XML_DECLARATION, " ", " "]);
@@ -64,7 +64,7 @@ Deno.test("a late error is sent in the response body, and a fault is logged", as
   ];
   for (const [error, expected, faultCount] of table) {
     const { promise, reject } = Promise.withResolvers<Reply>();
-    const response = (await slowXmlReply(promise, request, log, IMMEDIATE)).toResponse();
+    const response = (await slowXmlReply(promise, request, log, BEAT_MS)).toResponse();
     const reader = readerOf(response);
     await readChunks(reader, 1);
     reject(error);

@@ -19,7 +19,6 @@ import type {
   CacheRequest,
 } from "./cache_types.ts";
 import { type LifecycleRule, parseStoredLifecycle } from "../../../store/rules/lifecycle.ts";
-import { formatLifecycle } from "../../s3/buckets/lifecycle_rules.ts";
 
 export type CacheServices = Pick<Services, "store" | "identities" | "clock" | "random">;
 export type CacheSpec = Pick<CacheRequest, "name" | "converts"> & CacheLimits & UserChanges;
@@ -87,7 +86,7 @@ export async function putArtifactBucket(
     noncurrent: { days },
     uploadDays: days,
   };
-  const initial = () => ({ lifecycle: formatLifecycle([rule]) });
+  const initial = () => ({ lifecycle: JSON.stringify([rule]) });
   const bucket = await createUnlessExists(store, name, owner, initial);
   if (bucket === undefined) return { outcome: "created" };
   if (isCache(bucket.settings)) {
@@ -103,7 +102,7 @@ export async function putArtifactBucket(
       "Choose another name, or accept their loss with --force.";
     await requireEmpty(store, name, message);
   }
-  const lifecycle = formatLifecycle([...rules.filter(({ id }) => id !== RULE_ID), rule]);
+  const lifecycle = JSON.stringify([...rules.filter(({ id }) => id !== RULE_ID), rule]);
   if (lifecycle === bucket.settings?.lifecycle) return { outcome: "unchanged" };
   await store.updateBucket(name, {
     settings: { lifecycle, lifecycleDocument: null, lifecycleUpdated: null },

@@ -31,8 +31,7 @@ export function parseDeclaredBody(
   contentSha256: string | undefined,
 ): DeclaredBody {
   const { headers } = request;
-  const contentLength = headers.get("content-length");
-  const isPresent = contentLength !== undefined || headers.has("transfer-encoding");
+  const isPresent = headers.has("content-length") || headers.has("transfer-encoding");
   const encoding = parseContentEncoding(headers.get("content-encoding"));
   const contentMd5 = parseContentMd5(headers.get("content-md5"));
   if (!isPresent) {
@@ -41,9 +40,7 @@ export function parseDeclaredBody(
   }
   const decodedLength = parseLength("x-amz-decoded-content-length", headers);
   const mode = framedMode(contentSha256, encoding.isChunked && decodedLength !== undefined);
-  const wireLength = contentLength === undefined
-    ? undefined
-    : parseLength("content-length", headers);
+  const wireLength = parseLength("content-length", headers);
   const trailerNames = parseTrailerNames(headers.get("x-amz-trailer"), mode);
   return {
     mode,

@@ -53,9 +53,7 @@ function isCompleteMultipartUpload(request: IncomingRequest): boolean {
  * checksums that an SDK moved into the query of a presigned URL, because they were computed over an
  * empty body. Throws InvalidRequest.
  */
-export function checksumsOfHeaders(
-  headers: ReadonlyMap<string, string>,
-): ChecksumValue[] {
+export function checksumsOfHeaders(headers: ReadonlyMap<string, string>): ChecksumValue[] {
   const found: ChecksumValue[] = [];
   for (const [name, value] of headers) {
     if (!name.startsWith("x-amz-checksum-") || CHECKSUM_OPTION_HEADERS.has(name)) continue;

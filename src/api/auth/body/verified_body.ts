@@ -8,12 +8,11 @@ import {
   parseChecksumValue,
 } from "../../../base/hashes/checksum.ts";
 import { S3Error } from "../../../base/errors.ts";
-import { AwsChunkedReader } from "./aws_chunked.ts";
+import { AwsChunkedReader, type Trailers } from "./aws_chunked.ts";
 import type { ByteSource } from "./byte_cursor.ts";
 import type { DeclaredBody, PayloadMode } from "./declared_body.ts";
 import type { ChunkSignatures } from "./chunk_signatures.ts";
 import type { DeclaredChecksum } from "./declared_checksum.ts";
-import type { Trailers } from "./trailers.ts";
 import type { ChecksumValue } from "../../../store/object_store.ts";
 
 /** A source of the raw body, which enforces its Content-Length and a timeout. */
@@ -113,11 +112,7 @@ function declaredValue({ algorithm, value }: DeclaredChecksum, trailers: Trailer
 }
 
 /** Throws BadDigest if the two base64 checksums differ. */
-export function checkChecksum(
-  algorithm: ChecksumAlgorithm,
-  sent: string,
-  computed: string,
-): void {
+export function checkChecksum(algorithm: ChecksumAlgorithm, sent: string, computed: string): void {
   if (sent === computed) return;
   throw new S3Error("BadDigest", {
     message: `The ${algorithm} you specified did not match the calculated checksum.`,

@@ -2,8 +2,7 @@
 
 import { invalidArgument, invalidRequest, S3Error } from "../../../base/errors.ts";
 import { type Grant, GROUPS, isCannedAcl, type Permission, storedGrants } from "./grants.ts";
-
-type Headers = ReadonlyMap<string, string>;
+import type { HeaderMap } from "../../../base/http/incoming_request.ts";
 
 const CANNED_HEADER = "x-amz-acl";
 const GRANT_HEADERS: readonly (readonly [name: string, permission: Permission])[] = [
@@ -15,7 +14,7 @@ const GRANT_HEADERS: readonly (readonly [name: string, permission: Permission])[
 ];
 const GRANTEE = /^\s*(id|uri|emailAddress)\s*=\s*(?:"([^"]*)"|([^\s"]*))\s*$/i;
 
-export function hasAclHeader(headers: Headers): boolean {
+export function hasAclHeader(headers: HeaderMap): boolean {
   return headers.has(CANNED_HEADER) || GRANT_HEADERS.some(([name]) => headers.has(name));
 }
 
@@ -23,7 +22,7 @@ export function hasAclHeader(headers: Headers): boolean {
  * Returns the requested ACL in its stored form, or undefined if there are no ACL headers. Throws
  * InvalidArgument, InvalidRequest or MethodNotAllowed.
  */
-export function findAcl(headers: Headers): string | undefined {
+export function findAcl(headers: HeaderMap): string | undefined {
   if (!hasAclHeader(headers)) return undefined;
   const canned = headers.get(CANNED_HEADER);
   const grants = GRANT_HEADERS.flatMap(([name, permission]) => {

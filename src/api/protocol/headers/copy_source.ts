@@ -16,18 +16,14 @@ export function requireCopySource(request: IncomingRequest): VersionAddress {
 }
 
 /**
- * Awaits an operation that reads a copy source. If the source's version id names a delete marker,
+ * Rethrows an error from reading a copy source. If the source's version id names a delete marker,
  * MethodNotAllowed is converted to InvalidRequest, as in S3.
  */
-export async function readCopySource<T>(reading: Promise<T>): Promise<T> {
-  try {
-    return await reading;
-  } catch (error) {
-    if (!(error instanceof S3Error) || error.code !== "MethodNotAllowed") throw error;
-    throw invalidRequest(
-      "The source of a copy request may not specifically refer to a delete marker by version id.",
-    );
-  }
+export function rethrowForCopy(error: unknown): never {
+  if (!(error instanceof S3Error) || error.code !== "MethodNotAllowed") throw error;
+  throw invalidRequest(
+    "The source of a copy request may not specifically refer to a delete marker by version id.",
+  );
 }
 
 /**

@@ -5,7 +5,7 @@
 
 import { hash } from "node:crypto";
 import { invalidArgument, invalidRequest, S3Error, unlessThrown } from "../../../base/errors.ts";
-import type { IncomingRequest } from "../../../base/http/incoming_request.ts";
+import type { HeaderMap, IncomingRequest } from "../../../base/http/incoming_request.ts";
 import { isJsonObject } from "../../../base/json.ts";
 import type {
   CustomerKey,
@@ -16,8 +16,6 @@ import { isLoopback } from "../../../base/http/this_machine.ts";
 import { decodeKey } from "../../../store/encryption/master_keys.ts";
 import type { ReplyHeaders } from "../reply.ts";
 import { decodeUtf8 } from "../../../base/text.ts";
-
-type Headers = ReadonlyMap<string, string>;
 
 export const ENCRYPTION_HEADER = "x-amz-server-side-encryption";
 export const KMS_KEY = `${ENCRYPTION_HEADER}-aws-kms-key-id`;
@@ -78,7 +76,7 @@ export function readEncryption(context: EncryptionContext): EncryptionRequest | 
   throw invalidArgument("The encryption method specified is not supported", ENCRYPTION_HEADER);
 }
 
-function readKms(headers: Headers): EncryptionRequest {
+function readKms(headers: HeaderMap): EncryptionRequest {
   const keyName = headers.get(KMS_KEY);
   const context = headers.get(KMS_CONTEXT);
   if (context !== undefined && !isContext(context)) {
@@ -187,7 +185,7 @@ export function encryptionHeaders(encryption: Encryption | undefined): ReplyHead
  * Throws InvalidArgument if a part's encryption header differs from the multipart upload's. A
  * matching header is accepted, because some clients repeat it on every part.
  */
-export function checkPartEncryption(headers: Headers, encryption: Encryption | undefined): void {
+export function checkPartEncryption(headers: HeaderMap, encryption: Encryption | undefined): void {
   const kind = headers.get(ENCRYPTION_HEADER);
   if (kind === undefined || kind === encryption?.kind) return;
   throw invalidArgument(

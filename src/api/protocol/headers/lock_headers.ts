@@ -3,15 +3,14 @@
 import { invalidArgument } from "../../../base/errors.ts";
 import type { ObjectLock, Retention } from "../../../store/object_store.ts";
 import type { ReplyHeaders } from "../reply.ts";
-
-type Headers = ReadonlyMap<string, string>;
+import type { HeaderMap } from "../../../base/http/incoming_request.ts";
 
 const MODE = "x-amz-object-lock-mode";
 const UNTIL = "x-amz-object-lock-retain-until-date";
 const HOLD = "x-amz-object-lock-legal-hold";
 
 /** Returns the lock that the headers request for a new object, if any. Throws InvalidArgument. */
-export function readLock(headers: Headers): ObjectLock | undefined {
+export function readLock(headers: HeaderMap): ObjectLock | undefined {
   // An empty header is treated as absent.
   const [mode, until, hold] = [MODE, UNTIL, HOLD].map((name) => headers.get(name) || undefined);
   const hasRetention = mode !== undefined || until !== undefined;
@@ -25,7 +24,6 @@ export function readLock(headers: Headers): ObjectLock | undefined {
   return { ...(retention && { retention }), ...(isHeld && { isHeld }) };
 }
 
-/** Returns the response headers that describe an object's lock. */
 export function lockHeaders({ retention, isHeld }: ObjectLock): ReplyHeaders {
   return {
     ...(retention && {

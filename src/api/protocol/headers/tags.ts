@@ -22,7 +22,6 @@ export function parseTaggingHeader(header: string): Tags {
   return checkTags(tags, LIMITS.objectTagsMax);
 }
 
-/** Formats tags as the value of `x-amz-tagging`. */
 export function formatTaggingHeader(tags: Tags): string {
   return new URLSearchParams(tags).toString();
 }

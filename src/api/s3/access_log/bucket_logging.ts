@@ -27,10 +27,7 @@ export const LOGGING: Setting = {
  * it. This replaces the policy or ACL that AWS requires for its log delivery service. Throws
  * InvalidTargetBucketForLogging or AccessDenied.
  */
-async function checkTarget(
-  call: BucketCall,
-  { bucket, prefix }: Logging,
-): Promise<void> {
+async function checkTarget(call: BucketCall, { bucket, prefix }: Logging): Promise<void> {
   const { operation, services: { store } } = call;
   const source = await requireBucket(store, operation.bucket);
   const target = await store.findBucket(bucket);

@@ -3,16 +3,11 @@
 import type { Keyring } from "../../auth/keyring.ts";
 import { accessDenied, invalidArgument, S3Error } from "../../../base/errors.ts";
 import { followsMinio } from "../../../store/minio_origin.ts";
-import type { BucketInfo, ObjectStore } from "../../../store/object_store.ts";
+import type { BucketInfo } from "../../../store/object_store.ts";
 import { findPublicAccess } from "../buckets/public_access.ts";
 import { grantsOf, GROUPS, isOnlyForOwner, isPublicGrant } from "../../protocol/headers/grants.ts";
 import { aclsNotImplemented } from "./minio_access.ts";
-
-interface Services {
-  readonly replacesMinio?: boolean;
-  readonly store: Pick<ObjectStore, "findBucket">;
-  readonly keyring: Pick<Keyring, "find">;
-}
+import type { Services } from "../call.ts";
 
 /**
  * Looks up the bucket and calls `requireAcceptable`. A missing bucket passes, because the operation
@@ -21,7 +16,7 @@ interface Services {
 export async function requireAccepted(
   acl: string,
   name: string,
-  { store, keyring, replacesMinio }: Services,
+  { store, keyring, replacesMinio }: Pick<Services, "store" | "keyring" | "replacesMinio">,
 ): Promise<void> {
   if (acl === "private") return;
   const bucket = await store.findBucket(name);
@@ -39,7 +34,7 @@ export async function requireAccepted(
 export function requireAcceptable(
   acl: string,
   bucket: Pick<BucketInfo, "owner" | "settings">,
-  keyring: Services["keyring"],
+  keyring: Keyring,
 ): void {
   const { owner, settings } = bucket;
   const grants = grantsOf(acl, { owner, bucketOwner: owner });

@@ -49,7 +49,7 @@ export const OBJECT_ACL: ObjectSetting = {
   async PutObjectAcl(call) {
     const { operation, services: { store } } = call;
     const bucket = await requireBucket(store, operation.bucket);
-    const { meta } = await refuseDeleteMarker(store.head(operation));
+    const { meta } = await store.head(operation).catch(refuseDeleteMarker);
     const acl = await acceptAcl(call, bucket, ownerOfObject(bucket, meta));
     const info = await store.update(operation, { acl }, causeOf(call));
     return new Reply(null, { headers: versionHeader(info) });

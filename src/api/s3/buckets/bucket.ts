@@ -70,14 +70,12 @@ export function bucketArn(name: string): string {
   return `arn:aws:s3:::${name}`;
 }
 
-/**
- * Returns a function that gives the `<Owner>` of a listed object. Anonymous callers get no such
- * element, because an owner is an access key id.
- */
-export function objectOwners(
-  bucket: BucketInfo,
-  caller: Caller,
-): (object: Pick<ObjectInfo, "meta"> | DeleteMarker) => Xml {
+/** Returns the `<Owner>` element of a listed object. */
+export type OwnerOf = (object: Pick<ObjectInfo, "meta"> | DeleteMarker) => Xml;
+
+/** Looks up a listing's owners. Anonymous callers see none, because owners are access key ids. */
+export async function findOwners({ operation, caller, services }: BucketCall): Promise<OwnerOf> {
+  const bucket = await requireBucket(services.store, operation.bucket);
   if (caller.kind === "anonymous") return () => markup("");
   const owner = element("Owner", ownerMembers(bucket.owner));
   if (!allowsObjectOwners(bucket)) return () => owner;

@@ -39,7 +39,7 @@ export const CORS: Setting = {
     corsDocument(parseStoredRules(cors ?? notConfigured("NoSuchCORSConfiguration", name)))
   ),
   PutBucketCors: putWith(
-    (body) => ({ cors: formatStoredRules(parseCorsXml(body)) }),
+    (body) => ({ cors: JSON.stringify(parseCorsXml(body)) }),
     LIMITS.corsConfigurationBytesMax,
   ),
   DeleteBucketCors: deleteWith({ cors: null }),
@@ -47,11 +47,8 @@ export const CORS: Setting = {
 
 /** Parses a CORS configuration. Throws MalformedXML, or InvalidRequest for an invalid rule. */
 export function parseCorsXml(bytes: Uint8Array): readonly CorsRule[] {
-  const rules = parseXml(bytes, "CORSConfiguration").allow("CORSRule").children.map(parseRule);
-  if (rules.length === 0 || rules.length > LIMITS.corsRulesMax) {
-    throw malformed(`CORSConfiguration must hold 1 to ${LIMITS.corsRulesMax} CORSRules.`);
-  }
-  return rules;
+  const root = parseXml(bytes, "CORSConfiguration").allow("CORSRule");
+  return root.parseAll("CORSRule", LIMITS.corsRulesMax, parseRule);
 }
 
 export function corsDocument(rules: readonly CorsRule[]): Xml {
@@ -66,12 +63,7 @@ export function corsDocument(rules: readonly CorsRule[]): Xml {
   return xmlDocument("CORSConfiguration", { CORSRule });
 }
 
-/** Serializes the rules for `BucketInfo.cors`. */
-export function formatStoredRules(rules: readonly CorsRule[]): string {
-  return JSON.stringify(rules);
-}
-
-/** Parses the output of `formatStoredRules`. */
+/** Parses `BucketInfo.cors`. */
 export function parseStoredRules(text: string): readonly CorsRule[] {
   return JSON.parse(text) as readonly CorsRule[];
 }

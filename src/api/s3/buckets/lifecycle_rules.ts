@@ -1,16 +1,35 @@
 /**
- * A bucket's lifecycle rules: XML parsing and formatting, and the stored form. The rules are
- * evaluated by store/rules/lifecycle.ts. MinIO's extensions to S3's format are accepted.
+ * A bucket's lifecycle rules: their operations and their XML. The rules are evaluated by
+ * store/rules/lifecycle.ts. MinIO's extensions to S3's format are accepted.
  */
 
 import { invalidArgument, invalidRequest, notImplemented } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { DAY_MS } from "../../../base/quantities.ts";
-import type { Expiration, LifecycleFilter, LifecycleRule } from "../../../store/rules/lifecycle.ts";
+import {
+  type Expiration,
+  type LifecycleFilter,
+  type LifecycleRule,
+  parseStoredLifecycle,
+} from "../../../store/rules/lifecycle.ts";
 import type { Tags } from "../../../store/object_store.ts";
-import { element, type Members, text, type Xml, xmlDocument } from "../../protocol/xml.ts";
+import {
+  element,
+  markup,
+  type Members,
+  text,
+  type Xml,
+  xmlDocument,
+  xmlReply,
+} from "../../protocol/xml.ts";
 import { malformed, oneOf, parseXml, type XmlElement } from "../../protocol/xml_reader.ts";
 import { tagMembers } from "../../protocol/headers/tags.ts";
+import { readSmallBody } from "../../auth/body/payload.ts";
+import { findQuery } from "../../../base/http/incoming_request.ts";
+import { Reply } from "../../protocol/reply.ts";
+import { deleteWith, notConfigured, requireBucket } from "./bucket.ts";
+import type { Setting } from "../call.ts";
+import { formatTimestamp } from "../../auth/request_time.ts";
 
 const ROOT = "LifecycleConfiguration";
 const ID_CHARS_MAX = 255;
@@ -22,6 +41,55 @@ const ACTIONS = [
   "DelMarkerExpiration",
 ];
 const TERMS = ["Prefix", "Tag", "ObjectSizeGreaterThan", "ObjectSizeLessThan"];
+
+/**
+ * The header for the minimum size of objects that lifecycle rules transition. zs3 never transitions
+ * objects, but stores the value because clients read it back and compare.
+ */
+const MINIMUM_HEADER = "x-amz-transition-default-minimum-object-size";
+const MINIMA = ["all_storage_classes_128K", "varies_by_storage_class"] as const;
+/** MinIO's header for the time of the last change, such as 20260102T030405Z. */
+const UPDATED_HEADER = "x-minio-lifecycleconfig-updatedat";
+
+/** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketLifecycleConfiguration.html */
+export const LIFECYCLE: Setting = {
+  async GetBucketLifecycleConfiguration({ operation, request, services }) {
+    const { name, settings = {} } = await requireBucket(services.store, operation.bucket);
+    const rules = settings.lifecycle ?? notConfigured("NoSuchLifecycleConfiguration", name);
+    const { lifecycleDocument: document, transitionMinimum = MINIMA[0] } = settings;
+    const updated = findQuery(request, "withUpdatedAt") === "true" && settings.lifecycleUpdated;
+    return xmlReply(
+      document === undefined ? lifecycleDocument(parseStoredLifecycle(rules)) : markup(document),
+      { [MINIMUM_HEADER]: transitionMinimum, ...(updated && { [UPDATED_HEADER]: updated }) },
+    );
+  },
+  async PutBucketLifecycleConfiguration({ operation, request, payload, services }) {
+    const body = await readSmallBody(payload);
+    const rules = parseLifecycleXml(body);
+    const transitionMinimum = request.headers.get(MINIMUM_HEADER) ?? MINIMA[0];
+    if (!MINIMA.some((minimum) => minimum === transitionMinimum)) {
+      const message = `The ${MINIMUM_HEADER} header must be ${MINIMA.join(" or ")}.`;
+      throw invalidArgument(message, MINIMUM_HEADER);
+    }
+    await services.store.updateBucket(operation.bucket, {
+      settings: {
+        lifecycle: JSON.stringify(rules),
+        lifecycleDocument: echoLifecycle(body, rules),
+        lifecycleUpdated: formatTimestamp(services.clock.now()),
+        transitionMinimum,
+      },
+    });
+    return new Reply(null, { headers: { [MINIMUM_HEADER]: transitionMinimum } });
+  },
+  DeleteBucketLifecycle: deleteWith({
+    settings: {
+      lifecycle: null,
+      lifecycleDocument: null,
+      lifecycleUpdated: null,
+      transitionMinimum: null,
+    },
+  }),
+};
 
 /**
  * Parses a lifecycle configuration. Throws MalformedXML, InvalidArgument or InvalidRequest.
@@ -58,11 +126,6 @@ function repeat({ name, children, text: content }: XmlElement): Xml {
 
 export function lifecycleDocument(rules: readonly LifecycleRule[]): Xml {
   return xmlDocument(ROOT, { Rule: rules.map(ruleMembers) });
-}
-
-/** Serializes the rules for the bucket's settings. */
-export function formatLifecycle(rules: readonly LifecycleRule[]): string {
-  return JSON.stringify(rules);
 }
 
 function parseRule(rule: XmlElement): LifecycleRule {

@@ -17,13 +17,13 @@ const ROOT = "PublicAccessBlockConfiguration";
 /** https://docs.aws.amazon.com/AmazonS3/latest/userguide/access-control-block-public-access.html */
 export interface PublicAccess {
   /** Whether new public ACLs are rejected. */
-  readonly blockPublicAcls: boolean;
+  readonly blockPublicAcls?: boolean;
   /** Whether the public grants of existing ACLs are ignored. */
-  readonly ignorePublicAcls: boolean;
+  readonly ignorePublicAcls?: boolean;
   /** Whether new public bucket policies are rejected. */
-  readonly blockPublicPolicy: boolean;
+  readonly blockPublicPolicy?: boolean;
   /** Whether a public bucket policy is prevented from granting access to other users. */
-  readonly restrictPublicBuckets: boolean;
+  readonly restrictPublicBuckets?: boolean;
 }
 
 /** The flag that each XML element sets. */
@@ -34,18 +34,11 @@ const FLAGS = {
   RestrictPublicBuckets: "restrictPublicBuckets",
 } as const satisfies Record<string, keyof PublicAccess>;
 
-const OPEN: PublicAccess = {
-  blockPublicAcls: false,
-  ignorePublicAcls: false,
-  blockPublicPolicy: false,
-  restrictPublicBuckets: false,
-};
-
 /** https://docs.aws.amazon.com/AmazonS3/latest/userguide/about-object-ownership.html */
 const OWNERSHIPS = ["BucketOwnerEnforced", "BucketOwnerPreferred", "ObjectWriter"];
 
 export function findPublicAccess({ settings }: Pick<BucketInfo, "settings">): PublicAccess {
-  return settings?.publicAccess === undefined ? OPEN : JSON.parse(settings.publicAccess);
+  return settings?.publicAccess === undefined ? {} : JSON.parse(settings.publicAccess);
 }
 
 export function isOwnership(text: string): boolean {

@@ -91,12 +91,7 @@ function parseBoundary(contentType: string): string {
   throw new S3Error("MalformedPOSTRequest");
 }
 
-interface PartHeaders {
-  readonly name: string;
-  readonly filename: string | undefined;
-}
-
-function parsePartHeaders(bytes: Buffer): PartHeaders {
+function parsePartHeaders(bytes: Buffer): { name: string; filename: string | undefined } {
   const headers = new Map<string, string>();
   for (const line of decodeUtf8(bytes).split("\r\n")) {
     const colon = line.indexOf(":");

@@ -1,11 +1,11 @@
 /**
- * Converts the fields of an upload form to the object to store and the response to send.
- * api/auth/post_policy.ts checks the fields against the form's policy.
+ * Converts the fields of an upload form to the object to store. api/auth/post_policy.ts checks the
+ * fields against the form's policy.
  */
 
 import { parseContentMd5 } from "../../auth/body/declared_body.ts";
 import { atMostOneChecksum, checksumsOfHeaders } from "../../auth/body/declared_checksum.ts";
-import { missingField } from "../../auth/post_policy.ts";
+import { missingField, type PostFields } from "../../auth/post_policy.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { checkKey } from "../../../store/names.ts";
 import type { ChecksumValue, ObjectMeta } from "../../../store/object_store.ts";
@@ -15,9 +15,6 @@ import { refuseMinioHeaders } from "../minio_headers.ts";
 import { readObjectMeta } from "../objects/object_meta.ts";
 import { parseTaggingXml } from "../../protocol/headers/tags.ts";
 
-type Fields = ReadonlyMap<string, string>;
-
-/** The upload that a form describes. */
 export interface FormUpload {
   readonly key: string;
   readonly meta: Omit<ObjectMeta, "checksum">;
@@ -25,13 +22,7 @@ export interface FormUpload {
   readonly checksum: ChecksumValue | undefined;
   /** The declared MD5, as 32 hex digits. */
   readonly md5: string | undefined;
-  readonly success: PostSuccess;
 }
-
-/** The response to send after a successful upload. */
-export type PostSuccess =
-  | { readonly kind: "redirect"; readonly url: string }
-  | { readonly kind: "status"; readonly status: 200 | 201 | 204 };
 
 const FILENAME = "${filename}";
 
@@ -39,7 +30,7 @@ const FILENAME = "${filename}";
  * Returns the fields with `${filename}` replaced by the file's base name. As in S3, this happens
  * before the policy is checked.
  */
-export function expandFilename({ fields, file }: Form): Fields {
+export function expandFilename({ fields, file }: Form): PostFields {
   const filename = (file.filename ?? "").replace(/^.*[/\\]/s, "");
   return new Map(
     Array.from(fields, ([name, value]) => [name, value.replaceAll(FILENAME, () => filename)]),
@@ -50,18 +41,17 @@ export function expandFilename({ fields, file }: Form): Fields {
  * Parses the fields. Throws InvalidArgument, KeyTooLongError, InvalidDigest, InvalidRequest and the
  * errors of metadata, tag and ACL parsing.
  */
-export function readFormUpload(fields: Fields): FormUpload {
+export function readFormUpload(fields: PostFields): FormUpload {
   refuseMinioHeaders(fields, "PostObject");
   return {
     key: requireKey(fields),
     meta: readMeta(fields),
     checksum: atMostOneChecksum(checksumsOfHeaders(fields)),
     md5: parseContentMd5(fields.get("content-md5")),
-    success: chooseSuccess(fields),
   };
 }
 
-function requireKey(fields: Fields): string {
+function requireKey(fields: PostFields): string {
   const key = fields.get("key");
   if (key === undefined) throw missingField("key");
   checkKey(key);
@@ -72,7 +62,7 @@ function requireKey(fields: Fields): string {
  * Parses the object's metadata. Fields have the names of the PutObject headers, except for `acl`
  * and for `tagging`, which contains XML.
  */
-function readMeta(fields: Fields): FormUpload["meta"] {
+function readMeta(fields: PostFields): FormUpload["meta"] {
   const headers = new Map<string, string>();
   for (const [name, value] of fields) headers.set(name, toHeaderText(value));
   const acl = fields.get("acl");
@@ -82,20 +72,4 @@ function readMeta(fields: Fields): FormUpload["meta"] {
   if (tagging === undefined) return meta;
   const tags = parseTaggingXml(new TextEncoder().encode(tagging), LIMITS.objectTagsMax);
   return { ...meta, tags };
-}
-
-const STATUSES = [200, 201, 204] as const;
-
-/**
- * Chooses the response. As in S3, an invalid redirect URL is ignored and an unsupported status
- * becomes 204.
- */
-function chooseSuccess(fields: Fields): PostSuccess {
-  const url = fields.get("success_action_redirect") ?? fields.get("redirect");
-  if (url !== undefined && /^https?:\/\//i.test(url) && URL.canParse(url)) {
-    return { kind: "redirect", url };
-  }
-  const asked = fields.get("success_action_status");
-  const status = STATUSES.find((allowed) => String(allowed) === asked) ?? 204;
-  return { kind: "status", status };
 }

@@ -11,6 +11,7 @@ import {
   authenticatePostPolicy,
   checkPolicy,
   type FileSizeBounds,
+  type PostFields,
 } from "../../auth/post_policy.ts";
 import { checkChecksum } from "../../auth/body/verified_body.ts";
 import { findTimestampMs, nowFor } from "../../auth/request_time.ts";
@@ -29,12 +30,7 @@ import { openForm } from "./multipart_form.ts";
 import { writtenBy } from "../objects/object_meta.ts";
 import { withoutIgnoredAclFields } from "../acl/minio_access.ts";
 import { UNKNOWN } from "../../access/policy/facts.ts";
-import {
-  expandFilename,
-  type FormUpload,
-  type PostSuccess,
-  readFormUpload,
-} from "./post_fields.ts";
+import { expandFilename, type FormUpload, readFormUpload } from "./post_fields.ts";
 import { Reply, type ReplyHeaders } from "../../protocol/reply.ts";
 import { plainXmlDocument } from "../../protocol/xml.ts";
 
@@ -65,17 +61,14 @@ export const postObject: BucketHandler = async (call) => {
     cause: { ...causeOf(asking), by: "form" },
     ...(encryption && { encryption }),
   });
-  return answer(upload.success, request, info);
+  return answer(fields, request, info);
 };
 
 /**
  * Returns the headers that policies see. Only the fields describe the object and the signature. No
  * field may pose as an HTTP header, and headers that a form ignores must not satisfy a policy.
  */
-function headersOf(
-  { headers }: IncomingRequest,
-  fields: ReadonlyMap<string, string>,
-): ReadonlyMap<string, string> {
+function headersOf({ headers }: IncomingRequest, fields: PostFields): ReadonlyMap<string, string> {
   const acl = fields.get("acl");
   return new Map([
     ...[...headers].filter(([name]) => !/^(?:x-amz-|if-|authorization$)/.test(name)),
@@ -94,10 +87,7 @@ interface Permission {
  * Verifies the form's signature and policy and provisionally authorizes the write. Throws their
  * errors, or AccessDenied.
  */
-async function authenticate(
-  call: BucketCall,
-  fields: ReadonlyMap<string, string>,
-): Promise<Permission> {
+async function authenticate(call: BucketCall, fields: PostFields): Promise<Permission> {
   const { operation: { bucket }, services: { keyring, clock, signedRegion } } = call;
   const context = { keyring, clock, region: signedRegion };
   const { caller, policy } = await withKeyringRefresh(
@@ -146,11 +136,13 @@ function receive(
   };
 }
 
-function answer(success: PostSuccess, request: IncomingRequest, info: ObjectInfo): Reply {
+/** As in S3, an invalid redirect URL is ignored and an unsupported status becomes 204. */
+function answer(fields: PostFields, request: IncomingRequest, info: ObjectInfo): Reply {
   const etag = quote(info.etag);
   const location = keyUrl(request, info.key);
-  if (success.kind === "redirect") {
-    const headers = { location: redirectUrl(success.url, info), ETag: etag };
+  const url = fields.get("success_action_redirect") ?? fields.get("redirect");
+  if (url !== undefined && /^https?:\/\//i.test(url) && URL.canParse(url)) {
+    const headers = { location: redirectUrl(url, info), ETag: etag };
     return new Reply(null, { status: STATUS_CODE.SeeOther, headers });
   }
   const headers: ReplyHeaders = {
@@ -159,10 +151,11 @@ function answer(success: PostSuccess, request: IncomingRequest, info: ObjectInfo
     ...checksumHeaders(info.meta.checksum),
     ...writtenHeaders(info),
   };
-  if (success.status !== 201) return new Reply(null, { status: success.status, headers });
+  const status = fields.get("success_action_status");
+  if (status !== "201") return new Reply(null, { status: status === "200" ? 200 : 204, headers });
   const result = { Location: location, Bucket: info.bucket, Key: info.key, ETag: etag };
   headers["content-type"] = "application/xml";
-  return new Reply(plainXmlDocument("PostResponse", result), { status: success.status, headers });
+  return new Reply(plainXmlDocument("PostResponse", result), { status: 201, headers });
 }
 
 /** Appends the new object's bucket, key and ETag to the redirect URL, as S3 does. */

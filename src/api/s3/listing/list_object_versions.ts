@@ -4,7 +4,7 @@ import { invalidArgument } from "../../../base/errors.ts";
 import { findQuery } from "../../../base/http/incoming_request.ts";
 import type { VersionEntry } from "../../../store/object_store.ts";
 import { NULL_VERSION, publicVersionId } from "../../../store/version_id.ts";
-import { objectOwners, requireBucket } from "../buckets/bucket.ts";
+import { findOwners, type OwnerOf } from "../buckets/bucket.ts";
 import { findListedMetadata, type ListedMetadata } from "./listed_metadata.ts";
 import { checkVersionId } from "../../protocol/headers/version_id.ts";
 import { element, markup, text, type Xml, xmlDocument, xmlReply } from "../../protocol/xml.ts";
@@ -13,7 +13,7 @@ import { ListTerms } from "./list_terms.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_ListObjectVersions.html */
 export const listObjectVersions: BucketHandler = async (call) => {
-  const { operation, request, caller, services } = call;
+  const { operation, request, services } = call;
   const terms = new ListTerms(call, "max-keys");
   const keyMarker = findQuery(request, "key-marker") ?? "";
   const versionIdMarker = findQuery(request, "version-id-marker") ?? "";
@@ -21,7 +21,7 @@ export const listObjectVersions: BucketHandler = async (call) => {
     const message = "A version-id marker cannot be specified without a key marker.";
     throw invalidArgument(message, "version-id-marker", versionIdMarker);
   }
-  const ownerOf = objectOwners(await requireBucket(services.store, operation.bucket), caller);
+  const ownerOf = await findOwners(call);
   const versionId = versionIdMarker === "" ? undefined : checkVersionId(versionIdMarker);
   const after = keyMarker === "" ? undefined : { key: keyMarker, versionId };
   const page = await services.store.listVersions(operation.bucket, { ...terms.query, after });
@@ -43,7 +43,7 @@ export const listObjectVersions: BucketHandler = async (call) => {
 function entryElement(
   entry: VersionEntry,
   terms: ListTerms,
-  ownerOf: ReturnType<typeof objectOwners>,
+  ownerOf: OwnerOf,
   metadata: ListedMetadata | undefined,
 ): Xml {
   if (entry.kind === "prefix") return terms.commonPrefix(entry.prefix);

@@ -3,11 +3,11 @@
 import { invalidArgument } from "../../../base/errors.ts";
 import { findQuery } from "../../../base/http/incoming_request.ts";
 import type { ListPage, ListPosition } from "../../../store/object_store.ts";
-import { objectOwners, requireBucket } from "../buckets/bucket.ts";
+import { findOwners, type OwnerOf } from "../buckets/bucket.ts";
 import { formatToken, parseToken } from "./list_token.ts";
 import { findListedMetadata, type ListedMetadata } from "./listed_metadata.ts";
 import { markup, text, type Xml, xmlDocument, xmlReply } from "../../protocol/xml.ts";
-import type { BucketCall, BucketHandler } from "../call.ts";
+import type { BucketHandler } from "../call.ts";
 import { ListTerms } from "./list_terms.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_ListObjects.html */
@@ -65,19 +65,11 @@ function findMarker(position: ListPosition, terms: ListTerms): string | undefine
   return terms.name(position.kind === "key" ? position.key : position.prefix);
 }
 
-type Owners = ReturnType<typeof objectOwners>;
-
-async function findOwners(
-  { operation, caller, services }: BucketCall,
-): Promise<Owners> {
-  return objectOwners(await requireBucket(services.store, operation.bucket), caller);
-}
-
 /** Returns the page's elements, with all objects before all common prefixes, as in S3. */
 function entryElements(
   page: ListPage,
   terms: ListTerms,
-  ownerOf: Owners,
+  ownerOf: OwnerOf,
   metadata?: ListedMetadata,
 ): readonly Xml[] {
   const objects: Xml[] = [];

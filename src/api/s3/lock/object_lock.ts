@@ -55,9 +55,7 @@ export const LEGAL_HOLD: ObjectSetting = {
   },
 };
 
-async function findLock(
-  { operation, services: { store } }: ObjectCall,
-): Promise<ObjectLock> {
+async function findLock({ operation, services: { store } }: ObjectCall): Promise<ObjectLock> {
   const { meta } = await store.head(operation);
   if (meta.lock !== undefined) return meta.lock;
   const bucket = await store.findBucket(operation.bucket);

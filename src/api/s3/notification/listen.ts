@@ -108,14 +108,13 @@ function openLines(
   let heartbeat: ReturnType<typeof setInterval> | undefined;
   let limit: ReturnType<typeof setTimeout> | undefined;
   const finish = () => {
+    control = undefined;
     clearInterval(heartbeat);
     clearTimeout(limit);
     ended.resolve();
   };
   const end = () => {
-    if (control === undefined) return;
-    control.close();
-    control = undefined;
+    control?.close();
     finish();
   };
   const send = (text: string) => {
@@ -129,10 +128,7 @@ function openLines(
       // Forces the client to reconnect, and therefore to authenticate again.
       limit = setTimeout(end, LIMITS.listenMsMax);
     },
-    cancel: () => {
-      control = undefined;
-      finish();
-    },
+    cancel: finish,
   }, new ByteLengthQueuingStrategy({ highWaterMark: LISTEN_BACKLOG_BYTES_MAX }));
   /** Lines held back until `confirm` resolves. */
   let waiting = "";

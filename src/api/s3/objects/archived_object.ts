@@ -9,8 +9,7 @@ import { findWriteCondition } from "./conditions.ts";
 import { errorMessage } from "../../protocol/error_reply.ts";
 import { fromHeaderText, toHeaderText } from "../../../base/http/header_text.ts";
 import { readObjectMeta } from "./object_meta.ts";
-
-type Headers = ReadonlyMap<string, string>;
+import type { HeaderMap } from "../../../base/http/incoming_request.ts";
 
 export const EXTRACT_HEADER = "x-amz-meta-snowball-auto-extract";
 const OPTION_PREFIX = "x-amz-meta-minio-snowball-";
@@ -22,7 +21,7 @@ const PAX_PREFIX = "minio.metadata.";
 /** The headers of an entry that also count for encryption and for policy conditions. */
 const OVERRIDING = /^x-amz-(?:acl|grant-|server-side-encryption|storage-class|website-redirect-)/;
 
-export function isArchiveUpload(headers: Headers): boolean {
+export function isArchiveUpload(headers: HeaderMap): boolean {
   return headers.get(EXTRACT_HEADER)?.toLowerCase() === "true";
 }
 
@@ -33,14 +32,14 @@ export interface ArchiveOptions {
   /** Whether to skip invalid entries instead of rejecting the archive. */
   readonly skipsErrors: boolean;
   /** The request headers that apply to every object. */
-  readonly headers: Headers;
+  readonly headers: HeaderMap;
 }
 
 /**
  * Reads the options from the request headers. Throws NotImplemented for a conditional write. Also
  * validates the shared metadata, so that its errors are not blamed on an entry.
  */
-export function readArchiveOptions(headers: Headers): ArchiveOptions {
+export function readArchiveOptions(headers: HeaderMap): ArchiveOptions {
   if (findWriteCondition(headers) !== undefined) {
     throw notImplemented("Conditional writes are not supported for archive uploads.");
   }
@@ -65,7 +64,7 @@ export interface ArchivedObject {
   readonly key: string;
   readonly meta: Omit<ObjectMeta, "checksum">;
   /** The entry's own headers that replace those of the request. */
-  readonly overrides: Headers;
+  readonly overrides: HeaderMap;
   readonly size: number;
   /** The entry's bytes, which must be read or cancelled before the next entry. */
   readonly body: ReadableStream<Uint8Array>;

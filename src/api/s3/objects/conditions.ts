@@ -5,8 +5,8 @@ import { invalidArgument, S3Error } from "../../../base/errors.ts";
 import type { ObjectInfo, UploadInfo, WriteCondition } from "../../../store/object_store.ts";
 import { preconditionFailed } from "../../../store/rules/condition.ts";
 import { findHttpDate, wholeSeconds } from "../../protocol/http_date.ts";
+import type { HeaderMap } from "../../../base/http/incoming_request.ts";
 
-type Headers = ReadonlyMap<string, string>;
 /** The object properties that conditions are evaluated against. */
 export type Validators = Pick<ObjectInfo, "etag" | "modifiedMs">;
 
@@ -24,7 +24,7 @@ const COPY_PREFIX = "x-amz-copy-source-";
  * other two in 412. Invalid dates are ignored.
  */
 export function findFailedCondition(
-  headers: Headers,
+  headers: HeaderMap,
   current: Validators,
   nowMs: number,
   prefix = "",
@@ -53,7 +53,7 @@ export function findFailedCondition(
 
 /** Checks the `x-amz-copy-source-if-*` headers. Any failure throws PreconditionFailed. */
 export function checkCopySourceConditions(
-  headers: Headers,
+  headers: HeaderMap,
   source: Validators,
   nowMs: number,
 ): void {
@@ -77,7 +77,7 @@ export function isRangeFresh(ifRange: string | undefined, current: Validators): 
  * throws NotImplemented for an If-None-Match other than `*`, for date conditions, and for If-Match
  * combined with If-None-Match.
  */
-export function findWriteCondition(headers: Headers): WriteCondition | undefined {
+export function findWriteCondition(headers: HeaderMap): WriteCondition | undefined {
   refuseDates(headers);
   const ifMatch = headers.get("if-match");
   const ifNoneMatch = headers.get("if-none-match");
@@ -92,7 +92,7 @@ export function findWriteCondition(headers: Headers): WriteCondition | undefined
  * Returns the condition of a DELETE, from If-Match, `x-amz-if-match-size` and
  * `x-amz-if-match-last-modified-time`.
  */
-export function findDeleteCondition(headers: Headers): WriteCondition | undefined {
+export function findDeleteCondition(headers: HeaderMap): WriteCondition | undefined {
   refuseDates(headers);
   if (headers.has("if-none-match")) throw unsupported("If-None-Match");
   return deleteCondition({
@@ -123,7 +123,7 @@ export function deleteCondition(texts: {
 
 /** Checks the initiation time condition of AbortMultipartUpload. Throws PreconditionFailed. */
 export function checkInitiated(
-  headers: Headers,
+  headers: HeaderMap,
   { initiatedMs }: Pick<UploadInfo, "initiatedMs">,
 ): void {
   const expected = parseTime(headers.get(INITIATED_HEADER) ?? "", INITIATED_HEADER);
@@ -172,7 +172,7 @@ function parseTime(text: string, name: string): number {
   throw invalidArgument("The time must be an HTTP date.", name, text);
 }
 
-function refuseDates(headers: Headers): void {
+function refuseDates(headers: HeaderMap): void {
   if (headers.has("if-modified-since")) throw unsupported("If-Modified-Since");
   if (headers.has("if-unmodified-since")) throw unsupported("If-Unmodified-Since");
 }

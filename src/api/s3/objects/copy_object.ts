@@ -19,7 +19,7 @@ import { checksumMember, findChecksumAlgorithm } from "../../protocol/checksums.
 import { checkCopySourceConditions, findWriteCondition } from "./conditions.ts";
 import { withStoredKey } from "../../../store/minio_origin.ts";
 import { checkCopySize } from "./ranges.ts";
-import { readCopySource, requireCopySource } from "../../protocol/headers/copy_source.ts";
+import { requireCopySource, rethrowForCopy } from "../../protocol/headers/copy_source.ts";
 import { readEncryption, readSourceKey } from "../../protocol/headers/encryption_headers.ts";
 import { formatXmlDate } from "../../protocol/http_date.ts";
 import { quote, sourceVersionHeader, writtenHeaders } from "./object_headers.ts";
@@ -28,8 +28,7 @@ import type { Reply } from "../../protocol/reply.ts";
 import { slowXmlReply } from "../slow_reply.ts";
 import { xmlDocument, xmlReply } from "../../protocol/xml.ts";
 import { findBucketEncryption } from "../../../store/encryption/bucket_encryption.ts";
-
-type Headers = ReadonlyMap<string, string>;
+import type { HeaderMap } from "../../../base/http/incoming_request.ts";
 
 const NOT_INHERITED = [REDIRECT_HEADER, STORAGE_CLASS_HEADER];
 const WITHOUT_CHANGE =
@@ -48,7 +47,6 @@ export const copyObject: ObjectHandler = async (call) => {
   return slowXmlReply(copy(call, source, options, { mayCarryTags, isIdle }), request, log);
 };
 
-/** The copy options from the request headers. */
 interface CopyOptions {
   readonly meta: Omit<ObjectMeta, "checksum">;
   readonly isMetadataReplaced: boolean;
@@ -82,7 +80,7 @@ async function copy(
   const { encryption, sourceKey } = options;
   let copied: ObjectInfo | undefined;
   let planned: CopyPlan["meta"] | undefined;
-  const info = await readCopySource(store.copy({
+  const info = await store.copy({
     from: source,
     to: { bucket, key },
     cause: causeOf(call),
@@ -106,7 +104,7 @@ async function copy(
     ...(condition !== undefined && { condition }),
     ...(encryption !== undefined && { encryption }),
     ...(sourceKey !== undefined && { sourceKey }),
-  }));
+  }).catch(rethrowForCopy);
   const document = xmlDocument("CopyObjectResult", {
     LastModified: formatXmlDate(info.modifiedMs),
     ETag: quote(info.etag),
@@ -136,7 +134,7 @@ function copiedHeaders(
   ]);
 }
 
-function isReplaced(headers: Headers, name: string): boolean {
+function isReplaced(headers: HeaderMap, name: string): boolean {
   const directive = headers.get(name) ?? "COPY";
   if (directive === "REPLACE") return true;
   if (directive === "COPY") return false;

@@ -88,10 +88,7 @@ async function deleteOne(call: BucketCall, deletion: Deletion): Promise<Result> 
 
 function parseDeletions(bytes: Uint8Array): { isQuiet: boolean; objects: Deletion[] } {
   const root = parseXml(bytes, "Delete").allow("Object", "Quiet");
-  const objects = root.all("Object").map(parseDeletion);
-  if (objects.length === 0 || objects.length > LIMITS.deleteKeysMax) {
-    throw malformed(`Delete must hold 1 to ${LIMITS.deleteKeysMax} Objects.`);
-  }
+  const objects = root.parseAll("Object", LIMITS.deleteKeysMax, parseDeletion);
   return { isQuiet: root.findText("Quiet")?.trim().toLowerCase() === "true", objects };
 }
 

@@ -46,11 +46,7 @@ const OPENS_MAX = 8;
 type ReadCall = Pick<ObjectCall, "operation" | "request" | "caller" | "services">;
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetObject.html */
-export function getObject(call: ReadCall): Promise<Reply> {
-  return readObject(call, 1);
-}
-
-async function readObject(call: ReadCall, attempt: number): Promise<Reply> {
+export async function getObject(call: ReadCall, attempt = 1): Promise<Reply> {
   const wanted = await prepareRead(call);
   const { operation, services: { store } } = call;
   using object = await store.open(operation, readReaderKey(call)).catch(async (error) => {
@@ -67,7 +63,7 @@ async function readObject(call: ReadCall, attempt: number): Promise<Reply> {
     const verified = await requireSoundEntry(store, operation);
     // An intact replacement proves nothing about the version that is open.
     if (verified.modifiedMs !== object.info.modifiedMs || verified.etag !== object.info.etag) {
-      if (attempt < OPENS_MAX) return readObject(call, attempt + 1);
+      if (attempt < OPENS_MAX) return getObject(call, attempt + 1);
       throw new S3Error("NoSuchKey", { message: "The entry is replaced too often to verify it." });
     }
   }
@@ -159,25 +155,23 @@ function planRead(
   wanted: SliceRequest,
 ): ReadPlan {
   checkConditions(request, info, services.clock.now());
-  const slice = sliceObject(info, wanted);
-  const length = slice.range === undefined ? info.size : rangeLength(slice.range);
+  const { range, partCount, checksum } = sliceObject(info, wanted);
+  const length = range === undefined ? info.size : rangeLength(range);
   const headers = objectHeaders(info);
   if (request.query.length > 0) Object.assign(headers, overrideHeaders(request));
   headers["content-length"] = String(length);
-  if (slice.partCount !== undefined) headers["x-amz-mp-parts-count"] = String(slice.partCount);
+  if (partCount !== undefined) headers["x-amz-mp-parts-count"] = String(partCount);
   if (request.headers.get("x-amz-checksum-mode")?.toUpperCase() === "ENABLED") {
-    Object.assign(headers, checksumHeaders(slice.checksum));
+    Object.assign(headers, checksumHeaders(checksum));
     // Replication always asks for checksums, so other reads skip this lookup.
     if (request.headers.has(REPLICATION_HEADER)) {
       headers[MODIFIED_HEADER] = String(Math.floor(info.modifiedMs));
       headers[HASH_HEADER] = plainHashStateOf(info);
     }
   }
-  if (slice.range === undefined) {
-    return { status: STATUS_CODE.OK, headers, range: undefined, length };
-  }
-  headers["content-range"] = contentRange(slice.range, info.size);
-  return { status: STATUS_CODE.PartialContent, headers, range: slice.range, length };
+  if (range === undefined) return { status: STATUS_CODE.OK, headers, range, length };
+  headers["content-range"] = contentRange(range, info.size);
+  return { status: STATUS_CODE.PartialContent, headers, range, length };
 }
 
 function checkConditions(request: IncomingRequest, info: ObjectInfo, nowMs: number): void {

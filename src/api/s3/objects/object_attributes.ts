@@ -4,10 +4,9 @@
  */
 
 import { invalidArgument, invalidRequest } from "../../../base/errors.ts";
-import type { IncomingRequest } from "../../../base/http/incoming_request.ts";
 import { requireCustomerKey } from "../../../store/encryption/object_key.ts";
 import { withoutPartCount } from "../../../store/rules/multipart.ts";
-import type { ObjectInfo, ObjectPart } from "../../../store/object_store.ts";
+import type { Checksum, ObjectPart } from "../../../store/object_store.ts";
 import { parseCount } from "../../protocol/parse_count.ts";
 import { formatHttpDate } from "../../protocol/http_date.ts";
 import { parsePartsMax } from "../uploads/list_parts.ts";
@@ -19,6 +18,8 @@ import type { ObjectHandler } from "../call.ts";
 import { checksumMember } from "../../protocol/checksums.ts";
 
 const HEADER = "x-amz-object-attributes";
+const MARKER_HEADER = "x-amz-part-number-marker";
+const MAX_HEADER = "x-amz-max-parts";
 const ATTRIBUTES = ["ETag", "Checksum", "ObjectParts", "StorageClass", "ObjectSize"] as const;
 type Attribute = typeof ATTRIBUTES[number];
 
@@ -27,7 +28,8 @@ export const getObjectAttributes: ObjectHandler = async (call) => {
   const { operation, request, services: { store } } = call;
   refuseUnsupported(request.headers);
   const wanted = parseAttributes(request.headers.get(HEADER));
-  const page = readPartsPage(request);
+  const marker = parseCount(MARKER_HEADER, request.headers.get(MARKER_HEADER), 0);
+  const max = parsePartsMax(MAX_HEADER, request.headers.get(MAX_HEADER));
   const customerKey = readReaderKey(call);
   const info = await store.head(operation);
   requireCustomerKey(info.meta.encryption, customerKey);
@@ -41,7 +43,7 @@ export const getObjectAttributes: ObjectHandler = async (call) => {
       ...checksumMember({ ...checksum, value: withoutPartCount(checksum.value) }),
       ChecksumType: checksum.type,
     },
-    ObjectParts: parts && partsMembers(info, parts, page),
+    ObjectParts: parts && partsMembers(checksum, parts, marker, max),
     StorageClass: storageClassOf(info.meta),
     ObjectSize: info.size,
   };
@@ -51,20 +53,6 @@ export const getObjectAttributes: ObjectHandler = async (call) => {
     ...versionHeader(info),
   });
 };
-
-interface PartsPage {
-  readonly marker: number;
-  readonly partsMax: number;
-}
-
-function readPartsPage({ headers }: IncomingRequest): PartsPage {
-  const markerHeader = "x-amz-part-number-marker";
-  const maxHeader = "x-amz-max-parts";
-  return {
-    marker: parseCount(markerHeader, headers.get(markerHeader), 0),
-    partsMax: parsePartsMax(maxHeader, headers.get(maxHeader)),
-  };
-}
 
 /** Throws InvalidRequest for a missing or empty list, and InvalidArgument for an unknown name. */
 function parseAttributes(header: string | undefined): ReadonlySet<string> {
@@ -82,19 +70,23 @@ function parseAttributes(header: string | undefined): ReadonlySet<string> {
  * Returns the ObjectParts element. As in S3, it lists the individual parts only if the object has a
  * composite checksum, and otherwise contains just their count.
  */
-function partsMembers(info: ObjectInfo, parts: readonly ObjectPart[], page: PartsPage): Members {
-  const { checksum } = info.meta;
+function partsMembers(
+  checksum: Checksum | undefined,
+  parts: readonly ObjectPart[],
+  marker: number,
+  max: number,
+): Members {
   if (checksum?.type !== "COMPOSITE") return { PartsCount: parts.length };
-  const shown = parts.slice(page.marker, page.marker + page.partsMax);
-  const last = page.marker + shown.length;
+  const shown = parts.slice(marker, marker + max);
+  const last = marker + shown.length;
   return {
     PartsCount: parts.length,
-    PartNumberMarker: page.marker,
+    PartNumberMarker: marker,
     NextPartNumberMarker: last,
-    MaxParts: page.partsMax,
+    MaxParts: max,
     IsTruncated: shown.length > 0 && last < parts.length,
     Part: shown.map(({ size, checksum: value }, index) => ({
-      PartNumber: page.marker + index + 1,
+      PartNumber: marker + index + 1,
       Size: size,
       ...(value !== undefined && checksumMember({ ...checksum, value })),
     })),

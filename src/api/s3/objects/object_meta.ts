@@ -10,8 +10,7 @@ import { checkHeaderText, isHeaderName } from "../../../base/http/header_text.ts
 import { readLock } from "../../protocol/headers/lock_headers.ts";
 import { parseTaggingHeader } from "../../protocol/headers/tags.ts";
 import { decodeWord } from "../../../base/http/encoded_words.ts";
-
-type Headers = ReadonlyMap<string, string>;
+import type { HeaderMap } from "../../../base/http/incoming_request.ts";
 
 export const USER_METADATA_PREFIX = "x-amz-meta-";
 export const REDIRECT_HEADER = "x-amz-website-redirect-location";
@@ -44,7 +43,7 @@ const REFUSED: readonly (readonly [name: string, exceptValue?: string])[] = [
  * NotImplemented and the errors of `parseTaggingHeader` and `findAcl`.
  */
 export function readObjectMeta(
-  headers: Headers,
+  headers: HeaderMap,
   contentEncoding: string | undefined,
 ): Omit<ObjectMeta, "checksum"> {
   refuseUnsupported(headers);
@@ -73,13 +72,13 @@ export function writtenBy<Meta extends Omit<ObjectMeta, "checksum">>(
 }
 
 /** Returns the tags in `x-amz-tagging`, or an empty set if the header is absent. */
-export function readTags(headers: Headers): Tags {
+export function readTags(headers: HeaderMap): Tags {
   const header = headers.get("x-amz-tagging");
   return header === undefined ? {} : parseTaggingHeader(header);
 }
 
 /** Throws NotImplemented for the first header that requests an unsupported feature. */
-export function refuseUnsupported(headers: Headers): void {
+export function refuseUnsupported(headers: HeaderMap): void {
   for (const [name, exceptValue] of REFUSED) {
     const value = headers.get(name);
     if (value === undefined || value === exceptValue) continue;
@@ -91,7 +90,7 @@ export function refuseUnsupported(headers: Headers): void {
 }
 
 function readStoredHeaders(
-  headers: Headers,
+  headers: HeaderMap,
   contentEncoding: string | undefined,
 ): Record<string, string> {
   const contentType = headers.get("content-type") || DEFAULT_CONTENT_TYPE;
@@ -116,7 +115,7 @@ function readStoredHeaders(
  * Parses user metadata. As in S3, its size is the total bytes of the values and unprefixed names.
  * The marker of a replica is not counted, so that every object can be replicated to zs3.
  */
-function readUserMetadata(headers: Headers): Readonly<Record<string, string>> {
+function readUserMetadata(headers: HeaderMap): Readonly<Record<string, string>> {
   const entries: [string, string][] = [];
   let bytes = 0;
   for (const [header, value] of headers) {

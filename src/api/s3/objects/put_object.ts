@@ -29,7 +29,7 @@ export const putObject: ObjectHandler = async (call) => {
     key: operation.key,
     body: incoming.body,
     cause: causeOf(call),
-    ...(incoming.sizeHint !== undefined && { sizeHint: incoming.sizeHint }),
+    ...(payload.length !== undefined && { sizeHint: payload.length }),
     ...(condition !== undefined && { condition }),
     ...(encryption !== undefined && { encryption }),
     seal: (digest) => ({

@@ -22,8 +22,7 @@ import { slowXmlReply } from "../slow_reply.ts";
 import { parsePartNumber, uploadTarget } from "./upload_target.ts";
 import { xmlDocument, xmlReply } from "../../protocol/xml.ts";
 import { malformed, parseXml, type XmlElement } from "../../protocol/xml_reader.ts";
-
-type Headers = ReadonlyMap<string, string>;
+import type { HeaderMap } from "../../../base/http/incoming_request.ts";
 
 const SIZE_HEADER = "x-amz-mp-object-size";
 
@@ -75,10 +74,8 @@ async function complete(call: ObjectCall, request: CompleteRequest): Promise<Rep
  * InvalidPartOrder.
  */
 function parseParts(bytes: Uint8Array): CompletedPart[] {
-  const parts = parseXml(bytes, "CompleteMultipartUpload").allow("Part").children.map(parsePart);
-  if (parts.length === 0 || parts.length > LIMITS.partNumberMax) {
-    throw malformed(`CompleteMultipartUpload must hold 1 to ${LIMITS.partNumberMax} Parts.`);
-  }
+  const root = parseXml(bytes, "CompleteMultipartUpload").allow("Part");
+  const parts = root.parseAll("Part", LIMITS.partNumberMax, parsePart);
   let last = 0;
   for (const { number } of parts) {
     if (number <= last) throw new S3Error("InvalidPartOrder");
@@ -106,7 +103,7 @@ function parsePart(element: XmlElement): CompletedPart {
  * Returns the object checksum that the client declares. A composite checksum may have a `-N`
  * suffix. Throws InvalidRequest.
  */
-function findClaim(headers: Headers): CompleteRequest["checksum"] {
+function findClaim(headers: HeaderMap): CompleteRequest["checksum"] {
   const claims = [...headers].flatMap(([name, value]) => {
     const algorithm = findAlgorithmOfHeader(name);
     if (algorithm === undefined) return [];
@@ -116,7 +113,7 @@ function findClaim(headers: Headers): CompleteRequest["checksum"] {
   return atMostOneChecksum(claims);
 }
 
-function findSize(headers: Headers): number | undefined {
+function findSize(headers: HeaderMap): number | undefined {
   const text = headers.get(SIZE_HEADER);
   if (text === undefined) return undefined;
   if (/^\d{1,15}$/.test(text)) return Number(text);

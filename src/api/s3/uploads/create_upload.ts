@@ -21,8 +21,7 @@ import { noContent } from "../../protocol/reply.ts";
 import { checkInitiated, INITIATED_HEADER } from "../objects/conditions.ts";
 import { uploadTarget } from "./upload_target.ts";
 import type { ObjectHandler } from "../call.ts";
-
-type Headers = ReadonlyMap<string, string>;
+import type { HeaderMap } from "../../../base/http/incoming_request.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_CreateMultipartUpload.html */
 export const createMultipartUpload: ObjectHandler = async (call) => {
@@ -41,7 +40,7 @@ export const createMultipartUpload: ObjectHandler = async (call) => {
 };
 
 /** Returns the requested checksum algorithm and type, if any. Throws InvalidRequest. */
-function parseUploadChecksum(headers: Headers): UploadInit["checksum"] {
+function parseUploadChecksum(headers: HeaderMap): UploadInit["checksum"] {
   const algorithm = findChecksumAlgorithm(headers);
   const type = findChecksumType(headers);
   if (algorithm === undefined) {

@@ -31,7 +31,7 @@ import {
   parseCopyRange,
   rangeLength,
 } from "../objects/ranges.ts";
-import { readCopySource, requireCopySource } from "../../protocol/headers/copy_source.ts";
+import { requireCopySource, rethrowForCopy } from "../../protocol/headers/copy_source.ts";
 import { formatXmlDate } from "../../protocol/http_date.ts";
 import { slowXmlReply } from "../slow_reply.ts";
 import { xmlDocument, xmlReply } from "../../protocol/xml.ts";
@@ -58,7 +58,7 @@ export const uploadPart: ObjectHandler = async (call) => {
     ...target,
     number,
     body: computed?.body ?? incoming.body,
-    ...(incoming.sizeHint !== undefined && { sizeHint: incoming.sizeHint }),
+    ...(payload.length !== undefined && { sizeHint: payload.length }),
     ...(customerKey !== undefined && { customerKey }),
     seal: (digest) => {
       const checksum = incoming.check(digest);
@@ -102,7 +102,7 @@ export const uploadPartCopy: ObjectHandler = async (call) => {
   refuseUnsupported(request.headers);
   const source = withStoredKey(store, requireCopySource(request));
   await authorizeRead(call, source);
-  const object = await readCopySource(store.open(source, readSourceKey(call)));
+  const object = await store.open(source, readSourceKey(call)).catch(rethrowForCopy);
   return slowXmlReply(copyPart(call, object), request, log);
 };
 

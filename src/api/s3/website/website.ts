@@ -7,23 +7,21 @@
 
 import { STATUS_CODE } from "@std/http/status";
 import { S3Error } from "../../../base/errors.ts";
-import { percentDecode, splitUrl } from "../../../base/http/incoming_request.ts";
-import { isOperatorBucketName } from "../../../store/names.ts";
+import {
+  type IncomingRequest,
+  openIncomingRequest,
+  percentDecode,
+  splitUrl,
+} from "../../../base/http/incoming_request.ts";
+import { checkKey, isKey, isOperatorBucketName } from "../../../store/names.ts";
 import type { Services } from "../call.ts";
 import { errorMessage, headersOf, statusOf, toS3Error } from "../../protocol/error_reply.ts";
 import { toHeaderText } from "../../../base/http/header_text.ts";
 import { REDIRECT_HEADER } from "../objects/object_meta.ts";
 import { Reply, type ReplyHeaders, requireGetOrHead } from "../../protocol/reply.ts";
-import type { Progress } from "../request_log.ts";
+import type { Exchange } from "../request_log.ts";
 import { type Pages, requireWebsite } from "./website_document.ts";
 import { errorPage } from "./error_page.ts";
-import {
-  isFolder,
-  openPageRequest,
-  type PageRequest,
-  readErrorDocument,
-  readPage,
-} from "./page.ts";
 import {
   findFolder,
   findRedirection,
@@ -33,13 +31,16 @@ import {
   type Visit,
 } from "./routing.ts";
 import { requireBucket } from "../buckets/bucket.ts";
+import { findObject } from "../../../store/find_object.ts";
+import { authorize, authorizeRead } from "../authorize.ts";
+import { findCorsDecision } from "../cors.ts";
+import { getObject, headObject } from "../objects/get_object.ts";
+import type { ObjectOperation } from "../../protocol/operation.ts";
+import { refuseForeignPage } from "../web_pages.ts";
 
-export interface Visitor {
+export interface Visitor extends Exchange {
   /** The bucket name from the host name, not yet validated. */
   readonly bucket: string;
-  readonly raw: Request;
-  readonly requestId: string;
-  readonly progress: Progress;
   readonly services: Services;
   /** The domains configured for websites. */
   readonly websiteDomains?: readonly string[];
@@ -47,11 +48,20 @@ export interface Visitor {
   readonly admit: () => void;
 }
 
+interface PageRequest extends Visitor {
+  readonly request: IncomingRequest;
+}
+
+const CALLER = { kind: "anonymous" } as const;
+/** S3 API headers, which website requests ignore, as they do the query. */
+const S3_HEADERS = /^(?:x-amz-|authorization$)/;
+const RANGE_OR_CONDITION = /^(?:range$|if-)/;
+
 /** Handles a website request. Never rejects: errors become error pages. */
 export async function serveWebsite(visitor: Visitor): Promise<Reply> {
   const { bucket, raw, progress, services } = visitor;
   progress.operation = "Website";
-  progress.caller = { kind: "anonymous" };
+  progress.caller = CALLER;
   let errorDocument: (() => Promise<Reply>) | undefined;
   try {
     requireGetOrHead(raw);
@@ -152,4 +162,71 @@ function asError(document: Reply, status: number, headers: ReplyHeaders): Reply 
   const { ETag: _etag, "last-modified": _time, "accept-ranges": _ranges, ...own } =
     document.headers;
   return new Reply(document.body, { status, headers: { ...own, ...headers } });
+}
+
+/**
+ * Parses a website request, dropping its query and S3 headers. Throws RequestHeaderSectionTooLarge.
+ */
+function openPageRequest(visitor: Visitor): PageRequest {
+  const { raw: { method, url, headers }, requestId, progress } = visitor;
+  const target = { method, url: url.split("?", 1)[0] ?? url, headers, body: null };
+  const request = openIncomingRequest(target, requestId, progress.sender);
+  return { ...visitor, request: withoutHeaders(request, S3_HEADERS) };
+}
+
+/** Reads an object anonymously. Throws the errors of authorization and GetObject. */
+async function readPage(page: PageRequest, key: string): Promise<Reply> {
+  const { bucket, request, services, progress, websiteDomains = [] } = page;
+  checkKey(key);
+  const name = request.method === "HEAD" ? "HeadObject" : "GetObject";
+  const operation: ObjectOperation = { kind: "object", name, bucket, key };
+  if (request.headers.has("origin")) {
+    progress.cors = await findCorsDecision(request, operation, services);
+  }
+  if (services.usesDefaultKeys) refuseForeignPage(request, websiteDomains, progress.cors);
+  const call = { operation, request, services, caller: CALLER };
+  await authorize(operation, "read", call);
+  const read = request.method === "HEAD" ? headObject : getObject;
+  if (!await isRedirect(page, operation)) return await read(call);
+  return await read({ ...call, request: withoutHeaders(request, RANGE_OR_CONDITION) });
+}
+
+/**
+ * Returns whether a range or conditional request targets a redirect object. Ranges and conditions
+ * do not apply to redirects.
+ */
+async function isRedirect(
+  { request, services }: PageRequest,
+  target: ObjectOperation,
+): Promise<boolean> {
+  if (!request.headers.keys().some((name) => RANGE_OR_CONDITION.test(name))) return false;
+  return (await findObject(services.store, target))?.meta.headers[REDIRECT_HEADER] !== undefined;
+}
+
+/**
+ * Reads the error document, ignoring the range and conditions, which refer to the original page.
+ */
+function readErrorDocument(page: PageRequest, key: string): Promise<Reply> {
+  return readPage({ ...page, request: withoutHeaders(page.request, RANGE_OR_CONDITION) }, key);
+}
+
+/**
+ * Returns whether `key` is a folder: no such object exists, but its index document `index` does and
+ * is publicly readable.
+ */
+async function isFolder(page: PageRequest, key: string, index: string): Promise<boolean> {
+  const { bucket, request, services, services: { store } } = page;
+  if (!isKey(index) || await findObject(store, { bucket, key }) !== undefined) return false;
+  try {
+    await authorizeRead({ request, services, caller: CALLER }, { bucket, key: index });
+    return await findObject(store, { bucket, key: index }) !== undefined;
+  } catch (error) {
+    if (error instanceof S3Error && error.code === "AccessDenied") return false;
+    throw error;
+  }
+}
+
+function withoutHeaders(request: IncomingRequest, names: RegExp): IncomingRequest {
+  const headers = new Map([...request.headers].filter(([name]) => !names.test(name)));
+  return { ...request, headers };
 }

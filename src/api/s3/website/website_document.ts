@@ -53,7 +53,7 @@ export interface Redirect {
 export const WEBSITE: Setting = {
   GetBucketWebsite: getWith((bucket) => xmlDocument(ROOT, websiteMembers(requireWebsite(bucket)))),
   PutBucketWebsite: putWith(
-    (body) => ({ settings: { website: formatStoredWebsite(parseWebsiteXml(body)) } }),
+    (body) => ({ settings: { website: JSON.stringify(parseWebsiteXml(body)) } }),
     LIMITS.websiteConfigurationBytesMax,
   ),
   DeleteBucketWebsite: deleteWith({ settings: { website: null } }),
@@ -81,11 +81,6 @@ export function parseWebsiteXml(bytes: Uint8Array): Website {
   const rules = root.find("RoutingRules");
   const index = parseIndex(root.find("IndexDocument"));
   return { kind: "pages", index, errorKey, rules: rules === undefined ? [] : parseRules(rules) };
-}
-
-/** Serializes the configuration for the bucket's settings. */
-export function formatStoredWebsite(website: Website): string {
-  return JSON.stringify(website);
 }
 
 function websiteMembers(website: Website): Members {

@@ -6,7 +6,6 @@ import {
   type CorsRequest,
   type CorsRule,
   findRule,
-  formatStoredRules,
   OPEN_RULES,
   parseCorsXml,
   parseStoredRules,
@@ -34,7 +33,7 @@ const RULE: CorsRule = {
 
 Deno.test("cors: rules round-trip through XML and the stored form", () => {
   assertEquals(parse(corsDocument([RULE])), [RULE]);
-  assertEquals(parseStoredRules(formatStoredRules([RULE])), [RULE]);
+  assertEquals(parseStoredRules(JSON.stringify([RULE])), [RULE]);
 });
 
 Deno.test("cors: a rule needs only methods and origins", () => {
