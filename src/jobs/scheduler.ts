@@ -59,13 +59,11 @@ export class Scheduler implements AsyncDisposable {
   #ticks = 0;
 
   constructor(jobs: readonly Job[], options: SchedulerOptions) {
-    const idle = { running: undefined, bucketsLeft: 0, failedRuns: 0 };
     this.#options = options;
-    this.#states = jobs.map((job) => ({
-      job,
-      record: new RunRecord(job.name, options.timers),
-      ...idle,
-    }));
+    this.#states = jobs.map((job) => {
+      const record = new RunRecord(job.name, options.timers);
+      return { job, record, running: undefined, bucketsLeft: 0, failedRuns: 0 };
+    });
     this.#background = storeBackground(options.timers, options.log);
   }
 

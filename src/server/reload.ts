@@ -12,6 +12,7 @@ import type { OpenPort } from "./ports/listen.ts";
 import { StartError, systemReason } from "../base/start_error.ts";
 import type { Problem } from "../base/problem.ts";
 import { readTls, type TlsPem } from "./ports/tls_files.ts";
+import { count } from "../base/quantities.ts";
 
 const RELOADED_IDS_LOGGED_MAX = 20; // access keys named in the log line of a reload
 
@@ -80,10 +81,8 @@ export class Reloader {
         this.#hasFailed = false;
       } catch (error) {
         this.#hasFailed = true;
-        this.#options.log.fault(
-          "-",
-          `SIGHUP: reload failed, nothing changed: ${systemReason(error)}`,
-        );
+        const message = `SIGHUP: reload failed, nothing changed: ${systemReason(error)}`;
+        this.#options.log.fault("-", message);
         problem = "the reload failed, and nothing changed. The server's log has the reason";
       }
     }
@@ -109,9 +108,8 @@ export class Reloader {
     const ignored = findIgnored(this.#options.loaded, next);
     if (ignored.length > 0) remaining.push(`apply the changes to ${ignored.join(", ")}`);
     for (const purpose of remaining) log.notice(`SIGHUP: restart the server to ${purpose}`);
-    return remaining.length > 0
-      ? `restart the server to ${remaining.join(", and to ")}`
-      : undefined;
+    if (remaining.length === 0) return undefined;
+    return `restart the server to ${remaining.join(", and to ")}`;
   }
 
   /**
@@ -166,8 +164,7 @@ export function describeKeys(before: readonly KeyPair[], next: readonly KeyPair[
   const summaries = Object.entries(changes).flatMap(([what, pairs]) =>
     pairs.length === 0 ? [] : [`${what} ${idsOf(pairs)}`]
   );
-  const count = `${next.length} access ${next.length === 1 ? "key" : "keys"} loaded`;
-  return `${count}: ${summaries.length === 0 ? "no changes" : summaries.join(", ")}`;
+  return `${count(next.length, "access key")} loaded: ${summaries.join(", ") || "no changes"}`;
 }
 
 function idsOf(pairs: readonly KeyPair[]): string {

@@ -29,9 +29,7 @@ export interface StatusSources {
 /** A node that has run this long has tracked the problems that were announced before its start. */
 const SPEAKER_UPTIME_SECONDS_MIN = 300;
 
-export async function readStatus(
-  sources: StatusSources,
-): Promise<Status> {
+export async function readStatus(sources: StatusSources): Promise<Status> {
   const { deployment, jobs, chain } = sources;
   const status = await deployment.status();
   const replication = await jobs.replication.status();

@@ -30,19 +30,19 @@ import { drain } from "./ports/drain.ts";
 import { listen, type Serve } from "./ports/listen.ts";
 import { type Activity, watchActivity } from "./metrics/activity.ts";
 import { CacheStatistics } from "./metrics/cache_statistics.ts";
-import { exposeConnections } from "./metrics/connection_metrics.ts";
+import { exposeConnections } from "./metrics/server_metrics.ts";
 import { exposeValues } from "./metrics/descriptions.ts";
-import { exposeDisk } from "./metrics/store_metrics.ts";
+import { exposeDisk, exposeReplication } from "./metrics/store_metrics.ts";
 import type { Reloadable } from "./reload.ts";
 import { readStatus, type StatusSources } from "./server_status.ts";
 import { createServerLog, type ServerLog } from "./log/server_log.ts";
 import { countThreads } from "./workers/thread_count.ts";
 import { keepBlockingThread } from "./workers/keep_blocking_thread.ts";
 import { Workers } from "./workers/workers.ts";
-import { exposeReplication } from "./metrics/replication_metrics.ts";
 import { LEAVE_PORT_MS } from "../base/http/http_port.ts";
 import type { Problem } from "../base/problem.ts";
 import { openMonitoring } from "./background/monitoring.ts";
+import type { UsageBatch } from "./metrics/usage_counter.ts";
 
 export interface StartOptions {
   /** Defaults to `Deno.serve`. */
@@ -93,6 +93,7 @@ export async function openServer(
   options: StartOptions = {},
 ): Promise<ListeningServer> {
   const { serve = Deno.serve, log = createServerLog(config, () => {}), reload } = options;
+  const onFault = (error: unknown): void => log.fault("-", error);
   await using opened = new AsyncDisposableStack();
   await checkDataDir(config);
   const testingMode = config.isTesting
@@ -178,7 +179,7 @@ export async function openServer(
     await declareCaches(config, { store, identities: api.identities, clock: clock ?? systemClock });
   };
   const refreshUsers = async (): Promise<void> => {
-    await api.keyring.refresh?.().catch((error) => log.fault("-", error));
+    await api.keyring.refresh?.().catch(onFault);
     await declareUsers();
   };
   const testing = testingMode?.createApi({ store, scheduler: jobs.scheduler, refreshUsers });
@@ -207,8 +208,8 @@ export async function openServer(
   if (cluster === undefined) await declareUsers();
 
   const gate = new RequestGate(api.handle, config.requestsMax, load.requests);
-  const onFault = (error: unknown) => log.fault("-", error);
-  const main = await listen(config, serve, gate.handle, onFault, load.connections, log.loops);
+  const serving = { serve, handler: gate.handle, onFault };
+  const main = await listen(config, { ...serving, counts: load.connections, loops: log.loops });
   const { port } = main.http.addr;
   const monitoring = opened.use(openMonitoring(config, port, findSources, log));
   const workers = opened.use(
@@ -228,21 +229,13 @@ export async function openServer(
     collect: () => activity.count(),
     timers: systemTimers,
   });
-  const activity: Activity = opened.use(
-    watchActivity(
-      measure,
-      systemTimers,
-      (batches) => void statistics.add(batches).catch(onFault),
-      log.loops,
-    ),
-  );
+  const onUsage = (batches: readonly UsageBatch[]): void =>
+    void statistics.add(batches).catch(onFault);
+  const activity: Activity = opened.use(watchActivity(measure, systemTimers, onUsage, log.loops));
   opened.defer(async () => {
     if (await drain(main.http, gate, LIMITS.drainMsMax, workers)) return;
-    onFault(
-      new Error(
-        `requests were cut off because they did not finish within the shutdown timeout of ${LIMITS.drainMsMax} ms`,
-      ),
-    );
+    const timeout = `the shutdown timeout of ${LIMITS.drainMsMax} ms`;
+    onFault(new Error(`requests were cut off because they did not finish within ${timeout}`));
   });
   const consolePort = config.console &&
     await openConsole(config, config.console, port, api.findDocuments, serve, onFault);

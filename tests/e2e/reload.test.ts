@@ -250,12 +250,11 @@ Deno.test("the certificate is renewed on macOS, where Deno cannot share a port",
   await using temp = await TempDir.make();
   await writeCertificate(temp.path, makeCertificate());
   const tls = { certFile: `${temp.path}/cert.pem`, keyFile: `${temp.path}/key.pem` };
-  const port = await listen(
-    { host: "127.0.0.1", port: 0, tls },
-    (options, handler) => Deno.serve({ ...options, reusePort: false }, handler),
-    () => Promise.resolve(new Response("hello")),
-    (error) => fail(String(error)),
-  );
+  const port = await listen({ host: "127.0.0.1", port: 0, tls }, {
+    serve: (options, handler) => Deno.serve({ ...options, reusePort: false }, handler),
+    handler: () => Promise.resolve(new Response("hello")),
+    onFault: (error) => fail(String(error)),
+  });
   await using _port = { [Symbol.asyncDispose]: () => port.http.shutdown() };
   await writeCertificate(temp.path, makeCertificate());
   await port.renewTls(readTls(tls));

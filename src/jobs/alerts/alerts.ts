@@ -23,6 +23,7 @@ export const ALERT_CHECK_MS = 30_000;
 export const HEARTBEAT_MS = 120_000;
 /** The undelivered messages that are retained. The oldest are dropped first. */
 const WAITING_MESSAGES_MAX = 100;
+const TITLES = [["resolved", "resolved"], ["appeared", "needs attention"]] as const;
 
 /** The problems of one moment. */
 export interface Observation {
@@ -148,13 +149,10 @@ export class Alerts implements AsyncDisposable {
     const { name, timers } = this.#options;
     const { waiting } = this.#state;
     const time = new Date(timers.now()).toISOString().slice(0, 16).replace("T", " ");
-    for (
-      const [kind, title] of [["resolved", "resolved"], ["appeared", "needs attention"]] as const
-    ) {
+    for (const [kind, title] of TITLES) {
       const lines = changes.flatMap((change) => change[kind]).map((text) => `- ${text}`);
-      if (lines.length > 0) {
-        waiting.push([`zs3 on ${name}: ${title} (${time} UTC)`, ...lines].join("\n"));
-      }
+      const heading = `zs3 on ${name}: ${title} (${time} UTC)`;
+      if (lines.length > 0) waiting.push([heading, ...lines].join("\n"));
     }
     waiting.splice(0, waiting.length - WAITING_MESSAGES_MAX);
   }

@@ -27,11 +27,8 @@ export function sendAlert(
     "x-template": "yes",
     "x-message": "{{.text}}",
   };
-  return request(
-    url,
-    { method: "POST", headers, body: JSON.stringify({ text, message: text }) },
-    signal,
-  );
+  const body = JSON.stringify({ text, message: text });
+  return request(url, { method: "POST", headers, body }, signal);
 }
 
 /** Returns the reason if the heartbeat was not accepted. */

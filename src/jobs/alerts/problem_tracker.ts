@@ -4,9 +4,9 @@ import { DAY_MS } from "../../base/quantities.ts";
 import { describeProblem, type Problem } from "../../base/problem.ts";
 
 /** A shorter problem is not announced, such as the unknown state of a target after a start. */
-export const APPEARANCE_MS = 45_000;
+const APPEARANCE_MS = 45_000;
 /** The time for which a problem must stay away. It doubles whenever it returns within a day. */
-export const RESOLUTION_MS = 45_000;
+const RESOLUTION_MS = 45_000;
 const RESOLUTION_MS_MAX = 4 * 3_600_000;
 /** The kinds of past events. The status lists them for a while, and their end resolves nothing. */
 const EVENT_KINDS = ["mass-change"];
@@ -63,14 +63,14 @@ export function trackProblems(
     if (isPresent !== problem.isPresent || nowMs < problem.sinceMs) problem.sinceMs = nowMs;
     problem.isPresent = isPresent;
     const lastedMs = nowMs - problem.sinceMs;
-    const isLasting = lastedMs >= APPEARANCE_MS ||
-      CONFIRMED_KINDS.includes(JSON.parse(problem.id)[0]);
+    const [kind] = JSON.parse(problem.id);
+    const isLasting = lastedMs >= APPEARANCE_MS || CONFIRMED_KINDS.includes(kind);
     if (isPresent && !problem.isAnnounced && isLasting) {
       Object.assign(problem, { text, isAnnounced: true, announcements: problem.announcements + 1 });
       appeared.push(text);
     } else if (!isPresent && problem.isAnnounced && lastedMs >= resolutionMsOf(problem)) {
       problem.isAnnounced = false;
-      if (!EVENT_KINDS.includes(JSON.parse(problem.id)[0])) resolved.push(problem.text);
+      if (!EVENT_KINDS.includes(kind)) resolved.push(problem.text);
     }
     const isRemembered = problem.announcements > 0 && lastedMs < DAY_MS;
     if (isPresent || problem.isAnnounced || isRemembered) tracked.push(problem);

@@ -35,10 +35,8 @@ const EVENTS_RETRY_MS = 1_000;
 const EVENTS_RETRY_MS_MAX = 60_000;
 const READ_EVENTS_IN_FLIGHT_MAX = 100; // ObjectAccessed events in flight; more are dropped
 
-type Queues = "listEventQueues" | "listEvents" | "removeEvents";
-
 export interface EventDeliveryOptions {
-  readonly index: Pick<KeyIndex<unknown>, Queues>;
+  readonly index: Pick<KeyIndex<unknown>, "listEventQueues" | "listEvents" | "removeEvents">;
   /** The live listeners, which receive read events. */
   readonly listeners: Pick<Listeners, "isEmpty" | "notify">;
   readonly webhooks: readonly Webhook[];
@@ -250,9 +248,7 @@ export class EventDelivery implements ReadEvents, AsyncDisposable {
   async #send(
     events: readonly QueuedEvent[],
     refused: Set<string>,
-  ): Promise<
-    { readonly delivered: ReadonlySet<QueuedEvent>; readonly failure: Failure | undefined }
-  > {
+  ): Promise<{ delivered: ReadonlySet<QueuedEvent>; failure: Failure | undefined }> {
     const delivered = new Set<QueuedEvent>();
     let failure: Failure | undefined;
     const byKey = Map.groupBy(events.filter(({ key }) => !refused.has(key)), ({ key }) => key);
@@ -293,10 +289,7 @@ export class EventDelivery implements ReadEvents, AsyncDisposable {
           ? minioWebhookMessage(sent, context)
           : webhookMessage(sent.event, context),
         redirect: "manual", // a redirect could lead to an address that is not configured
-        signal: AbortSignal.any([
-          this.#background.signal,
-          AbortSignal.timeout(EVENT_REQUEST_MS),
-        ]),
+        signal: AbortSignal.any([this.#background.signal, AbortSignal.timeout(EVENT_REQUEST_MS)]),
       });
       await response.body?.cancel();
       if (response.ok) return undefined;
@@ -304,9 +297,8 @@ export class EventDelivery implements ReadEvents, AsyncDisposable {
       return { reason: `the webhook answered ${status}`, isRefusal: REFUSALS.has(status) };
     } catch (error) {
       // The error's message is omitted, because it could contain a secret from the URL.
-      return unreachable(
-        error instanceof DOMException ? "the webhook doesn't answer" : "no connection",
-      );
+      const isTimeout = error instanceof DOMException;
+      return unreachable(isTimeout ? "the webhook doesn't answer" : "no connection");
     }
   }
 

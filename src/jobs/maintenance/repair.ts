@@ -26,8 +26,7 @@ import {
   describeObject,
   identify,
 } from "../../store/damaged_objects.ts";
-import type { Integrity, ScrubStatus } from "./integrity.ts";
-import { undecidedFile } from "./undecided_file.ts";
+import type { Integrity, ScrubStatus, ServedFile } from "./integrity.ts";
 
 const DAMAGE_RETRY_MS = 5_000; // the first wait after a failed repair, which then doubles
 const DAMAGE_RETRY_MS_MAX = 6 * 3_600_000; // each attempt may read the whole object twice
@@ -159,12 +158,8 @@ export class Repair {
         ? "A repair is pending"
         : `It cannot be repaired, because ${failure}. ${advice}`;
       const subject = describeObject(entry);
-      return {
-        kind: "object-damaged",
-        subject,
-        message: `${subject} is damaged: ${entry.reason}`,
-        remedy,
-      };
+      const message = `${subject} is damaged: ${entry.reason}`;
+      return { kind: "object-damaged", subject, message, remedy };
     });
     const others = damaged.size - named.length;
     if (others === 0) return named;
@@ -189,14 +184,12 @@ export class Repair {
 
   /** Removes the entry, or throws the reason why the object is still damaged. */
   async #repair(entry: DamagedObject, signal: AbortSignal): Promise<void> {
-    const { integrity, log } = this.#options;
+    const { store, integrity, log } = this.#options;
     integrity.uncache?.(entry);
     const found = await this.#find(entry);
     if (found === undefined) return integrity.damaged.remove(entry);
-    const usedPeer = await integrity.repairFromPeers?.(
-      found.info,
-      () => this.#createAsidePath(entry),
-    );
+    const aside = (): string => this.#createAsidePath(entry);
+    const usedPeer = await integrity.repairFromPeers?.(found.info, aside);
     const object = await this.#find(entry) ?? found;
     const peer = usedPeer ? "another node" : undefined;
     const isIntact = await this.#isIntact(object, signal);
@@ -206,9 +199,7 @@ export class Repair {
       // A retry would only wake the disk. The store notices by itself if the file changes.
       return void this.#failures.set(entry, { message: UNDECIDED, retries: 0, retryMs: Infinity });
     }
-    if (
-      !isIntact && await dropEntry(this.#options.store, object.info) && !await this.#find(entry)
-    ) {
+    if (!isIntact && await dropEntry(store, object.info) && !await this.#find(entry)) {
       integrity.damaged.remove(entry);
       return log.notice(`${describeObject(entry)} was damaged, and was dropped from its cache`);
     }
@@ -271,4 +262,29 @@ export class Repair {
     const name = key.replace(/[^\w.-]/g, "_").slice(-ASIDE_NAME_LENGTH_MAX);
     return `${root}/${bucket}/${time}-${name}`;
   }
+}
+
+/** Describes a file in a served folder that may have been either edited or damaged. */
+function undecidedFile(
+  { bucket, key, reason }: DamagedObject,
+  { path, isReadOnly }: ServedFile,
+): Problem {
+  const subject = `${bucket}/${key}`;
+  const command = `zs3 repair ${quoteForShell(subject)}`;
+  const restoring = isReadOnly
+    ? "Otherwise copy an intact file over it, because zs3 may not write to this folder"
+    : `To restore it from a mirror or another replication target, run: ${command} --keep=copy`;
+  return {
+    kind: "undecided-file",
+    subject,
+    message: `${subject} is damaged or was edited: ${reason}. ` +
+      `zs3 has changed neither the file ${path} nor its copies`,
+    remedy: `To keep the file as it is, run: ${command} --keep=file (this updates the copies). ` +
+      restoring,
+  };
+}
+
+/** Quotes a word for a POSIX shell, because any client can choose a key. */
+function quoteForShell(word: string): string {
+  return /^[\w./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }

@@ -101,12 +101,8 @@ export class Scrub {
     const account = new Account(undefined, running.account);
     try {
       await this.#check(running, account, signal, report);
-      this.#state.last = {
-        ...running,
-        account: shortened(account),
-        point: undefined,
-        endedMs: timers.now(),
-      };
+      const endedMs = timers.now();
+      this.#state.last = { ...running, account: shortened(account), point: undefined, endedMs };
       this.#failure = undefined;
       this.#state.running = undefined;
     } catch (error) {

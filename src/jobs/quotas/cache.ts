@@ -12,12 +12,12 @@ import type { FileSearch } from "../../store/key_index.ts";
 import type { KeyChange, Quota, Reservation } from "../../store/quota.ts";
 import { measureUploads, quotaExceeded } from "./bucket_size.ts";
 import { CacheScan } from "./cache_scan.ts";
-import type { CacheState } from "./cache_state.ts";
 import type { Evictable } from "./disk_room.ts";
 import { Eviction, type EvictionOptions, type Goal, type Skipped } from "./eviction.ts";
 import { loadReadTimes } from "./read_times.ts";
 import type { Listing } from "./saved_listings.ts";
 import { UseTable } from "./use_table.ts";
+import type { UseTotals } from "./use_file.ts";
 
 /** The share of the quota that eviction keeps free, rounded down to whole mebibytes. */
 const HEADROOM_SHARE = 0.02;
@@ -43,6 +43,12 @@ export interface CacheOptions extends Omit<EvictionOptions, "table" | "onQuota">
   readonly runInBackground: (work: () => Promise<void>) => void;
   readonly onExpiryPaused: () => void;
   readonly onFault: (error: unknown) => void;
+}
+
+/** The contents are those of the whole cluster. The counters are this server's, since its start. */
+export interface CacheState extends Readonly<UseTotals>, Readonly<Eviction["counts"]> {
+  /** The size of all versions and of the parts of incomplete uploads. */
+  readonly bytes: number;
 }
 
 export class Cache implements Evictable, Disposable {

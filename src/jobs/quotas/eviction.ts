@@ -88,10 +88,13 @@ interface Kept {
 
 export class Eviction {
   readonly counts = {
+    /** The objects that were removed to make room in the bucket or on its disk. */
     evictedObjects: 0,
     evictedBytes: 0,
+    /** The sum over the evicted objects of the time since their last use. */
     evictedAgeMsSum: 0,
     lastEvictedAgeMs: undefined as number | undefined,
+    /** The objects that were removed because they were unused for `Quota.unusedMs`. */
     expiredObjects: 0,
   };
   /** Whether a node did not report its reads for the latest batch. */

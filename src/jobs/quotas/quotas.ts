@@ -18,9 +18,8 @@ import {
 } from "../../store/quota.ts";
 import type { Pass } from "../scheduler.ts";
 import { quotaExceeded } from "./bucket_size.ts";
-import { Cache, type CacheOptions } from "./cache.ts";
+import { Cache, type CacheOptions, type CacheState } from "./cache.ts";
 import { CachePeers, type CachePeersOptions, encodeUses } from "./cache_peers.ts";
-import type { CacheState } from "./cache_state.ts";
 import type { DiskRoom } from "./disk_room.ts";
 import { HardQuota } from "./hard_quota.ts";
 import { type Listing, saveListings, takeListings } from "./saved_listings.ts";

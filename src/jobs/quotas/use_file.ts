@@ -24,7 +24,7 @@ export interface Use {
 export interface UseTotals {
   bytes: number;
   entries: number;
-  /** Whether a listing of the whole bucket has been merged. */
+  /** Whether a whole listing has been merged. Until then, the totals are lower bounds. */
   isCounted: boolean;
 }
 

@@ -94,23 +94,11 @@ export async function openJobs(
   }
   // A test expects expiry as soon as it has advanced the clock.
   const window = config.isTesting ? undefined : windowFor(config.maintenanceWindow, dayMs);
-  const lifecycle = new Lifecycle({
-    ...common,
-    copies,
-    dayMs,
-    window,
-    fileChanges,
-    isOwn: ownsLifecycle,
-  });
-  const integrity = createIntegrityJobs({
-    config,
-    deployment,
-    load,
-    log,
-    async repairFromCopies(...repair) {
-      const { repairFromCopies } = await import("../restore/restore_online.ts");
-      return await repairFromCopies({ config, store, cipher, replication }, ...repair);
-    },
+  const expiring = { ...common, isOwn: ownsLifecycle };
+  const lifecycle = new Lifecycle({ ...expiring, copies, dayMs, window, fileChanges });
+  const integrity = createIntegrityJobs(config, deployment, log, load, async (...repair) => {
+    const { repairFromCopies } = await import("../restore/restore_online.ts");
+    return await repairFromCopies({ config, store, cipher, replication }, ...repair);
   });
   const publicAcls = new PublicAclSurvey(store, replacesMinio(config));
 
@@ -125,15 +113,10 @@ export async function openJobs(
     {
       name: "upload expiry",
       intervalMs: UPLOAD_SWEEP_INTERVAL_MS,
-      run: (pass) =>
-        expireUploads({ ...common, ageMsMax: config.uploadAgeMsMax, isOwn: ownsLifecycle }, pass),
+      run: (pass) => expireUploads({ ...expiring, ageMsMax: config.uploadAgeMsMax }, pass),
     },
     { name: "quotas", intervalMs: QUOTA_INTERVAL_MS, run: (pass) => quotas.run(pass) },
-    {
-      name: "caches",
-      intervalMs: CACHE_INTERVAL_MS,
-      run: (pass) => quotas.maintainCaches(pass),
-    },
+    { name: "caches", intervalMs: CACHE_INTERVAL_MS, run: (pass) => quotas.maintainCaches(pass) },
     { name: "cache space", intervalMs: CACHE_INTERVAL_MS, run: () => deployment.room.maintain() },
     {
       name: "access logs",

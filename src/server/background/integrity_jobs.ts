@@ -12,32 +12,24 @@ import { Scrub } from "../../jobs/maintenance/scrub.ts";
 import { createPace, REPAIR_BUSY_SHARE } from "../../jobs/maintenance/scrub_pace.ts";
 import type { Config } from "../config/config.ts";
 import type { Deployment } from "../deployments/deployment.ts";
-import { exposeScrub } from "../metrics/scrub_metrics.ts";
+import { exposeScrub } from "../metrics/store_metrics.ts";
 import { windowFor } from "../../jobs/daily_window.ts";
 
 const SCRUB_POLL_MS = 1_000; // how soon a requested pass or a repair starts
 
-export interface IntegrityJobsOptions {
-  readonly repairFromCopies: RepairOptions["repairFromCopies"];
-  readonly config: Config;
-  readonly deployment: Deployment;
-  readonly load: SharedLoad;
-  readonly log: Log;
-}
-
 export function createIntegrityJobs(
-  { config, deployment: { store, integrity }, load, log, repairFromCopies }: IntegrityJobsOptions,
+  config: Config,
+  { store, integrity }: Deployment,
+  log: Log,
+  load: SharedLoad,
+  repairFromCopies: RepairOptions["repairFromCopies"],
 ) {
   const { dataDir, scrub: { intervalMs, bytesPerSecondMax } } = config;
   const pacing = { timers, bytesPerSecondMax, wasBusy: () => takeActivity(load) };
   const common = { integrity, dataDir, timers, log, createPace: createPace.bind(null, pacing) };
   const checkKey = createKeyCheck(dataDir, config.encryptionKeys, diskFiles);
-  const scrub = new Scrub({
-    ...common,
-    intervalMs,
-    checkKey,
-    window: windowFor(config.maintenanceWindow, intervalMs),
-  });
+  const window = windowFor(config.maintenanceWindow, intervalMs);
+  const scrub = new Scrub({ ...common, intervalMs, checkKey, window });
   const repair = new Repair({
     ...common,
     store,

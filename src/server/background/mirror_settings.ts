@@ -25,10 +25,8 @@ export async function locateMirrors(
   const folders = config.buckets.flatMap(({ folder }) =>
     folder ? resolveAbsolute(folder.path) : []
   );
-  using _disks = await locateDisks(
-    mirrors.length > 0 ? [...mirrors, ...folders] : [],
-    config.dataDir,
-  );
+  const paths = mirrors.length > 0 ? [...mirrors, ...folders] : [];
+  using _disks = await locateDisks(paths, config.dataDir);
   return mirrorSettings(config, log);
 }
 

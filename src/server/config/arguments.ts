@@ -162,11 +162,8 @@ function parseCommand(word: string): Command {
   const command = COMMANDS.find((known) => known === word);
   if (command !== undefined) return command;
   const nearest = findNearest(word, COMMANDS);
-  throw new UsageError(
-    nearest === undefined
-      ? `unknown command ${JSON.stringify(word)}: the commands are ${COMMANDS.join(", ")}`
-      : `unknown command ${JSON.stringify(word)}: did you mean ${nearest}?`,
-  );
+  const advice = nearest ? `did you mean ${nearest}?` : `the commands are ${COMMANDS.join(", ")}`;
+  throw new UsageError(`unknown command ${JSON.stringify(word)}: ${advice}`);
 }
 
 /** Throws UsageError for an unknown flag. parseArgs also calls this for positional arguments. */
@@ -174,9 +171,6 @@ function refuseFlag(word: string): void {
   if (!word.startsWith("-")) return;
   const [written = ""] = word.split("=");
   const nearest = findNearest(written.replace(/^-+/, "").toLowerCase(), FLAG_NAMES);
-  throw new UsageError(
-    nearest === undefined
-      ? `unknown flag ${written}: see zs3 --help`
-      : `unknown flag ${written}: did you mean --${nearest}?`,
-  );
+  const advice = nearest ? `did you mean --${nearest}?` : "see zs3 --help";
+  throw new UsageError(`unknown flag ${written}: ${advice}`);
 }

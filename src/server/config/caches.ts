@@ -1,14 +1,24 @@
-/** Parses the size and the expiry of a cache, and the flags of `zs3 cache`. */
+/** Parses the setting `caches` and the flags of `zs3 cache`. No message contains a secret key. */
 
-import type {
-  ArtifactsRequest,
-  CacheLimits,
-  CacheRequest,
+import {
+  type ArtifactsRequest,
+  CACHE_ACCESSES,
+  type CacheAccess,
+  type CacheLimits,
+  type CacheRequest,
 } from "../../api/admin/caches/cache_types.ts";
 import type { Command } from "./arguments.ts";
 import { parseBytes, parseDurationMs } from "./flags/values.ts";
 import type { Settings } from "./settings.ts";
 import { parsePart, UsageError, ValueError } from "./usage_error.ts";
+import type { CacheSpec } from "../../api/admin/caches/provision.ts";
+import type { Fields } from "../../api/protocol/json_body.ts";
+import { isJsonObject } from "../../base/json.ts";
+import { isOperatorBucketName } from "../../store/names.ts";
+import { parseEach, readSecretKey, SECRET_FIELDS } from "./declared_identities.ts";
+import type { Environment } from "./flags/flag.ts";
+
+const FIELDS = ["size", "unused", ...CACHE_ACCESSES];
 
 /** Throws a ValueError that names the field. */
 export function parseCacheLimits(
@@ -43,4 +53,46 @@ export function parseCacheRequest(
     throw error instanceof ValueError ? new UsageError(error.message) : error;
   }
   return { ...common, ...limits };
+}
+
+/** Reads the secret keys, and throws UsageError. */
+export function parseDeclaredCaches(settings: Settings, environment: Environment): CacheSpec[] {
+  return parseEach(settings, "caches", (name, fields) => {
+    if (!isOperatorBucketName(name)) {
+      throw new ValueError("a name must have up to 63 lowercase letters, digits, dots and hyphens");
+    }
+    if (Object.keys(fields).some((field) => !FIELDS.includes(field))) {
+      throw new ValueError(`a cache can have only the fields ${FIELDS.join(", ")}`);
+    }
+    const bucket = settings.value("buckets")?.find((bucket) => bucket.name === name);
+    if (bucket?.quota !== undefined || bucket?.folder?.isReadOnly) {
+      throw new ValueError("the buckets setting must not give a cache a size or make it readonly");
+    }
+    const { size, unused = "off" } = fields;
+    if (typeof size !== "string") throw new ValueError('size must be a string, such as "50G"');
+    if (typeof unused !== "string") throw new ValueError('unused must be a string, such as "14d"');
+    const limits = parseCacheLimits({ size, unused });
+    return { name, ...limits, secrets: parseSecrets(fields, environment) };
+  });
+}
+
+function parseSecrets(fields: Fields, environment: Environment): CacheSpec["secrets"] {
+  const secrets: Partial<Record<CacheAccess, string>> = {};
+  for (const access of CACHE_ACCESSES) {
+    const source = fields[access];
+    if (source === undefined) continue;
+    if (!isJsonObject(source) || Object.keys(source).some((one) => !SECRET_FIELDS.includes(one))) {
+      throw new ValueError(`${access} must be an object with one of ${SECRET_FIELDS.join(", ")}`);
+    }
+    secrets[access] = readSecretKey(source, environment);
+    // The settings of the tools contain the token without any quoting.
+    if (!/^[\w.~+/=-]{8,256}$/.test(secrets[access])) {
+      throw new ValueError(
+        `the ${access} secret key must be 8 to 256 letters, digits or any of _ . ~ + / = -`,
+      );
+    }
+  }
+  // The access keys are predictable, so the read token would reveal the write token.
+  if (secrets.write === undefined || secrets.write !== secrets.read) return secrets;
+  throw new ValueError("write and read must have different secret keys");
 }

@@ -45,6 +45,8 @@ const REMOTE = [
   "remote-session-token",
   "remote-region",
 ] as const;
+/** The flags that describe a new replication target. */
+const TARGET = ["take-over", "deletions", "keep", "yes", "bandwidth", ...REMOTE] as const;
 
 export const COMMAND_TABLE = {
   serve: {
@@ -135,25 +137,8 @@ export const COMMAND_TABLE = {
       "data-dir": "Directory to restore into. Its server must not be running.",
     },
     actions: [
-      {
-        usage: "add BUCKET --to=TARGET",
-        flags: ["to", "prefix", "take-over", "deletions", "keep", "yes", "bandwidth", ...REMOTE],
-      },
-      {
-        usage: "add --all --to=TARGET",
-        flags: [
-          "all",
-          "to",
-          "exclude",
-          "include",
-          "take-over",
-          "deletions",
-          "keep",
-          "yes",
-          "bandwidth",
-          ...REMOTE,
-        ],
-      },
+      { usage: "add BUCKET --to=TARGET", flags: ["to", "prefix", ...TARGET] },
+      { usage: "add --all --to=TARGET", flags: ["all", "to", "exclude", "include", ...TARGET] },
       { usage: "list [BUCKET]" },
       { usage: "status [BUCKET]" },
       { usage: "verify BUCKET", flags: ["to", "read", "delete-extra"] },

@@ -5,21 +5,19 @@
 
 import { DEFAULT_KEY_PAIR, type KeyPair } from "../../api/auth/keyring.ts";
 import { type Arguments, type Command, type HelpRequest, parseArguments } from "./arguments.ts";
-import { parseCacheRequest } from "./caches.ts";
-import { parseCheck } from "./check.ts";
+import { parseCacheRequest, parseDeclaredCaches } from "./caches.ts";
+import { parseCheck, parseSecondDirectory } from "./maintenance.ts";
 import { type Action, COMMAND_TABLE, flagsOf } from "./commands.ts";
 import { DAY_MS } from "../../base/quantities.ts";
 import type { ConfigFile } from "./config_file.ts";
 import { parseConsole } from "./console.ts";
 import { parseCluster } from "./cluster.ts";
-import { parseDeclaredCaches } from "./declared_caches.ts";
 import { parseDeclaredIdentities } from "./declared_identities.ts";
 import { parseHttp } from "./http.ts";
 import { REMOVED_FLAG_NAMES } from "./flags/flags.ts";
 import { parseOpenId } from "./openid.ts";
 import { parseRemote, parseTargetName, parseWholeServer } from "./remote.ts";
 import { parseRestore } from "./restore.ts";
-import { parseSecondDirectory } from "./second_directory.ts";
 import { Settings } from "./settings.ts";
 import type { Environment } from "./flags/flag.ts";
 import { UsageError } from "./usage_error.ts";
@@ -27,8 +25,7 @@ import { type BucketSpec, resolveBucketPaths } from "./flags/bucket_specs.ts";
 import { parseWebhooks } from "./webhooks.ts";
 import { isNewPathWith } from "./paths.ts";
 import { isMultiVolume, ONE_DIRECTORY } from "./minio/command.ts";
-import { parseDefaultBuckets } from "./minio/default_buckets.ts";
-import { refuseMinioVariables } from "./minio/variables.ts";
+import { parseDefaultBuckets, refuseMinioVariables } from "./minio/variables.ts";
 import { findWarnings } from "./warnings.ts";
 
 /** The region that the server reports if none is configured. Clients assume the same default. */

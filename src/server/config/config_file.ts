@@ -10,11 +10,11 @@ import {
   isSwitch,
   parserOf,
 } from "./flags/flags.ts";
-import { parseEntries } from "./jsonc.ts";
 import { findNearest } from "./nearest.ts";
 import { UsageError } from "./usage_error.ts";
-import { JsonError } from "../../base/json_syntax.ts";
+import { checkJsonSyntax, JsonError, lineAt } from "../../base/json_syntax.ts";
 import { readTextFile, TextError } from "../../base/text.ts";
+import { getNodeValue, parseTree } from "jsonc-parser";
 
 export interface ConfigFile {
   /** The path as given. */
@@ -26,16 +26,17 @@ export interface ConfigFile {
 /** The property by which editors find the JSON schema. The server ignores it. */
 const SCHEMA_NAME = "$schema";
 
+/** A configuration file is JSON with comments and trailing commas. */
+const DIALECT = { allowTrailingComma: true };
+
 /** Reads and parses the file. Throws UsageError if it is unreadable or invalid. */
 export function readConfigFile(path: string): ConfigFile {
-  let text: string;
   try {
-    text = readTextFile(path);
+    return parseConfigFile(path, readTextFile(path));
   } catch (error) {
     if (!(error instanceof TextError)) throw error;
     throw new UsageError(`the configuration file ${error.message}`);
   }
-  return parseConfigFile(path, text);
 }
 
 /**
@@ -74,9 +75,8 @@ function unknown(name: string): string {
   if (isFlagName(name)) return `${shown} is only for the command line`;
   const typed = name.toLowerCase().replaceAll("_", "-").replace(/^-+/, "");
   const nearest = findNearest(typed, FLAG_NAMES.filter(isFileFlag));
-  return nearest === undefined
-    ? `unknown setting ${shown}: see zs3 help settings`
-    : `unknown setting ${shown}: did you mean ${nearest}?`;
+  const advice = nearest === undefined ? "see zs3 help settings" : `did you mean ${nearest}?`;
+  return `unknown setting ${shown}: ${advice}`;
 }
 
 /**
@@ -106,4 +106,17 @@ function kindOf(name: FlagName): string {
     default:
       return "a string in double quotes";
   }
+}
+
+/** Returns the entries of one object in order, including repeated names. Throws JsonError. */
+function parseEntries(file: string): { name: string; value: unknown; line: number }[] {
+  const text = file.replace(/^\uFEFF/, "");
+  checkJsonSyntax(text, { ...DIALECT, allowEmptyContent: true });
+  const root = parseTree(text, [], DIALECT);
+  if (root?.type !== "object") throw new JsonError(lineAt(text, root?.offset ?? 0), 'expected "{"');
+  return (root.children ?? []).map(({ offset, children: [name, value] = [] }) => ({
+    name: name?.value,
+    value: value && getNodeValue(value),
+    line: lineAt(text, offset), // The line of the name, counting from 1.
+  }));
 }

@@ -5,9 +5,7 @@
 
 import { type Config, parseConfig, readsSettings } from "./config.ts";
 import { parseArguments } from "./arguments.ts";
-import { readEnvFile } from "./minio/env_file.ts";
-import { dropOpenIdName } from "./minio/variables.ts";
-import { readSecretFiles } from "./secret_files.ts";
+import { readVariableFiles } from "./variable_files.ts";
 import { Settings } from "./settings.ts";
 import type { Environment } from "./flags/flag.ts";
 import { FLAG_NAMES, SECRET_FILE_VARIABLES, variablesOf } from "./flags/flags.ts";
@@ -42,14 +40,6 @@ export async function loadConfig(
     config: parseConfig(words, environment, file),
     settings: new Settings(flags, environment, file),
   };
-}
-
-/** Adds the variables that files supply. As in MinIO, its env file overrides the secret files. */
-function readVariableFiles(variables: Environment): Environment {
-  const overrides = readEnvFile(variables);
-  const merged = dropOpenIdName({ ...variables, ...overrides });
-  const kept = Object.keys(overrides).map((name) => [name, merged[name]]);
-  return { ...readSecretFiles(merged), ...Object.fromEntries(kept) };
 }
 
 /**

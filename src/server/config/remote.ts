@@ -124,11 +124,8 @@ export function parseRemote(
     URL.canParse(url ?? "");
   if (url === undefined || !(isServer || findTargetParts(url) !== undefined)) {
     const form = isRemoteImport ? "https://HOST[/BUCKET[/PREFIX]]" : "https://HOST/BUCKET[/PREFIX]";
-    throw new UsageError(
-      `${use} needs --${flag}=${form}, without credentials in the URL${
-        namesCopy ? ", or the path of a directory" : ""
-      }`,
-    );
+    const other = namesCopy ? ", or the path of a directory" : "";
+    throw new UsageError(`${use} needs --${flag}=${form}, without credentials in the URL${other}`);
   }
   const accessKeyId = settings.value("remote-access-key");
   const secretKey = settings.value("remote-secret-key");

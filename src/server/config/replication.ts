@@ -22,6 +22,7 @@ const DIRECTORY_ENTRY = /^([^=]+)=()()()((?:\/|[a-z]:[/\\])[^;]*)((?:;[^;]*)*)$/
 const FORM = "must be BUCKET=https://ACCESS_KEY:SECRET_KEY@HOST/BUCKET or BUCKET=/DIRECTORY, " +
   "optionally followed by ;prefix=PREFIX, ;deletions, ;keep=30d, ;bandwidth=10M, ;region=NAME and " +
   ";token=SESSION_TOKEN";
+const OPTIONS = new Set(["prefix=", "deletions", "keep=", "bandwidth=", "region=", "token="]);
 
 export const parseReplicate: Parser<readonly DeclaredTarget[]> = list((text: string) => {
   const targets: DeclaredTarget[] = [];
@@ -77,10 +78,7 @@ function parseEntry(entry: string): DeclaredTarget {
     const [name = "", ...value] = word.split("=");
     return [value.length === 0 ? name : `${name}=`, value.join("=")];
   }));
-  const isKnown = options.size === words.length && options.keys()
-    .every((name) =>
-      ["prefix=", "deletions", "keep=", "bandwidth=", "region=", "token="].includes(name)
-    );
+  const isKnown = options.size === words.length && OPTIONS.isSupersetOf(options);
   const names = isAll ? [...excluded, ...included] : [bucket];
   if (!names.every((name) => isOperatorBucketName(name)) || !isKnown) throw new ValueError(FORM);
   if (isAll && options.has("prefix=")) {

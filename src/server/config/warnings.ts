@@ -99,12 +99,11 @@ function describeWithout(
 /** Omits the path, because it may have swallowed the next entry with its secret key. */
 function mirrorWarnings(settings: Settings): readonly string[] {
   const mirrors = (settings.valueIfValid("replicate") ?? []).filter(findLocalPath);
+  const origin = settings.findOrigin("replicate");
   return mirrors.flatMap(({ bucket, url }) =>
     url.search(OPTION_IN_PATH) === -1 && !/["']$|\$\{?[A-Z_]{2,}|\s[#]|\s\S+=/.test(url)
       ? []
-      : `the mirror of ${bucket} in ${
-        settings.findOrigin("replicate")
-      } has an option, a quote, a comment ` +
+      : `the mirror of ${bucket} in ${origin} has an option, a quote, a comment ` +
         "or a variable in its path, where it has no effect. Options follow a semicolon, and entries a comma"
   );
 }

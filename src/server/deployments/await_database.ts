@@ -22,7 +22,7 @@ export async function awaitDatabase(
     );
   const outage = await findOutage();
   if (outage === undefined) return;
-  const { http } = await listen(config, Deno.serve, answer, (error) => log.fault("-", error));
+  const { http } = await listen(config, { handler: answer, onFault: (it) => log.fault("-", it) });
   log.notice(`--index: waiting for the database, which can't be reached: ${outage}`);
   do await sleep(systemTimers, RETRY_MS); while (await findOutage() !== undefined);
   await http.shutdown();

@@ -28,23 +28,13 @@ export async function prepareDataDir(dataDir: string): Promise<string> {
     return await realPath(dataDir);
   } catch (error) {
     if (error instanceof Deno.errors.AlreadyExists || error instanceof Deno.errors.NotADirectory) {
-      throw new StartError(
-        `the data directory ${dataDir} cannot be created: a file is in its path`,
-        {
-          cause: error,
-        },
-      );
+      throw dataDirError(dataDir, "cannot be created: a file is in its path", error);
     }
     // The message names the uid, which is hard to find out in a container and often differs from
     // the owner of a mounted host directory.
     const isDenied = error instanceof Deno.errors.PermissionDenied && Deno.uid() !== null;
     const who = isDenied ? ` by user ${Deno.uid()}` : "";
-    throw new StartError(
-      `the data directory ${dataDir} is not writable${who}: ${systemReason(error)}`,
-      {
-        cause: error,
-      },
-    );
+    throw dataDirError(dataDir, `is not writable${who}: ${systemReason(error)}`, error);
   }
 }
 
@@ -100,10 +90,12 @@ export async function findImportSource(from: string, target: string | undefined)
 
 function resolveDataDir(dataDir: string): Promise<string> {
   return realPath(dataDir).catch((error) => {
-    throw new StartError(`the data directory ${dataDir} can't be read: ${systemReason(error)}`, {
-      cause: error,
-    });
+    throw dataDirError(dataDir, `can't be read: ${systemReason(error)}`, error);
   });
+}
+
+export function dataDirError(dataDir: string, problem: string, cause: unknown): StartError {
+  return new StartError(`the data directory ${dataDir} ${problem}`, { cause });
 }
 
 /** Throws StartError if one of the two absolute paths contains the other. */

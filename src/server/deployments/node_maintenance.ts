@@ -1,4 +1,4 @@
-/** Checks and backs up the data directory of a cluster node, which may be running. */
+/** Checks, scrubs and backs up the data directory of a cluster node, which may be running. */
 
 import { systemRandom } from "../../base/async/clock.ts";
 import { clusterPath, lockDataDir } from "../../base/disk/data_dir.ts";
@@ -12,16 +12,27 @@ import type { Checkable } from "../../jobs/maintenance/check.ts";
 import type { Config } from "../config/config.ts";
 import { hasOnlyBlocks } from "./data_dir.ts";
 import { StartError } from "../../base/start_error.ts";
+import type { BlockBlob } from "../../cluster/blocks/blobs/block_blobs.ts";
+import type { BlockExchange } from "../../cluster/blocks/exchange/block_exchange.ts";
+import { createLostBlockTracer } from "../../cluster/blocks/node/object_search.ts";
+import { succeeds } from "../../cluster/members/unavailable.ts";
+import type { DamagedObjects } from "../../store/damaged_objects.ts";
+import type { Integrity } from "../../jobs/maintenance/integrity.ts";
+import type { Store } from "../../store/store.ts";
+
+export interface NodeIntegrityOptions {
+  readonly node: { readonly store: Store<BlockBlob>; readonly exchange: BlockExchange };
+  readonly damaged: DamagedObjects;
+  readonly dataDir: string;
+  /** Whether the data directory has records besides its blocks. */
+  readonly hasRecords: boolean;
+}
 
 export async function openCheck(config: Config): Promise<Checkable & AsyncDisposable> {
   const { dataDir, check: { isRepair } } = config;
   await using opened = new AsyncDisposableStack();
   if (isRepair) opened.use(lockDataDir(dataDir, diskFiles));
-  const view = opened.use(
-    await hasOnlyBlocks(dataDir)
-      ? ContentView.openBlocks(dataDir, diskFiles)
-      : ContentView.open(dataDir, diskFiles),
-  );
+  const view = opened.use(openView(dataDir, !await hasOnlyBlocks(dataDir)));
   const resources = opened.move();
   return {
     check: (watch, from) => new ContentCheck(view, watch, { isRepair }).run(from),
@@ -52,4 +63,28 @@ export async function backup(job: BackupJob): Promise<BackupSummary> {
   await diskFiles.copy(`${source}/.node_id`, `${target}/.node_id`);
   for (const file of [path, `${target}/.node_id`]) await diskFiles.sync(file);
   return summary;
+}
+
+/** Connects the scrub and the repair job to a running node of either kind. */
+export function nodeIntegrity(
+  { node: { store, exchange }, damaged, dataDir, hasRecords }: NodeIntegrityOptions,
+): Integrity<BlockBlob> {
+  // A read sets a damaged block aside, and stores the copy that it gets from another node.
+  const refetch = (hash: string) => succeeds(exchange.fetch({ hash }));
+  return {
+    damaged,
+    async check(watch, from) {
+      using view = openView(dataDir, hasRecords);
+      await new ContentCheck(view, watch, { isRepair: false, refetch }).run(from);
+    },
+    traceLostBlocks: createLostBlockTracer(store, exchange.lost, damaged),
+    async keepAside({ blob: { inline } }, aside) {
+      if (inline !== undefined) await Deno.writeFile(aside(), inline);
+    },
+  };
+}
+
+function openView(dataDir: string, hasRecords: boolean): ContentView {
+  if (hasRecords) return ContentView.open(dataDir, diskFiles);
+  return ContentView.openBlocks(dataDir, diskFiles);
 }

@@ -22,12 +22,7 @@ import { LinkTransport } from "../../cluster/transport/link/link_transport.ts";
 import { notReady } from "../../cluster/members/unavailable.ts";
 import { PeerEndpoint } from "../../cluster/transport/peer_endpoint.ts";
 import type { ProofKey } from "../../cluster/transport/proof_key.ts";
-import {
-  type MessageHandler,
-  PeerError,
-  PeerFault,
-  type Transport,
-} from "../../cluster/transport/transport.ts";
+import { type MessageHandler, PeerError, PeerFault } from "../../cluster/transport/transport.ts";
 import {
   findNetworkAddress,
   hostOf,
@@ -51,14 +46,15 @@ export interface PeerPortOptions {
 export class PeerPort implements AsyncDisposable {
   readonly self: { port: number } & SelfNode;
   readonly key: ProofKey;
+  readonly transport: LinkTransport;
   readonly #options: PeerPortOptions;
   readonly #http: HttpTransport;
-  readonly #links: LinkTransport;
   readonly #endpoint: PeerEndpoint;
   readonly #linkEndpoint: LinkEndpoint;
 
   constructor(options: PeerPortOptions) {
     const { config, cluster, id, log, findHandler } = options;
+    const { replicas, writeQuorum, readQuorum, gcGraceMs } = cluster;
     this.#options = options;
     this.self = { id, bootId: createBootId(systemRandom), port: 0, advertise: cluster.advertise };
     this.key = clusterKey(config, cluster);
@@ -67,13 +63,14 @@ export class PeerPort implements AsyncDisposable {
       key: this.key,
       timers: systemTimers,
       random: systemRandom,
-      config: sharedConfig(cluster),
+      // These settings must match on all nodes, so that quorums overlap and leases hold.
+      config: { replicas, writeQuorum, readQuorum, gcGraceMs },
     };
     const scheme = config.tls === undefined ? "http" as const : "https" as const;
     const caCerts = readAuthorities(config, cluster);
     const checkAddress = cluster.isSecretKnown ? requireThisMachine : undefined;
     this.#http = new HttpTransport({ ...common, scheme, caCerts, checkAddress });
-    this.#links = new LinkTransport({ ...common, inner: this.#http });
+    this.transport = new LinkTransport({ ...common, inner: this.#http });
     const onFault = (cause: unknown) => log.fault("-", cause);
     this.#linkEndpoint = new LinkEndpoint({
       ...common,
@@ -88,13 +85,9 @@ export class PeerPort implements AsyncDisposable {
       ...common,
       handler: this.#linkEndpoint.handler,
       bodyMemoryBytesMax: config.bodyMemoryBytesMax,
-      checkCaller: (caller) => this.rejectDuplicateId(caller),
+      checkCaller: (caller) => this.#rejectDuplicateId(caller),
       onFault,
     });
-  }
-
-  get transport(): Transport {
-    return this.#links;
   }
 
   /** This node's address as its peers have observed it, or else as determined locally. */
@@ -134,14 +127,12 @@ export class PeerPort implements AsyncDisposable {
 
   /** Aborts the calls in flight, so that the node does not wait for their responses. */
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#links[Symbol.asyncDispose]();
+    await this.transport[Symbol.asyncDispose]();
     await this.#http[Symbol.asyncDispose]();
   }
 
   /** Throws PeerFault "duplicateId" if another running process has the caller's node id. */
-  async rejectDuplicateId(
-    { contact: { id, address }, bootId }: Pick<Caller, "contact" | "bootId">,
-  ) {
+  async #rejectDuplicateId({ contact: { id, address }, bootId }: Caller): Promise<void> {
     const known = this.#options.findAddress(id);
     if (known === undefined || known === address) return;
     const occupant = await this.#http.meet(known, VIEW_CALL_MS).catch(() => undefined);
@@ -178,12 +169,6 @@ export function rejectRemoteBootstrap(
 function requireThisMachine(address: string): void {
   if (isThisMachine(hostOf(address))) return;
   throw new PeerError("unreachable", `${address} ${REMOTE_NODE_ADVICE}`);
-}
-
-/** Returns the settings that must match on all nodes, so that quorums overlap and leases hold. */
-function sharedConfig(cluster: ClusterConfig) {
-  const { replicas, writeQuorum, readQuorum, gcGraceMs } = cluster;
-  return { replicas, writeQuorum, readQuorum, gcGraceMs };
 }
 
 function clusterKey(config: Config, { clusterSecret }: ClusterConfig): ProofKey {

@@ -6,7 +6,7 @@ import { fingerprintDataDir, openNodeId } from "../../base/disk/node_id.ts";
 import { S3Error } from "../../base/errors.ts";
 import { Md5Thread } from "../../base/hashes/md5_thread.ts";
 import type { Log } from "../../base/log.ts";
-import type { Exposition } from "../../base/metrics/exposition.ts";
+import { byLabel, type Exposition } from "../../base/metrics/exposition.ts";
 import { StartError } from "../../base/start_error.ts";
 import { describeProblem, outageProblem, type Problem } from "../../base/problem.ts";
 import { openLedgerFile } from "../../cluster/blocks/ledger/ledger.ts";
@@ -30,12 +30,10 @@ import { DamagedObjects, WRONG_HASH } from "../../store/damaged_objects.ts";
 import { createBuckets } from "../buckets.ts";
 import type { Config } from "../config/config.ts";
 import { prepareDataDir } from "./data_dir.ts";
-import { exposeNode } from "../metrics/cluster_metrics.ts";
-import { exposeDisks } from "../metrics/disk_metrics.ts";
+import { exposeBlockTotals, exposeDisks, exposeNode } from "../metrics/cluster_metrics.ts";
 import { exposeBuckets } from "../metrics/store_metrics.ts";
 import type { Deployment, DeploymentKind, DeploymentStatus } from "./deployment.ts";
-import { nodeIntegrity } from "./node_integrity.ts";
-import { backup, openCheck } from "./node_maintenance.ts";
+import { backup, nodeIntegrity, openCheck } from "./node_maintenance.ts";
 import { logFault, nodeSettings, removedNodeError, requireCluster } from "./node_settings.ts";
 import { openContent, openListing, openOfflineNode } from "./peer_data_dir.ts";
 import { ownAddress, PeerPort, rejectRemoteBootstrap } from "./peer_port.ts";
@@ -46,6 +44,7 @@ import {
   measureBlockSpace,
   measureUsableSpace,
 } from "./status_parts.ts";
+import { exposeValues } from "../metrics/descriptions.ts";
 
 const BUCKET_ATTEMPTS_MAX = 60;
 const BUCKET_RETRY_MS = 1_000;
@@ -337,13 +336,15 @@ function exposeMembers(metrics: Exposition, node: ClusterNode, content: DiskCont
   }
   const [records, blocks] = [content.records.stats(), content.blocks.stats()];
   const underReplicatedBlocks = node.knownMissing;
-  exposeNode(metrics, {
-    ...status,
-    underReplicatedBlocks,
-    members,
-    silentSeconds,
-    records,
-    blocks,
+  exposeNode(metrics, { ...status, underReplicatedBlocks, silentSeconds, blocks });
+  const kinds = Object.entries({ ...records.live, tombstone: records.tombstones });
+  exposeValues(metrics, {
+    zs3_cluster_members: byLabel("state", members),
+    zs3_cluster_records: byLabel("kind", kinds),
+  });
+  exposeBlockTotals(metrics, records);
+  exposeValues(metrics, {
+    zs3_cluster_records_behind: status.isReady ? status.recordsBehind : undefined,
   });
 }
 

@@ -53,11 +53,10 @@ import { createBuckets } from "../buckets.ts";
 import type { Config } from "../config/config.ts";
 import { prepareDataDir } from "./data_dir.ts";
 import { outageLog } from "../log/log.ts";
-import { exposeDisks } from "../metrics/disk_metrics.ts";
-import { exposeBlockTotals, exposeDatabaseNode } from "../metrics/cluster_metrics.ts";
+import { exposeBlockTotals, exposeDisks, exposeNode } from "../metrics/cluster_metrics.ts";
 import { openPostgresWorkerStore } from "../workers/postgres_store.ts";
 import type { Deployment, DeploymentKind, OfflineStore } from "./deployment.ts";
-import { nodeIntegrity } from "./node_integrity.ts";
+import { nodeIntegrity, openCheck } from "./node_maintenance.ts";
 import { logFault, nodeSettings, removedNodeError, requireCluster } from "./node_settings.ts";
 import { PeerPort } from "./peer_port.ts";
 import {
@@ -82,7 +81,7 @@ export const POSTGRES: DeploymentKind = {
   openForWorker: (config, _sharing, loops) =>
     openPostgresWorkerStore(config, requireIndex(config), loops),
   openOffline,
-  openCheck: async (config) => await (await import("./node_maintenance.ts")).openCheck(config),
+  openCheck,
 };
 
 async function open(config: Config, log: Log): Promise<Deployment> {
@@ -264,7 +263,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
     },
     async exposeMetrics(metrics) {
       exposeBlockTotals(metrics, await survey.latest());
-      exposeDatabaseNode(metrics, {
+      exposeNode(metrics, {
         isReady: node.isReady,
         silentSeconds: new Map(registry.nodes.map((one) => [one.address, one.silentMs / 1000])),
         underReplicatedBlocks: upkeep.knownMissing,
@@ -310,10 +309,8 @@ async function openOffline(config: Config, log: Log): Promise<OfflineStore> {
 
 /** Has all targets compared again, because a restored database does not know what they hold. */
 async function scheduleComparisons(store: Deployment["store"], config: Config): Promise<void> {
-  const targets = new TargetStore(
-    store,
-    new SecretCipher(config.keyPairs, config.cluster?.clusterSecret),
-  );
+  const cipher = new SecretCipher(config.keyPairs, config.cluster?.clusterSecret);
+  const targets = new TargetStore(store, cipher);
   for (const { name, settings } of await store.listBuckets()) {
     if (settings?.replication === undefined) continue;
     await targets.change(name, (all, nowMs) => all.map((target) => markChanged(target, nowMs)));

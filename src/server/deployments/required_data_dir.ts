@@ -45,9 +45,8 @@ export async function markDataDir({ dataDirMarker: marker }: Settings): Promise<
     await Deno.writeTextFile(marker, MARKER_TEXT);
     for (const path of [marker, dirname(marker)]) await diskFiles.sync(resolveAbsolute(path));
   } catch (cause) {
-    throw new StartError(`the marker ${marker} cannot be created: ${systemReason(cause)}`, {
-      cause,
-    });
+    const reason = systemReason(cause);
+    throw new StartError(`the marker ${marker} cannot be created: ${reason}`, { cause });
   }
 }
 

@@ -126,9 +126,8 @@ async function readStatus(
     ...outages.values().filter(({ subject }) => !isHanging || subject !== "buckets"),
     ...named,
     findSpaceProblem("the disk", space, diskAlertPercent),
-    ...Array.from(
-      mounts,
-      ([name, own]) => findSpaceProblem(describeMount(name), own, diskAlertPercent),
+    ...[...mounts].map(([name, own]) =>
+      findSpaceProblem(describeMount(name), own, diskAlertPercent)
     ),
     ...await findMirrorProblems(await listMirrors(store), dataDir, diskAlertPercent),
   ];
@@ -230,10 +229,8 @@ export async function openSnapshot(
 ): Promise<OfflineStore & { store: FileStore }> {
   const { openStoreSnapshot } = await import("../../standalone/store_snapshot.ts");
   const dataDir = await realPath(config.dataDir);
-  const snapshot = await openStoreSnapshot(
-    { dataDir, encryptionKeys: config.encryptionKeys },
-    isRunning,
-  );
+  const { encryptionKeys } = config;
+  const snapshot = await openStoreSnapshot({ dataDir, encryptionKeys }, isRunning);
   return isRunning ? snapshot : await requireTimes(snapshot.store, snapshot, config);
 }
 

@@ -7,7 +7,6 @@ import { UsageError } from "../config/usage_error.ts";
 import { LineWriter } from "../log/line_writer.ts";
 import { createServerLog } from "../log/server_log.ts";
 import { startServer } from "../start_server.ts";
-import { toCommandLine } from "./options.ts";
 import { openScratchDir } from "./scratch_dir.ts";
 import type { LaunchedServer } from "./test_server.ts";
 import type { ServerOptions } from "./types.d.ts";
@@ -23,6 +22,15 @@ const DEFAULTS = {
   ZS3_DURABILITY: "relaxed",
   ZS3_LOG: "off",
 };
+
+const FLAG_OF_OPTION = {
+  buckets: "buckets",
+  port: "port",
+  dataDir: "data-dir",
+  region: "region",
+  accessKeyId: "access-key",
+  secretAccessKey: "secret-key",
+} satisfies Record<Exclude<keyof ServerOptions, "flags">, string>;
 
 /** Resolves when requests will succeed. If it rejects, it leaves nothing behind. */
 export async function launchInProcess(options: ServerOptions): Promise<LaunchedServer> {
@@ -69,4 +77,25 @@ function withLocalDomain(config: Config): Config {
   const isTaken = websiteDomains.includes("localhost") ||
     domains.some((domain) => /(?:^|\.)localhost$/.test(domain));
   return { ...config, hasLocalHosts: !isTaken };
+}
+
+/**
+ * Translates the options into a command line, so that the server validates them. Throws TypeError
+ * for an unknown option, which is usually a misspelled one.
+ */
+function toCommandLine({ flags = [], ...named }: ServerOptions): string[] {
+  if (!Array.isArray(flags)) throw new TypeError("the option flags must be an array of strings");
+  // The server's own message would name a variable, which the library ignores.
+  if ((named.accessKeyId === undefined) !== (named.secretAccessKey === undefined)) {
+    throw new TypeError("set both of the options accessKeyId and secretAccessKey, or neither");
+  }
+  const words = Object.entries(named).flatMap(([name, value]) => {
+    if (!Object.hasOwn(FLAG_OF_OPTION, name)) {
+      const known = [...Object.keys(FLAG_OF_OPTION), "flags"].join(", ");
+      throw new TypeError(`startServer has no option ${name}; the options are ${known}`);
+    }
+    if (value === undefined || (Array.isArray(value) && value.length === 0)) return [];
+    return [`--${FLAG_OF_OPTION[name as keyof typeof FLAG_OF_OPTION]}=${value}`];
+  });
+  return ["serve", "--testing", ...words, ...flags];
 }

@@ -4,7 +4,7 @@ import process from "node:process";
 import { createInterface } from "node:readline";
 import { systemReason } from "../../base/start_error.ts";
 import { lineLog } from "../log/log.ts";
-import { catchStrayErrors } from "../log/stray_errors.ts";
+import { catchStrayErrors } from "../log/server_log.ts";
 import type { Answer, Call, Report } from "./child_process.ts";
 import { launchInProcess } from "./in_process.ts";
 
@@ -24,11 +24,9 @@ export async function serveParent(): Promise<void> {
     report({ endpoint: server.endpoint });
     for await (const line of lines) {
       const { name, input }: Call = JSON.parse(line);
-      report(
-        await server.call(name, input).then(
-          (result) => ({ result }),
-          (error) => ({ error: systemReason(error) }),
-        ),
+      await server.call(name, input).then(
+        (result) => report({ result }),
+        (error) => report({ error: systemReason(error) }),
       );
     }
   } finally {

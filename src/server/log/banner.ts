@@ -36,9 +36,10 @@ export function bannerLines(
   consoleUrl?: string,
   isNewDataDir = false,
 ): string[] {
+  const isAnyAddress = config.host === "0.0.0.0" || config.host === "::";
   return [
     `zs3 ${VERSION}`,
-    `  address   ${url}${isAnyAddress(config.host) ? " (listening on all interfaces)" : ""}`,
+    `  address   ${url}${isAnyAddress ? " (listening on all interfaces)" : ""}`,
     ...consoleLines(config, consoleUrl),
     `  data      ${resolve(config.dataDir)} (${DURABILITY[config.durability]})`,
     ...(isNewDataDir ? ["            created a new data directory"] : []),
@@ -51,22 +52,21 @@ export function bannerLines(
 }
 
 export function warningLines(config: Config): string[] {
-  return [...warnings(config), ...config.warnings, ...withoutEffectWarning(config)]
-    .map((text) => `  warning   ${text}`);
+  const texts = [...warnings(config), ...config.warnings];
+  const ignored = config.withoutEffect.join(", ");
+  if (ignored !== "") texts.push(`these settings have no effect: ${ignored}`);
+  return texts.map((text) => `  warning   ${text}`);
 }
 
 /** Names what a single server finds in its data directory and does not serve. */
 function unservedLines({ dataDir, cluster }: Config): string[] {
-  const entries = cluster
-    ? []
-    : listNonBuckets(diskFiles, resolve(dataDir), { includesFiles: true });
+  if (cluster !== undefined) return [];
+  const entries = listNonBuckets(diskFiles, resolve(dataDir), { includesFiles: true });
   if (entries.length === 0) return [];
   const names = entries.map(({ subject }) => JSON.stringify(subject)).sort();
-  const more = names.length - UNSERVED_NAMED_MAX;
+  const shown = names.splice(0, UNSERVED_NAMED_MAX).join(", ");
   return [
-    `  skipped   ${names.slice(0, UNSERVED_NAMED_MAX).join(", ")}${
-      more > 0 ? ` and ${more} more` : ""
-    }`,
+    `  skipped   ${shown}${names.length > 0 ? ` and ${names.length} more` : ""}`,
     "            Only folders with valid bucket names are served. To serve everything here,",
     `            use another --data-dir with --buckets=NAME:dir=${resolve(dataDir)}`,
   ];
@@ -111,9 +111,7 @@ function warnings(config: Config): string[] {
 function keysWarning({ host, cluster, usesDefaultKeys }: Config, secret: string): string[] {
   const known = "the default credentials minioadmin/minioadmin are in use";
   if (!isLoopback(host)) {
-    return [
-      `${known}, and anyone who can reach this port can use them: ${SET_KEYS}`,
-    ];
+    return [`${known}, and anyone who can reach this port can use them: ${SET_KEYS}`];
   }
   if (!usesDefaultKeys) return [];
   const remedy = cluster === undefined
@@ -133,11 +131,6 @@ function clusterWarning(
     "the cluster secret is derived from the default credentials, so only nodes on this machine can join. To add other machines, start every node with " +
     `--cluster-secret=${secret}`,
   ];
-}
-
-function withoutEffectWarning({ withoutEffect }: Config): string[] {
-  if (withoutEffect.length === 0) return [];
-  return [`these settings have no effect: ${withoutEffect.join(", ")}`];
 }
 
 function tryLine(config: Config, url: string): string {
@@ -176,13 +169,7 @@ function survivalText(cluster: ClusterConfig): string {
 
 function bucketList(config: Config): string {
   return config.buckets.map(({ name, isPublic, folder }) => {
-    const notes = [folder?.path, folder?.isReadOnly && "read-only", isPublic && "public"].filter(
-      Boolean,
-    );
-    return notes.length === 0 ? name : `${name} (${notes.join(", ")})`;
+    const notes = [folder?.path, folder?.isReadOnly && "read-only", isPublic && "public"];
+    return notes.some(Boolean) ? `${name} (${notes.filter(Boolean).join(", ")})` : name;
   }).join(", ");
-}
-
-function isAnyAddress(host: string): boolean {
-  return host === "0.0.0.0" || host === "::";
 }

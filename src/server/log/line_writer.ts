@@ -53,7 +53,10 @@ export class LineWriter implements AsyncDisposable {
         // Waits to collect a batch. Under load, lines arrive during every write, and writing them
         // immediately would add several percent to the time of a small request.
         await sleep(systemTimers, LOG_PAUSE_MS, this.#closing.signal);
-        await this.#write(this.#takeWaiting());
+        const bytes = this.#takeWaiting();
+        for (let done = 0; done < bytes.length;) {
+          done += await this.#sink.write(bytes.subarray(done));
+        }
       }
     } catch {
       this.#waiting = [];
@@ -70,11 +73,5 @@ export class LineWriter implements AsyncDisposable {
     this.#waitingChars = 0;
     this.#dropped = 0;
     return this.#encoder.encode(lines.join("\n") + "\n");
-  }
-
-  async #write(bytes: Uint8Array): Promise<void> {
-    for (let done = 0; done < bytes.length;) {
-      done += await this.#sink.write(bytes.subarray(done));
-    }
   }
 }

@@ -1,18 +1,27 @@
-/** Serves the statistics of caches and access keys, as a report and as metrics. */
+/**
+ * Serves the statistics of caches and access keys, as a report and as metrics. The metrics cover
+ * only this server, also in a cluster.
+ */
 
-import type { CacheStatsReport } from "../../api/admin/cache_stats.ts";
+import type { AccessKeyStats, CacheStatsReport } from "../../api/admin/cache_stats.ts";
 import { KeyedQueue } from "../../base/async/keyed_queue.ts";
 import { sleep, type Timers, waitAtMost } from "../../base/async/timers.ts";
 import { S3Error } from "../../base/errors.ts";
-import type { Exposition } from "../../base/metrics/exposition.ts";
+import type { Exposition, Sample } from "../../base/metrics/exposition.ts";
 import type { PeerUsage } from "../../cluster/members/peer_usage.ts";
 import type { Quotas } from "../../jobs/quotas/quotas.ts";
 import type { ObjectStore } from "../../store/object_store.ts";
 import { findQuota, isCache } from "../../store/quota.ts";
-import { exposeAccessKeys, exposeCaches } from "./cache_metrics.ts";
 import { reportCaches, type ReportedCache } from "./cache_report.ts";
-import { NodeUsage, type UsageSnapshot } from "./node_usage.ts";
+import {
+  type CacheCounter,
+  type CacheSnapshot,
+  NodeUsage,
+  type UsageSnapshot,
+} from "./node_usage.ts";
 import type { UsageBatch } from "./usage_counter.ts";
+import { LIMITS } from "../../base/limits.ts";
+import { exposeValues } from "./descriptions.ts";
 
 const LIST_MS_MAX = 1_500; // shorter than the timeout of a peer that asks for the counts
 /** The longest that a report waits for the size of a cache that has just been opened. */
@@ -116,4 +125,42 @@ export class CacheStatistics {
       await sleep(timers, SIZE_POLL_MS);
     }
   }
+}
+
+/** Adds the first LIMITS.bucketsMeasuredMax caches by name, and the number of all caches. */
+function exposeCaches(
+  metrics: Exposition,
+  caches: readonly ReportedCache[],
+  snapshots: readonly CacheSnapshot[],
+): void {
+  const measured = snapshots.slice(0, LIMITS.bucketsMeasuredMax);
+  const samples = (name: CacheCounter | "usedBytes" | "refused", divisor = 1): Sample[] =>
+    measured.flatMap(({ bucket, [name]: value = null }) =>
+      value === null ? [] : [[{ bucket }, value / divisor] as const]
+    );
+  exposeValues(metrics, {
+    zs3_caches: [[{}, caches.length]],
+    zs3_cache_hits_total: samples("hits"),
+    zs3_cache_misses_total: samples("misses"),
+    zs3_cache_refused_total: samples("refused"),
+    zs3_cache_served_bytes_total: samples("servedBytes"),
+    zs3_cache_size_bytes: caches.slice(0, LIMITS.bucketsMeasuredMax)
+      .map(({ name, quota }) => [{ bucket: name }, quota.bytes]),
+    zs3_cache_used_bytes: samples("usedBytes"),
+    zs3_cache_evictions_total: samples("evictions"),
+    zs3_cache_evicted_bytes_total: samples("evictedBytes"),
+    zs3_cache_evicted_age_seconds_total: samples("evictedAgeMsSum", 1000),
+    zs3_cache_expirations_total: samples("expirations"),
+  });
+}
+
+function exposeAccessKeys(metrics: Exposition, rows: readonly AccessKeyStats[]): void {
+  const samples = (name: Exclude<keyof AccessKeyStats, "accessKey" | "user">): Sample[] =>
+    rows.map((row) => [{ access_key: row.accessKey, user: row.user ?? "" }, row[name]]);
+  exposeValues(metrics, {
+    zs3_access_key_requests_total: samples("requests"),
+    zs3_access_key_received_bytes_total: samples("receivedBytes"),
+    zs3_access_key_sent_bytes_total: samples("sentBytes"),
+    zs3_access_key_unmeasured_requests_total: samples("unmeasuredRequests"),
+  });
 }

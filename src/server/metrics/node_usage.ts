@@ -4,10 +4,15 @@
  */
 
 import type { AccessKeyStats, CachePoint } from "../../api/admin/cache_stats.ts";
-import type { CacheState } from "../../jobs/quotas/cache_state.ts";
+import type { CacheState } from "../../jobs/quotas/cache.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
 import { AccessKeyTable } from "./access_key_table.ts";
-import type { BucketBatch, UsageBatch } from "./usage_counter.ts";
+import {
+  type BucketBatch,
+  type CacheRequests,
+  noRequests,
+  type UsageBatch,
+} from "./usage_counter.ts";
 
 export const STEP_MS = 300_000; // the resolution of a cache's history
 export const STEPS_MAX = 288; // 24 hours, which take at most 20 KB for each cache
@@ -42,16 +47,11 @@ export type CacheCounter =
 export type Cache = Pick<BucketInfo, "name" | "createdMs">;
 export type Step = { -readonly [Field in keyof CachePoint]: CachePoint[Field] };
 
-interface CacheTotals {
+interface CacheTotals extends CacheRequests {
   /** The bucket's creation time, which distinguishes it from an earlier one of the same name. */
   readonly createdMs: number;
-  hits: number;
-  misses: number;
-  refused: number;
-  servedBytes: number;
   /** The number of evictions that the history already includes. */
   recordedEvictions: number;
-  readonly accessKeys: AccessKeyTable;
   steps: Step[];
 }
 
@@ -70,7 +70,8 @@ export class NodeUsage {
   setCaches(caches: readonly Cache[]): void {
     this.#caches = new Map(caches.map(({ name, createdMs }) => {
       const known = this.#caches.get(name);
-      return [name, known?.createdMs === createdMs ? known : emptyTotals(createdMs)];
+      if (known?.createdMs === createdMs) return [name, known];
+      return [name, { createdMs, ...noRequests(), recordedEvictions: 0, steps: [] }];
     }));
   }
 
@@ -131,11 +132,6 @@ export class NodeUsage {
 
 export function emptyStep(timeMs: number): Step {
   return { timeMs, hits: 0, misses: 0, servedBytes: 0, evictions: 0 };
-}
-
-function emptyTotals(createdMs: number): CacheTotals {
-  const counts = { hits: 0, misses: 0, refused: 0, servedBytes: 0, recordedEvictions: 0 };
-  return { createdMs, ...counts, accessKeys: new AccessKeyTable(), steps: [] };
 }
 
 /** Returns the current step. Steps are aligned to the epoch, so that those of all nodes match. */

@@ -3,12 +3,17 @@
  */
 
 import { type Log, POLLED_ENDPOINTS, type RequestRecord } from "../../base/log.ts";
-import type { Exposition, Sample } from "../../base/metrics/exposition.ts";
+import type { Exposition, Labels, Sample } from "../../base/metrics/exposition.ts";
 import { Histogram } from "../../base/metrics/histogram.ts";
 import { VERSION } from "../../base/version.ts";
 import { LineBuffer, type RecentLine } from "../../api/admin/recent_log.ts";
 import { type UsageBatch, UsageCounter } from "./usage_counter.ts";
 import { exposeHistogram, exposeValues } from "./descriptions.ts";
+import {
+  CLOSE_REASONS,
+  type ConnectionCounts,
+  readCount,
+} from "../../base/http/connection_counts.ts";
 
 /** The measurements of one thread, which the main thread collects. */
 export interface WorkerMeasurements {
@@ -84,21 +89,8 @@ export class ServerMetrics {
 }
 
 /** The latency buckets in seconds, which range from a cache hit to a heavily loaded disk. */
-export const LATENCY_BOUNDS = [
-  0.001,
-  0.0025,
-  0.005,
-  0.01,
-  0.025,
-  0.05,
-  0.1,
-  0.25,
-  0.5,
-  1,
-  2.5,
-  5,
-  10,
-];
+export const LATENCY_BOUNDS = [1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10_000]
+  .map((ms) => ms / 1000);
 
 /** The operation label of a request that failed before its operation was identified. */
 const UNKNOWN = "Unknown";
@@ -152,19 +144,16 @@ class RequestMetrics {
   }
 
   expose(metrics: Exposition): void {
-    exposeValues(metrics, {
-      zs3_requests_total: [...this.#operations].flatMap(([operation, { statuses }]) =>
-        Array.from(
-          statuses,
-          ([status, count]): Sample => [{ operation, status: `${status}` }, count],
-        )
-      ),
-    });
-    exposeHistogram(
-      metrics,
-      "zs3_request_seconds",
-      Array.from(this.#operations, ([operation, { seconds }]) => [{ operation }, seconds] as const),
-    );
+    const requests: Sample[] = [];
+    const latencies: [Labels, Histogram][] = [];
+    for (const [operation, { statuses, seconds }] of this.#operations) {
+      for (const [code, count] of statuses) {
+        requests.push([{ operation, status: `${code}` }, count]);
+      }
+      latencies.push([{ operation }, seconds]);
+    }
+    exposeValues(metrics, { zs3_requests_total: requests });
+    exposeHistogram(metrics, "zs3_request_seconds", latencies);
     exposeValues(metrics, {
       zs3_received_bytes_total: this.#receivedBytes,
       zs3_sent_bytes_total: this.#sentBytes,
@@ -174,4 +163,14 @@ class RequestMetrics {
 
 function emptyCounts(): { statuses: Map<number, number>; seconds: Histogram } {
   return { statuses: new Map(), seconds: new Histogram(LATENCY_BOUNDS) };
+}
+
+/** Adds the metrics of the node listener. `Deno.serve` does not report its connections. */
+export function exposeConnections(metrics: Exposition, counts: ConnectionCounts): void {
+  const closed = CLOSE_REASONS.map((reason) => [{ reason }, readCount(counts[reason])] as const);
+  exposeValues(metrics, {
+    zs3_connections: readCount(counts.open),
+    zs3_connections_accepted_total: readCount(counts.accepted),
+    zs3_connections_closed_total: closed,
+  });
 }

@@ -10,6 +10,8 @@ import type { Survey } from "../../standalone/maintenance/store_survey.ts";
 import { type BucketTotal, sumOf } from "../../store/totals.ts";
 import type { Exposition, Sample } from "../../base/metrics/exposition.ts";
 import { exposeHistogram, exposeValues } from "./descriptions.ts";
+import type { ScrubStatus } from "../../jobs/maintenance/integrity.ts";
+import type { TargetReport } from "../../jobs/replication/sync/target_report.ts";
 
 export function exposeCommits(metrics: Exposition, { changes, seconds }: CommitMetrics): void {
   exposeHistogram(metrics, "zs3_commit_changes", [[{}, changes]]);
@@ -73,5 +75,38 @@ export function exposeSurvey(metrics: Exposition, { value: survey, ageMs }: Aged
     zs3_uploads: survey.uploads,
     zs3_temp_files: survey.tempFiles,
     zs3_temp_bytes: survey.tempBytes,
+  });
+}
+
+export function exposeScrub(metrics: Exposition, status: ScrubStatus): void {
+  const { running, lastPass, damagedCount, repairedCount } = status;
+  exposeValues(metrics, {
+    zs3_scrub_running: running === null ? 0 : 1,
+    zs3_scrub_last_end_time_seconds: lastPass === null ? 0 : Date.parse(lastPass.ended) / 1000,
+    zs3_scrub_last_bytes: lastPass?.bytes,
+    zs3_scrub_last_found: lastPass?.found,
+    zs3_damaged_objects: damagedCount,
+    zs3_repaired_objects_total: repairedCount,
+  });
+}
+
+/** Adds one series for each target. All nodes of a cluster report the same values. */
+export function exposeReplication(metrics: Exposition, reports: readonly TargetReport[]): void {
+  const samples = (measure: (report: TargetReport) => number) =>
+    reports.slice(0, LIMITS.bucketsMeasuredMax)
+      .map((report) => [{ bucket: report.bucket, target: report.id }, measure(report)] as const);
+  exposeValues(metrics, {
+    zs3_replication_backlog: samples(({ backlog }) => backlog),
+    zs3_replication_lag_seconds: samples(({ lagSeconds }) => lagSeconds),
+    zs3_replication_failed_objects: samples(({ failedObjects }) => failedObjects),
+    zs3_replication_behind: samples(({ isBehind }) => Number(isBehind)),
+    zs3_replication_down: samples(({ state }) => Number(state === "down")),
+    zs3_replication_unknown: samples(({ state }) => Number(state === "unknown")),
+    zs3_replication_proved_timestamp_seconds: samples(({ provedAt }) =>
+      provedAt ? Date.parse(provedAt) / 1000 : 0
+    ),
+    zs3_replication_drill_failed: samples(({ hasFailedDrill }) => Number(hasFailedDrill === true)),
+    zs3_replication_copied_objects_total: samples(({ copiedObjects }) => copiedObjects),
+    zs3_replication_copied_bytes_total: samples(({ copiedBytes }) => copiedBytes),
   });
 }

@@ -16,9 +16,12 @@ export interface BucketBatch extends Readonly<Omit<BucketCounts, "accessKeys">> 
   readonly accessKeys: readonly AccessKeyStats[];
 }
 
-interface BucketCounts {
+interface BucketCounts extends CacheRequests {
   /** The time at which the latest request ended. */
   lastMs: number;
+}
+
+export interface CacheRequests {
   hits: number;
   misses: number;
   refused: number;
@@ -62,13 +65,9 @@ export class UsageCounter {
 
   /** Returns the counts and resets them. */
   take(): UsageBatch {
-    const batch = {
-      accessKeys: this.#accessKeys.list(),
-      buckets: Array.from(
-        this.#buckets,
-        ([bucket, counts]) => ({ ...counts, bucket, accessKeys: counts.accessKeys.list() }),
-      ),
-    };
+    const buckets = [...this.#buckets]
+      .map(([bucket, counts]) => ({ ...counts, bucket, accessKeys: counts.accessKeys.list() }));
+    const batch = { accessKeys: this.#accessKeys.list(), buckets };
     this.#accessKeys = new AccessKeyTable();
     this.#buckets = new Map();
     return batch;
@@ -76,9 +75,10 @@ export class UsageCounter {
 
   #addBucket(bucket: string): BucketCounts | undefined {
     if (this.#buckets.size >= LIMITS.bucketsMax) return undefined;
-    const accessKeys = new AccessKeyTable();
-    const counts = { lastMs: 0, hits: 0, misses: 0, refused: 0, servedBytes: 0, accessKeys };
-    this.#buckets.set(bucket, counts);
-    return counts;
+    return this.#buckets.getOrInsert(bucket, { lastMs: 0, ...noRequests() });
   }
+}
+
+export function noRequests(): CacheRequests {
+  return { hits: 0, misses: 0, refused: 0, servedBytes: 0, accessKeys: new AccessKeyTable() };
 }

@@ -48,11 +48,8 @@ export function listCertificateProblems(chain: readonly Validity[], nowMs: numbe
     }
     const [from, until] = [fromMs, untilMs].map((ms) => new Date(ms).toISOString());
     if (nowMs < fromMs) {
-      return problem(
-        "certificate-early",
-        `is not valid before ${from}`,
-        "Check this machine's clock",
-      );
+      const remedy = "Check this machine's clock";
+      return problem("certificate-early", `is not valid before ${from}`, remedy);
     }
     if (nowMs > untilMs) return problem("certificate-expired", `expired at ${until}`);
     if (untilMs - nowMs > LIMITS.certificateAlertMs) return [];

@@ -24,12 +24,12 @@ export async function openConsole(
   const basePath = url === undefined ? "" : new URL(url).pathname.replace(/\/$/, "");
   const server = { port: s3Port, url: console.serverUrl, region };
   const signOn = config.openId && { config: config.openId, consoleUrl: url, findDocuments };
-  const answer: Handler = async (request) => {
+  const handler: Handler = async (request) => {
     const { answerConsole } = await import("../../console/pages.ts");
     return await answerConsole(request, server, basePath, signOn);
   };
   try {
-    return await listen({ host, tls, port: console.port }, serve, answer, onFault);
+    return await listen({ host, tls, port: console.port }, { serve, handler, onFault });
   } catch (error) {
     const isTaken = error instanceof StartError && error.cause instanceof Deno.errors.AddrInUse;
     if (isTaken && !console.isPortChosen) return undefined;

@@ -31,6 +31,16 @@ export type Serve = (
  */
 export const CAN_SHARE_PORT = Deno.build.os === "linux" && "listenDatagram" in Deno;
 
+export interface PortOptions {
+  readonly handler: Handler;
+  /** Receives the failures of the open port. */
+  readonly onFault: (error: unknown) => void;
+  /** Defaults to `Deno.serve`. */
+  readonly serve?: Serve;
+  readonly counts?: ConnectionCounts;
+  readonly loops?: LoopTracker;
+}
+
 /** The operations that both listeners provide. */
 interface Listener extends Pick<HttpPort, "addr" | "shutdown" | "cutConnections"> {
   /** Resolves when all new connections use this certificate. */
@@ -46,15 +56,12 @@ export class OpenPort {
   static async open(
     config: PortConfig,
     tls: TlsPem | undefined,
-    serve: Serve,
-    handler: Handler,
-    onFault: (error: unknown) => void,
-    counts: ConnectionCounts = createConnectionCounts(),
-    loops: LoopTracker = UNTRACKED,
+    options: PortOptions,
   ): Promise<OpenPort> {
     if (config.http?.listener !== "node") {
-      return new OpenPort(openDenoListener(config, tls, serve, handler, onFault), tls);
+      return new OpenPort(openDenoListener(config, tls, options), tls);
     }
+    const { handler, onFault, counts = createConnectionCounts(), loops = UNTRACKED } = options;
     // Loaded on demand, because `node:http` would slow down every start.
     const { NodePort } = await import("../../base/http/node/node_port.ts");
     const listener = await NodePort.open({
@@ -95,22 +102,15 @@ export class OpenPort {
 
 /**
  * Opens the port. Throws StartError if the certificate is unreadable or invalid, the port is in
- * use, or the address is not local. Later failures of the port are reported to `onFault`.
+ * use, or the address is not local.
  */
-export async function listen(
-  config: PortConfig,
-  serve: Serve,
-  handler: Handler,
-  onFault: (error: unknown) => void,
-  counts?: ConnectionCounts,
-  loops?: LoopTracker,
-): Promise<OpenPort> {
+export async function listen(config: PortConfig, options: PortOptions): Promise<OpenPort> {
   const tls = config.tls === undefined ? undefined : await readTls(config.tls);
   const { host, port } = config;
   try {
     // An exclusive bind detects another zs3 on the port, and fails alike for both listeners.
     Deno.listen({ hostname: host, port }).close();
-    return await OpenPort.open(config, tls, serve, handler, onFault, counts, loops);
+    return await OpenPort.open(config, tls, options);
   } catch (error) {
     throw new StartError(listenFailure(config, error), { cause: error });
   }
@@ -119,9 +119,7 @@ export async function listen(
 function openDenoListener(
   { host, port }: PortConfig,
   tls: TlsPem | undefined,
-  serve: Serve,
-  handler: Handler,
-  onFault: (error: unknown) => void,
+  { handler, onFault, serve = Deno.serve }: PortOptions,
 ): Listener {
   const common = { hostname: host, reusePort: CAN_SHARE_PORT, onListen: () => {} };
   const http = new HttpPort({
@@ -145,9 +143,8 @@ function openDenoListener(
 
 function listenFailure({ host, port, tls }: PortConfig, error: unknown) {
   if (error instanceof Deno.errors.AddrInUse) {
-    return `port ${port} on ${host} is taken by another program${
-      port === DEFAULT_CONSOLE_PORT ? ", perhaps by the console of another zs3" : ""
-    }`;
+    const hint = port === DEFAULT_CONSOLE_PORT ? ", perhaps by the console of another zs3" : "";
+    return `port ${port} on ${host} is taken by another program${hint}`;
   }
   if (error instanceof Deno.errors.AddrNotAvailable) {
     return `${host} is not an address of this machine`;

@@ -25,23 +25,20 @@ export function hasTlsChanged(current: TlsPem | undefined, next: TlsPem): boolea
 }
 
 /** Reads both files. Throws StartError if one is unreadable or invalid, or if they do not match. */
-export function readTls(
-  { certFile, keyFile, pem }: TlsFiles,
-): TlsPem {
+export function readTls({ certFile, keyFile, pem }: TlsFiles): TlsPem {
   if (pem !== undefined) return pem;
   const texts = { cert: readPem("certificate", certFile), key: readPem("private key", keyFile) };
   checkContents(texts, certFile, keyFile);
   try {
     // Validates the pair on a throwaway loopback listener before the real port uses it.
     Deno.listenTls({ hostname: "127.0.0.1", port: 0, ...texts }).close();
-  } catch (error) {
-    const reason = /KeyMismatch/.test(systemReason(error))
+  } catch (cause) {
+    const reason = /KeyMismatch/.test(systemReason(cause))
       ? "the private key does not belong to the first certificate; the server's own certificate " +
         "must come first in a chain"
-      : systemReason(error);
-    throw new StartError(`the TLS files ${certFile} and ${keyFile} can't be used: ${reason}`, {
-      cause: error,
-    });
+      : systemReason(cause);
+    const message = `the TLS files ${certFile} and ${keyFile} can't be used: ${reason}`;
+    throw new StartError(message, { cause });
   }
   return texts;
 }

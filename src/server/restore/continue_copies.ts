@@ -1,11 +1,11 @@
-/** Makes a server that was restored from its mirror the owner of the mirror and the S3 targets. */
+/** Makes a restored server the owner of the surviving mirrors and S3 targets of the lost one. */
 
 import { SecretCipher } from "../../api/access/identities/secret_cipher.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { ImportRun } from "../../jobs/import/import_report.ts";
 import { SiteClients } from "../../jobs/replication/bucket/site_clients.ts";
-import { statMark } from "../../jobs/replication/mirror/mirror_identity.ts";
-import { listMirrorTargets } from "../../jobs/replication/mirror/server_files.ts";
+import { inheritMirror, statMark } from "../../jobs/replication/mirror/mirror_identity.ts";
+import { listMirrorTargets, mirrorPathsOf } from "../../jobs/replication/mirror/server_files.ts";
 import { allowOwner, findOwner } from "../../jobs/replication/targets/ownership.ts";
 import {
   listServerTargets,
@@ -14,8 +14,12 @@ import {
 import { ServerTargetStore } from "../../jobs/replication/targets/server_target_store.ts";
 import type { Store } from "../../store/store.ts";
 import type { Config } from "../config/config.ts";
+import { count } from "../../base/quantities.ts";
+import { listVersionedKeys } from "../../jobs/replication/format/local_keys.ts";
+import { SYSTEM_BUCKET } from "../../store/names.ts";
+import { openMirror } from "./open_mirror.ts";
 
-export interface Succession {
+interface Succession {
   readonly config: Config;
   /** The mirror's path. */
   readonly from: string;
@@ -23,6 +27,7 @@ export interface Succession {
   readonly store: Store<unknown>;
 }
 
+/** Continues the mirror from which the server was restored, and the S3 targets that it names. */
 export async function continueCopies(
   succession: Succession,
   { account, print }: ImportRun,
@@ -40,11 +45,8 @@ export async function continueCopies(
       print(`the restored server continues the copy at ${server.url}`);
     } catch (error) {
       const remedy = "start the server, and run zs3 replication add --all --take-over";
-      account.add(
-        "leftOut",
-        server.url,
-        `this copy is not continued (${messageOf(error)}): ${remedy}`,
-      );
+      const reason = `this copy is not continued (${messageOf(error)}): ${remedy}`;
+      account.add("leftOut", server.url, reason);
     }
   }
   if (cluster !== undefined) return;
@@ -58,7 +60,7 @@ export async function continueCopies(
 }
 
 /** Adds the mirror as a target for `--all`, with the options of `earlier`. */
-export async function addMirror(
+async function addMirror(
   { config, from, store }: Succession,
   earlier: ServerTarget,
 ): Promise<void> {
@@ -66,4 +68,76 @@ export async function addMirror(
   if ((await servers.list()).some(({ url }) => url === from)) return;
   const rules = [{ prefix: "", copiesDeletions: true }];
   await servers.add({ ...earlier, url: from, accessKeyId: "", secretKey: "", rules });
+}
+
+/**
+ * Continues the mirrors of a server that was restored from an S3 target. `saved` has the paths in
+ * the copy's state. Release 0.4.0 saved none, but settings can name them.
+ */
+export async function continueMirrors(
+  config: Config,
+  store: Store<unknown>,
+  saved: readonly string[],
+  run: ImportRun,
+): Promise<void> {
+  if (config.cluster !== undefined) return;
+  for (const from of new Set([...saved, ...mirrorPathsOf(config.replicate)])) {
+    try {
+      if (statMark(from) === undefined) {
+        const remedy = "if it has survived, mount it and run this command again. " +
+          "Otherwise start the server, and add a new one with zs3 replication add --all --to=DIR";
+        run.print(`the mirror ${from} was not found: ${remedy}`);
+        continue;
+      }
+      await using mirror = await openMirror(config, from);
+      await continueMirror({ config, from, mirror: mirror.store, store }, run);
+    } catch (error) {
+      run.account.add("leftOut", from, `this mirror is not continued: ${messageOf(error)}`);
+    }
+  }
+}
+
+/** Throws if the mirror belongs to another server, or if continuing it would replace newer data. */
+async function continueMirror(succession: Succession, { print }: ImportRun): Promise<void> {
+  const { config, from, mirror, store } = succession;
+  const shared: string[] = [];
+  for (const { name, createdMs, isMissing } of await mirror.listBuckets()) {
+    if (name === SYSTEM_BUCKET || isMissing) continue;
+    if ((await store.findBucket(name))?.createdMs === createdMs) shared.push(name);
+  }
+  if (shared.length === 0) {
+    throw new Error(
+      "it has none of this server's buckets: mount the right disk, or unmount this one",
+    );
+  }
+  for (const bucket of shared) {
+    const extras = await countExtras(succession, bucket);
+    if (extras === 0) continue;
+    const remedy = `run zs3 restore ${bucket} on the started server if they were not deleted`;
+    print(`${bucket}: ${from} has ${count(extras, "more object")}: ${remedy}`);
+  }
+  await inheritMirror(config.dataDir, from);
+  // The mirror of single buckets has no such target, and the buckets' settings name it.
+  const own = (await listMirrorTargets(mirror)).find(({ url }) => url === from);
+  if (own !== undefined) await addMirror(succession, own);
+  print(`the restored server continues the mirror ${from}`);
+}
+
+/** Counts the keys that only the mirror has, which it retains. Throws if it has a later object. */
+async function countExtras({ from, mirror, store }: Succession, bucket: string): Promise<number> {
+  let extras = 0;
+  const keys = listVersionedKeys(mirror, bucket, { prefix: "", after: undefined });
+  for await (const { key, versions } of keys) {
+    const [copy] = versions.values();
+    if (copy?.kind !== "object") continue;
+    const local = await store.index.find({ bucket, key });
+    if (local === undefined) extras++;
+    if (local === undefined || local.info.modifiedMs >= copy.info.modifiedMs) continue;
+    if (local.kind === "object" && local.info.etag === copy.info.etag) continue;
+    throw new Error(
+      `it has later content than the restored server, such as ${bucket}/${key}: ` +
+        `restore with --from=${from} into an empty data directory instead`,
+    );
+  }
+  return extras;
 }

@@ -111,11 +111,10 @@ export function requireServedAgain(config: Config, bucket: string, folder?: Serv
   const isPlaced = config.buckets.some((spec) => spec.name === bucket && spec.folder);
   if (folder === undefined || isPlaced || !isSuccession(config) || config.cluster) return;
   if (folder.isReadOnly ? isEmptyFolder(folder.path) : !isMarked(folder.path, bucket)) return;
-  const entry = `${bucket}:dir=${folder.path.replace(/[,:%]/g, encodeURIComponent)}`;
+  const path = folder.path.replace(/[,:%]/g, encodeURIComponent);
+  const entry = `${bucket}:dir=${path}${folder.isReadOnly ? ":readonly" : ""}`;
   throw new StartError(
-    `the files of ${bucket} are still in ${folder.path}: add ${entry}${
-      folder.isReadOnly ? ":readonly" : ""
-    } ` +
+    `the files of ${bucket} are still in ${folder.path}: add ${entry} ` +
       "to --buckets here and for the server, or use --detached for a trial",
   );
 }
@@ -166,9 +165,8 @@ function requireStopped({ host: hostname, port }: Config, path: string): void {
 
 /** Returns whether the folder is missing, or is as empty as a newly formatted disk. */
 export function isEmptyFolder(path: string): boolean {
-  return diskFiles.readDirectorySync(resolveAbsolute(path)).every(({ name }) =>
-    name === "lost+found"
-  );
+  const entries = diskFiles.readDirectorySync(resolveAbsolute(path));
+  return entries.every(({ name }) => name === "lost+found");
 }
 
 /** Makes a directory private, or warns that it is not. */

@@ -87,19 +87,15 @@ export async function readAllSettings(
         (error instanceof RemoteError && !error.isRetryable);
       if (!isLocal) throw error;
       if (error instanceof RemoteError) denied.add(name);
-      account.add(
-        "leftOut",
-        bucket,
-        `its ${resource} setting cannot be imported: ${error.message}`,
-      );
+      const reason = `its ${resource} setting cannot be imported: ${error.message}`;
+      account.add("leftOut", bucket, reason);
       return undefined;
     }
   };
-  const json = (value: unknown) => JSON.stringify(value);
   const found = {
-    lifecycle: await take("lifecycle", (xml) => json(parseLifecycleXml(xml))),
-    encryption: await take("encryption", (xml) => json(parseEncryptionXml(xml))),
-    website: await take("website", (xml) => json(parseWebsiteXml(xml))),
+    lifecycle: await take("lifecycle", (xml) => JSON.stringify(parseLifecycleXml(xml))),
+    encryption: await take("encryption", (xml) => JSON.stringify(parseEncryptionXml(xml))),
+    website: await take("website", (xml) => JSON.stringify(parseWebsiteXml(xml))),
     publicAccess: await take("publicAccessBlock", parsePublicAccessXml, "publicAccess"),
     ownership: await take("ownershipControls", (xml) => {
       const ownership = textOf(childrenOf(rootOf(xml), "Rule")[0], "ObjectOwnership") ?? "";
@@ -107,7 +103,7 @@ export async function readAllSettings(
     }, "ownership"),
     notification: await take("notification", (xml) => {
       const rules = parseNotificationXml(xml, isWebhookArn);
-      return rules.length === 0 ? undefined : json(rules);
+      return rules.length === 0 ? undefined : JSON.stringify(rules);
     }),
   };
   let hasAcls = false;
@@ -123,7 +119,7 @@ export async function readAllSettings(
       ...settings,
       ...Object.fromEntries(Object.entries(found).filter(([, set]) => set)),
     },
-    cors: await take("cors", (xml) => json(parseCorsXml(xml))),
+    cors: await take("cors", (xml) => JSON.stringify(parseCorsXml(xml))),
     tags: await take("tagging", (xml) => parseTaggingXml(xml, LIMITS.bucketTagsMax), "tags"),
     policy: await take("policy", (document) => {
       const text = decodeUtf8(document);
@@ -150,15 +146,11 @@ export async function findDocument(
   { client, bucket }: RemoteBucket,
   resource: string,
 ): Promise<Uint8Array | undefined> {
-  const request = client.call({ method: "GET", bucket, query: { [resource]: "" } }).catch(
-    (error) => {
-      // rclone reports a bucket without uploads with this error.
-      if (!(error instanceof RemoteError && error.code === "NoSuchUpload")) throw error;
-      return undefined;
-    },
-  );
-  const { text = "" } = await unlessStatus(ABSENT, request) ??
-    {};
+  const request = client.call({ method: "GET", bucket, query: { [resource]: "" } });
+  const { text = "" } = await unlessStatus(ABSENT, request).catch((error) => {
+    // rclone reports a bucket without uploads with this error.
+    if (!(error instanceof RemoteError && error.code === "NoSuchUpload")) throw error;
+  }) ?? {};
   // A server that does not know the resource may ignore it, and list the bucket instead.
   const isListing = /^[^]{0,100}<ListBucketResult/.test(text);
   return text === "" || isListing ? undefined : new TextEncoder().encode(text);

@@ -49,28 +49,20 @@ export async function restoreBucket(
   const found = await readStorageSettings(remote, run.account);
   const retention = findDefaultRetention(found);
   const settings = { ...found.settings, ...(retention && { lock: JSON.stringify(null) }) };
-  const source = {
-    ...sourceBucket(bucket, remote, { ...found, settings }, false),
-    attributes: new RemoteAttributes({
-      hasLock: retention !== undefined,
-      hasAcls: false,
-      target: found,
-    }),
-  };
+  const hasLock = retention !== undefined;
+  const attributes = new RemoteAttributes({ hasLock, hasAcls: false, target: found });
+  const source = { ...sourceBucket(bucket, remote, { ...found, settings }, false), attributes };
   if (retention) run.print("the target's default retention protects the copy, and is not restored");
   run.print("the target of a single bucket has no manifest, so completeness is not verified");
   if ((await remote.features()).isMinio) run.print(HIDDEN_COPIES);
   await reportHiddenInBucket(remote, { bucket, path: "" }, run.account);
-  await requireBucketSpace(
-    config,
-    bucket,
-    () => measure(new RemoteSource([source])).catch(stopAtOutage),
-  );
+  const measureSource = () => measure(new RemoteSource([source])).catch(stopAtOutage);
+  await requireBucketSpace(config, bucket, measureSource);
   const destination = await open();
   // The target is an ordinary bucket, whose own versions and locks return too.
   const reader = new RemoteSource([source], destination.store);
   const rules = { existing: "keepNewer", makeBucket: mergeBucket } as const;
   const totals = await importStore(reader, destination, run, rules);
-  source.attributes.enterOmissions(run.account, bucket);
+  attributes.enterOmissions(run.account, bucket);
   return totals;
 }

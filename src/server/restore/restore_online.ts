@@ -68,10 +68,8 @@ export async function restoreOnline(
   const restore = { request, sources, emit, store: bucket.isMissing ? undefined : store };
   if (isDownload) {
     const masterKeys = openMasterKeys(dataDir, encryptionKeys, diskFiles);
-    return await restorePath({
-      ...restore,
-      writer: plainWriter(sendFiles(request, emit), masterKeys),
-    });
+    const writer = plainWriter(sendFiles(request, emit), masterKeys);
+    return await restorePath({ ...restore, writer });
   }
   return await restoreInPlace(server, bucket, restore);
 }
@@ -92,12 +90,10 @@ async function restoreInPlace(
   const writer = new StoreWriter(options);
   const folder = recovery && (recovery.findServed(name)?.path ?? `${dataDir}/${name}`);
   const run = bucket.isMissing && recovery ? refill.bind(null, recovery) : restorePath;
-  const requireRoom = (
-    { space: { addedBytes, savedBytes, largestBytes } }: RestoreReport,
-  ): void => {
-    const saving = `wait until the copies have the ${
-      formatBytes(savedBytes)
-    } that it must otherwise save, `;
+  const requireRoom = ({ space }: RestoreReport): void => {
+    const { addedBytes, savedBytes, largestBytes } = space;
+    const saved = formatBytes(savedBytes);
+    const saving = `wait until the copies have the ${saved} that it must otherwise save, `;
     requireSpace(
       [[dataDir, savedBytes], [folder ?? dataDir, folder ? addedBytes + largestBytes : 0]],
       `${savedBytes > 0 ? saving : ""}or use --to with another disk`,
@@ -150,20 +146,11 @@ export async function repairFromCopies(
   );
   await using sources = new Sources(copies, selection);
   const preserve = async (): Promise<undefined> => void await keepAside();
-  const options = {
-    store,
-    files: findRecovery(store),
-    bucket: info,
-    preserve,
-    trustsRecords: true,
-  };
+  const files = findRecovery(store);
+  const writer = new StoreWriter({ store, files, bucket: info, preserve, trustsRecords: true });
   const offers = sources.offerVersion(damaged, (copy) => canRepair(damaged, copy));
   const restore = new Restore({ bucket });
-  await restore.run(
-    new StoreWriter(options),
-    [key],
-    () => [{ key, policy: { existing: "repair" }, offers }],
-  );
+  await restore.run(writer, [key], () => [{ key, policy: { existing: "repair" }, offers }]);
   const [url] = Object.keys(restore.sources);
   if (url !== undefined) return url;
   sources.finish(restore.account, true);

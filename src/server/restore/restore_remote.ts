@@ -46,11 +46,8 @@ export async function readRemote(
     throw new StartError("it is empty: check the bucket and the prefix, or use an earlier --at");
   }
   if (oldest === undefined) return await openBucketCopy(root, selection);
-  const remote = cleanup.use(
-    new RemoteBucket({ ...target, url: bucketUrlOf({ url }, name) }, {
-      sharesWith: root,
-    }),
-  );
+  const bucketTarget = { ...target, url: bucketUrlOf({ url }, name) };
+  const remote = cleanup.use(new RemoteBucket(bucketTarget, { sharesWith: root }));
   const secrets = new ConfiguredSecrets(keyPairs, undefined);
   // The latest state has the latest manifest, but only an earlier one knows a deleted bucket.
   for (const ms of new Set([Infinity, Math.max(atMs, oldest.savedMs + 1)])) {
@@ -72,11 +69,10 @@ export async function readOwnRemote(
   const server = (await replication.serverTargets.list()).find(({ id }) => id === serverTargetId);
   // These clients share nothing with replication, which must not see retained versions.
   const clients = new SiteClients(server?.url ?? url, cipher);
-  const remote = cleanup.use(await clients.open({ ...target, bytesPerSecond: undefined }, signal));
+  const unthrottled = { ...target, bytesPerSecond: undefined };
+  const remote = cleanup.use(await clients.open(unthrottled, signal));
   if (server === undefined) return await openBucketCopy(remote, selection);
-  const root = cleanup.use(
-    await clients.open({ ...target, url: server.url, bytesPerSecond: undefined }, signal),
-  );
+  const root = cleanup.use(await clients.open({ ...unthrottled, url: server.url }, signal));
   const saved = { info, hasObjects: true };
   const [bucket = saved] = await withManifests(store, server.id, [saved]);
   const retained = await readRetainedVersions(root, selection.atMs ?? Infinity);

@@ -46,7 +46,7 @@ import { modeOf, type NamedCopy, requireServedAgain } from "./destination.ts";
 import { ConfiguredSecrets } from "../../api/access/identities/configured_secrets.ts";
 import { SecretCipher } from "../../api/access/identities/secret_cipher.ts";
 import { requireServerSpace } from "./server_space.ts";
-import { continueMirrors } from "./continue_mirrors.ts";
+import { continueMirrors } from "./continue_copies.ts";
 import { createKeyCheck } from "../../store/encryption/key_file.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 

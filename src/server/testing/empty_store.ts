@@ -16,11 +16,7 @@ const TESTING_RESET_ATTEMPTS_MAX = 10;
 /** Works on the index, because the rules of the store refuse to delete locked versions. */
 export async function emptyStore(index: KeyIndex<unknown>): Promise<void> {
   const names = new Set((await index.listBuckets()).map(({ name }) => name)).add(SYSTEM_BUCKET);
-  await eachLimited(
-    [...names],
-    TESTING_RESET_CONCURRENCY,
-    (name) => removeBucket(index, name),
-  );
+  await eachLimited([...names], TESTING_RESET_CONCURRENCY, (name) => removeBucket(index, name));
   for (const queue of await index.listEventQueues()) {
     let events;
     while ((events = await index.listEvents(queue, LIMITS.listKeysMax)).length > 0) {

@@ -2,7 +2,7 @@
 
 import { SYSTEM_FOLDERS } from "../../base/disk/disk_names.ts";
 import { StartError, systemReason } from "../../base/start_error.ts";
-import { exists, prepareDataDir } from "../deployments/data_dir.ts";
+import { dataDirError, exists, prepareDataDir } from "../deployments/data_dir.ts";
 
 /** The file that marks a data directory as disposable, relative to that directory. */
 const MARKER = ".index/testing";
@@ -22,8 +22,7 @@ export async function claimTestingDataDir(dataDir: string): Promise<void> {
       return await Deno.writeTextFile(`${path}/${MARKER}`, "");
     }
   } catch (cause) {
-    const reason = systemReason(cause);
-    throw new StartError(`the data directory ${dataDir} cannot be used: ${reason}`, { cause });
+    throw dataDirError(dataDir, `cannot be used: ${systemReason(cause)}`, cause);
   }
   throw new StartError(
     `the data directory ${dataDir} was not created with --testing, which can delete all of its ` +

@@ -10,11 +10,7 @@ import { S3Error, type S3ErrorCode } from "../../base/errors.ts";
  * The methods that a thread exposes. Arguments and results are copied, except for the buffers of a
  * `Transfer`.
  */
-export type Methods<Names extends PropertyKey = string> = {
-  readonly [
-    Name in Names
-  ]: (...args: never[]) => unknown;
-};
+type Methods<Names extends PropertyKey = string> = Record<Names, (...args: never[]) => unknown>;
 
 /** An answer whose buffers are transferred to the other thread instead of being copied. */
 export class Transfer<T> {
@@ -45,10 +41,9 @@ export class Channel<Remote extends Methods<keyof Remote>> {
   constructor(port: Port, own: object) {
     this.#port = port;
     this.#methods = own as Methods;
-    port.addEventListener(
-      "message",
-      ({ data }) => data.forEach((message) => this.#receive(message)),
-    );
+    port.addEventListener("message", ({ data }) => {
+      for (const message of data) this.#receive(message);
+    });
   }
 
   /** Calls a remote method. Rejects if the method throws or the other thread exits. */
@@ -134,15 +129,11 @@ function packError(error: unknown): SerializedError {
 }
 
 function unpackError(serialized: SerializedError): Error {
-  const { code, details, headers, deleteMarker, message, stack, cause } = serialized;
+  const { code, message, stack, cause, ...fields } = serialized;
   const inner = cause === undefined ? {} : { cause: unpackError(cause) };
-  const error = code === undefined ? new Error(message, inner) : new S3Error(code, {
-    message,
-    ...inner,
-    ...(details && { details }),
-    ...(headers && { headers }),
-    deleteMarker,
-  });
+  const error = code === undefined
+    ? new Error(message, inner)
+    : new S3Error(code, { message, ...inner, ...fields });
   if (stack !== undefined) error.stack = stack;
   return error;
 }

@@ -38,22 +38,16 @@ export interface AnsweringThread extends StreamMethods {
 }
 
 /** Forwards requests to the thread at the other end of a channel. */
-export class Forwarder {
-  readonly #channel: Channel<AnsweringThread>;
-  readonly #streams: SharedStreams;
-  #lastId = 0;
-
-  constructor(channel: Channel<AnsweringThread>, streams: SharedStreams) {
-    this.#channel = channel;
-    this.#streams = streams;
-  }
-
-  readonly handle: Handler = async (request, { completed, remoteAddr, tlsVersion, listener }) => {
-    const channel = this.#channel;
-    const id = ++this.#lastId;
-    const body = request.body === null ? undefined : this.#streams.share(request.body);
+export function createForwarder(
+  channel: Channel<AnsweringThread>,
+  streams: SharedStreams,
+): Handler {
+  let lastId = 0;
+  return async (request, { completed, remoteAddr, tlsVersion, listener }) => {
+    const id = ++lastId;
+    const body = request.body === null ? undefined : streams.share(request.body);
     const end = () => {
-      if (body !== undefined) this.#streams.forget(body);
+      if (body !== undefined) streams.forget(body);
       channel.notify("endAnswer", id);
     };
     completed.then(end, end);
@@ -97,8 +91,7 @@ export function answeringThread(
       const createResponse: CreateResponse<Response> = (content, head) =>
         inMemory = new Response(content, head);
       const response = await handle(request, { ...info, createResponse, completed: ended.promise });
-      const { status } = response;
-      const reply = { status, headers: listHeaders(response) };
+      const reply = { status: response.status, headers: listHeaders(response) };
       // A short string body has no Content-Length yet. It is transferred whole instead of being
       // streamed, so that the listener can add that header.
       const declared = response.headers.get("content-length");

@@ -9,8 +9,7 @@ import { limitMemory } from "../memory/limit_memory.ts";
 import { LineWriter } from "../log/line_writer.ts";
 import { OpenPort } from "../ports/listen.ts";
 import { findDeploymentKind } from "../deployments/deployment_kinds.ts";
-import { createServerLog } from "../log/server_log.ts";
-import { catchStrayErrors } from "../log/stray_errors.ts";
+import { catchStrayErrors, createServerLog } from "../log/server_log.ts";
 import type { TlsPem } from "../ports/tls_files.ts";
 import type { Config } from "../config/config.ts";
 import { RequestGate } from "../../api/admission/request_gate.ts";
@@ -22,7 +21,7 @@ import type { StoreWriter } from "../../standalone/workers/store_writer.ts";
 import { createWorkerHandler, type WorkerHandler } from "./worker_handler.ts";
 import { keepBlockingThread } from "./keep_blocking_thread.ts";
 import { Channel, type Port } from "./channel.ts";
-import { type AnsweringThread, Forwarder } from "./forwarded_request.ts";
+import { type AnsweringThread, createForwarder } from "./forwarded_request.ts";
 import { SharedStreams, type StreamMethods } from "./shared_streams.ts";
 import { RESTART_BACKOFF_MS_MAX } from "../../base/async/backoff.ts";
 import type { LoopTracker } from "../../base/async/run_record.ts";
@@ -170,21 +169,16 @@ function startServing(
   const log = createServerLog(config, (line) => lines.line(line));
   log.shortage.onShortage = () => channel.notify("noteShortage");
   catchStrayErrors(log);
-  const { handle: forward } = new Forwarder(channel, streams);
+  const forward = createForwarder(channel, streams);
   const own = store && sharing &&
     createWorkerHandler({ config, load, store, listeners: sharing.listeners, log, forward });
   const gate = new RequestGate(own?.handle ?? forward, config.requestsMax, load.requests);
-  const onFault = (error: unknown): void => log.fault("-", error);
-  const loops = forwardLoops(channel);
-  const port = OpenPort.open(
-    config,
-    tls,
-    Deno.serve,
-    gate.handle,
-    onFault,
-    load.connections,
-    loops,
-  );
+  const port = OpenPort.open(config, tls, {
+    handler: gate.handle,
+    onFault: (error) => log.fault("-", error),
+    counts: load.connections,
+    loops: forwardLoops(channel),
+  });
   port.catch((error) => channel.notify("restart", systemReason(error)));
   const stop = async (): Promise<void> => {
     await gate.close();

@@ -156,6 +156,6 @@ async function listenNotReady(config: Config, log: Log): Promise<AsyncDisposable
     const error = new S3Error("ServiceUnavailable", { message });
     return Promise.resolve(errorReply(error, { id: "-", method, resource }).toResponse());
   };
-  const port = await listen(config, Deno.serve, answer, (error) => log.fault("-", error));
+  const port = await listen(config, { handler: answer, onFault: (it) => log.fault("-", it) });
   return { [Symbol.asyncDispose]: () => port.http.shutdown() };
 }

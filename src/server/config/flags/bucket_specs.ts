@@ -8,6 +8,7 @@ import { parseSetting, ValueError } from "../usage_error.ts";
 import type { Environment } from "./flag.ts";
 import { list, parseBytes, parseDurationMs, splitList } from "./values.ts";
 import { isNewPathWith, resolvePath } from "../paths.ts";
+import { unlessThrown } from "../../../base/errors.ts";
 
 /** A bucket to create at startup. */
 export interface BucketSpec {
@@ -99,10 +100,7 @@ export function resolveBucketPaths(
 
 /** Parses `NAME=VALUE`. The parser's own error message would appear to describe the whole list. */
 function parseOption(word: string, parse: (text: string) => number, message: string): number {
-  try {
-    return parse(word.slice(word.indexOf("=") + 1));
-  } catch (error) {
-    if (!(error instanceof ValueError)) throw error;
-    throw new ValueError(message);
-  }
+  const value = unlessThrown(ValueError, () => parse(word.slice(word.indexOf("=") + 1)));
+  if (value !== undefined) return value;
+  throw new ValueError(message);
 }

@@ -80,7 +80,10 @@ export function translateMinioCommand(
     if (flags.has(name)) throw new UsageError(`--${name} is given twice`);
     flags.set(name, text);
   };
-  const isOn = (name: string) => parseMinioSwitch(name, minioFlags.get(name));
+  const isOn = (name: string): boolean => {
+    const text = minioFlags.get(name) ?? "false";
+    return parseSetting(`--${name}`, () => parseSwitch(text), text);
+  };
   // MinIO's variables become flags, so that they override the image's ZS3_HOST and ZS3_DATA_DIR.
   const { host, port } = splitAddress(minioFlags.get("address") ?? "");
   const variableAddress = minioFlags.has("address") || given.has("host")
@@ -133,16 +136,11 @@ function findCertsDirectory(minioFlags: MinioFlags, { HOME }: Environment): stri
     (configDir && `${configDir}/certs`);
   const folder = named ?? (HOME && `${HOME}/.minio/certs`);
   if (!folder || (named === undefined && !isReachable(folder))) return undefined;
-  return ["public.crt", "private.key"].some((file) => pathExists(`${folder}/${file}`))
-    ? folder
-    : undefined;
+  const hasFiles = ["public.crt", "private.key"].some((file) => pathExists(`${folder}/${file}`));
+  return hasFiles ? folder : undefined;
 }
 
 /** Returns whether the path is a directory. An inaccessible path counts as missing. */
 function isReachable(path: string): boolean {
   return unlessThrown(Error, () => Deno.statSync(path).isDirectory) ?? false;
-}
-
-function parseMinioSwitch(name: string, text = "false"): boolean {
-  return parseSetting(`--${name}`, () => parseSwitch(text), text);
 }

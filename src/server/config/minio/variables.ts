@@ -8,6 +8,8 @@ import type { FlagName } from "../flags/flags.ts";
 import type { Environment, Given } from "../flags/flag.ts";
 import { UsageError } from "../usage_error.ts";
 import { describeRefusal, findVariableRow, OFF, ON } from "./table.ts";
+import { isOperatorBucketName } from "../../../store/names.ts";
+import type { BucketSpec } from "../flags/bucket_specs.ts";
 
 /** Converts a variable's value to a flag's value. An empty result leaves the flag unset. */
 type Translation = readonly [variable: string, translate?: (text: string) => string];
@@ -34,6 +36,8 @@ const TRANSLATIONS: Partial<Record<FlagName, readonly Translation[]>> = {
 const OPENID = "MINIO_IDENTITY_OPENID_";
 /** The variables that Kubernetes and Docker add for a service whose name starts with `minio`. */
 const SERVICE_LINK = /_SERVICE_(?:HOST|PORT)|_PORT(?:_\d+_[A-Z]+(?:_[A-Z]+)?)?$/;
+
+const ACCESS = ["none", "download", "upload", "public"] as const;
 
 /** Returns the value that one of MinIO's variables gives to a flag. */
 export function findTranslated(name: FlagName, environment: Environment): Given | undefined {
@@ -77,8 +81,7 @@ export function dropOpenIdName(environment: Environment): Environment {
 
 /** Returns whether MINIO_IDENTITY_OPENID_ENABLE turns the variable off. Throws UsageError. */
 export function isDisabledOpenId(variable: string, environment: Environment): boolean {
-  if (!variable.startsWith(OPENID)) return false;
-  return isOff("MINIO_IDENTITY_OPENID_ENABLE", environment);
+  return variable.startsWith(OPENID) && isOff("MINIO_IDENTITY_OPENID_ENABLE", environment);
 }
 
 function isOff(variable: string, environment: Environment): boolean {
@@ -150,4 +153,20 @@ function translateSwitch(text: string): string {
 function bitnamiTlsFile(scheme: string, file: string): string {
   if (/^https?$/i.test(scheme)) return scheme.toLowerCase() === "https" ? `/certs/${file}` : "";
   throw new UsageError(`MINIO_SCHEME must be http or https, not ${JSON.stringify(scheme)}`);
+}
+
+/** Parses MINIO_DEFAULT_BUCKETS, with which Bitnami's image creates buckets. Throws UsageError. */
+export function parseDefaultBuckets(environment: Environment): BucketSpec[] {
+  const entries = findMinioValue("MINIO_DEFAULT_BUCKETS", environment)?.match(/[^,;\s]+/g) ?? [];
+  return entries.map((entry) => {
+    const [name = "", word, ...rest] = entry.split(":");
+    const initialAccess = !word || word === "private"
+      ? "none"
+      : ACCESS.find((known) => known === word);
+    if (isOperatorBucketName(name) && initialAccess !== undefined && rest.length === 0) {
+      return { name, isPublic: false, initialAccess };
+    }
+    const form = `a list of NAME[:${ACCESS.join("|")}]`;
+    throw new UsageError(`MINIO_DEFAULT_BUCKETS must be ${form}, but has ${JSON.stringify(entry)}`);
+  });
 }

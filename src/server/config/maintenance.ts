@@ -1,13 +1,35 @@
-import type { Command } from "./arguments.ts";
-import { isUrl } from "./remote.ts";
+/** Parses the settings of `zs3 check`, `zs3 backup` and `zs3 import`. */
+
 import type { Settings } from "./settings.ts";
 import { UsageError } from "./usage_error.ts";
+import type { Command } from "./arguments.ts";
+import { isUrl } from "./remote.ts";
 
-/** Parses the source directory of `import` and the target directory of `backup`. */
+const MB = 1_000_000;
+
+/** The flags for the source directory of `import` and the target directory of `backup`. */
 const PURPOSES = {
   import: { flag: "from", purpose: "a data directory of MinIO or zs3, or the URL of an S3 server" },
   backup: { flag: "to", purpose: "the directory for the backup" },
 } as const;
+
+/** Throws UsageError for an invalid value. */
+export function parseCheck(settings: Settings) {
+  const isRepair = settings.value("repair") ?? false;
+  const acceptsDamaged = settings.value("accept-damaged") ?? false;
+  if (acceptsDamaged && !isRepair) throw new UsageError("--accept-damaged needs --repair");
+  const rate = settings.value("check-rate");
+  return {
+    isRepair,
+    acceptsDamaged,
+    bytesPerSecondMax: rate === undefined ? Infinity : rate * MB,
+    isRestart: settings.value("restart") ?? false,
+    /** The file that records the progress, or undefined for the default in the data directory. */
+    stateFile: settings.value("check-state"),
+    reportFile: settings.value("report"),
+    isJson: settings.value("json") ?? false,
+  };
+}
 
 /**
  * Returns the second directory of the command `owner`, or undefined if another command runs. Throws
