@@ -14,7 +14,6 @@ import { catalogPath, lockDataDir, requireStandalone } from "../base/disk/data_d
 import type { DiskNames } from "../base/disk/disk_names.ts";
 import { DiskReserve } from "../base/disk/disk_reserve.ts";
 import { type FileBlob, FileBlobs } from "./files/file_blobs.ts";
-import { FileBuckets } from "./catalog/file_buckets.ts";
 import { FileIndex } from "./catalog/file_index.ts";
 import { completeContext, type FileStoreContext } from "./files/file_store_context.ts";
 import { FileTree, type FileTreeOptions, openFileTree } from "./files/file_tree.ts";
@@ -97,10 +96,9 @@ export async function openFileStore(options: FileStoreOptions): Promise<FileStor
     const { folders = known } = options;
     await recordFolders(files, dataDir, folders);
     const context = await openContext({ ...options, files: protectFolders(files, folders) }, known);
-    const buckets = new FileBuckets(context);
-    const index = new FileIndex(context, buckets, lock);
+    const index = new FileIndex(context, lock);
     await index.sweep().catch((error) => context.onFault("removing expired catalog rows", error));
-    const blobs = new FileBlobs(context, buckets);
+    const blobs = new FileBlobs(context);
     return Object.assign(new Store(index, blobs, masterKeys), {
       blobs,
       room: context.room,

@@ -21,10 +21,12 @@ export async function copy<Blob>(
     requireCustomerKey(old, request.sourceKey);
     const plan = request.plan(source.info);
     await core.checkEarly(request.to, request.condition);
-    const quota = core.quotaOf(core.index.knownSettings(request.to.bucket));
+    const settings = core.index.knownSettings(request.to.bucket);
+    const quota = core.quotaOf(settings);
     const reserve = () => quota && core.reserve(request.to.bucket, quota, source.info.size);
     const reusedMeta = findReusableMeta(source.info, plan);
-    const encryption = encryptionOfCopy(core, source.info, request);
+    const encryption = encryptionOfNew(settings, request.encryption) ??
+      (usesMasterKey(old) ? { kind: "AES256" } : undefined);
     if (reusedMeta === undefined || !await isAsRequested(old, encryption, core.masterKeys)) {
       using reservation = await reserve();
       reservation?.fill();
@@ -43,16 +45,6 @@ export async function copy<Blob>(
     const { etag: md5, size } = source.info;
     return await commitCopy(core, request, source.blob, { blob, digest: { md5, size } }, meta);
   });
-}
-
-function encryptionOfCopy<Blob>(
-  core: StoreCore<Blob>,
-  { meta: { encryption } }: api.ObjectInfo,
-  request: api.CopyRequest,
-): EncryptionRequest | undefined {
-  const settings = core.index.knownSettings(request.to.bucket);
-  return encryptionOfNew(settings, request.encryption) ??
-    (usesMasterKey(encryption) ? { kind: "AES256" } : undefined);
 }
 
 /** Copies by reading the source, in order to re-encrypt it or to compute a missing hash. */

@@ -184,7 +184,7 @@ function findEvent<Blob>(
 ): ObjectEvent | undefined {
   const removal = cause.by === "lifecycle" ? "LifecycleExpiration" : "ObjectRemoved";
   const common = { timeMs, bucketOwner: state.bucket.owner, cause };
-  const { add, remove } = change;
+  const { add } = change;
   const changed = changedObject(change);
   if (changed !== undefined) {
     const { bucket, key, versionId, size, etag } = changed;
@@ -194,7 +194,7 @@ function findEvent<Blob>(
     const { bucket, key, versionId } = add.info;
     return { ...common, name: `${removal}:DeleteMarkerCreated`, bucket, key, versionId };
   }
-  const removed = findRemoved(state, { ...(remove !== undefined && { remove }) });
+  const removed = findRemoved(state, change);
   if (removed === undefined) return undefined;
   const { bucket, key, versionId } = removed.info;
   return { ...common, name: `${removal}:Delete`, bucket, key, versionId };

@@ -79,8 +79,11 @@ export function listObjects(
 
 export function objectFold(query: api.ListQuery): FoldQuery<KeyPlace> {
   const { after } = query;
-  const position = after.kind === "key" ? markerPosition(after.key, query) : after;
-  return { ...query, from: boundOf(position, query.prefix) };
+  if (after.kind === "prefix") {
+    return { ...query, from: boundFrom(later(prefixEnd(after.prefix), query.prefix)) };
+  }
+  const place = after.kind === "key" ? { key: after.key } : undefined;
+  return { ...query, from: boundAfterMarker(place?.key, place, query) };
 }
 
 export function listPage(page: FoldedPage<api.ObjectInfo>): api.ListPage {
@@ -281,16 +284,20 @@ export async function foldRowsAsync<Place extends KeyPlace, Row extends Place>(
   return step.value;
 }
 
-/**
- * Returns the bound at which to resume after a page's last entry, or undefined if nothing can
- * follow.
- */
-export function boundAfter<Row extends KeyPlace>(
-  entry: FoldedEntry<Row> | undefined,
-): LowerBound<KeyPlace> | undefined {
-  if (entry === undefined) return undefined;
-  if (entry.kind === "row") return { kind: "after", place: entry.row };
-  return boundFrom(prefixEnd(entry.prefix));
+/** Yields all pages from the key `start` on. Each page is read when it is requested. */
+export function* foldPages<Row extends KeyPlace>(
+  source: RowSource<KeyPlace, Row>,
+  query: Omit<FoldQuery<KeyPlace>, "from">,
+  start: string,
+): Generator<FoldedPage<Row>> {
+  for (let from: LowerBound<KeyPlace> | undefined = boundFrom(start); from !== undefined;) {
+    const page: FoldedPage<Row> = foldRows(source, { ...query, from });
+    yield page;
+    const last = page.entries.at(-1);
+    if (last === undefined || !page.isTruncated) return;
+    if (last.kind === "row") from = { kind: "after", place: last.row };
+    else from = boundFrom(prefixEnd(last.prefix));
+  }
 }
 
 const ROLLING_BATCH = { first: 32, least: 2 } as const;
@@ -346,19 +353,6 @@ function findCommonPrefix(
   return at < 0 ? undefined : key.slice(0, at + query.delimiter.length);
 }
 
-function boundOf(position: api.ListPosition, prefix: string): LowerBound<KeyPlace> | undefined {
-  switch (position.kind) {
-    case "start":
-      return boundFrom(prefix);
-    case "key":
-      return compareUtf8(position.key, prefix) < 0
-        ? boundFrom(prefix)
-        : { kind: "after", place: { key: position.key } };
-    case "prefix":
-      return boundFrom(later(prefixEnd(position.prefix), prefix));
-  }
-}
-
 /** Returns the bound that follows one row of a key, all rows of a key, or a whole common prefix. */
 function boundAfterMarker<Place extends KeyPlace>(
   key: string | undefined,
@@ -368,16 +362,12 @@ function boundAfterMarker<Place extends KeyPlace>(
   if (key === undefined || compareUtf8(key, query.prefix) < 0) return boundFrom(query.prefix);
   const prefix = findCommonPrefix(key, query);
   if (prefix !== undefined) return boundFrom(prefixEnd(prefix));
-  return place === undefined ? boundFrom(successor(key)) : { kind: "after", place };
+  // A key followed by NUL is the smallest string greater than that key.
+  return place === undefined ? boundFrom(`${key}\0`) : { kind: "after", place };
 }
 
 function boundFrom(key: string | undefined): { kind: "from"; key: string } | undefined {
   return key === undefined ? undefined : { kind: "from", key };
-}
-
-/** Returns the smallest string greater than `key`. */
-function successor(key: string): string {
-  return key + "\0";
 }
 
 function later(key: string | undefined, least: string): string | undefined {

@@ -4,6 +4,7 @@
  */
 
 import { LIMITS } from "../base/limits.ts";
+import { infoOf } from "./all_versions.ts";
 import type {
   BucketInfo,
   BucketSettings,
@@ -91,7 +92,7 @@ async function findImportedVersion(
     const page = await index.listVersions(bucket, { prefix: key, delimiter: "", after, limit });
     for (const entry of page.entries) {
       if (entry.kind === "prefix") continue;
-      const info = entry.kind === "object" ? entry.object : entry.marker;
+      const info = infoOf(entry);
       if (info.key !== key) return undefined;
       if (publicVersionId(versionIdOf(info)) === uuid) return info.versionId;
     }

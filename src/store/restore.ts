@@ -11,7 +11,7 @@ import {
   verifiedCopy,
   withHashState,
 } from "./etag_hash.ts";
-import type { NewObject } from "./model.ts";
+import type { NewObject, Rule } from "./model.ts";
 import type { Body, ObjectInfo, ObjectPart, WriteCondition } from "./object_store.ts";
 import { putObject, withMeta } from "./rules/changes.ts";
 import { digested } from "./rules/copy_plan.ts";
@@ -42,12 +42,8 @@ export async function restore<Blob>(
   const written = await write(core, info, parts, body, isCiphertext, expectedHash);
   const object = await finished(core, written, finish);
   const commit = (add: NewObject<Blob>) => {
-    const rule = withReplication<Blob, void>(
-      () => ({ change: { add }, answer: undefined }),
-      info.key,
-      {},
-    );
-    return core.index.change(info, rule);
+    const rule: Rule<Blob, void> = () => ({ change: { add }, answer: undefined });
+    return core.index.change(info, withReplication(rule, info.key, {}));
   };
   await core.orDiscard(object.blob, () => core.commit(object, commit));
   core.blobs.forgetDamage?.(info);

@@ -13,7 +13,7 @@ import type { Rule, StoredObject } from "./model.ts";
 import type * as api from "./object_store.ts";
 import {
   bytesToReserveEarly,
-  parseQuota,
+  findQuota,
   type Quota,
   type QuotaTracker,
   type Reservation,
@@ -75,8 +75,7 @@ export class StoreCore<Blob> {
   }
 
   quotaOf(settings: api.BucketSettings | undefined): Quota | undefined {
-    const text = settings?.quota;
-    return text === undefined || this.quotas === undefined ? undefined : parseQuota(text);
+    return this.quotas && findQuota(settings);
   }
 
   async reserve(bucket: string, quota: Quota, bytes: number): Promise<Reservation | undefined> {

@@ -94,17 +94,12 @@ export async function completeUpload<Blob>(
     const { etag, size, checksum } = plan;
     const { encryption, ...meta } = state.upload.meta;
     const bytes = encryption && joinedBytes({ etag, size }, plan.parts);
-    const info = {
-      ...objectOf(
-        request,
-        {
-          digest: { md5: etag, size },
-          ...(bytes && { encryption: { ...encryption, bytes } }),
-        },
-        { ...meta, ...(checksum && { checksum }) },
-      ),
-      partCount: plan.parts.length,
+    const written = {
+      digest: { md5: etag, size },
+      ...(bytes && { encryption: { ...encryption, bytes } }),
     };
+    const object = objectOf(request, written, { ...meta, ...(checksum && { checksum }) });
+    const info = { ...object, partCount: plan.parts.length };
     const commit = async (draft: rules.Draft<Blob>) => {
       const rule = rules.completeUpload(draft, request);
       const event = "ObjectCreated:CompleteMultipartUpload";

@@ -62,9 +62,8 @@ async function check(
   using view = CatalogView.open(`${dataDir}/.index/catalog.db`);
   const [clock, random] = [systemClock, systemRandom];
   const tree = openFileTree({ dataDir, files, isShared: true, clock, random });
-  const inSnapshot = <T>(read: () => T) => view.inSnapshot(read);
   const { watch, ...outcome } = watching(pointsMax);
-  const checked = { read: view.read, inSnapshot, tree, files, repair: undefined };
+  const checked = { catalog: view, tree, files };
   return { summary: await new StoreCheck(checked, watch).run(from), ...outcome };
 }
 

@@ -31,13 +31,7 @@ export async function openCheck(config: Config, log: Log): Promise<Checkable & A
     };
   }
   const view = openCatalog(dataDir);
-  const store = {
-    read: view.read,
-    inSnapshot: <T>(read: () => T) => view.inSnapshot(read),
-    tree: openSourceTree(dataDir, view),
-    files: diskFiles,
-    repair: undefined,
-  };
+  const store = { catalog: view, tree: openSourceTree(dataDir, view), files: diskFiles };
   return {
     check: (watch, from) => new StoreCheck(store, watch).run(from),
     [Symbol.asyncDispose]: () => Promise.resolve(view[Symbol.dispose]()),

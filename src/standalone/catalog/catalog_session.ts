@@ -35,6 +35,13 @@ const VERSION_COLUMNS = "bucket, key, id, is_null, etag, size, modified, mtime, 
 type WithParts<Row> = Row & { readonly parts: string | null };
 type NewJournalRow = Omit<JournalRow, "seq" | "size"> & { readonly body: Uint8Array | null };
 
+export interface ObjectSums {
+  readonly objects: number;
+  readonly bytes: number;
+  /** The last key of the batch, or null if it is empty. */
+  readonly key: string | null;
+}
+
 const BUCKETS = tableOf<BucketRow>(
   "buckets",
   "name, created, owner, acl, cors, tags, region, policy, versioning, settings",
@@ -82,7 +89,7 @@ export class CatalogSession {
   }
 
   listBucketNames(): string[] {
-    return this.#rows.all<{ name: string }>("SELECT name FROM buckets").map(({ name }) => name);
+    return this.#rows.tuples<[string]>("SELECT name FROM buckets").flat();
   }
 
   countBuckets(): number {
@@ -151,8 +158,7 @@ export class CatalogSession {
   }
 
   firstObjects(bucket: string, limit: number, after = ""): ObjectRow[] {
-    const range = { from: after, isFromIncluded: false, before: undefined };
-    return this.scanObjects(bucket, range, limit);
+    return this.scanObjects(bucket, { from: after, isFromIncluded: false }, limit);
   }
 
   /** Works like `scanObjects`, but returns compact tuples. */
@@ -174,13 +180,13 @@ export class CatalogSession {
    * may be added or removed in between.
    */
   *scanKeys(bucket: string, after: string, batch: number): Generator<readonly string[]> {
-    let range = { from: after, isFromIncluded: after === "", before: undefined };
-    for (;;) {
+    for (let from = after;;) {
+      const range = { from, isFromIncluded: false };
       const keys = this.scanListed(bucket, range, batch).map(([key]) => key);
       const last = keys.at(-1);
       if (last === undefined) return;
       yield keys;
-      range = { from: last, isFromIncluded: false, before: undefined };
+      from = last;
     }
   }
 
@@ -288,8 +294,7 @@ export class CatalogSession {
   *allVersions(bucket: string, batch: number, from = ""): Generator<readonly VersionRow[]> {
     let beforeId: string | undefined;
     for (;;) {
-      const range = { from, isFromIncluded: true, before: undefined };
-      const rows = this.scanVersions(bucket, range, beforeId, batch);
+      const rows = this.scanVersions(bucket, { from, isFromIncluded: true }, beforeId, batch);
       const last = rows.at(-1);
       if (last === undefined) return;
       yield rows;
@@ -368,9 +373,7 @@ export class CatalogSession {
   // Buckets that are mount points.
 
   listMounted(): string[] {
-    return this.#rows.all<{ bucket: string }>("SELECT bucket FROM mounted").map((row) =>
-      row.bucket
-    );
+    return this.#rows.tuples<[string]>("SELECT bucket FROM mounted").flat();
   }
 
   setMounted(bucket: string, isMounted: boolean): void {
@@ -426,23 +429,15 @@ export class CatalogSession {
     return this.#rows.value<number>(sql, bucket) ?? 0;
   }
 
-  /**
-   * Returns the count, total size and last key of the next `limit` objects after the key `after`
-   * ("" to start).
-   */
-  sumObjects(
-    bucket: string,
-    after: string,
-    limit: number,
-  ): { objects: number; bytes: number; key: string | null } {
-    const sums = this.#rows.get<{ objects: number; bytes: number; key: string | null }>(
-      "SELECT count(*) AS objects, total(size) AS bytes, max(key) AS key FROM " +
-        "(SELECT key, size FROM objects WHERE bucket = ? AND key > ? ORDER BY key LIMIT ?)",
-      bucket,
-      after,
-      limit,
-    );
-    return sums ?? { objects: 0, bytes: 0, key: null };
+  /** Yields the totals of the objects in batches, the last of which is empty. */
+  *sumObjects(bucket: string, batch: number): Generator<ObjectSums> {
+    const sql = "SELECT count(*) AS objects, total(size) AS bytes, max(key) AS key FROM " +
+      "(SELECT key, size FROM objects WHERE bucket = ? AND key > ? ORDER BY key LIMIT ?)";
+    for (let after: string | null = ""; after !== null;) {
+      const sums: ObjectSums | undefined = this.#rows.get(sql, bucket, after, batch);
+      if (sums !== undefined) yield sums;
+      after = sums?.key ?? null;
+    }
   }
 
   // Directories.

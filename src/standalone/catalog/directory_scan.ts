@@ -10,24 +10,17 @@
 
 import { Semaphore } from "../../base/async/semaphore.ts";
 import type { CatalogChange } from "./catalog.ts";
-import type { DirectoryRow, ObjectRow, TextRange } from "../../store/rows/catalog_rows.ts";
+import type { DirectoryRow, TextRange } from "../../store/rows/catalog_rows.ts";
 import type { FileStoreContext } from "../files/file_store_context.ts";
 import { type FileStat, isUnreadable, unlessUnreadable } from "../../base/disk/files.ts";
-import { join, parentsOf } from "../../base/disk/paths.ts";
+import { parentsOf } from "../../base/disk/paths.ts";
 import { removeNewFile } from "../files/folder_access.ts";
 import { directoryToPrefix, keyToPath } from "../files/key_path.ts";
 import { readFolder, type TreeEntry } from "../files/tree_walk.ts";
-import {
-  boundAfter,
-  type FoldedPage,
-  foldRows,
-  type KeyPlace,
-  type LowerBound,
-  type ScanRange,
-} from "../../store/listing.ts";
+import { foldPages, type KeyPlace, type ScanRange } from "../../store/listing.ts";
 import { compareUtf8, prefixEnd } from "../../store/names.ts";
 import { type DirectoryWindow, readWindow, type WindowQuery } from "./directory_window.ts";
-import { earlier, findGap, type KeyRange } from "./key_ranges.ts";
+import { ALL_KEYS, earlier, findGap, type KeyRange } from "./key_ranges.ts";
 import type { FileReconciler } from "./file_reconciler.ts";
 import { yieldToEventLoop } from "../../base/async/concurrency.ts";
 import { COARSEST_DISK_CLOCK_MS } from "../files/folder_names.ts";
@@ -147,7 +140,7 @@ export class DirectoryScan {
     const moved = parentsOf(keyToPath(key)).flatMap((path) => {
       const prefix = directoryToPrefix(path);
       if (prefix === undefined) return [];
-      const ino = this.#findInode(bucket, path);
+      const ino = this.#findStat({ bucket, path })?.ino ?? null;
       const known = catalog.read.findDirectory(bucket, prefix)?.ino ?? null;
       return ino === known ? [] : [{ prefix, path, ino }];
     });
@@ -161,17 +154,17 @@ export class DirectoryScan {
     });
   }
 
-  #findInode(bucket: string, path: string): number | null {
-    const absolute = this.#absolute({ bucket, path });
-    const stat = unlessUnreadable(() => this.#context.files.stat(absolute));
-    return stat?.kind === "directory" ? stat.ino : null;
+  /** Returns undefined if the directory is missing or unreadable. */
+  #findStat(directory: Pick<DirectoryRow, "bucket" | "path">): FileStat | undefined {
+    const stat = unlessUnreadable(() => this.#context.files.stat(this.#absolute(directory)));
+    return stat?.kind === "directory" ? stat : undefined;
   }
 
   /** Returns the least key from `from` onwards whose row may differ from the directory, if any. */
   #findUnscanned(directory: DirectoryRow, from: string): string | undefined {
     const start = compareUtf8(from, directory.prefix) <= 0 ? "" : from;
-    const stat = unlessUnreadable(() => this.#context.files.stat(this.#absolute(directory)));
-    if (stat?.kind !== "directory") return start;
+    const stat = this.#findStat(directory);
+    if (stat === undefined) return start;
     const progress = this.#progress.size === 0 ? undefined : this.#progress.get(idOf(directory));
     if (progress === undefined) return this.#isScanned(directory, stat) ? undefined : start;
     return this.#isSame(directory, progress, stat) ? findGap(progress.scanned, start) : start;
@@ -226,9 +219,7 @@ export class DirectoryScan {
     const { bucket, prefix, path } = directory;
     const id = idOf(directory);
     const stat = tree.findFolder(bucket, path);
-    if (stat === undefined) {
-      return this.#forget(directory).then(() => ({ from: "", to: undefined }));
-    }
+    if (stat === undefined) return this.#forget(directory).then(() => ALL_KEYS);
     removeNewFile(tree, this.#context.files, bucket, path);
     const known = this.#progress.get(id);
     const progress = known !== undefined && this.#isSame(directory, known, stat)
@@ -287,14 +278,7 @@ export class DirectoryScan {
     const key = compareUtf8(window.range.from, prefix) > 0 ? window.range.from : prefix;
     const scan = ({ from, to }: ScanRange<KeyPlace>, limit: number) =>
       read.scanObjects(bucket, textRange({ from, to: earlier(to, window.range.to) }), limit);
-    let from: LowerBound<KeyPlace> | undefined = { kind: "from", key };
-    while (from !== undefined) {
-      const page: FoldedPage<ObjectRow> = foldRows<KeyPlace, ObjectRow>({ scan }, {
-        prefix,
-        delimiter,
-        from,
-        limit: RESCAN_BATCH,
-      });
+    for (const page of foldPages({ scan }, { prefix, delimiter, limit: RESCAN_BATCH }, key)) {
       const rows = page.entries.flatMap((entry) => entry.kind === "row" ? entry.row : []);
       const missing = rows.filter((row) => !window.keys.delete(row.key));
       if (missing.length > 0) {
@@ -302,7 +286,6 @@ export class DirectoryScan {
           for (const row of missing) this.#removeRow(change, bucket, row.key);
         });
       }
-      from = page.isTruncated ? boundAfter(page.entries.at(-1)) : undefined;
       if (page.isTruncated) await yieldToEventLoop();
     }
   }
@@ -318,8 +301,9 @@ export class DirectoryScan {
     { keys, folders }: DirectoryWindow,
     signal: AbortSignal | undefined,
   ): Promise<void> {
-    const add = async <T>(items: Iterable<T>, each: (change: CatalogChange, item: T) => void) => {
-      for (const batch of batches(items)) {
+    const add = async <T>(items: readonly T[], each: (change: CatalogChange, item: T) => void) => {
+      for (let at = 0; at < items.length; at += RESCAN_BATCH) {
+        const batch = items.slice(at, at + RESCAN_BATCH);
         signal?.throwIfAborted();
         await this.#context.catalog.transact((change) => {
           this.#context.folders.require(bucket);
@@ -328,7 +312,7 @@ export class DirectoryScan {
         if (batch.length === RESCAN_BATCH) await yieldToEventLoop();
       }
     };
-    await add(keys, (change, key) => this.#addRow(change, bucket, key));
+    await add([...keys], (change, key) => this.#addRow(change, bucket, key));
     await add(folders, (change, { prefix, path }) => change.addDirectory(bucket, prefix, path));
   }
 
@@ -347,10 +331,7 @@ export class DirectoryScan {
     const { bucket, prefix } = directory;
     this.#progress.delete(idOf(directory));
     const { catalog, tree } = this.#context;
-    await this.#removeMissing(bucket, prefix, "", {
-      range: { from: "", to: undefined },
-      keys: new Set(),
-    });
+    await this.#removeMissing(bucket, prefix, "", { range: ALL_KEYS, keys: new Set() });
     const range = { from: prefix, isFromIncluded: true, before: prefixEnd(prefix) };
     const isGone = (row: DirectoryRow) => tree.findFolder(bucket, row.path) === undefined;
     for (;;) {
@@ -363,7 +344,7 @@ export class DirectoryScan {
   }
 
   #absolute({ bucket, path }: Pick<DirectoryRow, "bucket" | "path">): string {
-    return join(this.#context.tree.bucketPath(bucket), path);
+    return this.#context.tree.absolute(bucket, path);
   }
 }
 
@@ -376,9 +357,4 @@ export function textRange({ from, to }: ScanRange<KeyPlace>): TextRange {
 
 export function idOf({ bucket, prefix }: DirectoryRow): string {
   return `${bucket}/${prefix}`;
-}
-
-function* batches<T>(items: Iterable<T>): Generator<T[]> {
-  const all = [...items];
-  for (let at = 0; at < all.length; at += RESCAN_BATCH) yield all.slice(at, at + RESCAN_BATCH);
 }

@@ -9,7 +9,7 @@ import { compareUtf8 } from "../../store/names.ts";
 import type { FileTree } from "../files/file_tree.ts";
 import { directoryToPrefix, isEscapedName, isPortablePath } from "../files/key_path.ts";
 import { readFolder } from "../files/tree_walk.ts";
-import { contains, type KeyRange } from "./key_ranges.ts";
+import { ALL_KEYS, contains, type KeyRange } from "./key_ranges.ts";
 
 export interface WindowQuery {
   readonly from: string;
@@ -40,7 +40,7 @@ export async function readWindow(
   { bucket, path, prefix: parent }: DirectoryRow,
   { from, size, signal }: WindowQuery,
 ): Promise<DirectoryWindow> {
-  let range: KeyRange = { from: "", to: undefined };
+  let range = ALL_KEYS;
   let entries: Entry[] = [];
   // These folders may contain keys of the range although their prefixes sort outside it.
   const enclosing: Folder[] = [];

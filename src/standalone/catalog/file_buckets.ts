@@ -27,13 +27,9 @@ export class FileBuckets {
   async list(): Promise<BucketInfo[]> {
     const { catalog, tree } = this.#context;
     catalog.file.requireInPlace();
-    const names = new Set([
-      ...tree.places.list(),
-      ...catalog.read.listBucketNames(),
-    ]);
     const buckets: BucketInfo[] = [];
     const turn = new TimeSlice();
-    for (const name of [...names].sort()) {
+    for (const name of tree.places.list(catalog.read.listBucketNames())) {
       if (turn.isOver) await turn.rest();
       const bucket = await this.find(name);
       if (bucket !== undefined) buckets.push(bucket);

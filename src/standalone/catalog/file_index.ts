@@ -5,7 +5,7 @@
 
 import { KeyedQueue } from "../../base/async/keyed_queue.ts";
 import { listConflictProblems } from "../journal/replaced_content.ts";
-import type { Aged } from "../../base/async/stale_while_revalidate.ts";
+import type { Aged, StaleWhileRevalidate } from "../../base/async/stale_while_revalidate.ts";
 import { isUnreadable } from "../../base/disk/files.ts";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -14,7 +14,7 @@ import type { CheckPoint, CheckSummary, CheckWatch } from "../../jobs/maintenanc
 import type { FileBlob } from "../files/file_blobs.ts";
 import type { CatalogChange } from "./catalog.ts";
 import { RESCAN_BATCH } from "./catalog_session.ts";
-import type { FileBuckets } from "./file_buckets.ts";
+import { FileBuckets } from "./file_buckets.ts";
 import { DirectoryScan } from "./directory_scan.ts";
 import { Indexer } from "./indexer.ts";
 import { WriteEvents } from "./write_events.ts";
@@ -64,7 +64,7 @@ import { fileIntegrity } from "../maintenance/file_integrity.ts";
 import { hasLostTimes } from "../maintenance/lost_times.ts";
 import { StoreCheck } from "../maintenance/store_check.ts";
 import { createStoreRepair } from "../maintenance/store_repair.ts";
-import { StoreSurvey, type Survey } from "../maintenance/store_survey.ts";
+import { cachedSurvey, type Survey } from "../maintenance/store_survey.ts";
 import type { BucketPlaces } from "../files/bucket_places.ts";
 import { SKIPPED_ENTRIES_NAMED_MAX } from "../files/skipped_files.ts";
 import type { FolderTree } from "../../store/folder_tree.ts";
@@ -85,6 +85,9 @@ const MISSING_MS_MAX = 30 * 24 * 3_600_000;
 export class FileIndex implements KeyIndex<FileBlob> {
   readonly indexer: Indexer;
   readonly tree: FolderTree;
+  readonly moves: FileMoves;
+  readonly fileChanges: FileChanges;
+  readonly integrity: Integrity<FileBlob>;
   /** The lock on the data directory, which a worker does not hold. */
   readonly #lock: Disposable | undefined;
   readonly #context: FileStoreContext;
@@ -96,16 +99,16 @@ export class FileIndex implements KeyIndex<FileBlob> {
   readonly #servedChanges = new KeyedQueue();
   readonly #scan: DirectoryScan;
   readonly #listing: FileListing;
-  readonly #survey: StoreSurvey;
+  readonly #survey: StaleWhileRevalidate<Survey>;
   /** The last walk of `listProblems` through each bucket. */
   readonly #walks = new Map<string, { readonly ms: number; readonly revision: number }>();
   /** The links and special files in served folders that have been logged. */
   readonly #logged = new Set<string>();
 
-  constructor(context: FileStoreContext, buckets: FileBuckets, lock?: Disposable) {
+  constructor(context: FileStoreContext, lock?: Disposable) {
     this.#lock = lock;
     this.#context = context;
-    this.#buckets = buckets;
+    const buckets = this.#buckets = new FileBuckets(context);
     this.#reconciler = new FileReconciler(context);
     this.#changing = { ...context, buckets, reconciler: this.#reconciler };
     this.#hasher = new FileHasher(context, this.#reconciler);
@@ -113,7 +116,10 @@ export class FileIndex implements KeyIndex<FileBlob> {
     this.#listing = new FileListing(context, this.#reconciler, scan);
     this.indexer = new Indexer(context.catalog, scan);
     this.tree = folderTreeOf(context);
-    this.#survey = new StoreSurvey(context);
+    this.moves = fileMovesOf(context.catalog);
+    this.fileChanges = context.watches;
+    this.integrity = fileIntegrity(context, this.#hasher, this.#reconciler);
+    this.#survey = cachedSurvey(context);
     const writes = new WriteEvents();
     context.watches.onFileEvent = (bucket, path, kind) => {
       this.#listing.reportedMs = context.clock.now();
@@ -179,14 +185,6 @@ export class FileIndex implements KeyIndex<FileBlob> {
       ...listConflictProblems(this.#context.files, tree.dataDir),
       ...await tree.skipped.list(STATUS_WALK_ENTRIES_MAX, isWalked, logOnce),
     ];
-  }
-
-  get moves(): FileMoves {
-    return fileMovesOf(this.#context.catalog);
-  }
-
-  get fileChanges(): FileChanges {
-    return this.#context.watches;
   }
 
   listBuckets(): Promise<readonly api.BucketInfo[]> {
@@ -374,7 +372,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
 
   async findUpload(target: api.UploadAddress): Promise<UploadState | undefined> {
     const { versioning = null } = await this.#buckets.get(target.bucket);
-    return findUploadState(this.#context.catalog.read, target, { versioning });
+    return findUploadState(this.#context.catalog.read, target, versioning);
   }
 
   async removeUpload(target: api.UploadAddress): Promise<boolean> {
@@ -429,10 +427,6 @@ export class FileIndex implements KeyIndex<FileBlob> {
   ): Promise<StoredPart<FileBlob>[]> {
     const rows = this.#context.catalog.read.uploads.listParts(uploadId, after, limit);
     return rows.map((row) => ({ info: partInfo(row), blob: { kind: "part", row } }));
-  }
-
-  get integrity(): Integrity<FileBlob> {
-    return fileIntegrity(this.#context, this.#hasher, this.#reconciler);
   }
 
   get places(): BucketPlaces {
@@ -497,8 +491,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
     const { catalog, tree, files, journal } = this.#context;
     await journal.flush();
     const repair = createStoreRepair(this.#context, this.#reconciler, this, options);
-    const inSnapshot = <T>(read: () => T) => catalog.inSnapshot(read);
-    const checked = { read: catalog.read, inSnapshot, tree, files, repair, hasher: this.#hasher };
+    const checked = { catalog, tree, files, repair, hasher: this.#hasher };
     return await new StoreCheck(checked, watch).run(from);
   }
 
@@ -508,7 +501,8 @@ export class FileIndex implements KeyIndex<FileBlob> {
     await catalog.transact((change) =>
       change.uploads.forgetCompletedBefore(clock.now() - LIMITS.completedUploadsRememberedMs)
     );
-    await this.#reconciler.forgetMissing(clock.now() - MISSING_MS_MAX);
+    const timeMs = clock.now() - MISSING_MS_MAX;
+    while (await catalog.transact((change) => change.forgetMissing(timeMs, RESCAN_BATCH)));
   }
 }
 
@@ -528,7 +522,6 @@ function sequencerOf(seq: number): string {
 
 /** Converts the scan range of an upload listing to the catalog's format. */
 function uploadRange({ from, to }: ScanRange<UploadPlace>): [range: TextRange, afterId: string] {
-  return from.kind === "from"
-    ? [{ from: from.key, isFromIncluded: true, before: to }, ""]
-    : [{ from: from.place.key, isFromIncluded: true, before: to }, from.place.uploadId];
+  const { key, uploadId } = from.kind === "from" ? { key: from.key, uploadId: "" } : from.place;
+  return [{ from: key, isFromIncluded: true, before: to }, uploadId];
 }

@@ -8,7 +8,6 @@ import { LRUCache } from "lru-cache";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS, MiB } from "../../base/limits.ts";
 import { type BucketRow, exactly, type ListedRow } from "../../store/rows/catalog_rows.ts";
-import type { CatalogSession } from "./catalog_session.ts";
 import { type DirectoryScan, textRange } from "./directory_scan.ts";
 import type { KeyRange } from "./key_ranges.ts";
 import { PageDirectories } from "./page_directories.ts";
@@ -108,7 +107,10 @@ export class FileListing {
     const isVersioned = versioning !== null;
     // Hashing a file gives it a new version ID, so a versioned listing cannot defer that.
     const skipsHashing = query.skipsHashing === true && !isVersioned;
-    const newest = { ...query, after: positionOf(query), skipsHashing };
+    const after: ListPosition = query.after
+      ? markerPosition(query.after.key, query)
+      : { kind: "start" };
+    const newest = { ...query, after, skipsHashing };
     return await this.#listFiles(bucket, newest, isVersioned, (page) => {
       const versions = versionsOfObjects(page);
       if (!isVersioned) return versions;
@@ -278,7 +280,13 @@ export class FileListing {
   ): CatalogPage {
     const listed = (row: ListedRow) =>
       new ListedObject(bucket, withEtag(bucket, row, unreadable), hasVersionIds);
-    const source = listedSource(this.#context.catalog.read, bucket, query, listed);
+    const { read } = this.#context.catalog;
+    const fold = findFold(query);
+    const source: RowSource<KeyPlace, ListedObject> = {
+      scan: (range, limit) => read.scanListed(bucket, textRange(range), limit).map(listed),
+      skipScan: fold &&
+        ((range, limit) => read.skipScan(bucket, textRange(range), fold, limit).map(listed)),
+    };
     const folded = foldRows(source, objectFold(query));
     const objects: ListedObject[] = [];
     const prefixes = new Set<string>();
@@ -346,24 +354,6 @@ function withEtag(bucket: string, row: ListedRow, unreadable: Unreadable): Liste
  */
 function isProven(test: () => boolean): boolean {
   return unlessUnreadable(test) ?? false;
-}
-
-function listedSource(
-  read: CatalogSession,
-  bucket: string,
-  query: ListQuery,
-  listed: (row: ListedRow) => ListedObject,
-): RowSource<KeyPlace, ListedObject> {
-  const fold = findFold(query);
-  return {
-    scan: (range, limit) => read.scanListed(bucket, textRange(range), limit).map(listed),
-    skipScan: fold &&
-      ((range, limit) => read.skipScan(bucket, textRange(range), fold, limit).map(listed)),
-  };
-}
-
-function positionOf({ after, ...query }: VersionQuery): ListPosition {
-  return after === undefined ? { kind: "start" } : markerPosition(after.key, query);
 }
 
 /** Returns the range of keys that the page covers, including keys that do not exist. */

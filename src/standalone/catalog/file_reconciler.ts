@@ -4,7 +4,7 @@
  * files are recorded in the catalog.
  */
 
-import { sleep, systemTimers } from "../../base/async/timers.ts";
+import { sleep, systemTimers, waitAtMost } from "../../base/async/timers.ts";
 import { S3Error } from "../../base/errors.ts";
 import { MiB } from "../../base/limits.ts";
 import type { CatalogChange } from "./catalog.ts";
@@ -33,7 +33,6 @@ import {
 import { newStamp } from "../../store/version_id.ts";
 import { externalChange } from "../../store/rules/changes.ts";
 import { REUSED_BYTES_MIN } from "../../store/rules/replication_queue.ts";
-import { RESCAN_BATCH } from "./catalog_session.ts";
 import { WRONG_HASH } from "../../store/damaged_objects.ts";
 import { ctimeToRecord, hasNewCtime, isEdited, isJustChanged } from "./file_evidence.ts";
 import { factsOfFile, type FileFacts, inheritedMeta, isHashed, plainRow } from "./file_facts.ts";
@@ -63,6 +62,7 @@ const REFRESHES_MAX = 5;
 const WATCHER_DELAY_MS = 250;
 /** The longest time that a request waits for a hash, which continues for the client's retry. */
 const REFRESH_WAIT_MS_MAX = 20_000;
+const STILL_COMPARING = "The object's file is being compared with its recorded hash; try again.";
 
 export class FileReconciler implements Disposable {
   /** Receives the keys whose files no request will hash. */
@@ -167,9 +167,12 @@ export class FileReconciler implements Disposable {
       if (located.kind !== "stale") return located;
       // A missing directory says nothing about its files. The caller reports the bucket's state.
       if (!this.#context.folders.exists(bucket)) return ABSENT;
-      isRecorded = await withinWaitLimit(this.refresh(bucket, key)).catch((error) => {
+      const refreshing = waitAtMost(systemTimers, REFRESH_WAIT_MS_MAX, this.refresh(bucket, key));
+      const outcome = await refreshing.catch((error) => {
         throw this.#context.tree.explainReadError({ bucket, key }, error);
       });
+      if (outcome === undefined) throw new S3Error("SlowDown", { message: STILL_COMPARING });
+      isRecorded = outcome;
     }
     throw new S3Error("SlowDown", {
       message: "The object's file is being changed by another program; try again.",
@@ -430,12 +433,6 @@ export class FileReconciler implements Disposable {
     return versionId ?? null;
   }
 
-  /** Deletes the metadata of objects whose files went missing before `timeMs`. */
-  async forgetMissing(timeMs: number): Promise<void> {
-    const forget = (change: CatalogChange) => change.forgetMissing(timeMs, RESCAN_BATCH);
-    while (await this.#context.catalog.transact(forget));
-  }
-
   /**
    * Derives a file's ETag and metadata. The ETag is the MD5 of the content. A file that is too
    * large to hash gets a multipart-style ETag derived from its size and mtime.
@@ -452,14 +449,6 @@ export class FileReconciler implements Disposable {
     if (isRead && md5 === undefined) return undefined;
     return factsOfFile(files, { bucket, key }, path, stat, md5);
   }
-}
-
-function withinWaitLimit<T>(work: Promise<T>): Promise<T> {
-  const message = "The object's file is being compared with its recorded hash; try again.";
-  return new Promise((resolve, reject) => {
-    const onTimeout = (): void => reject(new S3Error("SlowDown", { message }));
-    work.finally(systemTimers.after(REFRESH_WAIT_MS_MAX, onTimeout)).then(resolve, reject);
-  });
 }
 
 function isComparable(row: ObjectRow | undefined, stat: FileStat): boolean {

@@ -148,7 +148,7 @@ export class FolderWatches implements FileChanges, Disposable {
       return fail(watched, `it has more than ${WATCHED_FOLDERS_MAX} folders`);
     }
     const root = this.#tree.bucketPath(bucket);
-    const range = { from: "", isFromIncluded: false, before: undefined };
+    const range = { from: "", isFromIncluded: false };
     const folders = read.scanDirectories(bucket, range, WATCHED_FOLDERS_MAX)
       .map(({ path }) => join(root, path));
     const foldersHash = hash("sha256", folders.join("\0"));

@@ -170,7 +170,7 @@ class Attempt implements KeyState, Stamp, VersionChain<VersionRow> {
   }
 
   get upload(): UploadState | undefined {
-    return findUploadState(this.#change, this.#target, this.#bucket);
+    return findUploadState(this.#change, this.#target, this.#bucket.versioning);
   }
 
   get versionId(): string {
@@ -455,7 +455,7 @@ export function versionFileMissing(): S3Error {
 export function findUploadState(
   read: Pick<CatalogChange, "uploads">,
   { bucket, key, uploadId = "" }: ChangeTarget,
-  { versioning }: Pick<BucketRow, "versioning">,
+  versioning: BucketRow["versioning"],
 ): UploadState | undefined {
   const isOfKey = (row: { bucket: string; key: string }) =>
     row.bucket === bucket && row.key === key;

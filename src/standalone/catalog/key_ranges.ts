@@ -8,6 +8,8 @@ export interface KeyRange {
   readonly to: string | undefined;
 }
 
+export const ALL_KEYS: KeyRange = { from: "", to: undefined };
+
 /** Returns the least key from `from` onwards that is in none of the ranges, if there is one. */
 export function findGap(ranges: readonly KeyRange[], from: string): string | undefined {
   let gap = from;

@@ -3,12 +3,9 @@
 import { allSettled, TimeSlice } from "../../base/async/concurrency.ts";
 import { parentsOf } from "../../base/disk/paths.ts";
 import {
-  boundAfter,
   type FoldedEntry,
-  type FoldedPage,
-  foldRows,
+  foldPages,
   type KeyPlace,
-  type LowerBound,
   type RowSource,
   type ScanRange,
 } from "../../store/listing.ts";
@@ -18,7 +15,7 @@ import type { DirectoryRow } from "../../store/rows/catalog_rows.ts";
 import { directoryToPrefix, keyToPath, keyToPortablePath } from "../files/key_path.ts";
 import { type CatalogSession, RESCAN_BATCH } from "./catalog_session.ts";
 import { type DirectoryScan, idOf, textRange } from "./directory_scan.ts";
-import { earlier, findGap, type KeyRange } from "./key_ranges.ts";
+import { ALL_KEYS, earlier, findGap, type KeyRange } from "./key_ranges.ts";
 import { findFold } from "./skip_scan.ts";
 
 const RESCAN_CONCURRENCY = 8;
@@ -101,7 +98,7 @@ export class PageDirectories implements Disposable {
     await allSettled([
       ...toSample.values().map((directory) => this.#scan.addAnyFile(directory)),
       ...toScan.map(async ({ directory, range }) => {
-        const scanned = await this.#scan.scan(directory, range.from) ?? { from: "", to: undefined };
+        const scanned = await this.#scan.scan(directory, range.from) ?? ALL_KEYS;
         this.#scanned.getOrInsert(directory.prefix, []).push(scanned);
       }),
     ]);
@@ -117,8 +114,7 @@ export class PageDirectories implements Disposable {
     missing: readonly string[],
   ): Generator<Candidate> {
     for (const directory of this.#directoriesAbove(bucket, range.from)) yield { directory, range };
-    const source = directorySource(this.#read, bucket, query, range.to);
-    for (const entry of foldAll(source, query, range.from)) {
+    for (const entry of foldDirectories(this.#read, bucket, query, range)) {
       if (entry.kind === "row") yield { directory: entry.row.row, range };
       else if (!prefixes.has(entry.prefix)) {
         for (const directory of foldersBelow(this.#read, bucket, entry.prefix)) {
@@ -145,18 +141,23 @@ export class PageDirectories implements Disposable {
   }
 }
 
-/** Yields all entries, starting at the key `start`. */
-function* foldAll<Row extends KeyPlace>(
-  source: RowSource<KeyPlace, Row>,
-  { prefix, delimiter }: Pick<ListQuery, "prefix" | "delimiter">,
-  start: string,
-): Generator<FoldedEntry<Row>> {
-  let from: LowerBound<KeyPlace> | undefined = { kind: "from", key: start };
-  while (from !== undefined) {
-    const limit = RESCAN_BATCH;
-    const page: FoldedPage<Row> = foldRows(source, { prefix, delimiter, from, limit });
+/** Yields the directories in the range, folded as the query folds keys. */
+function* foldDirectories(
+  read: CatalogSession,
+  bucket: string,
+  query: Pick<ListQuery, "prefix" | "delimiter">,
+  { from, to }: KeyRange,
+): Generator<FoldedEntry<DirectoryPlace>> {
+  const fold = findFold(query);
+  const within = (range: ScanRange<KeyPlace>) => textRange({ ...range, to: earlier(range.to, to) });
+  const placed = (row: DirectoryRow) => ({ key: row.prefix, row });
+  const source: RowSource<KeyPlace, DirectoryPlace> = {
+    scan: (range, limit) => read.scanDirectories(bucket, within(range), limit).map(placed),
+    skipScan: fold &&
+      ((range, limit) => read.skipScanDirectories(bucket, within(range), fold, limit).map(placed)),
+  };
+  for (const page of foldPages(source, { ...query, limit: RESCAN_BATCH }, from)) {
     yield* page.entries;
-    from = page.isTruncated ? boundAfter(page.entries.at(-1)) : undefined;
   }
 }
 
@@ -165,25 +166,8 @@ function* foldersBelow(
   bucket: string,
   prefix: string,
 ): Generator<DirectoryRow> {
-  const query = { prefix, delimiter: "" };
-  const source = directorySource(read, bucket, query, undefined);
-  for (const entry of foldAll(source, query, prefix)) if (entry.kind === "row") yield entry.row.row;
-}
-
-/** Returns a row source for the directories whose prefixes sort before `end`. */
-function directorySource(
-  read: CatalogSession,
-  bucket: string,
-  query: Pick<ListQuery, "prefix" | "delimiter">,
-  end: string | undefined,
-): RowSource<KeyPlace, DirectoryPlace> {
-  const fold = findFold(query);
-  const within = (range: ScanRange<KeyPlace>) =>
-    textRange({ ...range, to: earlier(range.to, end) });
-  const placed = (row: DirectoryRow) => ({ key: row.prefix, row });
-  return {
-    scan: (range, limit) => read.scanDirectories(bucket, within(range), limit).map(placed),
-    skipScan: fold &&
-      ((range, limit) => read.skipScanDirectories(bucket, within(range), fold, limit).map(placed)),
-  };
+  const range = { from: prefix, to: undefined };
+  for (const entry of foldDirectories(read, bucket, { prefix, delimiter: "" }, range)) {
+    if (entry.kind === "row") yield entry.row.row;
+  }
 }

@@ -55,11 +55,12 @@ export class BucketPlaces {
     return this.folders.get(bucket)?.isReadOnly === true;
   }
 
-  /** Returns the sorted names of the served folders and of the directories that are buckets. */
-  list(): string[] {
+  /** Returns the served folders, the directories that are buckets, and `recorded`, sorted. */
+  list(recorded: readonly string[] = []): string[] {
     const inside = this.#files.readDirectorySync(this.#dataDir)
-      .filter(({ name, kind }) => kind === "directory" && isStoredBucketName(name));
-    return [...new Set([...inside.map(({ name }) => name), ...this.folders.keys()])].sort();
+      .filter(({ name, kind }) => kind === "directory" && isStoredBucketName(name))
+      .map(({ name }) => name);
+    return [...new Set([...inside, ...this.folders.keys(), ...recorded])].sort();
   }
 }
 

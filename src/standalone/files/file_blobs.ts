@@ -11,7 +11,7 @@ import { ObjectDamaged } from "../../store/damaged_objects.ts";
 import { findVerifier, type ObjectFile, recordDamage } from "../maintenance/read_verifier.ts";
 import type { PartRow } from "../../store/rows/catalog_rows.ts";
 import type { HotObject } from "../catalog/hot_objects.ts";
-import type { FileBuckets } from "../catalog/file_buckets.ts";
+import { FileBuckets } from "../catalog/file_buckets.ts";
 import { BytesObject, FileObject, readSlice } from "./file_object.ts";
 import type { FileStoreContext } from "./file_store_context.ts";
 import { ifOwner, type OpenFile, WRITE_BUFFER_BYTES } from "../../base/disk/files.ts";
@@ -85,9 +85,9 @@ export class FileBlobs implements Blobs<FileBlob> {
     throw error;
   };
 
-  constructor(context: FileStoreContext, buckets: FileBuckets) {
+  constructor(context: FileStoreContext) {
     this.#context = context;
-    this.#buckets = buckets;
+    this.#buckets = new FileBuckets(context);
   }
 
   async write(target: BlobTarget, body: Body): Promise<{ blob: FileBlob; digest: BodyDigest }> {

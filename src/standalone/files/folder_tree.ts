@@ -2,7 +2,7 @@
 
 import { TimeSlice } from "../../base/async/concurrency.ts";
 import { type EntryDetails, isMissing, unlessUnreadable } from "../../base/disk/files.ts";
-import { parentOf } from "../../base/disk/paths.ts";
+import { join, parentOf } from "../../base/disk/paths.ts";
 import { MiB } from "../../base/limits.ts";
 import { count } from "../../base/quantities.ts";
 import {
@@ -14,10 +14,11 @@ import {
   USUAL_FILE_MODE,
   USUAL_FOLDER_MODE,
 } from "../../store/folder_tree.ts";
+import type { ObjectRow } from "../../store/rows/catalog_rows.ts";
 import type { FileStoreContext } from "./file_store_context.ts";
 import { linkBlob } from "./restored_blob.ts";
 import { directoryToPrefix, keyToPath, pathToKey } from "./key_path.ts";
-import { absolutePath, readFolder, type SkippedEntry, unreadableEntry } from "./tree_walk.ts";
+import { readFolder, type SkippedEntry, unreadableEntry } from "./tree_walk.ts";
 
 /** An upload's file is dated shortly before its commit, which is not worth a record. */
 const TIME_TOLERANCE_MS = 2_000;
@@ -25,6 +26,8 @@ const TIME_TOLERANCE_MS = 2_000;
 const HOLE_BYTES_MIN = 64 * MiB;
 /** Bounds the memory of a walk, because a backup on the same disk links to every file. */
 const SHARED_IDS_MAX = 100_000;
+
+type FindRow = (key: string) => ObjectRow | undefined;
 
 /** The state of a walk through one bucket. */
 interface Walk {
@@ -68,7 +71,8 @@ async function describeFolder(
 ): Promise<ListedFolder | undefined> {
   const root = context.tree.places.rootOf(walk.bucket);
   const findDetails = (at: string): EntryDetails | undefined =>
-    unlessUnreadable(() => root.files.findDetails(absolutePath(root, at)));
+    unlessUnreadable(() => root.files.findDetails(join(root.path, at)));
+  const findRow: FindRow = (key) => context.catalog.read.findObject(walk.bucket, key);
   const [prefix, folder] = [directoryToPrefix(path), findDetails(path)];
   if (prefix === undefined || folder === undefined) return undefined;
   const files: FileAttributes[] = [];
@@ -84,14 +88,14 @@ async function describeFolder(
         continue;
       }
       const own = findDetails(entry.path);
-      const link = own && findLink(context, walk, entry.path, own);
+      const link = own && findLink(entry.path, own, findRow);
       if (link !== undefined) extras.push(link);
       else if (entry.kind !== "file") extras.push(omit(entry.path, entry));
       if (entry.kind !== "file" || own === undefined) continue;
       // The object of a link has the permissions of the file that the link leads to.
-      const real = own.target && root.files.realPath(absolutePath(root, entry.path));
+      const real = own.target && root.files.realPath(join(root.path, entry.path));
       const access = accessOf(real && root.files.findDetails(real) || own, folder, USUAL_FILE_MODE);
-      files.push({ key: entry.key, ...access, ...timesOf(context, walk, entry.key) });
+      files.push({ key: entry.key, ...access, ...timesOf(findRow(entry.key)) });
       for (const what of listLost(walk, own, folder)) lost.getOrInsert(what, []).push(entry.key);
     }
   } catch (error) {
@@ -116,25 +120,15 @@ function accessOf(
   return gid === parent?.gid && gid === Deno.gid() ? { mode } : { mode, gid };
 }
 
-function timesOf(
-  { catalog }: FileStoreContext,
-  { bucket }: Walk,
-  key: string,
-): Pick<FileAttributes, "times"> {
-  const row = catalog.read.findObject(bucket, key);
+function timesOf(row: ObjectRow | undefined): Pick<FileAttributes, "times"> {
   const isRedated = row !== undefined && Math.abs(row.mtime - row.modified) > TIME_TOLERANCE_MS;
   return isRedated ? { times: [row.modified, row.mtime] } : {};
 }
 
-function findLink(
-  { catalog }: FileStoreContext,
-  { bucket }: Walk,
-  path: string,
-  { target }: EntryDetails,
-): Link | undefined {
+function findLink(path: string, { target }: EntryDetails, findRow: FindRow): Link | undefined {
   const key = target && pathToKey(path)?.key;
   if (!key || !target) return undefined;
-  const row = catalog.read.findObject(bucket, key);
+  const row = findRow(key);
   return { key, target, ...(row && { modifiedMs: row.modified }) };
 }
 

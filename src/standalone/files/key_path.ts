@@ -64,7 +64,7 @@ const ORDINARY = /^(?:[A-Za-z0-9_-][A-Za-z0-9._-]*\/)*[A-Za-z0-9_-][A-Za-z0-9._-
  */
 export function keyToPath(key: string): string {
   if (key.length <= LIMITS.pathComponentBytesMax && ORDINARY.test(key)) return key;
-  return key.split("/").map(componentToPath).join("/");
+  return key.split("/").map((name) => splitLong(name, writeName, escapeText)).join("/");
 }
 
 /**
@@ -73,7 +73,7 @@ export function keyToPath(key: string): string {
  */
 export function keyToAliasPath(key: string): string {
   const slash = key.lastIndexOf("/");
-  const alias = aliasToPath(key.slice(slash + 1));
+  const alias = splitLong(key.slice(slash + 1), (text) => ALIAS + escapeText(text), escapeText);
   return slash < 0 ? alias : `${keyToPath(key.slice(0, slash))}/${alias}`;
 }
 
@@ -157,14 +157,6 @@ export function isPortablePath(path: string): boolean {
  */
 function childOf(prefix: string): string {
   return prefix.endsWith("/") ? "x" : "\u{10ffff}".repeat(LIMITS.pathComponentBytesMax / 4 + 1);
-}
-
-function componentToPath(component: string): string {
-  return splitLong(component, writeName, escapeText);
-}
-
-function aliasToPath(component: string): string {
-  return splitLong(component, (text) => ALIAS + escapeText(text), escapeText);
 }
 
 /**

@@ -1,12 +1,9 @@
-/**
- * Manages the lifetime of the files that hold the parts of multipart uploads. part_places.ts
- * decides where each part is written.
- */
+/** Assigns the places of parts (see part_places.ts), and manages the lifetime of their files. */
 
 import { LIMITS } from "../../base/limits.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import type { PartRow } from "../../store/rows/catalog_rows.ts";
-import { type PartPlace, PartPlaces, placeOfPart } from "./part_places.ts";
+import { type PartPlace, placeOfPart, strideOf, WHOLE_FILE } from "./part_places.ts";
 import type { TempFiles } from "./temp_files.ts";
 
 export interface PartName {
@@ -15,10 +12,19 @@ export interface PartName {
   readonly number: number;
 }
 
+/** The shared file of one upload. The size of the first part to arrive sets its stride. */
+interface SharedFile {
+  readonly temp: string;
+  readonly strideBytes: number;
+  /** The numbers of the parts in flight. */
+  readonly writing: Set<number>;
+}
+
 export class PartFiles {
   readonly #catalog: Catalog;
   readonly #temps: TempFiles;
-  readonly #places: PartPlaces;
+  /** The shared files of the uploads that have parts in flight, by upload id. */
+  readonly #shared = new Map<string, SharedFile>();
   /**
    * The shared files that may be hard-linked to a completed object, and so must not be written
    * again.
@@ -28,25 +34,33 @@ export class PartFiles {
   constructor(catalog: Catalog, temps: TempFiles) {
     this.#catalog = catalog;
     this.#temps = temps;
-    this.#places = new PartPlaces((bucket) => temps.newName(bucket));
   }
 
-  /** Reserves a location for a part. The caller has exclusive use of it until `release`. */
+  /**
+   * Reserves a location for a part, until `release` is called. The location never overlaps a stored
+   * part or a part in flight.
+   */
   take({ bucket, uploadId, number }: PartName, sizeHint: number | undefined): PartPlace {
     const { read } = this.#catalog;
     const [first] = read.uploads.listParts(uploadId, 0, 1);
     const size = first !== undefined && this.#joined.has(first.temp) ? undefined : sizeHint;
-    return this.#places.take(
-      uploadId,
-      { bucket, number, size },
-      read.uploads.findPart(uploadId, number),
-      first,
-    );
+    const stored = read.uploads.findPart(uploadId, number);
+    const file = this.#shared.get(uploadId) ?? this.#findFile(bucket, first, size ?? 0);
+    const offset = (number - 1) * file.strideBytes;
+    const isFit = size !== undefined && size > 0 && size <= file.strideBytes &&
+      offset + size <= LIMITS.objectBytesMax &&
+      !file.writing.has(number) && stored?.temp !== file.temp;
+    if (!isFit) return { temp: this.#temps.newName(bucket), ...WHOLE_FILE };
+    this.#shared.set(uploadId, file);
+    file.writing.add(number);
+    return { temp: file.temp, offset, sizeMax: size, isShared: true };
   }
 
   /** Releases a reservation after the part has been recorded or has failed. */
   async release({ uploadId, number }: PartName, place: PartPlace): Promise<void> {
-    this.#places.release(uploadId, number, place);
+    const file = place.isShared ? this.#shared.get(uploadId) : undefined;
+    file?.writing.delete(number);
+    if (file?.writing.size === 0) this.#shared.delete(uploadId);
     await this.#discardUnused(uploadId, place);
   }
 
@@ -60,7 +74,7 @@ export class PartFiles {
    * if a part is still being written.
    */
   close(uploadId: string, temp: string): boolean {
-    if (this.#places.isWriting(uploadId)) return false;
+    if (this.#shared.has(uploadId)) return false;
     this.#joined.add(temp);
     return true;
   }
@@ -71,9 +85,19 @@ export class PartFiles {
     await this.#temps.discard(temps);
   }
 
+  /** Returns the shared file of `first`, the lowest-numbered part, or else a new one. */
+  #findFile(bucket: string, first: PartRow | undefined, size: number): SharedFile {
+    const stride = first && strideOf(first.temp);
+    if (first !== undefined && stride !== undefined) {
+      return { temp: first.temp, strideBytes: stride, writing: new Set() };
+    }
+    const temp = `${this.#temps.newName(bucket)}.${size}`;
+    return { temp, strideBytes: size, writing: new Set() };
+  }
+
   /** Removes the file unless a stored part or a part in flight uses it. */
   async #discardUnused(uploadId: string, { temp, isShared }: PartPlace): Promise<void> {
-    if (isShared && this.#places.isWriting(uploadId)) return;
+    if (isShared && this.#shared.has(uploadId)) return;
     const stored = this.#catalog.read.uploads.listParts(uploadId, 0, LIMITS.partNumberMax);
     if (!stored.some((part) => part.temp === temp)) await this.discardAll([temp]);
   }

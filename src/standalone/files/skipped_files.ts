@@ -5,11 +5,10 @@
  */
 
 import type { Files } from "../../base/disk/files.ts";
-import { parentOf } from "../../base/disk/paths.ts";
+import { join, parentOf } from "../../base/disk/paths.ts";
 import type { Problem } from "../../base/problem.ts";
 import { BucketPlaces, type BucketRoot } from "./bucket_places.ts";
 import {
-  absolutePath,
   classifyEntry,
   findUnreadable,
   hasInvalidName,
@@ -110,7 +109,7 @@ export class SkippedFiles {
 /** Returns the reason why the entry is still not served, or undefined if it is served or gone. */
 async function inspect(root: BucketRoot, path: string): Promise<SkippedEntry | undefined> {
   try {
-    const absolute = absolutePath(root, path);
+    const absolute = join(root.path, path);
     if (hasInvalidName(root.files, absolute)) {
       for await (const entry of readFolder(root, parentOf(path))) {
         if (entry.path === path && entry.kind === "skipped") return entry;

@@ -34,12 +34,6 @@ export interface SpoolOptions {
   readonly prepare?: (temp: string) => void;
 }
 
-export interface Spooled {
-  /** The name of the temp file, which the caller now owns. */
-  readonly temp: string;
-  readonly md5: string;
-}
-
 /**
  * Writes one body to a temp file. The caller must finish with `end` or `discard`, both of which
  * wait for I/O in flight. A background failure surfaces at the next await. The empty `catch`
@@ -89,7 +83,8 @@ export class Spool {
     }
   }
 
-  async end(): Promise<Spooled> {
+  /** Returns the name of the temp file, which the caller now owns. */
+  async end(): Promise<{ temp: string; md5: string }> {
     const { temps, isSynced, mtime } = this.#options;
     const file = await this.#opening;
     await this.#write();

@@ -70,7 +70,7 @@ export async function* readFolder(
   path: string,
   isWanted?: (entry: DirectoryEntry) => boolean,
 ): AsyncGenerator<TreeEntry> {
-  const folder = absolutePath(root, path);
+  const folder = join(root.path, path);
   try {
     // Without search permission the names can be listed, but every file would appear to be missing.
     root.files.statExpected(`${folder}/${BUCKET_TEMP}`);
@@ -99,7 +99,7 @@ export function classifyEntry(
   const special = (what: string): TreeEntry => {
     return { ...skipped(what), ...(root.isServedFolder && { isForeign: true }) };
   };
-  if (hasInvalidName(root.files, absolutePath(root, path))) {
+  if (hasInvalidName(root.files, join(root.path, path))) {
     return skipped("its name is not valid UTF-8; rename it");
   }
   if (kind === "other") return special("it is a device, socket or pipe, not a regular file");
@@ -119,7 +119,7 @@ export function classifyEntry(
 /** Opens a file to find out whether it is readable. Returns undefined if it is, or is missing. */
 export function findUnreadable(root: BucketRoot, path: string): SkippedEntry | undefined {
   try {
-    root.files.open(absolutePath(root, path))?.close();
+    root.files.open(join(root.path, path))?.close();
     return undefined;
   } catch (error) {
     return unreadableEntry(root, path, error);
@@ -167,16 +167,12 @@ export function hasInvalidName(files: Files, path: string): boolean {
   return nameOf(path).includes(REPLACEMENT) && files.statExpected(path) === undefined;
 }
 
-export function absolutePath(root: BucketRoot, path: string): string {
-  return join(root.path, path);
-}
-
 function leadsToOwnFile(root: BucketRoot, path: string): boolean {
   const { files } = root;
   // `stat` also returns undefined for a symlink that dangles, loops or passes through a directory
   // without search permission.
-  if (files.stat(absolutePath(root, path), true) === undefined) return false;
-  const target = files.realPath(absolutePath(root, path));
-  return target?.startsWith(`${files.realPath(absolutePath(root, ""))}/`) === true &&
+  if (files.stat(join(root.path, path), true) === undefined) return false;
+  const target = files.realPath(join(root.path, path));
+  return target?.startsWith(`${files.realPath(root.path)}/`) === true &&
     files.stat(target)?.kind === "file";
 }

@@ -12,7 +12,7 @@ import { isSameOrShifted } from "../catalog/file_evidence.ts";
 import type { FileTree, FoundFile } from "../files/file_tree.ts";
 import { keyToPath } from "../files/key_path.ts";
 import { RESTORED } from "../files/temp_files.ts";
-import type { JournaledFiles, JournalEntry } from "./journal_entry.ts";
+import { bodyOf, type JournaledFiles, type JournalEntry } from "./journal_entry.ts";
 import { DiskStalled } from "../../base/disk/disk_channel.ts";
 
 /** The times of a file lag behind the clock by up to one tick of the kernel. */
@@ -53,7 +53,6 @@ export function findConflict(
   entry: JournalEntry,
   found: FoundFile,
   parts: JournaledFiles,
-  findBody: () => Uint8Array,
 ): Conflict | undefined {
   const { baseline, acknowledgedMs } = entry;
   if (acknowledgedMs === undefined || isLink(parts.tree, entry, found)) return undefined;
@@ -63,7 +62,7 @@ export function findConflict(
     ? orderByTimes(entry, parts, found.stat)
     : orderByResponse(acknowledgedMs, found.stat);
   if (order === "earlier") return undefined;
-  const content = compareContent(entry, parts, found, findBody);
+  const content = compareContent(entry, parts, found);
   if (content === "own") return undefined;
   const isLater = baseline !== undefined || (order === "later" && content === "other");
   return { found, winner: isLater ? "file" : "entry" };
@@ -115,9 +114,8 @@ function orderByTimes(entry: JournalEntry, parts: JournaledFiles, stat: FileStat
 /** Returns whether the file is the result of an earlier attempt to apply the entry. */
 function compareContent(
   entry: JournalEntry,
-  { tree, files }: JournaledFiles,
+  { catalog, tree, files }: JournaledFiles,
   { path, stat }: FoundFile,
-  findBody: () => Uint8Array,
 ): "own" | "other" | "unknown" {
   if (entry.temp !== undefined) {
     // An interrupted move may already have renamed or copied its file.
@@ -127,7 +125,7 @@ function compareContent(
   }
   if (entry.action !== "write" || stat.size > entry.size) return "other";
   try {
-    const [bytes, body] = [readSmallFile(files, path, stat.size), findBody()];
+    const [bytes, body] = [readSmallFile(files, path, stat.size), bodyOf(entry, catalog)];
     if (bytes === undefined || bytes.equals(body)) return "own";
     if (bytes.some((byte, at) => byte !== 0 && byte !== body[at])) return "other";
     // A power cut can leave zs3's own file truncated or with holes, but so can the owner.

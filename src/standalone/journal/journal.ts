@@ -26,6 +26,7 @@ import { MATERIALIZE_RETRY_MS, type WriteFaults } from "../files/write_faults.ts
 import { findBaseline } from "./baseline.ts";
 import { JournalEntries } from "./journal_entries.ts";
 import {
+  bodyOf,
   changesKeyFile,
   type JournaledFiles,
   type JournalEntry,
@@ -63,7 +64,7 @@ export class Journal {
   constructor(options: JournalOptions) {
     const { catalog, movingFiles, durability } = options;
     this.#options = options;
-    this.#entries = new JournalEntries(catalog, movingFiles);
+    this.#entries = new JournalEntries(movingFiles);
     this.#newDirectories = new NewDirectories(catalog, movingFiles);
     this.#materializer = new Materializer({
       ...options,
@@ -218,7 +219,7 @@ export class Journal {
 
   /** Returns the body of a pending `write`. */
   bodyOf(entry: JournalEntry): Uint8Array<ArrayBuffer> {
-    return this.#entries.bodyOf(entry);
+    return bodyOf(entry, this.#options.catalog);
   }
 
   /**

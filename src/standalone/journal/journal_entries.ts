@@ -1,19 +1,16 @@
 /** The unsettled entries of the journal in memory, at most one per key. */
 
 import { objectId } from "../../store/names.ts";
-import type { Catalog } from "../catalog/catalog.ts";
 import type { ChangedKeys } from "../catalog/changed_keys.ts";
 import { idOf, type JournalEntry } from "./journal_entry.ts";
 
 export class JournalEntries {
-  readonly #catalog: Catalog;
   readonly #movingFiles: ChangedKeys | undefined;
   readonly #entries = new Map<string, JournalEntry>();
   #bytes = 0;
 
   /** `movingFiles` notifies workers which keys have files that lag behind the catalog. */
-  constructor(catalog: Catalog, movingFiles: ChangedKeys | undefined) {
-    this.#catalog = catalog;
+  constructor(movingFiles: ChangedKeys | undefined) {
     this.#movingFiles = movingFiles;
   }
 
@@ -37,11 +34,6 @@ export class JournalEntries {
   /** Returns whether the entry has neither settled nor been superseded. */
   isCurrent(entry: JournalEntry): boolean {
     return this.#entries.get(idOf(entry)) === entry;
-  }
-
-  /** Returns the body of a pending `write`. */
-  bodyOf(entry: JournalEntry): Uint8Array<ArrayBuffer> {
-    return entry.body ?? this.#catalog.read.findJournalBody(entry.seq) ?? new Uint8Array();
   }
 
   /** Adds a committed entry, which supersedes the key's older one. */

@@ -15,8 +15,8 @@ export interface JournalEntry {
   readonly key: string;
   readonly action: JournalAction;
   /**
-   * The body of a `write`, until the entry is materialized or deferred. Use `Journal.bodyOf`, which
-   * also reads it from the catalog.
+   * The body of a `write`, until the entry is materialized or deferred. Use `bodyOf`, which also
+   * reads it from the catalog.
    */
   body: Uint8Array<ArrayBuffer> | undefined;
   readonly size: number;
@@ -59,6 +59,11 @@ export function changesKeyFile({ key, action }: Pick<JournalRow, "key" | "action
 
 export function idOf({ bucket, key }: JournalEntry): string {
   return objectId(bucket, key);
+}
+
+/** Returns the body of a pending `write`. */
+export function bodyOf(entry: JournalEntry, catalog: Catalog): Uint8Array<ArrayBuffer> {
+  return entry.body ?? catalog.read.findJournalBody(entry.seq) ?? new Uint8Array();
 }
 
 /** Stores the action in the catalog, in place of the key's older entry. */

@@ -169,7 +169,7 @@ export class Materializer {
     const { catalog, entries, faults } = this.#options;
     try {
       const [next] = this.#waiting.values();
-      const change = materialize(entry, this.#options, () => entries.bodyOf(entry), next);
+      const change = materialize(entry, this.#options, next);
       entries.markMaterialized(entry);
       faults.noteSuccess(entry.bucket, entry.key);
       if (entry.action === "removeBucket") faults.forget(entry.bucket);

@@ -6,7 +6,7 @@ import type { Files } from "../../base/disk/files.ts";
 import type { Problem } from "../../base/problem.ts";
 import { count } from "../../base/quantities.ts";
 import type { Conflict } from "./baseline.ts";
-import type { JournaledFiles, JournalEntry } from "./journal_entry.ts";
+import { bodyOf, type JournaledFiles, type JournalEntry } from "./journal_entry.ts";
 
 /** The part of a key that names its file. File names are limited to 255 bytes. */
 const NAME_LENGTH_MAX = 150;
@@ -16,7 +16,6 @@ export function saveReplacedContent(
   entry: JournalEntry,
   { found, winner }: Conflict,
   { catalog, tree, files, onFault }: JournaledFiles,
-  findBody: () => Uint8Array,
 ): string[] {
   const { bucket, key, temp } = entry;
   if (winner === "file" && entry.action === "remove") return [];
@@ -34,7 +33,7 @@ export function saveReplacedContent(
     if (source === undefined) {
       {
         using file = files.create(unfinished);
-        file.writeSync(findBody());
+        file.writeSync(bodyOf(entry, catalog));
       }
       files.copySync(unfinished, path); // No other synchronous operation flushes a file.
     } else {

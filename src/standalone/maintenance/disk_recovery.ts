@@ -4,7 +4,7 @@
  */
 
 import { SYSTEM_FOLDERS } from "../../base/disk/disk_names.ts";
-import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
+import { PRIVATE_FOLDER, restoreAccess } from "../../base/disk/file_access.ts";
 import { ifOwner } from "../../base/disk/files.ts";
 import { findUnmountedReason } from "../../base/disk/fstab.ts";
 import { parentOf } from "../../base/disk/paths.ts";
@@ -25,7 +25,6 @@ import { BUCKET_TEMP } from "../files/temp_files.ts";
 import type { ServedFolder } from "../files/bucket_places.ts";
 import type { FileBlob } from "../files/file_blobs.ts";
 import { withAttributes } from "../files/restored_blob.ts";
-import { restoreAccess } from "../../base/disk/file_access.ts";
 import type { FolderEntry, Omission } from "../../store/folder_tree.ts";
 import { closeFolders, restoreEntries } from "../files/restored_folders.ts";
 import { TreeWriter } from "../files/tree_writer.ts";

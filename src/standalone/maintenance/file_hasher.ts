@@ -98,14 +98,14 @@ export class FileHasher {
     const { read } = this.#context.catalog;
     this.#mustSearch = false;
     for (const { name: bucket } of read.listBuckets()) {
-      for (let after: string | null = ""; after !== null;) {
-        const last: string | null = read.sumObjects(bucket, after, RESCAN_BATCH).key;
+      let after = "";
+      for (const { key: last } of read.sumObjects(bucket, RESCAN_BATCH)) {
         const rows = read.listWithoutMd5(bucket, after, last ?? "", ADOPTED_HASH_BYTES_MAX);
         for (const row of rows) {
           const isWaiting = hashStateOf(objectInfo(row, null)) === NOT_HASHED;
           if (isWaiting) this.enqueue({ bucket, key: row.key });
         }
-        after = last;
+        after = last ?? "";
         await pace(0);
       }
     }

@@ -15,17 +15,7 @@ export function fileIntegrity(
   hasher: FileHasher,
   reconciler: FileReconciler,
 ): Integrity<FileBlob> {
-  const inSnapshot = <T>(read: () => T) => catalog.inSnapshot(read);
-  const store = {
-    read: catalog.read,
-    inSnapshot,
-    tree,
-    files,
-    repair: undefined,
-    hasher,
-    isScrub: true,
-    wake: (bucket: string) => tree.disks.wake(bucket) ?? tree.disks.prefetchFolder(bucket, ""),
-  };
+  const store = { catalog, tree, files, hasher, isScrub: true };
   return {
     damaged,
     hashing: hasher,

@@ -109,13 +109,12 @@ export class StoreBackup {
   }
 
   async run(): Promise<BackupSummary> {
-    const { target: { database }, placing } = this.#options;
+    const { source, target: { database }, files, placing } = this.#options;
     this.#requireSameStore();
     database.exec("BEGIN");
     database.exec(
       "DELETE FROM journal; DELETE FROM directories; DELETE FROM mounted; DELETE FROM versions; DELETE FROM events",
     );
-    const { files, source } = this.#options;
     for (const entry of listNonBuckets(files, source.tree.dataDir, { includesFiles: true })) {
       this.#reportSkipped(entry);
     }
@@ -161,11 +160,10 @@ export class StoreBackup {
    */
   #takeBuckets(): string[] {
     const { source, watch } = this.#options;
-    const folders = source.tree.places.list();
     const buckets: string[] = [];
-    const rows = this.#write.listBuckets().map((row) => row.name);
-    for (const name of [...new Set([...rows, ...folders])].sort()) {
-      if (source.tree.findBucket(name) || this.#isBeingMade(name)) {
+    for (const name of source.tree.places.list(this.#write.listBucketNames())) {
+      const isBeingMade = () => source.view.read.findJournal(name, "")?.action === "makeBucket";
+      if (source.tree.findBucket(name) || isBeingMade()) {
         this.#note(this.#writer.makeBucket(name));
         buckets.push(name);
       } else if (this.#hasPreviousFiles(name)) {
@@ -181,10 +179,6 @@ export class StoreBackup {
     return buckets;
   }
 
-  #isBeingMade(name: string): boolean {
-    return this.#options.source.view.read.findJournal(name, "")?.action === "makeBucket";
-  }
-
   async #takeRecorded(bucket: string): Promise<void> {
     for (const keys of this.#write.scanKeys(bucket, "", RESCAN_BATCH)) {
       await eachLimited(keys, BACKUP_CONCURRENCY, (key) => this.#take(bucket, key));
@@ -195,7 +189,7 @@ export class StoreBackup {
   /** Copies the keys that have only noncurrent versions and delete markers. */
   async #takeDeleted(bucket: string): Promise<void> {
     for (let from = "";;) {
-      const range = { from, isFromIncluded: false, before: undefined };
+      const range = { from, isFromIncluded: false };
       const [row] = this.#options.source.view.read.scanVersions(bucket, range, undefined, 1);
       if (row === undefined) return;
       from = row.key;

@@ -22,6 +22,7 @@ import type { ObjectInfo } from "../../store/object_store.ts";
 import type { ObjectRow, UploadRow, VersionRow } from "../../store/rows/catalog_rows.ts";
 import { objectInfo, wasWritten } from "../../store/rows/object_row.ts";
 import { RESCAN_BATCH } from "../catalog/catalog_session.ts";
+import type { CatalogView } from "../catalog/catalog_view.ts";
 import { isSameSnapshot, takeSnapshot } from "../catalog/object_snapshot.ts";
 import {
   findUnreadable,
@@ -43,16 +44,13 @@ import {
 import { noncurrentInfo } from "./read_verifier.ts";
 import { listUnrecordedVersions } from "./unrecorded_versions.ts";
 
-export interface CheckedStore extends Pick<VerdictContext, "read" | "tree" | "files"> {
-  /** Runs `read` on one snapshot of the catalog. */
-  inSnapshot<T>(read: () => T): T;
-  readonly repair: StoreRepair | undefined;
+export interface CheckedStore extends Pick<VerdictContext, "tree" | "files"> {
+  readonly catalog: Pick<CatalogView, "read" | "inSnapshot">;
+  readonly repair?: StoreRepair;
   /** Records the hashes that are missing. A check that only reads has none. */
   readonly hasher?: FileHasher;
   /** Whether changes by other programs are only counted, instead of being reported as problems. */
   readonly isScrub?: boolean;
-  /** Waits for the bucket's disk to spin up. */
-  readonly wake?: (bucket: string) => Promise<void> | undefined;
 }
 
 /** The repair operations, which require exclusive use of the store. */
@@ -110,17 +108,18 @@ export class StoreCheck {
   async run(from?: CheckPoint): Promise<CheckSummary> {
     const [fromBucket = "", stage = "rows", fromKey = ""] = from?.place ?? [];
     Object.assign(this.#counts, from?.counts);
-    const { read, files, tree } = this.#store;
+    const { catalog: { read }, files, tree, isScrub } = this.#store;
     if (from === undefined) {
       for (const entry of listNonBuckets(files, tree.dataDir)) this.#reportSkipped(entry);
     }
-    const buckets = [...new Set([...tree.places.list(), ...read.listBucketNames()])].sort();
+    const buckets = tree.places.list(read.listBucketNames());
     for (const bucket of buckets) await this.#addToTotal(bucket);
     for (const bucket of buckets) {
       if (bucket < fromBucket || (bucket === fromBucket && stage === "done")) continue;
       const isBegun = bucket === fromBucket;
       if (await this.#isThere(bucket)) {
-        await this.#store.wake?.(bucket);
+        // A scrub must not block the server while the bucket's disk spins up.
+        if (isScrub) await (tree.disks.wake(bucket) ?? tree.disks.prefetchFolder(bucket, ""));
         if (!isBegun || stage === "rows") await this.#checkRows(bucket, isBegun ? fromKey : "");
         await this.#checkVersions(bucket, isBegun && stage === "files" ? fromKey : "");
         for (const upload of read.uploads.listOfBucket(bucket)) await this.#checkUpload(upload);
@@ -135,10 +134,8 @@ export class StoreCheck {
 
   /** Sums in batches, because one query would block a running server. */
   async #addToTotal(bucket: string): Promise<void> {
-    for (let after: string | null = ""; after !== null;) {
-      const { bytes, key } = this.#store.read.sumObjects(bucket, after, RESCAN_BATCH);
+    for (const { bytes } of this.#store.catalog.read.sumObjects(bucket, RESCAN_BATCH)) {
       this.#bytesTotal += bytes;
-      after = key;
       await this.#rest();
     }
   }
@@ -149,7 +146,7 @@ export class StoreCheck {
   }
 
   async #checkRows(bucket: string, after: string): Promise<void> {
-    for (const keys of this.#store.read.scanKeys(bucket, after, RESCAN_BATCH)) {
+    for (const keys of this.#store.catalog.read.scanKeys(bucket, after, RESCAN_BATCH)) {
       for (const key of keys) {
         await this.#checkObject(bucket, key);
         this.#passed(bucket, "rows", key);
@@ -161,7 +158,7 @@ export class StoreCheck {
 
   async #checkVersions(bucket: string, from: string): Promise<void> {
     let key = from;
-    for (const rows of this.#store.read.allVersions(bucket, RESCAN_BATCH, from)) {
+    for (const rows of this.#store.catalog.read.allVersions(bucket, RESCAN_BATCH, from)) {
       for (const row of rows) {
         if (row.key !== key) this.#passed(bucket, "files", key = row.key);
         if (row.meta !== null) await this.#checkVersion(row);
@@ -175,7 +172,7 @@ export class StoreCheck {
    * encrypted again concurrently.
    */
   async #checkVersion(row: VersionRow): Promise<void> {
-    const { read, repair, hasher } = this.#store;
+    const { catalog: { read }, repair, hasher } = this.#store;
     const { bucket, key, id } = row;
     const subject = `${bucket}/${key} (version ${id})`;
     const info = noncurrentInfo(row);
@@ -199,7 +196,7 @@ export class StoreCheck {
 
   /** Checks the parts of an unfinished upload. A part that was replaced meanwhile is ignored. */
   async #checkUpload({ id, bucket, key }: UploadRow): Promise<void> {
-    const { uploads } = this.#store.read;
+    const { uploads } = this.#store.catalog.read;
     const subject = `${bucket}/${key} (upload ${id})`;
     for (const part of uploads.listParts(id, 0, LIMITS.partNumberMax)) {
       const verdict = await verifyPart(this.#contextOf(subject), part);
@@ -215,10 +212,10 @@ export class StoreCheck {
   }
 
   async #checkVersionFiles(bucket: string): Promise<void> {
-    const { repair, isScrub } = this.#store;
+    const { catalog, repair, isScrub } = this.#store;
     const onSkipped = (entry: SkippedEntry): void => this.#reportSkipped(entry);
     const pace = (): Promise<void> => this.#rest();
-    const unrecorded = listUnrecordedVersions(this.#store, this.#versions, bucket, onSkipped, pace);
+    const unrecorded = listUnrecordedVersions(catalog, this.#versions, bucket, onSkipped, pace);
     for await (const { key, id } of unrecorded) {
       const subject = `${bucket}/${key} (version ${id})`;
       try {
@@ -238,10 +235,11 @@ export class StoreCheck {
    * one.
    */
   async #isThere(bucket: string): Promise<boolean> {
+    const { catalog } = this.#store;
     for (let isAgain = false;; isAgain = true) {
-      const { row, entry } = this.#store.inSnapshot(() => ({
-        row: this.#store.read.findBucket(bucket),
-        entry: this.#store.read.findJournal(bucket, ""),
+      const { row, entry } = catalog.inSnapshot(() => ({
+        row: catalog.read.findBucket(bucket),
+        entry: catalog.read.findJournal(bucket, ""),
       }));
       if (entry !== undefined) return entry.action === "makeBucket";
       if (this.#store.tree.findBucket(bucket) !== undefined) return true;
@@ -257,7 +255,7 @@ export class StoreCheck {
   }
 
   async #checkObject(bucket: string, key: string): Promise<void> {
-    const { read, hasher, isScrub } = this.#store;
+    const { catalog: { read }, hasher, isScrub } = this.#store;
     const subject = `${bucket}/${key}`;
     const found = await this.#verify(bucket, key);
     if (found === undefined) return;
@@ -284,11 +282,10 @@ export class StoreCheck {
     bucket: string,
     key: string,
   ): Promise<{ row: ObjectRow; verdict: Verdict; isSettled: boolean } | undefined> {
+    const { catalog } = this.#store;
     let last: { readonly snapshot: RowSnapshot; readonly verdict: Verdict } | undefined;
     for (let round = 0;; round++) {
-      const { row, ...state } = this.#store.inSnapshot(() =>
-        takeSnapshot(this.#store.read, bucket, key)
-      );
+      const { row, ...state } = catalog.inSnapshot(() => takeSnapshot(catalog.read, bucket, key));
       if (row === undefined) return undefined;
       const snapshot = { row, ...state };
       const verdict = await verifyCurrent(this.#contextOf(`${bucket}/${key}`), snapshot);
@@ -302,7 +299,7 @@ export class StoreCheck {
   }
 
   #contextOf(subject: string): VerdictContext {
-    const { read, tree, files } = this.#store;
+    const { catalog: { read }, tree, files } = this.#store;
     let done = this.#counts.bytes + this.#counts.unreadBytes;
     this.#watch.progress(done, this.#bytesTotal, subject);
     const pace = (bytes: number) => {
@@ -420,8 +417,8 @@ export class StoreCheck {
   }
 
   #isRecorded(bucket: string, key: string): boolean {
-    const { read } = this.#store;
-    return this.#store.inSnapshot(() =>
+    const { read } = this.#store.catalog;
+    return this.#store.catalog.inSnapshot(() =>
       read.findObject(bucket, key) !== undefined || read.findJournal(bucket, key) !== undefined
     );
   }

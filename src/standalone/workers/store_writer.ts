@@ -42,11 +42,12 @@ export function storeWriter(store: api.ObjectStore, blobs: FileBlobs): StoreWrit
     const { blob } = receivedBlob(target, new ReceivedFile(place, mtime, { md5: "", size: 0 }));
     await blobs.discard(blob);
   };
-  const write = async <T>(
+  const write = async <Sealed, T>(
     target: BlobTarget,
-    { body, digest }: Pick<Whole<api.PutRequest>, "body" | "digest">,
-    use: (body: api.Body) => Promise<T>,
+    { body, digest, sealed }: Pick<Whole<api.PutRequest>, "body" | "digest"> & { sealed: Sealed },
+    commit: (fields: { body: api.Body; sizeHint: number; seal: () => Sealed }) => Promise<T>,
   ) => {
+    const use = (body: api.Body) => commit({ body, sizeHint: digest.size, seal: () => sealed });
     if (body instanceof Uint8Array) return await use(new HashedBody(body, digest));
     const received = new ReceivedFile(body.place, body.mtime, digest);
     try {
@@ -66,20 +67,9 @@ export function storeWriter(store: api.ObjectStore, blobs: FileBlobs): StoreWrit
     },
     makeRoom: (bucket, bytes) => blobs.makeRoom(bucket, bytes),
     closePlace: discard,
-    put: ({ sealed, ...request }) =>
-      write(
-        request,
-        request,
-        (body) =>
-          store.put({ ...request, body, sizeHint: request.digest.size, seal: () => sealed }),
-      ),
-    putPart: ({ sealed, ...request }) =>
-      write(
-        partTarget(request),
-        request,
-        (body) =>
-          store.putPart({ ...request, body, sizeHint: request.digest.size, seal: () => sealed }),
-      ),
+    put: (request) => write(request, request, (fields) => store.put({ ...request, ...fields })),
+    putPart: (request) =>
+      write(partTarget(request), request, (fields) => store.putPart({ ...request, ...fields })),
     [Symbol.dispose]: () => md5Memory && releaseRings(md5Memory, md5Owner),
   };
 }

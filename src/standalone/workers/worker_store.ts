@@ -10,7 +10,6 @@ import type { FileStoreContext } from "../files/file_store_context.ts";
 import { receiveBody } from "../files/receive.ts";
 import { encryptionOfNew } from "../../store/encryption/bucket_encryption.ts";
 import { hashBody, INLINE_BODY_BYTES_MAX } from "../../store/hashed_body.ts";
-import { FileBuckets } from "../catalog/file_buckets.ts";
 import { FileIndex } from "../catalog/file_index.ts";
 import type * as api from "../../store/object_store.ts";
 import { Store } from "../../store/store.ts";
@@ -24,9 +23,8 @@ import { partTarget, type StoreWriter } from "./store_writer.ts";
  */
 export function openWorkerStore(shared: SharedStore, writer: StoreWriter): api.ObjectStore {
   const context = openSharedContext(shared);
-  const buckets = new FileBuckets(context);
-  const index = new FileIndex(context, buckets);
-  const fileBlobs = new FileBlobs(context, buckets);
+  const index = new FileIndex(context);
+  const fileBlobs = new FileBlobs(context);
   const blobs = onlyListed<Blobs<FileBlob>>({
     requireSound(info) {
       if (context.damaged.hasUnsaved) needMainThread();

@@ -180,11 +180,8 @@ export class EncryptedBlobs<Blob> {
   /** Opens an object without decrypting it. */
   async openStored(info: ObjectInfo, blob: Blob, mustVerify = false): Promise<OpenObject> {
     const { meta } = info;
-    const opened = await this.#blobs.open(
-      { ...info, meta, ...meta.encryption?.bytes?.stored },
-      blob,
-      mustVerify,
-    );
+    const stored = { ...info, meta, ...meta.encryption?.bytes?.stored };
+    const opened = await this.#blobs.open(stored, blob, mustVerify);
     return {
       info,
       body: (range) => opened.body(range),
@@ -217,12 +214,8 @@ export class EncryptedBlobs<Blob> {
     request: EncryptionRequest,
   ): Promise<Written<Blob>> {
     const customerKey = request.kind === "customer" ? request.key : undefined;
-    return await this.#seal(
-      target,
-      body,
-      await makeObjectKey(request, this.#masterKeys),
-      customerKey,
-    );
+    const encryption = await makeObjectKey(request, this.#masterKeys);
+    return await this.#seal(target, body, encryption, customerKey);
   }
 
   async #seal(

@@ -61,7 +61,12 @@ export function createKeyCheck(
 export function readKeyFile(dataDir: string, files: Files): MasterKey[] {
   const path = keyFilePath(dataDir);
   const bytes = readSmallFile(files, path);
-  return bytes === undefined ? [] : parseFile(path, bytes);
+  try {
+    return bytes === undefined ? [] : parseMasterKeys(decodeText(bytes));
+  } catch (cause) {
+    const reason = cause instanceof Error ? cause.message : cause;
+    throw new Error(`the encryption keys in ${path} can't be read: it ${reason}`, { cause });
+  }
 }
 
 /**
@@ -80,15 +85,6 @@ export async function addToKeyFile(
     throw new Error(`${keyFilePath(dataDir)} has a different master key named ${clash.name}`);
   }
   if (added.length > 0) await writeKeyFile(dataDir, [...added, ...old], files);
-}
-
-function parseFile(path: string, bytes: Uint8Array): MasterKey[] {
-  try {
-    return parseMasterKeys(decodeText(bytes));
-  } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : cause;
-    throw new Error(`the encryption keys in ${path} can't be read: it ${reason}`, { cause });
-  }
 }
 
 /** Generates a master key, and resolves when it is durable. */

@@ -128,8 +128,8 @@ export interface CompletedRow extends KeyAddress {
 export interface TextRange {
   readonly from: string;
   readonly isFromIncluded: boolean;
-  /** The exclusive upper bound, or undefined for none. */
-  readonly before: string | undefined;
+  /** The exclusive upper bound, if there is one. */
+  readonly before?: string | undefined;
 }
 
 /** Returns the range that contains only `text`. */

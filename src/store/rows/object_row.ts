@@ -16,7 +16,7 @@ import type * as api from "../object_store.ts";
 import type { BytesInfo, Encryption } from "../encryption/encryption.ts";
 import { NULL_VERSION } from "../version_id.ts";
 
-/** The stored form of ObjectMeta, which has short field names and omits empty values. */
+/** The stored ObjectMeta without its checksum. It has short field names and no empty values. */
 interface StoredMeta {
   readonly e?: Encryption;
   readonly h?: api.ObjectMeta["headers"];
@@ -26,7 +26,6 @@ interface StoredMeta {
   readonly o?: string;
   readonly l?: api.ObjectLock;
   readonly x?: string;
-  readonly c?: api.Checksum;
 }
 
 export function encodeMeta(meta: api.ObjectMeta): string {
@@ -74,7 +73,7 @@ export function decodeMeta(text: string): api.ObjectMeta {
 
 function decodeShared(text: string): api.ObjectMeta {
   if (lastDecoded?.text !== text) {
-    const stored: Omit<StoredMeta, "c"> = JSON.parse(text);
+    const stored: StoredMeta = JSON.parse(text);
     const { h = {}, u = {}, t = {}, a = "private", o, l, e, x } = stored;
     const meta = { headers: h, user: u, tags: t, acl: a };
     const optional = {

@@ -119,13 +119,10 @@ export function deleteVersion<Blob>(
     if (condition !== undefined) checkCondition(objectOf(named), condition);
     const mayBypass = condition?.mayBypassGovernance ?? false;
     requireUnlocked(objectOf(named)?.meta.lock, timeMs, mayBypass);
-    if (condition?.ifMarker && named?.kind !== "marker") throw new S3Error("PreconditionFailed");
-    if (condition?.ifNoncurrent && (newest?.info.versionId ?? NULL_VERSION) === versionId) {
-      throw new S3Error("PreconditionFailed");
-    }
-    if (condition?.ifCurrent !== undefined && !isVersion(newest, condition.ifCurrent)) {
-      throw new S3Error("PreconditionFailed");
-    }
+    const isRefused = (condition?.ifMarker && named?.kind !== "marker") ||
+      (condition?.ifNoncurrent && (newest?.info.versionId ?? NULL_VERSION) === versionId) ||
+      (condition?.ifCurrent !== undefined && !isVersion(newest, condition.ifCurrent));
+    if (isRefused) throw new S3Error("PreconditionFailed");
     if (bucket.versioning === undefined) {
       const change: Change<Blob> = versionId === NULL_VERSION ? { remove: versionId } : {};
       return { change, answer: { versionId: undefined, isMarker: false } };

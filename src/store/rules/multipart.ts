@@ -55,7 +55,8 @@ export function planCompletion(
 ) {
   checkType(upload.checksum, request.checksumType);
   const parts = request.parts.map((named) => {
-    const part = matchPart(named, findPart(named.number));
+    const part = findPart(named.number);
+    if (part?.etag !== named.etag) throw invalidPart(named);
     checkPartChecksum(named, part, upload.checksum);
     return part;
   });
@@ -97,11 +98,6 @@ function checkType(kind: UploadInfo["checksum"], claimed: Checksum["type"] | und
     `The upload was created using the ${kind?.type ?? "null"} checksum mode. ` +
       "The complete request must use the same checksum mode.",
   );
-}
-
-function matchPart(named: CompletedPart, stored: PartInfo | undefined): PartInfo {
-  if (stored?.etag === named.etag) return stored;
-  throw invalidPart(named);
 }
 
 /** Checks a listed part's checksum. S3 requires one for every part of a composite checksum. */
