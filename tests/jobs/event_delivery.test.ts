@@ -12,33 +12,36 @@ import { openTestServer } from "../support/s3_client.ts";
 import { runJob } from "../support/run_job.ts";
 import { until } from "../support/until.ts";
 
-Deno.test("the queue of a removed webhook stays bounded", async () => {
-  const queue = { bucket: "bkt", target: "arn:minio:sqs::gone:webhook" };
-  const excess = 3;
-  let waiting = LIMITS.eventsWaitingMax + excess;
-  const dropped = Promise.withResolvers<void>();
-  const bucket = { name: "bkt", settings: { notification: "[]" } } as unknown as BucketInfo;
-  const event = { ...queue, key: "a", text: "{}", sequencer: "0" };
-  await using delivery = new EventDelivery({
-    index: {
-      listEventQueues: () => Promise.resolve([{ ...queue, waiting }]),
-      listEvents: (_, limit) => Promise.resolve(Array.from({ length: limit }, () => event)),
-      removeEvents: (events) => {
-        waiting -= events.length;
-        dropped.resolve();
-        return Promise.resolve();
+for (const state of ["removed", "paused"]) {
+  Deno.test(`the queue of a ${state} webhook stays bounded`, async () => {
+    const queue = { bucket: "bkt", target: "arn:minio:sqs::gone:webhook" };
+    const excess = 3;
+    let waiting = LIMITS.eventsWaitingMax + excess;
+    const dropped = Promise.withResolvers<void>();
+    const bucket = { name: "bkt", settings: { notification: "[]" } } as unknown as BucketInfo;
+    const event = { ...queue, key: "a", text: "{}", sequencer: "0" };
+    await using delivery = new EventDelivery({
+      index: {
+        listEventQueues: () => Promise.resolve([{ ...queue, waiting }]),
+        listEvents: (_, limit) => Promise.resolve(Array.from({ length: limit }, () => event)),
+        removeEvents: (events) => {
+          waiting -= events.length;
+          dropped.resolve();
+          return Promise.resolve();
+        },
       },
-    },
-    listeners: new Listeners(),
-    webhooks: [],
-    region: "us-east-1",
-    timers: systemTimers,
-    log: silentLog,
+      listeners: new Listeners(),
+      webhooks: [],
+      region: "us-east-1",
+      timers: systemTimers,
+      log: silentLog,
+      isPaused: () => state === "paused",
+    });
+    await runJob(delivery, { listBuckets: () => Promise.resolve([bucket]) });
+    await dropped.promise;
+    assertEquals(waiting, LIMITS.eventsWaitingMax);
   });
-  await runJob(delivery, { listBuckets: () => Promise.resolve([bucket]) });
-  await dropped.promise;
-  assertEquals(waiting, LIMITS.eventsWaitingMax);
-});
+}
 
 Deno.test("rejected events block no others, and are delivered once the webhook accepts them", async () => {
   const received: string[] = [];

@@ -239,6 +239,10 @@ export class EventDelivery implements ReadEvents, AsyncDisposable {
         if (delivered.size === 0) await sleep(timers, EVENTS_RETRY_MS, signal);
       }
     }
+    // A pause can last until the operator acts, so the limit applies to it too.
+    if (isPaused?.() && queue.waiting > LIMITS.eventsWaitingMax) {
+      await this.#dropOldest(queue, name);
+    }
   }
 
   /**
