@@ -3,14 +3,14 @@
 import { type Background, storeBackground } from "../../base/async/background.ts";
 import { DAY_MS } from "../../base/quantities.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
-import { originOf } from "../remote/marker.ts";
+import { type BucketId, originOf } from "../remote/marker.ts";
 import { RemoteError } from "../remote/remote_error.ts";
 import { encodeDocument } from "./format/reserved_objects.ts";
 import { BUCKET_PAST, type BucketPast } from "./past/bucket_past.ts";
 import { CENSUS, Census } from "./past/census.ts";
 import { expireKeys } from "./past/expiry.ts";
 import { correctRecorded } from "./past/past_clock.ts";
-import { type BucketId, findBucketPast, type PastStorage } from "./past/past_storage.ts";
+import { findBucketPast, type PastStorage } from "./past/past_storage.ts";
 import type { KeepSettings } from "./past/retention.ts";
 import type { Sites, SitesOptions } from "./sites.ts";
 import { type Holds, unexplainedRemoval } from "./targets/holds.ts";
@@ -59,9 +59,8 @@ export class DeletedBuckets implements AsyncDisposable {
       this.#background.run("replication past", async () => {
         let pauseMs = RETRY_MS;
         try {
-          pauseMs = await this.#run(url, server)
-            ? Math.min(server?.keepMs || DAY_MS, DAY_MS)
-            : Infinity;
+          const hasDeleted = await this.#run(url, server);
+          pauseMs = hasDeleted ? Math.min(server?.keepMs || DAY_MS, DAY_MS) : Infinity;
         } catch (error) {
           // The site reports an outage.
           if (!(error instanceof RemoteError)) throw error;
@@ -159,11 +158,8 @@ export class DeletedBuckets implements AsyncDisposable {
       const census = new Census();
       await census.save(storage, holds.clock.nowMs).catch(unlessFull);
       if (horizonMs > (record.horizonMs ?? 0)) {
-        await storage.write(
-          BUCKET_PAST,
-          encodeDocument({ ...record, horizonMs, purgedMs: horizonMs }),
-        )
-          .catch(unlessFull);
+        const expired = { ...record, horizonMs, purgedMs: horizonMs };
+        await storage.write(BUCKET_PAST, encodeDocument(expired)).catch(unlessFull);
       }
       await expireKeys(storage, {
         ...{ keepMs, expiresRemovals, horizon, confirm, nowMs: holds.clock.nowMs },

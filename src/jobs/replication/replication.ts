@@ -31,7 +31,7 @@ import { TargetSettings } from "./target_settings.ts";
 import { TargetStore } from "./targets/target_store.ts";
 import type { Omission } from "../../store/folder_tree.ts";
 import { hasLink } from "./past/bucket_past.ts";
-import { findBucketPast } from "./past/past_storage.ts";
+import { findIntactBucketPast } from "./past/past_storage.ts";
 import { listOmissions, UNFINISHED } from "./verify/omissions.ts";
 import { type VerifiedBatch, verifyBatch, type VerifyQuery } from "./verify/verify_batch.ts";
 import { Holds } from "./targets/holds.ts";
@@ -104,11 +104,7 @@ export class Replication implements AsyncDisposable {
     this.#settings = new TargetSettings(context);
     this.#replicators = new Replicators(context);
     this.drills = new Drills(context);
-    this.#reportSources = {
-      ...context,
-      replicators: this.#replicators,
-      drills: this.drills,
-    };
+    this.#reportSources = { ...context, replicators: this.#replicators, drills: this.drills };
   }
 
   /** The total length of the queues that this node is responsible for, as of the last `refresh`. */
@@ -183,12 +179,8 @@ export class Replication implements AsyncDisposable {
     const buckets = bucket === undefined
       ? await store.listBuckets()
       : [await requireBucket(store, bucket)];
-    return await reportTargets(
-      this.#reportSources,
-      buckets,
-      await this.serverTargets.list(),
-      bucket,
-    );
+    const servers = await this.serverTargets.list();
+    return await reportTargets(this.#reportSources, buckets, servers, bucket);
   }
 
   /** Reports all targets. Any node can answer. */
@@ -200,14 +192,11 @@ export class Replication implements AsyncDisposable {
   async verify(place: BucketTarget, query: VerifyQuery): Promise<VerifiedBatch> {
     using destination = await this.sites.open(place);
     const adoptFailures = () => this.#replicators.adoptFailures(place);
-    const batch = await verifyBatch(
-      { ...this.#options, ...place, destination, adoptFailures },
-      query,
-    );
+    const open = { ...this.#options, ...place, destination, adoptFailures };
+    const batch = await verifyBatch(open, query);
     const { tree } = this.#options.store.index;
     if (batch.next !== undefined || tree === undefined) return batch;
-    const record = await destination.usePast?.(findBucketPast);
-    const folders = record === "damaged" ? undefined : record?.folders;
+    const folders = (await destination.usePast?.(findIntactBucketPast))?.folders;
     const omissions = await listOmissions(tree, place, (link) => hasLink(folders, link));
     return omissions.length > 0 || tree.findServedFolder(place.bucket)
       ? { ...batch, omissions }

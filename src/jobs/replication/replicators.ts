@@ -11,7 +11,6 @@ import { S3Error } from "../../base/errors.ts";
 import type { EventQueue } from "../../store/model.ts";
 import { parseEntry, queueOf } from "../../store/rules/replication_queue.ts";
 import type { ReplicationTarget } from "../../store/rules/replication_targets.ts";
-import type { DailyWindow } from "../daily_window.ts";
 import { isRoutineDue } from "./sync/catch_up.ts";
 import type { BucketTarget } from "./targets/destination.ts";
 import { FileScan } from "./sync/file_scan.ts";
@@ -30,9 +29,7 @@ import { REPLICATION_POLL_MS, Replicator, type ReplicatorOptions } from "./sync/
 import type { Sites } from "./sites.ts";
 import { isManifestDue } from "./sync/update_manifest.ts";
 
-/**
- * The number of derived targets that run concurrently. One more starts each second if others wait.
- */
+/** The number of derived targets that run at a time. One more starts each second if others wait. */
 const AWAKE_MAX = 16;
 const OVERFLOW_MS = 1_000;
 /** The hard limit on that number, which bounds the memory. */
@@ -46,9 +43,8 @@ const POLL_SHARE = 20;
 const RECORD_POLL_MS = 20;
 
 export interface ReplicatorsOptions
-  extends Pick<ReplicatorOptions, "store" | "timers" | "log" | "isAlone" | "holds" | "isOwn"> {
+  extends Omit<ReplicatorOptions, keyof BucketTarget | "destination" | "progress" | "scan"> {
   readonly sites: Pick<Sites, "open">;
-  readonly window?: DailyWindow | undefined;
 }
 
 /** The state of a target that this node is responsible for. */
@@ -152,7 +148,7 @@ export class Replicators implements AsyncDisposable {
   noteOverflow({ bucket, target }: BucketTarget, count: number): Promise<void> {
     return this.#updates.run("", async () => {
       const { store, timers } = this.#options;
-      const { replicator, progress: known } = this.#replicas.get(nameOf({ bucket, target })) ?? {};
+      const { replicator, progress: known } = this.find({ bucket, target }) ?? {};
       const progress = (replicator && known) ?? await loadProgress(store, bucket, target);
       const writer = new ProgressWriter(store, bucket, target.id);
       const save = () => replicator?.save() ?? writer.save(progress);

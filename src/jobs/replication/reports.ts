@@ -66,9 +66,8 @@ export async function describeReplication(sources: ReportSources): Promise<Repli
   const serverTargets: ServerTargetReport[] = [];
   for (const server of servers) {
     const health = await sites.ofServer(server).findHealth(server, buckets);
-    serverTargets.push(
-      reportServerTarget(server, health, targets, deleted.filter(({ url }) => url === server.url)),
-    );
+    const own = deleted.filter(({ url }) => url === server.url);
+    serverTargets.push(reportServerTarget(server, health, targets, own));
   }
   const copied = new Set(targets.filter((it) => it.state !== "off").map(({ bucket }) => bucket));
   const names = targets.length + servers.length === 0 ? [] : buckets.map(({ name }) => name);
@@ -82,10 +81,7 @@ export async function describeReplication(sources: ReportSources): Promise<Repli
     message: `replication of ${one.bucket} to ${one.url} is configured but has not started`,
     remedy: one.bucket === ALL_BUCKETS ? UNKNOWN_REMEDY : "Check that the bucket exists",
   }));
-  const reporters = [
-    ...serverTargets,
-    ...targets.filter((it) => it.serverTargetId === undefined),
-  ];
+  const reporters = [...serverTargets, ...targets.filter((it) => it.serverTargetId === undefined)];
   return {
     targets,
     serverTargets,
@@ -149,10 +145,8 @@ export async function reportTargets(
     // The stored progress of an idle target lacks the folders that a search has just found changed.
     const hasBacklog = progress.hasBacklog || isOutdated ||
       replica?.progress?.past?.foldersChangedMs !== undefined;
-    const report = reportTarget(bucket, target, { ...progress, outage, isBehind, hasBacklog }, {
-      ...backlog,
-      doubt,
-    });
+    const present = { ...progress, outage, isBehind, hasBacklog };
+    const report = reportTarget(bucket, target, present, { ...backlog, doubt });
     const searchNote = replica?.scan.note;
     const isDated = unwatchedMs !== undefined && report.state === "current" &&
       (searchNote ?? tree?.findServedFolder(bucket)) !== undefined;

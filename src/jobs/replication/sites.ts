@@ -50,11 +50,8 @@ export class Sites implements AsyncDisposable {
     if (holdsVersions(target)) return this.ofServer({ url: serverUrlOf(target) });
     return this.#bucketSites.getOrInsertComputed(url, () => {
       const create = () => new HostProbes(this.#context.timers);
-      return new BucketSite(
-        url,
-        this.#context,
-        this.#hosts.getOrInsertComputed(new URL(url).origin, create),
-      );
+      const host = this.#hosts.getOrInsertComputed(new URL(url).origin, create);
+      return new BucketSite(url, this.#context, host);
     });
   }
 

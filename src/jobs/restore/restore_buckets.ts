@@ -52,23 +52,19 @@ export async function restoreBuckets(
   const totals: ImportTotals = { ...NO_TOTALS, ...(!request.destination && { isDryRun: true }) };
   const times: (string | undefined)[] = [];
   for (const bucket of request.buckets) {
-    const isSystem = bucket.info.name === SYSTEM_BUCKET;
-    const isLater = bucket.info.createdMs > (request.atMs ?? Infinity);
+    const { name, createdMs } = bucket.info;
     const latest = { ...request, atMs: undefined, beforeMs: undefined };
-    if (isSystem) await restoreOne({ ...latest, omitsRemoved: false }, bucket, run, { ...totals });
-    else {
-      if (isLater) {
-        run.account.add(
-          "notVerified",
-          bucket.info.name,
-          "it did not exist then, so it has its latest state",
-        );
-      }
-      const time = await restoreOne(isLater ? latest : request, bucket, run, totals).catch(
-        stopAtOutage,
-      );
-      if (bucket.copy !== undefined) times.push(time);
+    if (name === SYSTEM_BUCKET) {
+      await restoreOne({ ...latest, omitsRemoved: false }, bucket, run, { ...totals });
+      continue;
     }
+    const isLater = createdMs > (request.atMs ?? Infinity);
+    if (isLater) {
+      run.account.add("notVerified", name, "it did not exist then, so it has its latest state");
+    }
+    const time = await restoreOne(isLater ? latest : request, bucket, run, totals)
+      .catch(stopAtOutage);
+    if (bucket.copy !== undefined) times.push(time);
   }
   run.bar.erase();
   const isComplete = run.account.exitCode === 0 && !times.includes(undefined);
@@ -92,10 +88,8 @@ export function withLaterBuckets<Bucket extends Pick<CopiedBucket, "info">>(
       account.add("leftOut", name, "a later bucket has this name too: restore it without --at");
     } else {
       // The later versions return too, and they need versioning.
-      buckets.set(name, {
-        ...old,
-        info: { ...old.info, versioning: old.info.versioning ?? versioning },
-      });
+      const info = { ...old.info, versioning: old.info.versioning ?? versioning };
+      buckets.set(name, { ...old, info });
     }
   }
   return [...buckets.values()];
@@ -118,13 +112,8 @@ async function restoreOne(
   totals.buckets++;
   if (copy === undefined) return undefined;
   const emit: Emit = () => Promise.resolve(run.bar.showText?.(`${name}: ${describeWork(restore)}`));
-  const restore = new Restore({
-    bucket: name,
-    account,
-    emit,
-    isDryRun: !destination,
-    stopsOnError: true,
-  });
+  const isDryRun = destination === undefined;
+  const restore = new Restore({ bucket: name, account, emit, isDryRun, stopsOnError: true });
   await using sources = new Sources([copy], { bucket: name, path: "", atMs });
   const planner = new VersionTasks({ ...request, sources, bucket: info, isSurvivor });
   let folders: Folders = {};
@@ -151,13 +140,11 @@ async function restoreOne(
   });
   await restore.run(writer, keys, (key) => planner.tasksOf(key));
   for (const { outage } of sources.all) if (outage !== undefined) throw outage;
-  await restore.makeEntries(
-    writer,
-    merged(extrasAt(folders, "", Infinity), extrasAt(folders, "", beforeMs)),
-  );
+  const extras = merged(extrasAt(folders, "", Infinity), extrasAt(folders, "", beforeMs));
+  await restore.makeEntries(writer, extras);
   destination?.files?.closeFolders(name);
   restore.addTo(totals);
-  if (name !== SYSTEM_BUCKET && (destination === undefined || beforeMs < Infinity)) {
+  if (name !== SYSTEM_BUCKET && (isDryRun || beforeMs < Infinity)) {
     const later = planner.later === 0
       ? ""
       : `, and kept ${count(planner.later, "object")} from a later time`;

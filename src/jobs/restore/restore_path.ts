@@ -72,11 +72,8 @@ export async function restorePath(
         (store?.index.tree?.findChangedMs({ bucket, key }) ?? 0) + STAMP_LAG_MS > atMs;
       const isProved = isLater && record?.folders && !predatesLinks(record, atMs);
       if (offer.kind === "absent" && !isProved) offer = { kind: "absent", knownMs: 0 };
-      await restore.runTask(linkRemover(writer, bucket, link, emit), {
-        key,
-        policy,
-        offers: [offer],
-      });
+      const task = { key, policy, offers: [offer] };
+      await restore.runTask(linkRemover(writer, bucket, link, emit), task);
       linkKeys.add(key);
     }
     // The enclosing folders count too, because their permissions protect the files.
@@ -163,9 +160,7 @@ async function* makeWayForLink({ offers }: Task): AsyncGenerator<Offer> {
   }
 }
 
-/**
- * Returns false if the link's object was deleted through S3, or if a file has replaced the link.
- */
+/** Returns false if the link's object was deleted through S3, or a file has replaced the link. */
 async function isLostLink({ modifiedMs = 0 }: Link, { readers }: ListedKey): Promise<boolean> {
   const [found] = readers.values();
   const state = await found?.at(Infinity);

@@ -53,10 +53,9 @@ export class VersionTasks {
   async tasksOf(listed: ListedKey): Promise<Task[]> {
     const [[source, found] = []] = listed.readers;
     if (source === undefined || found === undefined || source.outage !== undefined) return [];
-    return await this.#select(listed, source, found)
-      .catch((
-        error,
-      ) => [{ key: listed.key, policy: this.#policy, offers: [source.explain(error)] }]);
+    return await this.#select(listed, source, found).catch((error) => {
+      return [{ key: listed.key, policy: this.#policy, offers: [source.explain(error)] }];
+    });
   }
 
   async #select(listed: ListedKey, source: Source, found: KeyReader): Promise<Task[]> {
@@ -121,10 +120,8 @@ export class VersionTasks {
     // Omitting the version would expose its predecessor, and the copies could then drop it.
     const [id, modifiedMs] = [versionIdOf(latest.info), Date.now()];
     const versionId = idAfter(modifiedMs, id === NULL_VERSION ? undefined : id, "0".repeat(12));
-    return [
-      { kind: "marker", info: { bucket, key, modifiedMs, versionId }, doubt: HIDDEN },
-      ...offers,
-    ];
+    const info = { bucket, key, modifiedMs, versionId };
+    return [{ kind: "marker", info, doubt: HIDDEN }, ...offers];
   }
 
   /** Gives the surviving files of a key their records back, if the copy knows all of them. */

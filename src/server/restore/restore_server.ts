@@ -9,7 +9,6 @@ import { RemoteBucket } from "../../jobs/remote/remote_bucket.ts";
 import { RemoteError } from "../../jobs/remote/remote_error.ts";
 import { allowOwner, findOwner } from "../../jobs/replication/targets/ownership.ts";
 import {
-  IDENTITIES_KEY,
   listGenerations,
   readState,
   type SavedBucket,
@@ -27,7 +26,7 @@ import {
   normalizeUrl,
   TargetStore,
 } from "../../jobs/replication/targets/target_store.ts";
-import { SYSTEM_BUCKET } from "../../store/names.ts";
+import { IDENTITIES_KEY, SYSTEM_BUCKET } from "../../store/names.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
 import { targetsOf } from "../../store/rules/replication_targets.ts";
 import { readRetainedVersions } from "../../jobs/remote/retained_versions.ts";

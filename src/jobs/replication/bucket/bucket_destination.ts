@@ -90,12 +90,8 @@ export class BucketDestination implements Destination<RangeListing> {
     const address = { bucket: this.#bucket, key };
     const result = await copyObject(this.#store, address, this.remote, isResend, before);
     if (result.outcome !== "gone" || !mayDelete) return result;
-    const outcome = await deleteCopy(
-      this.#store,
-      address,
-      this.remote,
-      (it) => this.#isSibling(it),
-    );
+    const isSibling = (origin: string) => this.#isSibling(origin);
+    const outcome = await deleteCopy(this.#store, address, this.remote, isSibling);
     return outcome === "kept" ? { ...result, outcome } : result;
   }
 
@@ -108,18 +104,11 @@ export class BucketDestination implements Destination<RangeListing> {
   /** Costs a HEAD request, because listings show neither metadata nor tags. */
   async inspect(local: LocalKey, depth: Depth, listing?: RangeListing): Promise<Finding> {
     const read = () => readBackCurrent(this.remote, local.key);
-    return await compareAndRead(
-      local,
-      depth,
-      listing,
-      (at) => this.compare(local, at, listing),
-      read,
-    );
+    const compare = (at: Depth) => this.compare(local, at, listing);
+    return await compareAndRead(local, depth, listing, compare, read);
   }
 
-  /**
-   * Reports a failure as a difference of the key, unless it concerns the whole bucket or target.
-   */
+  /** Reports a failure as the key's difference, unless it concerns the whole bucket or target. */
   async compare({ versions }: LocalKey, depth: Depth, listing?: RangeListing): Promise<Finding> {
     const [current] = versions.values();
     try {

@@ -1,6 +1,6 @@
 /** The site of a bucket's own target on an S3 server. It holds no users or settings. */
 
-import { S3Error } from "../../../base/errors.ts";
+import { invalidArgument, S3Error } from "../../../base/errors.ts";
 import type { ReplicationTarget } from "../../../store/rules/replication_targets.ts";
 import { originOf } from "../../remote/marker.ts";
 import { RemoteError } from "../../remote/remote_error.ts";
@@ -31,12 +31,12 @@ export class BucketSite implements Site {
   async accept(spec: TargetSpec, { buckets, isKnown }: Addition): Promise<AcceptedSpec> {
     if (spec.keepMs) {
       const message = "Only a mirror or a copy of the whole server keeps the past. Use --all.";
-      throw new S3Error("InvalidArgument", { message });
+      throw invalidArgument(message);
     }
     using remote = openNewTarget(spec);
     const { origin } = await remote.features();
     if (buckets.some((bucket) => originOf(bucket) === origin)) {
-      throw new S3Error("InvalidArgument", { message: "A bucket cannot be replicated to itself." });
+      throw invalidArgument("A bucket cannot be replicated to itself.");
     }
     if (!isKnown) await requireOutsideOtherCopies(this.#context.store, spec, remote);
     return { ...spec, capabilities: await remote.check() };

@@ -83,15 +83,6 @@ export class HistoryFolder {
     return origin === undefined ? { ...history, lacksOrigin: true } : history;
   }
 
-  /** Returns one page of the names of the histories. */
-  async listNames(token?: string): Promise<{ names: string[]; token: string | undefined }> {
-    const page = await this.#root.listPage(this.#path + HISTORIES, token);
-    return {
-      names: page.objects.map(({ key }) => key.slice(this.#path.length)),
-      token: page.token,
-    };
-  }
-
   put(history: KeyHistory): Promise<void> {
     const bytes = encodeDocument({ ...history, origin: this.#origin });
     return putBytes(this.#root, this.#path + historyNameOf(history.key), bytes);
@@ -173,9 +164,10 @@ export class HistoryFolder {
     for (const { key } of this.#chunksOf(version)) await deleteBytes(this.#root, key);
   }
 
-  /** Returns undefined unless the names fit into one page, as they do for most buckets. */
+  /** Returns the names of all histories if they fit into one page, as they do for most buckets. */
   async findAllNames(): Promise<ReadonlySet<string> | undefined> {
-    const { names, token } = await this.listNames();
+    const { objects, token } = await this.#root.listPage(this.#path + HISTORIES, undefined);
+    const names = objects.map(({ key }) => key.slice(this.#path.length));
     return token === undefined ? new Set(names) : undefined;
   }
 

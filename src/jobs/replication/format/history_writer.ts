@@ -28,6 +28,7 @@ import {
   type RecordedVersion,
   toRecorded,
 } from "./key_history.ts";
+import { chunksOf } from "../../remote/source_bytes.ts";
 
 export interface HistoryWriterOptions {
   readonly store: Store<unknown>;
@@ -256,9 +257,7 @@ export class HistoryWriter {
   }
 }
 
-/**
- * Describes a version as its ordinary copy holds it. Without `bytes`, a restore encrypts it again.
- */
+/** Describes a version as its ordinary copy. Without `bytes`, a restore encrypts it again. */
 function asPlaintext(version: RecordedObject, { marker }: RemoteObject): RecordedObject {
   const { info, parts } = version;
   if (info.meta.encryption === undefined) return version;
@@ -282,9 +281,7 @@ async function* readStored(store: Store<unknown>, version: RecordedObject): Body
   if (recordedIdOf({ kind: "object", info: object.info }) !== recordedIdOf(version)) {
     throw new VersionGone();
   }
-  const body = object.body();
-  if (body instanceof Uint8Array) yield body;
-  else yield* body;
+  yield* chunksOf(object.body());
 }
 
 function isGone(error: unknown): boolean {

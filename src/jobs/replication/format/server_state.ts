@@ -76,9 +76,6 @@ export interface Generation {
   readonly savedMs: number;
 }
 
-/** The key of the users in the system bucket. */
-export const IDENTITIES_KEY = "identities.json";
-
 const FOLDER = `${RESERVED}state/`;
 /** The number orders the generations even if a clock was wrong. */
 const NAME = /\/(\d{10})-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d\.\d+)Z$/;

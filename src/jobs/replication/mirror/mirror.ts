@@ -9,7 +9,7 @@ import { eachLimited } from "../../../base/async/concurrency.ts";
 import { KeyedQueue } from "../../../base/async/keyed_queue.ts";
 import { Semaphore } from "../../../base/async/semaphore.ts";
 import { diskFiles } from "../../../base/disk/files.ts";
-import { S3Error } from "../../../base/errors.ts";
+import { ignoreCodes } from "../../../base/errors.ts";
 import { SYSTEM_BUCKET } from "../../../store/names.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import { matchRemovals, removalsOf } from "../../../store/rules/replication_queue.ts";
@@ -25,7 +25,7 @@ import { removeKey } from "./mirror_key.ts";
 import { MirrorPast, recordDeletion } from "./mirror_past.ts";
 import { MirrorStore, type MirrorStoreOptions, type OpenMirror } from "./mirror_store.ts";
 import { masterKeyFile, type ServerFile, systemFiles } from "./server_files.ts";
-import { findBucketPast } from "../past/past_storage.ts";
+import { findIntactBucketPast } from "../past/past_storage.ts";
 import { unlessStalled } from "../../../base/disk/disk_channel.ts";
 
 /** The large objects that are copied concurrently. More would only make the disks seek. */
@@ -82,10 +82,8 @@ export class Mirror {
 
   /** Returns whether the present users and settings have been copied. Does not open the mirror. */
   async isSaved(buckets: readonly BucketInfo[]): Promise<boolean> {
-    if (this.#written === undefined || this.#written.generation !== this.disk.generation) {
-      return false;
-    }
-    const { states } = this.#written;
+    const states = this.#findWritten()?.states;
+    if (states === undefined) return false;
     for (const { name, readState } of [this.#masterKey, ...this.#records]) {
       if (!isDeepStrictEqual(states.get(name), await readState())) return false;
     }
@@ -190,20 +188,18 @@ export class Mirror {
     });
   }
 
+  #findWritten(): Written | undefined {
+    return this.#written?.generation === this.disk.generation ? this.#written : undefined;
+  }
+
   async #load(): Promise<Written> {
-    const { disk } = this;
-    const findKnown = (): Written | undefined =>
-      this.#written?.generation === disk.generation ? this.#written : undefined;
-    return findKnown() ??
-      await this.#changes.run(
-        "",
-        async () =>
-          this.#written = findKnown() ?? await disk.use(async ({ store }) => ({
-            generation: disk.generation ?? Symbol(),
-            buckets: new Map((await store.listBuckets()).map((bucket) => [bucket.name, bucket])),
-            states: new Map(),
-          })),
-      );
+    const read = async ({ store }: OpenMirror): Promise<Written> => ({
+      generation: this.disk.generation ?? Symbol(),
+      buckets: new Map((await store.listBuckets()).map((bucket) => [bucket.name, bucket])),
+      states: new Map(),
+    });
+    const load = async () => this.#written = this.#findWritten() ?? await this.disk.use(read);
+    return this.#findWritten() ?? await this.#changes.run("", load);
   }
 
   async #writeBucket({ store: mirror, files }: OpenMirror, bucket: BucketInfo): Promise<void> {
@@ -212,7 +208,9 @@ export class Mirror {
     if (old !== undefined && old.createdMs !== createdMs && name !== SYSTEM_BUCKET) {
       // The earlier objects must not appear under the new bucket's owner and policy.
       if (!await this.#removeBucket({ store: mirror, files }, name, createdMs)) {
-        throw this.#earlierBucket(name);
+        const message = `the mirror has objects of an earlier bucket named ${name}: move ` +
+          `${this.path}/${name} and ${this.path}/.versions/${name} elsewhere`;
+        throw new RemoteError("EarlierBucket", message, { isRetryable: true });
       }
       old = undefined;
     }
@@ -239,9 +237,8 @@ export class Mirror {
     const found = await mirror.findBucket(bucket);
     if (found === undefined) return true;
     const past = new MirrorPast(open, this.path, found);
-    const record = await findBucketPast(past);
-    const keepMs = typeof record === "object" && record.keepMs;
-    const kinds = keepMs && record.expiresRemovals ? ["delete", "missing"] : ["delete"];
+    const { keepMs, expiresRemovals } = await findIntactBucketPast(past) ?? {};
+    const kinds = keepMs && expiresRemovals ? ["delete", "missing"] : ["delete"];
     const usage = { objects: 0, bytes: 0 };
     const queued = found.isMissing
       ? []
@@ -260,16 +257,8 @@ export class Mirror {
       const [{ isMissing: _, ...info }, deletedMs] = [found, Math.min(untilMs, timers.now())];
       await recordDeletion(open.files, this.path, { info, deletedMs });
     }
-    return await mirror.deleteBucket(bucket).then(() => true, (error) => {
-      if (error instanceof S3Error && error.code === "BucketNotEmpty") return false;
-      throw error;
-    });
-  }
-
-  #earlierBucket(name: string): RemoteError {
-    const message = `the mirror has objects of an earlier bucket named ${name}: move ` +
-      `${this.path}/${name} and ${this.path}/.versions/${name} elsewhere`;
-    return new RemoteError("EarlierBucket", message, { isRetryable: true });
+    const deleting = mirror.deleteBucket(bucket);
+    return await deleting.then(() => true, ignoreCodes("BucketNotEmpty")) ?? false;
   }
 }
 

@@ -7,7 +7,7 @@ import { LIMITS } from "../../../base/limits.ts";
 import { explainMissingHash, findContentHash } from "../../../store/etag_hash.ts";
 import { INLINE_BODY_BYTES_MAX } from "../../../store/hashed_body.ts";
 import { compareUtf8 } from "../../../store/names.ts";
-import type { Body, ObjectInfo, OpenObject } from "../../../store/object_store.ts";
+import type { ObjectInfo, OpenObject } from "../../../store/object_store.ts";
 import type { Store } from "../../../store/store.ts";
 import type { CopyResult } from "../../remote/copy_object.ts";
 import { RemoteError } from "../../remote/remote_error.ts";
@@ -92,7 +92,7 @@ export class MirrorDestination implements Destination<Listing> {
         ...given,
         source: this.#source,
         isVersioned: bucket.versioning !== undefined,
-        read: (object: OpenObject) => this.#pacedBody(object),
+        read: (object: OpenObject) => bodyOf(object, (bytes) => this.#pace(bytes)),
         admit: (info: ObjectInfo) => this.#admit(info),
       };
       try {
@@ -220,11 +220,9 @@ export class MirrorDestination implements Destination<Listing> {
     return await this.#mirror.streams.acquire(1, this.signal);
   }
 
-  #pacedBody(object: OpenObject): Body {
-    return bodyOf(object, async (bytes) => {
-      await this.#rate?.spend(bytes, this.signal);
-      this.signal.throwIfAborted();
-    });
+  async #pace(bytes: number): Promise<void> {
+    await this.#rate?.spend(bytes, this.signal);
+    this.signal.throwIfAborted();
   }
 }
 

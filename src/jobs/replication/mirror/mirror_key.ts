@@ -115,10 +115,9 @@ export async function isIntact(store: Store<unknown>, version: Version): Promise
     await new ContentCheck(object).drain(() => object.body());
     return true;
   } catch (error) {
-    if (error instanceof DiskStalled) throw error;
-    if (!(error instanceof S3Error || error instanceof ObjectProblem || isUnreadable(error))) {
-      throw error;
-    }
+    const isLost = error instanceof S3Error || error instanceof ObjectProblem ||
+      isUnreadable(error);
+    if (error instanceof DiskStalled || !isLost) throw error;
     // The store records the damage when it sees it, which later spot checks rely on.
     await store.verify(addressOf(version)).catch(() => {});
     return false;

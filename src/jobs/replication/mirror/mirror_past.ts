@@ -16,7 +16,7 @@ import type { Store } from "../../../store/store.ts";
 import { versionIdOf } from "../../../store/version_id.ts";
 import type { SourceObject } from "../../import/import_contract.ts";
 import { storeSource } from "../../import/store_source.ts";
-import { originOf } from "../../remote/marker.ts";
+import { type BucketId, originOf } from "../../remote/marker.ts";
 import { listVersionedKeys, readVersions } from "../format/local_keys.ts";
 import {
   type KeyPast,
@@ -29,7 +29,6 @@ import {
   WITNESSES,
 } from "../past/key_past.ts";
 import {
-  type BucketId,
   type CopiedKey,
   type CopiedObject,
   findVersionOf,
@@ -37,6 +36,7 @@ import {
   type KeyVersions,
   type PastStorage,
   type Purge,
+  type RestorableVersion,
 } from "../past/past_storage.ts";
 import { recordedIdOf } from "../format/key_history.ts";
 import { damaged, decodeDocument } from "../format/reserved_objects.ts";
@@ -47,6 +47,8 @@ import { TimeSlice } from "../../../base/async/concurrency.ts";
 import type { Horizon } from "../past/retention.ts";
 import { readJsonFile, readSmallFile, replaceFile } from "../../../base/disk/small_files.ts";
 import { type CopyReader, openCopyReader } from "../past/copy_reader.ts";
+import { chunksOf } from "../../remote/source_bytes.ts";
+import type { Version } from "../../../store/model.ts";
 
 interface Deletion {
   readonly info: BucketInfo;
@@ -170,8 +172,7 @@ export class MirrorPast implements PastStorage {
   }
 
   async purge(key: string, { deletesCopy }: Purge): Promise<boolean> {
-    const address = { bucket: this.#bucket.name, key };
-    if (deletesCopy) await removeKey(this.#store, address);
+    if (deletesCopy) await removeKey(this.#store, { bucket: this.#bucket.name, key });
     return true;
   }
 
@@ -293,8 +294,7 @@ export class MirrorPast implements PastStorage {
       if (!(error instanceof S3Error) && !isUnreadable(error)) throw error;
       return undefined;
     });
-    const body = version?.body() ?? this.#readFile(nameOf(saved));
-    yield* body instanceof Uint8Array ? [body] : body;
+    yield* chunksOf(version?.body() ?? this.#readFile(nameOf(saved)));
   }
 
   discard(saved: SavedObject): Promise<void> {
@@ -329,16 +329,11 @@ export class MirrorPast implements PastStorage {
     const bucket = await this.#findBucket();
     const problem = loss === undefined ? undefined : { outcome: "failed", reason: loss } as const;
     if (bucket === undefined || (problem && !bucket.versioning)) return { versions: [], problem };
-    const found = await readVersions(
-      this.#store,
-      { bucket: bucket.name, key },
-      !!bucket.versioning,
-    );
-    const versions = await Array.fromAsync(
-      found.values(),
-      async (it) => it.kind === "marker" ? it : { kind: it.kind, ...await this.#describe(it.info) },
-    );
-    return { versions, problem };
+    const address = { bucket: bucket.name, key };
+    const found = await readVersions(this.#store, address, bucket.versioning !== undefined);
+    const describe = async (it: Version): Promise<RestorableVersion> =>
+      it.kind === "marker" ? it : { kind: it.kind, ...await this.#describe(it.info) };
+    return { versions: await Array.fromAsync(found.values(), describe), problem };
   }
 
   async #openVersion(saved: SavedObject): Promise<SourceObject | undefined> {
@@ -401,10 +396,7 @@ export class MirrorPast implements PastStorage {
     try {
       if (original === undefined || !files.link(original, temp)) {
         using file = files.create(temp, 0o600);
-        const body = open();
-        for await (const chunk of body instanceof Uint8Array ? [body] : body) {
-          await file.write(chunk);
-        }
+        for await (const chunk of chunksOf(open())) await file.write(chunk);
       }
       await files.sync(temp);
       files.rename(temp, path);

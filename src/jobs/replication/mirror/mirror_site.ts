@@ -3,14 +3,14 @@
 import { TimeSlice } from "../../../base/async/concurrency.ts";
 import { ReadRateLimiter } from "../../../base/async/read_rate_limiter.ts";
 import { diskFiles } from "../../../base/disk/files.ts";
-import { S3Error } from "../../../base/errors.ts";
+import { invalidArgument, S3Error } from "../../../base/errors.ts";
 import { isOperatorBucketName, SYSTEM_BUCKET } from "../../../store/names.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import { type Finding, VERIFIED } from "../../finding.ts";
 import type { BucketTarget, Destination } from "../targets/destination.ts";
 import { reasonOf } from "../sync/key_copier.ts";
 import { recordLostBucket } from "../sync/lost_copies.ts";
-import type { BucketId, PastStorage } from "../past/past_storage.ts";
+import type { PastStorage } from "../past/past_storage.ts";
 import { covers, type ServerTarget } from "../targets/server_target.ts";
 import type {
   AcceptedSpec,
@@ -29,6 +29,7 @@ import { Mirror, type MirrorOptions } from "./mirror.ts";
 import { MirrorDestination } from "./mirror_destination.ts";
 import { hasGrant, MIRROR_REQUEST } from "./mirror_identity.ts";
 import { listDeletedBuckets, measureFolders, MirrorPast } from "./mirror_past.ts";
+import type { BucketId } from "../../remote/marker.ts";
 
 export const NO_MIRRORS = "a cluster cannot be mirrored to a directory: use an S3 server as its " +
   "target, or zs3 backup";
@@ -43,8 +44,8 @@ type MirrorContext = SiteContext & Mirroring & Pick<MirrorOptions, "isConfigured
 
 /** The site of a directory in a cluster, whose buckets can have imported such a target. */
 export const UNSUPPORTED_MIRROR: ServerSite = {
-  accept: () => Promise.reject(new S3Error("InvalidArgument", { message: NO_MIRRORS })),
-  open: () => Promise.reject(new S3Error("InvalidArgument", { message: NO_MIRRORS })),
+  accept: () => Promise.reject(invalidArgument(NO_MIRRORS)),
+  open: () => Promise.reject(invalidArgument(NO_MIRRORS)),
   update() {},
   findProbe: () => ({ outage: NO_MIRRORS }),
   findHealth: () =>
@@ -77,8 +78,7 @@ export class MirrorSite implements ServerSite {
   async accept(spec: TargetSpec, { replacesOwner }: Addition): Promise<AcceptedSpec> {
     const { path, disk } = this.#mirror;
     if (spec.accessKeyId || spec.secretKey || spec.region) {
-      const message = "The target must be an http or https URL if it has credentials.";
-      throw new S3Error("InvalidArgument", { message });
+      throw invalidArgument("The target must be an http or https URL if it has credentials.");
     }
     if (!isRequested(path)) {
       const message = "A directory can be added only in the setting replicate, or by running " +
@@ -101,14 +101,10 @@ export class MirrorSite implements ServerSite {
     };
   }
 
-  open(
-    { bucket, target: { bytesPerSecond } }: BucketTarget,
-    signal?: AbortSignal,
-  ): Promise<Destination> {
-    const [{ store }, rate] = [this.#context, this.#rateOf(bytesPerSecond)];
-    return Promise.resolve(
-      new MirrorDestination({ store, bucket, mirror: this.#mirror, rate, signal }),
-    );
+  open({ bucket, target }: BucketTarget, signal?: AbortSignal): Promise<Destination> {
+    const [{ store }, mirror] = [this.#context, this.#mirror];
+    const rate = this.#rateOf(target.bytesPerSecond);
+    return Promise.resolve(new MirrorDestination({ store, bucket, mirror, rate, signal }));
   }
 
   /** Also deletes the buckets from the mirror that the server has deleted. */
@@ -117,11 +113,8 @@ export class MirrorSite implements ServerSite {
     this.#buckets = server || places.length > 0 ? places.map(({ bucket }) => bucket) : undefined;
     // The next check reports a mirror that is down.
     const isDown = this.#outages.get(SYSTEM_BUCKET) !== undefined;
-    this.#wake ??= this.#context.background.every(
-      "mirror check",
-      MIRROR_CHECK_MS,
-      () => this.#check(),
-    );
+    const { background } = this.#context;
+    this.#wake ??= background.every("mirror check", MIRROR_CHECK_MS, () => this.#check());
     this.#wake();
     if (!isDown) {
       await findOutage(this.#mirror.removeDeleted(new Set(buckets.map(({ name }) => name))));
@@ -137,12 +130,8 @@ export class MirrorSite implements ServerSite {
   async findHealth(server: ServerTarget, buckets?: readonly BucketInfo[]): Promise<ServerHealth> {
     const covered = buckets?.filter((bucket) => covers(server, bucket));
     const isSaved = covered !== undefined && await this.#mirror.isSaved(covered);
-    return {
-      mayWrite: true,
-      outage: this.#outages.get(SYSTEM_BUCKET),
-      savedMs: undefined,
-      isSaved,
-    };
+    const outage = this.#outages.get(SYSTEM_BUCKET);
+    return { mayWrite: true, outage, savedMs: undefined, isSaved };
   }
 
   async verifyState(): Promise<Finding> {
@@ -156,10 +145,7 @@ export class MirrorSite implements ServerSite {
     return await listDeletedBuckets(this.#context.store, diskFiles, this.#mirror.path);
   }
 
-  usePast<T>(
-    bucket: BucketId,
-    work: (storage: PastStorage) => Promise<T>,
-  ): Promise<T> {
+  usePast<T>(bucket: BucketId, work: (storage: PastStorage) => Promise<T>): Promise<T> {
     const { path, disk } = this.#mirror;
     const rate = this.#rateOf(this.#server?.bytesPerSecond);
     const pace = (bytes: number) => rate?.spend(bytes, this.#context.background.signal);
@@ -170,17 +156,15 @@ export class MirrorSite implements ServerSite {
     const { path, disk } = this.#mirror;
     await disk.identify();
     const names = new Set(counted.map(({ name }) => name));
+    const isOther = ({ name }: { name: string }) => isOperatorBucketName(name) && !names.has(name);
     const folders = [path, `${path}/.versions`, `${path}/.past`].flatMap((parent) =>
-      diskFiles.readDirectorySync(parent)
-        .filter(({ name }) => isOperatorBucketName(name) && !names.has(name))
-        .map(({ name }) => `${parent}/${name}/`)
+      diskFiles.readDirectorySync(parent).filter(isOther).map(({ name }) => `${parent}/${name}/`)
     );
     const all = folders.length > 0 ? await disk.use(({ store }) => store.listBuckets()) : [];
     // The store takes any folder for a bucket, but only those that zs3 has copied may expire.
     const isCopied = (name: string): boolean =>
       findCompleteMs(path, name) !== undefined || listIncomplete(path).includes(name);
-    const buckets = all
-      .filter(({ name }) => isOperatorBucketName(name) && !names.has(name) && isCopied(name));
+    const buckets = all.filter((bucket) => isOther(bucket) && isCopied(bucket.name));
     return { buckets, bytes: await measureFolders(diskFiles, folders) };
   }
 

@@ -83,8 +83,7 @@ export class MirrorStore implements AsyncDisposable {
 
   /** Creates a new mirror in the directory. Throws RemoteError. */
   create(): Promise<void> {
-    const { path } = this.#options;
-    return this.#step(() => createMirror(this.#options, path));
+    return this.#step(() => createMirror(this.#options, this.#options.path));
   }
 
   /** Runs `work` on the open store. Throws RemoteError if the store cannot be opened. */
@@ -94,12 +93,10 @@ export class MirrorStore implements AsyncDisposable {
     try {
       await this.#disk.probe();
       while (this.#disk.channel.isTurnOver) await this.#disk.channel.rest();
-      const open = this.#open !== undefined && !this.#hasStalled && unlessStalled(() =>
-          this.#isInPlace(this.#mark)
-        )
-        ? this.#open
-        : await this.#step(() => this.#openStore());
-      return await work(open);
+      const isUsable = this.#open !== undefined && !this.#hasStalled &&
+        unlessStalled(() => this.#isInPlace(this.#mark));
+      const open = isUsable ? this.#open : undefined;
+      return await work(open ?? await this.#step(() => this.#openStore()));
     } catch (error) {
       this.#isSuspect = true;
       if (this.#open !== undefined && this.#hasStalled) this.#fail(new DiskStalled());

@@ -192,10 +192,7 @@ export function extrasAt(folders: Folders, start: string, atMs: number): (Link |
 /** Returns the links of all kept states, newest first, each with the latest time of its object. */
 export function listKeptLinks(folders: Folders): Link[] {
   return Object.values(folders).flat().flatMap((state) =>
-    extrasIn(state).filter((it) => "target" in it).map((it) => ({
-      modifiedMs: state.fromMs,
-      ...it,
-    }))
+    linksIn(state).map((link) => ({ modifiedMs: state.fromMs, ...link }))
   );
 }
 
@@ -256,9 +253,12 @@ function extrasIn({ content, extras = [] }: FolderState): readonly (Link | Omiss
   return content === "gone" ? [] : extras;
 }
 
+function linksIn(state: FolderState): Link[] {
+  return extrasIn(state).filter((it) => "target" in it);
+}
+
 function linkIn(state: FolderState, key: string): Link | undefined {
-  const index = () =>
-    new Map(extrasIn(state).flatMap((it) => "target" in it ? [[it.key, it]] : []));
+  const index = () => new Map(linksIn(state).map((link) => [link.key, link]));
   return linkIndexes.getOrInsertComputed(state, index).get(key);
 }
 

@@ -49,9 +49,7 @@ export interface CopyReader {
   openKey(key: string): Promise<KeyReader>;
   /** Yields the keys that have a record of their past. */
   scanRecorded(scope: KeyScope): AsyncIterable<string>;
-  /**
-   * Yields the keys of a copy that keeps no past, and so may have deleted ones without a record.
-   */
+  /** Yields the keys of a copy that keeps no past, whose deleted keys may have no record. */
   scanUnrecorded(scope: KeyScope): AsyncIterable<string>;
   /** Returns undefined only if the copy has every counted record of this prefix and time. */
   checkRecords(prefix: string, atMs: number): Promise<RecordDoubt | undefined>;
@@ -104,9 +102,7 @@ type FoundPast = KeyPast | "damaged" | undefined;
 
 const ABSENT = { kind: "absent" } as const;
 
-/**
- * `retainedMs` is the time as of which the target's own versions show a copy that keeps no past.
- */
+/** `retainedMs` is the time at which the target's own versions show a copy without a past. */
 export async function openCopyReader(
   storage: PastStorage,
   isComplete: boolean,
@@ -295,11 +291,8 @@ async function findState(
   const states = statesOf(past, copied.current);
   const nearest = states.find(({ fromMs }) => fromMs <= atMs);
   const state = stateAt(past, copied.current, atMs, reachMs);
-  if (
-    nearest?.id !== undefined && (state.kind === "present" || !isReadable(nearest, copied.current))
-  ) {
-    return await describeState(storage, copied, nearest);
-  }
+  const isExact = nearest && (state.kind === "present" || !isReadable(nearest, copied.current));
+  if (isExact && nearest.id !== undefined) return await describeState(storage, copied, nearest);
   if (copied.problem !== undefined && !nearest?.saved) throw new Error(copied.problem);
   if (state.kind !== "notKept" && past !== undefined) return ABSENT;
   const { nearestMs, isUncertain } = state.kind === "notKept" ? state : {};
@@ -324,12 +317,8 @@ async function describeState(
   knownMs?: number,
 ): Promise<KeptObject> {
   if (saved !== undefined) {
-    return {
-      kind: "object",
-      ...describeSaved(storage, saved),
-      knownMs,
-      hasEnded: untilMs !== undefined,
-    };
+    const hasEnded = untilMs !== undefined;
+    return { kind: "object", ...describeSaved(storage, saved), knownMs, hasEnded };
   }
   if (problem !== undefined || current === undefined || current.id !== id) {
     throw new Error(problem ?? "its content of that time is missing from the copy");

@@ -1,6 +1,6 @@
 /** Thins and expires the past of a bucket. Nothing else deletes content for its age. */
 
-import { type KeyPast, pastNameOf, retain, savedOf } from "./key_past.ts";
+import { type KeyPast, retain, savedOf } from "./key_past.ts";
 import {
   addUsage,
   findFirstRemovalMs,
@@ -9,7 +9,7 @@ import {
   replacePast,
   scheduleExpiry,
 } from "./past_keeper.ts";
-import { eachPast, findPast, type PastStorage } from "./past_storage.ts";
+import { eachPast, findIntactPast, type PastStorage } from "./past_storage.ts";
 import { correctRecorded, redate } from "./past_clock.ts";
 import type { Horizon } from "./retention.ts";
 
@@ -48,8 +48,8 @@ export async function expireKeys(storage: PastStorage, expiry: Expiry): Promise<
 }
 
 export async function expireKey(storage: PastStorage, key: string, expiry: Expiry): Promise<void> {
-  const old = await findPast(storage, pastNameOf(key));
-  if (typeof old !== "object") return;
+  const old = await findIntactPast(storage, key);
+  if (old === undefined) return;
   const { keepMs, expiresRemovals } = expiry;
   const clock = expiry.readClock?.();
   const horizon = expiry.horizon();

@@ -118,9 +118,7 @@ export function pastNameOf(key: string): string {
   return `${pastPrefixOf(key)}.${hash("sha256", key).slice(0, 32)}`;
 }
 
-/**
- * Returns the id for a new document. A retry gets the same id, and a lost one's successor another.
- */
+/** Returns a new document's id. A retry gets the same id, and a lost one's successor another. */
 export function newWitnessOf({ states }: KeyPast): number {
   return crc32(states.findLast(({ id }) => id !== undefined)?.id ?? "");
 }

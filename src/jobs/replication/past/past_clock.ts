@@ -18,8 +18,7 @@ export interface PastClock {
   readonly isBehind?: boolean;
 }
 
-interface Span {
-  readonly fromMs: number;
+interface Span extends Period {
   readonly untilMs: number;
 }
 
@@ -30,9 +29,7 @@ interface Skip extends Span {
 
 interface WrongReadings extends Span {
   readonly byMs: number;
-  /**
-   * The amount by which the error may exceed `byMs`, because a stop hides a part of a step back.
-   */
+  /** The most by which the error exceeds `byMs`, because a stop hides part of a step back. */
   readonly doubtMs?: number;
 }
 
@@ -72,9 +69,7 @@ export function setBack(clock: PastClock, nowMs: number, fromMs = nowMs): PastCl
   return { nowMs, skips, ahead: { fromMs, untilMs: clock.nowMs, byMs, doubtMs } };
 }
 
-/**
- * Returns the time that lies `ageMs` back, without the skips that exceed a day or a tenth of it.
- */
+/** Returns the time `ageMs` ago, without the skips that exceed a day or a tenth of that age. */
 export function timeAtAge({ nowMs, skips }: PastClock, ageMs: number): number {
   return skips.reduceRight((atMs, { fromMs, untilMs }) => {
     const isLeftOut = untilMs > atMs && untilMs - fromMs > Math.min(ageMs / 10, DAY_MS);

@@ -103,10 +103,7 @@ export async function keepPast(
   // A deleted key can return with an old object, whose own time would date the return too early.
   const hasReturned = next === "copied" && old !== undefined && old.states[0]?.id === undefined &&
     (current?.fromMs ?? 0) <= Math.max(...timesMs);
-  const before = redate(
-    statesOf(old, hasReturned ? undefined : current),
-    keeping.readClock?.(),
-  );
+  const before = redate(statesOf(old, hasReturned ? undefined : current), keeping.readClock?.());
   let states = withState(before, id, timesMs, { ...keeping, unqueuedMs });
   if (id === undefined) {
     states = withCause(states, before[0]?.id !== undefined, keeping, sparesVersions);
@@ -124,9 +121,7 @@ export async function keepPast(
   await replacePast(storage, old, past, keeping);
 }
 
-/**
- * Records when a key without a copy appeared. Otherwise, it would be dated by its object's time.
- */
+/** Records when a key without a copy appeared, because its object's time may misdate that. */
 export async function keepArrival(
   storage: PastStorage,
   info: ObjectInfo,
@@ -140,12 +135,8 @@ export async function keepArrival(
   const before = redate(statesOf(old, undefined), keeping.readClock?.());
   const all = withState(before, stateIdOf(info), timesOf(info, keeping), keeping);
   const states = retain(all, AGELESS);
-  await replacePast(
-    storage,
-    old,
-    { origin: storage.origin, key, states, removed: old?.removed },
-    keeping,
-  );
+  const past = { origin: storage.origin, key, states, removed: old?.removed };
+  await replacePast(storage, old, past, keeping);
 }
 
 /** Adds the earlier content of a key to the usage, in place of the share that was `counted`. */
@@ -161,11 +152,9 @@ function shareOf(past: Pick<KeyPast, "states" | "removed" | "copyBytes"> = { sta
   const inPlace = (past.removed ?? []).filter(({ id, bytes }) => bytes > 0 && !saved.has(id))
     .map(({ bytes }) => bytes).concat(past.copyBytes || []);
   // The earlier name of a moved file takes no space if its new name is a link to the same file.
-  const own = savedOf(
-    past.states.slice(1).filter((it, newer) =>
-      !(it.saved?.isShared && past.states[newer]?.isMoved)
-    ),
-  );
+  const isOwn = ({ saved }: KeyState, newer: number): boolean =>
+    !(saved?.isShared && past.states[newer]?.isMoved);
+  const own = savedOf(past.states.slice(1).filter(isOwn));
   const sizes = saved.entries().map(([id, { info }]) => own.has(id) ? storedBytesOf(info).size : 0);
   const all = [...sizes, ...inPlace];
   const sum = (amounts: number[]): number => amounts.reduce((total, bytes) => total + bytes, 0);
@@ -191,10 +180,7 @@ export async function isCopied(storage: PastStorage, key: string): Promise<boole
 }
 
 /** A program can give a file any time, so an object's time counts only if it is the later one. */
-function timesOf(
-  next: KeyChange["next"],
-  keeping: Keeping,
-): readonly number[] {
+function timesOf(next: KeyChange["next"], keeping: Keeping): readonly number[] {
   const { changesMs: queuedMs = [], nowMs, isWrite, unqueuedMs } = keeping;
   const writtenMs = typeof next === "object" ? next.modifiedMs : 0;
   if (writtenMs === queuedMs.at(-1) && writtenMs < (unqueuedMs ?? Infinity)) return queuedMs;

@@ -29,9 +29,7 @@ export interface PastStorage {
   readonly readsVersions?: boolean;
   /** Whether the copy may hold the server's paths, which an S3 target gets only encrypted. */
   readonly holdsPaths?: boolean;
-  /**
-   * Waits until --bandwidth allows a verification to read `bytes`. S3 clients do that themselves.
-   */
+  /** Applies --bandwidth to the `bytes` that a verification reads. S3 clients pace themselves. */
   readonly pace?: ((bytes: number) => Promise<void> | undefined) | undefined;
   read(name: string): Promise<Uint8Array | undefined>;
   write(name: string, bytes: Uint8Array): Promise<void>;
@@ -134,12 +132,26 @@ export async function findPast(
   return isOwn ? past : "damaged";
 }
 
+/** Returns the record of a key, unless it is missing or damaged. */
+export async function findIntactPast(
+  storage: PastStorage,
+  key: string,
+): Promise<KeyPast | undefined> {
+  const past = await findPast(storage, pastNameOf(key));
+  return past === "damaged" ? undefined : past;
+}
+
 export async function findBucketPast(
   storage: PastStorage,
 ): Promise<BucketPast | "damaged" | undefined> {
   const bytes = await storage.read(BUCKET_PAST);
   const record = bytes && decodeDocument<BucketPast>(bytes);
   return bytes && (record?.origin === storage.origin ? record : "damaged");
+}
+
+export async function findIntactBucketPast(storage: PastStorage): Promise<BucketPast | undefined> {
+  const record = await findBucketPast(storage);
+  return record === "damaged" ? undefined : record;
 }
 
 /** Visits the intact records of all keys concurrently. */
@@ -149,9 +161,8 @@ export async function eachPast(
   visit: (past: KeyPast) => unknown,
   prefix = "",
 ): Promise<void> {
-  for await (
-    const names of inBatches(storage.listNames(pastPrefixOf(prefix)), LIMITS.listKeysMax)
-  ) {
+  const listed = storage.listNames(pastPrefixOf(prefix));
+  for await (const names of inBatches(listed, LIMITS.listKeysMax)) {
     await eachLimited(names, RECORD_CONCURRENCY, async (name) => {
       signal.throwIfAborted();
       const past = await findPast(storage, name);

@@ -29,9 +29,7 @@ interface KeepRequest extends KeepSettings {
 }
 
 const DEFAULT_KEEP_MS = 30 * DAY_MS;
-/**
- * The `keepMs` of `--keep=forever`. It is finite, so that JSON and earlier releases can hold it.
- */
+/** The `keepMs` of `--keep=forever`. It is finite, so JSON and earlier releases can hold it. */
 export const FOREVER_MS = 365_000 * DAY_MS;
 /** The horizon of a write and of a held expiry, neither of which drops a state for its age. */
 export const AGELESS: Horizon = { expiredMs: -Infinity, dailyMs: -Infinity };

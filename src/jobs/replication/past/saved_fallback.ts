@@ -8,12 +8,12 @@ import { versionIdOf } from "../../../store/version_id.ts";
 import type { SourceObject } from "../../import/import_contract.ts";
 import { RemoteError } from "../../remote/remote_error.ts";
 import { chunksOf } from "../../remote/source_bytes.ts";
-import { type KeyState, pastNameOf, stateIdOf } from "./key_past.ts";
+import { type KeyState, stateIdOf } from "./key_past.ts";
 import {
   type CopiedKey,
   type CopiedObject,
   describeSaved,
-  findPast,
+  findIntactPast,
   type PastStorage,
   type RestorableVersion,
 } from "./past_storage.ts";
@@ -81,8 +81,7 @@ async function requireSaved(
   error: unknown,
 ): Promise<CopiedObject> {
   if (error instanceof RemoteError && error.isRetryable) throw error;
-  const past = await findPast(storage, pastNameOf(key));
-  const saved = typeof past === "object" ? past.states.find(isWanted)?.saved : undefined;
+  const saved = (await findIntactPast(storage, key))?.states.find(isWanted)?.saved;
   if (saved === undefined) throw error;
   return describeSaved(storage, saved);
 }

@@ -1,14 +1,14 @@
 /** Collects the state that a server-wide target stores besides objects. */
 
 import { hash } from "node:crypto";
-import { SYSTEM_BUCKET } from "../../../store/names.ts";
+import { IDENTITIES_KEY, SYSTEM_BUCKET } from "../../../store/names.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import { ownTargets, targetsOf } from "../../../store/rules/replication_targets.ts";
 import { findObject } from "../../../store/find_object.ts";
 import { mirrorPathsOf } from "../mirror/server_files.ts";
 import type { SiteContext } from "../targets/site.ts";
 import { manifestRecordKeyOf, withManifests } from "../targets/manifest_record.ts";
-import { IDENTITIES_KEY, type ServerState } from "../format/server_state.ts";
+import type { ServerState } from "../format/server_state.ts";
 import {
   covers,
   listServerTargets,

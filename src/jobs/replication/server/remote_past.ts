@@ -13,18 +13,17 @@ import { RemoteAttributes } from "../../import/remote_attributes.ts";
 import { download } from "../../import/remote_read.ts";
 import { describeRemote, NO_META } from "../../import/remote_source.ts";
 import { copyWithin } from "../../remote/copy_within.ts";
-import { originOf } from "../../remote/marker.ts";
+import { type BucketId, originOf } from "../../remote/marker.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
 import type { RemoteObject } from "../../remote/remote_object.ts";
-import { pastNameOf, PASTS, type SavedObject, stateIdOf } from "../past/key_past.ts";
+import { PASTS, type SavedObject, stateIdOf } from "../past/key_past.ts";
 import { isCopied, type Keeping, keepPast } from "../past/past_keeper.ts";
 import {
-  type BucketId,
   type CopiedKey,
   type CopiedVersion,
   type CurrentObject,
   describeSaved,
-  findPast,
+  findIntactPast,
   inBatches,
   type PastStorage,
   type Purge,
@@ -94,9 +93,8 @@ export function pastHooksOf(storage: RemotePast, key: string, keeping: Keeping):
       return keepPast(storage, { key, isUnlisted, removed, ...change }, keeping);
     },
     async listUsed() {
-      const past = await findPast(storage, pastNameOf(key));
-      if (typeof past !== "object") return [];
-      return past.states.flatMap(({ saved }) => saved?.savedHash ? recordedIdOf(saved) : []);
+      const { states = [] } = await findIntactPast(storage, key) ?? {};
+      return states.flatMap(({ saved }) => saved?.savedHash ? recordedIdOf(saved) : []);
     },
   };
 }
@@ -188,9 +186,8 @@ export class RemotePast implements PastStorage {
     onDamaged?: (name: string) => void,
   ): AsyncGenerator<KeyHistory> {
     for await (const names of inBatches(this.listNames(HISTORIES), IMPORT_CONCURRENCY)) {
-      const found = await Promise.all(
-        names.map((it) => isWanted(it) && this.folder.findByName(it)),
-      );
+      const read = (name: string) => isWanted(name) && this.folder.findByName(name);
+      const found = await Promise.all(names.map(read));
       for (const [index, name] of names.entries()) {
         if (found[index] === "damaged") onDamaged?.(name);
       }
@@ -257,9 +254,8 @@ export class RemotePast implements PastStorage {
       const wasCurrent = it.kind === "object" && (!it.savedHash || (index === 0 && !it.removedMs));
       return !(deletesCopy && wasCurrent) && !(it.removedMs && isExpired(recordedIdOf(it)));
     });
-    for (
-      const version of [...new Set(history.versions).difference(new Set(versions))].filter(isSaved)
-    ) {
+    const dropped = new Set(history.versions).difference(new Set(versions));
+    for (const version of dropped.values().filter(isSaved)) {
       if (!used.has(recordedIdOf(version))) await this.folder.deleteContent(version);
     }
     const isGone = deletesCopy || (versions.length === 0 && !await findCopy(this.#remote, key));

@@ -33,34 +33,27 @@ const NAMED_MAX = 5;
 
 export function reportServerTarget(
   server: ServerTarget,
-  { mayWrite, outage, savedMs, isSaved }: ServerHealth,
+  health: ServerHealth,
   reports: readonly TargetReport[],
   deleted: readonly DeletedPast[],
 ): ServerTargetReport {
   const { id, url, region, bytesPerSecond, isDeclared, copiesDeletions, excluded, included } =
     server;
   const buckets = reports.filter(({ serverTargetId }) => serverTargetId === id);
-  const own = outage !== undefined
-    ? "down"
-    : !mayWrite
-    ? "unknown"
-    : isSaved
-    ? "current"
-    : "copying";
+  const { outage, savedMs } = health;
+  const own = stateOf(health);
   const states = new Set([own, ...buckets.map(({ state }) => state)]);
   const pasts = buckets.flatMap(({ past }) => past ?? []);
   const name = `replication of the server to ${url}`;
   const waiting = count(buckets.reduce((sum, { backlog }) => sum + backlog, 0), "change");
-  const problems = own === "down"
-    ? [{
-      kind: "target-down",
-      subject: url,
-      message: `${name} is interrupted, with ${waiting} waiting: ${outage}`,
-      remedy: outageRemedyOf(server, outage),
-    }]
-    : own === "unknown"
-    ? [unknownState(url, name, "the target has not been checked recently")]
-    : summarize(url, name, buckets);
+  let problems: Problem[];
+  if (own === "down") {
+    const message = `${name} is interrupted, with ${waiting} waiting: ${outage}`;
+    const remedy = outageRemedyOf(server, outage);
+    problems = [{ kind: "target-down", subject: url, message, remedy }];
+  } else if (own === "unknown") {
+    problems = [unknownState(url, name, "the target has not been checked recently")];
+  } else problems = summarize(url, name, buckets);
   return {
     ...{ id, url, region, bytesPerSecond, isDeclared, copiesDeletions, excluded, included },
     state: WORST_FIRST.find((state) => states.has(state)) ?? "current",
@@ -74,6 +67,12 @@ export function reportServerTarget(
     hasFailedDrill: buckets.some(({ hasFailedDrill }) => hasFailedDrill),
     ...reportProblems(problems),
   };
+}
+
+function stateOf({ mayWrite, outage, isSaved }: ServerHealth): TargetReport["state"] {
+  if (outage !== undefined) return "down";
+  if (!mayWrite) return "unknown";
+  return isSaved ? "current" : "copying";
 }
 
 /** Returns the problems of the buckets, with one line for many buckets in the same state. */

@@ -5,13 +5,12 @@
 
 import { backoffMs } from "../../../base/async/backoff.ts";
 import { eachLimited } from "../../../base/async/concurrency.ts";
-import { sleep } from "../../../base/async/timers.ts";
 import { admits, type DailyWindow } from "../../daily_window.ts";
 import {
   type KeyCopier,
+  pauseBeforeRetry,
   reasonOf,
   REPLICATION_CONCURRENCY,
-  REPLICATION_PROBE_MS_MAX,
   REPLICATION_RETRY_MS,
   type TargetContext,
 } from "./key_copier.ts";
@@ -29,7 +28,7 @@ import {
 import { isManifestDue, updateManifest } from "./update_manifest.ts";
 import { walk } from "./walk.ts";
 
-const REPLICATION_COMPARE_RETRY_MS_MAX = 86_400_000;
+const COMPARE_RETRY_MS_MAX = 86_400_000;
 /** The interval of routine comparisons. Each costs one request per object on the target. */
 const REPLICATION_COMPARE_INTERVAL_MS = 30 * 86_400_000;
 
@@ -37,13 +36,9 @@ export interface CatchUpOptions extends TargetContext {
   readonly copier: KeyCopier;
   /** The time for which writes that started under the previous rules may still commit. */
   readonly settleMs: number;
-  /** The time of day for routine comparisons. */
-  readonly window?: DailyWindow | undefined;
 }
 
-/**
- * Returns whether the routine comparison is due. A time in the future counts as one in the past.
- */
+/** Returns whether the routine comparison is due. A future time counts as one in the past. */
 export function isRoutineDue(
   { comparedMs }: Progress,
   window: DailyWindow | undefined,
@@ -67,9 +62,7 @@ export class CatchUp {
     if (options.progress.hasGap) options.progress.isBehind = true;
   }
 
-  /**
-   * Resumes an interrupted comparison, or runs a new one if it is due. Keeps the manifest fresh.
-   */
+  /** Resumes an interrupted comparison, or runs a new one if due. Keeps the manifest fresh. */
   async compare(): Promise<void> {
     const { progress, copier, timers, signal } = this.#options;
     if (progress.comparison === undefined && this.#isComparisonDue()) {
@@ -84,11 +77,7 @@ export class CatchUp {
     } catch (error) {
       if (signal.aborted || await copier.pauseIfDown()) return;
       comparison.error = reasonOf(error);
-      return await sleep(
-        timers,
-        backoffMs(this.#retries++, REPLICATION_RETRY_MS, REPLICATION_PROBE_MS_MAX),
-        signal,
-      );
+      return await pauseBeforeRetry(this.#options, this.#retries++);
     }
     progress.comparison = undefined;
     progress.isBehind = false;
@@ -114,11 +103,7 @@ export class CatchUp {
     const { progress, target, timers, settleMs, window } = this.#options;
     if (progress.isBehind) return Math.abs(timers.now() - target.changedMs) >= settleMs;
     if (progress.unlistedFailures === 0) return isRoutineDue(progress, window, timers.now());
-    const retryMs = backoffMs(
-      this.#retries,
-      REPLICATION_RETRY_MS,
-      REPLICATION_COMPARE_RETRY_MS_MAX,
-    );
+    const retryMs = backoffMs(this.#retries, REPLICATION_RETRY_MS, COMPARE_RETRY_MS_MAX);
     return Math.abs(timers.now() - progress.comparedMs) >= retryMs;
   }
 
@@ -158,12 +143,8 @@ export class CatchUp {
         const dirty = work.get(local.key);
         if (dirty !== undefined) await sync(dirty);
         if (start === undefined || signal.aborted) return;
-        comparison.firstCopy &&= advance(
-          comparison.firstCopy,
-          local,
-          start,
-          timers.elapsed() - startMs,
-        );
+        const elapsedMs = timers.elapsed() - startMs;
+        comparison.firstCopy &&= advance(comparison.firstCopy, local, start, elapsedMs);
       });
       signal.throwIfAborted();
       comparison.after = batch.at(-1)?.key;

@@ -26,6 +26,7 @@ import { loadCoverage, openGap } from "./queue_gaps.ts";
 import { keepArrival, type Keeping, keepPast, type PastUsage } from "../past/past_keeper.ts";
 import type { Holds } from "../targets/holds.ts";
 import { correctReading, correctTiming, isInDoubt } from "../past/past_clock.ts";
+import type { DailyWindow } from "../../daily_window.ts";
 
 export const REPLICATION_CONCURRENCY = 32; // objects copied at the same time
 const REPLICATION_REASON_CHARS_MAX = 300;
@@ -43,6 +44,8 @@ export interface TargetContext extends OpenTarget {
   readonly timers: Timers;
   readonly log: Log;
   readonly signal: AbortSignal;
+  /** The time of day for routine comparisons, manifests and the expiry. */
+  readonly window?: DailyWindow | undefined;
   /** Returns whether this node is still responsible for the bucket. */
   readonly isOwn?: (bucket: string) => boolean;
 }
@@ -94,12 +97,8 @@ export class KeyCopier {
     const key = mayBeMoved ? index.moves?.findNewKey({ bucket, key: dirty.key }) : undefined;
     if (key === undefined) return await this.#sync(dirty);
     // The new key goes first, because it takes its content from the copy of the old one.
-    const arrival = {
-      key,
-      kind: "found",
-      changesMs: dirty.changesMs?.slice(-1),
-      unseenMs: dirty.unseenMs,
-    } as const;
+    const { changesMs, unseenMs } = dirty;
+    const arrival = { key, kind: "found", changesMs: changesMs?.slice(-1), unseenMs } as const;
     const has = async (key: string) =>
       (await index.find({ bucket, key }).catch(() => {}))?.kind === "object";
     const isMoved = await has(key) && !await has(dirty.key);
@@ -135,9 +134,8 @@ export class KeyCopier {
         await this.loadCoverage();
         const unqueuedMs = earliest([failed, dirty, progress.past].map((it) => it?.unqueuedMs));
         work = { ...work, unqueuedMs };
-        await this.exclusively(work.key, () => this.#transfer(work)).finally(() =>
-          this.transfers++
-        );
+        const transfer = this.exclusively(work.key, () => this.#transfer(work));
+        await transfer.finally(() => this.transfers++);
         // Damage that was reported during the transfer has replaced `failed`, and stays.
         if (failed !== undefined) {
           progress.failures = progress.failures.filter((it) => it !== failed);
@@ -161,15 +159,8 @@ export class KeyCopier {
   keepingOf(usage: PastUsage, timing: Timing = {}): Keeping {
     const { target: { keepMs = 0, expiresRemovals }, holds } = this.#context;
     const { clock, readClock } = holds;
-    return {
-      ...correctTiming(clock, timing),
-      keepMs,
-      expiresRemovals,
-      nowMs: clock.nowMs,
-      readClock,
-      usage,
-      census: this.census,
-    };
+    const settings = { keepMs, expiresRemovals, readClock, census: this.census };
+    return { ...correctTiming(clock, timing), ...settings, nowMs: clock.nowMs, usage };
   }
 
   /** Retries the recorded failures whose backoff has expired. */
@@ -284,16 +275,12 @@ export class KeyCopier {
   }
 
   async #awaitRecovery(first: string): Promise<void> {
-    const { bucket, target, progress, timers, log, signal } = this.#context;
+    const { bucket, target, progress, log, signal } = this.#context;
     const name = `replication of ${bucket} to ${target.url}`;
     let isLogged = false;
     for (let reason: string | undefined = first; reason !== undefined;) {
       progress.outage = reason;
-      await sleep(
-        timers,
-        backoffMs(this.#pauses++, REPLICATION_RETRY_MS, REPLICATION_PROBE_MS_MAX),
-        signal,
-      );
+      await pauseBeforeRetry(this.#context, this.#pauses++);
       reason = await this.#probe();
       if (signal.aborted) return;
       if (reason !== undefined && !isLogged) log.notice(`${name} is interrupted: ${reason}`);
@@ -317,6 +304,13 @@ export class KeyCopier {
     await destination.ping({ isSingleAttempt: true });
     return await store.findOutage("reads");
   }
+}
+
+export function pauseBeforeRetry(
+  { timers, signal }: TargetContext,
+  retries: number,
+): Promise<void> {
+  return sleep(timers, backoffMs(retries, REPLICATION_RETRY_MS, REPLICATION_PROBE_MS_MAX), signal);
 }
 
 /** Counts a time beyond the longest backoff as due, because a wrong clock has set it. */

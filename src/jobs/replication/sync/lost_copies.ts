@@ -69,9 +69,8 @@ export async function recordLostBucket(
   url: string,
   wasWritten = false,
 ): Promise<void> {
-  const target = targetsOf((await store.findBucket(bucket))?.settings).find((each) =>
-    each.url === url
-  );
+  const { settings } = await store.findBucket(bucket) ?? {};
+  const target = targetsOf(settings).find((each) => each.url === url);
   if (target === undefined) return;
   const { isBehind, comparison } = await loadProgress(store, bucket, target);
   if (!wasWritten && isBehind && comparison?.after === undefined) return;

@@ -23,6 +23,11 @@ export type ObjectStatus = "FAILED" | "PENDING" | "COMPLETED" | "REPLICA";
 /** The order in which the statuses of several targets override each other. */
 const PRECEDENCE = ["FAILED", "PENDING", "COMPLETED"] as const;
 
+interface CachedProgress {
+  readonly progress: Promise<Progress | undefined>;
+  readonly loadedMs: number;
+}
+
 export class ObjectStatuses {
   readonly #store: Pick<ObjectStore, "open" | "head" | "knownSettings">;
   readonly #cache = new LRUCache<string, CachedProgress>({ max: REPLICATION_CACHED_MAX });
@@ -51,11 +56,6 @@ export class ObjectStatuses {
     this.#cache.set(id, { progress, loadedMs: nowMs });
     return progress;
   }
-}
-
-interface CachedProgress {
-  readonly progress: Promise<Progress | undefined>;
-  readonly loadedMs: number;
 }
 
 function statusOf(

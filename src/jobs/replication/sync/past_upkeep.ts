@@ -14,9 +14,9 @@ import {
 import type { PastProgress, Progress } from "../targets/progress.ts";
 import { encodeDocument } from "../format/reserved_objects.ts";
 import { BUCKET_PAST, type BucketPast, updateFolders } from "../past/bucket_past.ts";
-import { pastNameOf, stateIdOf } from "../past/key_past.ts";
+import { stateIdOf } from "../past/key_past.ts";
 import { isCopied, keepPast } from "../past/past_keeper.ts";
-import { findBucketPast, findPast, type PastStorage } from "../past/past_storage.ts";
+import { findBucketPast, findIntactPast, type PastStorage } from "../past/past_storage.ts";
 import { type Holds, unexplainedRemoval } from "../targets/holds.ts";
 import { expireKeys, type Expiry } from "../past/expiry.ts";
 import {
@@ -33,7 +33,7 @@ import { readQueue } from "./lost_copies.ts";
 import { INSPECT_CONCURRENCY, listExtras } from "../targets/destination.ts";
 import { eachLimited } from "../../../base/async/concurrency.ts";
 import type { Version } from "../../../store/model.ts";
-import { parseEntry, queueOf } from "../../../store/rules/replication_queue.ts";
+import { findQueuedMs } from "./queue_drain.ts";
 
 const COUNT_BYTES_MIN = 1_000_000;
 const RETRY_MS = 1_000;
@@ -44,7 +44,6 @@ const CENSUS_MS = 10_000;
 export interface PastUpkeepOptions extends TargetContext {
   readonly copier: KeyCopier;
   readonly past: PastProgress;
-  readonly window?: DailyWindow | undefined;
 }
 
 /** Returns whether the bucket's record must be written, the copy counted, or states dropped. */
@@ -125,7 +124,7 @@ export class PastUpkeep {
       if (past.hasUncounted && progress.outage === undefined && await this.#isCensusDue()) {
         await destination.usePast?.((storage) => this.#saveCensus(storage));
       }
-      if (isCountDue(progress) && await this.#findQueuedMs() === Infinity) {
+      if (isCountDue(progress) && await findQueuedMs(this.#options) === Infinity) {
         await destination.usePast?.((storage) => this.#count(storage));
       }
       past.error = undefined;
@@ -141,7 +140,7 @@ export class PastUpkeep {
 
   async #isCensusDue(): Promise<boolean> {
     return this.#options.timers.elapsed() - this.#censusMs >= CENSUS_MS ||
-      await this.#findQueuedMs() === Infinity;
+      await findQueuedMs(this.#options) === Infinity;
   }
 
   async #saveCensus(storage: PastStorage, method: "save" | "recount" = "save"): Promise<void> {
@@ -162,14 +161,10 @@ export class PastUpkeep {
     const old = typeof found === "object" ? correctTimes(found, clock) : undefined;
     const knownMs = old && (old.horizonMs ?? timeAtAge(clock, old.keepMs));
     const horizonMs = Math.max(past.horizonMs ?? 0, knownMs ?? 0);
-    const update = (hasTimes: boolean) =>
-      tree &&
-      updateFolders(
-        old?.folders,
-        listCovered(tree, this.#options, hasTimes),
-        keepMs && nowMs - horizonMs,
-        nowMs,
-      );
+    const update = (hasTimes: boolean) => {
+      const listed = tree && listCovered(tree, this.#options, hasTimes);
+      return listed && updateFolders(old?.folders, listed, keepMs && nowMs - horizonMs, nowMs);
+    };
     // A search reports every change of the folders, so only their expiry needs another walk.
     const isUnchanged = foldersChangedMs === undefined && !past.hasTooManyFolders &&
       horizonMs <= Math.max(old?.sinceMs ?? 0, knownMs ?? 0);
@@ -224,7 +219,8 @@ export class PastUpkeep {
     await expireKeys(storage, expiry);
     await this.#saveCensus(storage, "recount");
     // The count corrects the usage after a crash, but it misses concurrent changes.
-    const isExact = await this.#findQueuedMs() === Infinity && copier.transfers === transfers;
+    const isExact = await findQueuedMs(this.#options) === Infinity &&
+      copier.transfers === transfers;
     if (isExact || past.revision === undefined) Object.assign(past, expiry.count);
     if (past.keepMs && followsComparison && !progress.isBehind) {
       await recordExtras(this.#options, storage);
@@ -247,18 +243,12 @@ export class PastUpkeep {
     this.#roomMs = horizon().expiredMs;
   }
 
-  async #findQueuedMs(): Promise<number> {
-    const { store, bucket, target } = this.#options;
-    const [oldest] = await store.index.listEvents(queueOf(bucket, target.id), 1);
-    return oldest ? parseEntry(oldest).timeMs : Infinity;
-  }
-
   async #planExpiry(): Promise<Expiry> {
     const { store, bucket, target, past: { keepMs }, holds, copier, signal } = this.#options;
     if ((await store.findBucket(bucket))?.isMissing) throw new Error("its directory is missing");
     const { expiredMs, dailyMs } = holds.horizonOf(bucket, keepMs);
     // The changes that are still queued may turn out to be a mass change.
-    const queuedMs = keepMs ? await this.#findQueuedMs() - 1 : Infinity;
+    const queuedMs = keepMs ? await findQueuedMs(this.#options) - 1 : Infinity;
     const horizon = { expiredMs: Math.min(expiredMs, queuedMs), dailyMs };
     return {
       ...copier.keepingOf(this.#options.past),
@@ -279,8 +269,7 @@ async function recordExtras(
   storage: PastStorage,
 ): Promise<void> {
   const record = async (key: string): Promise<void> => {
-    const old = await findPast(storage, pastNameOf(key));
-    const { states: [last] = [], copy } = typeof old === "object" ? old : {};
+    const { states: [last] = [], copy } = await findIntactPast(storage, key) ?? {};
     const isRecorded = last !== undefined && last.id === undefined && !last.isUnexplained;
     const isDue = target.expiresRemovals && isRecorded && findRule(target, key)?.copiesDeletions;
     if ((await store.index.find({ bucket, key }))?.kind === "object") return;
@@ -301,9 +290,8 @@ async function recordExtras(
 function correctTimes(record: BucketPast, clock: PastClock): BucketPast {
   const correct = (ms: number): number => correctRecorded(clock, ms);
   const { sinceMs, horizonMs, folders } = record;
-  const entries = Object.entries(folders ?? {}).map((
-    [prefix, states],
-  ) => [prefix, redate(states, clock)]);
+  const entries = Object.entries(folders ?? {})
+    .map(([prefix, states]) => [prefix, redate(states, clock)]);
   const times = { sinceMs: correct(sinceMs), horizonMs: horizonMs && correct(horizonMs) };
   return { ...record, ...times, folders: folders && Object.fromEntries(entries) };
 }

@@ -24,6 +24,7 @@ import {
   REUSED_BYTES_MIN,
 } from "../../../store/rules/replication_queue.ts";
 import { REMOTE_OPTIMISTIC_BYTES_MAX } from "../../remote/copy_object.ts";
+import type { OpenTarget } from "../targets/destination.ts";
 
 /** Collects changes into bursts, which share commits on both sides. */
 const REPLICATION_SWEEP_MS_MIN = 100;
@@ -34,9 +35,7 @@ const REPLICATION_SMALL_PER_SLOT = 4;
 /** Large objects that may wait for their turn without delaying small ones. They use no memory. */
 const REPLICATION_LARGE_WAITING_MAX = 256;
 export const REPLICATION_LARGE_BYTES_MIN = 1 * MiB;
-/**
- * The rest after a sweep for each key that waits for a search, because every sweep reads it again.
- */
+/** The rest after a sweep for each key that waits for a search, which every sweep reads again. */
 const WAITING_KEY_REST_MS = 0.05;
 /** A change that lies further in the future was dated by a wrong clock. */
 const CLOCK_SKEW_MS_MAX = 3_600_000;
@@ -62,6 +61,12 @@ export function mergeEntries(key: string, entries: readonly QueueEntry[]): Dirty
   const writtenMs = isWrite ? last.writtenMs ?? last.timeMs : undefined;
   const changesMs = changes.map(({ timeMs }) => timeMs);
   return { key, kind, changesMs, wasDisplaced, unseenMs, writtenMs, removals: removalsOf(entries) };
+}
+
+/** Returns the time of the oldest queued change, or Infinity if the queue is empty. */
+export async function findQueuedMs({ store, bucket, target }: OpenTarget): Promise<number> {
+  const [oldest] = await store.index.listEvents(queueOf(bucket, target.id), 1);
+  return oldest ? parseEntry(oldest).timeMs : Infinity;
 }
 
 export class QueueDrain {
@@ -102,15 +107,15 @@ export class QueueDrain {
 
   /** Advances `Progress.syncedMs` up to the oldest entry that is still queued. */
   async updateSyncedTime(): Promise<void> {
-    const { store: { index }, progress, timers } = this.#options;
+    const { progress, timers } = this.#options;
     if (!this.#hasSeenEntries) return;
     this.#latestMs = Math.max(this.#latestMs, progress.syncedMs);
     if (this.#latestMs > timers.now() + CLOCK_SKEW_MS_MAX) this.#latestMs = timers.now();
     const latestMs = this.#latestMs;
-    const [oldest] = await index.listEvents(this.#queue, 1);
-    progress.syncedMs = Math.min(latestMs, oldest ? parseEntry(oldest).timeMs - 1 : Infinity);
-    progress.hasBacklog = oldest !== undefined;
-    this.#hasSeenEntries = oldest !== undefined || this.#latestMs > latestMs;
+    const queuedMs = await findQueuedMs(this.#options);
+    progress.syncedMs = Math.min(latestMs, queuedMs - 1);
+    progress.hasBacklog = queuedMs < Infinity;
+    this.#hasSeenEntries = progress.hasBacklog || this.#latestMs > latestMs;
   }
 
   /**

@@ -10,7 +10,7 @@ import { INSPECT_CONCURRENCY, listExtras, type OpenTarget } from "../targets/des
 import type { PastProgress, Progress } from "../targets/progress.ts";
 import type { Coverage } from "../past/bucket_past.ts";
 import { isCopied } from "../past/past_keeper.ts";
-import { eachPast, findBucketPast } from "../past/past_storage.ts";
+import { eachPast, findIntactBucketPast } from "../past/past_storage.ts";
 import { findDetachedMs, findRemoval, forgetRemoval } from "../targets/removed_targets.ts";
 
 interface GapContext extends OpenTarget {
@@ -37,9 +37,9 @@ export async function loadCoverage(
 ): Promise<void> {
   const { past, isBehind } = progress;
   if (!past?.keepMs || !isBehind) return;
-  const record = await destination.usePast?.(findBucketPast);
+  const record = await destination.usePast?.(findIntactBucketPast);
   const { gaps = [], completeMs: knownMs } = past.coverage ?? {};
-  if (typeof record !== "object" || !record.keepMs) return setCoverage(past, { gaps });
+  if (!record?.keepMs) return setCoverage(past, { gaps });
   if (knownMs !== undefined || record.coverage?.completeMs === undefined) return;
   const { completeMs, gaps: recorded } = record.coverage;
   past.coverage = { completeMs, gaps: [...gaps, ...recorded] };
@@ -54,11 +54,7 @@ export async function loadCoverage(
 }
 
 /** Ends the first copy and the open gap, after a comparison that started at `startedMs`. */
-export async function closeGap(
-  context: GapContext,
-  startedMs: number,
-  sync: Sync,
-): Promise<void> {
+export async function closeGap(context: GapContext, startedMs: number, sync: Sync): Promise<void> {
   const { store, bucket, target, progress, timers, signal } = context;
   const { past } = progress;
   const isFirst = past?.coverage?.completeMs === undefined;
@@ -72,10 +68,8 @@ export async function closeGap(
   const nowMs = timers.now();
   const { completeMs = nowMs, gaps = [] } = past.coverage ?? {};
   const closed = gaps.map(({ fromMs, untilMs = nowMs }) => ({ fromMs, untilMs }));
-  setCoverage(past, {
-    completeMs,
-    gaps: closed.filter((it) => it.untilMs > (past.horizonMs ?? 0)),
-  });
+  const kept = closed.filter((it) => it.untilMs > (past.horizonMs ?? 0));
+  setCoverage(past, { completeMs, gaps: kept });
   past.unqueuedMs = undefined;
   await forgetRemoval(store, bucket, target.id);
 }

@@ -2,15 +2,16 @@
 
 import { type Background, storeBackground } from "../../../base/async/background.ts";
 import { CatchUp } from "./catch_up.ts";
-import { CompleteTime } from "./complete_time.ts";
 import type { FileScan } from "./file_scan.ts";
 import { KeyCopier, type TargetContext } from "./key_copier.ts";
 import { detectMassChange } from "../targets/mass_change.ts";
-import { type Progress, ProgressWriter } from "../targets/progress.ts";
+import { countFailures, type Progress, ProgressWriter } from "../targets/progress.ts";
 import { QueueDrain } from "./queue_drain.ts";
 import { REPLICATION_SAVE_MS } from "./object_status.ts";
 import { PastUpkeep } from "./past_upkeep.ts";
 import { findUnaccepted } from "../targets/holds.ts";
+import { isProgressComplete } from "./target_report.ts";
+import { targetsOf } from "../../../store/rules/replication_targets.ts";
 
 /** The polling interval of an idle queue, which bounds the usual lag. */
 export const REPLICATION_POLL_MS = 250;
@@ -27,14 +28,14 @@ export class Replicator implements AsyncDisposable {
   readonly #options: ReplicatorOptions;
   readonly #background: Background;
   readonly #drain: QueueDrain;
-  readonly #completeTime: CompleteTime;
+  /** The `Progress.syncedMs` that was last recorded on the target. */
+  #recordedMs: number | undefined;
   /** Stores the progress now. It also works after disposal. */
   readonly save: () => Promise<void>;
 
   /** Starts the work, and takes ownership of `options.destination`. */
   constructor(options: ReplicatorOptions) {
     this.#options = options;
-    this.#completeTime = new CompleteTime(options);
     const writer = new ProgressWriter(options.store, options.bucket, options.target.id);
     this.save = () => writer.save(options.progress);
     const background = this.#background = storeBackground(options.timers, options.log);
@@ -56,17 +57,10 @@ export class Replicator implements AsyncDisposable {
       background.every("replication past", REPLICATION_POLL_MS, () => upkeep.run());
     }
     if (options.isAlone) {
-      background.every(
-        "replication search",
-        REPLICATION_SAVE_MS,
-        () => options.scan.runIfDue(context),
-      );
+      const search = () => options.scan.runIfDue(context);
+      background.every("replication search", REPLICATION_SAVE_MS, search);
     }
-    background.every(
-      "replication progress",
-      REPLICATION_SAVE_MS,
-      () => this.#update(),
-    );
+    background.every("replication progress", REPLICATION_SAVE_MS, () => this.#update());
   }
 
   get progress(): Readonly<Progress> {
@@ -92,6 +86,20 @@ export class Replicator implements AsyncDisposable {
     await detectMassChange(store, bucket, progress.changes, timers.now()).finally(this.save);
     const change = findUnaccepted(holds, bucket, progress, timers.now());
     if (change && progress.past?.keepMs) await holds.confirm(change);
-    if (scan.hasScanned) await this.#completeTime.update();
+    // The first search finds the files that changed before the server's start.
+    if (scan.hasScanned) await this.#recordCompleteTime();
+  }
+
+  /** Records a restore's "complete as of" whenever it changes, so an idle server writes nothing. */
+  async #recordCompleteTime(): Promise<void> {
+    const { store, bucket, target, destination, progress, timers } = this.#options;
+    if (!destination.recordCompleteTime || progress.syncedMs === this.#recordedMs) return;
+    // The replicator's own target does not show an overflow that began after its start.
+    const present = targetsOf((await store.findBucket(bucket))?.settings)
+      .find(({ id, changedMs }) => id === target.id && changedMs === progress.changedMs);
+    if (!present || !isProgressComplete(present, progress) || countFailures(progress) > 0) return;
+    this.#recordedMs = progress.syncedMs;
+    // The earlier time remains true after a failure, and the site's check reports any outage.
+    await destination.recordCompleteTime(Math.min(progress.syncedMs, timers.now())).catch(() => {});
   }
 }

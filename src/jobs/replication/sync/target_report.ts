@@ -91,12 +91,10 @@ export function reportTarget(
   };
   const isExpected = progress.comparedMs === 0 ||
     !(progress.isBehind || target.isOverflowed || isOverdue);
-  return {
-    ...report,
-    ...reportProblems(
-      report.state === "off" ? [] : [...problemsOf(report, progress, isOverdue, isExpected)],
-    ),
-  };
+  const problems = report.state === "off"
+    ? []
+    : problemsOf(report, progress, isOverdue, isExpected);
+  return { ...report, ...reportProblems([...problems]) };
 }
 
 export const RETRY_REMEDY = "Remove that cause, and zs3 tries again by itself";

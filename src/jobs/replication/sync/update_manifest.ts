@@ -7,13 +7,13 @@ import { yieldToEventLoop } from "../../../base/async/concurrency.ts";
 import { sleep } from "../../../base/async/timers.ts";
 import { DAY_MS } from "../../../base/quantities.ts";
 import { compareUtf8 } from "../../../store/names.ts";
-import { parseEntry, queueOf } from "../../../store/rules/replication_queue.ts";
 import { admits, type DailyWindow } from "../../daily_window.ts";
 import { REPLICATION_RETRY_MS, type TargetContext } from "./key_copier.ts";
 import { listLocalKeys, type LocalKey } from "../format/local_keys.ts";
 import type { Progress } from "../targets/progress.ts";
 import { recordManifest } from "../targets/manifest_record.ts";
 import { inBatches } from "./walk.ts";
+import { findQueuedMs } from "./queue_drain.ts";
 
 /** Returns whether the bucket has changed since a manifest that is a day old. */
 export function isManifestDue(
@@ -58,13 +58,13 @@ async function* listSentKeys(context: TargetContext): AsyncGenerator<LocalKey> {
 
 /** Waits until the queue has only later changes. Returns false if it was empty. */
 async function waitForQueue(context: TargetContext): Promise<boolean> {
-  const { store, bucket, target, timers, signal } = context;
+  const { timers, signal } = context;
   const listedMs = timers.now();
   for (let hasWaited = false;; hasWaited = true) {
     signal.throwIfAborted();
-    const [oldest] = await store.index.listEvents(queueOf(bucket, target.id), 1);
-    if (oldest === undefined) return hasWaited;
-    if (parseEntry(oldest).timeMs > listedMs) return true;
+    const queuedMs = await findQueuedMs(context);
+    if (queuedMs === Infinity) return hasWaited;
+    if (queuedMs > listedMs) return true;
     await sleep(timers, REPLICATION_RETRY_MS, signal);
   }
 }

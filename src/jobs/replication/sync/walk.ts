@@ -53,11 +53,9 @@ export function inspectKeys(
   depth: Depth,
   listing?: unknown,
 ): Promise<InspectedKey[]> {
-  return inspectEach(
-    keys,
-    depth,
-    async (local) => [{ ...local, ...await destination.inspect(local, depth, listing) }],
-  );
+  return inspectEach(keys, depth, async (local) => {
+    return [{ ...local, ...await destination.inspect(local, depth, listing) }];
+  });
 }
 
 /** Collects the findings of all items. After a failure, it waits for the running ones and throws. */

@@ -1,10 +1,10 @@
 /** Stores what the server knows of the copies of its deleted buckets, in the system bucket. */
 
 import type { ObjectStore } from "../../../store/object_store.ts";
-import type { BucketId } from "../past/past_storage.ts";
 import type { Holds } from "./holds.ts";
 import type { ServerTarget } from "./server_target.ts";
 import { changeSystemRecord, findRebuildable } from "./system_record.ts";
+import type { BucketId } from "../../remote/marker.ts";
 
 /** A deleted bucket. The entry without a name stands for excluded ones and other folders. */
 export interface DeletedEntry extends BucketId {

@@ -112,12 +112,8 @@ export class Holds {
 
   horizonOf(bucket: string, keepMs: number): Horizon {
     const { clock } = this;
-    if (
-      clock.isBehind ||
-      this.#record.held.some(({ problem }) => [bucket, LOST.subject].includes(problem.subject))
-    ) {
-      return AGELESS;
-    }
+    const isHeld = ({ problem }: Hold): boolean => [bucket, LOST.subject].includes(problem.subject);
+    if (clock.isBehind || this.#record.held.some(isHeld)) return AGELESS;
     return { expiredMs: timeAtAge(clock, keepMs), dailyMs: timeAtAge(clock, HOURLY_MS) };
   }
 

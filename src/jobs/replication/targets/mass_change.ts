@@ -10,6 +10,7 @@ import { allObjects } from "../../../store/all_versions.ts";
 import type { ObjectStore } from "../../../store/object_store.ts";
 import { parseQuota } from "../../../store/quota.ts";
 import type { QueueEntry } from "../../../store/rules/replication_queue.ts";
+import { HOUR_MS } from "../past/retention.ts";
 
 /** The recent replacements in one bucket. They are stored with the progress of a target. */
 export interface ChangeCounts {
@@ -47,7 +48,6 @@ const IN_HOUR = { objects: 20, share: 0.2 };
 const IN_DAY = { objects: 50, share: 0.5 };
 /** The share of a mass change that is never taken for unrelated, earlier work. */
 const CORE_SHARE = 0.75;
-const HOUR_MS = 3_600_000;
 /** A period starts after each such pause, and at least every minute. */
 const PAUSE_MS = 2_000;
 const PERIOD_STEP_MS = 60_000;
@@ -182,10 +182,8 @@ function findOnset(periods: readonly Period[], mass: Period): Period {
   let [onset, next, score] = [core, core, 0];
   for (const period of periods.slice(0, periods.indexOf(core)).reverse()) {
     // Searches notice changes by hand in batches, so a longer pause within a folder is usual.
-    const usualMs = Math.max(
-      3 * intervalMs,
-      period.loneFolder === undefined ? PERIOD_STEP_MS : PAUSE_MS,
-    );
+    const pauseMs = period.loneFolder === undefined ? PERIOD_STEP_MS : PAUSE_MS;
+    const usualMs = Math.max(3 * intervalMs, pauseMs);
     score += period.objects - next.objects - (next.sinceMs - period.sinceMs) / usualMs;
     if (score > 0) [onset, score] = [period, 0];
     next = period;
@@ -193,9 +191,7 @@ function findOnset(periods: readonly Period[], mass: Period): Period {
   return onset;
 }
 
-/**
- * Returns the last period that begins by this time, and starts one after a pause or a full step.
- */
+/** Returns the last period that begins by this time, or starts one after a pause or a step. */
 function placeInPeriod(periods: Period[], timeMs: number): Period {
   const at = periods.findLastIndex(({ sinceMs }) => sinceMs - PAUSE_MS <= timeMs);
   const [last, next] = [periods[at], periods[at + 1]];

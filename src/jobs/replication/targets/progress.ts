@@ -137,6 +137,8 @@ export interface StoredTarget {
   readonly id: string;
 }
 
+type ListedProgress = StoredTarget & { readonly etag: string };
+
 const FOLDER = "replication/";
 /** Captures the bucket and the target id in the key of a progress object. */
 const PROGRESS_KEY = /\/(.+)\.(\w+)\.json$/;
@@ -242,24 +244,16 @@ export async function addFailures(
   }, findRebuildable);
 }
 
-export async function deleteProgress(
-  store: ObjectStore,
-  bucket: string,
-  targetId: string,
-): Promise<void> {
-  await deleteSystemRecord(store, keyOf(bucket, targetId));
+export function deleteProgress(store: ObjectStore, bucket: string, id: string): Promise<void> {
+  return deleteSystemRecord(store, keyOf(bucket, id));
 }
 
 /** Returns the targets that have a stored progress. On one server, it outlives the catalog. */
-export async function listProgress(
-  store: ObjectStore,
-  only?: string,
-): Promise<(StoredTarget & { readonly etag: string })[]> {
-  const found: (StoredTarget & { readonly etag: string })[] = [];
+export async function listProgress(store: ObjectStore, only = ""): Promise<ListedProgress[]> {
+  const found: ListedProgress[] = [];
   if (await store.findBucket(SYSTEM_BUCKET) === undefined) return found;
-  for await (
-    const { key, etag } of allObjects(store, SYSTEM_BUCKET, { prefix: FOLDER + (only ?? "") })
-  ) {
+  const prefix = FOLDER + only;
+  for await (const { key, etag } of allObjects(store, SYSTEM_BUCKET, { prefix })) {
     const [, bucket, id] = PROGRESS_KEY.exec(key) ?? [];
     if (bucket !== undefined && id !== undefined) found.push({ bucket, id, etag });
   }

@@ -1,7 +1,7 @@
 /** Changes the list of server-wide targets. */
 
 import { isDeepStrictEqual } from "node:util";
-import { S3Error } from "../../../base/errors.ts";
+import { invalidArgument, S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { ObjectStore } from "../../../store/object_store.ts";
 import { targetsOf } from "../../../store/rules/replication_targets.ts";
@@ -61,16 +61,8 @@ export class ServerTargetStore {
       const keepMs = chooseKeepMs(spec, old ?? longest);
       const { expiresRemovals } = old ?? longest ?? spec;
       const addedMs = Math.max(Date.now(), (old?.addedMs ?? 0) + 1);
-      return [...others, {
-        id,
-        url,
-        sealed,
-        isDeclared,
-        addedMs,
-        keepMs,
-        expiresRemovals,
-        ...options,
-      }];
+      const target = { id, url, sealed, isDeclared, addedMs, keepMs, expiresRemovals, ...options };
+      return [...others, target];
     });
     return id;
   }
@@ -174,5 +166,5 @@ function requireRoom(others: Targets, url: string): void {
   const message = outer === undefined
     ? `A server can have at most ${max} targets for --all.`
     : `The target overlaps with ${outer.url}. Use another bucket or prefix.`;
-  throw new S3Error("InvalidArgument", { message });
+  throw invalidArgument(message);
 }

@@ -11,12 +11,13 @@ import type { Store } from "../../../store/store.ts";
 import type { Capabilities } from "../../remote/capabilities.ts";
 import type { Finding } from "../../finding.ts";
 import type { BucketTarget, Destination } from "./destination.ts";
-import type { BucketId, PastStorage } from "../past/past_storage.ts";
+import type { PastStorage } from "../past/past_storage.ts";
 import type { StateSecrets } from "../format/server_state.ts";
 import type { ServerTarget } from "./server_target.ts";
 import type { ServerTargetStore } from "./server_target_store.ts";
 import type { CredentialCipher, TargetSpec, TargetStore } from "./target_store.ts";
 import type { Holds } from "./holds.ts";
+import type { BucketId } from "../../remote/marker.ts";
 
 export interface Site {
   /** Checks and prepares the URL, and returns the target to store. Throws if it is unusable. */
@@ -42,10 +43,7 @@ export interface ServerSite extends Site, Partial<AsyncDisposable> {
   /** Stops listing a deleted bucket of which nothing is left. */
   forget?(bucket: BucketId): Promise<void>;
   /** Gives `work` the past of a bucket, which need not exist any more. */
-  usePast?<T>(
-    bucket: BucketId,
-    work: (storage: PastStorage) => Promise<T>,
-  ): Promise<T>;
+  usePast?<T>(bucket: BucketId, work: (storage: PastStorage) => Promise<T>): Promise<T>;
   /** Returns the buckets on the target that are not `counted`, and the size of everything else. */
   findOthers?(counted: readonly BucketId[]): Promise<OtherBuckets>;
   /** Makes the first check of a target that was just added. Any node may call this. */

@@ -86,12 +86,8 @@ export async function changeSystemRecord<Value>(
   for (let attempt = 1;; attempt++) {
     const old = await find(store, key);
     try {
-      return void await writeSystemRecord(
-        store,
-        key,
-        edit(old?.value, old?.isStamped ?? true),
-        old?.etag,
-      );
+      const value = edit(old?.value, old?.isStamped ?? true);
+      return void await writeSystemRecord(store, key, value, old?.etag);
     } catch (error) {
       if (attempt === ATTEMPTS_MAX || !hasCode(error, "PreconditionFailed", "NoSuchKey")) {
         throw error;

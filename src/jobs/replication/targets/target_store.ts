@@ -2,7 +2,7 @@
 
 import { isAbsolute } from "node:path";
 import { resolveAbsolute } from "../../../base/disk/system_paths.ts";
-import { S3Error } from "../../../base/errors.ts";
+import { invalidArgument, invalidRequest, S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import { updateBucket } from "../../../store/rules/changes.ts";
@@ -26,6 +26,7 @@ import {
 } from "./server_target.ts";
 import { findRemoval, recordRemoval } from "./removed_targets.ts";
 import { chooseKeepMs, type KeepSettings } from "../past/retention.ts";
+import { requireBucket } from "../../remote/copy_object.ts";
 
 /** Encrypts the credentials of targets with a secret from the server's configuration. */
 export interface CredentialCipher {
@@ -71,9 +72,7 @@ export class TargetStore {
 
   /** Throws NoSuchBucket. */
   async list(bucket: string): Promise<Targets> {
-    const found = await this.#store.findBucket(bucket);
-    if (found === undefined) throw new S3Error("NoSuchBucket");
-    return targetsOf(found.settings);
+    return targetsOf((await requireBucket(this.#store, bucket)).settings);
   }
 
   /** Adds a target or replaces the one with the same URL, and returns its id. */
@@ -212,10 +211,8 @@ export class TargetStore {
     const opened = await this.#cipher.decrypt(old);
     if (!opened?.isOutdated) return;
     const sealed = await this.#cipher.encrypt(opened.text);
-    await this.change(
-      bucket,
-      (targets) => targets.map((target) => target.sealed === old ? { ...target, sealed } : target),
-    );
+    const renew = (it: ReplicationTarget) => it.sealed === old ? { ...it, sealed } : it;
+    await this.change(bucket, (targets) => targets.map(renew));
   }
 
   /** Returns whether the target's stored credentials are readable and equal to those of `other`. */
@@ -244,9 +241,7 @@ export function markChanged(target: ReplicationTarget, nowMs: number): Replicati
 export function requireTarget(targets: Targets, name: string | undefined): ReplicationTarget {
   const id = name === undefined ? undefined : idOfName(name);
   const [target, other] = targets.filter((each) => id === undefined || each.id === id);
-  if (other !== undefined) {
-    throw new S3Error("InvalidArgument", { message: "The bucket has several targets. Name one." });
-  }
+  if (other !== undefined) throw invalidArgument("The bucket has several targets. Name one.");
   if (target !== undefined) return target;
   const message = `The bucket has no ${name === undefined ? "" : "such "}replication target.`;
   throw new S3Error("ReplicationConfigurationNotFoundError", { message });
@@ -261,7 +256,7 @@ export function normalizeUrl(url: string): string {
     return `${origin}/${bucket}/${path}`.replace(/\/$/, "");
   } catch (error) {
     if (!(error instanceof RemoteError)) throw error;
-    throw new S3Error("InvalidArgument", { message: error.message });
+    throw invalidArgument(error.message);
   }
 }
 
@@ -303,18 +298,17 @@ function requireWithinLimits(targets: Targets): void {
   const { replicationTargetsMax: targetsMax, replicationRulesMax: rulesMax } = LIMITS;
   const rules = targets.flatMap(({ rules }) => rules);
   if (targets.length <= targetsMax && rules.length <= rulesMax) return;
-  throw new S3Error("InvalidArgument", {
-    message: `A bucket can have at most ${targetsMax} replication targets and ${rulesMax} rules.`,
-  });
+  throw invalidArgument(
+    `A bucket can have at most ${targetsMax} replication targets and ${rulesMax} rules.`,
+  );
 }
 
 function serverWideError({ url }: ReplicationTarget): S3Error {
   const message = `The target ${url} belongs to a target for all buckets. To stop copying this ` +
     "bucket, run zs3 replication add --all again with --exclude.";
-  return new S3Error("InvalidRequest", { message });
+  return invalidRequest(message);
 }
 
 export function declaredError({ url }: Pick<ReplicationTarget, "url">): S3Error {
-  const message = `The target ${url} comes from the setting replicate. Change it there.`;
-  return new S3Error("InvalidRequest", { message });
+  return invalidRequest(`The target ${url} comes from the setting replicate. Change it there.`);
 }

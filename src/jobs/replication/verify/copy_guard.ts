@@ -24,6 +24,7 @@ import { ALL_BUCKETS, covers, listServerTargets, listUnapplied } from "../target
 import type { Sites, SitesOptions } from "../sites.ts";
 import { isProgressComplete } from "../sync/target_report.ts";
 import { type DeclaredTarget, normalizeUrl } from "../targets/target_store.ts";
+import { requireBucket } from "../../remote/copy_object.ts";
 
 /** The longest wait for a target's answer. A write to a full bucket waits for it too. */
 const COPY_CHECK_TIMEOUT_MS = 5_000;
@@ -63,9 +64,7 @@ export class CopyGuard {
   async open(bucket: string): Promise<CopyCheck> {
     const { store, targets, declared, isAlone } = this.#options;
     const servers = await listServerTargets(store);
-    const found = await store.findBucket(bucket);
-    if (found === undefined) throw new S3Error("NoSuchBucket");
-    const stored = targetsOf(found.settings);
+    const found = await requireBucket(store, bucket);
     // The job gives a new bucket its server-wide targets only after some seconds.
     const isPending = listUnapplied(servers, found).length > 0 ||
       declared.some(({ bucket, url, excluded = [], included = [] }) =>
@@ -75,7 +74,7 @@ export class CopyGuard {
     const hasLostTarget = isAlone && (await targets.listLost(bucket)).length > 0;
     const configured = declared.filter((spec) => spec.bucket === bucket);
     const checks: TargetCheck[] = [];
-    for (const target of stored.filter(isActive)) {
+    for (const target of targetsOf(found.settings).filter(isActive)) {
       // A failure is stored before its entry leaves the queue, so the queue is read first.
       const queued = await readQueue(store, bucket, target);
       const progress = await loadProgress(store, bucket, target);

@@ -97,13 +97,8 @@ export async function runDrill(
     if (dueMs === undefined && objects + records + earlier.length === 0) continue;
     using destination = await sites.open(place, signal);
     const part = { suspects: earlier.map(({ key }) => key), keysMax: DRILL_PASTS_MAX, admit };
-    const findings = await destination.usePast?.((it) =>
-      verifyPastSample(it, {
-        ...part,
-        known: past,
-        isBusy: () => isBusy({ ...place, store, destination }),
-      })
-    );
+    const sample = { ...part, known: past, isBusy: () => isBusy({ ...place, store, destination }) };
+    const findings = await destination.usePast?.((storage) => verifyPastSample(storage, sample));
     for (const { key, kind, reason } of findings?.filter((it) => it.kind !== "verified") ?? []) {
       if (kind === "different") failures.push({ bucket, key, reason });
       else {
@@ -128,9 +123,8 @@ async function drawSample(
     const progress = await loadProgress(store, bucket, target);
     const isComplete = isProgressComplete(target, progress);
     isEarly ||= !isComplete;
-    const suspected = new Map(
-      suspects.filter((it) => it.bucket === bucket).map((it) => [it.key, it]),
-    );
+    const earlier = suspects.filter((it) => it.bucket === bucket);
+    const suspected = new Map(earlier.map((it) => [it.key, it]));
     if (!isComplete) {
       remaining.push(...suspected.values());
       continue;

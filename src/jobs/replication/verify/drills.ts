@@ -132,7 +132,7 @@ export class Drills implements AsyncDisposable {
   }
 
   async #runDue(active: readonly BucketTarget[]): Promise<void> {
-    const { store, timers, isOwn } = this.#options;
+    const { store, timers, isOwn, window } = this.#options;
     const groups = Map.groupBy(active, ({ bucket, target }) => proofNameOf(bucket, target));
     for (const name of this.#schedule.keys()) {
       if (!groups.has(name) && this.#schedule.delete(name)) await deleteProof(store, name);
@@ -145,16 +145,13 @@ export class Drills implements AsyncDisposable {
       if (known?.addedMs === addedMs && timers.now() < known.dueMs) continue;
       const proof = proofSince(await loadProof(store, name), addedMs);
       const dueMs = this.#dueMsOf(proof, addedMs);
-      const { window } = this.#options;
       const daily = window && proof.startedMs !== undefined
         ? windowFor(window, this.#settings.intervalMs)
         : undefined;
       const isDue = admits(daily, dueMs, timers.now());
       const isWaiting = daily !== undefined && !isDue && dueMs < Infinity;
-      this.#schedule.set(name, {
-        addedMs,
-        dueMs: isWaiting ? nextOpeningMs(daily, Math.max(dueMs, timers.now())) : dueMs,
-      });
+      const nextMs = isWaiting ? nextOpeningMs(daily, Math.max(dueMs, timers.now())) : dueMs;
+      this.#schedule.set(name, { addedMs, dueMs: nextMs });
       if (isDue) await this.#drill(name, places, proof);
     }
   }
@@ -169,11 +166,7 @@ export class Drills implements AsyncDisposable {
     return dueMs > this.#options.timers.now() + 2 * intervalMs ? 0 : dueMs;
   }
 
-  async #drill(
-    name: string,
-    places: readonly BucketTarget[],
-    before: Proof,
-  ): Promise<void> {
+  async #drill(name: string, places: readonly BucketTarget[], before: Proof): Promise<void> {
     const suspects = [...before.failures ?? [], ...before.suspects ?? []];
     const { store, sites, timers, log } = this.#options;
     const { signal } = this.#background;

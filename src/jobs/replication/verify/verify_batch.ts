@@ -27,8 +27,7 @@ import { sleep, type Timers } from "../../../base/async/timers.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { loadProgress } from "../targets/progress.ts";
 import { REPLICATION_RETRY_MS } from "../sync/key_copier.ts";
-import { findPast } from "../past/past_storage.ts";
-import { pastNameOf } from "../past/key_past.ts";
+import { findIntactPast } from "../past/past_storage.ts";
 
 export interface VerifyQuery {
   readonly depth: Exclude<Depth, "record">;
@@ -78,9 +77,7 @@ interface Step {
 const TARGET_POSITION = "../";
 /** Precedes the name of a record of the past in a position. */
 const PAST_POSITION = "../../";
-/**
- * The state of `verify --read`, which is the first character of its positions. It only increases.
- */
+/** The state of `verify --read`, which only increases. It is the first character of a position. */
 const [NOTHING_READ, PASSING, FAILED] = [0, 1, 2];
 const EXTRA_REMEDY =
   ". Restore what you need, and then run zs3 replication verify with --delete-extra";
@@ -189,15 +186,11 @@ async function inspectNext(
   const page = await findExtras();
   const extras = new Set(page.keys);
   // A removal that the past has recorded is no difference, although its content is still in place.
-  await eachLimited(
-    target.keepMs && !takesAll ? page.keys : [],
-    INSPECT_CONCURRENCY,
-    async (key) => {
-      const past = await destination.usePast?.((it) => findPast(it, pastNameOf(key)));
-      const [last] = typeof past === "object" ? past.states : [];
-      if (last && last.id === undefined && !last.isUnexplained) extras.delete(key);
-    },
-  );
+  const recorded = target.keepMs && !takesAll ? page.keys : [];
+  await eachLimited(recorded, INSPECT_CONCURRENCY, async (key) => {
+    const last = (await destination.usePast?.((it) => findIntactPast(it, key)))?.states[0];
+    if (last && last.id === undefined && !last.isUnexplained) extras.delete(key);
+  });
   const queued = await awaitQueued(open, deletesExtra ? [] : [...extras]);
   // A change may have left the queue since the listing, so the other keys are listed again.
   const isRechecked = !deletesExtra && extras.size > queued.keys.size;
@@ -293,11 +286,9 @@ async function deleteExtras(
     if (kind !== "extra") return;
     // The extra copy may be the only content of a state that is due. The next expiry counts it.
     const usage = { objects: 0, bytes: 0 };
-    const past = keepMs
-      ? await destination.usePast?.((it) => findPast(it, pastNameOf(key)))
-      : undefined;
+    const past = keepMs ? await destination.usePast?.((it) => findIntactPast(it, key)) : undefined;
     // An expired state needs no record, for which a full target would have no room.
-    const isExpired = typeof past === "object" && past.states.every(({ id }) => id === undefined);
+    const isExpired = past?.states.every(({ id }) => id === undefined);
     const keeping = keepMs && !isExpired
       ? { keepMs, expiresRemovals, nowMs: Date.now(), usage }
       : undefined;
@@ -326,11 +317,8 @@ async function recordProof(
   const { differences, verified } = tally(
     findings.map((it) => it.isRepaired ? { key: it.key, kind: "verified" } : it),
   );
-  const failures = differences.filter(preventsRestore).map(({ key, reason }) => ({
-    bucket,
-    key,
-    reason,
-  }));
+  const failures = differences.filter(preventsRestore)
+    .map(({ key, reason }) => ({ bucket, key, reason }));
   const found = failures.length > 0 ? FAILED : verified > 0 ? PASSING : NOTHING_READ;
   const state = Math.max(earlier, found);
   if (found === FAILED || (next === undefined && state !== FAILED)) {

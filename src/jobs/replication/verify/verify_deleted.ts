@@ -1,7 +1,7 @@
 /** Verifies the past of deleted buckets, which only a server-wide target can still reach. */
 
 import { S3Error } from "../../../base/errors.ts";
-import { originOf } from "../../remote/marker.ts";
+import { type BucketId, originOf } from "../../remote/marker.ts";
 import type { ObjectStore } from "../../../store/object_store.ts";
 import {
   changeDeletedEntries,
@@ -15,7 +15,6 @@ import type { ServerTargetStore } from "../targets/server_target_store.ts";
 import type { Sites } from "../sites.ts";
 import { idOfName } from "../targets/target_store.ts";
 import { tallyPast, type VerifiedBatch } from "./verify_batch.ts";
-import type { BucketId } from "../past/past_storage.ts";
 import { verifyPastPage } from "./verify_past.ts";
 import { batchBytesOf } from "../sync/walk.ts";
 
@@ -65,10 +64,8 @@ export async function verifyDeleted(
     const hasPassed = state === PASSING && page.next === undefined;
     const failure = hasPassed ? undefined : batch.differences[0]?.reason ?? entry?.failure;
     if (failure !== entry?.failure) {
-      await changeDeletedEntries(
-        store,
-        (all) => all.map((it) => isOwn(it) ? { ...it, failure } : it),
-      );
+      const update = (it: DeletedEntry): DeletedEntry => isOwn(it) ? { ...it, failure } : it;
+      await changeDeletedEntries(store, (all) => all.map(update));
     }
     return { ...batch, next: page.next && state + page.next, deletes: server.copiesDeletions };
   }

@@ -6,13 +6,14 @@ import { ImportStopped } from "../../import/import_contract.ts";
 import { RemoteError } from "../../remote/remote_error.ts";
 import { INSPECT_CONCURRENCY, type OpenTarget } from "../targets/destination.ts";
 import { inspectEach, type KeyFinding, VERIFY_BATCH_BYTES_MAX } from "../sync/walk.ts";
-import { BUCKET_PAST, type BucketPast, reachOf } from "../past/bucket_past.ts";
+import { BUCKET_PAST, reachOf } from "../past/bucket_past.ts";
 import { type KeyState, pastNameOf, PASTS, retain } from "../past/key_past.ts";
 import {
   type CopiedKey,
   type CopiedObject,
   describeSaved,
   findBucketPast,
+  findIntactBucketPast,
   findPast,
   findVersionOf,
   inBatches,
@@ -23,9 +24,9 @@ import { readBack } from "../../restore/read_back.ts";
 import { preventsRestore, VERIFIED } from "../../finding.ts";
 import { acceptLoss, CENSUS, findLoss } from "../past/census.ts";
 import { countFailures, loadProgress, type PastProgress } from "../targets/progress.ts";
-import { queueOf } from "../../../store/rules/replication_queue.ts";
 import { count } from "../../../base/quantities.ts";
 import { findLostRecords } from "../past/lost_records.ts";
+import { findQueuedMs } from "../sync/queue_drain.ts";
 
 /** The records in one page. A mirror reads its whole directory for each page. */
 const PAGE_RECORDS_MAX = 10_000;
@@ -95,9 +96,9 @@ export async function verifyPastPage(
 }
 
 /** Returns whether the queue, a retry, a comparison or an expiry may still write a record. */
-export async function isBusy({ store, bucket, target }: OpenTarget): Promise<boolean> {
-  if ((await store.index.listEvents(queueOf(bucket, target.id), 1)).length > 0) return true;
-  const progress = await loadProgress(store, bucket, target);
+export async function isBusy(open: OpenTarget): Promise<boolean> {
+  if (await findQueuedMs(open) < Infinity) return true;
+  const progress = await loadProgress(open.store, open.bucket, open.target);
   const { hasUncounted = false, expiredMs } = progress.past ?? {};
   return countFailures(progress) > 0 || progress.isBehind || hasUncounted ||
     expiredMs === undefined;
@@ -227,13 +228,10 @@ async function verifyKey(reading: PastReading, name: string): Promise<KeyFinding
       if (error instanceof ImportStopped) throw error.cause;
       if (error instanceof RemoteError && error.isRetryable) throw error;
       // The expiry and the copying of changes run concurrently.
-      if (!retain(states, horizonOf(await findBucketPast(storage))).includes(state)) continue;
+      if (!retain(states, await findHorizon(storage)).includes(state)) continue;
       if (!isDeepStrictEqual(past, await findPast(storage, name))) {
-        return [...findings, {
-          key,
-          kind: "unverified",
-          reason: "its past changed while it was read",
-        }];
+        const reason = "its past changed while it was read";
+        return [...findings, { key, kind: "unverified", reason }];
       }
       const reason = `${subject} cannot be restored or sent again: ${messageOf(error)}`;
       findings.push({ key, kind: "different", reason });
@@ -255,7 +253,8 @@ async function findContent(
   return isShared ? undefined : describeSaved(storage, saved);
 }
 
-function horizonOf(record: BucketPast | "damaged" | undefined): Horizon {
-  if (typeof record !== "object") return AGELESS;
+async function findHorizon(storage: PastStorage): Promise<Horizon> {
+  const record = await findIntactBucketPast(storage);
+  if (record === undefined) return AGELESS;
   return { expiredMs: reachOf(record, Date.now()), dailyMs: Date.now() - HOURLY_MS };
 }

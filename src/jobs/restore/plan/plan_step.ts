@@ -120,10 +120,8 @@ function planMatch(wanted: WriteIdentity, present: Present, { isSuperseded }: Po
 
 function planOriginal(wanted: WriteIdentity, present: Present, policy: Policy): Step {
   const [id, presentId] = [writeIdOf(wanted), writeIdOf(present)];
-  const write = {
-    action: "write",
-    saves: !present.hasContent || present.isDamaged === true,
-  } as const;
+  const saves = !present.hasContent || present.isDamaged === true;
+  const write = { action: "write", saves } as const;
   if (id === presentId && present.hasContent) {
     if (present.isDamaged && present.isNoncurrent) {
       return { action: "fail", reason: `this noncurrent version is damaged: ${NEW_DIRECTORY}` };

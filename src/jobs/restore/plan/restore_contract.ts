@@ -132,9 +132,7 @@ export function timeOf(ms: number): string {
   return new Date(ms).toISOString();
 }
 
-/**
- * Returns the clause of a summary that counts the files with an earlier state, if there are any.
- */
+/** Returns the clause of a summary that counts the files with an earlier state, if any. */
 export function describeOlder(
   { older, olderMs }: Pick<RestoreReport, "older" | "olderMs">,
 ): string {

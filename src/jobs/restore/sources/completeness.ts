@@ -23,35 +23,36 @@ import type { SavedBucket } from "../../replication/format/server_state.ts";
 import type { CopyReader } from "../../replication/past/copy_reader.ts";
 import { RemotePast } from "../../replication/server/remote_past.ts";
 import { INSPECT_CONCURRENCY } from "../../replication/targets/destination.ts";
-import { isSelected, timeOf } from "../plan/restore_contract.ts";
-import { findBucketPast, findPast } from "../../replication/past/past_storage.ts";
-import { pastNameOf } from "../../replication/past/key_past.ts";
+import { isSelected, type Selection, timeOf } from "../plan/restore_contract.ts";
+import { findIntactBucketPast, findIntactPast } from "../../replication/past/past_storage.ts";
+import type { ServerTarget } from "../../replication/targets/server_target.ts";
 
-export interface CompletenessOptions {
+export interface ServerCopy {
+  /** A client that only this restore uses, because it is redirected to retained versions. */
   readonly root: RemoteBucket;
-  /** The place of the bucket's ordinary copies. */
+  /** The place of the bucket's ordinary copies. It shares the retained versions of `root`. */
   readonly remote: RemoteBucket;
   readonly bucket: SavedBucket;
+  readonly options: Pick<ServerTarget, "keepMs" | "copiesDeletions">;
+  /** The time of the saved state that describes the bucket, unless a running server does. */
+  readonly savedMs?: number;
+}
+
+interface CompletenessOptions extends ServerCopy, Omit<Selection, "bucket"> {
   readonly reader: CopyReader;
-  /** The selected key or folder. The default is the whole bucket. */
-  readonly path?: string;
-  /** The time of the saved state that named the buckets. A running server needs none. */
-  readonly savedMs?: number | undefined;
-  /** The time that is restored. The default is the present. */
-  readonly atMs?: number | undefined;
-  /** Whether the target receives deletions, which leave no trace unless it keeps a past. */
-  readonly copiesDeletions: boolean;
 }
 
 const UNVERIFIED = "completeness is not verified";
 
 /** Enters each missing or hidden item in the account, and returns the manifest's time. */
 export async function checkCompleteness(
-  options: CompletenessOptions,
+  request: CompletenessOptions,
   account: Account,
 ): Promise<string | undefined> {
-  const { root, remote, reader, path = "", atMs = Infinity, savedMs, copiesDeletions } = options;
-  const { info: bucket, manifest } = options.bucket;
+  const { root, remote, reader, path, atMs = Infinity, savedMs } = request;
+  // Deletions leave no trace on the target unless it keeps a past.
+  const { copiesDeletions } = request.options;
+  const { info: bucket, manifest } = request.bucket;
   const hidden = await HiddenCopies.open(root, [bucket.name], atMs, account);
   if (savedMs !== undefined) await hidden?.checkStates(savedMs);
   const reachMs = reader.record?.keepMs ? reader.reachMs : undefined;
@@ -62,7 +63,7 @@ export async function checkCompleteness(
     if (chosen === undefined) {
       account.add("notVerified", bucket.name, `the copy has no manifest, so ${UNVERIFIED}`);
     } else {
-      await checkManifest(options, copy, chosen, account);
+      await checkManifest(request, copy, chosen, account);
       copy.sinceMs = chosen.timeMs;
     }
   } catch (error) {
@@ -75,10 +76,8 @@ export async function checkCompleteness(
 }
 
 async function checkManifest(
-  { root, atMs = Infinity, copiesDeletions }: CompletenessOptions,
-  { remote, bucket: info, path, tracelessMs }: CheckedCopy & {
-    readonly bucket: SavedBucket["info"];
-  },
+  { root, atMs = Infinity }: CompletenessOptions,
+  { remote, bucket: info, path, tracelessMs, copiesDeletions }: CheckedCopy,
   manifest: ManifestName,
   account: Account,
 ): Promise<void> {
@@ -103,13 +102,10 @@ async function checkManifest(
         const isReplaced = copy !== undefined && isLaterWrite(copy, version, manifest.timeMs);
         if (isReplaced && (copy.marker ?? copy).modifiedMs <= atMs) continue;
         // The past dates a write even if the clock was wrong. A later write needs its copy.
-        if (
-          await isInPast(storage, key, atMs) ||
-          (copy && await isRecordedSince(storage, copy, key, manifest.timeMs))
-        ) continue;
+        if (await isInPast(storage, key, atMs)) continue;
+        if (copy && await isRecordedSince(storage, copy, key, manifest.timeMs)) continue;
         // An expiry announces itself in this record, and may have begun during the restore.
-        const record = await findBucketPast(storage);
-        const purgedMs = typeof record === "object" ? record.purgedMs ?? 0 : 0;
+        const purgedMs = (await findIntactBucketPast(storage))?.purgedMs ?? 0;
         const isLost = manifest.timeMs >= Math.max(tracelessMs, purgedMs);
         report(key, copy ? "other content" : "it", isLost);
       } else if (entry.needsHistory && !found && !isLaterWrite(copy, version, manifest.timeMs)) {
@@ -119,11 +115,8 @@ async function checkManifest(
   };
   const pages = new Manifests(root, info).read(manifest, path);
   for await (const entries of withoutListed(pages, remote, path)) {
-    await eachLimited(
-      entries.filter(({ key }) => isSelected(path, key)),
-      INSPECT_CONCURRENCY,
-      check,
-    );
+    const selected = entries.filter(({ key }) => isSelected(path, key));
+    await eachLimited(selected, INSPECT_CONCURRENCY, check);
   }
 }
 
@@ -192,7 +185,6 @@ async function isRecordedSince(
   key: string,
   sinceMs: number,
 ): Promise<boolean> {
-  const past = await findPast(storage, pastNameOf(key));
-  const [newest] = typeof past === "object" ? past.states : [];
+  const newest = (await findIntactPast(storage, key))?.states[0];
   return newest?.id === identityOf(copy) && newest.fromMs >= sinceMs;
 }

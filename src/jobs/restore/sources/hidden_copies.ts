@@ -25,8 +25,8 @@ import {
 import { decodeDocument, RESERVED } from "../../replication/format/reserved_objects.ts";
 import { findGeneration } from "../../replication/format/server_state.ts";
 import { BUCKET_PAST } from "../../replication/past/bucket_past.ts";
-import { type KeyPast, pastNameOf, pastPrefixOf } from "../../replication/past/key_past.ts";
-import { findPast } from "../../replication/past/past_storage.ts";
+import { type KeyPast, pastPrefixOf } from "../../replication/past/key_past.ts";
+import { findIntactPast } from "../../replication/past/past_storage.ts";
 import { openRemotePast, RemotePast } from "../../replication/server/remote_past.ts";
 import { isSelected, type Selection } from "../plan/restore_contract.ts";
 
@@ -89,9 +89,8 @@ export class HiddenCopies {
     const storage = new RemotePast(this.#root, remote, bucket);
     await remote.features();
     for (const start of path === "" ? [""] : [path, ESCAPED_FOLDER]) {
-      for await (
-        const { name, hiddenMs } of this.#versions.listHidden(remote.prefix + start, sinceMs)
-      ) {
+      const hidden = this.#versions.listHidden(remote.prefix + start, sinceMs);
+      for await (const { name, hiddenMs } of hidden) {
         const key = findEscapedKey(name.slice(remote.prefix.length)) ?? remote.findKey(name);
         if (key === undefined || !isSelected(path, key)) continue;
         const subject = `${bucket.name}/${key}`;
@@ -181,8 +180,7 @@ export async function reportHiddenInBucket(
 
 /** Returns whether the key's past decides its state, and the restore needs no ordinary copy. */
 export async function isInPast(storage: RemotePast, key: string, atMs: number): Promise<boolean> {
-  const past = await findPast(storage, pastNameOf(key));
-  const [newest] = typeof past === "object" ? past.states : [];
+  const newest = (await findIntactPast(storage, key))?.states[0];
   return newest !== undefined && (newest.id === undefined || newest.fromMs > atMs);
 }
 

@@ -62,12 +62,6 @@ export async function matchBucket({ store }: ImportDestination, info: BucketInfo
   const { lock: _, ...others } = existing?.settings ?? {};
   const unset = Object.fromEntries(Object.keys(others).map((setting) => [setting, null]));
   const settings = { ...unset, ...info.settings };
-  await store.updateBucket(name, {
-    acl,
-    policy,
-    cors,
-    tags,
-    ...(versioning && { versioning }),
-    settings,
-  });
+  const patch = { acl, policy, cors, tags, ...(versioning && { versioning }), settings };
+  await store.updateBucket(name, patch);
 }

@@ -42,6 +42,7 @@ export interface StoreWriterOptions
 }
 
 type Original = Exclude<OpenOffer, { kind: "absent" }>;
+type Write = (finish: FinishBlob<unknown> | undefined) => Promise<void>;
 
 /** The resolution of modification times on FAT, which is the coarsest. */
 const MTIME_STEP_MS = 2_000;
@@ -173,9 +174,7 @@ export class StoreWriter implements Writer {
     return doubt;
   }
 
-  /**
-   * Hashes a local version in the source's form. Throws if it contradicts the source's evidence.
-   */
+  /** Hashes a local version in the source's form. Throws if it contradicts the evidence. */
   async #readLocal(old: ObjectInfo, object: SourceObject): Promise<ContentCheck> {
     const [{ store }, check] = [this.#options, new ContentCheck(object)];
     const isStored = object.info.meta.encryption?.bytes !== undefined;
@@ -237,33 +236,22 @@ export class StoreWriter implements Writer {
       if (action === "repair" && old !== undefined) {
         const path = store.index.tree?.findPath(old);
         const { mtimeMs } = (path && diskFiles.stat(path)) || fileOf(object);
-        return await this.#withFile(
-          address,
-          { mtimeMs, mode: undefined },
-          (finish) => store.replaceBytes(old, body, () => save(old), isStored, finish),
-        );
+        const replace: Write = (finish) =>
+          store.replaceBytes(old, body, () => save(old), isStored, finish);
+        return await this.#withFile(address, { mtimeMs, mode: undefined }, replace);
       }
       // The new version gets the bucket's default retention.
       const { lock: _, ...meta } = await this.#metaOf(object.info, acl);
-      return await this.#withFile(
-        address,
-        fileOf(object),
-        (finish) =>
-          store.rewrite(
-            withMeta(object.info, meta),
-            object.parts,
-            followedBy(body, save),
-            condition,
-            finish,
-          ),
-      );
+      const saving = followedBy(body, save);
+      const rewrite: Write = (finish) =>
+        store.rewrite(withMeta(object.info, meta), object.parts, saving, condition, finish);
+      return await this.#withFile(address, fileOf(object), rewrite);
     } catch (cause) {
       const isRace = cause instanceof BlobGone ||
         (cause instanceof S3Error && ["PreconditionFailed", "NoSuchKey"].includes(cause.code));
       if (!isRace) throw cause;
-      throw new ObjectProblem("it was left alone, because it changed during the restore", {
-        cause,
-      });
+      const reason = "it was left alone, because it changed during the restore";
+      throw new ObjectProblem(reason, { cause });
     }
   }
 
@@ -292,11 +280,8 @@ export class StoreWriter implements Writer {
       return await this.#readLocal(now, wanted).then((it) => it.hash === check?.hash, () => false);
     };
     const saving = followedBy(body, () => preserve(info, { info, hasContentOf }));
-    return await this.#withFile(
-      info,
-      fileOf(wanted),
-      (finish) => store.restore(info, wanted.parts, saving, undefined, finish),
-    );
+    const restore: Write = (finish) => store.restore(info, wanted.parts, saving, undefined, finish);
+    return await this.#withFile(info, fileOf(wanted), restore);
   }
 
   /** Chooses the default master key for a plaintext whose own key is not available. */
@@ -310,7 +295,7 @@ export class StoreWriter implements Writer {
   async #withFile(
     address: KeyAddress,
     file: NonNullable<SourceObject["file"]>,
-    write: (finish: FinishBlob<unknown> | undefined) => Promise<void>,
+    write: Write,
   ): Promise<string | undefined> {
     const { files, requireWritable } = this.#options;
     requireWritable?.(address);
