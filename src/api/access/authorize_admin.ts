@@ -34,8 +34,8 @@ export function anyAction(first: string, ...others: readonly string[]) {
  * Evaluates `admin:NAME`. An administrator is allowed unless a policy denies the action.
  *
  * An Allow must name the action with its `admin:` prefix. A broader wildcard grants only REPORTS,
- * and only to a caller that may write any user's policies. It grants no more, because a permissions
- * boundary that is written for AWS restricts the IAM API but not this one.
+ * and only to a caller that may write any user's policies, and so could grant them to itself. It
+ * grants no more, because a permissions boundary written for AWS restricts only the IAM API.
  */
 export async function evaluateAction(
   { caller, request, services: { clock, region } }: ActionContext,
