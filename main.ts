@@ -22,8 +22,9 @@ import { checkDataDir } from "./src/server/deployments/required_data_dir.ts";
 import { limitMemory } from "./src/server/memory/limit_memory.ts";
 import { LineWriter } from "./src/server/log/line_writer.ts";
 import { canReload, onHangup, Reloader } from "./src/server/reload.ts";
-import { catchStrayErrors, createServerLog } from "./src/server/log/server_log.ts";
+import { createServerLog } from "./src/server/log/server_log.ts";
 import { openServer } from "./src/server/start_server.ts";
+import { catchStrayErrors } from "./src/server/log/stray_errors.ts";
 
 /** Runs the command line and returns the exit code. */
 async function main(args: readonly string[]): Promise<number> {

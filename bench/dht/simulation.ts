@@ -5,8 +5,7 @@
  * seed.
  */
 
-import type { DhtKey } from "../../src/cluster/dht/distance.ts";
-import { nearest } from "../../src/cluster/dht/distance.ts";
+import { type DhtKey, nearest } from "../../src/cluster/dht/distance.ts";
 import {
   DHT_BUCKET_CONTACTS_MAX,
   DHT_LOOKUP_CONCURRENCY,

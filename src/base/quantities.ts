@@ -16,9 +16,10 @@ export function formatBytes(bytes: number): string {
   return `${unit === 0 || value >= 100 ? Math.round(value) : value.toFixed(1)} ${BYTE_UNITS[unit]}`;
 }
 
+export const HOUR_MS = 3_600_000;
 export const DAY_MS = 86_400_000;
 
-const TIME_UNITS = [[DAY_MS, "day"], [3_600_000, "hour"], [60_000, "minute"]] as const;
+const TIME_UNITS = [[DAY_MS, "day"], [HOUR_MS, "hour"], [60_000, "minute"]] as const;
 
 /** Formats a duration in the largest unit that fits, rounding down. */
 export function formatDuration(ms: number): string {

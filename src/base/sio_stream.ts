@@ -6,15 +6,15 @@
  * stream format of https://github.com/secure-io/sio-go.
  */
 
-import { createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
+import { createCipheriv, randomBytes } from "node:crypto";
 import { concat } from "@std/bytes/concat";
 import { KeyedQueue } from "./async/keyed_queue.ts";
 import { S3Error } from "./errors.ts";
+import { type Cipher, openAead, TAG_BYTES } from "./aead.ts";
 
 const SALT_BYTES = 32;
 const HEADER_BYTES = SALT_BYTES + 1 + 8;
 const FRAGMENT_BYTES = 16_384;
-const TAG_BYTES = 16;
 
 const ARGON2ID = { name: "Argon2id", memory: 65_536, passes: 1, parallelism: 4 };
 const PBKDF2 = { name: "PBKDF2", hash: "SHA-256", iterations: 8192 };
@@ -25,8 +25,6 @@ const ALGORITHMS = [
   { kdf: ARGON2ID, cipher: "chacha20-poly1305" },
   { kdf: PBKDF2, cipher: "aes-256-gcm" },
 ] as const;
-
-export type Cipher = (typeof ALGORITHMS)[number]["cipher"];
 
 /** The cipher, the key and the 8-byte nonce of a stream. */
 interface StreamKey {
@@ -63,6 +61,7 @@ export async function decryptBody(message: Uint8Array, password: string): Promis
   return decryptFragments(message.subarray(HEADER_BYTES), streamKey);
 }
 
+/** Decrypts the fragments of a stream whose key and 8-byte nonce are known. */
 export function decryptFragments(bytes: Uint8Array, streamKey: StreamKey): Uint8Array {
   const { cipher, key, nonce, associatedData } = streamOf(streamKey);
   const fragments = split(bytes, FRAGMENT_BYTES + TAG_BYTES);
@@ -74,20 +73,6 @@ export function decryptFragments(bytes: Uint8Array, streamKey: StreamKey): Uint8
   } catch {
     throw undecryptable();
   }
-}
-
-/** Decrypts and authenticates a ciphertext that ends with its tag. */
-export function openAead(
-  cipher: Cipher,
-  { key, nonce, associatedData }: Record<"key" | "nonce" | "associatedData", Uint8Array>,
-  sealed: Uint8Array,
-): Uint8Array {
-  // Both ciphers have the same interface, but Node's type declarations overload them separately.
-  const name = cipher as "aes-256-gcm";
-  const decipher = createDecipheriv(name, key, nonce, { authTagLength: TAG_BYTES });
-  decipher.setAAD(associatedData);
-  decipher.setAuthTag(sealed.subarray(-TAG_BYTES));
-  return concat([decipher.update(sealed.subarray(0, -TAG_BYTES)), decipher.final()]);
 }
 
 /** Derives the key of a message from its header. */

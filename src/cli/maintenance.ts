@@ -30,14 +30,13 @@ export const MAINTENANCE = { check, backup, index };
 
 async function check(config: Config, log: Log, print: Print): Promise<number> {
   const dataDir = await findDataDir(config.dataDir);
-  const { isRepair, reportFile, stateFile, bytesPerSecondMax } = config.check;
+  const { isRepair, isRestart, isJson, reportFile, stateFile, bytesPerSecondMax } = config.check;
   using stop = openStopSignal(() => Deno.exit(1));
   using bar = new ProgressBar(Deno.stdout);
   if (isRepair) requireStopped(dataDir);
   await using store = await (await findKindOfDataDir(dataDir))
     .openCheck({ ...config, dataDir }, log);
   return await checkStore(store, {
-    ...config.check,
     bar,
     print,
     dataDir,
@@ -47,6 +46,9 @@ async function check(config: Config, log: Log, print: Print): Promise<number> {
     state: new CheckStateFile(stateFile ?? checkStatePath(dataDir)),
     damaged: new DamagedObjects(dataDir),
     checkKey: createKeyCheck(dataDir, config.encryptionKeys, diskFiles),
+    isRepair,
+    isRestart,
+    isJson,
     writeReport: reportFile === undefined
       ? undefined
       : (text) => Deno.writeTextFile(reportFile, text),

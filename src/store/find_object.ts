@@ -1,5 +1,5 @@
 import { ignoreCodes, S3Error } from "../base/errors.ts";
-import type { ObjectInfo, ObjectStore, VersionAddress } from "./object_store.ts";
+import type { BucketInfo, ObjectInfo, ObjectStore, VersionAddress } from "./object_store.ts";
 
 const ignoreAbsent = ignoreCodes("NoSuchKey", "NoSuchVersion", "MethodNotAllowed");
 
@@ -9,6 +9,14 @@ export async function findObject(
   target: VersionAddress,
 ): Promise<ObjectInfo | undefined> {
   return await store.head(target).catch(ignoreAbsent);
+}
+
+/** Returns the bucket, even if its directory is missing. Throws NoSuchBucket. */
+export async function requireBucket(
+  store: Pick<ObjectStore, "findBucket">,
+  name: string,
+): Promise<BucketInfo> {
+  return await store.findBucket(name) ?? Promise.reject(new S3Error("NoSuchBucket"));
 }
 
 /** Returns the error that clients get while a bucket's directory is missing. */

@@ -5,7 +5,7 @@
 
 import { pathToFileURL } from "node:url";
 import { assert } from "@std/assert";
-import { parseLifecycleXml } from "../../src/api/s3/buckets/lifecycle_rules.ts";
+import { formatLifecycle, parseLifecycleXml } from "../../src/api/s3/buckets/lifecycle_rules.ts";
 import { infoOf } from "../../src/store/all_versions.ts";
 import type { ListedVersionEntry } from "../../src/store/object_store.ts";
 import { findRemovals, type Removal } from "../../src/store/rules/lifecycle.ts";
@@ -36,7 +36,7 @@ Deno.test(
     for (const action of ACTIONS) {
       const xml =
         `<LifecycleConfiguration><Rule><Status>Enabled</Status>${action}</Rule></LifecycleConfiguration>`;
-      const rules = JSON.parse(JSON.stringify(parseLifecycleXml(new TextEncoder().encode(xml))));
+      const rules = JSON.parse(formatLifecycle(parseLifecycleXml(new TextEncoder().encode(xml))));
       for (const chain of CHAINS) {
         for (let days = 0; days <= 4; days += 0.25) {
           const given = [versionsOf(chain), rules, {

@@ -18,9 +18,10 @@ import { LIMITS } from "../../base/limits.ts";
 import { decodeUtf8, parseForm, TextError } from "../../base/text.ts";
 import type { Caller } from "../auth/keyring.ts";
 import type { Reply } from "../protocol/reply.ts";
-import { type Members, plainXmlDocument, xmlReply, type XmlValue } from "../protocol/xml.ts";
-import type { Result, ServiceCall, Value } from "./actions/action.ts";
+import { xmlReply } from "../protocol/xml.ts";
+import type { Result, ServiceCall } from "./actions/action.ts";
 import { Input, invalid } from "./actions/input.ts";
+import { resultXml } from "./result_xml.ts";
 import { IAM_ACTIONS, runAction } from "./run_action.ts";
 import { refuseUnsupportedSts, STS_ACTIONS, TOKEN_ACTIONS } from "./sts.ts";
 
@@ -30,11 +31,6 @@ export interface ActionRequest extends Pick<ServiceCall, "request"> {
   readonly services: Omit<AuthContext, "region"> & Pick<ServiceCall, "random" | "region" | "log">;
   readonly admit: (sender: Caller, operation?: string) => Promise<Disposable | undefined>;
 }
-
-const NAMESPACES = {
-  iam: "https://iam.amazonaws.com/doc/2010-05-08/",
-  sts: "https://sts.amazonaws.com/doc/2011-06-15/",
-};
 
 export async function answerAction(
   parts: Pick<ServiceCall, "store" | "configured" | "openId" | "findDocuments">,
@@ -47,10 +43,7 @@ export async function answerAction(
   const reply = (service: "iam" | "sts", result: Result | void) => {
     // STS stores nothing, so its credentials can still be withheld here.
     if (service === "sts") input.requireAllRead(name);
-    const ResponseMetadata = { RequestId: request.id };
-    const members = membersOf({ [`${name}Result`]: result ?? undefined, ResponseMetadata });
-    const xml = plainXmlDocument(`${name}Response`, { "@xmlns": NAMESPACES[service] }, members);
-    return xmlReply(xml, { "cache-control": "no-store" });
+    return xmlReply(resultXml(service, name, result, request.id), { "cache-control": "no-store" });
   };
   const tokenAction = TOKEN_ACTIONS.get(name);
   if (tokenAction !== undefined) {
@@ -86,21 +79,4 @@ function parseInput(rawQuery: string, body: Uint8Array): Input {
     if (!(cause instanceof TextError)) throw cause;
     throw new S3Error("ValidationError", { message: `The request ${cause.message}.`, cause });
   }
-}
-
-/** Presents a result as the XML elements of the query protocol. */
-function membersOf(result: Result): Members {
-  return Object.fromEntries(Object.entries(result).map(([name, it]) => [name, toXml(name, it)]));
-}
-
-function toXml(name: string, value: Value): XmlValue {
-  if (value === undefined) return undefined;
-  // IAM percent-encodes policy documents.
-  if (typeof value !== "object") {
-    return name.endsWith("Document") ? encodeURIComponent(value) : value;
-  }
-  if (value instanceof Date) return value.toISOString().replace(/\.\d+/, "");
-  if (Array.isArray(value)) return { member: value.map((item) => toXml("member", item)) };
-  if (!name.endsWith("Map")) return membersOf(value as Result);
-  return { entry: Object.entries(value).map(([key, value]) => membersOf({ key, value })) };
 }

@@ -24,7 +24,10 @@ export interface Discovery {
 /** The cache keeps anonymous clients from making a server flood a provider or its own log. */
 export class ProviderDocuments {
   readonly #log: Log;
-  readonly #known = new Map<string, Readonly<{ atMs: number; found: Promise<Discovery> }>>();
+  readonly #known = new Map<
+    string,
+    { readonly atMs: number; readonly found: Promise<Discovery> }
+  >();
   /** The time of the last logged failure, by subject. */
   readonly #loggedMs = new Map<string, number>();
 
@@ -34,23 +37,15 @@ export class ProviderDocuments {
 
   /** Discovers a provider that is registered with IAM. Its document must name the same issuer. */
   ofIssuer(issuer: string): Promise<Discovery> {
-    return this.at(issuer.replace(/\/$/, "") + DISCOVERY_PATH, issuer);
+    return this.#find(issuer.replace(/\/$/, "") + DISCOVERY_PATH, issuer);
   }
 
   /**
-   * Discovers the provider at `url`. The configured provider passes no `issuer` to compare, because
-   * servers often reach a provider under an internal name.
+   * Discovers the configured provider. Its issuer may differ from the URL, because servers often
+   * reach a provider under an internal name.
    */
-  at(url: string, issuer?: string): Promise<Discovery> {
-    const name = JSON.stringify([url, issuer]);
-    const known = this.#known.get(name);
-    const nowMs = performance.now();
-    if (known !== undefined && nowMs - known.atMs < DISCOVERY_MS_MAX) return known.found;
-    const found = discover(url, issuer);
-    this.#known.set(name, { atMs: nowMs, found });
-    // Backdate a failed discovery, so that it expires after RETRY_MS.
-    found.catch(() => this.#known.set(name, { atMs: nowMs - DISCOVERY_MS_MAX + RETRY_MS, found }));
-    return found;
+  at(discoveryUrl: string): Promise<Discovery> {
+    return this.#find(discoveryUrl, undefined);
   }
 
   /** Logs `subject` with the messages of an error and its causes. */
@@ -61,6 +56,18 @@ export class ProviderDocuments {
     const reasons: string[] = [];
     for (let each = cause; each instanceof Error; each = each.cause) reasons.push(each.message);
     this.#log.fault("-", `${subject}: ${reasons.join(": ")}`);
+  }
+
+  #find(url: string, issuer: string | undefined): Promise<Discovery> {
+    const name = JSON.stringify([url, issuer]);
+    const known = this.#known.get(name);
+    const nowMs = performance.now();
+    if (known !== undefined && nowMs - known.atMs < DISCOVERY_MS_MAX) return known.found;
+    const found = discover(url, issuer);
+    this.#known.set(name, { atMs: nowMs, found });
+    // Backdate a failed discovery, so that it expires after RETRY_MS.
+    found.catch(() => this.#known.set(name, { atMs: nowMs - DISCOVERY_MS_MAX + RETRY_MS, found }));
+    return found;
   }
 }
 

@@ -15,8 +15,9 @@ const DISK_RESERVE_FILES_MAX = 1000; // reserved inodes
 const DISK_RESERVE_RECHECK_MS = 100;
 
 export class DiskReserve {
-  /** The size of the reserve, in bytes and in inodes. */
+  /** The size of the reserve, in bytes. */
   readonly bytes: number;
+  /** The number of reserved inodes. */
   readonly #inodes: number;
   readonly #files: Files;
   readonly #path: string;

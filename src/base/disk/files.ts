@@ -3,7 +3,7 @@
  * faults.
  */
 
-import { ignoreThrown, S3Error, unlessThrown } from "../errors.ts";
+import { ignoreThrown, S3Error } from "../errors.ts";
 import { KiB, MiB } from "../limits.ts";
 import { withSlashes } from "./system_paths.ts";
 import { callsFor } from "./disk.ts";
@@ -303,7 +303,13 @@ export function identityOf(stat: Pick<FileStat, "dev" | "ino"> | undefined): str
  * even a new file belongs to the user for whom the disk is mounted.
  */
 export function ifOwner(change: () => void): boolean {
-  return unlessThrown(Deno.errors.PermissionDenied, () => (change(), true)) ?? false;
+  try {
+    change();
+    return true;
+  } catch (error) {
+    if (error instanceof Deno.errors.PermissionDenied) return false;
+    throw error;
+  }
 }
 
 /** The fields of statfs(2) that describe capacity. */

@@ -1,6 +1,6 @@
 /**
  * Checks everything except the disk: versions, port, certificate, open file limit, memory,
- * credentials and config file.
+ * credentials and config file, and the versions of the Linux kernel and glibc.
  */
 
 import { devNull } from "node:os";

@@ -1,11 +1,11 @@
 /**
  * Recovers a cluster with `zs3 import`. The surviving data directories are merged into that of a
- * new node, which can serve the data alone. The sources are only read, so the nodes may be running.
- * Their records merge by the same rules as in a running cluster.
+ * new node, which can serve the data alone. The sources are only read, and their records merge by
+ * the same rules as in a running cluster.
  */
 
 import { count } from "../../base/quantities.ts";
-import { type BlockRef, NO_BLOCKS } from "../../cluster/blocks/block.ts";
+import type { BlockRef } from "../../cluster/blocks/block.ts";
 import { objectInfo } from "../../cluster/peers/index/object_record.ts";
 import { findInlineDamage } from "../../cluster/peers/maintenance/inline_repair.ts";
 import {
@@ -13,7 +13,7 @@ import {
   RECORD_SCAN_BATCH,
   type RecordStore,
 } from "../../cluster/peers/records/content_store.ts";
-import { ContentView } from "../../cluster/peers/records/content_view.ts";
+import type { ContentView } from "../../cluster/peers/records/content_view.ts";
 import type { ClusterRecord } from "../../cluster/peers/records/record.ts";
 import { recordPages } from "../../cluster/peers/records/record_ranges.ts";
 import type { ImportRun } from "../../jobs/import/import_report.ts";
@@ -25,81 +25,23 @@ import {
   UNPROVEN,
 } from "../../store/etag_hash.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
-import { systemRandom } from "../../base/async/clock.ts";
-import type { Config } from "../../server/config/config.ts";
-import type { Log } from "../../base/log.ts";
-import { diskFiles } from "../../base/disk/files.ts";
-import { openAlone, openContent, openOfflineNode } from "../../server/deployments/peer_data_dir.ts";
-import type { OfflineStore } from "../../server/deployments/deployment.ts";
-import { createKeyCheck } from "../../store/encryption/key_file.ts";
-import type { Transfer } from "../print.ts";
-import { runImport } from "./import_run.ts";
 
 /** The numbers of current objects and buckets, without the system bucket and its contents. */
-interface RescueTotals {
+export interface RescueTotals {
   readonly buckets: number;
   readonly imported: number;
-}
-
-/** Merges the data directories of nodes into that of a new node. Returns the exit code. */
-export async function importNodes(
-  dataDirs: readonly string[],
-  transfer: Transfer,
-): Promise<number> {
-  using opened = new DisposableStack();
-  const views = dataDirs.map((dataDir) => opened.use(ContentView.open(dataDir, diskFiles)));
-  const { dataDir, encryptionKeys } = transfer.config;
-  const checkKey = createKeyCheck(dataDir, encryptionKeys, diskFiles);
-  return await runImport(transfer, describeRescue, async (run, begin) => {
-    const node = await openOfflineNode(transfer.config, transfer.log);
-    await begin(node, dataDir);
-    return await rescueNodes(views, node.content, { ...run, checkKey });
-  });
-}
-
-/**
- * Presents the nodes as one import source. Records are merged in a temporary directory, and blocks
- * are read in place. Throws StartError if a directory does not belong to a cluster node.
- */
-export async function openNodesSource(
-  dataDirs: readonly string[],
-  config: Config,
-  log: Log,
-): Promise<OfflineStore> {
-  await using opened = new AsyncDisposableStack();
-  const views = dataDirs.map((dataDir) => opened.use(ContentView.open(dataDir, diskFiles)));
-  const temporary = await Deno.makeTempDir({ prefix: "zs3-import-" });
-  opened.defer(() => Deno.remove(temporary, { recursive: true }));
-  // The merged records are temporary, so they need no fsync.
-  const { records } = opened.use(
-    await openContent(
-      { ...config, cluster: undefined, dataDir: temporary, durability: "relaxed" },
-      log,
-    ),
-  );
-  await mergeRecords(views, records);
-  const blocks = {
-    ...NO_BLOCKS,
-    read: (hash: string) => readFrom(views, hash),
-    has: (hash: string) => views.some((view) => view.hasFile(hash)),
-  };
-  const id = systemRandom.bytes(20).toHex();
-  const node = opened.use(await openAlone({ records, blocks }, id, log));
-  await node.ready;
-  const kept = opened.move();
-  return { store: node.store, [Symbol.asyncDispose]: () => kept.disposeAsync() };
 }
 
 /**
  * Merges the sources into `target`, and enters each bucket, version and uploaded part in the
  * account. Can be interrupted and run again.
  */
-async function rescueNodes(
+export async function rescueNodes(
   sources: readonly ContentView[],
   target: ContentStore,
   { account, bar, print, checkKey }: ImportRun,
 ): Promise<RescueTotals> {
-  await mergeRecords(sources, target.records);
+  await mergeRecords(sources, target);
   const missing = await copyBlocks(sources, target, bar);
   const { records } = target;
   const scan: RecordStore["scan"] = (range, limit) => records.scan(range, limit);
@@ -119,7 +61,7 @@ async function rescueNodes(
   return totals;
 }
 
-function describeRescue({ imported, buckets }: RescueTotals): string {
+export function describeRescue({ imported, buckets }: RescueTotals): string {
   return `imported ${count(imported, "object")} in ${count(buckets, "bucket")}`;
 }
 
@@ -154,9 +96,9 @@ async function enterRecord(
  * Merges all records. Tombstones are included, because another node may still hold the deleted
  * record.
  */
-async function mergeRecords(
+export async function mergeRecords(
   sources: readonly ContentView[],
-  records: ContentStore["records"],
+  { records }: Pick<ContentStore, "records">,
 ): Promise<void> {
   for (const source of sources) {
     for (const isDeleted of [false, true]) {
@@ -166,7 +108,10 @@ async function mergeRecords(
           const record = source.find(isDeleted, name);
           if (record === undefined || findInlineDamage(record) === undefined) return record ?? [];
           // Only the first copy of a record is kept, so damaged bytes are replaced beforehand.
-          return sources.map((from) => ({ ...record, inline: from.find(isDeleted, name)?.inline }))
+          return sources.map((other) => ({
+            ...record,
+            inline: other.find(isDeleted, name)?.inline,
+          }))
             .find((copy) => copy.inline && findInlineDamage(copy) === undefined) ?? record;
         }));
         const last = names.at(-1);
@@ -201,7 +146,7 @@ async function copyBlocks(
 }
 
 /** Returns the first intact copy of a block, or undefined if no source has one. */
-async function readFrom(
+export async function readFrom(
   sources: readonly ContentView[],
   hash: string,
 ): Promise<Uint8Array<ArrayBuffer> | undefined> {

@@ -42,7 +42,8 @@ export async function importServer(dataDir: string, transfer: Transfer): Promise
   return await importInto(transfer, async (open, run) => {
     const { account, print } = run;
     const stored = await openStandaloneSource(snapshot.store, dataDir, account);
-    // The key of the record of early buckets, in the destination's system bucket.
+    // Early buckets are the buckets that a pass over the running server has created. This record in
+    // the destination's system bucket lists them, so that the last pass can delete obsolete ones.
     const recordKey = `import/${blake3Hex(dataDir)}.json`;
     const source: ImportSource = {
       ...stored,

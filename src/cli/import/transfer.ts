@@ -72,7 +72,7 @@ export async function importData(transfer: Transfer): Promise<number> {
   for (const source of sources) await requireCompleteSource(source, config);
   const [dataDir = ""] = sources;
   if (target === undefined && await isPeerDataDir(dataDir)) {
-    const { openNodesSource } = await import("./rescue.ts");
+    const { openNodesSource } = await import("./nodes_source.ts");
     await using nodes = await openNodesSource(sources, config, log);
     return await importInto(transfer, async (open, run) => {
       await enterUnfinished(nodes.store, run.account, "leftOut");
@@ -80,7 +80,7 @@ export async function importData(transfer: Transfer): Promise<number> {
     });
   }
   if (target !== undefined && (sources.length > 1 || await isPeerDataDir(dataDir))) {
-    const { importNodes } = await import("./rescue.ts");
+    const { importNodes } = await import("./nodes_source.ts");
     return await importNodes(sources, transfer);
   }
   return await importServer(dataDir, transfer);

@@ -38,6 +38,7 @@ import {
   type Contact,
   type Message,
   type NodeId,
+  nodeStopping,
   PeerError,
   type Reply,
   type Transport,
@@ -339,8 +340,4 @@ export class HttpTransport implements Transport, AsyncDisposable {
       throw new PeerError("unreachable", `${address} can't be reached`, undefined, { cause });
     }
   }
-}
-
-export function nodeStopping(): PeerError {
-  return new PeerError("unreachable", "this node is stopping");
 }

@@ -176,6 +176,10 @@ function receiveDeadline(timers: Timers, bytes: number): Deadline {
   return new Deadline(timers, ms, () => new Error(`${bytes} bytes took longer than ${ms} ms`));
 }
 
+/**
+ * Returns a response without a body, for an unauthenticated or disconnected client, or after an
+ * internal error.
+ */
 function emptyResponse(status: number): Response {
   return new Response(null, { status });
 }

@@ -69,6 +69,11 @@ export class PeerError extends Error {
   }
 }
 
+/** Returns the error of a call that ends because this node is stopping. */
+export function nodeStopping(): PeerError {
+  return new PeerError("unreachable", "this node is stopping");
+}
+
 /** The error that a handler throws to refuse a call. The caller receives PeerError "refused". */
 export class PeerFault extends Error {
   constructor(readonly code: string, message: string) {

@@ -23,9 +23,6 @@ const SUBRESOURCES = {
   "acl": ["ACL", "s3:GetObjectAcl or s3:GetObjectVersionAcl"],
 } as const;
 
-/** Servers count a year as 365 days or by the calendar, and date an upload by its start or end. */
-const TOLERANCE = 1 / 365;
-
 type Subresource = keyof typeof SUBRESOURCES;
 
 export interface RemoteAttributesOptions {
@@ -124,6 +121,9 @@ export function hasGrants(policy: XmlElement | undefined): boolean {
   });
 }
 
+/** Servers count a year as 365 days or by the calendar, and date an upload by its start or end. */
+const RETENTION_TOLERANCE = 1 / 365;
+
 /** Returns whether the retention of a replica is the default of the target's `bucket`. */
 function hasTargetsRetention(
   { marker, modifiedMs, meta: { lock } }: RemoteObject,
@@ -134,7 +134,8 @@ function hasTargetsRetention(
   const lengthMs = retentionMsOf(rule);
   const startMs = lock.retention.untilMs - lengthMs;
   // An equal default of the source starts with the original write, which precedes the copy.
-  return startMs > marker.modifiedMs && Math.abs(startMs - modifiedMs) <= lengthMs * TOLERANCE;
+  return startMs > marker.modifiedMs &&
+    Math.abs(startMs - modifiedMs) <= lengthMs * RETENTION_TOLERANCE;
 }
 
 function retentionOf(

@@ -8,7 +8,7 @@
 
 import { createHmac } from "node:crypto";
 import { concat } from "@std/bytes/concat";
-import { type Cipher, openAead } from "../../base/sio_stream.ts";
+import { type Cipher, openAead } from "../../base/aead.ts";
 
 const VERSION = 0x20;
 const CIPHERS: readonly Cipher[] = ["aes-256-gcm", "chacha20-poly1305"];

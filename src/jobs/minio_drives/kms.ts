@@ -8,7 +8,7 @@ import { Buffer } from "node:buffer";
 import { createCipheriv } from "node:crypto";
 import { posix } from "node:path";
 import { unlessThrown } from "../../base/errors.ts";
-import { decryptFragments, openAead } from "../../base/sio_stream.ts";
+import { decryptFragments } from "../../base/sio_stream.ts";
 import { decodeUtf8 } from "../../base/text.ts";
 import type { Encryption } from "../../store/encryption/encryption.ts";
 import type { MasterKey } from "../../store/encryption/master_keys.ts";
@@ -16,6 +16,7 @@ import { compareUtf8 } from "../../store/names.ts";
 import type { KeyAddress } from "../../store/object_store.ts";
 import { decryptDare, decryptedSize, hmac } from "./dare.ts";
 import type { ObjectMetadata } from "./xl_meta.ts";
+import { openAead } from "../../base/aead.ts";
 
 /** Thrown if the key that something was encrypted with is not available. */
 export class MissingKey extends Error {}

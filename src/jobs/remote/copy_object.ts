@@ -9,13 +9,8 @@
 import { S3Error } from "../../base/errors.ts";
 import { KiB } from "../../base/limits.ts";
 import { hashStateOf, UNPROVEN } from "../../store/etag_hash.ts";
-import { findObject } from "../../store/find_object.ts";
-import type {
-  BucketInfo,
-  KeyAddress,
-  ObjectInfo,
-  VersionAddress,
-} from "../../store/object_store.ts";
+import { findObject, requireBucket } from "../../store/find_object.ts";
+import type { KeyAddress, ObjectInfo, VersionAddress } from "../../store/object_store.ts";
 import { findChange, findNewRetention, type Updatable } from "./find_change.ts";
 import { findMarker, isReplica, type Marker, originalOf, originOf } from "./marker.ts";
 import { findMovedCopy } from "./moved_copy.ts";
@@ -137,10 +132,6 @@ export async function findObstacle(
 export async function cameFrom(remote: RemoteBucket, info: ObjectInfo): Promise<boolean> {
   const marker = findMarker(info);
   return marker !== undefined && marker.origin === (await remote.features()).origin;
-}
-
-export async function requireBucket(store: SourceStore, name: string): Promise<BucketInfo> {
-  return await store.findBucket(name) ?? Promise.reject(new S3Error("NoSuchBucket"));
 }
 
 async function attemptCopy(

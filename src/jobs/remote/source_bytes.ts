@@ -190,7 +190,7 @@ async function* readRange(store: SourceStore, info: ObjectInfo, start: number, s
 }
 
 export async function* chunksOf(body: Body | Uint8Array): Body {
-  // The body of an empty object may be one empty chunk.
+  // The body of an empty object may be one empty chunk, which a caller could take for excess.
   for await (const chunk of body instanceof Uint8Array ? [body] : body) {
     if (chunk.length > 0) yield chunk;
   }

@@ -36,7 +36,7 @@ import { listOmissions, UNFINISHED } from "./verify/omissions.ts";
 import { type VerifiedBatch, verifyBatch, type VerifyQuery } from "./verify/verify_batch.ts";
 import { Holds } from "./targets/holds.ts";
 import { DeletedBuckets } from "./deleted_buckets.ts";
-import { requireBucket } from "../remote/copy_object.ts";
+import { requireBucket } from "../../store/find_object.ts";
 
 /**
  * A cluster without targets looks for new ones one interval later for each this many buckets,

@@ -96,9 +96,15 @@ export async function openJobs(
   const window = config.isTesting ? undefined : windowFor(config.maintenanceWindow, dayMs);
   const expiring = { ...common, isOwn: ownsLifecycle };
   const lifecycle = new Lifecycle({ ...expiring, copies, dayMs, window, fileChanges });
-  const integrity = createIntegrityJobs(config, deployment, log, load, async (...repair) => {
-    const { repairFromCopies } = await import("../restore/restore_online.ts");
-    return await repairFromCopies({ config, store, cipher, replication }, ...repair);
+  const integrity = createIntegrityJobs({
+    config,
+    deployment,
+    load,
+    log,
+    async repairFromCopies(...repair) {
+      const { repairFromCopies } = await import("../restore/restore_online.ts");
+      return await repairFromCopies({ config, store, cipher, replication }, ...repair);
+    },
   });
   const publicAcls = new PublicAclSurvey(store, replacesMinio(config));
 

@@ -17,12 +17,16 @@ import { windowFor } from "../../jobs/daily_window.ts";
 
 const SCRUB_POLL_MS = 1_000; // how soon a requested pass or a repair starts
 
+export interface IntegrityJobsOptions {
+  readonly repairFromCopies: RepairOptions["repairFromCopies"];
+  readonly config: Config;
+  readonly deployment: Deployment;
+  readonly load: SharedLoad;
+  readonly log: Log;
+}
+
 export function createIntegrityJobs(
-  config: Config,
-  { store, integrity }: Deployment,
-  log: Log,
-  load: SharedLoad,
-  repairFromCopies: RepairOptions["repairFromCopies"],
+  { config, deployment: { store, integrity }, load, log, repairFromCopies }: IntegrityJobsOptions,
 ) {
   const { dataDir, scrub: { intervalMs, bytesPerSecondMax } } = config;
   const pacing = { timers, bytesPerSecondMax, wasBusy: () => takeActivity(load) };

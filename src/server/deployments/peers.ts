@@ -6,7 +6,7 @@ import { fingerprintDataDir, openNodeId } from "../../base/disk/node_id.ts";
 import { S3Error } from "../../base/errors.ts";
 import { Md5Thread } from "../../base/hashes/md5_thread.ts";
 import type { Log } from "../../base/log.ts";
-import { byLabel, type Exposition } from "../../base/metrics/exposition.ts";
+import type { Exposition } from "../../base/metrics/exposition.ts";
 import { StartError } from "../../base/start_error.ts";
 import { describeProblem, outageProblem, type Problem } from "../../base/problem.ts";
 import { openLedgerFile } from "../../cluster/blocks/ledger/ledger.ts";
@@ -30,7 +30,7 @@ import { DamagedObjects, WRONG_HASH } from "../../store/damaged_objects.ts";
 import { createBuckets } from "../buckets.ts";
 import type { Config } from "../config/config.ts";
 import { prepareDataDir } from "./data_dir.ts";
-import { exposeBlockTotals, exposeDisks, exposeNode } from "../metrics/cluster_metrics.ts";
+import { exposeDisks, exposePeerNode } from "../metrics/cluster_metrics.ts";
 import { exposeBuckets } from "../metrics/store_metrics.ts";
 import type { Deployment, DeploymentKind, DeploymentStatus } from "./deployment.ts";
 import { backup, nodeIntegrity, openCheck } from "./node_maintenance.ts";
@@ -44,7 +44,6 @@ import {
   measureBlockSpace,
   measureUsableSpace,
 } from "./status_parts.ts";
-import { exposeValues } from "../metrics/descriptions.ts";
 
 const BUCKET_ATTEMPTS_MAX = 60;
 const BUCKET_RETRY_MS = 1_000;
@@ -336,15 +335,13 @@ function exposeMembers(metrics: Exposition, node: ClusterNode, content: DiskCont
   }
   const [records, blocks] = [content.records.stats(), content.blocks.stats()];
   const underReplicatedBlocks = node.knownMissing;
-  exposeNode(metrics, { ...status, underReplicatedBlocks, silentSeconds, blocks });
-  const kinds = Object.entries({ ...records.live, tombstone: records.tombstones });
-  exposeValues(metrics, {
-    zs3_cluster_members: byLabel("state", members),
-    zs3_cluster_records: byLabel("kind", kinds),
-  });
-  exposeBlockTotals(metrics, records);
-  exposeValues(metrics, {
-    zs3_cluster_records_behind: status.isReady ? status.recordsBehind : undefined,
+  exposePeerNode(metrics, {
+    ...status,
+    underReplicatedBlocks,
+    members,
+    silentSeconds,
+    records,
+    blocks,
   });
 }
 

@@ -4,9 +4,9 @@ import process from "node:process";
 import { createInterface } from "node:readline";
 import { systemReason } from "../../base/start_error.ts";
 import { lineLog } from "../log/log.ts";
-import { catchStrayErrors } from "../log/server_log.ts";
 import type { Answer, Call, Report } from "./child_process.ts";
 import { launchInProcess } from "./in_process.ts";
+import { catchStrayErrors } from "../log/stray_errors.ts";
 
 /** Serves with the options from stdin until stdin closes. */
 export async function serveParent(): Promise<void> {

@@ -64,9 +64,10 @@ function unservedLines({ dataDir, cluster }: Config): string[] {
   const entries = listNonBuckets(diskFiles, resolve(dataDir), { includesFiles: true });
   if (entries.length === 0) return [];
   const names = entries.map(({ subject }) => JSON.stringify(subject)).sort();
-  const shown = names.splice(0, UNSERVED_NAMED_MAX).join(", ");
+  const shown = names.slice(0, UNSERVED_NAMED_MAX).join(", ");
+  const more = names.length - UNSERVED_NAMED_MAX;
   return [
-    `  skipped   ${shown}${names.length > 0 ? ` and ${names.length} more` : ""}`,
+    `  skipped   ${shown}${more > 0 ? ` and ${more} more` : ""}`,
     "            Only folders with valid bucket names are served. To serve everything here,",
     `            use another --data-dir with --buckets=NAME:dir=${resolve(dataDir)}`,
   ];

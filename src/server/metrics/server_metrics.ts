@@ -88,7 +88,10 @@ export class ServerMetrics {
   }
 }
 
-/** The latency buckets in seconds, which range from a cache hit to a heavily loaded disk. */
+/**
+ * The latency buckets, which range from a cache hit to a heavily loaded disk. They are listed in
+ * milliseconds and converted to seconds.
+ */
 export const LATENCY_BOUNDS = [1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10_000]
   .map((ms) => ms / 1000);
 

@@ -9,7 +9,6 @@ import { LIMITS } from "../../base/limits.ts";
 import { systemReason } from "../../base/start_error.ts";
 import { IMPORT_CONCURRENCY } from "../../jobs/import/import_contract.ts";
 import { ContentCheck } from "../../jobs/import/source_content.ts";
-import { requireBucket } from "../../jobs/remote/copy_object.ts";
 import { readVersions } from "../../jobs/replication/format/local_keys.ts";
 import type { CopyReader } from "../../jobs/replication/past/copy_reader.ts";
 import { KeyScope } from "../../jobs/replication/past/key_scope.ts";
@@ -30,6 +29,7 @@ import type { Body, BucketInfo } from "../../store/object_store.ts";
 import type { Store } from "../../store/store.ts";
 import type { RunningServer } from "./destination.ts";
 import { listCopies } from "./restore_online.ts";
+import { requireBucket } from "../../store/find_object.ts";
 
 /** The time after which a listing continues without a copy that does not answer. */
 const OPEN_MS_MAX = 30_000;

@@ -3,7 +3,7 @@
 import { parseEncryptionXml } from "../../api/s3/buckets/bucket_encryption.ts";
 import { parseVersioningXml } from "../../api/s3/buckets/bucket_versioning.ts";
 import { parseCorsXml } from "../../api/s3/buckets/cors_rules.ts";
-import { parseLifecycleXml } from "../../api/s3/buckets/lifecycle_rules.ts";
+import { formatLifecycle, parseLifecycleXml } from "../../api/s3/buckets/lifecycle_rules.ts";
 import { isOwnership, parsePublicAccessXml } from "../../api/s3/buckets/public_access.ts";
 import { parseLockXml } from "../../api/s3/lock/bucket_lock.ts";
 import { parseNotificationXml } from "../../api/s3/notification/notification_rules.ts";
@@ -93,7 +93,7 @@ export async function readAllSettings(
     }
   };
   const found = {
-    lifecycle: await take("lifecycle", (xml) => JSON.stringify(parseLifecycleXml(xml))),
+    lifecycle: await take("lifecycle", (xml) => formatLifecycle(parseLifecycleXml(xml))),
     encryption: await take("encryption", (xml) => JSON.stringify(parseEncryptionXml(xml))),
     website: await take("website", (xml) => JSON.stringify(parseWebsiteXml(xml))),
     publicAccess: await take("publicAccessBlock", parsePublicAccessXml, "publicAccess"),

@@ -9,7 +9,7 @@ import { limitMemory } from "../memory/limit_memory.ts";
 import { LineWriter } from "../log/line_writer.ts";
 import { OpenPort } from "../ports/listen.ts";
 import { findDeploymentKind } from "../deployments/deployment_kinds.ts";
-import { catchStrayErrors, createServerLog } from "../log/server_log.ts";
+import { createServerLog } from "../log/server_log.ts";
 import type { TlsPem } from "../ports/tls_files.ts";
 import type { Config } from "../config/config.ts";
 import { RequestGate } from "../../api/admission/request_gate.ts";
@@ -27,6 +27,7 @@ import { RESTART_BACKOFF_MS_MAX } from "../../base/async/backoff.ts";
 import type { LoopTracker } from "../../base/async/run_record.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Sharing } from "../deployments/deployment.ts";
+import { catchStrayErrors } from "../log/stray_errors.ts";
 
 /** The entry module of workers: this file, or the bundle that contains it. */
 export const WORKER_MODULE = import.meta.url;

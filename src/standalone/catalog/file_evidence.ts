@@ -7,6 +7,7 @@
 import type { FileStat } from "../../base/disk/files.ts";
 import type { ObjectRow } from "../../store/rows/catalog_rows.ts";
 import { wasWritten } from "../../store/rows/object_row.ts";
+import { HOUR_MS } from "../../base/quantities.ts";
 
 /** Deno 2.9 rounds a change time down to a whole second. */
 const CTIME_STEP_MS = 1000;
@@ -15,7 +16,6 @@ const CLOCK_TICK_MS = 20;
 /** The amount that marks a recorded change time as provisional. */
 const PROVISIONAL_MS = 1;
 
-const HOUR_MS = 3_600_000;
 const SHIFT_MS_MAX = 24 * HOUR_MS;
 /** The resolutions of modification times on exFAT, on HFS+ and in tar, and on FAT. */
 const MTIME_STEPS_MS = [10, 1000, 2000];

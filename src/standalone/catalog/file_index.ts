@@ -501,8 +501,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
     await catalog.transact((change) =>
       change.uploads.forgetCompletedBefore(clock.now() - LIMITS.completedUploadsRememberedMs)
     );
-    const timeMs = clock.now() - MISSING_MS_MAX;
-    while (await catalog.transact((change) => change.forgetMissing(timeMs, RESCAN_BATCH)));
+    await this.#reconciler.forgetMissing(clock.now() - MISSING_MS_MAX);
   }
 }
 

@@ -36,6 +36,7 @@ import { REUSED_BYTES_MIN } from "../../store/rules/replication_queue.ts";
 import { WRONG_HASH } from "../../store/damaged_objects.ts";
 import { ctimeToRecord, hasNewCtime, isEdited, isJustChanged } from "./file_evidence.ts";
 import { factsOfFile, type FileFacts, inheritedMeta, isHashed, plainRow } from "./file_facts.ts";
+import { RESCAN_BATCH } from "./catalog_session.ts";
 
 /**
  * A larger file that was added by hand gets a placeholder ETag, and is hashed in the background.
@@ -431,6 +432,12 @@ export class FileReconciler implements Disposable {
       (stat.size > REUSED_BYTES_MIN || change.findSearchedMs(bucket) !== undefined);
     if (mayBeMoved) change.moves.noteArrival(bucket, key, change.events.lastSeq());
     return versionId ?? null;
+  }
+
+  /** Deletes the metadata of objects whose files went missing before `timeMs`. */
+  async forgetMissing(timeMs: number): Promise<void> {
+    const forget = (change: CatalogChange) => change.forgetMissing(timeMs, RESCAN_BATCH);
+    while (await this.#context.catalog.transact(forget));
   }
 
   /**

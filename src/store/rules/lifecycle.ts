@@ -211,7 +211,7 @@ function matchesMarker(
     sizeUnder === undefined;
 }
 
-/** Parses the rules in a bucket's settings. */
+/** Parses rules that `formatLifecycle` serialized. */
 export function parseStoredLifecycle(text: string): readonly LifecycleRule[] {
   return JSON.parse(text) as readonly LifecycleRule[];
 }

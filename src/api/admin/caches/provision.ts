@@ -19,6 +19,7 @@ import type {
   CacheRequest,
 } from "./cache_types.ts";
 import { type LifecycleRule, parseStoredLifecycle } from "../../../store/rules/lifecycle.ts";
+import { formatLifecycle } from "../../s3/buckets/lifecycle_rules.ts";
 
 export type CacheServices = Pick<Services, "store" | "identities" | "clock" | "random">;
 export type CacheSpec = Pick<CacheRequest, "name" | "converts"> & CacheLimits & UserChanges;
@@ -86,7 +87,7 @@ export async function putArtifactBucket(
     noncurrent: { days },
     uploadDays: days,
   };
-  const initial = () => ({ lifecycle: JSON.stringify([rule]) });
+  const initial = () => ({ lifecycle: formatLifecycle([rule]) });
   const bucket = await createUnlessExists(store, name, owner, initial);
   if (bucket === undefined) return { outcome: "created" };
   if (isCache(bucket.settings)) {
@@ -102,7 +103,7 @@ export async function putArtifactBucket(
       "Choose another name, or accept their loss with --force.";
     await requireEmpty(store, name, message);
   }
-  const lifecycle = JSON.stringify([...rules.filter(({ id }) => id !== RULE_ID), rule]);
+  const lifecycle = formatLifecycle([...rules.filter(({ id }) => id !== RULE_ID), rule]);
   if (lifecycle === bucket.settings?.lifecycle) return { outcome: "unchanged" };
   await store.updateBucket(name, {
     settings: { lifecycle, lifecycleDocument: null, lifecycleUpdated: null },

@@ -166,7 +166,10 @@ function badKey(header: string, what: string): S3Error {
   );
 }
 
-/** Returns the response headers that describe an object's encryption, if it is encrypted. */
+/**
+ * Returns the response headers that describe an object's encryption, if it is encrypted.
+ * The names are lowercase, because policy conditions look them up.
+ */
 export function encryptionHeaders(encryption: Encryption | undefined): ReplyHeaders {
   if (encryption === undefined) return {};
   const { kind, keyId, context, usesBucketKey } = encryption;

@@ -21,7 +21,7 @@ import {
   PERMISSIONS,
   storedGrants,
 } from "../../protocol/headers/grants.ts";
-import { refuseDeleteMarker } from "../objects/object_tagging.ts";
+import { rethrowForDeleteMarker } from "../objects/object_tagging.ts";
 import { parseXml, type XmlElement } from "../../protocol/xml_reader.ts";
 
 const XSI = { "@xmlns:xsi": "http://www.w3.org/2001/XMLSchema-instance" };
@@ -49,7 +49,7 @@ export const OBJECT_ACL: ObjectSetting = {
   async PutObjectAcl(call) {
     const { operation, services: { store } } = call;
     const bucket = await requireBucket(store, operation.bucket);
-    const { meta } = await store.head(operation).catch(refuseDeleteMarker);
+    const { meta } = await store.head(operation).catch(rethrowForDeleteMarker);
     const acl = await acceptAcl(call, bucket, ownerOfObject(bucket, meta));
     const info = await store.update(operation, { acl }, causeOf(call));
     return new Reply(null, { headers: versionHeader(info) });

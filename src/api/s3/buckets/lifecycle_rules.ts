@@ -73,7 +73,7 @@ export const LIFECYCLE: Setting = {
     }
     await services.store.updateBucket(operation.bucket, {
       settings: {
-        lifecycle: JSON.stringify(rules),
+        lifecycle: formatLifecycle(rules),
         lifecycleDocument: echoLifecycle(body, rules),
         lifecycleUpdated: formatTimestamp(services.clock.now()),
         transitionMinimum,
@@ -126,6 +126,11 @@ function repeat({ name, children, text: content }: XmlElement): Xml {
 
 export function lifecycleDocument(rules: readonly LifecycleRule[]): Xml {
   return xmlDocument(ROOT, { Rule: rules.map(ruleMembers) });
+}
+
+/** Serializes the rules for the bucket's settings. */
+export function formatLifecycle(rules: readonly LifecycleRule[]): string {
+  return JSON.stringify(rules);
 }
 
 function parseRule(rule: XmlElement): LifecycleRule {

@@ -46,7 +46,11 @@ const OPENS_MAX = 8;
 type ReadCall = Pick<ObjectCall, "operation" | "request" | "caller" | "services">;
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetObject.html */
-export async function getObject(call: ReadCall, attempt = 1): Promise<Reply> {
+export function getObject(call: ReadCall): Promise<Reply> {
+  return readObject(call, 1);
+}
+
+async function readObject(call: ReadCall, attempt: number): Promise<Reply> {
   const wanted = await prepareRead(call);
   const { operation, services: { store } } = call;
   using object = await store.open(operation, readReaderKey(call)).catch(async (error) => {
@@ -63,7 +67,7 @@ export async function getObject(call: ReadCall, attempt = 1): Promise<Reply> {
     const verified = await requireSoundEntry(store, operation);
     // An intact replacement proves nothing about the version that is open.
     if (verified.modifiedMs !== object.info.modifiedMs || verified.etag !== object.info.etag) {
-      if (attempt < OPENS_MAX) return getObject(call, attempt + 1);
+      if (attempt < OPENS_MAX) return readObject(call, attempt + 1);
       throw new S3Error("NoSuchKey", { message: "The entry is replaced too often to verify it." });
     }
   }

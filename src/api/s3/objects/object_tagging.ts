@@ -17,7 +17,7 @@ import type { Tags } from "../../../store/object_store.ts";
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutObjectTagging.html */
 export const OBJECT_TAGGING: ObjectSetting = {
   async GetObjectTagging(call) {
-    const info = await call.services.store.head(call.operation).catch(refuseDeleteMarker);
+    const info = await call.services.store.head(call.operation).catch(rethrowForDeleteMarker);
     return xmlReply(taggingDocument(info.meta.tags), versionHeader(info));
   },
   async PutObjectTagging(call) {
@@ -30,14 +30,14 @@ export const OBJECT_TAGGING: ObjectSetting = {
 
 async function setTags(call: ObjectCall, tags: Tags): Promise<ReplyHeaders> {
   const updating = call.services.store.update(call.operation, { tags }, causeOf(call));
-  return versionHeader(await updating.catch(refuseDeleteMarker));
+  return versionHeader(await updating.catch(rethrowForDeleteMarker));
 }
 
 /**
  * Rethrows the error of an operation on an object's tags or ACL. If the current version is a delete
  * marker, S3 answers these operations with MethodNotAllowed instead of NoSuchKey.
  */
-export function refuseDeleteMarker(error: unknown): never {
+export function rethrowForDeleteMarker(error: unknown): never {
   if (!(error instanceof S3Error) || error.deleteMarker === undefined) throw error;
   const details = { ResourceType: "DeleteMarker" };
   throw new S3Error("MethodNotAllowed", { deleteMarker: error.deleteMarker, details });

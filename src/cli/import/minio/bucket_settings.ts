@@ -9,7 +9,11 @@ import { isWebhookArn } from "../../../jobs/events/webhook.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { parseEncryptionXml } from "../../../api/s3/buckets/bucket_encryption.ts";
 import { parseLockXml } from "../../../api/s3/lock/bucket_lock.ts";
-import { echoLifecycle, parseLifecycleXml } from "../../../api/s3/buckets/lifecycle_rules.ts";
+import {
+  echoLifecycle,
+  formatLifecycle,
+  parseLifecycleXml,
+} from "../../../api/s3/buckets/lifecycle_rules.ts";
 import { parseNotificationXml } from "../../../api/s3/notification/notification_rules.ts";
 import { parseTaggingXml } from "../../../api/protocol/headers/tags.ts";
 import { parseVersioningXml } from "../../../api/s3/buckets/bucket_versioning.ts";
@@ -138,7 +142,7 @@ function readLifecycle(xml: Uint8Array, note: (text: string) => void): BucketSet
   if (body === undefined) return {};
   const rules = parseLifecycleXml(body);
   const lifecycleDocument = echoLifecycle(body, rules);
-  return { lifecycle: JSON.stringify(rules), ...(lifecycleDocument && { lifecycleDocument }) };
+  return { lifecycle: formatLifecycle(rules), ...(lifecycleDocument && { lifecycleDocument }) };
 }
 
 function readNotifications(xml: Uint8Array, note: (text: string) => void): BucketSettings {

@@ -7,7 +7,7 @@ import type { Log } from "../../../base/log.ts";
 import type { ImportRun } from "../../../jobs/import/import_report.ts";
 import type { Layout } from "../../../jobs/minio_drives/layout.ts";
 import { compareUsers } from "./compare_users.ts";
-import { type MinioHolder, type MinioKey, type MinioUsers, UserReader } from "./users.ts";
+import { type MinioHolder, type MinioKey, type MinioUsers, readUsers } from "./users.ts";
 import type { ObjectStore } from "../../../store/object_store.ts";
 import { count } from "../../../base/quantities.ts";
 import { StartError } from "../../../base/start_error.ts";
@@ -31,7 +31,7 @@ export async function importUsers(
   log: Log,
   { account, print, deletes }: Omit<ImportRun, "bar">,
 ): Promise<void> {
-  const found = await new UserReader(layout, { keyPairs, encryptionKeys }, account).read();
+  const found = await readUsers(layout, { keyPairs, encryptionKeys }, account);
   const { users, groups, accounts, policies, sessionCount } = found;
   if (sessionCount > 0) {
     const sessions = count(sessionCount, "session");

@@ -57,7 +57,15 @@ export interface MinioUsers {
 const IAM = "config/iam";
 
 /** Reads MinIO's IAM data, and enters each item that cannot be imported in the account. */
-export class UserReader {
+export async function readUsers(
+  layout: Layout,
+  secrets: Secrets,
+  account: Pick<Account, "add">,
+): Promise<MinioUsers> {
+  return await new UserReader(layout, secrets, account).read();
+}
+
+class UserReader {
   readonly #layout: Layout;
   readonly #secrets: Secrets;
   readonly #account: Pick<Account, "add">;

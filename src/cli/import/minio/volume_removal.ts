@@ -18,7 +18,7 @@ import type { Store } from "../../../store/store.ts";
 import type { Transfer } from "../../print.ts";
 import { orMissing, readBucketFolders } from "../../../jobs/minio_drives/layout.ts";
 import { compareUsers } from "./compare_users.ts";
-import { UserReader } from "./users.ts";
+import { readUsers } from "./users.ts";
 import { MinioDir } from "./minio_dir.ts";
 import { openLayout } from "../../../jobs/minio_drives/open_layout.ts";
 import { findMinioStart, findState, saveState, STATE_FILE } from "./volume_state.ts";
@@ -102,7 +102,7 @@ async function verify<Blob>(
   const unreadable: Pick<Account, "add"> = { add: (_, ...item) => account.add("leftOut", ...item) };
   const source = new MinioDir(layout, unreadable);
   const identities = new IdentityStore(store, secretsOf(config.keyPairs, undefined), log);
-  const users = await new UserReader(layout, config, unreadable).read();
+  const users = await readUsers(layout, config, unreadable);
   compareUsers(users, (await identities.current()).identities, account, "leftOut");
   await source.enterUploads(account, "notVerified");
   for (const bucket of await source.listBuckets()) {

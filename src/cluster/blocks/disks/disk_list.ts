@@ -120,7 +120,8 @@ export function findMismatch(
 }
 
 function isEntry(entry: unknown): entry is DiskEntry {
-  return isJsonObject(entry) && /^(data|[0-9a-f]{32})$/.test(String(entry["id"])) &&
+  return isJsonObject(entry) && typeof entry["id"] === "string" &&
+    /^(data|[0-9a-f]{32})$/.test(entry["id"]) &&
     typeof entry["path"] === "string" && typeof entry["isDraining"] === "boolean" &&
     typeof entry["totalBytes"] === "number";
 }

@@ -3,12 +3,10 @@
 import { systemRandom } from "../../../base/async/clock.ts";
 import { KeyedQueue } from "../../../base/async/keyed_queue.ts";
 import { systemTimers, type Timers } from "../../../base/async/timers.ts";
-import { isDataDirLocked } from "../../../base/disk/data_dir.ts";
 import type { Files } from "../../../base/disk/files.ts";
 import { modifyDirectory } from "../../../base/disk/folder_syncs.ts";
 import { openNodeId } from "../../../base/disk/node_id.ts";
 import { type OutageLog, Outages } from "../../../base/disk/outages.ts";
-import { readSmallFile, replaceFile } from "../../../base/disk/small_files.ts";
 import { StartError, systemReason } from "../../../base/start_error.ts";
 import { DiskBlocks, type DiskBlocksOptions } from "./disk_blocks.ts";
 import { BlockDir } from "./block_dir.ts";
@@ -22,6 +20,7 @@ import {
   writeMarker,
 } from "./disk_list.ts";
 import { DiskSet, type DiskSetOptions } from "./disk_set.ts";
+import { becomeDiskUser } from "./disk_user.ts";
 import { planDisks, type PlanOptions } from "./plan_disks.ts";
 import { findDisk, locateDisks } from "../../../base/disk/disk.ts";
 import { resolveAbsolute } from "../../../base/disk/system_paths.ts";
@@ -33,8 +32,6 @@ export interface DisksOptions extends Partial<OutageLog>, Pick<DiskSetOptions, "
 }
 
 export type NodeDisks = DiskBlocks | DiskSet;
-
-const PATH_BYTES_MAX = 4096;
 
 /** The caller must hold the lock of the data directory. Throws StartError for a bad directory. */
 export async function openDisks(options: DiskBlocksOptions & DisksOptions): Promise<NodeDisks> {
@@ -74,33 +71,6 @@ export async function openDisks(options: DiskBlocksOptions & DisksOptions): Prom
   await save();
   opened.move();
   return new DiskSet([...kept], { timers, onFault, loops });
-}
-
-/**
- * Records `dataDir` as the user of the disks. Throws StartError if it is a copy of a data directory
- * whose node is running. Both have the same node id, so the markers cannot tell them apart, and a
- * lock on a disk would prevent unmounting it.
- */
-async function becomeDiskUser(dataDir: string, nodeId: string, files: Files): Promise<void> {
-  const record = `${dataDir}/.index/disks_user`;
-  const previous = readSmallFile(files, record, PATH_BYTES_MAX)?.toString();
-  if (previous === dataDir) return;
-  const isOriginalRunning = previous !== undefined && isDataDirLocked(previous) &&
-    identify(previous, files) !== identify(dataDir, files) &&
-    readSmallFile(files, `${previous}/.node_id`)?.toString().trim() === nodeId;
-  if (isOriginalRunning) {
-    throw new StartError(
-      `${dataDir} is a copy of ${previous}, whose node is running and uses the same disks: ` +
-        "stop that node, or make an independent copy with zs3 backup",
-    );
-  }
-  await replaceFile(files, record, dataDir);
-}
-
-/** Returns a value that is equal for all paths of one data directory, including bind mounts. */
-function identify(dataDir: string, files: Files): string {
-  const stat = files.stat(`${dataDir}/.index`);
-  return `${stat?.dev}/${stat?.ino}`;
 }
 
 /** Claims the new directories, and returns the disks that the node has from now on. */

@@ -195,10 +195,7 @@ export class Sync {
    * Persists the cursors. A stored cursor may lag, but every change before it is always on disk.
    */
   async save(): Promise<void> {
-    const others = new Set(this.#options.membership.others());
-    for (const map of [this.#cursors, this.#followed, this.#behind]) {
-      for (const member of map.keys()) if (!others.has(member)) map.delete(member);
-    }
+    this.#forgetGone();
     await this.#options.records.setValue(CURSORS, Object.fromEntries(this.#cursors));
   }
 
@@ -265,6 +262,13 @@ export class Sync {
       await this.#applyCopies(decodeRecords(data["records"], batch.length));
     }
     return names.length;
+  }
+
+  #forgetGone(): void {
+    const others = new Set(this.#options.membership.others());
+    for (const map of [this.#cursors, this.#followed, this.#behind]) {
+      for (const member of map.keys()) if (!others.has(member)) map.delete(member);
+    }
   }
 
   #startPull(member: MemberKey): Promise<void> {

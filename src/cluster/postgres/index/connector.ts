@@ -30,14 +30,18 @@ export class Connector {
   share = Infinity;
   /** Examines each new session before its first use. */
   inspect: ((session: Session) => Promise<void>) | undefined;
-  /** Whether the most recent session went through a pooler. */
-  isBehindPooler = false;
   /** The hosts, with the last working one first, so that a dead host delays only one connection. */
   #hosts: readonly PostgresHost[];
+  #isBehindPooler = false;
 
   constructor(address: PostgresAddress) {
     this.address = address;
     this.#hosts = address.hosts;
+  }
+
+  /** Whether the most recent session went through a pooler. */
+  get isBehindPooler(): boolean {
+    return this.#isBehindPooler;
   }
 
   /**
@@ -50,7 +54,7 @@ export class Connector {
       try {
         const session = await this.#connectTo(host);
         this.#hosts = [host, ...this.address.hosts.filter((other) => other !== host)];
-        this.isBehindPooler = session.isBehindPooler;
+        this.#isBehindPooler = session.isBehindPooler;
         return session;
       } catch (error) {
         reasons.push(`${host.host}:${host.port}: ${reasonOf(error)}`);

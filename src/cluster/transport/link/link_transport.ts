@@ -17,8 +17,15 @@ import { LINK_KIND, linkHead, linkKey } from "./link_ticket.ts";
 import { encodeMessage, readReply } from "../message_bytes.ts";
 import { LINK_PATH } from "../address.ts";
 import type { ProofKey } from "../proof_key.ts";
-import { type Contact, type Message, PeerError, type Reply, type Transport } from "../transport.ts";
-import { type HttpTransport, nodeStopping, PEER_CALLS_IN_FLIGHT_MAX } from "../http_transport.ts";
+import {
+  type Contact,
+  type Message,
+  nodeStopping,
+  PeerError,
+  type Reply,
+  type Transport,
+} from "../transport.ts";
+import { type HttpTransport, PEER_CALLS_IN_FLIGHT_MAX } from "../http_transport.ts";
 import { LINK_CALL_BYTES_MAX } from "./link_endpoint.ts";
 
 const LINK_OPEN_MS_MAX = 5_000;

@@ -23,6 +23,7 @@ import { PEER_SESSIONS_MAX } from "../http_transport.ts";
 export const PEER_SESSION_MS_MAX = 3_600_000;
 export const PEER_REPLAY_WINDOW = 8192; // sequence numbers tracked per session
 
+/** The decision on a call. The kinds of refusal are outcomes of the peer protocol. */
 export type Admission =
   | { readonly kind: "admitted"; readonly from: Contact }
   /** The token is from another process, expired or evicted. The caller needs a new handshake. */

@@ -17,11 +17,12 @@ export function Breadcrumbs({ bucket, prefix, at, title }: BreadcrumbsProps) {
     const href = linkTo({ page: "objects", bucket, prefix: path, at });
     return { text: name || "(no name)", href };
   });
-  const heading = title ?? links.pop()?.text;
+  const parents = title === undefined ? links.slice(0, -1) : links;
+  const heading = title ?? links.at(-1)?.text;
   return (
     <nav class="breadcrumbs" aria-label="Folders">
       <a href={linkTo({ page: "buckets" })}>Buckets</a>
-      {links.map(({ text, href }) => <a key={href} href={href}>{text}</a>)}
+      {parents.map(({ text, href }) => <a key={href} href={href}>{text}</a>)}
       <h1>{heading}</h1>
     </nav>
   );

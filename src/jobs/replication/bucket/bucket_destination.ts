@@ -4,7 +4,7 @@ import { eachLimited } from "../../../base/async/concurrency.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { systemReason } from "../../../base/start_error.ts";
 import { hashStateOf, UNPROVEN } from "../../../store/etag_hash.ts";
-import { findObject } from "../../../store/find_object.ts";
+import { findObject, requireBucket } from "../../../store/find_object.ts";
 import { isKey } from "../../../store/names.ts";
 import type { ObjectInfo } from "../../../store/object_store.ts";
 import { targetsOf } from "../../../store/rules/replication_targets.ts";
@@ -19,7 +19,6 @@ import {
   type CopyResult,
   deleteCopy,
   findObstacle,
-  requireBucket,
 } from "../../remote/copy_object.ts";
 import { findChange } from "../../remote/find_change.ts";
 import { findMarker, isReplica, originOf } from "../../remote/marker.ts";

@@ -291,8 +291,8 @@ async function findState(
   const states = statesOf(past, copied.current);
   const nearest = states.find(({ fromMs }) => fromMs <= atMs);
   const state = stateAt(past, copied.current, atMs, reachMs);
-  const isExact = nearest && (state.kind === "present" || !isReadable(nearest, copied.current));
-  if (isExact && nearest.id !== undefined) return await describeState(storage, copied, nearest);
+  const usesNearest = nearest && (state.kind === "present" || !isReadable(nearest, copied.current));
+  if (usesNearest && nearest.id !== undefined) return await describeState(storage, copied, nearest);
   if (copied.problem !== undefined && !nearest?.saved) throw new Error(copied.problem);
   if (state.kind !== "notKept" && past !== undefined) return ABSENT;
   const { nearestMs, isUncertain } = state.kind === "notKept" ? state : {};

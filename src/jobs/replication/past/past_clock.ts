@@ -3,9 +3,9 @@
  * the past. A jump forward cannot be told from a stop of the server, so neither ages the past.
  */
 
-import { DAY_MS } from "../../../base/quantities.ts";
+import { DAY_MS, HOUR_MS } from "../../../base/quantities.ts";
 import type { KeyState, Timing } from "./key_past.ts";
-import { HOUR_MS, type Period } from "./retention.ts";
+import type { Period } from "./retention.ts";
 
 export interface PastClock {
   /** The present time. While the system clock is behind, it advances with the running time. */

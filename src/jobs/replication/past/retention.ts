@@ -1,6 +1,6 @@
 /** Decides how long a copy keeps the past, and which states it keeps. */
 
-import { DAY_MS } from "../../../base/quantities.ts";
+import { DAY_MS, HOUR_MS } from "../../../base/quantities.ts";
 import {
   hasOptionalDeletions,
   type ReplicationRule,
@@ -33,7 +33,6 @@ const DEFAULT_KEEP_MS = 30 * DAY_MS;
 export const FOREVER_MS = 365_000 * DAY_MS;
 /** The horizon of a write and of a held expiry, neither of which drops a state for its age. */
 export const AGELESS: Horizon = { expiredMs: -Infinity, dailyMs: -Infinity };
-export const HOUR_MS = 3_600_000;
 /** The age up to which one state is kept for each hour, rather than for each day. */
 export const HOURLY_MS = 2 * DAY_MS;
 

@@ -5,7 +5,7 @@ import type { BucketInfo, ObjectInfo } from "../../../store/object_store.ts";
 import type { Store } from "../../../store/store.ts";
 import { NULL_VERSION } from "../../../store/version_id.ts";
 import { Unsupported } from "../../import/import_contract.ts";
-import { type CopyResult, requireBucket } from "../../remote/copy_object.ts";
+import type { CopyResult } from "../../remote/copy_object.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
 import { BUCKET_LOCKED, RemoteError } from "../../remote/remote_error.ts";
 import { type BucketDestination, compareAndRead } from "../bucket/bucket_destination.ts";
@@ -44,6 +44,7 @@ import { openRemotePast, pastHooksOf, RemotePast } from "./remote_past.ts";
 import { refusesOverwrites } from "../format/revisions.ts";
 import { readBackRemote } from "../../restore/read_back.ts";
 import type { CopyReader } from "../past/copy_reader.ts";
+import { requireBucket } from "../../../store/find_object.ts";
 
 export interface HistoryDestinationOptions {
   readonly store: Store<unknown>;

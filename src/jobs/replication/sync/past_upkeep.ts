@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { backoffMs } from "../../../base/async/backoff.ts";
-import { DAY_MS } from "../../../base/quantities.ts";
+import { DAY_MS, HOUR_MS } from "../../../base/quantities.ts";
 import { findRule } from "../../../store/rules/replication_targets.ts";
 import { admits, type DailyWindow, windowFor } from "../../daily_window.ts";
 import {
@@ -27,7 +27,7 @@ import {
   timeAtAge,
   updateDoubts,
 } from "../past/past_clock.ts";
-import { AGELESS, HOUR_MS } from "../past/retention.ts";
+import { AGELESS } from "../past/retention.ts";
 import { listCovered } from "./file_scan.ts";
 import { readQueue } from "./lost_copies.ts";
 import { INSPECT_CONCURRENCY, listExtras } from "../targets/destination.ts";

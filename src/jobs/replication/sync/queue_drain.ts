@@ -114,7 +114,7 @@ export class QueueDrain {
     const latestMs = this.#latestMs;
     const queuedMs = await findQueuedMs(this.#options);
     progress.syncedMs = Math.min(latestMs, queuedMs - 1);
-    progress.hasBacklog = queuedMs < Infinity;
+    progress.hasBacklog = queuedMs !== Infinity;
     this.#hasSeenEntries = progress.hasBacklog || this.#latestMs > latestMs;
   }
 

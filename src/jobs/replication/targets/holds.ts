@@ -6,7 +6,7 @@
 import { KeyedQueue } from "../../../base/async/keyed_queue.ts";
 import type { Timers } from "../../../base/async/timers.ts";
 import type { Problem } from "../../../base/problem.ts";
-import { formatDuration } from "../../../base/quantities.ts";
+import { formatDuration, HOUR_MS } from "../../../base/quantities.ts";
 import { SYSTEM_BUCKET } from "../../../store/names.ts";
 import type { ObjectStore } from "../../../store/object_store.ts";
 import {
@@ -18,7 +18,7 @@ import {
   setBack,
   timeAtAge,
 } from "../past/past_clock.ts";
-import { AGELESS, type Horizon, HOUR_MS, HOURLY_MS } from "../past/retention.ts";
+import { AGELESS, type Horizon, HOURLY_MS } from "../past/retention.ts";
 import { findProgress, listProgress, type Progress } from "./progress.ts";
 import { changeSystemRecord, findRebuildable, type SystemRecord } from "./system_record.ts";
 import { findMassChange } from "./mass_change.ts";

@@ -5,12 +5,11 @@
 
 import { parentOf } from "../../../base/disk/paths.ts";
 import type { Problem } from "../../../base/problem.ts";
-import { count, DAY_MS } from "../../../base/quantities.ts";
+import { count, DAY_MS, HOUR_MS } from "../../../base/quantities.ts";
 import { allObjects } from "../../../store/all_versions.ts";
 import type { ObjectStore } from "../../../store/object_store.ts";
 import { parseQuota } from "../../../store/quota.ts";
 import type { QueueEntry } from "../../../store/rules/replication_queue.ts";
-import { HOUR_MS } from "../past/retention.ts";
 
 /** The recent replacements in one bucket. They are stored with the progress of a target. */
 export interface ChangeCounts {

@@ -26,7 +26,7 @@ import {
 } from "./server_target.ts";
 import { findRemoval, recordRemoval } from "./removed_targets.ts";
 import { chooseKeepMs, type KeepSettings } from "../past/retention.ts";
-import { requireBucket } from "../../remote/copy_object.ts";
+import { requireBucket } from "../../../store/find_object.ts";
 
 /** Encrypts the credentials of targets with a secret from the server's configuration. */
 export interface CredentialCipher {

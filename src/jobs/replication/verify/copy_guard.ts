@@ -6,7 +6,7 @@
  */
 
 import { S3Error } from "../../../base/errors.ts";
-import { findObject } from "../../../store/find_object.ts";
+import { findObject, requireBucket } from "../../../store/find_object.ts";
 import type { ObjectInfo } from "../../../store/object_store.ts";
 import {
   findRule,
@@ -24,7 +24,6 @@ import { ALL_BUCKETS, covers, listServerTargets, listUnapplied } from "../target
 import type { Sites, SitesOptions } from "../sites.ts";
 import { isProgressComplete } from "../sync/target_report.ts";
 import { type DeclaredTarget, normalizeUrl } from "../targets/target_store.ts";
-import { requireBucket } from "../../remote/copy_object.ts";
 
 /** The longest wait for a target's answer. A write to a full bucket waits for it too. */
 const COPY_CHECK_TIMEOUT_MS = 5_000;

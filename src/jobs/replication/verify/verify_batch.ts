@@ -186,8 +186,8 @@ async function inspectNext(
   const page = await findExtras();
   const extras = new Set(page.keys);
   // A removal that the past has recorded is no difference, although its content is still in place.
-  const recorded = target.keepMs && !takesAll ? page.keys : [];
-  await eachLimited(recorded, INSPECT_CONCURRENCY, async (key) => {
+  const candidates = target.keepMs && !takesAll ? page.keys : [];
+  await eachLimited(candidates, INSPECT_CONCURRENCY, async (key) => {
     const last = (await destination.usePast?.((it) => findIntactPast(it, key)))?.states[0];
     if (last && last.id === undefined && !last.isUnexplained) extras.delete(key);
   });

@@ -97,7 +97,7 @@ export async function verifyPastPage(
 
 /** Returns whether the queue, a retry, a comparison or an expiry may still write a record. */
 export async function isBusy(open: OpenTarget): Promise<boolean> {
-  if (await findQueuedMs(open) < Infinity) return true;
+  if (await findQueuedMs(open) !== Infinity) return true;
   const progress = await loadProgress(open.store, open.bucket, open.target);
   const { hasUncounted = false, expiredMs } = progress.past ?? {};
   return countFailures(progress) > 0 || progress.isBehind || hasUncounted ||

@@ -38,7 +38,7 @@ export interface ServerCopy {
   readonly savedMs?: number;
 }
 
-interface CompletenessOptions extends ServerCopy, Omit<Selection, "bucket"> {
+interface CompletenessRequest extends ServerCopy, Omit<Selection, "bucket"> {
   readonly reader: CopyReader;
 }
 
@@ -46,16 +46,16 @@ const UNVERIFIED = "completeness is not verified";
 
 /** Enters each missing or hidden item in the account, and returns the manifest's time. */
 export async function checkCompleteness(
-  request: CompletenessOptions,
+  request: CompletenessRequest,
   account: Account,
 ): Promise<string | undefined> {
   const { root, remote, reader, path, atMs = Infinity, savedMs } = request;
-  // Deletions leave no trace on the target unless it keeps a past.
   const { copiesDeletions } = request.options;
   const { info: bucket, manifest } = request.bucket;
   const hidden = await HiddenCopies.open(root, [bucket.name], atMs, account);
   if (savedMs !== undefined) await hidden?.checkStates(savedMs);
   const reachMs = reader.record?.keepMs ? reader.reachMs : undefined;
+  // Deletions leave no trace on the target unless it keeps a past.
   const tracelessMs = copiesDeletions ? reachMs ?? Infinity : -Infinity;
   const copy = { remote, bucket, path, copiesDeletions, tracelessMs, sinceMs: bucket.createdMs };
   try {
@@ -76,7 +76,7 @@ export async function checkCompleteness(
 }
 
 async function checkManifest(
-  { root, atMs = Infinity }: CompletenessOptions,
+  { root, atMs = Infinity }: CompletenessRequest,
   { remote, bucket: info, path, tracelessMs, copiesDeletions }: CheckedCopy,
   manifest: ManifestName,
   account: Account,

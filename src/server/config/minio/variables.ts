@@ -1,6 +1,7 @@
 /**
  * Applies the table to the environment, and translates the variables whose values differ in form
- * from those of zs3. Variables of the same form are aliases in the flag table.
+ * from those of zs3. Variables of the same form are aliases in the flag table. Also parses
+ * the list of default buckets.
  */
 
 import { dropLineEnd } from "../../../base/text.ts";

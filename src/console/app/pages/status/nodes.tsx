@@ -1,4 +1,6 @@
-/** The tables of a cluster's nodes and disks, with an explanation of each node state that occurs. */
+/**
+ * The tables of a cluster's nodes and disks, with an explanation of each node state that occurs.
+ */
 
 import type { NodeStatus } from "../../../../api/admin/status.ts";
 import type { DiskStatus } from "../../../../base/disk/disk_status.ts";
