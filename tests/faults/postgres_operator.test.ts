@@ -35,8 +35,8 @@ async function openCluster(count: number, grace = "4s") {
   const postgres = opened.use(await LocalPostgres.startTemporary(false));
   const site = opened.use(await openSite());
   const flags = ["--distributed", `--gc-grace=${grace}`, "--lifecycle-day=2s"];
-  const start = (name: string, url = postgres.url()) =>
-    site.start(name, ...flags, `--index=${url}`);
+  const start = (name: string, url = postgres.url(), more = []) =>
+    site.start(name, ...flags, ...more, `--index=${url}`);
   const nodes = await Promise.all(Array.from({ length: count }, (_, index) => start(`${index}`)));
   await site.configure(nodes[0]);
   const kept = opened.move();
@@ -208,10 +208,22 @@ Deno.test(
 
     assertMatch(
       (await cluster.command(nodes[0], "nodes", "confirm")).stdout,
-      /accepted: all nodes/,
+      /accepted: the nodes could be images/,
     );
+    assertNotMatch(await findProblems(nodes[1]), /could be images/);
     await until(() => isSent("trial"), "the jobs of the confirmed nodes");
-    await until(async () => await findProblems(nodes[1]) === "", "the other node to follow");
+  },
+);
+
+Deno.test(
+  "an image whose --advertise leads to its original does not start",
+  { ignore },
+  async () => {
+    await using cluster = await openCluster(1);
+    const { nodes: [original], postgres } = cluster;
+    cpSync(original.dataDir, `${cluster.dir}/image`, { recursive: true });
+    const flags = [`--advertise=${hostOf(original)}`];
+    await assertRejects(() => cluster.start("image", postgres.url(), flags), Error, "the same id");
   },
 );
 

@@ -14,10 +14,12 @@ const IMAGE_WAIT_MS = CLUSTER_TOKEN_MS + 120_000;
 
 export class ImageWait {
   readonly #timers: Timers;
+  readonly #startedMs: number;
   #endMs = -Infinity;
 
   constructor(timers: Timers) {
     this.#timers = timers;
+    this.#startedMs = timers.elapsed();
   }
 
   get remainingMs(): number {
@@ -26,6 +28,12 @@ export class ImageWait {
 
   get isActive(): boolean {
     return this.remainingMs > 0;
+  }
+
+  /** Returns whether a target must wait. No original has one that was added since the start. */
+  covers(addedMs: number): boolean {
+    const ageMs = this.#timers.now() - addedMs;
+    return this.isActive && (ageMs < 0 || ageMs > this.#timers.elapsed() - this.#startedMs);
   }
 
   /** Begins the wait for a run that was last seen `silentMs` ago, and did not stop normally. */

@@ -48,7 +48,7 @@ export class ClusterNode implements AsyncDisposable {
   readonly usage: PeerUsage;
   readonly dht: Kademlia;
   readonly standing: Pick<Standing, "isClone" | "isCopy" | "noteDuplicate">;
-  readonly imageWait: Pick<Standing["imageWait"], "isActive">;
+  readonly imageWait: Pick<Standing["imageWait"], "isActive" | "covers">;
   readonly #parts: NodeParts;
   readonly #requests: PeerRequests;
   #wakeTasks = () => {};

@@ -245,6 +245,7 @@ export class DatabaseNode implements AsyncDisposable {
     for (const hold of holds) await removeHold(this.#options.database, hold);
     await this.marks.advance({ isConfirmed: true });
     this.interruptions.wait.end();
+    await this.#askOthers("node.confirmed");
     await this.requestHeartbeats();
     return holds;
   }
@@ -452,6 +453,7 @@ export class DatabaseNode implements AsyncDisposable {
       return { hasReported };
     },
     "node.wait": () => this.interruptions.describe(),
+    "node.confirmed": () => this.interruptions.wait.end(),
     "node.inventory": () => ({ inventory: this.#findInventory() }),
     "node.usage": ({ data }) => this.usage.answer(data),
     "bucket.reads": ({ data }) => this.reads.answer(data),

@@ -4,6 +4,7 @@
  * waits, unless a node that is already running reports that it does not.
  */
 
+import type { Random } from "../../base/async/clock.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import type { JsonObject } from "../../base/json.ts";
 import { ImageWait } from "../members/image_wait.ts";
@@ -17,6 +18,7 @@ export interface InterruptionsOptions {
   readonly id: string;
   readonly database: Database;
   readonly timers: Timers;
+  readonly random: Random;
   /** Returns the result of `describe` on each of the other running nodes. */
   readonly askOthers: () => Promise<readonly (Reply | undefined)[]>;
 }
@@ -25,16 +27,20 @@ const FIND_SILENCE = statement(
   `SELECT extract(epoch FROM now()) * 1000 - max(seen) AS silent FROM nodes
     JOIN objects ON bucket = ${RUNNING} AND key = convert_to(id, 'UTF8') WHERE NOT is_removed`,
 );
-const ENTER = statement(`${insertState(RUNNING)} DO NOTHING`);
+const FIND_RUN = statement(`SELECT 1 FROM objects WHERE bucket = ${RUNNING} AND etag = $1`);
+const ENTER = statement(`${insertState(RUNNING)} DO UPDATE SET etag = $3 WHERE objects.etag <> $3`);
 const LEAVE = statement(`DELETE FROM objects WHERE bucket = ${RUNNING} AND key = $1`);
 
 export class Interruptions {
   readonly wait: ImageWait;
   readonly #options: InterruptionsOptions;
-  #isRunning = false;
+  /** The id of this process in its row, which shows that it uses this copy of the database. */
+  readonly #run: string;
+  #state: "starting" | "running" | "stopping" = "starting";
 
   constructor(options: InterruptionsOptions) {
     this.#options = options;
+    this.#run = options.random.bytes(8).toHex();
     this.wait = new ImageWait(options.timers);
   }
 
@@ -49,19 +55,24 @@ export class Interruptions {
   async round(): Promise<void> {
     const { id, database, askOthers } = this.#options;
     for (const reply of this.wait.isActive ? await askOthers() : []) {
-      if (reply) this.wait.follow(reply.data, false);
+      if (reply === undefined) continue;
+      const rows = await database.read(bindQuery(FIND_RUN, String(reply.data["run"])));
+      if (rows.length > 0) this.wait.follow(reply.data, false);
     }
-    this.#isRunning = true;
-    await database.read(bindQuery(ENTER, id, 0, ""));
+    if (this.#state === "stopping") return;
+    this.#state = "running";
+    await database.read(bindQuery(ENTER, id, 0, this.#run));
   }
 
   describe(): JsonObject {
-    return { imageWaitMs: this.wait.remainingMs, isChecked: this.#isRunning };
+    return { imageWaitMs: this.wait.remainingMs, run: this.#run };
   }
 
-  /** Records a normal stop, unless the database is unreachable. */
+  /** Records a normal stop, unless the database is unreachable. It may be called again. */
   async close(): Promise<void> {
-    if (this.#isRunning) await succeeds(this.#leave());
+    if (this.#state === "starting") return;
+    this.#state = "stopping";
+    await succeeds(this.#leave());
   }
 
   async #leave(): Promise<void> {

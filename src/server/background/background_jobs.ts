@@ -71,7 +71,7 @@ export async function openJobs(
       window: config.maintenanceWindow,
       isOwn: ownsEvents,
       isAlone: !isCluster,
-      mayBeImage: deployment.cooperation.mayBeImage,
+      imageWait: deployment.cooperation.imageWait,
     }),
   );
   const { copies } = replication;

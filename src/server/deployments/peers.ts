@@ -163,7 +163,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
     cooperation: {
       ownsLifecycle: (bucket) => node.isNearestTo(bucket),
       ownsEvents: (bucket) => node.isNearestReachableTo(bucket),
-      mayBeImage: () => node.imageWait.isActive,
+      imageWait: node.imageWait,
       reads: node.reads,
       usage: node.usage,
       listening: node.listening,

@@ -120,7 +120,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
   const integrity = nodeIntegrity({ node, damaged, dataDir, hasRecords: false });
   const { store, registry, upkeep, listening, reads, usage } = node;
   const owns = (bucket: string) => node.isNearestTo(bucket);
-  const mayBeImage = () => node.interruptions.wait.isActive;
+  const { wait: imageWait } = node.interruptions;
   const members = () =>
     registry.nodes.filter(({ isRemoved }) => !isRemoved)
       .map((member) => ({ ...member, isSilent: member.silentMs >= LIMITS.nodeUnreachableMs }));
@@ -145,7 +145,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       replicas,
       graceMs: 2 * cluster.gcGraceMs, // The grace period begins when the last lease has ended.
     }),
-    cooperation: { ownsLifecycle: owns, ownsEvents: owns, mayBeImage, reads, usage, listening },
+    cooperation: { ownsLifecycle: owns, ownsEvents: owns, imageWait, reads, usage, listening },
     cluster: {
       ...port.view(node),
       isReady: () => node.isReady && !node.awaitsImport,
@@ -182,7 +182,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       },
       async confirm(isForced) {
         node.requireReady();
-        const waits = mayBeImage() ? ["all nodes were interrupted, and could be images"] : [];
+        const waits = imageWait.isActive ? ["the nodes could be images of a running cluster"] : [];
         const holds = await node.confirm(isForced, () => scheduleComparisons(store, config));
         return holds.map((hold) =>
           holdProblem({ ...hold, pausesJobs: false, refusesClients: false }).message
@@ -209,6 +209,8 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       });
     },
     endStreams() {
+      // Another node may already restart while this one drains its requests.
+      background.run("recording the stop", () => node.interruptions.close());
       listening.endAll();
       port.endLinks();
     },
@@ -372,10 +374,11 @@ function openNode(
 
 /**
  * Throws StartError if another process uses this node's id. Two processes with copies of one data
- * directory would each delete blocks that the other needs.
+ * directory would each delete blocks that the other needs. The node's own address is asked too,
+ * because an image has the `--advertise` of its original.
  */
 async function requireUniqueId(port: PeerPort, lastAddress: string | undefined): Promise<void> {
-  if (lastAddress === undefined || lastAddress === port.address) return;
+  if (lastAddress === undefined) return;
   try {
     await port.transport.identify(lastAddress, VIEW_CALL_MS);
   } catch (error) {

@@ -1,6 +1,7 @@
 /** Tests when a starting node waits because it may be part of an image. */
 
 import { assert, assertEquals } from "@std/assert";
+import { systemRandom as random } from "../../../src/base/async/clock.ts";
 import { systemTimers as timers } from "../../../src/base/async/timers.ts";
 import { prepareSchema } from "../../../src/cluster/postgres/index/schema.ts";
 import { Interruptions } from "../../../src/cluster/postgres/interruptions.ts";
@@ -21,7 +22,7 @@ function test(name: string, body): void {
     }
     await body(async (id: string, ...running: Interruptions[]) => {
       const askOthers = () => Promise.resolve(running.map((one) => ({ data: one.describe() })));
-      const node = new Interruptions({ id, database, timers, askOthers });
+      const node = new Interruptions({ id, database, timers, random, askOthers });
       await node.open();
       await setHeartbeats(0);
       await node.round();
@@ -56,6 +57,26 @@ test("the wait counts from the last heartbeat", async (start) => {
   assert(remainingMs > 0 && remainingMs <= 420_001, `${remainingMs}`);
   await setHeartbeats(721_000);
   assertEquals((await start("a")).wait.isActive, false);
+});
+
+test("a node on another copy of the database does not end the wait", async (start) => {
+  const original = await start("b");
+  await sql(url, "UPDATE objects SET etag = 'earlier run'");
+  assert((await start("a", original)).wait.isActive);
+});
+
+test("a node that is draining its requests has stopped normally", async (start) => {
+  const draining = await start("a");
+  await draining.close();
+  await draining.round();
+  assert(!(await start("b")).wait.isActive);
+});
+
+test("a target that is added after the start does not wait", async (start) => {
+  await start("a");
+  const { wait } = await start("a");
+  const targets = [-3_600_000, 0, 3_600_000].map((offsetMs) => timers.now() + offsetMs);
+  assertEquals(targets.map((addedMs) => wait.covers(addedMs)), [true, false, true]);
 });
 
 test("a confirmation spreads to the other nodes", async (start) => {

@@ -19,8 +19,6 @@ import type { AccountItem } from "../../account.ts";
 /** The number of records that are read concurrently. */
 const RECORD_CONCURRENCY = 16;
 
-export type { BucketId } from "../../remote/marker.ts";
-
 /** Names are relative to the bucket's folder. A write is atomic, and durable when it resolves. */
 export interface PastStorage {
   /** The bucket's identity, from `originOf`. A record with another origin counts as damaged. */

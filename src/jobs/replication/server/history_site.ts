@@ -12,7 +12,7 @@ import { LIMITS } from "../../../base/limits.ts";
 import { isOperatorBucketName, SYSTEM_BUCKET } from "../../../store/names.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import { copiesDeletions } from "../../../store/rules/replication_targets.ts";
-import { originOf } from "../../remote/marker.ts";
+import { type BucketId, originOf } from "../../remote/marker.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
 import { RemoteError } from "../../remote/remote_error.ts";
 import { BucketDestination } from "../bucket/bucket_destination.ts";
@@ -20,7 +20,7 @@ import { openNewTarget, SiteClients } from "../bucket/site_clients.ts";
 import { type Finding, VERIFIED } from "../../finding.ts";
 import type { BucketTarget, Destination } from "../targets/destination.ts";
 import { isFull, reasonOf } from "../sync/key_copier.ts";
-import type { BucketId, PastStorage } from "../past/past_storage.ts";
+import type { PastStorage } from "../past/past_storage.ts";
 import type {
   AcceptedSpec,
   Addition,
@@ -177,11 +177,12 @@ export class HistorySite implements ServerSite {
   }
 
   async findHealth(server: ServerTarget, buckets?: readonly BucketInfo[]): Promise<ServerHealth> {
-    const { store, timers, isOwn, isAlone, mayBeImage } = this.#context;
+    const { store, timers, isOwn, isAlone, imageWait } = this.#context;
     const record = await findSystemRecord<ServerProgress>(store, serverProgressKeyOf(server.id));
     const { claimedFor, isTaken, outage, savedMs, stateHash, stateKeys } = record?.value ?? {};
     // The wait is named first, because a takeover has no effect until the wait has ended.
-    const pause = mayBeImage?.() ? AWAITING_ORIGINAL : isTaken ? SUPERSEDED : undefined;
+    const mayBeImage = claimedFor !== undefined && imageWait?.covers(claimedFor);
+    const pause = mayBeImage ? AWAITING_ORIGINAL : isTaken ? SUPERSEDED : undefined;
     if (pause !== undefined && claimedFor !== undefined && !isAlone) {
       return { mayWrite: false, pausesAll: true, outage: pause, savedMs, isSaved: false };
     }
@@ -296,7 +297,7 @@ export class HistorySite implements ServerSite {
     if (!isDue && schedule.failures > 0) return;
     const progress = await ProgressRecord.open(store, server.id);
     const { stateHash, stateKeys, outage, claimedFor } = progress.value;
-    if (claimedFor !== undefined && this.#context.mayBeImage?.()) return;
+    if (claimedFor !== undefined && this.#context.imageWait?.covers(claimedFor)) return;
     if (buckets.length !== this.#bucketCount) await forgetManifests(store, server.id);
     this.#bucketCount = buckets.length;
     const state = await captureState(this.#context, server, buckets);

@@ -8,6 +8,7 @@
 
 import { S3Error } from "../../../base/errors.ts";
 import type { ObjectStore } from "../../../store/object_store.ts";
+import type { BucketId } from "../../remote/marker.ts";
 import { RemoteBucket, type RemoteTarget } from "../../remote/remote_bucket.ts";
 import { RemoteError, unlessStatus } from "../../remote/remote_error.ts";
 import { normalizeUrl } from "./target_store.ts";
@@ -19,7 +20,6 @@ import {
   type SystemRecord,
   writeSystemRecord,
 } from "./system_record.ts";
-import type { BucketId } from "../past/past_storage.ts";
 
 /**
  * The server's record of a server-wide target. It outlives the target, which may be added again.
@@ -56,8 +56,9 @@ export const TAKEN = "the target holds the copy of another server, so nothing is
 export const SUPERSEDED = `${TAKEN}. The other targets and the webhooks are paused until you ` +
   "take this target over, or remove it with zs3 replication remove --all --to=TARGET";
 
-export const AWAITING_ORIGINAL = "all nodes were interrupted, and could be images of a running " +
-  "cluster. They resume replication and webhooks within 12 minutes, or after zs3 nodes confirm";
+export const AWAITING_ORIGINAL = "a node did not stop normally and none kept running, so the " +
+  "nodes could be images of a running cluster. They resume replication and webhooks within 12 " +
+  "minutes, or after zs3 nodes confirm";
 
 /** Returns the key of a target's `ServerProgress` in the system bucket. */
 export function serverProgressKeyOf(targetId: string): string {

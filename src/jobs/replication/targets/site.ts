@@ -101,8 +101,8 @@ export interface SiteContext {
   readonly isOwn: (bucket: string) => boolean;
   /** Whether no other node reads the results of the checks. */
   readonly isAlone: boolean;
-  /** Returns whether a running original of this cluster may still have the same owner token. */
-  readonly mayBeImage?: (() => boolean) | undefined;
+  /** Covers the targets for which a running original of this cluster may have the same token. */
+  readonly imageWait?: { covers(addedMs: number): boolean } | undefined;
   /** Called when a site has noticed a change that the replicators must follow. */
   readonly onChange: () => Promise<void>;
 }
