@@ -250,6 +250,7 @@ export class ClusterNode implements AsyncDisposable {
       return { data };
     }
     const as = message.data["as"];
+    // `isBeforeSummaries` recognizes earlier releases by this refusal of `cluster.buckets`.
     if (!isMemberKey(as) || nodeOf(as) !== from.id) throw malformed("the member that sends it");
     // A lone node that is called as a member may have been rolled back to before the others joined.
     if (membership.hasOthers) membership.recordContact(from);

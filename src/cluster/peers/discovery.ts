@@ -148,13 +148,14 @@ export class Discovery {
    * every membership change until its next eviction. Throws PeerFault.
    */
   async answerView(from: Contact, data: JsonObject): Promise<JsonObject> {
-    const { transport, membership, standing } = this.#options;
+    const { transport, membership, standing, guard } = this.#options;
     const { as, stages, lineage } = parseView(data);
     // If this node was emptied but kept its id, its old cluster takes it for a member, and skips
     // the comparison of buckets. This node must then start that comparison.
     const isMistaken = [...stages.keys()].map(nodeOf).includes(membership.contact.id) &&
       !belongsTo(lineage, membership.lineage);
-    if (isMistaken && membership.hasOthers && !await this.#mayMerge(from)) {
+    const mayConnect = membership.hasOthers || guard.isMeetingOtherThan(lineage);
+    if (isMistaken && mayConnect && !await this.#mayMerge(from)) {
       throw refounded(membership.contact, from);
     }
     const isRejoining = incarnationOf(as) > 1 && membership.stageOf(as) === undefined;
@@ -206,7 +207,9 @@ export class Discovery {
     const { membership, standing } = this.#options;
     const old = membership.staying().map(nodeOf)
       .find((node) => node !== id && membership.addressOf(node) === address);
-    return old !== undefined && membership.isSettled ? standing.marks.lastSeenMs(old) : undefined;
+    if (old === undefined || !membership.isSettled) return undefined;
+    // A predecessor from before 0.6.0 has left no mark.
+    return standing.marks.lastSeenMs(old) || undefined;
   }
 
   #unmet(): string[] {

@@ -6,7 +6,6 @@
 import { isJsonObject, type Json } from "../../base/json.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { list } from "../transport/message_fields.ts";
-import type { NodeId } from "../transport/transport.ts";
 
 export type Lineage = {
   /** The directories that have ever been part of this node's cluster. */
@@ -22,26 +21,23 @@ export function parseLineage(json: Json | undefined, nodes: readonly string[] = 
   return { own: parse("own"), former: parse("former") };
 }
 
-/** Returns the lineage of a new data directory. */
-export function newLineage(id: NodeId, nowMs: number): Lineage {
-  return { own: [`${id}@${nowMs}`], former: [] };
-}
-
 export function mergeLineage({ own, former }: Lineage, other: Lineage): Lineage {
   return { own: [...new Set([...own, ...other.own])].slice(0, LIMITS.membersEverMax), former };
 }
 
+/** Returns whether one of the cluster's directories has had this node id. */
+export function hasNode({ own, former }: Lineage, id: string): boolean {
+  return [...own, ...former].some((directory) => directory.startsWith(id));
+}
+
 /** Returns whether a node is a member of the cluster, or has the records of one. */
 export function belongsTo(node: Lineage, cluster: Lineage): boolean {
-  const shared = [...new Set(node.own).intersection(new Set(cluster.own))];
-  // One shared node id proves nothing, because that node may have been emptied before 0.6.0.
-  return shared.length > 1 || shared.some((id) => id.includes("@")) ||
-    overlap(node.former, cluster.own);
+  return overlap([...node.own, ...node.former], cluster.own);
 }
 
 /** Returns whether the records of two nodes come from one cluster, so that they may be merged. */
 export function areRelated(one: Lineage, other: Lineage): boolean {
-  return belongsTo(one, other) || overlap([...one.own, ...one.former], other.former);
+  return overlap([...one.own, ...one.former], [...other.own, ...other.former]);
 }
 
 export function overlap(one: readonly string[], other: readonly string[]): boolean {

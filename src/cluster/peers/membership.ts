@@ -16,7 +16,7 @@ import { isStorageFull } from "../members/unavailable.ts";
 import { versionMs, versionNode } from "./consensus/hybrid_clock.ts";
 import type { Timestamp } from "./records/record.ts";
 import { FailedDisks } from "./failed_disks.ts";
-import { type Lineage, mergeLineage, newLineage, overlap } from "./lineage.ts";
+import { type Lineage, mergeLineage, overlap } from "./lineage.ts";
 import { Liveness } from "./liveness.ts";
 import { CLUSTER_RULES, type ClusterRules } from "./rules.ts";
 import { isReplaced } from "./replacement.ts";
@@ -69,6 +69,8 @@ export class Membership implements Members {
   readonly #removed = new Set<MemberKey>();
   #self: MemberKey;
   #mayFound = false;
+  /** Whether a cluster existed before the restart. A joining node learned that only from views. */
+  #wasFounded = false;
   #isEvicted = false;
   /** The highest incarnation that this node had before it was rolled back. */
   #lostIncarnation = 0;
@@ -91,7 +93,7 @@ export class Membership implements Members {
     this.liveness = new Liveness(options.timers, options.goneAfterMs);
     this.#failedDisks = new FailedDisks(options.timers, options.goneAfterMs);
     this.#self = memberKey(options.self.id, 1);
-    this.#lineage = newLineage(options.self.id, options.timers.now());
+    this.#lineage = { own: [`${options.self.id}@${options.timers.now()}`], former: [] };
     this.#load();
     if (!this.#stages.has(this.#self)) this.#setStage(this.#self, STAGE.known);
     this.#gossipedEpoch = this.#epoch;
@@ -141,6 +143,11 @@ export class Membership implements Members {
   /** Whether any other member is known, including from before a restart. */
   get hasOthers(): boolean {
     return this.others().length > 0;
+  }
+
+  /** Whether this node is a member of a cluster with other nodes, or has begun to join one. */
+  get isInCluster(): boolean {
+    return this.hasOthers && (this.#wasFounded || this.#isFounded());
   }
 
   /** Whether this node has been evicted, and must rejoin as a new member. */
@@ -551,6 +558,7 @@ export class Membership implements Members {
         unsharedSinceMs: this.#unsharedSinceMs ?? null,
         ownNodes: this.#ownNodes,
         lineage: this.#lineage,
+        isFounded: this.isInCluster,
         ...(this.hasForeignRecords && { isOfAnotherLife: true }),
       });
       this.#savedStages = stages;
@@ -573,6 +581,7 @@ export class Membership implements Members {
       return;
     }
     this.#self = as;
+    this.#wasFounded = saved["isFounded"] === true;
     for (const [member, stage] of stages) this.#setStage(member, stage);
     this.storage.load(saved["storage"], stages.keys().map(nodeOf));
     const { unsharedSinceMs, ownNodes, isOfAnotherLife } = saved;
@@ -580,8 +589,7 @@ export class Membership implements Members {
     if (isArray(ownNodes)) this.#ownNodes = ownNodes.map(String);
     // Release 0.5.0 saved only the addresses of the former cluster.
     const isUnnamed = isOfAnotherLife === true && lineage.former.length === 0;
-    const loaded = isUnnamed ? { ...lineage, former: [...addresses.keys()] } : lineage;
-    this.#lineage = "lineage" in saved ? loaded : mergeLineage(loaded, this.#lineage);
+    this.#lineage = isUnnamed ? { ...lineage, former: [...addresses.keys()] } : lineage;
     for (const [id, address] of addresses) this.#addresses.set(id, address);
   }
 }

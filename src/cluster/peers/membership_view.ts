@@ -28,11 +28,13 @@ export function parseView({ as, stages, addresses, lineage, expelled }: JsonObje
     throw malformed("a view");
   }
   const members = new Map(entries.map(([member, stage]) => [parseKey(member), parseStage(stage)]));
+  // An evicted node may have been emptied, and have founded another cluster with the same id.
+  const nodes = [...members].flatMap(([key, stage]) => stage < STAGE.gone ? [nodeOf(key)] : []);
   return {
     as,
     stages: members,
     addresses: new Map(places.map(([id, address]) => [id, parseAddress(address)])),
-    lineage: parseLineage(lineage, Array.from(members.keys(), nodeOf)),
+    lineage: parseLineage(lineage, nodes),
     expelled: isMemberKey(expelled) ? expelled : undefined,
   };
 }

@@ -21,9 +21,9 @@ import { ignoreUnavailable, succeeds } from "../members/unavailable.ts";
 import { isArray, list, malformed } from "../transport/message_fields.ts";
 import { isOtherNode } from "../transport/rejection.ts";
 import { type Contact, type NodeId, PeerError, type Transport } from "../transport/transport.ts";
-import { isVersion, type VersionClock } from "./consensus/hybrid_clock.ts";
+import { isVersion, type VersionClock, versionNode } from "./consensus/hybrid_clock.ts";
 import { bucketInfo } from "./index/object_record.ts";
-import { areRelated, belongsTo, type Lineage, parseLineage } from "./lineage.ts";
+import { areRelated, belongsTo, hasNode, type Lineage, parseLineage } from "./lineage.ts";
 import type { Membership } from "./membership.ts";
 import type { RecordStore } from "./records/content_store.ts";
 import { bucketName, objectName, type RecordName, type Timestamp } from "./records/record.ts";
@@ -40,7 +40,10 @@ type Entry = readonly [bucket: string, version: Timestamp, content: typeof CONTE
 type Summary = Pick<Contact, "id" | "address"> & {
   readonly lineage: Lineage;
   readonly buckets: readonly Entry[];
+  /** Whether the node may lack buckets of its cluster, because it is joining or has restarted. */
+  readonly isPartial: boolean;
 };
+type Holder = Pick<Summary, "lineage" | "buckets">;
 /** The reason not to exchange views, if there is one. */
 type Refusal = string | undefined;
 /** A summary, and the address of the node that sent it or passed it on. */
@@ -74,7 +77,9 @@ export class MergeGuard {
     const others = this.#listUnmerged()
       .map((one) => ({ ...one, ageMs: this.#isAwaited(one) ? 0 : nowMs - one.atMs }))
       .sort((one, other) => other.ageMs - one.ageMs);
-    const distinct = new Map(others.map((other) => [other.buckets.join(), other]));
+    const distinct = new Map(
+      others.map((other) => [`${other.isPartial && other.id} ${other.buckets}`, other]),
+    );
     return { ...this.#summarize(), others: [...distinct.values()].slice(0, LIMITS.membersMax) };
   }
 
@@ -94,25 +99,31 @@ export class MergeGuard {
     if (names.length > 0 && !isOlder) await membership.abandonCluster(parseSummary(data).lineage);
   }
 
-  /** Records a node's summaries. Throws PeerFault. */
+  /** Records a node's summaries, and decides with the neighbors about it. Throws PeerFault. */
   async findRefusal(from: Contact, data: JsonObject): Promise<Refusal> {
-    const { membership, isReady } = this.#options;
+    const { membership } = this.#options;
     const summary = this.#record(from, data);
     const consulted = list(data["consulted"] ?? [], LIMITS.membersEverMax, "node ids");
     const isConsulted = consulted.length > 0;
     if (!isConsulted && this.#isOwn(summary)) return undefined;
-    const hasStrangers = this.#listUnmerged().some((other) => !this.#isOwn(other));
-    if (!hasStrangers) return undefined;
-    if (!isConsulted && (membership.isSettled || !membership.hasOthers)) {
-      // The summary of a restarted member may lack its cluster's latest buckets.
-      if (membership.hasOthers && !isReady()) {
-        return `${membership.contact.address} joins no other cluster until it is ready. ` +
-          "Run zs3 status on it for the cause";
-      }
+    if (this.#listUnmerged().every((other) => this.#isOwn(other))) return undefined;
+    const all = [this.#summarize(), ...this.#listUnmerged()].filter(mayHaveBuckets);
+    const partial = all.find((one) =>
+      one.isPartial && all.some((other) => !areRelated(one.lineage, other.lineage))
+    );
+    if (partial === undefined && !isConsulted && (membership.isSettled || !membership.hasOthers)) {
       await succeeds(this.#outdateEmptyBuckets());
     }
     const conflict = this.findConflict();
-    return conflict ? describeProblem(conflict) : await this.#consultNeighbors(summary, consulted);
+    if (conflict !== undefined) return describeProblem(conflict);
+    if (partial === undefined) return await this.#consultNeighbors(summary, consulted);
+    return `${partial.address} joins no other cluster until it is ready. ` +
+      "Run zs3 status on it for the cause";
+  }
+
+  /** Returns whether this node has the summary of a cluster that is unrelated to `lineage`. */
+  isMeetingOtherThan(lineage: Lineage): boolean {
+    return this.#listUnmerged().some((other) => !areRelated(other.lineage, lineage));
   }
 
   /** Returns the reason why this node accepts no node that is new to its cluster, if any. */
@@ -122,7 +133,7 @@ export class MergeGuard {
     const all = [this.#summarize(), ...others];
     for (const one of all) {
       for (const other of all) {
-        const bucket = findThreats(one, other)[0]?.[0];
+        const bucket = (findInherited(one, other) ?? findThreats(one, other)[0])?.[0];
         if (bucket !== undefined) return conflictProblem(bucket, one.address, other.address);
       }
     }
@@ -137,7 +148,10 @@ export class MergeGuard {
     const kept = this.#received.filter((old) => old.source !== source && old.address !== source);
     const isOutdated = ({ address, atMs }: Received): boolean =>
       kept.some((old) => old.source === address && old.atMs > atMs);
-    const added = [own, ...others.filter((other) => !this.#isOwn(other))]
+    // An emptied node must not get its earlier summary back from a neighbor.
+    const isForeign = (other: Summary): boolean =>
+      !this.#isOwn(other) && other.address !== this.#options.membership.contact.address;
+    const added = [own, ...others.filter(isForeign)]
       .map(({ ageMs, ...summary }) => ({ ...summary, source, atMs: nowMs - ageMs }));
     this.#received = [...kept, ...added.filter((one) => !isOutdated(one))];
     return own;
@@ -146,11 +160,11 @@ export class MergeGuard {
   /**
    * Passes the summaries on to the members, and to the other nodes that may be about to join them.
    * Each does the same for its own neighbors that are not among the `consulted` nodes. Returns a
-   * refusal unless all have recorded them, or for a cluster a majority, because two intersect.
+   * refusal unless all have recorded them. A minority of the members may be unreachable.
    */
   async #consultNeighbors(sender: Summary, consulted: readonly Json[]): Promise<Refusal> {
     const { membership, transport } = this.#options;
-    // An empty sender may have answered before this node received one of the summaries.
+    // A sender without buckets is consulted too, because it may not have all of these summaries.
     const met = this.#listReceived().filter((one) =>
       isFirstHand(one) && (one.buckets.length === 0 || !areRelated(sender.lineage, one.lineage))
     );
@@ -172,7 +186,7 @@ export class MergeGuard {
       }
     }));
     const refusal = refusals.find((one) => typeof one === "string");
-    const spare = membership.isSettled && 2 * unreachable.length <= members.length ? members : [];
+    const spare = 2 * unreachable.length <= members.length ? members : [];
     if (refusal !== undefined || unreachable.every((id) => spare.includes(id))) return refusal;
     const addresses = unreachable.map((id) => neighbors.get(id) ?? id).join(", ");
     return `${membership.contact.address} joins no other cluster until it reaches its peers at ` +
@@ -184,7 +198,9 @@ export class MergeGuard {
     const { membership, records, clock, renew } = this.#options;
     if (membership.isAbandoning) return;
     const own = { lineage: membership.lineage, buckets: this.#listOwn() };
-    const threats = this.#listUnmerged().flatMap((other) => findThreats(own, other));
+    // A rewritten record would no longer show that its bucket was inherited.
+    const threats = this.#listUnmerged().filter((other) => !findInherited(own, other))
+      .flatMap((other) => findThreats(own, other));
     for (const [bucket, version, content] of threats) {
       if (content !== "nothing" || clock.isFromTheFuture(version)) continue;
       clock.observe(version);
@@ -197,11 +213,12 @@ export class MergeGuard {
 
   /** Describes this node's buckets, and those of the members that it has yet to pull from. */
   #summarize(): Summary {
-    const { contact: { id, address }, lineage } = this.#options.membership;
+    const { contact: { id, address }, lineage, isInCluster } = this.#options.membership;
+    const isPartial = isInCluster && !this.#options.isReady();
     const merged = this.#listReceived().filter((other) => this.#isMerged(other));
     const entries = [this.#listOwn(), ...merged.map(({ buckets }) => buckets)].flat();
     const buckets = [...new Map(entries.map((entry) => [entry.join(), entry])).values()];
-    return { id, address, lineage, buckets: buckets.slice(0, ENTRIES_MAX) };
+    return { id, address, lineage, buckets: buckets.slice(0, ENTRIES_MAX), isPartial };
   }
 
   #isOwn(other: Summary): boolean {
@@ -225,7 +242,7 @@ export class MergeGuard {
   }
 
   #listUnmerged(): Received[] {
-    return this.#listReceived().filter((one) => one.buckets.length > 0 && !this.#isMerged(one));
+    return this.#listReceived().filter((one) => mayHaveBuckets(one) && !this.#isMerged(one));
   }
 
   /** Returns the recent summaries, and those of members whose records are not here yet. */
@@ -236,9 +253,9 @@ export class MergeGuard {
     );
   }
 
-  #isAwaited({ id }: Summary): boolean {
-    return this.#options.membership.stages.entries()
-      .some(([member, stage]) => stage < STAGE.synced && nodeOf(member) === id);
+  #isAwaited(other: Summary): boolean {
+    return this.#isOwn(other) && this.#options.membership.stages.entries()
+      .some(([member, stage]) => stage < STAGE.synced && nodeOf(member) === other.id);
   }
 }
 
@@ -247,12 +264,16 @@ export function isBeforeSummaries(error: unknown): boolean {
   return error instanceof PeerError && error.message.includes("the member that sends it");
 }
 
+function mayHaveBuckets({ buckets, isPartial }: Summary): boolean {
+  return buckets.length > 0 || isPartial;
+}
+
 function isFirstHand({ source, address }: Received): boolean {
   return source === address;
 }
 
 /** Returns the entries of `other` that could replace an object of `holder`, or its settings. */
-function findThreats(holder: Pick<Summary, "lineage" | "buckets">, other: Summary): Entry[] {
+function findThreats(holder: Holder, other: Summary): Entry[] {
   if (areRelated(holder.lineage, other.lineage)) return [];
   const filled = holder.buckets.filter(([, , content]) => content === "objects");
   const held = Map.groupBy(filled, ([bucket]) => bucket);
@@ -261,13 +282,29 @@ function findThreats(holder: Pick<Summary, "lineage" | "buckets">, other: Summar
   );
 }
 
+/**
+ * Returns a bucket with objects that comes from the other cluster, in a backup that has lost its
+ * node id. That cluster may have deleted them since, and have purged its tombstones.
+ */
+function findInherited(holder: Holder, other: Summary): Entry | undefined {
+  if (areRelated(holder.lineage, other.lineage)) return undefined;
+  return holder.buckets.find(([, version, content]) => {
+    const writer = versionNode(version);
+    return content === "objects" && hasNode(other.lineage, writer) &&
+      !hasNode(holder.lineage, writer);
+  });
+}
+
 function parseSummary(json: Json): Summary & { readonly ageMs: number } {
-  const { id, address, lineage, buckets, ageMs }: JsonObject = isJsonObject(json) ? json : {};
+  const { id, address, lineage, buckets, isPartial, ageMs }: JsonObject = isJsonObject(json)
+    ? json
+    : {};
   return {
     id: String(id),
     address: String(address),
     lineage: parseLineage(lineage),
     buckets: list(buckets, ENTRIES_MAX, "buckets").map(parseEntry),
+    isPartial: isPartial === true,
     ageMs: typeof ageMs === "number" ? ageMs : 0,
   };
 }

@@ -58,13 +58,16 @@ async function gossipRound(parts: NodeParts): Promise<void> {
 }
 
 /** Calls the evicted nodes, because a snapshot of one may not know that it ever had peers. */
-async function recallEvicted({ membership, options: { transport } }: NodeParts): Promise<void> {
+async function recallEvicted(parts: NodeParts): Promise<void> {
+  const { membership, standing: { marks }, options: { transport } } = parts;
   const members = membership.list();
   const used = new Set(
     members.flatMap(({ stage, address }) => stage < STAGE.gone ? [address] : []),
   );
   const message = { ...LIVENESS_PROBE, data: { ...LIVENESS_PROBE.data, as: membership.self } };
   const evicted = members.filter(({ address }) => !used.has(address))
-    .flatMap(({ member }) => membership.contactOf(member) ?? []).slice(-RECALLED_MAX);
+    .flatMap(({ member }) => membership.contactOf(member) ?? [])
+    // A node before 0.6.0 has no mark, and would merge with its caller without comparing buckets.
+    .filter(({ id }) => marks.lastSeenMs(id) > 0).slice(-RECALLED_MAX);
   await Promise.all(evicted.map((node) => succeeds(transport.call(node, message, VIEW_CALL_MS))));
 }

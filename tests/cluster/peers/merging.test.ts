@@ -470,11 +470,12 @@ Deno.test("an emptied member that has kept its id and served alone rejoins", asy
   for (const node of bench.nodes) assertEquals(node.conflict, undefined);
 });
 
-/** Makes the saved views of the stopped nodes look like those of 0.5.0. */
-async function forgetLineages(bench: NodeBench): Promise<void> {
+/** Makes the saved state of the stopped nodes look like that of 0.5.0. */
+async function downgrade(bench: NodeBench): Promise<void> {
   for (const { records } of bench.contents) {
     const { lineage: _, ...released } = records.getValue("cluster.view");
     await bench.drive(records.setValue("cluster.view", released));
+    await bench.drive(records.setValue("cluster.marks", null));
   }
 }
 
@@ -486,7 +487,7 @@ for (const id of ["its", "a new"]) {
     await bench.sleep(60_000);
     await bench.put(0, "key", "later");
     for (const index of [0, 1]) await bench.drive(bench.node(index)[Symbol.asyncDispose]());
-    await forgetLineages(bench);
+    await downgrade(bench);
     const returning = id === "its" ? 2 : 3;
     for (const index of [0, 1, returning]) await bench.start(index);
     await bench.sleep(30_000);
@@ -559,14 +560,101 @@ for (const size of [1, 2]) {
     await fill(bench, 0);
     await refound(bench, size, 60_000);
     for (const node of bench.nodes) await bench.drive(node[Symbol.asyncDispose]());
-    await forgetLineages(bench);
+    await downgrade(bench);
     for (const index of bench.nodes.keys()) {
       await bench.start(index, { ...bootstrapOf(), random: new SeededRandom(200 + index) });
     }
+    // A node that still runs 0.5.0 would merge with any caller.
+    let calls = 0;
+    bench.gate = (from, to) => void (calls += Number(from < 2 && to >= 2));
     await bench.sleep(30_000);
+    assertEquals(calls, 0);
     bench.node(bench.nodes.length - 1).discovered(contactOf(0).address);
     await bench.sleep(60_000);
     assertEquals([await bench.get(0, "key"), await bench.get(2, "key")], ["from 0", "from 2"]);
     assertMatch(bench.node(0).conflict.message, /both use the bucket bucket/);
   });
 }
+
+const stop = (bench: NodeBench, ...indexes: number[]) =>
+  bench.drive(Promise.all(indexes.map((index) => bench.node(index)[Symbol.asyncDispose]())));
+
+Deno.test("an emptied member that moves to another cluster does not connect both", async () => {
+  await using bench = await openClusters(3, 1);
+  await fill(bench, 0, 3);
+  await bench.sleep(3_000);
+  await stop(bench, 2);
+  delete bench.contents[2];
+  let views = 0;
+  // The old cluster's view arrives while the first one for the new cluster is on its way.
+  bench.gate = (from, to, { kind }) => {
+    if (kind === "cluster.view" && from === 2 && to === 3 && views++ === 0) {
+      return bench.loop.sleep(1_200);
+    }
+  };
+  await bench.start(2, { ...bootstrapOf(3), random: new SeededRandom(99) });
+  await bench.sleep(15_000);
+  assertEquals([await bench.get(0, "key"), await bench.get(3, "key")], ["from 0", "from 3"]);
+});
+
+Deno.test("two joining nodes that have restarted do not connect their clusters", async () => {
+  await using bench = await openClusters(3, 3);
+  await fill(bench, 0, 3);
+  await stop(bench, 2, 5);
+  for (const seed of [80, 90]) {
+    for (const [index, first] of [[6, 0], [7, 3]]) {
+      if (bench.nodes[index]) await stop(bench, index);
+      await bench.start(index, { ...bootstrapOf(first), random: new SeededRandom(seed + index) });
+    }
+    await bench.sleep(2_000);
+  }
+  bench.node(6).discovered(contactOf(7).address);
+  await bench.sleep(3_000);
+  for (const index of [2, 5]) await bench.start(index, bootstrapOf(index - 2));
+  await bench.sleep(15_000);
+  assertEquals([await bench.get(6, "key"), await bench.get(7, "key")], ["from 0", "from 3"]);
+  assertEquals([await bench.get(0, "key"), await bench.get(3, "key")], ["from 0", "from 3"]);
+});
+
+Deno.test("two new nodes join after a third that they had met has died", async () => {
+  await using bench = await openClusters(1);
+  await fill(bench, 0);
+  bench.isolate(0);
+  for (const index of [1, 2, 3]) await bench.start(index, bootstrapOf(0, 1, 2));
+  await bench.sleep(3_000);
+  await stop(bench, 3);
+  bench.heal();
+  await bench.sleep(60_000);
+  for (const index of [1, 2]) assertEquals(await bench.get(index, "key"), "from 0");
+});
+
+Deno.test("a backup of a lone node without its id brings back no deleted object", async () => {
+  await using bench = await openClusters(1);
+  await fill(bench, 0);
+  const backup = bench.content(0).snapshot();
+  await bench.drive((await bench.start(1, bootstrapOf(0))).ready);
+  await bench.drive(bench.node(1).store.delete({ bucket, key: "key" }));
+  await bench.sleep(90_000);
+  assertEquals(bench.content(1).records.find(objectName(bucket, "key")), undefined);
+  bench.contents[2] = backup;
+  await bench.start(2, bootstrapOf(1));
+  await bench.sleep(15_000);
+  assertEquals(bench.content(1).records.find(objectName(bucket, "key")), undefined);
+  assertMatch(bench.node(2).obstacle, /both use the bucket bucket/);
+});
+
+Deno.test("an older server at the address of a member of 0.5.0 stays apart", async () => {
+  await using bench = await openClusters(1);
+  await fill(bench, 0);
+  await stop(bench, 0);
+  await bench.sleep(2 * LIMITS.clockAheadMsMax);
+  for (const index of [1, 2, 3]) await bench.start(index, bootstrapOf(1));
+  await bench.sleep(5_000);
+  await fill(bench, 1);
+  await stop(bench, 1, 2, 3);
+  await downgrade(bench);
+  for (const index of [1, 2]) await bench.start(index, bootstrapOf(1));
+  await bench.start(0, { self: { id: contactOf(0).id, address: contactOf(3).address } });
+  await bench.sleep(40_000);
+  assertEquals([await bench.get(0, "key"), await bench.get(1, "key")], ["from 0", "from 1"]);
+});
