@@ -617,15 +617,17 @@ Deno.test("two joining nodes that have restarted do not connect their clusters",
 });
 
 Deno.test("two new nodes join after a third that they had met has died", async () => {
-  await using bench = await openClusters(1);
+  await using bench = await openClusters(2);
   await fill(bench, 0);
-  bench.isolate(0);
-  for (const index of [1, 2, 3]) await bench.start(index, bootstrapOf(0, 1, 2));
+  bench.gate = (from, to) => {
+    if (from < 2 !== to < 2) throw new PeerError("timeout", "lost");
+  };
+  for (const index of [2, 3, 4]) await bench.start(index, bootstrapOf(0, 2, 3));
   await bench.sleep(3_000);
-  await stop(bench, 3);
-  bench.heal();
+  await stop(bench, 4);
+  bench.gate = () => undefined;
   await bench.sleep(60_000);
-  for (const index of [1, 2]) assertEquals(await bench.get(index, "key"), "from 0");
+  for (const index of [2, 3]) assertEquals(await bench.get(index, "key"), "from 0");
 });
 
 Deno.test("a backup of a lone node without its id brings back no deleted object", async () => {
