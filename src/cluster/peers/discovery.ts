@@ -204,12 +204,12 @@ export class Discovery {
 
   /** Returns the time at which the node's predecessor at its address last ran, if it has one. */
   #findVacatedMs({ id, address }: Contact): number | undefined {
-    const { membership, standing } = this.#options;
+    const { membership, standing, timers } = this.#options;
     const old = membership.staying().map(nodeOf)
       .find((node) => node !== id && membership.addressOf(node) === address);
     if (old === undefined || !membership.isSettled) return undefined;
-    // A predecessor from before 0.6.0 has left no mark.
-    return standing.marks.lastSeenMs(old) || undefined;
+    // A predecessor from before 0.6.0 has left no mark, so only recent buckets count as its own.
+    return standing.marks.lastSeenMs(old) || timers.now();
   }
 
   #unmet(): string[] {

@@ -12,22 +12,22 @@ export type Lineage = {
   readonly own: readonly string[];
   /** The directories of the cluster for which this node's records were written, if foreign. */
   readonly former: readonly string[];
+  /** The directories of lone nodes whose objects this cluster has, in a copy with a new node id. */
+  readonly copied: readonly string[];
 };
 
 /** Parses a lineage. Releases before 0.6.0 have none, so their node ids are used instead. */
 export function parseLineage(json: Json | undefined, nodes: readonly string[] = []): Lineage {
-  if (!isJsonObject(json)) return { own: nodes, former: [] };
-  const parse = (name: string) => list(json[name], LIMITS.membersEverMax, "a lineage").map(String);
-  return { own: parse("own"), former: parse("former") };
+  if (!isJsonObject(json)) return { own: nodes, former: [], copied: [] };
+  const parse = (name: string) =>
+    list(json[name] ?? [], LIMITS.membersEverMax, "a lineage").map(String);
+  return { own: parse("own"), former: parse("former"), copied: parse("copied") };
 }
 
-export function mergeLineage({ own, former }: Lineage, other: Lineage): Lineage {
-  return { own: [...new Set([...own, ...other.own])].slice(0, LIMITS.membersEverMax), former };
-}
-
-/** Returns whether one of the cluster's directories has had this node id. */
-export function hasNode({ own, former }: Lineage, id: string): boolean {
-  return [...own, ...former].some((directory) => directory.startsWith(id));
+export function mergeLineage(one: Lineage, other: Lineage): Lineage {
+  const merge = (name: keyof Lineage): string[] =>
+    [...new Set([...one[name], ...other[name]])].slice(0, LIMITS.membersEverMax);
+  return { own: merge("own"), former: one.former, copied: merge("copied") };
 }
 
 /** Returns whether a node is a member of the cluster, or has the records of one. */

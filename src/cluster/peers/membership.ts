@@ -47,6 +47,7 @@ export interface MembershipOptions {
   readonly rules?: Pick<ClusterRules, "isLossAgreed">;
   /** Measures this node's storage. Without it, the node places data as 0.3.0 does. */
   readonly describeStorage?: (() => NodeStorage) | undefined;
+  readonly hasObjects?: () => boolean;
   /** Frees some disk space, after the view could not be saved. */
   readonly makeRoom?: (() => Promise<void>) | undefined;
   /** Returns a failure of the data directory for which this node should be evicted. */
@@ -93,7 +94,7 @@ export class Membership implements Members {
     this.liveness = new Liveness(options.timers, options.goneAfterMs);
     this.#failedDisks = new FailedDisks(options.timers, options.goneAfterMs);
     this.#self = memberKey(options.self.id, 1);
-    this.#lineage = { own: [`${options.self.id}@${options.timers.now()}`], former: [] };
+    this.#lineage = { own: [`${options.self.id}@${options.timers.now()}`], former: [], copied: [] };
     this.#load();
     if (!this.#stages.has(this.#self)) this.#setStage(this.#self, STAGE.known);
     this.#gossipedEpoch = this.#epoch;
@@ -576,8 +577,13 @@ export class Membership implements Members {
     const { as, stages, addresses, lineage } = parseView({ ...saved, as: saved["self"] ?? null });
     if (nodeOf(as) !== this.#options.self.id) {
       const former = lineage.former.length > 0 ? lineage.former : lineage.own;
-      if (addresses.size > 0 || stages.size > 1) this.#lineage = { ...this.#lineage, former };
-      else this.#ownNodes = [this.#options.self.id];
+      const isLone = addresses.size === 0 && stages.size <= 1;
+      const copied = [
+        ...lineage.copied,
+        ...isLone && this.#options.hasObjects?.() ? lineage.own : [],
+      ];
+      this.#lineage = { ...this.#lineage, former: isLone ? [] : former, copied };
+      if (isLone) this.#ownNodes = [this.#options.self.id];
       return;
     }
     this.#self = as;

@@ -21,9 +21,9 @@ import { ignoreUnavailable, succeeds } from "../members/unavailable.ts";
 import { isArray, list, malformed } from "../transport/message_fields.ts";
 import { isOtherNode } from "../transport/rejection.ts";
 import { type Contact, type NodeId, PeerError, type Transport } from "../transport/transport.ts";
-import { isVersion, type VersionClock, versionNode } from "./consensus/hybrid_clock.ts";
+import { isVersion, type VersionClock } from "./consensus/hybrid_clock.ts";
 import { bucketInfo } from "./index/object_record.ts";
-import { areRelated, belongsTo, hasNode, type Lineage, parseLineage } from "./lineage.ts";
+import { areRelated, belongsTo, type Lineage, overlap, parseLineage } from "./lineage.ts";
 import type { Membership } from "./membership.ts";
 import type { RecordStore } from "./records/content_store.ts";
 import { bucketName, objectName, type RecordName, type Timestamp } from "./records/record.ts";
@@ -43,7 +43,6 @@ type Summary = Pick<Contact, "id" | "address"> & {
   /** Whether the node may lack buckets of its cluster, because it is joining or has restarted. */
   readonly isPartial: boolean;
 };
-type Holder = Pick<Summary, "lineage" | "buckets">;
 /** The reason not to exchange views, if there is one. */
 type Refusal = string | undefined;
 /** A summary, and the address of the node that sent it or passed it on. */
@@ -102,15 +101,20 @@ export class MergeGuard {
   /** Records a node's summaries, and decides with the neighbors about it. Throws PeerFault. */
   async findRefusal(from: Contact, data: JsonObject): Promise<Refusal> {
     const { membership } = this.#options;
+    const earlier = this.#received;
     const summary = this.#record(from, data);
     const consulted = list(data["consulted"] ?? [], LIMITS.membersEverMax, "node ids");
     const isConsulted = consulted.length > 0;
     if (!isConsulted && this.#isOwn(summary)) return undefined;
     if (this.#listUnmerged().every((other) => this.#isOwn(other))) return undefined;
-    const all = [this.#summarize(), ...this.#listUnmerged()].filter(mayHaveBuckets);
-    const partial = all.find((one) =>
+    // A ready member that consults this node knows the buckets of their cluster.
+    const self = this.#isOwn(summary) && !summary.isPartial ? summary : this.#summarize();
+    const all = [self, ...this.#listUnmerged()].filter(mayHaveBuckets);
+    const partial = [summary, ...all].find((one) =>
       one.isPartial && all.some((other) => !areRelated(one.lineage, other.lineage))
     );
+    // A refused node connects nothing, and its summary must not keep other nodes out.
+    if (partial === summary) this.#received = earlier;
     if (partial === undefined && !isConsulted && (membership.isSettled || !membership.hasOthers)) {
       await succeeds(this.#outdateEmptyBuckets());
     }
@@ -133,11 +137,24 @@ export class MergeGuard {
     const all = [this.#summarize(), ...others];
     for (const one of all) {
       for (const other of all) {
-        const bucket = (findInherited(one, other) ?? findThreats(one, other)[0])?.[0];
+        const bucket = (this.#findCopied(one, other) ?? findThreats(one, other)[0])?.[0];
         if (bucket !== undefined) return conflictProblem(bucket, one.address, other.address);
       }
     }
     return undefined;
+  }
+
+  /**
+   * Returns a bucket with objects, if its holder began as a copy of a node of the other cluster.
+   * That cluster may have deleted the objects since, and have purged their tombstones.
+   */
+  #findCopied({ lineage, buckets }: Summary, other: Summary): Entry | undefined {
+    if (areRelated(lineage, other.lineage)) return undefined;
+    // A lineage lacks the nodes that were evicted before 0.6.0.
+    const evicted = (this.#isOwn(other) ? this.#options.membership.list() : [])
+      .flatMap(({ member, stage }) => stage === STAGE.gone ? [nodeOf(member)] : []);
+    if (!overlap(lineage.copied, [...other.lineage.own, ...evicted])) return undefined;
+    return buckets.find(([, , content]) => content === "objects");
   }
 
   /** Replaces the summaries from a node's address, and returns the node's own. */
@@ -198,9 +215,7 @@ export class MergeGuard {
     const { membership, records, clock, renew } = this.#options;
     if (membership.isAbandoning) return;
     const own = { lineage: membership.lineage, buckets: this.#listOwn() };
-    // A rewritten record would no longer show that its bucket was inherited.
-    const threats = this.#listUnmerged().filter((other) => !findInherited(own, other))
-      .flatMap((other) => findThreats(own, other));
+    const threats = this.#listUnmerged().flatMap((other) => findThreats(own, other));
     for (const [bucket, version, content] of threats) {
       if (content !== "nothing" || clock.isFromTheFuture(version)) continue;
       clock.observe(version);
@@ -273,26 +288,13 @@ function isFirstHand({ source, address }: Received): boolean {
 }
 
 /** Returns the entries of `other` that could replace an object of `holder`, or its settings. */
-function findThreats(holder: Holder, other: Summary): Entry[] {
+function findThreats(holder: Pick<Summary, "lineage" | "buckets">, other: Summary): Entry[] {
   if (areRelated(holder.lineage, other.lineage)) return [];
   const filled = holder.buckets.filter(([, , content]) => content === "objects");
   const held = Map.groupBy(filled, ([bucket]) => bucket);
   return other.buckets.filter(([bucket, version, content]) =>
     held.get(bucket)?.every(([, own]) => content !== "nothing" || own < version)
   );
-}
-
-/**
- * Returns a bucket with objects that comes from the other cluster, in a backup that has lost its
- * node id. That cluster may have deleted them since, and have purged its tombstones.
- */
-function findInherited(holder: Holder, other: Summary): Entry | undefined {
-  if (areRelated(holder.lineage, other.lineage)) return undefined;
-  return holder.buckets.find(([, version, content]) => {
-    const writer = versionNode(version);
-    return content === "objects" && hasNode(other.lineage, writer) &&
-      !hasNode(holder.lineage, writer);
-  });
 }
 
 function parseSummary(json: Json): Summary & { readonly ageMs: number } {

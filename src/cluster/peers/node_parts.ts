@@ -35,6 +35,7 @@ import { QuorumUpgrade } from "./quorum_upgrade.ts";
 import { Reaper } from "./reaper.ts";
 import { type ContentStore, recordReferences } from "./records/content_store.ts";
 import { bucketName, type ClusterRecord, type RecordName } from "./records/record.ts";
+import { namePages } from "./records/record_ranges.ts";
 import { CLUSTER_RULES, type ClusterRules } from "./rules.ts";
 import { type Origin, Standing } from "./standing.ts";
 
@@ -93,6 +94,8 @@ export function assembleNode(options: ClusterNodeOptions, onChange: () => void):
   const membership = new Membership({
     ...options,
     values: records,
+    hasObjects: () =>
+      [...namePages(records, "bucket")].flat().some(({ bucket }) => records.hasObjects(bucket)),
     findDiskFailure() {
       // A node stays if its disk is merely full, or may hold the only copy of a write.
       const outage = terms.writeQuorum > 1 ? records.findOutage("writes") : undefined;

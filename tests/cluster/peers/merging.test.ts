@@ -630,19 +630,48 @@ Deno.test("two new nodes join after a third that they had met has died", async (
   for (const index of [2, 3]) assertEquals(await bench.get(index, "key"), "from 0");
 });
 
-Deno.test("a backup of a lone node without its id brings back no deleted object", async () => {
+for (const release of ["0.5.0", "0.6.0"]) {
+  Deno.test(`a lone node's backup of ${release} without its id brings back no deleted object`, async () => {
+    await using bench = await openClusters(1);
+    await fill(bench, 0);
+    bench.contents[3] = bench.content(0).snapshot();
+    for (const index of [1, 2]) await bench.drive((await bench.start(index, bootstrapOf(0))).ready);
+    await bench.drive(bench.node(1).store.delete({ bucket, key: "key" }));
+    await stop(bench, 0);
+    await bench.sleep(120_000);
+    assertEquals(bench.content(1).records.find(objectName(bucket, "key")), undefined);
+    await stop(bench, 1, 2);
+    if (release === "0.5.0") await downgrade(bench);
+    for (const index of [1, 2, 3]) await bench.start(index, bootstrapOf());
+    await bench.drive(bench.node(3).ready);
+    await bench.drive(bench.node(3).store.updateBucket(bucket, { acl: "public-read" }));
+    bench.node(3).discovered(contactOf(1).address);
+    await bench.sleep(15_000);
+    assertEquals(bench.content(1).records.find(objectName(bucket, "key")), undefined);
+    assertMatch(bench.node(1).conflict.message, /both use the bucket bucket/);
+  });
+}
+
+Deno.test("an emptied machine joins the server to which its data has moved", async () => {
   await using bench = await openClusters(1);
   await fill(bench, 0);
-  const backup = bench.content(0).snapshot();
-  await bench.drive((await bench.start(1, bootstrapOf(0))).ready);
-  await bench.drive(bench.node(1).store.delete({ bucket, key: "key" }));
-  await bench.sleep(90_000);
-  assertEquals(bench.content(1).records.find(objectName(bucket, "key")), undefined);
-  bench.contents[2] = backup;
-  await bench.start(2, bootstrapOf(1));
-  await bench.sleep(15_000);
-  assertEquals(bench.content(1).records.find(objectName(bucket, "key")), undefined);
-  assertMatch(bench.node(2).obstacle, /both use the bucket bucket/);
+  await reuseRecords(bench, [0], 1);
+  await bench.drive((await bench.start(1, bootstrapOf())).ready);
+  delete bench.contents[0];
+  await bench.drive((await bench.start(0, bootstrapOf(1))).ready);
+  assertEquals(await bench.get(0, "key"), "from 0");
+});
+
+Deno.test("a leftover node of a dead cluster keeps no node out of another", async () => {
+  await using bench = await openClusters(2, 2);
+  await fill(bench, 0);
+  await stop(bench, 2, 3);
+  await bench.start(2, bootstrapOf(0));
+  await bench.sleep(3_000);
+  await bench.start(4, bootstrapOf(0));
+  await bench.sleep(10_000);
+  assertMatch(bench.node(2).obstacle, /until it is ready/);
+  assertEquals(await bench.get(4, "key"), "from 0");
 });
 
 Deno.test("an older server at the address of a member of 0.5.0 stays apart", async () => {
