@@ -30,7 +30,10 @@ export class ImageWait {
     return this.remainingMs > 0;
   }
 
-  /** Returns whether a target must wait. No original has one that was added since the start. */
+  /**
+   * Returns whether the wait applies to a target. A target that was added since this process
+   * started is exempt, because the original cluster cannot have it.
+   */
   covers(addedMs: number): boolean {
     const ageMs = this.#timers.now() - addedMs;
     return this.isActive && (ageMs < 0 || ageMs > this.#timers.elapsed() - this.#startedMs);

@@ -70,7 +70,7 @@ export class Membership implements Members {
   readonly #removed = new Set<MemberKey>();
   #self: MemberKey;
   #mayFound = false;
-  /** Whether a cluster existed before the restart. A joining node learned that only from views. */
+  /** The saved result of `isInCluster`, because the views that prove it are lost in a restart. */
   #wasFounded = false;
   #isEvicted = false;
   /** The highest incarnation that this node had before it was rolled back. */

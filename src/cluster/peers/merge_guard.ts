@@ -98,7 +98,10 @@ export class MergeGuard {
     if (names.length > 0 && !isOlder) await membership.abandonCluster(parseSummary(data).lineage);
   }
 
-  /** Records a node's summaries, and decides with the neighbors about it. Throws PeerFault. */
+  /**
+   * Records a node's summaries, and returns a reason not to exchange views with it. May rewrite
+   * this cluster's bucket records, and call the neighbors. Throws PeerFault.
+   */
   async findRefusal(from: Contact, data: JsonObject): Promise<Refusal> {
     const { membership } = this.#options;
     const earlier = this.#received;
@@ -113,7 +116,7 @@ export class MergeGuard {
     const partial = [summary, ...all].find((one) =>
       one.isPartial && all.some((other) => !areRelated(one.lineage, other.lineage))
     );
-    // A refused node connects nothing, and its summary must not keep other nodes out.
+    // The sender is refused, so its summary is discarded. It would otherwise block other nodes.
     if (partial === summary) this.#received = earlier;
     if (partial === undefined && !isConsulted && (membership.isSettled || !membership.hasOthers)) {
       await succeeds(this.#outdateEmptyBuckets());
@@ -203,8 +206,8 @@ export class MergeGuard {
       }
     }));
     const refusal = refusals.find((one) => typeof one === "string");
-    const spare = 2 * unreachable.length <= members.length ? members : [];
-    if (refusal !== undefined || unreachable.every((id) => spare.includes(id))) return refusal;
+    const tolerated = 2 * unreachable.length <= members.length ? members : [];
+    if (refusal !== undefined || unreachable.every((id) => tolerated.includes(id))) return refusal;
     const addresses = unreachable.map((id) => neighbors.get(id) ?? id).join(", ");
     return `${membership.contact.address} joins no other cluster until it reaches its peers at ` +
       `${addresses}. Start them, or start it with an empty data directory`;

@@ -1,7 +1,7 @@
 /**
  * Decides whether the nodes and their database may be images of a running cluster. A node has a row
  * from the time when it is ready until it stops normally. A starting node that finds such rows
- * waits, unless a node that is already running reports that it does not.
+ * waits, unless a running node reports that it is not waiting.
  */
 
 import type { Random } from "../../base/async/clock.ts";
@@ -51,7 +51,7 @@ export class Interruptions {
     await this.#leave();
   }
 
-  /** Follows the running nodes, and writes this node's row, which a restore may have removed. */
+  /** Adopts a running node's shorter wait, and writes this node's row, in case of a restore. */
   async round(): Promise<void> {
     const { id, database, askOthers } = this.#options;
     for (const reply of this.wait.isActive ? await askOthers() : []) {
