@@ -18,6 +18,7 @@ export interface S3Request {
 
 /** Large bodies are sent as UNSIGNED-PAYLOAD, so that the suite covers both modes. */
 const SIGNED_BODY_BYTES_MAX = 256 * 1024;
+const ATTEMPTS_MAX = 10;
 
 export class S3Connection implements Disposable {
   readonly #base: URL;
@@ -31,12 +32,15 @@ export class S3Connection implements Disposable {
 
   /**
    * Sends a request and throws the server's error. A HEAD has no error body, so its 404 is
-   * NoSuchKey.
+   * NoSuchKey. Repeats a listing that has reached its time limit while indexing, as SDKs do.
    */
   async send(request: S3Request): Promise<S3Reply> {
-    const reply = await this.#sendRaw(request, payloadHash(request.body ?? new Uint8Array()));
-    if (reply.status < 300) return reply;
-    throw await errorOf(request, reply);
+    for (let attempt = 1;; attempt++) {
+      const reply = await this.#sendRaw(request, payloadHash(request.body ?? new Uint8Array()));
+      if (reply.status < 300) return reply;
+      const error = await errorOf(request, reply);
+      if (attempt === ATTEMPTS_MAX || !error.message.includes("still being indexed")) throw error;
+    }
   }
 
   /** Sends a request for an operation that can report an error in the XML of a 200 response. */
