@@ -19,7 +19,7 @@ import { isServerDown, RemoteError } from "../../jobs/remote/remote_error.ts";
 import { findDocument, readAllSettings } from "../../server/restore/remote_settings.ts";
 import { RemoteSource, type SourceBucket, sourceBucket } from "../../jobs/import/remote_source.ts";
 import { importStore } from "../../jobs/restore/import_store.ts";
-import { matchBucket } from "../../jobs/restore/writers/open_bucket.ts";
+import { type MakeBucket, matchBucket } from "../../jobs/restore/writers/open_bucket.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
 
 const HIDDEN_KEYS = "MinIO does not list a key a/b if it also has a key a, so such objects are " +
@@ -65,10 +65,10 @@ export async function importRemote(
     );
   }
   if (isMinio) run.print(HIDDEN_KEYS);
-  const totals = await importStore(new RemoteSource(buckets, destination.store), destination, run, {
-    existing: "match",
-    makeBucket: (to, info) => matchExcept(to, info, [...deniedSettings.get(info.name) ?? []]),
-  });
+  const source = new RemoteSource(buckets, destination.store);
+  const makeBucket: MakeBucket = (to, info) =>
+    matchExcept(to, info, [...deniedSettings.get(info.name) ?? []]);
+  const totals = await importStore(source, destination, run, makeBucket);
   for (const { info, attributes } of buckets) attributes.enterOmissions(run.account, info.name);
   return totals;
 }

@@ -28,18 +28,18 @@ type Subresource = keyof typeof SUBRESOURCES;
 export interface RemoteAttributesOptions {
   readonly hasLock: boolean;
   readonly hasAcls: boolean;
-  /** The bucket, if it is a replication target. Its default retention is then not restored. */
+  /** The bucket, if it is a single bucket's target. Its default retention is not restored. */
   readonly target?: Pick<BucketInfo, "settings">;
 }
 
 export class RemoteAttributes {
-  readonly #target: Pick<BucketInfo, "settings">;
+  readonly #target: Pick<BucketInfo, "settings"> | undefined;
   /** The subresources that the bucket's objects may have. */
   readonly #possible: Set<Subresource>;
   /** The number of affected versions and the first key, by attribute and cause. */
   readonly #omissions = new Map<string, { what: string; first: string; versions: number }>();
 
-  constructor({ hasLock, hasAcls, target = {} }: RemoteAttributesOptions) {
+  constructor({ hasLock, hasAcls, target }: RemoteAttributesOptions) {
     this.#target = target;
     this.#possible = new Set([
       "tagging",
@@ -58,7 +58,8 @@ export class RemoteAttributes {
     // MinIO counts tags for every reader, and has no ACLs.
     const isMinio = isFromMinio(headers);
     // A copy of the whole server, which is read with a cache, has all tags in its histories.
-    const hasTags = (await place.remote.features()).hasTags && !place.remote.client.dialect.cache;
+    const hasHistories = place.remote.client.dialect.cache && this.#target === undefined;
+    const hasTags = (await place.remote.features()).hasTags && !hasHistories;
     const [tagging, retention, hold, acl] = await Promise.all([
       this.#find(place, "tagging", !object.savedTags && (object.hasTags || (hasTags && !isMinio))),
       this.#find(place, "retention", shown.retention === undefined),
@@ -127,7 +128,7 @@ const RETENTION_TOLERANCE = 1 / 365;
 /** Returns whether the retention of a replica is the default of the target's `bucket`. */
 function hasTargetsRetention(
   { marker, modifiedMs, meta: { lock } }: RemoteObject,
-  bucket: Pick<BucketInfo, "settings">,
+  bucket: Pick<BucketInfo, "settings"> = {},
 ): boolean {
   const rule = findDefaultRetention(bucket);
   if (!rule || marker === undefined || lock?.retention?.mode !== rule.mode) return false;

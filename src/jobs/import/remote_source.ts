@@ -49,9 +49,13 @@ export function sourceBucket(
   found: RemoteSettings,
   hasAcls: boolean,
 ): SourceBucket {
-  const fresh = { name, createdMs: Date.now(), owner: undefined, region: undefined };
   const attributes = new RemoteAttributes({ hasLock: found.settings?.lock !== undefined, hasAcls });
-  return { remote, attributes, info: { ...fresh, acl: "private", ...found } };
+  return { remote, attributes, info: newBucket(name, found) };
+}
+
+export function newBucket(name: string, found: RemoteSettings): api.BucketInfo {
+  const fresh = { name, createdMs: Date.now(), owner: undefined, region: undefined };
+  return { ...fresh, acl: "private", ...found };
 }
 
 export class RemoteSource implements ImportSource {

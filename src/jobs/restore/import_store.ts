@@ -27,12 +27,7 @@ import { hasVersion } from "./writers/compare_records.ts";
 import { type MakeBucket, matchBucket, openBucket } from "./writers/open_bucket.ts";
 import type { StoreWriter } from "./writers/store_writer.ts";
 
-export interface ImportRules {
-  readonly existing: "match" | "keepNewer";
-  readonly makeBucket: MakeBucket;
-}
-
-interface Import extends ImportRules, ImportRun {
+interface Import extends ImportRun {
   readonly source: ImportSource;
   readonly store: Store<unknown>;
   /** The bytes of the versions that were processed or skipped, and those of all versions. */
@@ -42,31 +37,26 @@ interface Import extends ImportRules, ImportRun {
 /** Imports all buckets, and enters each bucket, setting and version in the account. */
 export async function importStore(
   source: ImportSource,
-  { store, preserve, files }: ImportDestination,
+  { store, preserve }: ImportDestination,
   run: ImportRun,
-  rules: ImportRules = { existing: "match", makeBucket: matchBucket },
+  makeBucket: MakeBucket = matchBucket,
 ): Promise<ImportTotals> {
   const [listed, all] = [await source.listBuckets(), { ...NO_TOTALS }];
   const buckets = listed.filter(({ isMissing }) => !isMissing);
   for (const { name } of listed.filter(({ isMissing }) => isMissing)) {
     run.account.add("failed", name, "its directory is missing in the source: mount or restore it");
   }
-  const isMatch = rules.existing === "match";
-  const destination = {
-    store,
-    preserve,
-    ...(isMatch ? { trustsRecords: !run.rereads } : { files }),
-  };
+  const destination = { store, preserve, trustsRecords: !run.rereads };
   // The total costs a listing of the whole source, and only the bar needs it.
   const total = run.bar.isShown === false ? 0 : await measure(source, buckets).catch(stopAtOutage);
-  const job = { ...run, ...rules, source, store, progress: { done: 0, total } };
+  const job = { ...run, source, store, progress: { done: 0, total } };
   for (const bucket of buckets) {
     const totals = bucket.name === SYSTEM_BUCKET ? { ...NO_TOTALS } : all;
-    const writer = await openBucket(destination, bucket, rules.makeBucket, run, totals);
+    const writer = await openBucket(destination, bucket, makeBucket, run, totals);
     await importBucket(job, bucket.name, writer, totals).catch(stopAtOutage);
   }
   run.bar.erase();
-  for (const { name } of isMatch ? await store.listBuckets() : []) {
+  for (const { name } of await store.listBuckets()) {
     if (name === SYSTEM_BUCKET || listed.some((bucket) => bucket.name === name)) continue;
     run.print(`${name}: this bucket is not in the source and was left unchanged`);
   }
@@ -108,14 +98,12 @@ async function importBucket(
   });
   totals.buckets++;
   restore.addTo(totals);
-  if (job.existing === "match") {
-    totals.deleted += await handleLeftovers(job, bucket, writer, listed);
-  }
+  totals.deleted += await handleLeftovers(job, bucket, writer, listed);
 }
 
 /** Returns the tasks of one key, oldest first, so that the last version ends up current. */
 async function tasksOf(job: Import, listed: readonly ListedVersionEntry[]): Promise<Task[]> {
-  const { source, store, existing } = job;
+  const { source, store } = job;
   const [tasks, originals] = [[] as Task[], new Map<string, number>()];
   let isSuperseded = false;
   for (const [index, entry] of listed.entries()) {
@@ -124,7 +112,8 @@ async function tasksOf(job: Import, listed: readonly ListedVersionEntry[]): Prom
       await asProblem(source.describe(entry.object))
         .catch((error) => concernsOneVersion(error) ? undefined : Promise.reject(error));
     const version = object ? { ...entry, object } : entry;
-    const [info, policy] = [infoOf(version), { existing, originals, isSuperseded }];
+    const info = infoOf(version);
+    const policy = { existing: "match", originals, isSuperseded } as const;
     originals.set(writeIdOf(info), listed.length - index);
     tasks.push({ key: info.key, subject: nameOf(version), policy, offers: offer(job, entry) });
     isSuperseded ||= index < listed.length - 1 && await hasVersion(store, version);

@@ -12,12 +12,12 @@ import { withManifests } from "../../jobs/replication/targets/manifest_record.ts
 import { listGenerations } from "../../jobs/replication/format/server_state.ts";
 import { bucketUrlOf } from "../../jobs/replication/targets/server_target.ts";
 import { normalizeUrl } from "../../jobs/replication/targets/target_store.ts";
-import { importBucket } from "./restore_bucket.ts";
+import { describeBucketCopy } from "./restore_bucket.ts";
 import type { Selection } from "../../jobs/restore/plan/restore_contract.ts";
 import { findState, restoreServer, withReplication } from "./restore_server.ts";
-import { modeOf, type NamedCopy, type OwnCopy } from "./destination.ts";
+import type { NamedCopy, OwnCopy } from "./destination.ts";
 import { diskFiles } from "../../base/disk/files.ts";
-import { restoreBuckets } from "../../jobs/restore/restore_buckets.ts";
+import { type CopiedBucket, restoreBuckets } from "../../jobs/restore/restore_buckets.ts";
 import { createKeyCheck } from "../../store/encryption/key_file.ts";
 import { isOperatorBucketName } from "../../store/names.ts";
 import { requireServerSpace } from "./server_space.ts";
@@ -32,22 +32,33 @@ export async function restoreRemote(
 ): Promise<ImportTotals> {
   if (bucket === undefined) return await restoreServer(copy, open, run);
   if (!isOperatorBucketName(bucket)) throw new StartError(`${bucket} is not a valid bucket name`);
-  const { config, config: { keyPairs, cluster, dataDir, encryptionKeys }, target: { url } } = copy;
-  using root = new RemoteBucket(copy.target);
-  if ((await listGenerations(root)).length === 0) {
-    return await importBucket(copy, root, bucket, open, run);
-  }
+  const { config, config: { dataDir, encryptionKeys }, target } = copy;
+  using root = new RemoteBucket(target);
+  const isServerCopy = (await listGenerations(root)).length > 0;
+  const copied = isServerCopy
+    ? await findInServerCopy(copy, root, bucket, run)
+    : await describeBucketCopy(root, target.url, bucket, run);
+  // The target of a single bucket records no removals.
+  const request = { buckets: [copied], isSuccession: false, omitsRemoved: isServerCopy };
+  await requireServerSpace(config, request);
+  const checkKey = createKeyCheck(dataDir, encryptionKeys, diskFiles);
+  return await restoreBuckets({ ...request, destination: await open() }, { ...run, checkKey });
+}
+
+async function findInServerCopy(
+  copy: NamedCopy,
+  root: RemoteBucket,
+  bucket: string,
+  run: ImportRun,
+): Promise<CopiedBucket> {
+  const { config: { keyPairs, cluster }, target: { url } } = copy;
   await root.features();
   const secrets = new ConfiguredSecrets(keyPairs, cluster?.clusterSecret);
   const state = await findState(root, url, Infinity, secrets, { ...run, print() {} });
   const saved = state.buckets.find(({ info, hasObjects }) => info.name === bucket && hasObjects);
   if (saved === undefined) throw new StartError(`${url} has no bucket named ${bucket}`);
   const read: Copy["open"] = (cleanup) => readRemote(copy, { bucket, path: "" }, cleanup);
-  const buckets = [{ info: withReplication(saved.info), copy: { url, open: read } }];
-  const request = { buckets, ...modeOf(config) };
-  await requireServerSpace(config, request);
-  const checkKey = createKeyCheck(dataDir, encryptionKeys, diskFiles);
-  return await restoreBuckets({ ...request, destination: await open() }, { ...run, checkKey });
+  return { info: withReplication(saved.info), copy: { url, open: read } };
 }
 
 export async function readRemote(

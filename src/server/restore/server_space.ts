@@ -38,16 +38,6 @@ export async function requireServerSpace(
   requireSpace(needs, REMEDY);
 }
 
-/** Throws StartError. `measure` returns the size of all versions that the bucket will have. */
-export async function requireBucketSpace(
-  config: Config,
-  bucket: string,
-  measure: () => Promise<number>,
-): Promise<void> {
-  const path = findPlace(config, bucket);
-  if (path) requireSpace([await needOf(config, bucket, path, await measure())], REMEDY);
-}
-
 /** Returns the directory that the restore fills. A folder that has survived lacks few files. */
 function findPlace({ dataDir, cluster, buckets }: Config, name: string): string | undefined {
   if (cluster !== undefined) return undefined;

@@ -3,12 +3,18 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { existsSync } from "node:fs";
 import { copyObject } from "../../../src/jobs/remote/copy_object.ts";
+import { allVersions, infoOf } from "../../../src/store/all_versions.ts";
 import { openFileStore } from "../../../src/standalone/file_store.ts";
 import { patternBytes } from "../../support/bytes.ts";
 import { flipByte } from "../../support/disks/flip_byte.ts";
 import { openLocalBucket } from "../../support/stores/local_bucket.ts";
 import { runProgram } from "../../support/programs/program.ts";
-import { openRemote, remoteCredentials, startZs3 } from "../../support/copies/remote_targets.ts";
+import {
+  createRemoteBucket,
+  openRemote,
+  remoteCredentials,
+  startZs3,
+} from "../../support/copies/remote_targets.ts";
 import { runInProcess } from "../../support/programs/run_in_process.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
@@ -66,6 +72,59 @@ Deno.test("restoring into a data directory that has the objects", async ({ step 
       await assertRepairedBy(words);
     });
   }
+});
+
+Deno.test("restoring from the target of a single bucket", async ({ step }) => {
+  await using server = await startZs3({ buckets: ["plain"] });
+  await using temp = await TempDir.make();
+  const restore = (bucket: string) =>
+    runInProcess(
+      [
+        "replication",
+        "restore",
+        bucket,
+        `--from=${server.url}/${bucket}`,
+        `--data-dir=${temp.path}`,
+      ],
+      remoteCredentials(server),
+    );
+
+  await step("the target's versions, delete markers and locks return", async () => {
+    await createRemoteBucket(server, "locked", true);
+    using remote = openRemote(server, "locked");
+    const held = { "x-amz-object-lock-legal-hold": "ON" };
+    const writes = [
+      await remote.call("doc", { method: "PUT", body: "one", headers: held }),
+      await remote.call("doc", { method: "PUT", body: "two" }),
+      await remote.call("gone", { method: "PUT", body: "three" }),
+      await remote.call("gone", { method: "DELETE" }),
+    ];
+    const [one, two, three, marker] = writes.map(({ headers }) => headers["x-amz-version-id"]);
+    assertMatch((await restore("locked")).output, /^imported 3 objects .* 0 left out, 0 failed/m);
+    assertMatch((await restore("locked")).output, /^imported 0 .* 3 objects already present/m);
+    await using store = await openFileStore({ dataDir: temp.path, durability: "relaxed" });
+    const versions = (await Array.fromAsync(allVersions(store, "locked"))).flat();
+    assertEquals(versions.map((it) => infoOf(it).versionId), [two, one, marker, three]);
+    const { meta } = await store.head({ bucket: "locked", key: "doc", versionId: one });
+    assertEquals(meta.lock, { isHeld: true });
+  });
+
+  await step("objects and tags that the target refuses are reported", async () => {
+    using remote = openRemote(server, "plain");
+    await remote.call("tagged", { method: "PUT", body: "text" });
+    await remote.call("refused", { method: "PUT", body: BYTES });
+    await server.inject({ operation: "HeadObject", keyPrefix: "refused", fault: "InvalidRequest" });
+    await server.inject({
+      operation: "GetObjectTagging",
+      keyPrefix: "tagged",
+      fault: "AccessDenied",
+    });
+    const { code, output } = await restore("plain");
+    assertMatch(output, /^plain\/refused: .*SSE-C/m);
+    assertMatch(output, /^plain: the tags of 1 version \(such as tagged\) could not be/m);
+    assertMatch(output, /^imported 1 object .* 2 left out, 0 failed/m);
+    assertEquals(code, 1);
+  });
 });
 
 Deno.test("no restore or import destroys content that exists nowhere else", async ({ step }) => {

@@ -56,17 +56,25 @@ import { selectVersions, type UnrecordedCopy } from "../format/select_versions.t
 import { type CopyReader, openCopyReader } from "../past/copy_reader.ts";
 import { inBatches } from "../../../base/async/concurrency.ts";
 
+export interface RemotePastOptions {
+  readonly manifest?: ManifestName | undefined;
+  /** The time at which the target's own versions show a copy without a past. */
+  readonly retainedMs?: number | undefined;
+  /** The reader of the tags of ordinary copies, which counts those that may not be read. */
+  readonly attributes?: RemoteAttributes | undefined;
+}
+
 /** `root` is the server-wide target, and `remote` the place of the bucket's ordinary copies. */
 export async function openRemotePast(
   root: RemoteBucket,
   remote: RemoteBucket,
   bucket: BucketId,
-  manifest?: ManifestName,
-  retainedMs?: number,
+  options: RemotePastOptions = {},
 ): Promise<CopyReader> {
   await root.features();
-  const storage = new RemotePast(root, remote, bucket, manifest);
-  const reader = await openCopyReader(storage, await storage.folder.isComplete(), retainedMs);
+  const storage = new RemotePast(root, remote, bucket, options);
+  const isComplete = await storage.folder.isComplete();
+  const reader = await openCopyReader(storage, isComplete, options.retainedMs);
   storage.isIndexed = Boolean(reader.record?.keepMs) && reader.record?.witnessedMs !== undefined;
   return reader;
 }
@@ -115,7 +123,7 @@ export class RemotePast implements PastStorage {
   readonly #versioning: BucketInfo["versioning"];
   readonly #path: string;
   readonly #proof: HistoryProof;
-  readonly #attributes = new RemoteAttributes({ hasLock: false, hasAcls: false });
+  readonly #attributes: RemoteAttributes;
   /** The digests of all histories, once they are listed, and whether their keys have been. */
   #histories: Map<number, boolean> | undefined;
 
@@ -123,8 +131,9 @@ export class RemotePast implements PastStorage {
     root: RemoteBucket,
     remote: RemoteBucket,
     bucket: BucketId & Partial<BucketInfo>,
-    manifest?: ManifestName,
+    { manifest, attributes }: RemotePastOptions = {},
   ) {
+    this.#attributes = attributes ?? new RemoteAttributes({ hasLock: false, hasAcls: false });
     this.#versioning = bucket.versioning;
     this.#proof = new HistoryProof(new Manifests(root, bucket), manifest);
     this.#root = root;

@@ -1,5 +1,7 @@
-/** Presents the two kinds of S3 target as sources of `zs3 restore`. */
+/** Presents the two kinds of S3 target as sources of a restore. */
 
+import type { BucketInfo } from "../../../store/object_store.ts";
+import { RemoteAttributes } from "../../import/remote_attributes.ts";
 import { checkCompleteness, type ServerCopy } from "./completeness.ts";
 import { reportHiddenInBucket } from "./hidden_copies.ts";
 import { startReadAhead } from "../../remote/read_ahead.ts";
@@ -8,6 +10,7 @@ import { readRetainedVersions, type RetainedVersions } from "../../remote/retain
 import { openRemotePast } from "../../replication/server/remote_past.ts";
 import type { Selection } from "../plan/restore_contract.ts";
 import type { CheckedReader } from "./source.ts";
+import { requireListedKeys, withTargetVersions } from "./target_versions.ts";
 
 /** The caller has redirected `root` to the versions that the target retains, if it has any. */
 export async function openServerCopy(
@@ -19,7 +22,7 @@ export async function openServerCopy(
   if (retained) retained.keepsPast = Boolean(keepMs);
   startReadAhead(root.client);
   const retainedMs = retained && !keepMs ? atMs : undefined;
-  const reader = await openRemotePast(root, remote, info, manifest, retainedMs);
+  const reader = await openRemotePast(root, remote, info, { manifest, retainedMs });
   const expected = { ...copy, reader, path, atMs };
   return { ...reader, check: (account, keys) => checkCompleteness({ ...expected, keys }, account) };
 }
@@ -28,17 +31,40 @@ export async function openServerCopy(
 export async function openBucketCopy(
   remote: RemoteBucket,
   selection: Selection,
+  attributes?: RemoteAttributes,
 ): Promise<CheckedReader> {
   const { bucket: name, atMs = Infinity } = selection;
   const retainedMs = await readRetainedVersions(remote, atMs) && atMs;
   startReadAhead(remote.client);
   return {
-    ...await openRemotePast(remote, remote, { name, createdMs: 0 }, undefined, retainedMs),
+    ...await openRemotePast(remote, remote, { name, createdMs: 0 }, { retainedMs, attributes }),
     isComplete: true,
     async check(account) {
       await reportHiddenInBucket(remote, selection, account);
       account.add("notVerified", name, "the copy has no manifest, so completeness is not verified");
       return undefined;
     },
+  };
+}
+
+/**
+ * Opens the target of a single bucket for the restore of all its objects, with their versions and
+ * locks. `target` has the target's own settings. The caller states the lack of a manifest.
+ */
+export async function openWholeBucketCopy(
+  remote: RemoteBucket,
+  bucket: string,
+  target: Pick<BucketInfo, "versioning" | "settings">,
+): Promise<CheckedReader> {
+  const selection = { bucket, path: "" };
+  const hasLock = target.settings?.lock !== undefined;
+  const attributes = new RemoteAttributes({ hasLock, hasAcls: false, target });
+  const reader = await openBucketCopy(remote, selection, attributes);
+  return {
+    ...target.versioning === undefined
+      ? requireListedKeys(reader)
+      : withTargetVersions(reader, { remote, bucket, attributes }),
+    check: (account) => reportHiddenInBucket(remote, selection, account).then(() => undefined),
+    enterOmissions: (account) => attributes.enterOmissions(account, bucket),
   };
 }

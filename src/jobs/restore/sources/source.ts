@@ -31,6 +31,8 @@ export interface CheckedReader extends CopyReader {
    * keys. Returns the manifest's time.
    */
   check?(account: Account, keys?: ReadonlySet<string>): Promise<string | undefined>;
+  /** Enters the attributes that the opened objects lack, because they may not be read. */
+  enterOmissions?(account: Account): void;
 }
 
 export const UNCERTAIN = "the copy was not notified of every change at that time, or the " +

@@ -166,6 +166,7 @@ export class Sources implements AsyncDisposable {
       const outcome = down.length === this.all.length ? "failed" : "notVerified";
       account.add(outcome, url, `this copy could not be read: ${systemReason(outage)}`);
     }
+    for (const { reader } of this.all) reader?.enterOmissions?.(account);
     if (this.all.length === 0) account.add("notVerified", bucket, UNCONFIRMED);
     const listed = [...this.#listed];
     const whole = listed.find(({ knowsAllKeys, gaps }) => knowsAllKeys && gaps.size === 0);
