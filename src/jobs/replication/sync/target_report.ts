@@ -2,7 +2,12 @@
 
 import { count, formatBytes, formatDuration } from "../../../base/quantities.ts";
 import { type Problem, type ProblemReport, reportProblems } from "../../../base/problem.ts";
-import { countFailures, type FirstCopy, type Progress } from "../targets/progress.ts";
+import {
+  countFailures,
+  findBehindCause,
+  type FirstCopy,
+  type Progress,
+} from "../targets/progress.ts";
 import type { LostTarget } from "../targets/target_store.ts";
 import {
   isActive,
@@ -82,7 +87,7 @@ export function reportTarget(
     ...(target.expiresRemovals && { expiresRemovals: true }),
     ...(progress.past?.keepMs || progress.past?.bytes ? { past: reportPast(progress.past) } : {}),
     ...stateOf(target, progress, waiting, doubt),
-    isBehind: isActive(target) && findBehindReason(target, progress) !== undefined,
+    isBehind: isActive(target) && findBehindCause(target, progress) !== undefined,
     ...(progress.comparison?.firstCopy && { firstCopy: progress.comparison.firstCopy }),
     backlog: waiting,
     lagSeconds: lagMs / 1000,
@@ -99,9 +104,14 @@ export function reportTarget(
   return { ...report, ...reportProblems([...problems]) };
 }
 
-export const RETRY_REMEDY = "Remove that cause, and zs3 tries again by itself";
+const RETRY_REMEDY = "Remove that cause, and zs3 tries again by itself";
 export const UNKNOWN_REMEDY = "Run zs3 status again in a minute";
 
+const BEHIND_REASONS = {
+  overflow: "the queue is full, and a comparison will follow when it drains",
+  comparison: "existing objects are being compared and copied",
+  files: "files were changed by hand, and are being copied",
+};
 const FULL_REMEDY =
   "Add space, or run zs3 replication add again with a shorter --keep. After a mass change, " +
   "that frees nothing until you run zs3 replication accept";
@@ -139,18 +149,6 @@ export function describeProof(
   return `${formatDuration(Math.max(0, Date.now() - Date.parse(provedAt)))} ago`;
 }
 
-/** Returns why changes are missing from the queue, or undefined if none are. */
-function findBehindReason(
-  target: ReplicationTarget,
-  progress: Readonly<Progress>,
-): string | undefined {
-  if (target.isOverflowed) return "the queue is full, and a comparison will follow when it drains";
-  const { firstCopy } = progress.comparison ?? {};
-  const done = firstCopy ? ` (${describeFirstCopy(firstCopy)})` : "";
-  if (progress.isBehind) return `existing objects are being compared and copied${done}`;
-  return progress.hasFoundFiles ? "files were changed by hand, and are being copied" : undefined;
-}
-
 function stateOf(
   target: ReplicationTarget,
   progress: Readonly<Progress>,
@@ -159,8 +157,12 @@ function stateOf(
 ): Pick<TargetReport, "state" | "reason"> {
   if (!isActive(target)) return { state: "off" };
   if (progress.outage !== undefined) return { state: "down", reason: progress.outage };
-  const reason = findBehindReason(target, progress);
-  if (reason !== undefined) return { state: "behind", reason };
+  const cause = findBehindCause(target, progress);
+  if (cause !== undefined) {
+    const firstCopy = cause === "comparison" && progress.comparison?.firstCopy;
+    const done = firstCopy ? ` (${describeFirstCopy(firstCopy)})` : "";
+    return { state: "behind", reason: BEHIND_REASONS[cause] + done };
+  }
   if (waiting === 0 && doubt !== undefined) return { state: "unknown", reason: doubt };
   const isCopying = waiting > 0 || progress.hasBacklog || isRecordDue(progress);
   return { state: isCopying ? "copying" : "current" };

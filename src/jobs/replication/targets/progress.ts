@@ -315,6 +315,16 @@ export function isProgressComplete(
   target: ReplicationTarget,
   progress: Readonly<Progress>,
 ): boolean {
-  return !target.isOverflowed && !progress.isBehind && !progress.hasFoundFiles &&
+  return findBehindCause(target, progress) === undefined &&
     countFailures(progress) === progress.failures.length;
+}
+
+/** Returns why changes are missing from the queue, or undefined if none are. */
+export function findBehindCause(
+  target: ReplicationTarget,
+  progress: Readonly<Progress>,
+): "overflow" | "comparison" | "files" | undefined {
+  if (target.isOverflowed) return "overflow";
+  if (progress.isBehind) return "comparison";
+  return progress.hasFoundFiles ? "files" : undefined;
 }
