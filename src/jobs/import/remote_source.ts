@@ -53,21 +53,23 @@ export function sourceBucket(
   return { remote, attributes, info: newBucket(name, found) };
 }
 
-export function newBucket(name: string, found: RemoteSettings): api.BucketInfo {
+/** Describes a private bucket that has only the given settings. */
+export function newBucket(name: string, found?: Partial<RemoteSettings>): api.BucketInfo {
   const fresh = { name, createdMs: Date.now(), owner: undefined, region: undefined };
-  return { ...fresh, acl: "private", ...found };
+  const unset = { versioning: undefined, policy: undefined, cors: undefined, tags: undefined };
+  return { ...fresh, ...unset, acl: "private", ...found };
 }
 
 export class RemoteSource implements ImportSource {
   readonly #buckets: ReadonlyMap<string, SourceBucket>;
-  readonly #store: Store<unknown> | undefined;
+  readonly #store: Store<unknown>;
   /** Whether each versioned bucket is listed in key order. */
   readonly #isOrdered = new Map<string, boolean>();
   /** The functions that describe the listed objects. Each sends its requests only once. */
   readonly #openers = new WeakMap<api.VersionAddress, () => Promise<SourceObject>>();
 
   /** `store` is the destination, which keeps the attributes that may not be read. */
-  constructor(buckets: readonly SourceBucket[], store?: Store<unknown>) {
+  constructor(buckets: readonly SourceBucket[], store: Store<unknown>) {
     this.#buckets = new Map(buckets.map((bucket) => [bucket.info.name, bucket]));
     this.#store = store;
   }
@@ -117,7 +119,7 @@ export class RemoteSource implements ImportSource {
     const object = { ...common, versionId, size, etag: "", meta: NO_META, partCount: undefined };
     const { remote, attributes } = required(this.#buckets.get(bucket));
     const findCopy = async (): Promise<api.ObjectMeta | undefined> => {
-      const copy = await this.#store?.index.find(object);
+      const copy = await this.#store.index.find(object);
       return copy?.kind === "object" ? copy.info.meta : undefined;
     };
     const place = { remote, key, versionId: remoteId };

@@ -5,6 +5,7 @@ import { StartError } from "../../base/start_error.ts";
 import type { Account } from "../../jobs/account.ts";
 import type { OpenDestination } from "../../jobs/import/import_contract.ts";
 import type { ImportRun, ImportTotals } from "../../jobs/import/import_report.ts";
+import { newBucket } from "../../jobs/import/remote_source.ts";
 import { findCompleteMs } from "../../jobs/replication/mirror/complete_times.ts";
 import { INCOMPLETE, listIncomplete } from "../../jobs/replication/mirror/incomplete_buckets.ts";
 import {
@@ -54,10 +55,6 @@ import { requireServerSpace } from "./server_space.ts";
 import { withReplication } from "./restore_server.ts";
 
 const UNDATED = "the mirror has not recorded that it caught up, so completeness is not verified";
-const NO_SETTINGS = {
-  ...{ acl: "private", owner: undefined, region: undefined, policy: undefined },
-  ...{ cors: undefined, tags: undefined, versioning: undefined },
-} as const;
 
 /** Restores the mirror, or one of its buckets, without changing it. */
 export async function restoreMirror(
@@ -190,7 +187,7 @@ async function listBuckets(
     // Release 0.5.0 recorded only the objects.
     if (record || !await hadObjects(await openBucket(store, path, name, createdMs), atMs)) continue;
     account.add("notVerified", name, "it was deleted since, so it returns without its settings");
-    deleted.push({ info: { ...NO_SETTINGS, name, createdMs } });
+    deleted.push({ info: { ...newBucket(name), createdMs } });
   }
   const latest = buckets.filter(({ isMissing }) => !isMissing).map((info) => ({ info }));
   return withLaterBuckets(deleted, latest, account).map(({ info }) => info);

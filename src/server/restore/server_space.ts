@@ -33,7 +33,10 @@ export async function requireServerSpace(
     const quiet = { account: new Account(), bar: { show() {}, erase() {} }, print() {} };
     const plan = { ...request, buckets: [bucket], destination: undefined };
     const { importedBytes } = await restoreBuckets(plan, { ...quiet, deletes: false });
-    return await needOf(config, bucket.info.name, path, importedBytes);
+    // An interrupted run has written some of these bytes.
+    const written = [`${path}/`, `${config.dataDir}/.versions/${bucket.info.name}/`];
+    const writtenBytes = await measureFolders(diskFiles, written).catch(() => 0);
+    return [path, Math.max(0, importedBytes - writtenBytes)] as const;
   });
   requireSpace(needs, REMEDY);
 }
@@ -45,11 +48,4 @@ function findPlace({ dataDir, cluster, buckets }: Config, name: string): string 
   const folder = buckets.find((it) => it.name === name)?.folder ?? places.folders.get(name);
   if (folder === undefined) return places.pathOf(name);
   return needsFilling(folder.path) ? folder.path : undefined;
-}
-
-/** Subtracts what an interrupted run has written. */
-async function needOf({ dataDir }: Config, bucket: string, path: string, bytes: number) {
-  const written = [`${path}/`, `${dataDir}/.versions/${bucket}/`];
-  const writtenBytes = await measureFolders(diskFiles, written).catch(() => 0);
-  return [path, Math.max(0, bytes - writtenBytes)] as const;
 }
