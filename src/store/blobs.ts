@@ -5,6 +5,7 @@
  */
 
 import { retryOn } from "../base/async/backoff.ts";
+import type { FileAccess } from "../base/disk/files.ts";
 import type {
   Body,
   BodyDigest,
@@ -42,10 +43,16 @@ export interface Blobs<Blob> {
    */
   copy(source: Blob, to: KeyAddress): Promise<Blob>;
   /**
-   * Returns the blob to commit in place of `blob`, which is a new copy of `source`. An engine that
-   * stores objects as files makes the copy as private as the source is at `origin`.
+   * Returns the access that keeps a copy as private as its source, if it needs one. Only an engine
+   * that stores objects as files implements this method and `restrict`.
    */
-  restrictCopy?(blob: Blob, source: Blob, to: KeyAddress, origin: KeyAddress): Promise<Blob>;
+  findAccessOfCopy?(
+    source: Blob,
+    from: KeyAddress,
+    to: KeyAddress,
+  ): Promise<FileAccess | undefined>;
+  /** Converts a new blob to one whose file will have at most this access, whatever it replaces. */
+  restrict?(blob: Blob, to: KeyAddress, access: FileAccess): Promise<Blob>;
   /**
    * Concatenates the parts of an upload, without copying if they are contiguous. Throws BlobGone.
    */

@@ -1,5 +1,6 @@
 /** Copies an object within a store, and reuses its bytes and hashes where it can. */
 
+import type { FileAccess } from "../base/disk/files.ts";
 import { encryptionOfNew } from "./encryption/bucket_encryption.ts";
 import type { Written } from "./encryption/encrypted_blobs.ts";
 import type { EncryptionRequest } from "./encryption/encryption.ts";
@@ -41,9 +42,10 @@ export async function copy<Blob>(
     }
     using reservation = await reserve();
     reservation?.fill();
+    const access = await core.blobs.findAccessOfCopy?.(source.blob, from, to);
     const blob = await core.blobs.copy(source.blob, to);
     const { etag: md5, size } = source.info;
-    return await commitCopy(core, request, source.blob, { blob, digest: { md5, size } }, meta);
+    return await commitCopy(core, request, access, { blob, digest: { md5, size } }, meta);
   });
 }
 
@@ -55,6 +57,7 @@ async function copyHashed<Blob>(
   request: api.CopyRequest,
   encryption: EncryptionRequest | undefined,
 ): Promise<api.ObjectInfo> {
+  const access = await core.blobs.findAccessOfCopy?.(source.blob, request.from, request.to);
   // The copy gets a new hash, which would hide any damage of the source.
   using object = await core.sealed.open(source.info, source.blob, request.sourceKey, true);
   const computed = copyDigest(source.info, plan);
@@ -67,20 +70,17 @@ async function copyHashed<Blob>(
   // A new hash does not make doubtful bytes trustworthy.
   const doubt = hashStateOf(source.info) === UNPROVEN && { contentHash: UNPROVEN };
   const meta = { ...plan.meta, checksum: computed.checksum(), ...doubt };
-  return await commitCopy(core, request, source.blob, written, meta);
+  return await commitCopy(core, request, access, written, meta);
 }
 
 async function commitCopy<Blob>(
   core: StoreCore<Blob>,
-  { from, to, condition, confirm, cause }: api.CopyRequest,
-  source: Blob,
+  { to, condition, confirm, cause }: api.CopyRequest,
+  access: FileAccess | undefined,
   written: Written<Blob>,
   meta: api.ObjectMeta,
 ): Promise<api.ObjectInfo> {
-  const blob = await core.orDiscard(
-    written.blob,
-    async () => await core.blobs.restrictCopy?.(written.blob, source, to, from) ?? written.blob,
-  );
+  const blob = await core.restrict(written.blob, to, access);
   return await core.orDiscard(blob, async () => {
     await confirm?.();
     const info = objectOf(to, written, meta);

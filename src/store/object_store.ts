@@ -18,6 +18,7 @@
  *   authorized.
  */
 
+import type { FileAccess } from "../base/disk/files.ts";
 import type { ChecksumAlgorithm } from "../base/hashes/checksum.ts";
 import type {
   BytesInfo,
@@ -435,6 +436,8 @@ export interface PartInfo {
   readonly checksum?: ChecksumValue & { readonly sent?: ChecksumValue };
   /** The size and ETag of the ciphertext, if the part is encrypted. */
   readonly stored?: BytesInfo;
+  /** The access that the object's file needs, if the part was copied from a private file. */
+  readonly access?: FileAccess;
 }
 
 export type PartPage = { readonly parts: readonly PartInfo[]; readonly isTruncated: boolean };
@@ -455,6 +458,8 @@ export interface PutPartRequest extends UploadAddress {
    * is encrypted as a whole.
    */
   readonly mustEncrypt?: boolean;
+  /** The object from which the body is copied. */
+  readonly source?: VersionAddress;
 }
 
 export interface CompletedPart {
@@ -572,9 +577,9 @@ export interface ObjectStore extends IndexQueries, AsyncDisposable {
    */
   copy(request: CopyRequest): Promise<ObjectInfo>;
   /**
-   * Renames an object or folder with its times and metadata. Without a condition, an object whose
-   * new key exists stays, and PreconditionFailed is thrown after the others have moved. Throws
-   * NoSuchKey, or NotImplemented if the caller must copy and delete instead.
+   * Renames an object or folder with its times and metadata. Noncurrent versions stay. Without a
+   * condition, an object whose new key exists stays, and PreconditionFailed is thrown after the
+   * others have moved. Throws NoSuchKey, or NotImplemented if the caller must copy and delete.
    */
   rename(request: RenameRequest): Promise<void>;
   update(target: VersionAddress, patch: ObjectPatch, cause?: Cause): Promise<ObjectInfo>;

@@ -7,7 +7,7 @@ import type { Cause, ObjectInfo, RenameRequest } from "./object_store.ts";
 import type { Rename, RenameOutcome } from "./key_index.ts";
 import type { Change, NewEvent } from "./model.ts";
 import { checkKey } from "./names.ts";
-import { isCache, type Reservation } from "./quota.ts";
+import { isCache } from "./quota.ts";
 import { checkCondition } from "./rules/condition.ts";
 import { requireUnlocked } from "./rules/object_lock.ts";
 import { newEntries, queueOf } from "./rules/replication_queue.ts";
@@ -29,7 +29,6 @@ export async function rename<Blob>(core: StoreCore<Blob>, request: RenameRequest
   if (core.index.rename === undefined) throw cannotRename("A cluster cannot rename objects");
   if (isFolder && from.startsWith(to)) throw cannotRename("The new name contains the old one");
   const effects: ChangeEffects[] = [];
-  let reservation: Reservation | undefined;
   try {
     await core.index.rename({
       bucket,
@@ -39,12 +38,6 @@ export async function rename<Blob>(core: StoreCore<Blob>, request: RenameRequest
       async admit(objects, nowMs, replaced) {
         await admitAll(request, objects, nowMs);
         checkCondition(replaced, condition);
-        const info = await core.index.findBucket(bucket);
-        const quota = core.quotaOf(info?.settings);
-        // The old keys retain their versions. An eviction would wait for this rename forever.
-        if (info?.versioning === undefined || quota?.whenFull !== "refuse") return;
-        const bytes = objects.reduce((sum, { size }) => sum + size, 0);
-        reservation = await core.reserve(bucket, quota, bytes);
       },
       announce(outcome) {
         const effect: ChangeEffects = { isListening: !core.listeners.isEmpty };
@@ -53,8 +46,6 @@ export async function rename<Blob>(core: StoreCore<Blob>, request: RenameRequest
       },
     });
   } finally {
-    if (effects.length > 0) reservation?.fill();
-    reservation?.[Symbol.dispose]();
     // Only a cache accounts for single keys.
     const quotas = isCache(core.index.knownSettings(bucket)) ? core.quotas : undefined;
     for (const { event, resized } of effects) {

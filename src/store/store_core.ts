@@ -1,5 +1,6 @@
 /** The state and the steps that the operations in store.ts, copy.ts and uploads.ts share. */
 
+import type { FileAccess } from "../base/disk/files.ts";
 import { type Blobs, retryOnBlobGone } from "./blobs.ts";
 import { EncryptedBlobs, type SourcePart, type Written } from "./encryption/encrypted_blobs.ts";
 import type { BytesInfo } from "./encryption/encryption.ts";
@@ -126,6 +127,15 @@ export class StoreCore<Blob> {
         };
         return await commit({ ...draft, info, blob });
       })
+    );
+  }
+
+  /** Applies the result of `Blobs.findAccessOfCopy` to a new blob, or discards it and throws. */
+  async restrict(blob: Blob, to: api.KeyAddress, access: FileAccess | undefined): Promise<Blob> {
+    if (access === undefined) return blob;
+    return await this.orDiscard(
+      blob,
+      async () => await this.blobs.restrict?.(blob, to, access) ?? blob,
     );
   }
 

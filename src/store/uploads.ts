@@ -1,5 +1,6 @@
 /** Implements the multipart uploads of a store. Their rules are in rules/multipart.ts. */
 
+import type { FileAccess } from "../base/disk/files.ts";
 import { S3Error } from "../base/errors.ts";
 import { LIMITS } from "../base/limits.ts";
 import { BlobGone, retryOnBlobGone } from "./blobs.ts";
@@ -36,8 +37,12 @@ export async function putPart<Blob>(
   core: StoreCore<Blob>,
   request: api.PutPartRequest,
 ): Promise<api.PartInfo> {
-  const { bucket, key, uploadId, number, sizeHint, body, seal } = request;
+  const { bucket, key, uploadId, number, sizeHint, body, seal, source } = request;
   const { meta: { encryption } } = await findUpload(core, request);
+  const access = source && core.blobs.findAccessOfCopy && await core.withObject(
+    source,
+    async ({ blob }) => await core.blobs.findAccessOfCopy?.(blob, source, request),
+  );
   const quota = core.quotaOf(core.index.knownSettings(bucket));
   using reservation = quota && await core.reserveForBody(bucket, quota, sizeHint);
   const target = { bucket, key, sizeHint, part: { uploadId, number } };
@@ -47,7 +52,11 @@ export async function putPart<Blob>(
     const checksum = seal(digest);
     if (reservation !== undefined) await reservation.fill(digest.size);
     const stored = written.encryption?.bytes.stored;
-    const facts = { ...(checksum && { checksum }), ...(stored && { stored }) };
+    const facts = {
+      ...(checksum && { checksum }),
+      ...(stored && { stored }),
+      ...(access && { access }),
+    };
     const { size, etag } = plainBytes(written);
     const mark = stored !== undefined && encryption === undefined ? OWN_KEY_MARK : "";
     const part = { number, size, etag: etag + mark, ...facts };
@@ -89,8 +98,13 @@ export async function completeUpload<Blob>(
       const part = parts.get(number);
       return part && unmarked(part.info);
     }, request);
-    const used = plan.parts.flatMap(({ number }) => parts.get(number)?.blob ?? []);
-    const blob = await core.blobs.join(used, request);
+    const used = plan.parts.flatMap(({ number }) => parts.get(number) ?? []);
+    const joined = await core.blobs.join(used.map((part) => part.blob), request);
+    const blob = await core.restrict(
+      joined,
+      request,
+      findCommonAccess(used.map(({ info }) => info)),
+    );
     const { etag, size, checksum } = plan;
     const { encryption, ...meta } = state.upload.meta;
     const bytes = encryption && joinedBytes({ etag, size }, plan.parts);
@@ -119,6 +133,15 @@ export async function abortUpload<Blob>(
 ): Promise<void> {
   if (!await core.index.removeUpload(target)) throw new S3Error("NoSuchUpload");
   core.quotas?.noteUpload(target, undefined);
+}
+
+/** Returns an access that adds no reader to any part. If they differ, only the server may read. */
+function findCommonAccess(parts: readonly api.PartInfo[]): FileAccess | undefined {
+  const [first, ...others] = parts.flatMap(({ access }) => access ?? []);
+  const isCommon = others.every(({ mode, uid, gid }) =>
+    mode === first?.mode && uid === first.uid && gid === first.gid
+  );
+  return isCommon ? first : { mode: 0o600, uid: Deno.uid() ?? 0, gid: Deno.gid() ?? 0 };
 }
 
 /**

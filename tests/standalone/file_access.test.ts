@@ -46,13 +46,18 @@ function copy(
   return store.copy({ from: at(from), to: at(to), plan });
 }
 
-async function uploadPart(store: FileStore, key: string, number: number): Promise<void> {
+async function uploadPart(
+  store: FileStore,
+  key: string,
+  number: number,
+  from?: string,
+): Promise<void> {
   const init = { ...at(key), initiator: undefined, meta: PLAIN_META, checksum: undefined };
   const target = { ...at(key), uploadId: (await store.createUpload(init)).uploadId };
   const request = { number, body: bodyOf(LARGE), seal: () => undefined, sizeHint: LARGE.length };
   await store.completeUpload({
     ...target,
-    parts: [await store.putPart({ ...target, ...request })],
+    parts: [await store.putPart({ ...target, ...request, source: from && at(from) })],
   });
 }
 
@@ -155,15 +160,49 @@ test("a group that cannot be kept does not pass its rights to another", async (s
   },
 });
 
-test("a copy of a private file is private", async (store, folder) => {
-  for (const key of ["small", "large"]) {
-    Deno.chmodSync(`${folder}/${key}`, 0o700);
-    await copy(store, key, `${key} copy`);
-    assertEquals(accessOf(`${folder}/${key} copy`), "600 0:0");
-    await copy(store, key, `${key} hashed`, "CRC32");
-    assertEquals(accessOf(`${folder}/${key} hashed`), "600 0:0");
-  }
-  assertEquals(await readText(store, "small copy"), "text");
+for (const isReplacing of [false, true]) {
+  const target = isReplacing ? "that replaces a readable file" : "with a new name";
+  test(`a copy ${target} has the access of its private source`, async (store, folder) => {
+    const copies: Record<string, Upload> = {
+      ...{ small: UPLOADS.smallCopy, large: UPLOADS.largeCopy, hashed: UPLOADS.hashedCopy },
+      linkedParts: (store, key) => uploadPart(store, key, 1, "large"),
+      copiedParts: (store, key) => uploadPart(store, key, 3, "large"),
+    };
+    for (const [mode, access] of [[0o700, `600 77:${GROUP}`], [0o640, `640 77:${GROUP}`]]) {
+      for (const key of ["small", "large"]) setAccess(`${folder}/${key}`, mode, 77);
+      for (const [name, upload] of Object.entries(copies)) {
+        const key = `${mode}/${name}`;
+        if (isReplacing) {
+          await put(store, key, "old");
+          setAccess(`${folder}/${key}`, 0o666, 78, 0);
+        }
+        await upload(store, key);
+        assertEquals(accessOf(`${folder}/${key}`), access, key);
+      }
+      assertEquals(await readText(store, `${mode}/small`), "text");
+    }
+  });
+}
+
+Deno.test("access: a copy is private if a parent of the served folder hides its source", {
+  ignore,
+}, async () => {
+  await using temp = await TempDir.make();
+  const [dataDir, path] = [`${temp.path}/data`, `${temp.path}/home/photos`];
+  for (const folder of [dataDir, path]) Deno.mkdirSync(folder, { recursive: true });
+  Deno.chmodSync(temp.path, 0o755);
+  setAccess(`${temp.path}/home`, 0o750);
+  Deno.writeTextFileSync(`${path}/a`, "text");
+  const folders = new Map([["photos", { path, isReadOnly: false }]]);
+  await using store = await openFileStore({ dataDir, durability: "relaxed", folders });
+  await createBucket(store, BUCKET);
+  const plan = () => ({ meta: PLAIN_META, checksum: "keep" } as const);
+  const from = { bucket: "photos", key: "a" };
+  for (const to of [at("a"), { ...from, key: "b" }]) await store.copy({ from, to, plan });
+  assertEquals([`${dataDir}/${BUCKET}/a`, `${path}/b`].map(accessOf), [
+    "600 0:0",
+    accessOf(`${path}/a`),
+  ]);
 });
 
 test("a copy that leaves a private folder is private", async (store, folder) => {

@@ -2,18 +2,22 @@
 
 import { assertEquals, assertRejects } from "@std/assert";
 import { cpSync } from "node:fs";
+import { diskFiles } from "../../src/base/disk/files.ts";
 import { S3Error } from "../../src/base/errors.ts";
+import { readVersions } from "../../src/jobs/replication/format/local_keys.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
 import { allObjects } from "../../src/store/all_versions.ts";
+import { isMadeAfter, readTime } from "../../src/store/version_id.ts";
 import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";
 import { TempDir } from "../support/temp_dir.ts";
+import { until } from "../support/until.ts";
 
 const bucket = "home";
 const META = { headers: {}, user: { by: "Ann" }, tags: { a: "b" }, acl: "private" };
 const RENAME = { bucket, from: "old/", to: "new/", admit: () => Promise.resolve() };
 
-async function openStore(dataDir: string, settings?: object) {
-  const store = await openFileStore({ dataDir, durability: "strict" });
+async function openStore(dataDir: string, settings?: object, files = diskFiles) {
+  const store = await openFileStore({ dataDir, durability: "strict", files });
   await store.createBucket(bucket, { owner: "ann", acl: "private", settings });
   const body = ReadableStream.from([new Uint8Array(3)]);
   await store.put({ bucket, key: "old/a", body, seal: () => META });
@@ -26,24 +30,36 @@ async function listMetadata(store) {
   ) => [key, meta.user]);
 }
 
-function replaceRename(replacement: (rename: () => Promise<void>) => Promise<void>): Disposable {
-  const { rename } = Deno;
-  Deno.rename = (from, to) => replacement(() => rename(from, to));
-  return { [Symbol.dispose]: () => void (Deno.rename = rename) };
+/** Intercepts the renames of the folder `old` and its files. */
+function replaceRename(replacement: (rename: () => void) => void): Disposable {
+  const { renameSync } = Deno;
+  Deno.renameSync = (from, to) =>
+    /\/home\/old(\/a)?$/.test(from)
+      ? replacement(() => renameSync(from, to))
+      : renameSync(from, to);
+  return { [Symbol.dispose]: () => void (Deno.renameSync = renameSync) };
+}
+
+function deny(): never {
+  throw new Deno.errors.PermissionDenied();
 }
 
 Deno.test("a rename sends a copy and a deletion, even if a reader notices it first", async () => {
   await using temp = await TempDir.make();
   const events = ["ObjectCreated:Copy", "ObjectRemoved:*"];
   const notification = JSON.stringify([{ id: "1", target: "arn", events, prefix: "", suffix: "" }]);
-  await using store = await openStore(temp.path, { notification });
+  let [isMoved, noticed] = [false, undefined];
+  // The rename syncs its folders before it records the move.
+  const sync = async (path: string): Promise<void> => {
+    if (isMoved) noticed ??= await listMetadata(store);
+    await diskFiles.sync(path);
+  };
+  await using store = await openStore(temp.path, { notification }, { ...diskFiles, sync });
   const live = [];
   using _listener = store.listeners.add({ notify: (event) => live.push(event), end() {} });
-  using _rename = replaceRename(async (rename) => {
-    await rename();
-    assertEquals(await listMetadata(store), [["new/a", META.user]]);
-  });
+  using _rename = replaceRename((rename) => (rename(), isMoved = true));
   await store.rename(RENAME);
+  assertEquals(noticed, [["new/a", META.user]]);
   const queued = await store.index.listEvents({ bucket, target: "arn", waiting: 0 }, 10);
   for (const sent of [live, queued.map(({ text }) => JSON.parse(text).event)]) {
     const names = sent.map(({ name, key }) => `${name} ${key}`);
@@ -58,9 +74,9 @@ Deno.test("a crash before or after the file moves keeps the object and its metad
   await using store = await openStore(dataDir);
   const save = (name: string) =>
     cpSync(dataDir, `${temp.path}/${name}`, { recursive: true, preserveTimestamps: true });
-  using _rename = replaceRename(async (rename) => {
+  using _rename = replaceRename((rename) => {
     save("old");
-    await rename();
+    rename();
     save("new");
   });
   await store.rename(RENAME);
@@ -77,7 +93,7 @@ Deno.test("a failed rename leaves no metadata for a later file with the new name
   await using temp = await TempDir.make();
   await using store = await openStore(temp.path);
   {
-    using _rename = replaceRename(() => Promise.reject(new Deno.errors.PermissionDenied()));
+    using _rename = replaceRename(deny);
     await assertRejects(() => store.rename(RENAME), S3Error, "may not move");
   }
   Deno.mkdirSync(`${temp.path}/home/new`);
@@ -95,16 +111,16 @@ Deno.test("a replaced object survives a failed rename and a crash before the mov
   const request = { ...RENAME, from: "old/a", to: "b", condition: { ifMatch: "*" } };
   const states = { before: [["b", {}], ["old/a", META.user]], after: [["b", META.user]] };
   {
-    using _rename = replaceRename(() => Promise.reject(new Deno.errors.PermissionDenied()));
+    using _rename = replaceRename(deny);
     await assertRejects(() => store.rename(request), S3Error, "may not move");
   }
   assertEquals(await listMetadata(store), states.before);
   const save = (name: string) =>
     cpSync(dataDir, `${temp.path}/${name}`, { recursive: true, preserveTimestamps: true });
   {
-    using _rename = replaceRename(async (rename) => {
+    using _rename = replaceRename((rename) => {
       save("before");
-      await rename();
+      rename();
       save("after");
     });
     await store.rename(request);
@@ -117,6 +133,26 @@ Deno.test("a replaced object survives a failed rename and a crash before the mov
     });
     assertEquals(await listMetadata(reopened), state);
   }
+});
+
+Deno.test("the versions of an earlier time include a renamed object once", async () => {
+  await using temp = await TempDir.make();
+  await using store = await openStore(temp.path);
+  await store.updateBucket(bucket, { versioning: "Enabled" });
+  const body = ReadableStream.from([new Uint8Array(5)]);
+  const { versionId } = await store.put({ bucket, key: "old/a", body, seal: () => META });
+  const atMs = readTime(versionId);
+  await until(() => Date.now() > atMs + 3, "a later time");
+  for (const [from, to] of [["old/", "new/"], ["new/", "old/"], ["old/", "last/"]]) {
+    await store.rename({ ...RENAME, from, to });
+  }
+  const present = [];
+  for (const key of ["old/a", "new/a", "last/a"]) {
+    const [, version] = (await readVersions(store, { bucket, key }, true)).entries()
+      .find(([id]) => id === "null" || !isMadeAfter(id, atMs + 3));
+    if (version.kind === "object") present.push([key, version.info.size]);
+  }
+  assertEquals(present, [["last/a", 5]]);
 });
 
 Deno.test("a read-only folder refuses a rename", async () => {

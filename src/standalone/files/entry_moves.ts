@@ -1,10 +1,17 @@
-/** Plans and performs the rename(2) calls that move a file or folder within one bucket. */
+/**
+ * Plans and performs the rename(2) calls that move a file or folder within one bucket. Each lookup
+ * and step concerns one entry, so that a large folder neither blocks the main thread nor makes an
+ * extra disk seem to hang.
+ */
 
-import { rmdir } from "node:fs/promises";
 import { posix } from "node:path";
-import { isMissing, isOtherFileSystem } from "../../base/disk/files.ts";
+import { TimeSlice } from "../../base/async/concurrency.ts";
+import { type FileStat, isOtherFileSystem } from "../../base/disk/files.ts";
+import { look } from "../../base/disk/lookups.ts";
 import { isWithin, parentOf, parentsOf } from "../../base/disk/paths.ts";
 import { cannotRename } from "../../store/rename.ts";
+import { hasEntry, makeFolder, removeFolder, renameEntry } from "./file_steps.ts";
+import type { FileTree } from "./file_tree.ts";
 import { findWithheldByFolders } from "./private_folders.ts";
 
 /** Two paths that are relative to the bucket's directory. */
@@ -21,126 +28,131 @@ export interface MovePlan {
   hasCollision: boolean;
 }
 
-/** Replaces nothing. With `mayMerge`, the entries of a folder move into an existing one. */
-export async function planMoves(
-  root: string,
-  move: Move,
-  mayMerge: boolean,
-  plan: MovePlan = { moves: [], merged: [], hasCollision: false },
-): Promise<MovePlan> {
-  const existing = await findEntry(`${root}/${move.to}`);
-  if (existing === undefined) plan.moves.push(move);
-  else if (mayMerge && existing.isDirectory && await isFolder(`${root}/${move.from}`)) {
-    for await (const { name } of Deno.readDir(`${root}/${move.from}`)) {
-      await planMoves(root, { from: `${move.from}/${name}`, to: `${move.to}/${name}` }, true, plan);
+/** The file operations of one rename. All paths are relative to the bucket's directory. */
+export class EntryMoves {
+  readonly #tree: FileTree;
+  readonly #bucket: string;
+  readonly #turn = new TimeSlice();
+
+  constructor(tree: FileTree, bucket: string) {
+    this.#tree = tree;
+    this.#bucket = bucket;
+  }
+
+  /** Replaces nothing. With `mayMerge`, the entries of a folder move into an existing one. */
+  async plan(
+    { from, to }: Move,
+    mayMerge: boolean,
+    plan: MovePlan = { moves: [], merged: [], hasCollision: false },
+  ): Promise<MovePlan> {
+    const existing = (await this.#stat(to))?.kind;
+    if (existing === undefined) plan.moves.push({ from, to });
+    else if (mayMerge && existing === "directory" && (await this.#stat(from))?.kind === existing) {
+      for await (const { name } of this.#tree.files.readDirectory(this.#absolute(from))) {
+        await this.plan({ from: `${from}/${name}`, to: `${to}/${name}` }, true, plan);
+      }
+      plan.merged.push(from);
+    } else plan.hasCollision = true;
+    return plan;
+  }
+
+  /** Yields the entries at or below `path` that are not folders. It follows no link. */
+  async *walk(
+    path: string,
+    known?: FileStat["kind"],
+  ): AsyncGenerator<{ readonly path: string; readonly isLink: boolean }> {
+    if (this.#tree.isIgnored(this.#bucket, path)) return;
+    if (this.#turn.isOver) await this.#turn.rest();
+    const kind = known ?? (await this.#stat(path))?.kind;
+    if (kind !== "directory") return yield { path, isLink: kind === "symlink" };
+    for await (const entry of this.#tree.files.readDirectory(this.#absolute(path))) {
+      yield* this.walk(`${path}/${entry.name}`, entry.kind);
     }
-    plan.merged.push(move.from);
-  } else plan.hasCollision = true;
-  return plan;
-}
-
-/** Yields the entries at or below `path` that are not folders. It follows no link. */
-export async function* walkEntry(
-  root: string,
-  path: string,
-  isIgnored: (path: string) => boolean,
-  known?: Deno.DirEntry,
-): AsyncGenerator<{ readonly path: string; readonly isLink: boolean }> {
-  if (isIgnored(path)) return;
-  const { isDirectory, isSymlink } = known ?? await Deno.lstat(`${root}/${path}`);
-  if (!isDirectory) return yield { path, isLink: isSymlink };
-  for await (const entry of Deno.readDir(`${root}/${path}`)) {
-    yield* walkEntry(root, `${path}/${entry.name}`, isIgnored, entry);
   }
-}
 
-/** Returns whether the move would break a link that is an object, or lead a link to another file. */
-export async function misleadsLink(
-  root: string,
-  { from, to }: Move,
-  link: string,
-  isObject: boolean,
-): Promise<boolean> {
-  const moved = (path: string): string =>
-    isWithin(`${root}/${from}`, path)
-      ? `${root}/${to}${path.slice(`${root}/${from}`.length)}`
-      : path;
-  const target = await Deno.readLink(`${root}/${link}`);
-  const resolve = (path: string): string =>
-    posix.isAbsolute(target) ? target : posix.join(parentOf(path), target);
-  const after = resolve(moved(`${root}/${link}`));
-  if (after === moved(resolve(`${root}/${link}`))) return false;
-  return isObject || (!posix.isAbsolute(target) && await findEntry(after) !== undefined);
-}
-
-/**
- * Returns whether both paths are regular files, and different ones. A link could lead to the file
- * that it replaces, and rename(2) does nothing with two names of one file.
- */
-export async function areTwoFiles(root: string, { from, to }: Move): Promise<boolean> {
-  const [one, other] = await Promise.all([from, to].map((path) => findEntry(`${root}/${path}`)));
-  return one?.isFile === true && other?.isFile === true && one.ino !== other.ino;
-}
-
-/** Creates the missing folders above `path`, and returns their relative paths. */
-export async function makeParents(root: string, path: string): Promise<string[]> {
-  const made: string[] = [];
-  for (const parent of parentsOf(path)) {
-    const found = await findEntry(`${root}/${parent}`);
-    if (found?.isDirectory) continue;
-    if (found !== undefined) throw cannotRename("A file or link has the name of a new folder");
-    await Deno.mkdir(`${root}/${parent}`);
-    made.push(parent);
+  /** Returns whether the move would break a link that is an object, or lead it to another file. */
+  async misleadsLink(move: Move, link: string, isObject: boolean): Promise<boolean> {
+    const { files } = this.#tree;
+    const [from, to] = [this.#absolute(move.from), this.#absolute(move.to)];
+    const moved = (path: string): string =>
+      isWithin(from, path) ? to + path.slice(from.length) : path;
+    const path = this.#absolute(link);
+    const target = await look(() => files.findDetails(path)?.target);
+    if (target === undefined) return false;
+    const resolve = (path: string): string =>
+      posix.isAbsolute(target) ? target : posix.join(parentOf(path), target);
+    const after = resolve(moved(path));
+    if (after === moved(resolve(path))) return false;
+    if (isObject || posix.isAbsolute(target)) return isObject;
+    return await this.#tree.run(this.#bucket, hasEntry, after);
   }
-  return made;
-}
 
-/** Renames an entry, after taking from it the rights that only its old folders have withheld. */
-export async function moveEntry(root: string, move: Move, mayReplace: boolean): Promise<void> {
-  const [from, to] = [`${root}/${move.from}`, `${root}/${move.to}`];
-  const entry = await Deno.lstat(from);
-  const mode = (entry.mode ?? 0) & 0o7777;
-  const hasMode = !entry.isSymlink && Deno.build.os !== "windows";
-  const withheld = hasMode ? mode & await findWithheld(root, move, entry) : 0;
-  if (withheld !== 0) await Deno.chmod(from, mode & ~withheld);
-  try {
-    // Deno has no rename that refuses to replace, so this check comes as late as possible.
-    if (!mayReplace && await findEntry(to) !== undefined) throw new Deno.errors.AlreadyExists(to);
-    await Deno.rename(from, to);
-  } catch (error) {
-    if (withheld !== 0) await Deno.chmod(from, mode);
-    throw isOtherFileSystem(error) ? cannotRename("The new name is on another disk") : error;
+  /**
+   * Returns whether both paths are regular files, and different ones. A link could lead to the file
+   * that it replaces, and rename(2) does nothing with two names of one file.
+   */
+  async areTwoFiles({ from, to }: Move): Promise<boolean> {
+    const [one, other] = [await this.#stat(from), await this.#stat(to)];
+    return one?.kind === "file" && other?.kind === "file" && one.ino !== other.ino;
   }
-}
 
-/** Removes the empty `merged` folders, and the empty parents of `path` without their own access. */
-export async function removeEmptied(
-  root: string,
-  path: string,
-  merged: readonly string[],
-): Promise<void> {
-  const remove = (folder: string) => rmdir(`${root}/${folder}`).then(() => true, () => false);
-  for (const folder of merged) await remove(folder);
-  for (const folder of parentsOf(path).reverse()) {
-    const own = await findEntry(`${root}/${folder}`);
-    const parent = await findEntry(parentOf(`${root}/${folder}`));
-    const isUsual = (["mode", "uid", "gid"] as const).every((it) => own?.[it] === parent?.[it]);
-    if (!isUsual || !await remove(folder)) return;
+  /** Creates the missing folders above `path`, and returns them. */
+  async makeParents(path: string): Promise<string[]> {
+    const made: string[] = [];
+    for (const parent of parentsOf(path)) {
+      const found = await this.#stat(parent);
+      if (found?.kind === "directory") continue;
+      if (found !== undefined) throw cannotRename("A file or link has the name of a new folder");
+      await this.#tree.run(this.#bucket, makeFolder, this.#absolute(parent));
+      made.push(parent);
+    }
+    return made;
   }
-}
 
-export function findEntry(path: string): Promise<Deno.FileInfo | undefined> {
-  return Deno.lstat(path).catch((error) => isMissing(error) ? undefined : Promise.reject(error));
-}
+  /** Renames an entry, after taking from it the rights that only its old folders have withheld. */
+  async move(move: Move, mayReplace: boolean): Promise<void> {
+    const [from, to] = [this.#absolute(move.from), this.#absolute(move.to)];
+    const isLink = (await this.#stat(move.from))?.kind === "symlink";
+    const withheld = isLink ? 0 : await look(() => this.#findWithheld(move));
+    try {
+      await this.#tree.run(this.#bucket, renameEntry, from, to, withheld, mayReplace);
+    } catch (error) {
+      throw isOtherFileSystem(error) ? cannotRename("The new name is on another disk") : error;
+    }
+  }
 
-async function isFolder(path: string): Promise<boolean> {
-  return (await findEntry(path))?.isDirectory === true;
-}
+  /** Removes the empty `merged` folders, and the empty parents of `path` with the usual access. */
+  async removeEmptied(path: string, merged: readonly string[]): Promise<void> {
+    const { files } = this.#tree;
+    for (const folder of merged) await this.#remove(folder);
+    for (const folder of parentsOf(path).reverse()) {
+      const [own, parent] = await look(() =>
+        [folder, parentOf(folder)].map((it) => files.findAccess(this.#absolute(it)))
+      );
+      const isUsual = (["mode", "uid", "gid"] as const).every((it) => own?.[it] === parent?.[it]);
+      if (!isUsual || !await this.#remove(folder)) return;
+    }
+  }
 
-async function findWithheld(root: string, move: Move, entry: Deno.FileInfo): Promise<number> {
-  const statAll = (paths: readonly string[]) =>
-    Promise.all(paths.map((path) => Deno.lstat(`${root}/${path}`)));
-  const left = await statAll(parentsOf(move.from).filter((path) => !isWithin(path, move.to)));
-  const entered = left.length === 0 ? [] : await statAll(["", ...parentsOf(move.to)]);
-  return findWithheldByFolders(left, entered, entry.gid);
+  #findWithheld({ from, to }: Move): number {
+    const accessOf = (path: string) => this.#tree.files.findAccess(this.#absolute(path)) ?? [];
+    const left = parentsOf(from).filter((path) => !isWithin(path, to)).flatMap(accessOf);
+    if (left.length === 0) return 0;
+    const [entry] = [from].flatMap(accessOf);
+    return findWithheldByFolders(left, ["", ...parentsOf(to)].flatMap(accessOf), entry?.gid);
+  }
+
+  async #stat(path: string): Promise<FileStat | undefined> {
+    if (this.#turn.isOver) await this.#turn.rest();
+    return await look(() => this.#tree.files.statExpected(this.#absolute(path)));
+  }
+
+  async #remove(folder: string): Promise<boolean> {
+    if (this.#turn.isOver) await this.#turn.rest();
+    return await this.#tree.run(this.#bucket, removeFolder, this.#absolute(folder));
+  }
+
+  #absolute(path: string): string {
+    return this.#tree.absolute(this.#bucket, path);
+  }
 }

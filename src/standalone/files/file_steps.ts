@@ -1,7 +1,13 @@
 /** Small steps for `FileTree.run`, which concern single files and folders. All paths are absolute. */
 
 import { applyAccess } from "../../base/disk/file_access.ts";
-import { type FileAccess, type FileStat, ifOwner } from "../../base/disk/files.ts";
+import {
+  type FileAccess,
+  type FileStat,
+  ifOwner,
+  unlessUnreadable,
+} from "../../base/disk/files.ts";
+import { isWithin, parentsOf } from "../../base/disk/paths.ts";
 import type { ObjectInfo } from "../../store/object_store.ts";
 import { readSlice } from "./file_object.ts";
 import type { FileTree } from "./file_tree.ts";
@@ -34,10 +40,65 @@ export function dateFile({ files }: FileTree, path: string, mtimeMs: number): vo
   ifOwner(() => files.setMtime(path, mtimeMs));
 }
 
-/** Takes rights from a file's mode. */
-export function restrictFile({ files }: FileTree, path: string, withheld: number): void {
-  const access = files.findAccess(path);
-  applyAccess(files, path, access && { ...access, mode: access.mode & ~withheld });
+export function hasEntry({ files }: FileTree, path: string): boolean {
+  return files.statExpected(path) !== undefined;
+}
+
+export function makeFolder({ files, names }: FileTree, path: string): void {
+  names.lock();
+  files.makeDirectory(path);
+}
+
+/** Removes a folder if it is empty and that is permitted. Returns whether it did. */
+export function removeFolder({ files, names }: FileTree, path: string): boolean {
+  names.lock();
+  return unlessThrown(Error, () => files.removeDirectory(path)) ?? false;
+}
+
+/** Takes the `withheld` rights from a file or folder, and renames it. */
+export function renameEntry(
+  { files, names }: FileTree,
+  from: string,
+  to: string,
+  withheld: number,
+  mayReplace: boolean,
+): void {
+  const mode = withheld === 0 ? 0 : files.findAccess(from)?.mode ?? 0;
+  const isRestricted = (mode & withheld) !== 0;
+  names.lock();
+  if (isRestricted) files.setMode(from, mode & ~withheld);
+  try {
+    // Deno has no rename that refuses to replace, so this check comes as late as possible.
+    if (!mayReplace && files.statExpected(to)) throw new Deno.errors.AlreadyExists(to);
+    files.rename(from, to);
+  } catch (error) {
+    if (isRestricted) files.setMode(from, mode);
+    throw error;
+  }
+}
+
+/**
+ * Returns the access of the file at `path` or else of the key's file, and that of the key's
+ * folders. These include the parents of a served folder, but not the data directory.
+ */
+export function findPathAccess(
+  tree: FileTree,
+  bucket: string,
+  key: string,
+  path?: string,
+): { file: FileAccess | undefined; folders: FileAccess[] } {
+  const accessOf = (it: string) => unlessUnreadable(() => tree.files.findAccess(it)) ?? [];
+  const top = tree.places.folders.has(bucket) ? "/" : tree.bucketPath(bucket);
+  const found = unlessUnreadable(() => tree.findFile(bucket, key))?.path;
+  const place = found ?? tree.absolute(bucket, tree.choosePath(bucket, key));
+  return {
+    file: [path ?? [], found ?? []].flat().flatMap(accessOf)[0],
+    folders: parentsOf(place).filter((it) => isWithin(top, it)).flatMap(accessOf),
+  };
+}
+
+export function setAccess({ files }: FileTree, path: string, access: FileAccess): void {
+  applyAccess(files, path, access);
 }
 
 /** Creates the target of a copy, and returns its access, which copying overwrites. */

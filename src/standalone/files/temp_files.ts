@@ -28,7 +28,7 @@ export const BUCKET_VERSIONS = "%~versions";
 /** The name of a new file in the folder from which it inherits its access (folder_access.ts). */
 export const NEW_FILE = `${BUCKET_TEMP}.new`;
 
-/** Ends the name of a temp file that holds a restored version, which has its own access. */
+/** Ends the name of a temp file that has its own access: a restored version or a private copy. */
 export const RESTORED = ".restored";
 
 export interface TempFilesOptions {

@@ -6,7 +6,6 @@
 import type { DiskReserve } from "../../base/disk/disk_reserve.ts";
 import { S3Error } from "../../base/errors.ts";
 import { openBodyMd5 } from "../../base/hashes/body_md5.ts";
-import { findWithheld } from "../../base/disk/file_access.ts";
 import { BlobGone, type Blobs, type BlobTarget } from "../../store/blobs.ts";
 import { ObjectDamaged } from "../../store/damaged_objects.ts";
 import { findVerifier, type ObjectFile, recordDamage } from "./read_verifier.ts";
@@ -17,6 +16,7 @@ import { BytesObject, FileObject } from "../files/file_object.ts";
 import type { FileStoreContext } from "./file_store_context.ts";
 import {
   errorCodeOf,
+  type FileAccess,
   type OpenFile,
   openToRead,
   WRITE_BUFFER_BYTES,
@@ -30,7 +30,7 @@ import type {
   UploadAddress,
 } from "../../store/object_store.ts";
 import { inheritAccess } from "../files/folder_access.ts";
-import { findWithheldFromCopy } from "../files/private_folders.ts";
+import { findAccessOfCopy } from "../files/private_folders.ts";
 import type { PartName } from "../files/part_files.ts";
 import {
   findJoined,
@@ -41,7 +41,7 @@ import {
 } from "../files/part_places.ts";
 import { openPartsMd5 } from "./parts_md5.ts";
 import { receiveBody, type ReceiveOptions } from "./receive.ts";
-import { backdatedMtime } from "../files/temp_files.ts";
+import { backdatedMtime, RESTORED } from "../files/temp_files.ts";
 import { TRAILER_BYTES } from "../../store/encryption/chunk_format.ts";
 import { endsWithTrailer, NEWLINE } from "../../store/encryption/trailer.ts";
 import { INLINE_BODY_BYTES_MAX, READ_WHOLE_BYTES_MAX } from "../../store/hashed_body.ts";
@@ -52,7 +52,8 @@ import {
   endCopy,
   linkFile,
   readObject,
-  restrictFile,
+  renameFile,
+  setAccess,
 } from "../files/file_steps.ts";
 
 export type FileBlob =
@@ -184,32 +185,28 @@ export class FileBlobs implements Blobs<FileBlob> {
     });
   }
 
-  async restrictCopy(
-    blob: FileBlob,
+  findAccessOfCopy(
     source: FileBlob,
+    from: KeyAddress,
     to: KeyAddress,
-    origin: KeyAddress,
-  ): Promise<FileBlob> {
+  ): Promise<FileAccess | undefined> {
+    // The temp file of a pending upload will get the access of the file that it replaces.
+    const isOwn = source.kind === "file" && (!source.hot || source.path.endsWith(RESTORED));
+    return findAccessOfCopy(this.#context.tree, from, isOwn ? source.path : undefined, to);
+  }
+
+  restrict(blob: FileBlob, to: KeyAddress, access: FileAccess): Promise<FileBlob> {
     const { files, tree } = this.#context;
-    const row = "hot" in source ? source.hot?.row : undefined;
-    const noncurrent = source.kind === "file" ? source.path : undefined;
-    const withheld = await look(() => {
-      const from = row === undefined ? noncurrent : tree.findFile(row.bucket, row.key)?.path;
-      const byFolders = findWithheldFromCopy(tree, origin, to);
-      return from === undefined ? byFolders : byFolders | findWithheld(files.findAccess(from));
-    });
-    if (withheld === 0) return blob;
-    const restrict = (path: string) => tree.run(to.bucket, restrictFile, path, withheld);
-    if (blob.kind !== "bytes") {
-      await restrict(this.#pathOf(blob));
-      return blob;
-    }
-    // The journal cannot record a mode, so a small copy needs a temp file too.
-    return await this.#newFile(to, async (temp) => {
-      using file = await files.openWritable(temp);
-      await file.write(blob.bytes);
-      await restrict(temp);
-    });
+    // The journal cannot record an access, so a small copy needs a temp file too.
+    const fill = async (path: string): Promise<void> => {
+      if (blob.kind !== "bytes") await tree.run(to.bucket, renameFile, this.#pathOf(blob), path);
+      else {
+        using file = await files.openWritable(path);
+        await file.write(blob.bytes);
+      }
+      await tree.run(to.bucket, setAccess, path, access);
+    };
+    return this.#newFile(to, fill, { suffix: RESTORED });
   }
 
   async join(parts: readonly FileBlob[], to: UploadAddress): Promise<FileBlob> {
@@ -221,7 +218,7 @@ export class FileBlobs implements Blobs<FileBlob> {
       await this.#requireRoom(to.bucket, size);
       using target = await this.#context.files.openWritable(temp);
       for (const row of rows) await this.#append(row, target);
-    }, link);
+    }, { link });
   }
 
   open(info: ObjectInfo, blob: FileBlob, mustVerify = false): Promise<OpenObject> {
@@ -370,10 +367,10 @@ export class FileBlobs implements Blobs<FileBlob> {
   async #newFile(
     to: KeyAddress,
     fill: (path: string) => Promise<void>,
-    link?: (path: string) => Promise<boolean>,
+    { link, suffix = "" }: { link?: (path: string) => Promise<boolean>; suffix?: string } = {},
   ): Promise<FileBlob> {
     const { tree, temps, isStrict, clock } = this.#context;
-    const temp = temps.newName(to.bucket);
+    const temp = temps.newName(to.bucket) + suffix;
     const mtime = backdatedMtime(clock);
     await temps.create(temp, isStrict, async (path) => {
       if (!await link?.(path)) {

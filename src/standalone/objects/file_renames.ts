@@ -1,13 +1,15 @@
 /**
  * Renames a file or folder as its owner would, and records that like a move by hand. The new keys
  * first get rows in the table `missing`. Whichever request finds their files, even after a crash,
- * therefore restores their metadata.
+ * therefore restores their metadata. In a versioned bucket, the current version moves with its
+ * file, because an edit in place would also change a hard link under the old key.
  */
 
-import { eachLimited, TimeSlice } from "../../base/async/concurrency.ts";
+import { TimeSlice } from "../../base/async/concurrency.ts";
 import { KeyedQueue } from "../../base/async/keyed_queue.ts";
-import { asStorageError, FSYNC_CONCURRENCY } from "../../base/disk/files.ts";
-import { join, parentOf } from "../../base/disk/paths.ts";
+import { DiskStalled } from "../../base/disk/disk_channel.ts";
+import { asStorageError } from "../../base/disk/files.ts";
+import { parentOf } from "../../base/disk/paths.ts";
 import { invalidRequest, S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { ObjectDamaged } from "../../store/damaged_objects.ts";
@@ -16,23 +18,24 @@ import type { KeyAddress } from "../../store/object_store.ts";
 import { cannotRename, namesTaken, renamedKey } from "../../store/rename.ts";
 import type { ObjectRow } from "../../store/rows/catalog_rows.ts";
 import { bucketInfo, objectInfo, versionOf } from "../../store/rows/object_row.ts";
-import { placeOfNull } from "../../store/version_id.ts";
+import { newVersionId, placeOfNull, readTime } from "../../store/version_id.ts";
 import type { CatalogChange } from "../catalog/catalog.ts";
 import { RESCAN_BATCH } from "../catalog/catalog_session.ts";
-import * as entries from "../files/entry_moves.ts";
+import { EntryMoves, type Move } from "../files/entry_moves.ts";
 import { keyToPath, pathToKey } from "../files/key_path.ts";
+import { versionPlace } from "../files/version_files.ts";
 import type { FileReconciler } from "./file_reconciler.ts";
 import type { FileStoreContext } from "./file_store_context.ts";
 import { askEach, look } from "../../base/disk/lookups.ts";
 
 /** An object that one of the moves takes along. */
 interface Item {
-  readonly move: entries.Move;
+  readonly move: Move;
   readonly row: ObjectRow;
   readonly parts: string | null;
   readonly newKey: string;
-  /** The id under which the old key retains this version, if the bucket is versioned. */
-  readonly keptId: string | undefined;
+  /** The version's id in the history of the old key, if the bucket is versioned. */
+  readonly oldId: string | undefined;
   /** The object at the new key, if the request replaces it. */
   readonly replaced: ObjectRow | undefined;
 }
@@ -82,13 +85,13 @@ export class FileRenames {
     const { bucket, from, to } = rename;
     for (const key of [from, to]) await folders.prepareWrite(bucket, key);
     await this.#settleJournal(rename);
-    const root = tree.bucketPath(bucket);
+    const entries = new EntryMoves(tree, bucket);
     const whole = await this.#findPaths(rename);
     if (whole === undefined) return;
     const plan = from.endsWith("/")
-      ? await entries.planMoves(root, whole, await look(() => tree.isExact(bucket)))
+      ? await entries.plan(whole, await look(() => tree.isExact(bucket)))
       : { moves: [whole], merged: [], hasCollision: false };
-    const { items, blocked, obstacle } = await this.#listItems(rename, whole, plan.moves);
+    const { items, blocked, obstacle } = await this.#listItems(rename, entries, whole, plan.moves);
     const versioning = catalog.read.findBucket(bucket)?.versioning ?? null;
     const objects = items.map(({ row }) => objectInfo(row, versioning));
     const replaced = items[0]?.replaced && objectInfo(items[0].replaced, versioning);
@@ -101,8 +104,9 @@ export class FileRenames {
       askEach(items, ({ newKey }) => tree.checkPathLength(bucket, newKey, versioning !== null))
     );
     const moves = plan.moves.filter((move) => !blocked.has(move));
-    await this.#move(rename, whole, moves, items.filter(({ move }) => !blocked.has(move)));
-    await entries.removeEmptied(root, whole.from, plan.merged);
+    const moving = items.filter(({ move }) => !blocked.has(move));
+    await this.#move(rename, entries, whole, moves, moving);
+    await entries.removeEmptied(whole.from, plan.merged);
     if (plan.hasCollision || blocked.size > 0) throw namesTaken();
   }
 
@@ -122,7 +126,7 @@ export class FileRenames {
   }
 
   /** Returns undefined for a folder whose objects all have fallback paths. Throws NoSuchKey. */
-  async #findPaths({ bucket, from, to }: Rename): Promise<entries.Move | undefined> {
+  async #findPaths({ bucket, from, to }: Rename): Promise<Move | undefined> {
     const { catalog, tree } = this.#context;
     if (from.endsWith("/")) {
       const folderOf = (prefix: string): string => parentOf(keyToPath(`${prefix}x`));
@@ -155,23 +159,21 @@ export class FileRenames {
    */
   async #listItems(
     rename: Rename,
-    whole: entries.Move,
-    moves: readonly entries.Move[],
-  ): Promise<{ items: Item[]; blocked: Set<entries.Move>; obstacle: S3Error | undefined }> {
-    const { catalog: { read }, tree } = this.#context;
+    entries: EntryMoves,
+    whole: Move,
+    moves: readonly Move[],
+  ): Promise<{ items: Item[]; blocked: Set<Move>; obstacle: S3Error | undefined }> {
+    const { read } = this.#context.catalog;
     const { bucket } = rename;
-    const [root, turn] = [tree.bucketPath(bucket), new TimeSlice()];
     const isVersioned = Boolean(read.findBucket(bucket)?.versioning);
-    const isIgnored = (path: string): boolean => tree.isIgnored(bucket, path);
     const items = new Map<string, Item>();
-    const blocked = new Set<entries.Move>();
+    const blocked = new Set<Move>();
     let obstacle: S3Error | undefined;
     for (const move of moves) {
-      for await (const { path, isLink } of entries.walkEntry(root, move.from, isIgnored)) {
-        if (turn.isOver) await turn.rest();
+      for await (const { path, isLink } of entries.walk(move.from)) {
         const key = pathToKey(path)?.key;
         const row = key === undefined ? undefined : await this.#findRow(bucket, key);
-        if (isLink && await entries.misleadsLink(root, whole, path, row !== undefined)) {
+        if (isLink && await entries.misleadsLink(whole, path, row !== undefined)) {
           obstacle = invalidRequest(
             `The symbolic link ${path} would no longer lead to its target.`,
           );
@@ -181,14 +183,14 @@ export class FileRenames {
         const existing = await this.#findRow(bucket, newKey);
         const replaced = rename.mayReplace ? existing : undefined;
         if (existing !== replaced) blocked.add(move);
-        if (replaced && (isVersioned || !await canReplace(root, move, row, replaced))) {
+        if (replaced && (isVersioned || !await canReplace(entries, move, row, replaced))) {
           obstacle = cannotRename("A rename cannot replace this object");
         }
         const parts = read.findObjectParts(bucket, row.key) ?? null;
-        const keptId = isVersioned
+        const oldId = isVersioned
           ? row.version ?? placeOfNull(row, read.findLastVersion(bucket, row.key)?.id)
           : undefined;
-        if (items.set(row.key, { move, row, parts, newKey, keptId, replaced }).size > OBJECTS_MAX) {
+        if (items.set(row.key, { move, row, parts, newKey, oldId, replaced }).size > OBJECTS_MAX) {
           throw invalidRequest(`One rename can move at most ${OBJECTS_MAX} objects.`);
         }
       }
@@ -204,31 +206,33 @@ export class FileRenames {
   /** Performs the moves until one fails, and records those that have happened. */
   async #move(
     rename: Rename,
-    whole: entries.Move,
-    moves: readonly entries.Move[],
+    entries: EntryMoves,
+    whole: Move,
+    moves: readonly Move[],
     items: readonly Item[],
   ): Promise<void> {
-    const { catalog, tree, versions } = this.#context;
     const { bucket } = rename;
-    const root = tree.bucketPath(bucket);
-    await eachLimited(items, FSYNC_CONCURRENCY, async ({ row, keptId }) => {
-      const isStill = () => catalog.read.findObject(bucket, row.key)?.modified === row.modified;
-      if (keptId !== undefined) await versions.keep(bucket, row.key, keptId, isStill);
-    });
-    const made = await entries.makeParents(root, whole.to);
-    const done = new Set<entries.Move>();
+    const made = await entries.makeParents(whole.to);
+    const done = new Set<Move>();
+    let uncertain: Move | undefined;
     try {
       await this.#inBatches(bucket, items, (change, item) => this.#expect(change, item));
       for (const move of moves) {
-        await entries.moveEntry(root, move, rename.mayReplace).then(() => done.add(move));
+        await entries.move(move, rename.mayReplace).catch((error) => {
+          // The disk may still perform the move, whose files then need their metadata.
+          if (error instanceof DiskStalled) uncertain = move;
+          throw error;
+        });
+        done.add(move);
       }
       const changed = [...made, ...moves.flatMap(({ from, to }) => [to, from])];
       await this.#sync(bucket, changed.map(parentOf));
     } finally {
       await this.#inBatches(bucket, items, (change, item) => {
         if (done.has(item.move)) this.#record(change, rename, item);
-        else this.#withdraw(change, item);
+        else if (item.move !== uncertain) this.#withdraw(change, item);
       });
+      await this.#dropLinks(items.filter(({ move }) => done.has(move)));
     }
   }
 
@@ -248,14 +252,10 @@ export class FileRenames {
 
   /** Records both halves of a move, unless a reader has already noticed them. */
   #record(change: CatalogChange, rename: Rename, item: Item): void {
-    const { row, parts, newKey, keptId, replaced } = item;
+    const { row, newKey, oldId, replaced } = item;
     const { bucket, key, size, mtime, ctime } = row;
     const bucketRow = change.findBucket(bucket);
     if (bucketRow === undefined) return;
-    if (keptId !== undefined) {
-      const { version, ...facts } = row;
-      change.putVersion({ ...facts, id: keptId, is_null: version === null ? 1 : 0 }, parts);
-    }
     if (change.findObject(bucket, key)) this.#reconciler.noteMissing(change, bucket, key);
     // `noteFound` recognizes the moved file by its time, which a replaced duplicate has too.
     if (replaced?.mtime === mtime) change.deleteObject(bucket, newKey);
@@ -264,12 +264,15 @@ export class FileRenames {
       const stat = { kind: "file", size, mtimeMs: mtime, dev: 0, ino: null } as const;
       this.#reconciler.noteFound(change, bucket, newKey, stat);
     }
+    const common = { bucket: bucketInfo(bucketRow), timeMs: this.#context.objectClock.now() };
+    if (oldId !== undefined && common.bucket.settings?.replication === undefined) {
+      this.#backdate(change, item, Math.min(readTime(oldId), common.timeMs));
+    }
     const moved = change.findObject(bucket, newKey);
     if (moved === undefined) return;
     // The files of a folder keep their change times, and so need not be hashed again.
     if (typeof moved.ctime !== "number" && ctime) change.updateObject({ ...moved, ctime });
-    const common = { bucket: bucketInfo(bucketRow), timeMs: this.#context.objectClock.now() };
-    const last = keptId === undefined ? undefined : change.findLastVersion(bucket, key);
+    const last = oldId === undefined ? undefined : change.findLastVersion(bucket, key);
     const created = { kind: "object", info: objectInfo(moved, bucketRow.versioning) } as const;
     const outcomes = [
       { key: newKey, old: replaced && objectInfo(replaced, null), added: created },
@@ -279,6 +282,35 @@ export class FileRenames {
       for (const event of rename.announce({ ...common, ...outcome })) {
         change.events.add({ bucket, key, ...event }, common.timeMs);
       }
+    }
+  }
+
+  /**
+   * Dates the ids of the moved version and of the old key's delete marker to the original write.
+   * Without a copy, ids are the only record of the past, which would otherwise lack the object.
+   */
+  #backdate(change: CatalogChange, { row: { bucket, key }, newKey }: Item, timeMs: number): void {
+    const idIn = (name: string): string =>
+      newVersionId(timeMs, change.findLastVersion(bucket, name)?.id, this.#context.random);
+    const [marker, moved] = [
+      change.findLastVersion(bucket, key),
+      change.findObject(bucket, newKey),
+    ];
+    if (moved !== undefined) change.updateObject({ ...moved, version: idIn(newKey) });
+    if (marker?.meta !== null) return;
+    change.deleteVersion(bucket, key, marker.id);
+    change.putVersion({ ...marker, id: idIn(key) }, null);
+  }
+
+  /** Removes the links to moved files that a promotion or a failed write left in `.versions`. */
+  async #dropLinks(items: readonly Item[]): Promise<void> {
+    const { catalog, journal, versions } = this.#context;
+    const turn = new TimeSlice();
+    for (const { row: { bucket, key }, oldId } of items) {
+      if (turn.isOver) await turn.rest();
+      if (oldId === undefined || !await look(() => versions.find(bucket, key, oldId))) continue;
+      const drop = { bucket, key: versionPlace(key, oldId), action: "dropVersion" } as const;
+      journal.scheduleFileChange(await catalog.transact((change) => journal.plan(change, drop)));
     }
   }
 
@@ -300,20 +332,20 @@ export class FileRenames {
   async #sync(bucket: string, folders: readonly string[]): Promise<void> {
     const { isStrict, tree } = this.#context;
     for (const folder of new Set(isStrict ? folders : [])) {
-      await tree.folderSyncs.sync(join(tree.bucketPath(bucket), folder));
+      await tree.folderSyncs.sync(tree.absolute(bucket, folder));
     }
   }
 }
 
 /** After a crash, only the time of the file shows which of two different objects it holds. */
 async function canReplace(
-  root: string,
-  move: entries.Move,
+  entries: EntryMoves,
+  move: Move,
   row: ObjectRow,
   replaced: ObjectRow,
 ): Promise<boolean> {
   const isDuplicate = row.etag === replaced.etag && row.meta === replaced.meta;
-  return (row.mtime !== replaced.mtime || isDuplicate) && await entries.areTwoFiles(root, move);
+  return (row.mtime !== replaced.mtime || isDuplicate) && await entries.areTwoFiles(move);
 }
 
 /** Runs `work`, which edits the table `missing` by way of the key's row, and restores that row. */

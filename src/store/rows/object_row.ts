@@ -345,23 +345,24 @@ export function uploadInfo(row: UploadRow): api.UploadInfo {
 export function partInfo(row: PartRow): api.PartInfo {
   const part = { number: row.number, size: row.size, etag: row.etag, modifiedMs: row.modified };
   if (row.checksum === null) return part;
-  const { size = row.size, stored, ...checksum } = JSON.parse(row.checksum);
+  const { size = row.size, stored, access, ...checksum } = JSON.parse(row.checksum);
   return {
     ...part,
     size,
     ...("algorithm" in checksum && { checksum }),
     ...(stored && { stored }),
+    ...(access && { access }),
   };
 }
 
 /**
  * Encodes the `checksum` column of a part. The row's `size` is that of the file, so the plaintext
- * size of an encrypted part is stored here too.
+ * size of an encrypted part is stored here too, as is the access of a private one.
  */
 export function encodePartMeta(
-  { size, checksum, stored }: Pick<api.PartInfo, "size" | "checksum" | "stored">,
+  { size, checksum, stored, access }: Pick<api.PartInfo, "size" | "checksum" | "stored" | "access">,
 ): string | null {
-  if (stored !== undefined) return JSON.stringify({ ...checksum, size, stored });
+  if (stored ?? access) return JSON.stringify({ ...checksum, size, stored, access });
   return checksum === undefined ? null : JSON.stringify(checksum);
 }
 

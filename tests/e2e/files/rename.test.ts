@@ -270,13 +270,12 @@ Deno.test("a rename respects versions, locks and quotas", async () => {
   assertEquals(await rename("first/", "old/"), 200);
   assertEquals((await send("PUT", "/home/more", "x".repeat(100))).status, 400);
   await must("PUT", "/home?versioning", VERSIONED);
-  assertEquals(await rename("old/", "new/"), 400);
-  await setQuota(1000);
   const versionId = (await must("PUT", "/home/old/b", "b")).headers.get("x-amz-version-id");
+  await must("PUT", "/home/old/b", "newer");
   assertEquals(await rename("old/", "new/"), 200);
   assertEquals(await keys(), ["new/a", "new/b"]);
   assertEquals((await must("GET", `/home/old/b?versionId=${versionId}`)).text, "b");
-  assertEquals((await must("GET", "/home/old/a?versionId=null")).text.length, 100);
+  assertEquals((await must("GET", "/home/new/a")).text.length, 100);
   assertEquals((await must("GET", "/home?versions")).text.match(/<DeleteMarker>/g).length, 2);
   assertEquals(await rename("new/a", "new/b", { "if-match": "*" }), 501);
   const lock = "<ObjectLockEnabled>Enabled</ObjectLockEnabled>";
@@ -288,6 +287,55 @@ Deno.test("a rename respects versions, locks and quotas", async () => {
   await must("PUT", "/home/new/b?legal-hold", "<LegalHold><Status>ON</Status></LegalHold>");
   assertEquals(await rename("new/", "newer/"), 403);
   assertEquals(await keys(), ["new/a", "new/b"]);
+});
+
+Deno.test("no noncurrent version shares the file of a renamed object", async () => {
+  await using world = await openWorld(false);
+  const { must, send, rename, root } = world;
+  await must("PUT", "/home?versioning", VERSIONED);
+  const put = async (key: string, text: string) =>
+    (await must("PUT", `/home/${key}`, text)).headers.get("x-amz-version-id");
+  const [draft, moved] = [await put("old/a", "draft"), await put("old/a", "final")];
+  // A version that becomes current again retains its link in `.versions`.
+  await put("old/promoted", "first");
+  await must("DELETE", `/home/old/promoted?versionId=${await put("old/promoted", "second")}`);
+  assertEquals(await rename("old/", "new/"), 200);
+  await until(
+    () => ["a", "promoted"].every((name) => Deno.statSync(`${root}/new/${name}`).nlink === 1),
+    "files with one name",
+  );
+  Deno.writeTextFileSync(`${root}/new/a`, " edit", { append: true });
+  assertEquals((await must("GET", "/home/new/a")).text, "final edit");
+  assertEquals((await must("GET", `/home/old/a?versionId=${draft}`)).text, "draft");
+  assertEquals((await send("GET", `/home/old/a?versionId=${moved}`)).status, 404);
+});
+
+Deno.test("a user who may not delete a version must copy it instead", async () => {
+  await using world = await openWorld(false);
+  const { must, rename, keys } = world;
+  await must("PUT", "/home/old/a", "a");
+  const [Action, Resource] = ["s3:DeleteObjectVersion", "arn:aws:s3:::home/*/a"];
+  const Statement = [{ Effect: "Deny", Principal: "*", Action, Resource }];
+  await must("PUT", "/home?policy", JSON.stringify({ Version: "2012-10-17", Statement }));
+  assertEquals(await rename("old/", "new/"), 200);
+  await must("PUT", "/home?versioning", VERSIONED);
+  assertEquals([await rename("new/", "newer/"), await keys()], [501, ["new/a"]]);
+});
+
+Deno.test("a multipart copy of a private file is private", async () => {
+  await using world = await openWorld(true, () => ["--threads=2"]);
+  const { must, write, root, modeOf } = world;
+  for (const name of ["secret", "open"]) write(name);
+  Deno.chmodSync(`${root}/secret`, 0o600);
+  const [, id] = /<UploadId>(.*?)</.exec((await must("POST", "/home/open?uploads")).text);
+  const path = `/home/open?uploadId=${id}`;
+  const source = { "x-amz-copy-source": "home/secret" };
+  const [etag] = /<ETag>.*<.ETag>/.exec(
+    (await must("PUT", `${path}&partNumber=1`, "", source)).text,
+  );
+  const part = `<Part><PartNumber>1</PartNumber>${etag}</Part>`;
+  await must("POST", path, `<CompleteMultipartUpload>${part}</CompleteMultipartUpload>`);
+  assertEquals([Deno.readTextFileSync(`${root}/open`), modeOf("open")], ["secret", "600"]);
 });
 
 for (const isVersioned of [false, true]) {

@@ -3,10 +3,11 @@
  * end with a slash, and it replaces an object only if the request has If-Match.
  */
 
-import { accessDenied, invalidRequest } from "../../../base/errors.ts";
+import { accessDenied, invalidRequest, S3Error } from "../../../base/errors.ts";
 import type { IncomingRequest } from "../../../base/http/incoming_request.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { ObjectInfo } from "../../../store/object_store.ts";
+import { cannotRename } from "../../../store/rename.ts";
 import { preconditionFailed } from "../../../store/rules/condition.ts";
 import { parseCopySource } from "../../protocol/headers/copy_source.ts";
 import { encryptionHeaders } from "../../protocol/headers/encryption_headers.ts";
@@ -41,7 +42,7 @@ export const renameObject: ObjectHandler = async (call) => {
 
 /** Requires the permissions of a copy and a deletion, so that the caller gains no access. */
 async function admitObject(call: ObjectCall, object: ObjectInfo, newKey: string): Promise<void> {
-  const { bucket, key, meta: { acl, tags } } = object;
+  const { bucket, key, versionId, meta: { acl, tags } } = object;
   await authorizeRead(call, { bucket, key });
   await authorizeDeletion(call, { bucket, key });
   if (Object.keys(tags).length > 0 && !await mayReadTags(call, { bucket, key })) {
@@ -51,6 +52,12 @@ async function admitObject(call: ObjectCall, object: ObjectInfo, newKey: string)
   const nowMs = call.services.clock.now();
   const failed = findFailedCondition(call.request.headers, object, nowMs, `${SOURCE}-`);
   if (failed !== undefined) throw preconditionFailed(`${SOURCE}-${failed}`);
+  if (versionId === undefined) return;
+  // The version leaves the old key, whereas a copy and a deletion would retain it there.
+  await authorizeDeletion(call, { bucket, key, versionId }).catch((error) => {
+    const isDenied = error instanceof S3Error && error.code === "AccessDenied";
+    throw isDenied ? cannotRename("Renaming a version needs s3:DeleteObjectVersion") : error;
+  });
 }
 
 /**

@@ -8,6 +8,7 @@ import type {
   ChecksumValue,
   OpenObject,
   UploadInfo,
+  VersionAddress,
 } from "../../../store/object_store.ts";
 import { checksumMember, DEFAULT_ALGORITHM } from "../../protocol/checksums.ts";
 import { computeChecksum, openIncomingBody } from "../incoming_body.ts";
@@ -105,12 +106,16 @@ export const uploadPartCopy: ObjectHandler = async (call) => {
   const source = withStoredKey(store, requireCopySource(request));
   await authorizeRead(call, source);
   const object = await store.open(source, readSourceKey(call)).catch(rethrowForCopy);
-  return slowXmlReply(copyPart(call, object), request, log);
+  return slowXmlReply(copyPart(call, source, object), request, log);
 };
 
-/** Copies the part. Takes ownership of `source` and disposes of it. */
-async function copyPart(call: ObjectCall, source: OpenObject): Promise<Reply> {
-  using object = source;
+/** Copies the part. Takes ownership of `opened` and disposes of it. */
+async function copyPart(
+  call: ObjectCall,
+  source: VersionAddress,
+  opened: OpenObject,
+): Promise<Reply> {
+  using object = opened;
   const { request, services: { store } } = call;
   const target = uploadTarget(call);
   const number = requirePartNumber(request);
@@ -128,6 +133,7 @@ async function copyPart(call: ObjectCall, source: OpenObject): Promise<Reply> {
     body,
     sizeHint,
     seal: checksum,
+    source,
     mustEncrypt: usesMasterKey(object.info.meta.encryption),
     ...(customerKey !== undefined && { customerKey }),
   });
