@@ -5,6 +5,7 @@
 
 import { LIMITS } from "../base/limits.ts";
 import { oneLine } from "../base/one_line.ts";
+import { markPublic } from "../base/public_reasons.ts";
 import { count } from "../base/quantities.ts";
 
 /**
@@ -49,9 +50,11 @@ export class Account {
     this.#counts.verified += items;
   }
 
-  add(outcome: AccountItem["outcome"], subject: string, reason: string): void {
+  /** With `isPublic`, users other than the administrator may read the reason. */
+  add(outcome: AccountItem["outcome"], subject: string, reason: string, isPublic = false): void {
     const number = ++this.#counts[outcome];
-    if (number <= LIMITS.checkProblemsMax) this.#items.push({ outcome, subject, reason });
+    const item = { outcome, subject, reason };
+    if (number <= LIMITS.checkProblemsMax) this.#items.push(isPublic ? markPublic(item) : item);
     if (outcome !== "notVerified") {
       this.#print(oneLine(`${subject}: ${reason}`));
     } else if (number <= LIMITS.unverifiedPrintedMax) {

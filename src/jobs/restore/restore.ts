@@ -1,6 +1,7 @@
 /** Plans each task of one bucket, applies the step, and counts the result. A dry run only plans. */
 
 import { MiB } from "../../base/limits.ts";
+import { isPublic, markPublic } from "../../base/public_reasons.ts";
 import { count } from "../../base/quantities.ts";
 import { systemReason } from "../../base/start_error.ts";
 import type { FolderEntry, Omission } from "../../store/folder_tree.ts";
@@ -113,8 +114,8 @@ export class Restore {
       omissions.push({ key, outcome: "notVerified", reason: "a cluster has no symbolic links" });
     }
     const unset = isDryRun || wanted.length === 0 ? [] : await makeEntries?.(wanted) ?? [];
-    for (const { key, outcome, reason } of [...omissions, ...unset]) {
-      this.account.add(outcome, `${bucket}/${key}`, reason);
+    for (const it of [...omissions, ...unset]) {
+      this.account.add(it.outcome, `${bucket}/${it.key}`, it.reason, isPublic(it));
     }
   }
 
@@ -167,6 +168,7 @@ export class Restore {
         const outcome = error instanceof Unsupported ? "leftOut" : "failed";
         if (!isUnreadable || problem === undefined) {
           problem = { outcome, reason: systemReason(error) };
+          if (isPublic(error)) markPublic(problem);
         }
         // This throws if the failure was the loss of the client.
         await this.#reportProgress();
@@ -174,7 +176,7 @@ export class Restore {
         if (!isUnreadable) break;
       }
     }
-    if (problem !== undefined) this.account.add(problem.outcome, subject, problem.reason);
+    if (problem) this.account.add(problem.outcome, subject, problem.reason, isPublic(problem));
   }
 
   async #settle(
@@ -194,7 +196,9 @@ export class Restore {
     else doubts.push(wanted.doubt, place.doubt, unset || undefined, check?.doubt);
     if (step.action === "unchanged" || step.action === "update") doubts.push(place.unproved);
     if (doubts.some(Boolean)) {
-      this.account.add("notVerified", subject, doubts.filter(Boolean).join("; "));
+      // The planner's doubt is public, because the planner knows no names.
+      const reason = doubts.filter(Boolean).join("; ");
+      this.account.add("notVerified", subject, reason, reason === step.doubt);
     } else if (isApplied || step.action === "unchanged") this.account.addVerified();
     this.isFound ||= wanted.kind === "object" || step.action === "remove";
     if (step.action === "remove") {

@@ -26,6 +26,7 @@ import { Restore } from "./restore.ts";
 import { isTouched, type ListedKey, type Sources } from "./sources/sources.ts";
 import { PLAIN_FILES } from "./writers/plain_writer.ts";
 import { look } from "../../base/disk/lookups.ts";
+import { isPublic, markPublic } from "../../base/public_reasons.ts";
 
 export interface PathRestore {
   readonly request: FolderRequest;
@@ -154,7 +155,7 @@ export async function restorePath(
     const reason = atMs === Infinity
       ? "no copy has it now: check the name, or use --at for an earlier time"
       : "no copy has it for that time: check the name and the time";
-    restore.account.add("failed", `${bucket}/${path}`, reason);
+    restore.account.add("failed", `${bucket}/${path}`, reason, true);
   }
   return restore.report(completeAsOf);
 }
@@ -193,7 +194,10 @@ async function listLinks(
 function linkRemover({ makeEntries }: Writer, bucket: string, link: Link, emit?: Emit): Writer {
   const apply = async (): Promise<void> => {
     const [failure] = await makeEntries?.([{ ...link, isUnwanted: true }]) ?? [];
-    if (failure !== undefined) throw new ObjectProblem(failure.reason);
+    if (failure !== undefined) {
+      const problem = new ObjectProblem(failure.reason);
+      throw isPublic(failure) ? markPublic(problem) : problem;
+    }
     const message = `removed the link ${bucket}/${link.key}, which led to ${link.target}`;
     await emit?.({ kind: "remark", message });
   };

@@ -11,6 +11,7 @@ import { sleep, systemTimers as timers, waitAtMost } from "../../base/async/time
 import { messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
 import { oneLine } from "../../base/one_line.ts";
+import { markPublic } from "../../base/public_reasons.ts";
 import { StartError } from "../../base/start_error.ts";
 import {
   changeSystemRecord,
@@ -149,7 +150,7 @@ export class RestoreJobs implements RestoreRegistry, AsyncDisposable {
       if (event.kind === "progress") progress = event;
       if (event.kind === "change") update({ changedFiles: running.job.changedFiles + 1 });
       forward(event);
-      return signal.aborted ? Promise.reject(signal.reason) : Promise.resolve();
+      return signal.aborted ? Promise.reject(markPublic(signal.reason)) : Promise.resolve();
     };
     const ended = new AbortController();
     this.#background.run("restoring", () => this.#beat(running, ended.signal));

@@ -2,6 +2,7 @@
 
 import { dirname } from "node:path";
 import { diskFiles } from "../../base/disk/files.ts";
+import { markPublic } from "../../base/public_reasons.ts";
 import { StartError } from "../../base/start_error.ts";
 import type {
   Emit,
@@ -57,7 +58,7 @@ export async function restoreOnline(
   const bucket = await requireBucket(store, name);
   const { isAdmin, mayRead } = options.access;
   if (bucket.isMissing && !isAdmin) {
-    throw new StartError(`the disk of ${name} is missing: only the administrator can refill it`);
+    throw refusal(`the disk of ${name} is missing: only the administrator can refill it`);
   }
   const recovery = findRecovery(store);
   const served = recovery?.findServed(name);
@@ -65,7 +66,8 @@ export async function restoreOnline(
     const remedy = bucket.isMissing
       ? `to fill a new disk, run zs3 restore ${name} --to=${served.path} as the folder's owner`
       : "use --to to restore into another directory";
-    throw new StartError(`${name} is served readonly: ${remedy}`);
+    // Only the administrator gets here with a missing disk, whose remedy names a path.
+    throw refusal(`${name} is served readonly: ${remedy}`);
   }
   let copies = await listCopies(server, bucket, request);
   const isWatched = copies[0]?.unsent?.isWatched;
@@ -76,12 +78,12 @@ export async function restoreOnline(
   }
   const hasVersions = bucket.versioning !== undefined && !bucket.isMissing && !targetId;
   if (copies.length === 0 && !hasVersions) {
-    throw new StartError(`${name} has no mirror, replication target or versions to restore from`);
+    throw refusal(`${name} has no mirror, replication target or versions to restore from`);
   }
   const trustsVersions = options.trustsVersions && copies.length === 0;
   // While versioning is suspended, a write can permanently replace the current version.
   if (trustsVersions && bucket.versioning !== "Enabled") {
-    throw new StartError("Enable versioning first, so that the current versions are kept.");
+    throw refusal("Enable versioning first, so that the current versions are kept.");
   }
   const permitted = copies.map((copy) => limitCopy(copy, bucket, options.access));
   await using sources = new Sources(permitted, request, hasVersions ? store : undefined);
@@ -194,6 +196,11 @@ export async function repairFromCopies(
   throw new Error(
     `the copy at ${urls} cannot be used (${reasons || "it does not have the recorded hash"})`,
   );
+}
+
+/** Returns an error that every user may read. */
+function refusal(message: string): StartError {
+  return markPublic(new StartError(message));
 }
 
 function copyOf(own: OwnCopy, selection: Selection): Copy {

@@ -6,6 +6,7 @@ import { parentsOf } from "../../base/disk/paths.ts";
 import { messageOf, S3Error } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
 import { oneLine } from "../../base/one_line.ts";
+import { isPublic, markPublic } from "../../base/public_reasons.ts";
 import { StartError } from "../../base/start_error.ts";
 import type { AccountItem } from "../../jobs/account.ts";
 import { ObjectProblem } from "../../jobs/import/source_content.ts";
@@ -25,10 +26,8 @@ import type { BucketInfo } from "../../store/object_store.ts";
 const NO_WRITE = "you may not write it";
 const NO_REMOVAL = "you may not delete it";
 const NO_LINK = "only the administrator can restore a symbolic link";
+const NO_ROOM = "the bucket's quota is exceeded";
 const ASK = "the administrator finds the reason in the server's log";
-/** The reasons that a user is given. Others can name a copy, a path on the server or a neighbor. */
-const PLAIN_REASON =
-  /^(?:you may not \w+ it|only the administrator [^/]*|it was left alone, [^/]*|it stays, [^/]*|no copy has it [^/]*|[^/]*quota[^/]*)$/i;
 const OUTCOMES: Readonly<Record<AccountItem["outcome"], string>> = {
   failed: `it could not be restored: ${ASK}`,
   leftOut: `something is missing from it: ${ASK}`,
@@ -62,11 +61,11 @@ export function limitWriter(writer: Writer, access: PastAccess, root: string | u
       if (!("saves" in step)) return place;
       if (wanted.kind !== "object") {
         if (await access.mayRemove(task.key)) return place;
-        throw new ObjectProblem(NO_REMOVAL);
+        throw refusal(NO_REMOVAL);
       }
       const { acl, tags } = wanted.info.meta;
       if (!await access.mayWrite(task.key, { acl: step.acl ?? acl, tags })) {
-        throw new ObjectProblem(NO_WRITE);
+        throw refusal(NO_WRITE);
       }
       const folders = foldersOf(task.key);
       return {
@@ -75,24 +74,30 @@ export function limitWriter(writer: Writer, access: PastAccess, root: string | u
           const failure = folders.length > 0 &&
             (await makeEntries?.(folders))?.find(({ outcome }) => outcome === "leftOut");
           if (failure) throw new ObjectProblem(failure.reason);
-          return await place.apply?.(...change);
+          return await place.apply?.(...change).catch((error) => {
+            const isFull = error instanceof S3Error &&
+              error.code === "XMinioAdminBucketQuotaExceeded";
+            throw isFull ? refusal(NO_ROOM) : error;
+          });
         },
       };
     },
     makeEntries: makeEntries && (async (entries) => {
       const [permitted, refused]: [Map<string, FolderEntry>, Omission[]] = [new Map(), []];
+      const refuse = (key: string, reason: string) =>
+        refused.push(markPublic<Omission>({ key, outcome: "leftOut", reason }));
       for (const entry of entries) {
         if ("prefix" in entry) {
           const isPermitted = entry.prefix === "" || await access.mayWrite(entry.prefix);
           (isPermitted ? permitted : withheld).set(entry.prefix, entry);
         } else if ("isUnwanted" in entry) {
           if (await access.mayRemove(entry.key)) permitted.set(entry.key, entry);
-          else refused.push({ key: entry.key, outcome: "leftOut", reason: NO_REMOVAL });
+          else refuse(entry.key, NO_REMOVAL);
         } else if ("target" in entry && await access.mayRead(entry.key)) {
           // A link serves the present content of its target, which the user may not be able to read.
           const found = await look(() => diskFiles.findDetails(`${root}/${keyToPath(entry.key)}`));
           if (found?.target === entry.target) continue;
-          refused.push({ key: entry.key, outcome: "leftOut", reason: NO_LINK });
+          refuse(entry.key, NO_LINK);
         }
       }
       const parents = new Set(permitted.keys().flatMap(foldersOf));
@@ -117,10 +122,10 @@ export async function concealFrom(
     else if (event.kind === "progress") await send({ kind: "progress", bytes: event.bytes });
     else if (event.kind === "remark" && !isDryRun) note(event.message);
   }).catch((error) => {
-    const message = messageOf(error);
-    const isPlain = error instanceof StartError || error instanceof S3Error;
-    if (isPlain && !message.includes("/")) throw error;
-    note(message);
+    if (isPublic(error)) throw error;
+    note(messageOf(error));
+    // The code alone names nothing, and tells the client whether to retry.
+    if (error instanceof S3Error) throw new S3Error(error.code);
     throw new StartError(`the restore has failed: ${ASK}`);
   });
   const [items, counts]: [AccountItem[], Record<AccountItem["outcome"], number>] = [[], {
@@ -131,7 +136,7 @@ export async function concealFrom(
     const key = subject.startsWith(`${bucket}/`) ? subject.slice(bucket.length + 1) : "";
     if (key !== "" && key !== path && !await access.mayRead(key)) {
       counts[outcome]--;
-    } else if (key !== "" && PLAIN_REASON.test(reason)) {
+    } else if (isPublic(item)) {
       items.push(item);
     } else {
       note(`${subject}: ${reason}`);
@@ -139,4 +144,8 @@ export async function concealFrom(
     }
   }
   return { ...report, sources: {}, account: { ...report.account, ...counts, items } };
+}
+
+function refusal(reason: string): ObjectProblem {
+  return markPublic(new ObjectProblem(reason));
 }

@@ -32,6 +32,7 @@ import {
 import { type Change, type Present, writeIdOf } from "../plan/plan_step.ts";
 import type { OpenOffer, Place, Task, Writer } from "../plan/task.ts";
 import { look } from "../../../base/disk/lookups.ts";
+import { markPublic } from "../../../base/public_reasons.ts";
 
 export interface StoreWriterOptions
   extends Pick<ImportDestination, "store" | "files" | "requireWritable"> {
@@ -254,7 +255,7 @@ export class StoreWriter implements Writer {
         (cause instanceof S3Error && ["PreconditionFailed", "NoSuchKey"].includes(cause.code));
       if (!isRace) throw cause;
       const reason = "it was left alone, because it changed during the restore";
-      throw new ObjectProblem(reason, { cause });
+      throw markPublic(new ObjectProblem(reason, { cause }));
     }
   }
 
