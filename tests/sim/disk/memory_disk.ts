@@ -1,12 +1,12 @@
 /** One of a node's several disks, in memory. It can be unmounted, mounted again and replaced. */
 
-import type { Disk } from "../../../src/cluster/blocks/disks/disk.ts";
+import type { BlockDisk } from "../../../src/cluster/blocks/disks/block_disk.ts";
 import { MemoryBlocks } from "./memory_blocks.ts";
 import type { SyncDelayOptions } from "./sync_delay.ts";
 
-export class MemoryDisk implements Disk {
+export class MemoryDisk implements BlockDisk {
   readonly space = { totalBytes: 1e12, freeBytes: 1e12, totalFiles: Infinity, freeFiles: Infinity };
-  onLoss: Disk["onLoss"];
+  onLoss: BlockDisk["onLoss"];
   outage: string | undefined;
   generation = 0;
   isMounted = true;

@@ -9,7 +9,7 @@ import type { Outages } from "../../../base/disk/outages.ts";
 import { systemReason } from "../../../base/start_error.ts";
 import { emptyTemp } from "./block_files.ts";
 import { DiskBlocks, type DiskBlocksOptions } from "./disk_blocks.ts";
-import type { Disk } from "./disk.ts";
+import type { BlockDisk } from "./block_disk.ts";
 import {
   blockIndexPath,
   compareMarker,
@@ -20,7 +20,7 @@ import {
   removeBlockIndex,
   writeMarker,
 } from "./disk_list.ts";
-import { Disk as Device, NO_RESPONSE } from "../../../base/disk/disk.ts";
+import { Disk, NO_RESPONSE } from "../../../base/disk/disk.ts";
 import { DiskStalled } from "../../../base/disk/disk_channel.ts";
 import { findDevice } from "../../../base/disk/disk_usage.ts";
 import { QueuedFiles } from "./queued_files.ts";
@@ -38,14 +38,14 @@ export interface BlockDirOptions extends DiskBlocksOptions {
 
 const FOLDERS = [".cas", ".tmp"];
 
-export class BlockDir implements Disk {
+export class BlockDir implements BlockDisk {
   readonly path: string;
   readonly isDraining: boolean;
   outage: string | undefined;
   space: DiskSpace;
-  onLoss: Disk["onLoss"];
+  onLoss: BlockDisk["onLoss"];
   readonly #options: BlockDirOptions;
-  readonly #device: Device;
+  readonly #device: Disk;
   readonly #queued: QueuedFiles;
   /** The last measurement of the whole file system, of which `space` is a share. */
   #measured: DiskSpace;
@@ -64,7 +64,7 @@ export class BlockDir implements Disk {
     const { path, isDraining, totalBytes } = options.entry;
     this.path = path;
     this.isDraining = isDraining;
-    this.#device = new Device(path);
+    this.#device = new Disk(path);
     this.#queued = new QueuedFiles(options.files);
     this.space = this.#measured = {
       totalBytes,

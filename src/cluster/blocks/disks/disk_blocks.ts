@@ -8,7 +8,7 @@ import { Buffer } from "node:buffer";
 import { blake3Hex, isBlake3Hex } from "../../../base/hashes/blake3.ts";
 import { BlockFiles, type BlockFilesOptions, FOLDERS } from "./block_files.ts";
 import { BlockIndex } from "./block_index.ts";
-import type { DiskStore } from "./disk.ts";
+import type { DiskStore } from "./block_disk.ts";
 import { type BlockStore, type BlockStoreStats, checkBlock } from "../block.ts";
 import type { Database } from "../../../base/disk/database.ts";
 import { ignoreUnreadable, isUnreadable, unlessUnavailable } from "../../../base/disk/files.ts";

@@ -2,10 +2,10 @@
 
 import type { DiskStatus } from "../../../base/disk/disk_status.ts";
 import type { BlockStore } from "../block.ts";
-import type { Disk, DiskStore } from "./disk.ts";
+import type { BlockDisk, DiskStore } from "./block_disk.ts";
 
 /** Returns the disk's blocks if it is in service. */
-export function storeOf(disk: Disk): DiskStore | undefined {
+export function storeOf(disk: BlockDisk): DiskStore | undefined {
   return disk.outage === undefined ? disk.blocks : undefined;
 }
 
@@ -14,7 +14,7 @@ export function storeOf(disk: Disk): DiskStore | undefined {
  * first. The next one is drawn in proportion to free space, so that all disks fill up together.
  * Stalled disks come last.
  */
-export function rankForWrite(disks: readonly Disk[], hash: string): Disk[] {
+export function rankForWrite(disks: readonly BlockDisk[], hash: string): BlockDisk[] {
   const open = disks.filter((disk) => !disk.isDraining && storeOf(disk) !== undefined);
   const holder = open.filter(({ blocks }) => blocks?.has(hash));
   const freeBytes = open.reduce((sum, { space }) => sum + space.freeBytes, 0);
@@ -44,7 +44,7 @@ export function mergePage(stores: readonly BlockStore[], after: string, size: nu
   return hashes.filter((hash) => hash <= end).sort();
 }
 
-export function describeDisk(disk: Disk): DiskStatus {
+export function describeDisk(disk: BlockDisk): DiskStatus {
   const { path, outage = "it is being opened", isDraining, space } = disk;
   const stats = storeOf(disk)?.stats();
   if (stats === undefined) return { path, state: "failed", outage };

@@ -14,7 +14,7 @@ import { S3Error } from "../../../base/errors.ts";
 import type { LoopRecords } from "../../../base/async/run_record.ts";
 import { type BlockStore, type BlockStoreStats, checkBlock } from "../block.ts";
 import { hashBatches } from "../references.ts";
-import type { Disk, DiskStore } from "./disk.ts";
+import type { BlockDisk, DiskStore } from "./block_disk.ts";
 import { describeDisk, mergePage, rankForWrite, storeOf } from "./disk_choice.ts";
 
 export interface DiskSetOptions {
@@ -32,8 +32,8 @@ const DUPLICATES_PAGE = 1_000;
 export class DiskSet implements BlockStore {
   onLoss: BlockStore["onLoss"];
   /** The disks, with the draining ones last. */
-  #disks: readonly Disk[];
-  readonly #drained: Disk[] = [];
+  #disks: readonly BlockDisk[];
+  readonly #drained: BlockDisk[] = [];
   readonly #timers: Timers;
   readonly #background: Background;
   /** Serializes the writes, moves and removals of each block. */
@@ -42,7 +42,7 @@ export class DiskSet implements BlockStore {
   #deduplicatedAt: number | undefined;
 
   /** Takes ownership of the disks, and starts watching and draining them. */
-  constructor(disks: readonly Disk[], { timers, onFault, loops }: DiskSetOptions) {
+  constructor(disks: readonly BlockDisk[], { timers, onFault, loops }: DiskSetOptions) {
     this.#disks = disks.toSorted((a, b) => Number(a.isDraining) - Number(b.isDraining));
     for (const disk of disks) disk.onLoss = (hash) => this.onLoss?.(hash);
     this.#timers = timers;
@@ -195,18 +195,18 @@ export class DiskSet implements BlockStore {
     return this.#disks.flatMap((disk) => storeOf(disk) ?? []);
   }
 
-  #holders(hash: string): Disk[] {
+  #holders(hash: string): BlockDisk[] {
     return this.#disks.filter((disk) => storeOf(disk)?.has(hash));
   }
 
   /** Tests a disk after an error, and returns whether it is still in service. */
-  async #survives(disk: Disk): Promise<boolean> {
+  async #survives(disk: BlockDisk): Promise<boolean> {
     await disk.probe(true);
     return storeOf(disk) !== undefined;
   }
 
   /** Writes the block to the first of the disks that takes it. */
-  async #store(hash: string, bytes: Uint8Array, disks: readonly Disk[]): Promise<void> {
+  async #store(hash: string, bytes: Uint8Array, disks: readonly BlockDisk[]): Promise<void> {
     let failure: unknown;
     for (const disk of rankForWrite(disks, hash)) {
       try {
@@ -249,7 +249,7 @@ export class DiskSet implements BlockStore {
   }
 
   /** Moves the disk's blocks to the other disks, and releases the disk once it is empty. */
-  async #drain(disk: Disk): Promise<void> {
+  async #drain(disk: BlockDisk): Promise<void> {
     const store = storeOf(disk);
     if (store === undefined) return;
     const isGone = () => this.#background.isStopping || storeOf(disk) !== store;
@@ -271,7 +271,7 @@ export class DiskSet implements BlockStore {
   }
 
   /** Deletes the block from `source` after another disk has stored or verified it. */
-  #move(hash: string, source: Disk): Promise<void> {
+  #move(hash: string, source: BlockDisk): Promise<void> {
     return this.#changes.run(hash, async () => {
       const bytes = await (await source.confirm())?.read(hash);
       if (bytes === undefined) return;

@@ -3,7 +3,7 @@
 import type { DiskSpace } from "../../../base/disk/files.ts";
 import type { BlockStore } from "../block.ts";
 
-export interface Disk extends AsyncDisposable {
+export interface BlockDisk extends AsyncDisposable {
   readonly path: string;
   /** Whether the disk takes no new blocks, and is to be emptied. */
   readonly isDraining: boolean;
