@@ -2,6 +2,7 @@
  * Bundles the program into one JavaScript file. Modules that every server needs are minified.
  * Modules that the entry point loads with `import()`, such as the cluster code and the commands
  * other than `serve`, are also compressed into a pack and import shared modules from the main file.
+ * The workers of disks and mirrors are compressed bundles of their own.
  */
 
 import { brotliCompressSync, constants } from "node:zlib";
@@ -15,6 +16,14 @@ import { MODULE_MARK } from "./unpack.ts";
 type Chunks = ReadonlyMap<string, string>;
 
 const ENTRY = "main.js";
+/**
+ * The entry modules of the workers that need only a part of the program, by the name that
+ * `startWorker` receives. Loading the whole program would cost each of them about 10 MB more.
+ */
+const WORKERS = {
+  "zs3 disk": "src/standalone/workers/disk_worker.ts",
+  "zs3 mirror": "src/server/workers/mirror_program.ts",
+};
 
 /** Writes a self-contained bundle to `file`. */
 export async function bundle(sourceDir: string, file: string): Promise<void> {
@@ -33,7 +42,7 @@ export async function bundle(sourceDir: string, file: string): Promise<void> {
     await Deno.writeTextFile(`${dir}/${name}`, loadFromPack(chunks.get(name) ?? "", lazy));
   }
   await Deno.copyFile(new URL("unpack.ts", import.meta.url), `${dir}/unpack.ts`);
-  await Deno.writeTextFile(`${dir}/pack.js`, packModule(packed));
+  await Deno.writeTextFile(`${dir}/pack.js`, packModule(packed) + await packWorkers(sourceDir));
   // The entry point exports the shared names itself, because the bundler replaces
   // `import.meta.main` with false in every other module.
   await Deno.writeTextFile(`${dir}/${ENTRY}`, shared.exports(), { append: true });
@@ -163,12 +172,27 @@ function loadFromPack(text: string, lazy: Chunks): string {
   for (const name of lazy.keys()) {
     loading = loading.replaceAll(`import("./${name}")`, `zs3Load("${name}")`);
   }
-  return loading === text ? text : `import{load as zs3Load}from"./pack.js";${loading}`;
+  const usesPack = loading !== text || text.includes("zs3FindWorker");
+  return usesPack ? `import{zs3FindWorker,zs3Load}from"./pack.js";${loading}` : text;
 }
 
 function packModule(packed: Chunks): string {
-  const text = JSON.stringify(Object.fromEntries(packed));
+  const pack = compress(JSON.stringify(Object.fromEntries(packed)));
+  return `import{openPack,openWorkers}from"./unpack.ts";
+    export const zs3Load=openPack(()=>"${pack}",import.meta.url);`;
+}
+
+async function packWorkers(sourceDir: string): Promise<string> {
+  const entries = Object.entries(WORKERS).map(async ([name, entry]) => {
+    const file = `${sourceDir}/${name}.js`;
+    await runDeno(["bundle", "--quiet", "--minify", `--output=${file}`, entry], sourceDir);
+    const text = escapeWideCharacters(requireOnlyBuiltins(await Deno.readTextFile(file)));
+    return `["${name}",()=>"${compress(text)}"]`;
+  });
+  return `export const zs3FindWorker=openWorkers(new Map([${await Promise.all(entries)}]));`;
+}
+
+function compress(text: string): string {
   const params = { [constants.BROTLI_PARAM_SIZE_HINT]: text.length };
-  const base64 = brotliCompressSync(text, { params }).toString("base64");
-  return `import{openPack}from"./unpack.ts";export const load=openPack(()=>"${base64}",import.meta.url);`;
+  return brotliCompressSync(text, { params }).toString("base64");
 }

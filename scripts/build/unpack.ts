@@ -27,15 +27,34 @@ export function openPack(
   const urlOf = (name: string): string => {
     const known = urls.get(name);
     if (known !== undefined) return known;
-    texts ??= JSON.parse(brotliDecompressSync(Buffer.from(packed(), "base64")).toString());
+    texts ??= JSON.parse(decompress(packed()));
     const text = texts?.[name]?.replace(
       new RegExp(`"${MODULE_MARK}([^"]*)"`, "g"),
       (_, other: string) => JSON.stringify(urlOf(other)),
     );
     if (text === undefined) throw new Error(`${name} isn't in this program`);
-    const url = URL.createObjectURL(new Blob([text], { type: "text/javascript" }));
+    const url = createModule(text);
     urls.set(name, url);
     return url;
   };
   return (name) => import(urlOf(name));
+}
+
+/** Returns a function that finds the URL of a worker's own bundle, which is encoded like a pack. */
+export function openWorkers(
+  packed: ReadonlyMap<string, () => string>,
+): (name: string) => string | undefined {
+  const urls = new Map<string, string>();
+  return (name) => {
+    const read = packed.get(name);
+    return read && urls.getOrInsertComputed(name, () => createModule(decompress(read())));
+  };
+}
+
+function decompress(base64: string): string {
+  return brotliDecompressSync(Buffer.from(base64, "base64")).toString();
+}
+
+function createModule(text: string): string {
+  return URL.createObjectURL(new Blob([text], { type: "text/javascript" }));
 }

@@ -7,12 +7,16 @@ import { devNull } from "node:os";
 
 const WORKER_FILES = 32; // free descriptors needed to start a worker; an idle one holds 9
 
+/** Returns the URL of a worker's own bundle. Only the built program defines it (see bundle.ts). */
+declare const zs3FindWorker: (name: string) => string | undefined;
+
 export function startWorker(url: string, name: string): Worker {
   {
     using files = new DisposableStack();
     for (let n = 0; n < WORKER_FILES; n++) files.use(Deno.openSync(devNull));
   }
-  return new Worker(url, { type: "module", name });
+  const own = typeof zs3FindWorker === "function" ? zs3FindWorker(name) : undefined;
+  return new Worker(own ?? url, { type: "module", name });
 }
 
 /** Starts a worker that runs `program`, which is JavaScript without imports. */

@@ -1,4 +1,4 @@
-/** The program of a mirror's worker. */
+/** The entry module of a mirror's worker. */
 
 import { UNTRACKED } from "../../base/async/run_record.ts";
 import type { Log } from "../../base/log.ts";
@@ -21,7 +21,7 @@ export interface MirrorStart {
 }
 
 /** Serves the calls of the main thread until that terminates the worker. */
-export async function runMirror(port: Port): Promise<void> {
+async function runMirror(port: Port): Promise<void> {
   let directory: MirrorDirectory | undefined;
   const open = ({ config, place, log }: MirrorStart): MirrorDirectory => {
     catchStrayErrors({
@@ -38,3 +38,5 @@ export async function runMirror(port: Port): Promise<void> {
   };
   await new RemoteObjects(port, () => directory?.probe()).callRoot({ open });
 }
+
+if ("DedicatedWorkerGlobalScope" in globalThis) void runMirror(globalThis as unknown as Port);

@@ -10,7 +10,6 @@ import type { MirrorDirectory } from "../../jobs/replication/mirror/mirror_direc
 import { DISK_HANGING, unwritable } from "../../jobs/replication/mirror/mirror_identity.ts";
 import type { MirrorStart } from "./mirror_program.ts";
 import { RemoteObjects } from "./remote_objects.ts";
-import { MIRROR_WORKER_NAME, WORKER_MODULE } from "./worker_program.ts";
 
 /** The function that the main thread exposes. The worker calls it once. */
 type Greet = (program: { open(start: MirrorStart): Promise<MirrorDirectory> }) => void;
@@ -53,7 +52,7 @@ export function directoryInWorker(
 
 class MirrorWorker {
   readonly #path: string;
-  readonly #worker = startWorker(WORKER_MODULE, MIRROR_WORKER_NAME);
+  readonly #worker = startWorker(import.meta.resolve("./mirror_program.ts"), "zs3 mirror");
   readonly #objects: RemoteObjects;
   readonly #directory = Promise.withResolvers<MirrorDirectory>();
   readonly #stop = new AbortController();

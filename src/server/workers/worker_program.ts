@@ -32,7 +32,6 @@ import { catchStrayErrors } from "../log/stray_errors.ts";
 /** The entry module of workers: this file, or the bundle that contains it. */
 export const WORKER_MODULE = import.meta.url;
 export const WORKER_NAME = "zs3 server";
-export const MIRROR_WORKER_NAME = "zs3 mirror";
 /** The shortest interval at which a worker reports the successful runs of one loop. */
 const LOOP_REPORT_INTERVAL_MS = 3_000;
 
@@ -191,10 +190,6 @@ function startServing(
   return { metrics: log.metrics, own, port, stop };
 }
 
-if ("DedicatedWorkerGlobalScope" in globalThis) {
-  const port = globalThis as unknown as Port;
-  if (globalThis.name === WORKER_NAME) runWorker(port);
-  if (globalThis.name === MIRROR_WORKER_NAME) {
-    void import("./mirror_program.ts").then(({ runMirror }) => runMirror(port));
-  }
+if ("DedicatedWorkerGlobalScope" in globalThis && globalThis.name === WORKER_NAME) {
+  runWorker(globalThis as unknown as Port);
 }

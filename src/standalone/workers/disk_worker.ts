@@ -38,8 +38,10 @@ const STEPS: readonly ((tree: FileTree, ...values: never[]) => unknown)[] = [
   inheritAccess,
   removeNewFile,
 ];
-// Steps are called by name, and a minifier can give the same one to functions in different chunks.
-STEPS.forEach((step, at) => Object.defineProperty(step, "name", { value: `${step.name}#${at}` }));
+// Steps are called by name, and the minifier chooses other names for the worker's own bundle.
+[...STEPS, applySentEntry].forEach((step, at) =>
+  Object.defineProperty(step, "name", { value: `step ${at}` })
+);
 
 interface Start {
   readonly dataDir: string;
