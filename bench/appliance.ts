@@ -118,6 +118,8 @@ async function measureMemory(run: Run, { name, command: zs3 }: Build, dir: strin
   const { accessKey: accessKeyId, secretKey } = target.credentials;
   const monitor = `http://127.0.0.1:${target.port}/_zs3/health`;
   await using subject = await startZs3("appliance", [
+    "env",
+    "MALLOC_ARENA_MAX=1",
     ...zs3,
     "--threads=1",
     "--max-body-memory=32M",
