@@ -13,6 +13,7 @@ import { ConsoleAddress } from "../api/protocol/console_address.ts";
 import type { TestingApi } from "../api/testing/testing_api.ts";
 import { systemClock } from "../base/async/clock.ts";
 import { sleep, systemTimers } from "../base/async/timers.ts";
+import { reportStalls } from "../base/disk/disk.ts";
 import { findSpace } from "../base/disk/disk_usage.ts";
 import { splitUrl } from "../base/http/incoming_request.ts";
 import { LIMITS } from "../base/limits.ts";
@@ -98,6 +99,7 @@ export async function openServer(
   const { serve = Deno.serve, log = createServerLog(config, () => {}), reload } = options;
   const onFault = (error: unknown): void => log.fault("-", error);
   await using opened = new AsyncDisposableStack();
+  using _stalls = reportStalls((message) => log.notice(message));
   await checkDataDir(config);
   const testingMode = config.isTesting
     ? await (await import("./testing/testing_mode.ts")).prepareTesting(config)

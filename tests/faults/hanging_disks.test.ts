@@ -204,6 +204,8 @@ for (const kind of ["server", "node"] as const) {
       await assertServes(program, ["other"]);
       assertEquals((await program.stop()).code, 0, program.stderr);
       program = programs.use(await setup.start());
+      const isLogged = (name: string) => program.stderr.includes(`/${name} is spinning up or`);
+      await until(() => own.every(isLogged), () => `the log of the start: ${program.stderr}`);
       await assertServes(program, ["other"]);
       await until(async () => namesAll(await listHanging(program)), "the status after a restart");
     }

@@ -3,11 +3,10 @@
 import { Buffer } from "node:buffer";
 import { assert, assertEquals } from "@std/assert";
 import * as s3 from "@aws-sdk/client-s3";
-import { findDisk } from "../../src/base/disk/disk.ts";
 import { DiskThread } from "../../src/base/disk/disk_thread.ts";
-import { isLooking } from "../../src/base/disk/lookups.ts";
 import { parseConfig } from "../../src/server/config/config.ts";
 import { startServer } from "../../src/server/start_server.ts";
+import { watchDirectCalls } from "../support/disks/direct_calls.ts";
 import { mayMount, Mount } from "../support/disks/mount.ts";
 import { ObjectClient } from "../support/clients/object_client.ts";
 import { TempDir } from "../support/temp_dir.ts";
@@ -47,24 +46,8 @@ async function openSetup() {
 
 Deno.test("the main thread makes no synchronous call to an extra disk", { ignore }, async () => {
   await using setup = await openSetup();
-  const { roots, client, ask, replace } = setup;
-  const direct = new Set<string>();
-  const note = (name: string, values: unknown[]) => {
-    const isExtra = (value) => Object.values(roots).some((root) => `${value}`.startsWith(root));
-    if (values.some(isExtra)) direct.add(new Error(name).stack);
-  };
-  for (const name of Object.keys(Deno).filter((name) => name.endsWith("Sync"))) {
-    replace(Deno, name, (call) => (...values) => (note(name, values), call(...values)));
-  }
-  // These calls go through node:fs.
-  for (const root of Object.values(roots)) {
-    for (const name of ["existsSync", "statfsSync", "rmdirSync"]) {
-      replace(findDisk(root).calls, name, (call) => (...values) => {
-        if (name === "rmdirSync" || !isLooking()) note(name, values);
-        return call(...values);
-      });
-    }
-  }
+  const { roots, client, ask } = setup;
+  using direct = watchDirectCalls(Object.values(roots));
   const expectOk = async (command) => assertEquals(await client.attempt(command), "ok");
   for (const [Bucket, root] of Object.entries(roots)) {
     await Deno.mkdir(`${root}/found/deep`, { recursive: true });
@@ -112,7 +95,7 @@ Deno.test("the main thread makes no synchronous call to an extra disk", { ignore
   }
   await expectOk(new s3.ListBucketsCommand({}));
   for (const name of ["status", "health", "metrics"]) assertEquals(await ask(name), 200);
-  assertEquals([...direct], []);
+  assertEquals([...direct.stacks], []);
 });
 
 Deno.test("a disk that waits at any call delays no other bucket, and fails no request", {

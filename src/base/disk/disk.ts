@@ -53,6 +53,8 @@ const direct = createSystemCalls({ existsSync, rmdirSync, statfsSync });
 const separate = new Set<Disk>();
 /** The threads that no disk uses, with the most recently used one last. */
 const spares: { readonly thread: DiskThread; readonly sinceMs: number }[] = [];
+/** The listeners of `reportStalls`. */
+const stallListeners = new Set<(root: string) => void>();
 /** The destination of all reads that only fill the kernel's cache. Its content is never used. */
 let scratch: Uint8Array | undefined;
 
@@ -74,6 +76,17 @@ export function withoutStalling<T>(path: string, work: () => Promise<T>): Promis
 /** Notices hangs. It probes the disks in turn, so that the idle ones still share one thread. */
 export async function probeDisks(): Promise<void> {
   for (const disk of separate) await disk.probe();
+}
+
+/** Names each disk at its first stall, until the result is disposed. */
+export function reportStalls(notice: (message: string) => void): Disposable {
+  const named = new Set<string>();
+  const listener = (root: string): void => {
+    if (!named.has(root)) notice(`the disk of ${root} is spinning up or does not respond`);
+    named.add(root);
+  };
+  stallListeners.add(listener);
+  return { [Symbol.dispose]: () => void stallListeners.delete(listener) };
 }
 
 /** Limits the waits for directories that no open store owns yet, until the result is disposed. */
@@ -110,6 +123,7 @@ export class Disk implements Disposable {
     this.#timers = timers;
     this.channel = new DiskChannel(timers, lend);
     this.calls = remoteCalls(this.channel, direct);
+    this.channel.onStall(() => stallListeners.forEach((listener) => listener(root)));
   }
 
   get state(): DiskState {

@@ -9,6 +9,7 @@ import { withSlashes } from "./system_paths.ts";
 import { callsFor, findDisk } from "./disk.ts";
 import type { SystemFile } from "./system_calls.ts";
 import { DiskStalled, unlessStalled } from "./disk_channel.ts";
+import { look } from "./lookups.ts";
 import { remoteFile } from "./remote_calls.ts";
 
 export const WRITE_BUFFER_BYTES = 512 * KiB; // the buffer size for copying files
@@ -262,9 +263,9 @@ export const diskFiles: Files = {
   copy: (from, to) => guardAsync(callsFor(to, from).copyFile(from, to)),
   copySync: (from, to) => guard(() => callsFor(to, from).copyFileSync(from, to)),
   async sync(path) {
-    const isWindows = Deno.build.os === "windows";
     // Windows documents no way to flush a directory. NTFS journals its changes.
-    if (isWindows && diskFiles.stat(path)?.kind !== "file") return;
+    const isFile = Deno.build.os !== "windows" || look(() => diskFiles.stat(path)?.kind === "file");
+    if (isFile !== true && !await isFile) return;
     await guardAsync(callsFor(path).fsync(path).catch(ignoreMissing));
   },
   space: (path) => toDiskSpace(callsFor(path).statfsSync(path)),

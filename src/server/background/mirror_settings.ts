@@ -11,7 +11,8 @@ import { directoryInWorker } from "../workers/mirror_worker.ts";
 import type { Mirroring } from "../../jobs/replication/mirror/mirror_site.ts";
 import { directorySettings } from "./directory_settings.ts";
 import type { Config } from "../config/config.ts";
-import { locateDisks, probeDisks } from "../../base/disk/disk.ts";
+import { locateDisks } from "../../base/disk/disk.ts";
+import { glance, requireAnswers } from "../../base/disk/lookups.ts";
 
 /** Runs `mirrorSettings` without blocking on a disk that hangs. */
 export async function locateMirrors(
@@ -25,8 +26,7 @@ export async function locateMirrors(
   );
   const paths = mirrors.length > 0 ? [...mirrors, ...folders] : [];
   using _disks = await locateDisks(paths, config.dataDir);
-  if (paths.length > 0) await probeDisks(); // Lookups block, unless their disk is known to stall.
-  return mirrorSettings(config, log, usesWorkers);
+  return await glance(() => mirrorSettings(config, log, usesWorkers));
 }
 
 /** Throws StartError if a configured directory cannot be a mirror of this server. */
@@ -35,30 +35,32 @@ export function mirrorSettings(
   log: Log,
   usesWorkers = false,
 ): Pick<ReplicationOptions, "declared" | "mirroring"> {
-  const { dataDir, replicate, cluster, diskAlertPercent } = config;
+  const { replicate, cluster, diskAlertPercent } = config;
   if (cluster !== undefined) {
     if (replicate.some(findLocalPath)) throw new StartError(`--replicate: ${NO_MIRRORS}`);
     return { declared: replicate };
   }
   // No client waits for a mirror, so it hashes inline if memory is tight.
   const settings = directorySettings(config, log, !isMemoryTight());
-  const declared = replicate.filter((target) => {
-    const path = findLocalPath(target);
-    if (path === undefined || ![dataDir, ...settings.folders].some((own) => overlaps(own, path))) {
-      return true;
-    }
-    if (!wasServed(path)) {
-      throw new StartError(
-        `the mirror ${path} overlaps the data directory or a bucket: change --replicate`,
-      );
-    }
-    // After a failover, the server must start with its usual configuration.
+  const former = replicate.filter((target) => isFormerMirror(findLocalPath(target), settings));
+  requireAnswers();
+  // After a failover, the server must start with its usual configuration.
+  for (const path of former.map(findLocalPath)) {
     log.notice(`this server runs on its former mirror ${path}: set a new one in --replicate`);
-    return false;
-  });
+  }
+  const declared = replicate.filter((target) => !former.includes(target));
   const workerLog = { notice: log.notice.bind(log), fault: log.fault.bind(log) };
   const inWorker: Mirroring["inWorker"] = usesWorkers
     ? (place) => directoryInWorker({ config, place, log: workerLog })
     : undefined;
   return { declared, mirroring: { ...settings, inWorker, diskAlertPercent } };
+}
+
+/** Returns whether the server runs on the mirror. Throws StartError for any other overlap. */
+function isFormerMirror(path: string | undefined, { dataDir, folders }: Mirroring): boolean {
+  if (path === undefined || ![dataDir, ...folders].some((own) => overlaps(own, path))) return false;
+  if (wasServed(path)) return true;
+  throw new StartError(
+    `the mirror ${path} overlaps the data directory or a bucket: change --replicate`,
+  );
 }

@@ -3,7 +3,8 @@
  *
  * Both threads change the same folders, and use the same name for a new file. They therefore share
  * a lock, which the main thread gets after at most one step. The states of steps are accessed only
- * under that lock.
+ * under that lock. The wait has no limit, because steps touch only the data directory's disk, on
+ * which the main thread's own next call would block too.
  */
 
 // deno-lint-ignore-file no-process-global -- the thread cannot use imports
