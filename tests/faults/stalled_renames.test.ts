@@ -4,7 +4,9 @@ import { assert, assertEquals } from "@std/assert";
 import { AwsClient } from "aws4fetch";
 import { findDisk } from "../../src/base/disk/disk.ts";
 import { DiskThread } from "../../src/base/disk/disk_thread.ts";
-import { ADMIN, startSource } from "../support/copies/whole_server.ts";
+import { parseConfig } from "../../src/server/config/config.ts";
+import { startServer } from "../../src/server/start_server.ts";
+import { ADMIN, clientOf, startSource } from "../support/copies/whole_server.ts";
 import { mayMount, Mount } from "../support/disks/mount.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { until } from "../support/until.ts";
@@ -84,4 +86,35 @@ Deno.test("a rename on a hanging disk gets 503, delays no other bucket, and lose
   }
   assertEquals([...direct], []);
   assert(statuses.has(503));
+});
+
+Deno.test("a rename does not wait for the fsync of another bucket's disk", {
+  ignore: !await mayMount(),
+}, async () => {
+  await using stack = new AsyncDisposableStack();
+  const { path } = stack.use(await TempDir.make());
+  const root = `${path}/data/mounted`;
+  await Deno.mkdir(root, { recursive: true });
+  stack.use(await Mount.at(root, ["-t", "tmpfs", "zs3-test"]));
+  const flags = ["--host=127.0.0.1", "--port=0", "--console-port=off", "--threads=1"];
+  const config = parseConfig([...flags, `--data-dir=${path}/data`, "--buckets=mounted,home"], {
+    ZS3_ACCESS_KEY: ADMIN.accessKeyId,
+    ZS3_SECRET_KEY: ADMIN.secretAccessKey,
+  });
+  const { must } = clientOf(stack.use(await startServer(config)).url);
+  const { send } = DiskThread.prototype;
+  const held: (() => void)[] = [];
+  DiskThread.prototype.send = function (call, receive) {
+    if (call[1] !== "fsync" || call[2] !== `${root}/a`) send.call(this, call, receive);
+    else held.push(() => send.call(this, call, receive));
+  };
+  stack.defer(() => {
+    DiskThread.prototype.send = send;
+    for (const call of held) call();
+  });
+  await must("PUT", "/mounted/a", "a");
+  await until(() => held.length > 0, "the fsync");
+  await must("PUT", "/home/a", "a");
+  await must("PUT", "/home/b?renameObject", "", { "x-amz-rename-source": "home/a" });
+  assert(!findDisk(root).channel.isHanging, "the rename has waited for the time limit");
 });

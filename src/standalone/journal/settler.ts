@@ -1,6 +1,7 @@
 /** Syncs the files of materialized journal entries, and then deletes the entries. */
 
 import { eachLimited } from "../../base/async/concurrency.ts";
+import type { Disk } from "../../base/disk/disk.ts";
 import { S3Error } from "../../base/errors.ts";
 import { systemReason } from "../../base/start_error.ts";
 import type { Catalog } from "../catalog/catalog.ts";
@@ -43,7 +44,7 @@ export class Settler {
   #addedAtMs = 0;
   #settling: Promise<void> | undefined;
   /** The parts of batches that are in flight. A part outlives its batch if its disk stalls. */
-  readonly #parts = new Set<Promise<void>>();
+  readonly #parts = new Map<Promise<void>, Disk>();
   #failure: string | undefined;
 
   constructor(options: SettlerOptions) {
@@ -83,7 +84,9 @@ export class Settler {
   /** Attempts every present entry, even if other callers add entries or start batches meanwhile. */
   async settleAll(): Promise<void> {
     let left = this.size;
-    await this.idle();
+    // A stalled disk must not delay the requests for other buckets.
+    const parts = Array.from(this.#parts, ([part, disk]) => disk.withoutStalling(() => part));
+    await Promise.all([this.#settling, ...parts]);
     while (this.size > 0 || (left > 0 && this.#settling !== undefined)) {
       const before = this.size;
       await this.settleBatch();
@@ -100,7 +103,7 @@ export class Settler {
 
   /** Resolves when no batch is in flight. */
   async idle(): Promise<void> {
-    await Promise.all([this.#settling, ...this.#parts]);
+    await Promise.all([this.#settling, ...this.#parts.keys()]);
   }
 
   /**
@@ -151,7 +154,7 @@ export class Settler {
     if (batches.size === 0) await sleep(systemTimers, EMPTY_BATCH_MS);
     await Promise.all(Array.from(batches, ([disk, batch]) => {
       const part = this.#settle(batch).finally(() => this.#parts.delete(part));
-      this.#parts.add(part);
+      this.#parts.set(part, disk);
       return disk.withoutStalling(() => part);
     }));
   }
