@@ -16,7 +16,7 @@ import { medianOf, type Results, type Sample } from "../harness/results.ts";
 import type { Benchmark, Run } from "../harness/run.ts";
 import { findServers, startAll } from "../harness/servers.ts";
 import { BUCKET, startZs3, type Subject } from "../harness/subject.ts";
-import { formatNumber, markdownTable } from "../harness/tables.ts";
+import { caption, formatNumber, markdownTable } from "../harness/tables.ts";
 import { timeSeconds } from "../harness/time.ts";
 import { memoryMb } from "../harness/usage.ts";
 import { untilCurrent } from "../replication/setup.ts";
@@ -42,9 +42,13 @@ const RENAMED_FILES = 2_000;
 const EDITED_FILES = 75;
 /** Separates the time to restore from the changes before and after it. */
 const GAP_MS = 2_000;
+/** The limit on the untimed work after a step. A first copy is followed by a count of both copies. */
+const REST_MS_MAX = 900_000;
 
 export const benchmark: Benchmark = {
   flags: { ...BUILD_FLAGS, rounds: 1, files: "20000,200000" },
+  pages: { "bench/README.md": [caption, changesTable] },
+  statesSizes: true,
   async measure(run): Promise<string> {
     for (const files of run.flags.string("files").split(",").map(Number)) {
       await run.rounds([...run.builds, "restic" as const], async (programs) => {
@@ -120,7 +124,7 @@ async function openZs3(
       const cpuMs = source.cpuMs();
       const seconds = await timeSeconds(work);
       const cpuSeconds = (source.cpuMs() - cpuMs) / 1000;
-      await source.rest();
+      await source.rest(undefined, REST_MS_MAX);
       return { seconds, cpuSeconds, peakMb: memoryMb(source.pid, "VmHWM") };
     },
   };
