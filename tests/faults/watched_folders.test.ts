@@ -1,6 +1,6 @@
 /** Tests that changes by other programs reach the mirror, whatever else is in the folder. */
 
-import { assertEquals, assertThrows } from "@std/assert";
+import { assert, assertEquals, assertThrows } from "@std/assert";
 import { constants, existsSync, openSync } from "node:fs";
 import { ChildOutput, killChild, scriptOptions } from "../support/programs/child.ts";
 import { mayMount } from "../support/disks/mount.ts";
@@ -124,6 +124,26 @@ Deno.test("a new pipe delays neither requests nor SIGTERM", { ignore }, async ()
   assertEquals(await client.put("photos", "key", "text"), "ok");
   assertEquals(await client.list("photos"), ["key"]);
   assertEquals((await program.stop()).code, 0);
+});
+
+Deno.test("the status dates a copy while a pipe blocks the watcher", { ignore }, async () => {
+  await using temp = await TempDir.make();
+  const photos = `${temp.path}/photos`;
+  makeFolders(photos, 1);
+  const flags = [`--buckets=photos:dir=${photos}`, `--replicate=photos=${temp.path}/mirror`];
+  await using program = await Program.start({ flags });
+  const port = `--port=${new URL(program.url).port}`;
+  const report = async () => {
+    const { stdout } = await runProgram(["status", "--json", "--host=127.0.0.1", port]);
+    return JSON.parse(stdout).replication?.[0];
+  };
+  await until(async () => (await report())?.isWatched, "a watched copy");
+  await runTool(findTool("mkfifo"), [`${photos}/0/pipe`]);
+  const writtenMs = Date.now();
+  await Deno.writeTextFile(`${photos}/0/during`, "the stall");
+  const { state, currentAsOf } = await report();
+  const isCopied = existsSync(`${temp.path}/mirror/photos/0/during`);
+  assert(isCopied || state !== "current" || Date.parse(currentAsOf) <= writtenMs, currentAsOf);
 });
 
 Deno.test("a watcher that a pipe has blocked is replaced, and avoids the pipes", {

@@ -3,6 +3,7 @@
  * the disk and for a native thread that can block indefinitely, so the main thread does neither.
  */
 
+import { systemTimers, waitAtMost } from "../async/timers.ts";
 import { startProgram } from "../start_worker.ts";
 import {
   runWatchProgram,
@@ -13,6 +14,8 @@ import {
 
 const PING_INTERVAL_MS = 10_000;
 const PING_TIMEOUT_MS = 20_000;
+/** The time that a status report waits for the answer to a ping. */
+const PROMPT_ANSWER_MS = 2_000;
 /** A blocked worker cannot be ended, so each replacement may leak its memory and its watches. */
 const REPLACEMENTS_MAX = 8;
 
@@ -25,7 +28,11 @@ export class WatchThread implements Disposable {
   readonly #listeners = new Map<number, (event: WatchEvent) => void>();
   #worker: Worker | undefined;
   #lastId = 0;
-  #ping = { sentMs: -Infinity, isAnswered: true };
+  #pingMs = -Infinity;
+  /** The answer to the last ping, until it arrives. */
+  #pong: PromiseWithResolvers<void> | undefined;
+  /** The wall-clock time at which the worker was last known to receive events. */
+  #aliveMs = 0;
   #replacements = 0;
 
   /** Prepares a watch, which its first `cover` starts. Throws if the worker cannot start. */
@@ -46,28 +53,45 @@ export class WatchThread implements Disposable {
    * blocks on a named pipe, so a stalled worker is replaced by one that avoids the pipes.
    */
   isStalled(): boolean {
-    const ageMs = performance.now() - this.#ping.sentMs;
-    if (!this.#ping.isAnswered) {
+    const ageMs = performance.now() - this.#pingMs;
+    if (this.#pong !== undefined) {
       if (ageMs <= PING_TIMEOUT_MS) return false;
       if (this.#replacements === REPLACEMENTS_MAX) return true;
       this.#replacements++;
       this.#restart({ kind: "lost" });
     }
-    if (ageMs > PING_INTERVAL_MS && this.#worker !== undefined) {
-      this.#ping = { sentMs: performance.now(), isAnswered: false };
-      this.#send({ kind: "ping" });
-    }
+    if (ageMs > PING_INTERVAL_MS) this.#ping();
     return false;
+  }
+
+  /** Returns the time since which events may be held up, unless the worker answers promptly. */
+  async findStallMs(): Promise<number | undefined> {
+    this.#ping();
+    const [pong, leftMs] = [this.#pong, this.#pingMs + PROMPT_ANSWER_MS - performance.now()];
+    if (pong !== undefined && leftMs > 0) await waitAtMost(systemTimers, leftMs, pong.promise);
+    return pong !== undefined && pong === this.#pong ? this.#aliveMs : undefined;
   }
 
   [Symbol.dispose](): void {
     this.#worker?.terminate();
     this.#worker = undefined;
-    this.#ping.isAnswered = true;
+    this.#endPing();
     this.#listeners.clear();
   }
 
+  #ping(): void {
+    if (this.#worker === undefined || this.#pong !== undefined) return;
+    [this.#pingMs, this.#pong] = [performance.now(), Promise.withResolvers()];
+    this.#send({ kind: "ping" });
+  }
+
+  #endPing(): void {
+    this.#pong?.resolve();
+    this.#pong = undefined;
+  }
+
   #start(): Worker {
+    this.#aliveMs = Date.now();
     const seeksPipes = this.#replacements > 0;
     const program = `const { statfsSync } = process.getBuiltinModule("node:fs");
       const handle = (${runWatchProgram})((it) => postMessage(it), statfsSync, ${seeksPipes});
@@ -91,7 +115,8 @@ export class WatchThread implements Disposable {
     if (reply.kind !== "pong") return this.#listeners.get(reply.id)?.(reply);
     // The kernel's queue may have overflowed during a stall, which Deno does not report.
     if (this.isStalled()) this.#notifyAll({ kind: "lost" });
-    this.#ping.isAnswered = true;
+    this.#aliveMs = Date.now() - (performance.now() - this.#pingMs);
+    this.#endPing();
   }
 
   #notifyAll(event: WatchEvent): void {

@@ -108,14 +108,15 @@ export async function reportTargets(
   const { store, targets, sites, replicators, drills, isOwn, isAlone } = sources;
   const all = listExpectedTargets(buckets, servers);
   const { fileChanges, tree } = store.index;
+  const stallsMs = await Promise.all(all.map(({ bucket }) => fileChanges?.findStallMs(bucket)));
   // A search moves changes into the queue, so the searches are read before the queues.
-  const searches = all.map((each) => {
+  const searches = all.map((each, index) => {
     const scan = replicators.find(each)?.scan;
     return {
       ...each,
       isScanned: !isAlone || scan?.hasScanned,
       isOutdated: scan?.isOutdated(fileChanges, each) === true,
-      unwatchedMs: scan?.findUnwatchedMs(),
+      unwatchedMs: scan?.findUnwatchedMs() ?? stallsMs[index],
     };
   });
   const listed = all.length === 0 ? [] : await store.index.listEventQueues();

@@ -123,6 +123,11 @@ export class FolderWatches implements FileChanges, Disposable {
     return watched.gap;
   }
 
+  async findStallMs(bucket: string): Promise<number | undefined> {
+    const watched = this.#buckets.get(bucket);
+    return watched?.watch && await watched.thread?.findStallMs();
+  }
+
   openSearch(bucket: string): FileSearch {
     const [cursor, watched] = [this.openCursor(bucket, false), this.#of(bucket)];
     let last: { readonly revision: number; readonly startedMs: number } | undefined;
