@@ -29,6 +29,9 @@ interface Held {
   readonly isAbsent: AbsenceCheck;
 }
 
+/** A shared instance, because capturing a stack trace for each new key is slow. */
+const UNLISTED = new RemoteError("NoSuchKey", "the object is not listed", { status: 404 });
+
 export class HeldReads {
   readonly #held = new Map<string, Held>();
 
@@ -55,9 +58,7 @@ export class HeldReads {
       return { ...answers.head, body: (async function* () {})(), [Symbol.dispose]() {} };
     }
     try {
-      if (await held.isAbsent()) {
-        throw new RemoteError("NoSuchKey", "the object is not listed", { status: 404 });
-      }
+      if (await held.isAbsent()) throw UNLISTED;
       const response = await send();
       if (isDescription) answers.head = { status: response.status, headers: response.headers };
       return response;

@@ -282,8 +282,9 @@ export class DirectoryScan {
   }
 
   #removeRow(change: CatalogChange, bucket: string, key: string): void {
-    const isGone = this.#reconciler.locateIn(change, bucket, key) === "stale" &&
-      this.#context.tree.findFile(bucket, key) === undefined;
+    const { journal, tree } = this.#context;
+    const isGone = journal.findPendingAction(change, bucket, key) === undefined &&
+      change.findObject(bucket, key) !== undefined && tree.findFile(bucket, key) === undefined;
     if (isGone) this.#reconciler.noteMissing(change, bucket, key);
   }
 

@@ -215,7 +215,10 @@ export class FileReconciler implements Disposable {
     const { catalog, tree } = this.#context;
     if (await this.compare(bucket, key)) return false;
     const readMs = Date.now();
-    const found = await look(() => tree.findFile(bucket, key));
+    const found = await look(() => tree.findRecorded(bucket, key, undefined));
+    const row = catalog.read.findHotObject(bucket, key)?.row;
+    // The listings of two targets often ask for the hash of the same file.
+    if (found && row && row.etag !== null && describesFile(row, found.stat)) return false;
     const isNew = found !== undefined && !catalog.read.isReturned(bucket, key, found.stat);
     const facts = isNew ? await this.#describe(bucket, key, found, mayRead) : undefined;
     return await this.transact(bucket, [key], (change) => {

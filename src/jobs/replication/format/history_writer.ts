@@ -124,7 +124,7 @@ export class HistoryWriter {
     const copy = await findCopy(remote, key);
     const existing: RecordedVersion[] = [];
     try {
-      for (const [index, version] of (await readRecorded(store, address)).entries()) {
+      for (const [index, version] of (await readRecorded(store, address, isVersioned)).entries()) {
         const isCopied = index === 0 && version.kind === "object" && isInCopy(version.info, copy);
         existing.push(await this.#complete(version, !isCopied));
       }

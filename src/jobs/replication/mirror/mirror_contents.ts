@@ -2,6 +2,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { isUnreadable } from "../../../base/disk/files.ts";
+import { FolderSyncs } from "../../../base/disk/folder_syncs.ts";
 import { ignoreCodes, S3Error } from "../../../base/errors.ts";
 import { addToKeyFile, readKeyFile } from "../../../store/encryption/key_file.ts";
 import type { MasterKey } from "../../../store/encryption/master_keys.ts";
@@ -30,7 +31,7 @@ export class MirrorContents {
   readonly #path: string;
 
   constructor(open: OpenMirror, path: string) {
-    this.#open = open;
+    this.#open = { ...open, folderSyncs: new FolderSyncs(open.files) };
     this.#store = open.store;
     this.#path = path;
   }

@@ -51,7 +51,7 @@ export class MirrorDestination implements Destination<Listing> {
   readonly #mirror: Mirror;
   readonly #stop = new AbortController();
   readonly #rate: ReadRateLimiter | undefined;
-  /** The past that the copies of keys share, which saves each of them a call. */
+  /** The past that all unpaced work shares, which saves a call for each key. */
   #past: { mirror: MirrorContents; createdMs: number; storage: PastStorage } | undefined;
 
   constructor({ store, mirror, bucket, rate, signal }: MirrorDestinationOptions) {
@@ -110,7 +110,9 @@ export class MirrorDestination implements Destination<Listing> {
   async usePast<T>(work: (storage: PastStorage) => Promise<T>): Promise<T> {
     const bucket = await this.#syncBucket();
     const pace = this.#rate && ((bytes: number) => this.#rate?.spend(bytes, this.signal));
-    return await this.#mirror.disk.use(async (mirror) => work(await mirror.openPast(bucket, pace)));
+    return await this.#mirror.disk.use(async (mirror) =>
+      work(await (pace ? mirror.openPast(bucket, pace) : this.#sharePast(mirror, bucket)))
+    );
   }
 
   readPast<T>(atMs: number, work: (source: CopyReader) => Promise<T>): Promise<T> {

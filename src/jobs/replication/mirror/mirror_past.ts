@@ -8,6 +8,7 @@ import {
   isUnreadable,
   READ_BUFFER_BYTES,
 } from "../../../base/disk/files.ts";
+import { FolderSyncs } from "../../../base/disk/folder_syncs.ts";
 import { parentOf } from "../../../base/disk/paths.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { INLINE_BODY_BYTES_MAX } from "../../../store/hashed_body.ts";
@@ -50,6 +51,8 @@ export interface OpenMirror {
   readonly store: Store<unknown>;
   /** The file operations, which fail once the mirror's disk has gone. */
   readonly files: Files;
+  /** The directory syncs that concurrent writes share. */
+  readonly folderSyncs?: FolderSyncs;
 }
 
 interface Deletion {
@@ -159,12 +162,13 @@ export class MirrorPast implements PastStorage {
   readonly holdsPaths = true;
   readonly #store: Store<unknown>;
   readonly #files: Files;
+  readonly #folderSyncs: FolderSyncs;
   readonly #bucket: BucketId;
   readonly #mirrorPath: string;
   readonly #lost = new Set<string>();
 
   constructor(
-    { store, files }: OpenMirror,
+    { store, files, folderSyncs = new FolderSyncs(files) }: OpenMirror,
     mirrorPath: string,
     bucket: BucketId,
     readonly pace?: PastStorage["pace"],
@@ -172,6 +176,7 @@ export class MirrorPast implements PastStorage {
     this.path = `${mirrorPath}/.past/${bucket.name}/${bucket.createdMs}/`;
     this.#store = store;
     this.#files = files;
+    this.#folderSyncs = folderSyncs;
     this.origin = originOf(bucket);
     this.#bucket = bucket;
     this.#mirrorPath = mirrorPath;
@@ -376,7 +381,8 @@ export class MirrorPast implements PastStorage {
     const [files, path] = [this.#files, this.path + name];
     const temp = `${path}.new`;
     await this.#makeFolder(parentOf(path));
-    files.remove(temp);
+    // Removing a missing file throws internally, which costs more than writing a small one.
+    if (files.stat(temp, true)) files.remove(temp);
     try {
       if (original === undefined || !files.link(original, temp)) {
         using file = files.create(temp, 0o600);
@@ -385,9 +391,10 @@ export class MirrorPast implements PastStorage {
       await files.sync(temp);
       files.rename(temp, path);
     } finally {
-      files.remove(temp);
+      // A rename does nothing if both names are links to one file.
+      if (files.stat(temp, true)) files.remove(temp);
     }
-    await files.sync(parentOf(path));
+    await this.#folderSyncs.sync(parentOf(path));
   }
 
   async #makeFolder(path: string): Promise<void> {

@@ -78,6 +78,8 @@ const CONTENT_LOST = "the saved content of one of its versions is damaged or mis
 export class HistoryDestination implements Destination<Listing> {
   readonly #options: HistoryDestinationOptions;
   readonly #ordinary: BucketDestination;
+  /** The bucket as it was last found. An outdated one only prevents the sharing of lookups. */
+  #lastBucket: BucketInfo | undefined;
 
   /** Takes ownership of `ordinary` and `root`. */
   constructor(options: HistoryDestinationOptions) {
@@ -156,7 +158,7 @@ export class HistoryDestination implements Destination<Listing> {
 
   async sharingLookups<T>(keys: readonly string[], work: () => Promise<T>): Promise<T> {
     // Without the bucket, `work` reports the failure.
-    const bucket = await this.#findBucket().catch(() => undefined);
+    const bucket = this.#lastBucket ?? await this.#findBucket().catch(() => undefined);
     if (bucket === undefined) return await work();
     const [{ root }, path] = [this.#options, bucketFolderOf(bucket.name, originOf(bucket))];
     using held = new DisposableStack();
@@ -210,8 +212,8 @@ export class HistoryDestination implements Destination<Listing> {
     return await readBackRemote(() => findCopy(this.#ordinary.remote, key), list);
   }
 
-  #findBucket(): Promise<BucketInfo> {
-    return requireBucket(this.#options.store, this.#options.bucket);
+  async #findBucket(): Promise<BucketInfo> {
+    return this.#lastBucket = await requireBucket(this.#options.store, this.#options.bucket);
   }
 
   async #openPast(): Promise<RemotePast> {

@@ -122,7 +122,8 @@ export class KeyCopier {
     const isQueued = dirty.changesMs?.length === 1 && !("attempts" in dirty);
     if (dirty.kind === "found" && !dirty.wasDisplaced && isQueued) {
       const oldKeys = index.moves?.listOldKeys({ bucket, key: dirty.key }) ?? [];
-      if (oldKeys.length > 0) return await sharing([dirty.key], () => this.#syncArrival(dirty));
+      const sync = async () => this.#syncArrival(dirty, await this.#describe(dirty.key));
+      if (oldKeys.length > 0) return await sharing([dirty.key], sync);
     }
     const mayBeMoved = dirty.kind === "missing" || (dirty.wasDisplaced && dirty.kind !== "delete");
     const key = mayBeMoved ? index.moves?.findNewKey({ bucket, key: dirty.key }) : undefined;
@@ -135,9 +136,10 @@ export class KeyCopier {
     // The new key goes first, because it takes its content from the copy of the old one.
     const { changesMs, unseenMs } = dirty;
     const arrival = { key, kind: "found", changesMs: changesMs?.slice(-1), unseenMs } as const;
-    const isMoved = await this.#describe(key) !== undefined && !await this.#describe(dirty.key);
+    const state = await this.#describe(key);
+    const isMoved = state !== undefined && !await this.#describe(dirty.key);
     return await sharing([key, dirty.key], async () => {
-      const outcome = isMoved ? await this.#syncArrival(arrival) : "synced";
+      const outcome = isMoved ? await this.#syncArrival(arrival, state) : "synced";
       if (outcome === "interrupted") return outcome;
       if (outcome === "synced") return await this.#sync({ ...dirty, isMoved });
       // The old key has the only copy of the file, so it fails too, and is retried.
@@ -147,9 +149,8 @@ export class KeyCopier {
   }
 
   /** Copies the new key of a move once, although the entries of both keys ask for that. */
-  async #syncArrival(arrival: DirtyKey): Promise<Outcome> {
+  async #syncArrival(arrival: DirtyKey, state: Arrival["state"]): Promise<Outcome> {
     const { key } = arrival;
-    const state = await this.#describe(key);
     const earlier = this.#arrivals.peek(key);
     if (earlier !== undefined && earlier.state === state) {
       this.#arrivals.delete(key);
