@@ -8,7 +8,7 @@ import {
 } from "../../../src/jobs/replication/sync/queue_drain.ts";
 
 /** Drains `world.queue`, and passes each key that is copied to `sync`. */
-function drainOf(world, sync, moves?) {
+function drainOf(world, sync, moves?, scan?) {
   const index = {
     moves,
     listEvents: (_queue, limit, after) =>
@@ -26,6 +26,7 @@ function drainOf(world, sync, moves?) {
     },
     signal: new AbortController().signal,
     catchUp: { coveredSequence: 0 },
+    scan,
   });
 }
 
@@ -50,6 +51,19 @@ Deno.test("the new key of a move follows the old one, and its entries stay in or
   const drain = drainOf(world, ({ key, changesMs }) => copies.push([key, ...changesMs]), moves);
   while (world.queue.length > 0) await drain.run();
   assertEquals(copies.slice(others.length), [["old", 501], ["new", 0, 502]]);
+});
+
+Deno.test("the new key of a move also waits for the search that the old one needs", async () => {
+  const queue = [["new", "found"], ["old", "missing"]]
+    .map(([key, kind], at) => ({ key, text: `${kind} ${at} 0`, sequencer: `${at + 1}` }));
+  const [world, copies] = [{ second: 0, queue, searched: 1 }, []];
+  const moves = { listOldKeys: ({ key }) => key === "new" ? ["old"] : [], findNewKey() {} };
+  const scan = { ensureSearched: ({ sequencer }) => Number(sequencer) <= world.searched };
+  const drain = drainOf(world, ({ key }) => copies.push(key), moves, scan);
+  for (let sweep = 0; sweep < 3; sweep++) await drain.run();
+  world.searched = 2;
+  while (world.queue.length > 0) await drain.run();
+  assertEquals(copies, ["old", "new"]);
 });
 
 Deno.test("ten appends to a file of 8 MiB take three copies", async () => {

@@ -89,6 +89,8 @@ export class QueueDrain {
   #hasSeenEntries = true;
   /** The new keys of moves that the last sweep has left to the entries of their old keys. */
   #postponed: ReadonlySet<string> = new Set();
+  /** The keys that waited for a search in the last sweep. */
+  #waiting: ReadonlySet<string> = new Set();
 
   constructor(options: QueueDrainOptions) {
     this.#options = options;
@@ -155,15 +157,16 @@ export class QueueDrain {
         this.#backoff.isDue(key, events.map(parseEntry), timers.elapsed());
       if (isDue) hasStarted = await this.#start(key, events);
     }
-    this.#postponed = postponed;
+    [this.#postponed, this.#waiting] = [postponed, waiting];
     return hasStarted;
   }
 
   /** Lets the old key of a move go first, because its sync covers both keys with fewer lookups. */
   #awaitsOldKey(key: string, events: readonly QueuedEvent[]): boolean {
     const { store: { index: { moves } }, bucket } = this.#options;
-    return !this.#postponed.has(key) && events.every((it) => isDiscovery(parseEntry(it))) &&
-      Boolean(moves?.listOldKeys({ bucket, key }).length);
+    if (!events.every((it) => isDiscovery(parseEntry(it)))) return false;
+    const oldKeys = moves?.listOldKeys({ bucket, key }) ?? [];
+    return oldKeys.some((old) => !this.#postponed.has(key) || this.#waiting.has(old));
   }
 
   #isLeftToComparison(events: readonly QueuedEvent[]): boolean {
