@@ -121,7 +121,10 @@ export function runWatchProgram(
     return watch;
   }
 
-  /** `paths` must start with the root, at which Deno's comparison of each event then ends. */
+  /**
+   * `paths` must start with the root, at which Deno's comparison of most events then ends. The rest
+   * cost time for each path: restoring 75 files took Deno's thread 1.3 s with 2,100 folders.
+   */
   function hold(watch: Watch, paths: string[]): void {
     if (!isInotify) return;
     const { holder } = watch;
