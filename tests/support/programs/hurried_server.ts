@@ -14,16 +14,19 @@ if (import.meta.main) {
   performance.now = () => now() + Math.max(0, now() - hurriedMs) * (SPEED - 1);
   globalThis.setTimeout = (run, ms = 0, ...rest) =>
     later(run, hurriedMs === Infinity ? ms : ms / SPEED, ...rest);
-  // The watcher's worker does not run faster, so its timeout must use the real clock.
-  const [hurried, { isStalled }] = [performance.now, WatchThread.prototype];
-  WatchThread.prototype.isStalled = function () {
-    performance.now = now;
-    try {
-      return isStalled.call(this);
-    } finally {
-      performance.now = hurried;
-    }
-  };
+  // The watcher's worker does not run faster, so its timeouts must use the real clock.
+  const hurried = [performance.now, setTimeout];
+  for (const name of ["isStalled", "findStallMs"]) {
+    const method = WatchThread.prototype[name];
+    WatchThread.prototype[name] = function () {
+      [performance.now, globalThis.setTimeout] = [now, later];
+      try {
+        return method.call(this);
+      } finally {
+        [performance.now, globalThis.setTimeout] = hurried;
+      }
+    };
+  }
   const { url } = await startServer(parseConfig(Deno.args, {}));
   printOut(`zs3 ready ${url}`);
 }
