@@ -88,7 +88,7 @@ Deno.test("a rename on a hanging disk gets 503, delays no other bucket, and lose
   assert(statuses.has(503));
 });
 
-Deno.test("a rename does not wait for the fsync of another bucket's disk", {
+Deno.test("a rename waits for a slow fsync only on its own disk", {
   ignore: !await mayMount(),
 }, async () => {
   await using stack = new AsyncDisposableStack();
@@ -108,13 +108,21 @@ Deno.test("a rename does not wait for the fsync of another bucket's disk", {
     if (call[1] !== "fsync" || call[2] !== `${root}/a`) send.call(this, call, receive);
     else held.push(() => send.call(this, call, receive));
   };
-  stack.defer(() => {
+  const release = (): void => {
     DiskThread.prototype.send = send;
-    for (const call of held) call();
-  });
+    for (const call of held.splice(0)) call();
+  };
+  stack.defer(release);
+  const rename = (from: string, to: string) =>
+    must("PUT", `/${to}?renameObject`, "", { "x-amz-rename-source": from });
   await must("PUT", "/mounted/a", "a");
   await until(() => held.length > 0, "the fsync");
   await must("PUT", "/home/a", "a");
-  await must("PUT", "/home/b?renameObject", "", { "x-amz-rename-source": "home/a" });
+  await rename("home/a", "home/b");
   assert(!findDisk(root).channel.isHanging, "the rename has waited for the time limit");
+  const renameOther = async (): Promise<void> => {
+    await must("PUT", "/home/c", "c");
+    await rename("home/c", "home/d");
+  };
+  await Promise.all([rename("mounted/a", "mounted/b"), renameOther().finally(release)]);
 });

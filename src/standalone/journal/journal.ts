@@ -251,11 +251,16 @@ export class Journal {
     this.#materializer.resume(entries);
   }
 
-  /** Materializes and settles all entries. Entries that fail remain for a later retry. */
-  async flush(): Promise<void> {
+  /**
+   * Materializes and settles all entries. Entries that fail remain for a later retry. It waits for
+   * the running fsyncs of a stalled disk only if `bucket` is on it.
+   */
+  async flush(bucket?: string): Promise<void> {
     this.#materializer.materializeWaiting(Infinity);
     await this.#materializer.sent.idle();
-    await this.#settler.settleAll();
+    await this.#settler.settleAll(
+      bucket === undefined ? bucket : this.#options.tree.disks.of(bucket),
+    );
   }
 
   async close(): Promise<void> {

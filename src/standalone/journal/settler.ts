@@ -81,11 +81,16 @@ export class Settler {
       .finally(() => this.#settling = undefined);
   }
 
-  /** Attempts every present entry, even if other callers add entries or start batches meanwhile. */
-  async settleAll(): Promise<void> {
+  /**
+   * Attempts every present entry, even if other callers add entries or start batches meanwhile.
+   * Of the stalled disks, it waits only for `own`, so that they delay no other bucket.
+   */
+  async settleAll(own?: Disk): Promise<void> {
     let left = this.size;
-    // A stalled disk must not delay the requests for other buckets.
-    const parts = Array.from(this.#parts, ([part, disk]) => disk.withoutStalling(() => part));
+    const parts = Array.from(
+      this.#parts,
+      ([part, disk]) => disk === own ? part : disk.withoutStalling(() => part),
+    );
     await Promise.all([this.#settling, ...parts]);
     while (this.size > 0 || (left > 0 && this.#settling !== undefined)) {
       const before = this.size;

@@ -121,7 +121,7 @@ export class FileRenames {
       await catalog.transact(() => {}); // Waits for the changes that have already begun.
       if (![from, to].some(hasEntries)) return;
       if (flushes === FLUSHES_MAX) throw new S3Error("SlowDown");
-      await journal.flush();
+      await journal.flush(bucket);
     }
   }
 

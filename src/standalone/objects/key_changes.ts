@@ -375,7 +375,7 @@ class Attempt implements KeyState, Stamp, VersionChain<VersionRow> {
     // A version that was stored again may await the removal of its earlier file, also in a replay.
     const isDropping = (): boolean =>
       catalog.read.findJournal(bucket, versionPlace(key, id)) !== undefined;
-    if (isDropping()) await journal.flush();
+    if (isDropping()) await journal.flush(bucket);
     if (isDropping()) throw new S3Error("ServiceUnavailable");
     await journal.materializeKey(bucket, key);
     await journal.syncFile(bucket, key);
