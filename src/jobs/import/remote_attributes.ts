@@ -8,7 +8,7 @@
 import { count } from "../../base/quantities.ts";
 import type { BucketInfo, ObjectLock, ObjectMeta } from "../../store/object_store.ts";
 import { findDefaultRetention, retentionMsOf } from "../../store/rules/object_lock.ts";
-import type { Account } from "../account.ts";
+import type { Account, AccountItem } from "../account.ts";
 import { parseTags } from "../remote/remote_bucket.ts";
 import { isFromMinio, type RemoteObject } from "../remote/remote_object.ts";
 import { childrenOf, textOf, type XmlElement } from "../remote/response_xml.ts";
@@ -30,6 +30,8 @@ export interface RemoteAttributesOptions {
   readonly hasAcls: boolean;
   /** The bucket, if it is a single bucket's target. Its default retention is not restored. */
   readonly target?: Pick<BucketInfo, "settings">;
+  /** Whether the headers' count of tags is trusted once the tags of one object could be read. */
+  readonly probesTags?: boolean;
 }
 
 export class RemoteAttributes {
@@ -38,8 +40,11 @@ export class RemoteAttributes {
   readonly #possible: Set<Subresource>;
   /** The number of affected versions and the first key, by attribute and cause. */
   readonly #omissions = new Map<string, { what: string; first: string; versions: number }>();
+  readonly #probesTags: boolean;
+  #trustsHeaders = false;
 
-  constructor({ hasLock, hasAcls, target }: RemoteAttributesOptions) {
+  constructor({ hasLock, hasAcls, target, probesTags = false }: RemoteAttributesOptions) {
+    this.#probesTags = probesTags;
     this.#target = target;
     this.#possible = new Set([
       "tagging",
@@ -59,7 +64,8 @@ export class RemoteAttributes {
     const isMinio = isFromMinio(headers);
     // A copy of the whole server, which is read with a cache, has all tags in its histories.
     const hasHistories = place.remote.client.dialect.cache && this.#target === undefined;
-    const hasTags = (await place.remote.features()).hasTags && !hasHistories;
+    const hasTags = (await place.remote.features()).hasTags && !hasHistories &&
+      !this.#trustsHeaders;
     const [tagging, retention, hold, acl] = await Promise.all([
       this.#find(place, "tagging", !object.savedTags && (object.hasTags || (hasTags && !isMinio))),
       this.#find(place, "retention", shown.retention === undefined),
@@ -84,10 +90,14 @@ export class RemoteAttributes {
   }
 
   /** Enters one item for each attribute and cause, because a permission affects many objects. */
-  enterOmissions(account: Account, bucket: string): void {
+  enterOmissions(
+    account: Account,
+    bucket: string,
+    outcome: AccountItem["outcome"] = "leftOut",
+  ): void {
     for (const [cause, { what, first, versions }] of this.#omissions) {
       const subject = `the ${what} of ${count(versions, "version")} (such as ${first})`;
-      account.add("leftOut", bucket, `${subject} could not be imported: ${cause}`);
+      account.add(outcome, bucket, `${subject} could not be imported: ${cause}`);
     }
   }
 
@@ -100,6 +110,7 @@ export class RemoteAttributes {
     const document = await findSubresource(place, name);
     const [what, actions] = SUBRESOURCES[name];
     if (document === "denied") this.#omit(place, what, `the access key needs ${actions}`);
+    else if (name === "tagging") this.#trustsHeaders = this.#probesTags;
     if (document !== "ignored") return document;
     this.#possible.delete(name);
     return undefined;

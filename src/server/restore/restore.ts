@@ -66,16 +66,17 @@ export async function restoreFiles(
     makeEntries: (entries) => makePlainEntries(to, entries),
   }, openMasterKeys(isLocal ? url : dataDir, encryptionKeys, diskFiles));
   using _folders = fillFolders(to);
-  await using sources = new Sources([{ url, open: (it) => read(copy, request, it) }], request);
+  const download = { ...request, isDownload: true };
+  await using sources = new Sources([{ url, open: (it) => read(copy, download, it) }], request);
   if (findShortage([[to, await sources.measure()]])) {
     let bytes = 0;
     const inspect: Writer["inspect"] = (wanted) => {
       if (wanted.kind === "object") bytes += measurePlainFile(to, wanted.info);
       return {};
     };
-    const plan = { ...request, isDownload: true, isDryRun: true };
+    const plan = { ...download, isDryRun: true };
     await restorePath({ request: plan, sources, writer: { ...writer, inspect } });
     requireSpace([[to, bytes]], "or use another --to");
   }
-  return await restorePath({ request: { ...request, isDownload: true }, sources, writer, emit });
+  return await restorePath({ request: download, sources, writer, emit });
 }

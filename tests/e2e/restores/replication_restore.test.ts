@@ -2,6 +2,8 @@
 
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { existsSync } from "node:fs";
+import { Account } from "../../../src/jobs/account.ts";
+import { openBucketCopy } from "../../../src/jobs/restore/sources/remote_copies.ts";
 import { copyObject } from "../../../src/jobs/remote/copy_object.ts";
 import { allVersions, infoOf } from "../../../src/store/all_versions.ts";
 import { openFileStore } from "../../../src/standalone/file_store.ts";
@@ -125,6 +127,31 @@ Deno.test("restoring from the target of a single bucket", async ({ step }) => {
     assertMatch(output, /^imported 1 object .* 2 left out, 0 failed/m);
     assertEquals(code, 1);
   });
+});
+
+Deno.test("zs3 restore names what the target of a single bucket refuses", async () => {
+  await using target = await startZs3({ buckets: ["plain"] });
+  await using temp = await TempDir.make();
+  using remote = openRemote(target, "plain");
+  await remote.call("tagged", { method: "PUT", body: "text" });
+  await remote.call("refused", { method: "PUT", body: BYTES });
+  await target.inject({ operation: "HeadObject", keyPrefix: "refused", fault: "InvalidRequest" });
+  await target.inject({ operation: "GetObjectTagging", fault: "AccessDenied" });
+  const { code, output } = await runInProcess(
+    ["restore", "plain", `--from=${target.url}/plain`, `--to=${temp.path}/out`],
+    remoteCredentials(target),
+  );
+  assertMatch(output, /plain\/refused: .*SSE-C/);
+  assertEquals([code, output.includes("the tags"), existsSync(`${temp.path}/out/tagged`)], [
+    1,
+    false,
+    true,
+  ]);
+  const account = new Account();
+  const reader = await openBucketCopy(remote, { bucket: "plain", path: "tagged" });
+  await (await reader.openKey("tagged")).at(Infinity);
+  reader.enterOmissions?.(account);
+  assertMatch(account.toJSON().items[0]?.reason ?? "", /^the tags of 1 version .*GetObjectTagging/);
 });
 
 Deno.test("no restore or import destroys content that exists nowhere else", async ({ step }) => {

@@ -8,7 +8,7 @@ import { startReadAhead } from "../../remote/read_ahead.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
 import { readRetainedVersions, type RetainedVersions } from "../../remote/retained_versions.ts";
 import { openRemotePast } from "../../replication/server/remote_past.ts";
-import type { Selection } from "../plan/restore_contract.ts";
+import type { FolderRequest, Selection } from "../plan/restore_contract.ts";
 import type { CheckedReader } from "./source.ts";
 import { requireListedKeys, withTargetVersions } from "./target_versions.ts";
 
@@ -30,15 +30,24 @@ export async function openServerCopy(
 /** Opens the target of a single bucket, which has no manifest. Its only past is its versions. */
 export async function openBucketCopy(
   remote: RemoteBucket,
-  selection: Selection,
-  attributes?: RemoteAttributes,
+  selection: Selection & Pick<FolderRequest, "isDownload">,
+  attributes = new RemoteAttributes({
+    hasLock: false,
+    hasAcls: false,
+    target: {},
+    probesTags: true,
+  }),
 ): Promise<CheckedReader> {
   const { bucket: name, atMs = Infinity } = selection;
   const retainedMs = await readRetainedVersions(remote, atMs) && atMs;
   startReadAhead(remote.client);
+  // Plain files have no tags.
+  const options = { retainedMs, ...(!selection.isDownload && { attributes }) };
   return {
-    ...await openRemotePast(remote, remote, { name, createdMs: 0 }, { retainedMs, attributes }),
+    ...requireListedKeys(await openRemotePast(remote, remote, { name, createdMs: 0 }, options)),
     isComplete: true,
+    // The objects may have no tags, and replication then needs no permission for them.
+    enterOmissions: (account) => attributes.enterOmissions(account, name, "notVerified"),
     async check(account) {
       await reportHiddenInBucket(remote, selection, account);
       account.add("notVerified", name, "the copy has no manifest, so completeness is not verified");
@@ -62,7 +71,7 @@ export async function openWholeBucketCopy(
   const reader = await openBucketCopy(remote, selection, attributes);
   return {
     ...target.versioning === undefined
-      ? requireListedKeys(reader)
+      ? reader
       : withTargetVersions(reader, { remote, bucket, attributes }),
     check: (account) => reportHiddenInBucket(remote, selection, account).then(() => undefined),
     enterOmissions: (account) => attributes.enterOmissions(account, bucket),

@@ -1,6 +1,7 @@
 /** Takes the versions of each key from the listing of a target that has no histories. */
 
 import { NULL_VERSION } from "../../../store/version_id.ts";
+import { Unsupported } from "../../import/import_contract.ts";
 import type { RemoteAttributes } from "../../import/remote_attributes.ts";
 import { describeRemote, NO_META } from "../../import/remote_source.ts";
 import { listsInOrder, listVersioned, type RemoteVersion } from "../../import/remote_versions.ts";
@@ -53,7 +54,14 @@ export function requireListedKeys(reader: CopyReader): CopyReader {
           const listed = await found.listVersions(sinceMs);
           return listed.versions.length > 0 ? listed : { versions: [], problem: UNREADABLE };
         };
-        yield { ...found, listVersions };
+        const at = async (atMs: number) => {
+          const state = await found.at(atMs);
+          if (state.kind === "object" || (await found.listVersions(Infinity)).versions.length > 0) {
+            return state;
+          }
+          throw new Unsupported(UNREADABLE.reason);
+        };
+        yield { ...found, at, listVersions };
       }
     },
   };
