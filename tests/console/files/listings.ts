@@ -64,6 +64,24 @@ export async function testListings(files: FileVisit): Promise<void> {
     });
   }
 
+  await step("a refresh keeps the position in a large folder", async () => {
+    let last = "last-1";
+    await using _ = await files.intercept(async (request) => {
+      const { pathname, searchParams } = new URL(request.url());
+      if (pathname !== "/large-refresh") return;
+      const body = listingFrom(Number(searchParams.get("continuation-token") ?? 0));
+      const headers = { "access-control-allow-origin": "*" };
+      await request.respond({ headers, body: body.replace("key-299", last) });
+      return true;
+    });
+    await files.open("objects/large-refresh/", "large-refresh");
+    await page.waitForFunction(`document.querySelector(".scroll")?.scrollBy(0, 2000),
+      document.body.innerText.includes("last-1")`);
+    last = "last-2";
+    await visit.press("Refresh");
+    await visit.sees(last);
+  });
+
   await testHistory(files);
 }
 

@@ -58,8 +58,9 @@ export function ObjectsPage({ bucket, prefix, at, openKey }: ObjectsPageProps) {
   const isPast = at !== undefined || isWithDeleted;
   const scan = search !== "" ? "search" : isSorted ? "sort" : isPast ? "history" : undefined;
   const list = useEntries(query, revision, scan !== undefined);
+  // The past arrives in no particular order.
   const entries = useMemo(
-    () => list.isComplete || isSorted ? sortEntries(list.entries, order) : list.entries,
+    () => list.isComplete || isSorted || isPast ? sortEntries(list.entries, order) : list.entries,
     [list.entries, list.isComplete, order],
   );
   const chosen = selected.size === 0 ? [] : entries.filter(({ key }) => selected.has(key));

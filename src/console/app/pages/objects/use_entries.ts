@@ -41,16 +41,19 @@ const INITIAL: State = { entries: [], scanned: 0, isComplete: false, isLoading: 
 
 /**
  * Lists the entries again whenever the query or `revision` changes. With `needsAll`, it scans the
- * whole folder. Otherwise it loads further pages on demand.
+ * whole folder. Otherwise it loads further pages on demand. A new revision replaces the entries
+ * only when it has caught up with them, which preserves the scroll position and the focus.
  */
 export function useEntries(query: EntryQuery, revision: number, needsAll: boolean): Entries {
   const [state, setState] = useState(INITIAL);
   const [entriesMax, setEntriesMax] = useState(SCAN_ENTRIES_MAX);
   const loadMore = useRef(() => {});
+  const shownScanned = useRef(0);
   const queryText = JSON.stringify(query);
 
   useLayoutEffect(() => {
     setState(INITIAL);
+    shownScanned.current = 0;
     setEntriesMax(SCAN_ENTRIES_MAX);
   }, [queryText]);
   useLayoutEffect(() => {
@@ -60,9 +63,12 @@ export function useEntries(query: EntryQuery, revision: number, needsAll: boolea
     loadMore.current = async () => {
       if (isBusy) return;
       isBusy = true;
-      const { value } = await states.next();
+      let next = (await states.next()).value;
+      while (isCurrent && isBehind(next, shownScanned.current)) next = (await states.next()).value;
       isBusy = false;
-      if (isCurrent && value !== undefined) setState(value);
+      if (!isCurrent || next === undefined) return;
+      shownScanned.current = next.scanned;
+      setState(next);
     };
     loadMore.current();
     return () => {
@@ -80,6 +86,11 @@ export function useEntries(query: EntryQuery, revision: number, needsAll: boolea
     loadMore: () => loadMore.current(),
     setScanning: (isOn) => setEntriesMax(isOn ? state.entries.length + SCAN_ENTRIES_MAX : 0),
   };
+}
+
+/** Returns whether a listing is still in progress, and has covered fewer names than `scanned`. */
+function isBehind(state: State | undefined, scanned: number): boolean {
+  return state?.isComplete === false && state.error === undefined && state.scanned < scanned;
 }
 
 /** Yields the state after each page. */
