@@ -16,3 +16,6 @@ for (const name of Object.keys(SCENARIOS).filter(isScenarioName)) {
 // for.
 testSeeds("one counter", 1052, 1);
 testSeeds("versions of one key", 1049, 1);
+
+// A node adopts another blank cluster while it is saving the view of its bootstrap node.
+testSeeds("seven nodes", 20, 1);

@@ -192,7 +192,8 @@ export class Gossip {
     const isNewRun = standing.remember(view.as, data);
     await Promise.all([copies.noteOriginal(view, data), membership.take(from, data)]);
     if (isNewRun) void standing.advance();
-    return true;
+    // An adoption during the save has forgotten the node, which must then be met again.
+    return membership.includes(view);
   }
 
   #isConflict({ cluster }: View): boolean {
