@@ -6,11 +6,11 @@
 
 const marked = new WeakSet<object>();
 
-export function markPublic<T extends object>(carrier: T): T {
-  marked.add(carrier);
-  return carrier;
+export function markPublic<T extends object>(value: T): T {
+  marked.add(value);
+  return value;
 }
 
-export function isPublic(carrier: unknown): boolean {
-  return carrier instanceof Object && marked.has(carrier);
+export function isPublic(value: unknown): boolean {
+  return value instanceof Object && marked.has(value);
 }

@@ -66,7 +66,7 @@ export async function restoreOnline(
     const remedy = bucket.isMissing
       ? `to fill a new disk, run zs3 restore ${name} --to=${served.path} as the folder's owner`
       : "use --to to restore into another directory";
-    // Only the administrator gets here with a missing disk, whose remedy names a path.
+    // The remedy names a path only for a missing disk, which was refused above for other users.
     throw refusal(`${name} is served readonly: ${remedy}`);
   }
   let copies = await listCopies(server, bucket, request);

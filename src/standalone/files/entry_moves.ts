@@ -138,8 +138,8 @@ export class EntryMoves {
     const accessOf = (path: string) => this.#tree.files.findAccess(this.#absolute(path)) ?? [];
     const left = parentsOf(from).filter((path) => !isWithin(path, to)).flatMap(accessOf);
     if (left.length === 0) return 0;
-    const [entry] = [from].flatMap(accessOf);
-    return findWithheldByFolders(left, ["", ...parentsOf(to)].flatMap(accessOf), entry?.gid);
+    const gid = this.#tree.files.findAccess(this.#absolute(from))?.gid;
+    return findWithheldByFolders(left, ["", ...parentsOf(to)].flatMap(accessOf), gid);
   }
 
   async #stat(path: string): Promise<FileStat | undefined> {

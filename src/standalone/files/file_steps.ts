@@ -87,13 +87,14 @@ export function findPathAccess(
   key: string,
   path?: string,
 ): { file: FileAccess | undefined; folders: FileAccess[] } {
-  const accessOf = (it: string) => unlessUnreadable(() => tree.files.findAccess(it)) ?? [];
+  const accessOf = (it: string | undefined): FileAccess | undefined =>
+    it === undefined ? undefined : unlessUnreadable(() => tree.files.findAccess(it));
   const top = tree.places.folders.has(bucket) ? "/" : tree.bucketPath(bucket);
   const found = unlessUnreadable(() => tree.findFile(bucket, key))?.path;
   const place = found ?? tree.absolute(bucket, tree.choosePath(bucket, key));
   return {
-    file: [path ?? [], found ?? []].flat().flatMap(accessOf)[0],
-    folders: parentsOf(place).filter((it) => isWithin(top, it)).flatMap(accessOf),
+    file: accessOf(path) ?? accessOf(found),
+    folders: parentsOf(place).filter((it) => isWithin(top, it)).flatMap((it) => accessOf(it) ?? []),
   };
 }
 

@@ -258,9 +258,8 @@ export class Journal {
   async flush(bucket?: string): Promise<void> {
     this.#materializer.materializeWaiting(Infinity);
     await this.#materializer.sent.idle();
-    await this.#settler.settleAll(
-      bucket === undefined ? bucket : this.#options.tree.disks.of(bucket),
-    );
+    const disk = bucket === undefined ? undefined : this.#options.tree.disks.of(bucket);
+    await this.#settler.settleAll(disk);
   }
 
   async close(): Promise<void> {

@@ -57,7 +57,7 @@ Deno.test("the requests for each file of a served folder", async ({ step }) => {
   await step("the first copy takes one", () => expectRequests("m", 1));
   await step("a move takes a lookup, a copy and three records", async () => {
     Deno.renameSync(`${folder}/m`, `${folder}/a`);
-    // The count that follows the first copy may look up each old key too. The next step is exact.
+    // The count that follows the first copy may look up each old key too.
     await expectRequests("a", 5 + 1);
   });
   await step("another move also reads the record of the first one", async () => {
