@@ -7,20 +7,11 @@ import { findServers } from "./harness/servers.ts";
 import { caption } from "./harness/tables.ts";
 import { JOBS, withUploads, writeFiles } from "./jobs/jobs.ts";
 import { runRound } from "./jobs/run_jobs.ts";
-import {
-  headlineTable,
-  memoryTable,
-  ratioTable,
-  resultTables,
-  secondsTable,
-} from "./jobs/tables.ts";
+import { memoryTable, ratioTable, resultTables, secondsTable } from "./jobs/tables.ts";
 
 export const benchmark: Benchmark = {
   flags: { ...BUILD_FLAGS, only: "", servers: ["zs3", ...PEER_NAMES].join(), rounds: 5, scale: 1 },
-  pages: {
-    "README.md": [caption, headlineTable],
-    "bench/README.md": [caption, secondsTable, ratioTable],
-  },
+  pages: { "bench/README.md": [caption, secondsTable, ratioTable] },
   async measure(run): Promise<string> {
     const jobs = withUploads(run.flags.select(JOBS));
     const scale = run.flags.positive("scale");

@@ -1,47 +1,19 @@
 /** Sends loads like those of warp through minio-go, and measures their rates and CPU times. */
 
-import { KiB, MiB } from "../src/base/limits.ts";
 import { runTool } from "../tests/support/clients/tools.ts";
 import { BUILD_FLAGS } from "./harness/builds.ts";
 import { requireProgram } from "./harness/peers.ts";
 import type { Benchmark } from "./harness/run.ts";
 import { findServers, startAll } from "./harness/servers.ts";
 import { BUCKET, type Subject } from "./harness/subject.ts";
+import { caption } from "./harness/tables.ts";
 import { takeTurns } from "./harness/turns.ts";
-
-/** The flags of sdk/main.go. The counts are per client. */
-interface Load {
-  readonly name: string;
-  readonly pattern: string;
-  readonly size: number;
-  readonly clients: number;
-  readonly stored: number;
-  readonly operations: number;
-}
-
-/** 45% GET, 30% HEAD, 15% PUT of new keys and 10% DELETE. */
-const MIXED = "GHGPGHGDGHGPHGHGPHGD";
-const CLIENTS = 20;
-
-const LOADS: readonly Load[] = ([
-  ["mixed-4k", MIXED, 4 * KiB, CLIENTS, 50, 500],
-  ["mixed-128k", MIXED, 128 * KiB, CLIENTS, 20, 200],
-  ["mixed-1m", MIXED, MiB, CLIENTS, 10, 60],
-  ["mixed-10m", MIXED, 10 * MiB, CLIENTS, 2, 10],
-  ["put-4k", "P", 4 * KiB, CLIENTS, 0, 250],
-  ["put-1m", "P", MiB, CLIENTS, 0, 15],
-  ["get-1m", "G", MiB, CLIENTS, 10, 100],
-  ["list", "L", KiB, CLIENTS, 250, 15],
-  ["one-put-1k", "P", KiB, 1, 0, 1500],
-  ["one-put-1m", "P", MiB, 1, 0, 200],
-  ["one-get-1k", "G", KiB, 1, 200, 4000],
-  ["one-get-1m", "G", MiB, 1, 50, 1000],
-] as const).map(([name, pattern, size, clients, stored, operations]) => (
-  { name, pattern, size, clients, stored, operations }
-));
+import { type Load, LOADS } from "./sdk/loads.ts";
+import { ratesTable } from "./sdk/tables.ts";
 
 export const benchmark: Benchmark = {
-  flags: { ...BUILD_FLAGS, only: "", servers: "zs3,four,minio", rounds: 3, scale: 1 },
+  flags: { ...BUILD_FLAGS, only: "", servers: "zs3,minio,versitygw", rounds: 5, scale: 1 },
+  pages: { "README.md": [caption, ratesTable] },
   async measure(run): Promise<void> {
     const loads = run.flags.select(LOADS);
     const client = await buildClient(run.dir);
@@ -81,9 +53,10 @@ async function buildClient(dir: string): Promise<string> {
 }
 
 /** Returns the duration of the load in seconds. */
-async function send(path: string, to: Subject, { name, ...load }: Load): Promise<number> {
+async function send(path: string, to: Subject, load: Load): Promise<number> {
   const { accessKey, secretKey, region } = to.credentials;
-  const flags = { ...load, host: `127.0.0.1:${to.port}`, region, bucket: BUCKET, folder: name };
+  const { name, title: _, ...counts } = load;
+  const flags = { ...counts, host: `127.0.0.1:${to.port}`, region, bucket: BUCKET, folder: name };
   const words = Object.entries(flags).map(([flag, value]) => `-${flag}=${value}`);
   const environment = { ACCESS_KEY: accessKey, SECRET_KEY: secretKey };
   return Number((await runTool({ path, version: "" }, words, { environment })).stdout);

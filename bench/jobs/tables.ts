@@ -112,22 +112,6 @@ function findBaselines({ rounds }: Results): Baseline[] {
   return baselines.filter(({ servers }) => ["zs3", ...servers].every((name) => name in rounds));
 }
 
-export function headlineTable(run: Results): string {
-  return plainTable(run, ["zs3", ...PEER_NAMES.filter((name) => name in run.rounds)]);
-}
-
-/** Shows only the seconds and the peak memory. */
-function plainTable(run: Results, servers: readonly string[]): string {
-  return markdownTable([
-    ["Job, in seconds", ...servers.map((server) => titleOf(run, server))],
-    ...jobsOf(run).map(({ name, title }) => [
-      title,
-      ...servers.map((server) => format(medianOf(run, server, name, "seconds"))),
-    ]),
-    memoryRow(run, servers),
-  ]);
-}
-
 /** Returns the highest peak of each server in any job and round. */
 function memoryRow(run: Results, servers: readonly string[]): string[] {
   const peakMb = (server: string) =>
