@@ -1,9 +1,11 @@
 import { assert, assertEquals } from "@std/assert";
+import { getHeapStatistics } from "node:v8";
 import {
   HeapTrimmer,
   SWEEP_GROWTH_BYTES_MIN,
   TIGHT_TRIM_GROWTH_BYTES_MIN,
   TRIM_GROWTH_BYTES_MIN,
+  TRIM_GROWTH_SHARE,
   TRIM_LIVE_BYTES_MAX,
   TRIM_SHARE,
   v8Heap,
@@ -39,6 +41,19 @@ Deno.test("a heap is trimmed only above the target, and only if it has grown", (
   assertEquals(isTrimmed(100 * MiB, TARGET), false);
   assertEquals(isTrimmed(TRIM_GROWTH_BYTES_MIN - 1, 2 * TARGET), false);
   assertEquals(isTrimmed(TRIM_GROWTH_BYTES_MIN, TARGET + 1), true);
+});
+
+Deno.test("a larger heap may grow further before it is trimmed", () => {
+  const isTrimmed = simulate(60 * MiB);
+  assertEquals(isTrimmed(60 * MiB * TRIM_GROWTH_SHARE - 1, 2 * TARGET), false);
+  assertEquals(isTrimmed(60 * MiB * TRIM_GROWTH_SHARE, 2 * TARGET), true);
+});
+
+Deno.test("the size of the runtime's heap excludes the free space in its pages", () => {
+  v8Heap.collect();
+  const { used_heap_size, total_physical_size, external_memory } = getHeapStatistics();
+  const freeBytes = total_physical_size - used_heap_size;
+  assert(v8Heap.size() < used_heap_size + external_memory + freeBytes / 2);
 });
 
 Deno.test("a heap is trimmed sooner if memory is tight", () => {

@@ -16,6 +16,7 @@ const TRIM_INTERVAL_MS = 100;
 const SWEEP_INTERVAL_MS = 10; // the interval while buffers are being allocated, if memory is tight
 export const SWEEP_GROWTH_BYTES_MIN = 2 * MiB;
 export const TRIM_GROWTH_BYTES_MIN = 10 * MiB; // a heap that has grown less is not worth a pause
+export const TRIM_GROWTH_SHARE = 0.5; // of the live data, because a larger heap pauses for longer
 export const TIGHT_TRIM_GROWTH_BYTES_MIN = 5 * MiB; // saves up to 8 MB for a tenth more CPU time
 export const TRIM_LIVE_BYTES_MAX = 128 * MiB;
 export const TRIM_SHARE = 5; // the minimum interval between trims, as a multiple of their duration
@@ -88,7 +89,9 @@ export class HeapTrimmer {
     const heap = this.#heap;
     const size = heap.size();
     this.#liveBytes = Math.min(this.#liveBytes, size);
-    const growthBytesMin = isMemoryTight() ? TIGHT_TRIM_GROWTH_BYTES_MIN : TRIM_GROWTH_BYTES_MIN;
+    const growthBytesMin = isMemoryTight()
+      ? TIGHT_TRIM_GROWTH_BYTES_MIN
+      : Math.max(TRIM_GROWTH_BYTES_MIN, this.#liveBytes * TRIM_GROWTH_SHARE);
     if (size - this.#liveBytes < growthBytesMin) return;
     // The pause is proportional to the live data, so a large heap is left to V8.
     if (this.#liveBytes > TRIM_LIVE_BYTES_MAX) return;
@@ -102,10 +105,10 @@ export class HeapTrimmer {
 
 export const v8Heap: Heap = {
   size() {
-    const { used_heap_size, total_physical_size, external_memory } = getHeapStatistics();
-    // A collection leaves many pages partly used. If only new pages count as growth, each cycle
-    // adds some, until the old generation is three times as large as its live data.
-    return (isMemoryTight() ? used_heap_size : total_physical_size) + external_memory;
+    // A collection leaves many pages partly used. If only new pages counted as growth, each cycle
+    // would add some, until the old generation was four times as large as its live data.
+    const { used_heap_size, external_memory } = getHeapStatistics();
+    return used_heap_size + external_memory;
   },
   bufferBytes: () => getHeapStatistics().external_memory,
   residentBytes: () => Deno.memoryUsage().rss,
