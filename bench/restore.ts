@@ -1,4 +1,12 @@
-/** Restores a folder, a bucket and a server from an off-site copy, and compares them with rclone. */
+/**
+ * Restores objects of 1 KiB from a whole-server copy on another zs3: one folder and the bucket as
+ * plain files (`--to`), and the server into a new data directory (`--all`). `rclone copy` downloads
+ * the same bucket with the same concurrency.
+ *
+ * The server that holds the copy counts the requests, and shares the cores. The benchmark counts the
+ * files, and relies on each program to check their hashes. zs3 syncs every file and folder, and
+ * rclone does not.
+ */
 
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { IMPORT_CONCURRENCY } from "../src/jobs/import/import_contract.ts";
@@ -12,7 +20,7 @@ import { requireProgram } from "./harness/peers.ts";
 import { divideRounds, medianOf, type Results, type Sample, valuesOf } from "./harness/results.ts";
 import type { Benchmark } from "./harness/run.ts";
 import { BUCKET, type Subject } from "./harness/subject.ts";
-import { caption, formatNumber, formatRatios, markdownTable, titleOf } from "./harness/tables.ts";
+import { formatNumber, formatRatios, markdownTable, titleOf } from "./harness/tables.ts";
 import { cpuMsOf, memoryMb } from "./harness/usage.ts";
 import { fill, putOf, rcloneRemote, startQuiet, untilCurrent } from "./replication/setup.ts";
 
@@ -30,7 +38,6 @@ const MEMORY_POLL_MS = 50;
 
 export const benchmark: Benchmark = {
   flags: { ...BUILD_FLAGS, only: "", rounds: 1, objects: 100_000, dir: "" },
-  pages: { "bench/README.md": [caption, restoreTable] },
   async measure(run): Promise<string> {
     const objects = Math.max(FOLDER_FILES, run.flags.count("objects"));
     await requireProgram("wrk");
