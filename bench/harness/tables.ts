@@ -40,9 +40,10 @@ export function caption({ machine, versions, flags, rounds }: Results): string {
   const count = Math.max(...Object.values(rounds).map(({ length }) => length));
   const given = Object.entries(flags).map(([name, value]) => ` \`--${name}=${value}\`,`).join("");
   const source = commit === undefined ? "a development build" : `commit \`${commit}\``;
+  const model = cpu.replace(/\((?:R|TM)\)| Processor| @/g, "");
   const text =
     `These figures are ${count === 1 ? "from one round" : `medians of ${count} rounds`} ` +
-    `of zs3 ${versions["zs3"]} (${source}), with${given} ${cores} ${cpu} cores, ` +
+    `of zs3 ${versions["zs3"]} (${source}), with${given} ${cores} ${model} cores, ` +
     `${fileSystem} and Deno ${deno}.`;
   return text.replace(/(.{1,100})(?: |$)/g, "$1\n");
 }
