@@ -55,8 +55,8 @@ async function buildClient(dir: string): Promise<string> {
 /** Returns the duration of the load in seconds. */
 async function send(path: string, to: Subject, load: Load): Promise<number> {
   const { accessKey, secretKey, region } = to.credentials;
-  const { name, title: _, ...counts } = load;
-  const flags = { ...counts, host: `127.0.0.1:${to.port}`, region, bucket: BUCKET, folder: name };
+  const { name, title: _, ...settings } = load;
+  const flags = { ...settings, host: `127.0.0.1:${to.port}`, region, bucket: BUCKET, folder: name };
   const words = Object.entries(flags).map(([flag, value]) => `-${flag}=${value}`);
   const environment = { ACCESS_KEY: accessKey, SECRET_KEY: secretKey };
   return Number((await runTool({ path, version: "" }, words, { environment })).stdout);

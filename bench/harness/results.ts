@@ -44,6 +44,12 @@ export function medianOf(
   return median(valuesOf(results, server, measurement, field));
 }
 
+/** Returns the server's highest peak of memory in any measurement and round. */
+export function highestPeakMb(results: Results, server: string): number {
+  const samples = (results.rounds[server] ?? []).flatMap((round) => Object.values(round));
+  return Math.max(...samples.flatMap((sample) => sample["peakMb"] ?? []));
+}
+
 /** Divides within each round, which cancels the drift of the machine's speed. */
 export function divideRounds(values: readonly number[], baseline: readonly number[]): number[] {
   return values.map((value, round) => value / (baseline[round] ?? NaN)).filter(Number.isFinite);

@@ -2,7 +2,13 @@
 
 import { median } from "../harness/median.ts";
 import { PEER_NAMES } from "../harness/peers.ts";
-import { divideRounds, medianOf, type Results, valuesOf } from "../harness/results.ts";
+import {
+  divideRounds,
+  highestPeakMb,
+  medianOf,
+  type Results,
+  valuesOf,
+} from "../harness/results.ts";
 import { formatRatios, markdownTable, titleOf } from "../harness/tables.ts";
 import { JOBS } from "./jobs.ts";
 
@@ -54,7 +60,7 @@ export function secondsTable(run: Results): string {
       title,
       ...servers.map((server) => cell(server, name)),
     ]),
-    memoryRow(run, servers),
+    ["Peak memory in MB", ...servers.map((server) => highestPeakMb(run, server).toFixed(0))],
   ]);
 }
 
@@ -110,13 +116,6 @@ function findBaselines({ rounds }: Results): Baseline[] {
     { title: "the baseline", servers: ["before"] },
   ];
   return baselines.filter(({ servers }) => ["zs3", ...servers].every((name) => name in rounds));
-}
-
-/** Returns the highest peak of each server in any job and round. */
-function memoryRow(run: Results, servers: readonly string[]): string[] {
-  const peakMb = (server: string) =>
-    Math.max(...jobsOf(run).flatMap(({ name }) => valuesOf(run, server, name, "peakMb")));
-  return ["Peak memory in MB", ...servers.map((server) => peakMb(server).toFixed(0))];
 }
 
 /** Returns the configurations of zs3 first, then the floors, and then the peers. */

@@ -1,6 +1,12 @@
 /** Formats the results of the loads. */
 
-import { divideRounds, medianOf, type Results, valuesOf } from "../harness/results.ts";
+import {
+  divideRounds,
+  highestPeakMb,
+  medianOf,
+  type Results,
+  valuesOf,
+} from "../harness/results.ts";
 import { formatNumber, formatRatios, markdownTable, titleOf } from "../harness/tables.ts";
 import { LOADS } from "./loads.ts";
 
@@ -9,8 +15,6 @@ export function ratesTable(results: Results): string {
   const servers = Object.keys(results.rounds);
   const rates = (server: string, load: string): number[] =>
     valuesOf(results, server, load, "perSecond");
-  const peakMb = (server: string): number =>
-    Math.max(...LOADS.flatMap(({ name }) => valuesOf(results, server, name, "peakMb")));
   return markdownTable([
     ["Operations per second", ...servers.map((it) => titleOf(results, it)), "zs3 / MinIO (range)"],
     ...LOADS.map(({ name, title }) => [
@@ -18,6 +22,10 @@ export function ratesTable(results: Results): string {
       ...servers.map((server) => formatNumber(medianOf(results, server, name, "perSecond"))),
       formatRatios(divideRounds(rates("zs3", name), rates("minio", name))),
     ]),
-    ["Peak memory in MB", ...servers.map((server) => peakMb(server).toFixed(0)), ""],
+    [
+      "Peak memory in MB",
+      ...servers.map((server) => highestPeakMb(results, server).toFixed(0)),
+      "",
+    ],
   ]);
 }
