@@ -16,8 +16,9 @@ const TRIM_INTERVAL_MS = 100;
 const SWEEP_INTERVAL_MS = 10; // the interval while buffers are being allocated, if memory is tight
 export const SWEEP_GROWTH_BYTES_MIN = 2 * MiB;
 export const TRIM_GROWTH_BYTES_MIN = 10 * MiB; // a heap that has grown less is not worth a pause
-export const TRIM_GROWTH_SHARE = 0.5; // of the live data, because a larger heap pauses for longer
 export const TIGHT_TRIM_GROWTH_BYTES_MIN = 5 * MiB; // saves up to 8 MB for a tenth more CPU time
+/** The minimum growth as a share of the live data, because a larger heap pauses for longer. */
+export const TRIM_GROWTH_SHARE = 0.5;
 export const TRIM_LIVE_BYTES_MAX = 128 * MiB;
 export const TRIM_SHARE = 5; // the minimum interval between trims, as a multiple of their duration
 
