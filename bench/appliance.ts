@@ -1,7 +1,7 @@
 /**
  * Measures what matters on an appliance: the bytes that reach the device for a small PUT and at
- * rest, and the peak memory with a served folder, a mirror, an off-site copy and alerts. It needs
- * root, because it counts the sectors of a loop device.
+ * rest, and the peak memory with a served folder, an off-site copy, alerts and optionally a mirror.
+ * It needs root, because it counts the sectors of a loop device.
  */
 
 import {
@@ -25,11 +25,11 @@ import { untilCurrent } from "./replication/setup.ts";
 const SECTOR_BYTES = 512;
 const MEASUREMENTS = [
   { name: "writes", measure: measureWrites },
-  {
-    name: "memory",
+  ...[true, false].map((hasMirror) => ({
+    name: hasMirror ? "memory" : "memory without a mirror",
     measure: (run: Run) =>
-      run.interleave(run.builds, (build, dir) => measureMemory(run, build, dir)),
-  },
+      run.interleave(run.builds, (build, dir) => measureMemory(run, build, dir, hasMirror)),
+  })),
 ];
 
 export const benchmark: Benchmark = {
@@ -103,7 +103,12 @@ async function measureWrites(run: Run): Promise<void> {
   });
 }
 
-async function measureMemory(run: Run, { name, command: zs3 }: Build, dir: string): Promise<void> {
+async function measureMemory(
+  run: Run,
+  { name, command: zs3 }: Build,
+  dir: string,
+  hasMirror: boolean,
+): Promise<void> {
   const photo = patternBytes(2 * MiB);
   for (const index of range(run, 5000)) {
     const album = `${dir}/Photos/${Math.floor(index / 100)}`;
@@ -116,6 +121,7 @@ async function measureMemory(run: Run, { name, command: zs3 }: Build, dir: strin
     `${dir}/target`,
   );
   const { accessKey: accessKeyId, secretKey } = target.credentials;
+  const offSite = `*=http://${accessKeyId}:${secretKey}@127.0.0.1:${target.port}/${BUCKET}`;
   const monitor = `http://127.0.0.1:${target.port}/_zs3/health`;
   await using subject = await startZs3("appliance", [
     "env",
@@ -125,14 +131,14 @@ async function measureMemory(run: Run, { name, command: zs3 }: Build, dir: strin
     "--max-body-memory=32M",
     "--disk-alert=100",
     `--buckets=photos:dir=${dir}/Photos`,
-    `--replicate=*=${dir}/mirror,` +
-    `*=http://${accessKeyId}:${secretKey}@127.0.0.1:${target.port}/${BUCKET}`,
+    `--replicate=${hasMirror ? `*=${dir}/mirror,${offSite}` : offSite}`,
     `--heartbeat-url=${monitor}`,
   ], `${dir}/appliance`);
   const report = async (phase: string): Promise<void> => {
     await subject.rest();
     await untilCurrent(subject);
-    run.report(name, phase, { peakMb: memoryMb(subject.pid, "VmHWM") });
+    const label = hasMirror ? phase : `${phase}, without a mirror`;
+    run.report(name, label, { peakMb: memoryMb(subject.pid, "VmHWM") });
   };
   await report("first copies");
   const client = openClient(subject);
