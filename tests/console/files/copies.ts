@@ -203,4 +203,22 @@ export async function testCopies(files: FileVisit): Promise<void> {
       assertEquals(JSON.parse(Policy), JSON.parse(other));
     }
   });
+
+  await step("a rename asks if a wildcard in the policy may make the new name public", async () => {
+    await files.fill("patterns", { "photo.raw": "a" });
+    const Resource = "arn:aws:s3:::patterns/*.jpg";
+    const Statement = [{ Effect: "Allow", Principal: "*", Action: "s3:GetObject", Resource }];
+    const Policy = JSON.stringify({ Version: "2012-10-17", Statement });
+    await client.send(new PutBucketPolicyCommand({ Bucket: "patterns", Policy }));
+    await files.open("objects/patterns/", "patterns");
+    await visit.toggle("Select photo.raw");
+    await visit.press("Rename");
+    await visit.fill("New name", "photo.jpg");
+    await confirm("Rename");
+    await visit.sees("The destination may be public");
+    assertEquals(await files.keys("patterns"), ["photo.raw"]);
+    await confirm("Continue");
+    await files.closed();
+    await files.seesRows("photo.jpg");
+  });
 }

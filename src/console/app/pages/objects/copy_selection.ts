@@ -14,7 +14,7 @@ import { hasCode, messageOf } from "../../api/server_error.ts";
 import { formatCount } from "../../parts/format.ts";
 import type { Task } from "../../parts/progress.tsx";
 import { type Batch, Destination } from "../../uploads/conflicts.ts";
-import { listPublicFolders, withPublicFolder } from "../settings/public_folders.ts";
+import { listPublicFolders, mayBePublic, withPublicFolder } from "../settings/public_folders.ts";
 import { forEachObject, listSelection, type Selection } from "./selection.ts";
 
 export interface CopyPlan {
@@ -183,7 +183,10 @@ async function findPublicWarnings(
   targets: BucketKeys,
   vacated: readonly string[],
 ): Promise<readonly string[]> {
-  const [from, to] = await Promise.all([findPublicPaths(sources), findPublicPaths(targets)]);
+  const [fromPolicy, toPolicy] = await Promise.all(
+    [sources.bucket, targets.bucket].map(findPolicy),
+  );
+  const [from, to] = [listPublicPaths(fromPolicy, sources), listPublicPaths(toPolicy, targets)];
   const ended = vacated.map((prefix) => `${sources.bucket}/${prefix}`);
   const left = from.filter((path) => !to.includes(path) && !ended.includes(path));
   return [
@@ -193,6 +196,9 @@ async function findPublicWarnings(
     to.length > 0 &&
     `The destination is public: ${listNames(to)}. Anyone who knows an object's new URL will be ` +
       "able to read it.",
+    to.length === 0 && mayBePublic(toPolicy, targets.bucket, targets.keys) &&
+    `The destination may be public: the policy of ${targets.bucket} allows anonymous reads under ` +
+      "a condition or for a pattern of names.",
     left.length > 0 &&
     `The source is public: ${listNames(left)}. Public access does not follow the objects. It ` +
       "stays with the old name, and applies to any object that is stored there later.",
@@ -202,8 +208,7 @@ async function findPublicWarnings(
 /** Returns the prefixes of the public folders that are among the folders `keys` or below them. */
 async function findPublicWithin({ bucket, keys }: BucketKeys): Promise<string[]> {
   if (keys.length === 0) return [];
-  const policy = await readSetting(bucket, "policy").catch(ignoreUnavailable);
-  return listPublicFolders(policy, bucket)
+  return listPublicFolders(await findPolicy(bucket), bucket)
     .filter((prefix) => keys.some((key) => prefix.startsWith(key)));
 }
 
@@ -225,11 +230,14 @@ async function findMergeWarnings(
 }
 
 /** Returns the paths of the public folders that contain any of the keys. */
-async function findPublicPaths({ bucket, keys }: BucketKeys): Promise<string[]> {
-  const policy = await readSetting(bucket, "policy").catch(ignoreUnavailable);
+function listPublicPaths(policy: string | undefined, { bucket, keys }: BucketKeys): string[] {
   return listPublicFolders(policy, bucket)
     .filter((prefix) => keys.some((key) => key.startsWith(prefix)))
     .map((prefix) => `${bucket}/${prefix}`);
+}
+
+function findPolicy(bucket: string): Promise<string | undefined> {
+  return readSetting(bucket, "policy").catch(ignoreUnavailable);
 }
 
 /** Lets a copy proceed without a check that the user may not make, or that the server lacks. */

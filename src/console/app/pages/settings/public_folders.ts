@@ -7,14 +7,32 @@ export interface Statement {
 }
 
 const VERSION = "2012-10-17";
+const ARN = "arn:aws:s3:::";
 
 /** Returns the prefixes of the public folders. The prefix of a public bucket is "". */
 export function listPublicFolders(policy: string | undefined, bucket: string): readonly string[] {
-  const start = `arn:aws:s3:::${bucket}/`;
+  const start = `${ARN}${bucket}/`;
   return statementsOf(policy).filter(isPublicRead).flatMap(resourcesOf).flatMap((resource) => {
     const prefix = resource.slice(start.length, -1).replace(/\$\{([*?$])\}/g, "$1");
     return resource === resourceOf(bucket, prefix) ? [prefix] : [];
   });
+}
+
+/**
+ * Returns whether the policy may let anonymous clients read any of the keys. Conditions and denials
+ * are not evaluated, so it can return true for keys that are private.
+ */
+export function mayBePublic(
+  policy: string | undefined,
+  bucket: string,
+  keys: readonly string[],
+): boolean {
+  return statementsOf(policy).filter(mayAllowAnonymousReads).some((statement) =>
+    statement["NotResource"] !== undefined ||
+    resourcesOf(statement).some((resource) =>
+      keys.some((key) => mayMatch(resource, `${ARN}${bucket}/${key}`))
+    )
+  );
 }
 
 /**
@@ -50,13 +68,37 @@ export function publicReadStatement(bucket: string, prefix: string): Statement {
 
 /** Returns the ARN of a folder's objects. Wildcards in the name are escaped, to match no others. */
 function resourceOf(bucket: string, prefix: string): string {
-  return `arn:aws:s3:::${bucket}/${prefix.replace(/[*?$]/g, (sign) => `\${${sign}}`)}*`;
+  return `${ARN}${bucket}/${prefix.replace(/[*?$]/g, (sign) => `\${${sign}}`)}*`;
 }
 
 function isPublicRead({ Effect, Principal, Action, Condition }: Statement): boolean {
-  const principals = [(Principal as Statement | undefined)?.["AWS"] ?? Principal].flat();
-  return Effect === "Allow" && Condition === undefined && principals.includes("*") &&
+  return Effect === "Allow" && Condition === undefined && includesAnonymous(Principal) &&
     [Action].flat().some((action) => /^(?:s3:GetObject|s3:Get\*|s3:\*|\*)$/.test(String(action)));
+}
+
+function mayAllowAnonymousReads(statement: Statement): boolean {
+  const { Effect, Principal, NotPrincipal, Action, NotAction } = statement;
+  const isRead = (action: unknown) => mayMatch(String(action).toLowerCase(), "s3:getobject");
+  return Effect === "Allow" && (NotPrincipal !== undefined || includesAnonymous(Principal)) &&
+    (NotAction !== undefined || [Action].flat().some(isRead));
+}
+
+function includesAnonymous(principal: unknown): boolean {
+  return [(principal as Statement | undefined)?.["AWS"] ?? principal].flat().includes("*");
+}
+
+/** Returns whether `text` matches a pattern if every wildcard and variable matches any string. */
+function mayMatch(pattern: string, text: string): boolean {
+  const [first = "", ...middle] = pattern.split(/\$\{[^}]*\}|[*?]/);
+  const last = middle.pop();
+  if (last === undefined) return text === first;
+  let end = first.length;
+  for (const literal of middle) {
+    const start = text.indexOf(literal, end);
+    if (start === -1) return false;
+    end = start + literal.length;
+  }
+  return text.startsWith(first) && text.slice(end).endsWith(last);
 }
 
 function statementsOf(policy: string | undefined): readonly Statement[] {
