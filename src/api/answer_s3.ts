@@ -78,7 +78,7 @@ export async function answerS3(
     findOperation(request, progress, progress.address, identify, tolerant);
   request = recognized.request;
   const { operation, need, handle } = recognized;
-  if (state.isOwn?.(recognized, request) === false) needMainThread();
+  if (state.workerHandles?.(recognized, request) === false) needMainThread();
   progress.operation = operation.name;
   if (request.headers.has("origin") || request.headers.has("sec-fetch-site")) {
     progress.cors = await findCorsDecision(request, operation, services);
@@ -96,7 +96,7 @@ export async function answerS3(
     ? startPrefetch(services.store, operation, request, caller)
     : undefined;
   if (prefetch !== undefined) services = { ...services, store: prefetch.store };
-  const foundBucket = cache && await cache.requireBucket(services.store);
+  const foundBucket = cache && await cache.requireCacheBucket(services.store);
   request = await withoutIgnoredAcl(request, operation, services);
   await authorize(operation, need, { caller, request, services, foundBucket });
   // A form carries its signature in the body, so its handler identifies the caller and then calls
@@ -169,7 +169,7 @@ async function findCacheRequest(
   progress: Progress,
 ): Promise<CacheRequest | undefined> {
   // Only the main thread keeps the accounts of a quota.
-  if (state.isOwn !== undefined) needMainThread();
+  if (state.workerHandles !== undefined) needMainThread();
   cacheRoutes ??= await import("./cache/cache_request.ts");
   return await cacheRoutes.findCacheRequest(state, request, progress);
 }

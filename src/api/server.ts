@@ -71,14 +71,14 @@ export function createServer(options: ServerOptions): Handler {
 
 /** Selects the API that answers. A `Response` is sent as it is, and is not logged. */
 function dispatch(state: ServerState, exchange: Exchange): Response | Promise<Reply | Response> {
-  const { admin, isOwn, websiteDomains = [] } = state;
+  const { admin, workerHandles, websiteDomains = [] } = state;
   const { raw, info } = exchange;
 
   // 1. Websites. A browser treats a host name as one site and runs the scripts of its pages, so
   // nothing else may be served under the host name of a website.
   const bucket = websiteDomains.length > 0 ? findWebsite(raw, websiteDomains) : undefined;
   if (bucket !== undefined) {
-    if (isOwn !== undefined) needMainThread();
+    if (workerHandles !== undefined) needMainThread();
     if (admin?.cluster?.isReady() === false) return new Response(null, { status: 503 });
     const admit = () => state.users.admit({ kind: "anonymous" }, info.completed);
     return serveWebsite({ ...state, ...exchange, bucket, admit });
@@ -89,7 +89,7 @@ function dispatch(state: ServerState, exchange: Exchange): Response | Promise<Re
   if (!OTHER_APIS.test(raw.url)) return answerS3(state, exchange, false);
 
   // 3. The other APIs. Under the host name of a bucket, their paths are also addresses of objects.
-  if (isOwn !== undefined) needMainThread();
+  if (workerHandles !== undefined) needMainThread();
   const { authority, rawPath } = splitUrl(raw.url);
   const hostBucket = bucketOfHost(raw.headers.get("host") ?? authority, state.domains);
   if (!rawPath.startsWith(OWN_PREFIX)) return answerSharedPath(state, exchange, hostBucket);

@@ -45,7 +45,7 @@ export interface ServerOptions {
   /** The IP addresses of proxies that are trusted to report the client's address. */
   readonly trustedProxies?: readonly string[];
   /** Selects the requests that a worker handles. Any other request throws MainThreadNeeded. */
-  readonly isOwn?: (recognized: Recognized, request: IncomingRequest) => boolean;
+  readonly workerHandles?: (recognized: Recognized, request: IncomingRequest) => boolean;
   /** Present only with `--testing`. */
   readonly testing?: TestingApi | undefined;
   /** Whether the listener uses TLS. */

@@ -18,7 +18,7 @@ import { ObjectStatuses } from "../jobs/replication/sync/object_status.ts";
 import { replacesMinio } from "./deployments/minio_volume.ts";
 
 export interface ConfiguredServerOptions
-  extends Pick<ServerOptions, "load" | "isOwn" | "admin" | "testing"> {
+  extends Pick<ServerOptions, "load" | "workerHandles" | "admin" | "testing"> {
   readonly config: Config;
   readonly clock?: Clock | undefined;
   /** The credentials from the configuration. */
@@ -84,7 +84,7 @@ export function createConfiguredServer(
   const handle = localstack === undefined ? server : withLocalStackRoutes(server, {
     store,
     domains: [...domains, ...config.websiteDomains],
-    isWorker: options.isOwn !== undefined,
+    isWorker: options.workerHandles !== undefined,
     // A declared bucket replaces an init script, whose first request would have started S3.
     isRunning: localstack.isEager || config.buckets.length > 0,
   });

@@ -411,7 +411,9 @@ export class FileIndex implements KeyIndex<FileBlob> {
       change.uploads.putPart(row);
       return older;
     });
-    if (blob.held !== undefined) await partFiles.release(blob.held.name, blob.held.place);
+    if (blob.held !== undefined) {
+      await partFiles.releaseReservation(blob.held.name, blob.held.place);
+    }
     if (replaced !== undefined) await partFiles.discard(replaced);
     return partInfo(row);
   }

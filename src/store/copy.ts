@@ -59,12 +59,12 @@ async function copyHashed<Blob>(
 ): Promise<api.ObjectInfo> {
   const access = await core.blobs.findAccessOfCopy?.(source.blob, request.from, request.to);
   // The copy gets a new hash, which would hide any damage of the source.
-  using object = await core.sealed.open(source.info, source.blob, request.sourceKey, true);
+  using object = await core.encryptedBlobs.open(source.info, source.blob, request.sourceKey, true);
   const computed = copyDigest(source.info, plan);
   const bytes = object.body();
   const sizeHint = source.info.size;
   const body = digested(bytes, computed.digest);
-  const writing = core.sealed.write({ ...request.to, sizeHint }, body, encryption);
+  const writing = core.encryptedBlobs.write({ ...request.to, sizeHint }, body, encryption);
   // A write that fails before it reads anything leaves the source stream open.
   const written = await writing.finally(() => cancelUnread(bytes));
   // A new hash does not make doubtful bytes trustworthy.

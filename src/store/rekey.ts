@@ -21,7 +21,7 @@ export function rekey<Blob>(
   return core.withObject(target, async ({ info, blob }) => {
     const old = info.meta.encryption;
     if (old?.keyId !== oldName) return;
-    using plain = await core.sealed.open(info, blob, undefined);
+    using plain = await core.encryptedBlobs.open(info, blob, undefined);
     const parts = await core.index.findParts(target);
     const wanted = withEncryption(info, { ...old, keyId: "" }); // This selects the newest key.
     const object = await write(core, wanted, parts, digested(plain.body(), undefined), false);

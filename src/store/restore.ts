@@ -133,7 +133,7 @@ export async function write<Blob>(
   const describe = (info: ObjectInfo, hash: string): ObjectInfo =>
     withMeta(info, withHashState(info, meta.contentHash === UNPROVEN ? UNPROVEN : hash));
   if (meta.encryption !== undefined && !isCiphertext) {
-    const { blob, encryption } = await core.sealed.writeRestored(
+    const { blob, encryption } = await core.encryptedBlobs.writeRestored(
       given,
       meta.encryption,
       parts,

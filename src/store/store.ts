@@ -108,7 +108,7 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
   open(target: api.VersionAddress, customerKey?: CustomerKey): Promise<api.OpenObject> {
     return this.#core.withObject(target, ({ info, blob }) => {
       if (!target.isBackground) this.#core.quotas?.noteRead(info);
-      return this.#core.sealed.open(info, blob, customerKey);
+      return this.#core.encryptedBlobs.open(info, blob, customerKey);
     });
   }
 
@@ -119,7 +119,7 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
   async openStored(target: api.VersionAddress): Promise<api.OpenObject> {
     return await this.#core.withObject(target, ({ info, blob }) => {
       const meta = withHashState(info, hashStateOf(info));
-      return this.#core.sealed.openStored(rules.withMeta(info, meta), blob);
+      return this.#core.encryptedBlobs.openStored(rules.withMeta(info, meta), blob);
     });
   }
 
@@ -137,7 +137,7 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
     { info, blob }: StoredObject<Blob>,
     pace?: (bytes: number) => Promise<void>,
   ): Promise<void> {
-    using object = await this.#core.sealed.openStored(info, blob, true);
+    using object = await this.#core.encryptedBlobs.openStored(info, blob, true);
     const body = object.body();
     await (body instanceof Uint8Array ? pace?.(body.length) : discardChunks(body, pace));
   }
@@ -180,7 +180,11 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
     const quota = this.#core.quotaOf(settings);
     using reservation = quota && await this.#core.reserveForBody(bucket, quota, sizeHint);
     const encryption = encryptionOfNew(settings, request.encryption);
-    const written = await this.#core.sealed.write({ bucket, key, sizeHint }, body, encryption);
+    const written = await this.#core.encryptedBlobs.write(
+      { bucket, key, sizeHint },
+      body,
+      encryption,
+    );
     const { blob } = written;
     return await this.#core.orDiscard(blob, async () => {
       const info = objectOf(request, written, seal(written.digest));

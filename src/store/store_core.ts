@@ -27,7 +27,7 @@ export class StoreCore<Blob> {
   readonly index: KeyIndex<Blob>;
   readonly blobs: Blobs<Blob>;
   /** A view of `blobs` that encrypts and decrypts. */
-  readonly sealed: EncryptedBlobs<Blob>;
+  readonly encryptedBlobs: EncryptedBlobs<Blob>;
   readonly masterKeys: MasterKeys;
   readonly listeners = new Listeners();
   quotas: QuotaTracker | undefined;
@@ -36,7 +36,7 @@ export class StoreCore<Blob> {
     this.index = index;
     this.blobs = blobs;
     this.masterKeys = masterKeys;
-    this.sealed = new EncryptedBlobs(blobs, masterKeys);
+    this.encryptedBlobs = new EncryptedBlobs(blobs, masterKeys);
   }
 
   /** Applies a rule to a key, and then notifies the listeners and the quota accounting. */
@@ -114,7 +114,7 @@ export class StoreCore<Blob> {
     const mustEncrypt = draft.info.meta.encryption === undefined &&
       (parts?.some((part) => part.stored) || await this.blobs.looksEncrypted?.(draft.blob));
     if (!mustEncrypt) return commit(draft);
-    return this.sealed.encrypt(draft.info, draft.blob, parts).then(({ blob, encryption }) =>
+    return this.encryptedBlobs.encrypt(draft.info, draft.blob, parts).then(({ blob, encryption }) =>
       this.orDiscard(blob, async () => {
         await this.blobs.discard(draft.blob);
         const { contentHash: plainHash, ...meta } = draft.info.meta;

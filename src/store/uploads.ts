@@ -46,7 +46,7 @@ export async function putPart<Blob>(
   const quota = core.quotaOf(core.index.knownSettings(bucket));
   using reservation = quota && await core.reserveForBody(bucket, quota, sizeHint);
   const target = { bucket, key, sizeHint, part: { uploadId, number } };
-  const written = await core.sealed.writePart(target, body, encryption, request);
+  const written = await core.encryptedBlobs.writePart(target, body, encryption, request);
   const { blob, digest } = written;
   return await core.orDiscard(blob, async () => {
     const checksum = seal(digest);

@@ -30,7 +30,7 @@ async function openStore(): Promise<StoreFixture> {
   const store = await openMemoryStore();
   const keyring = createKeyring([{ accessKeyId: accessKey, secretKey, role: "admin" }]);
   const services = {
-    accessLogs: { isUsed: false, note: () => {}, add: () => {} },
+    accessLogs: { isUsed: false, updateSource: () => {}, add: () => {} },
     expirations: new Expirations(store, 86_400_000),
     store,
     staging: new Staging(tmpdir()),

@@ -32,7 +32,7 @@ export interface CacheRequest {
   /** The equivalent S3 request. */
   readonly request: IncomingRequest;
   /** Throws AccessDenied if the bucket has ceased to be a cache. */
-  readonly requireBucket: (store: ObjectStore) => Promise<BucketInfo>;
+  readonly requireCacheBucket: (store: ObjectStore) => Promise<BucketInfo>;
   readonly recognized: Recognized;
   readonly identify: () => Authentication;
 }
@@ -88,7 +88,7 @@ export async function findCacheRequest(
   const request = translateRequest(protocol, sent, address.key);
   return {
     request,
-    async requireBucket(store) {
+    async requireCacheBucket(store) {
       const bucket = found ?? await store.findBucket(named.bucket);
       if (bucket !== undefined && isCache(bucket.settings)) return bucket;
       throw accessDenied("Only a cache accepts a token.");

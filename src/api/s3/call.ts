@@ -64,7 +64,7 @@ export interface Services {
   readonly region: string;
   /** The only region that requests and forms may be signed for; undefined accepts any. */
   readonly signedRegion: string | undefined;
-  readonly accessLogs: Pick<AccessLogs, "isUsed" | "note" | "add">;
+  readonly accessLogs: Pick<AccessLogs, "isUsed" | "updateSource" | "add">;
   readonly expirations: Expirations;
   /** The source of change events for ListenBucketNotification clients. */
   readonly listening: EventSource;

@@ -29,7 +29,7 @@ export class TargetSettings {
   /** Applies the configuration to a bucket, and renews the encryption of its credentials. */
   async maintainBucket(bucket: BucketInfo): Promise<void> {
     const { targets, isOwn } = this.#options;
-    await this.#declare(bucket);
+    await this.#applyDeclaredOnce(bucket);
     if (!isOwn(bucket.name)) return;
     for (const target of ownTargets(targetsOf(bucket.settings))) {
       await targets.renewCredentials(bucket.name, target);
@@ -76,7 +76,7 @@ export class TargetSettings {
    * Applies the configuration to a bucket once. Only the responsible node removes declared targets,
    * so that starting one node without the setting does not always end the replication.
    */
-  async #declare({ name, createdMs, settings }: BucketInfo): Promise<void> {
+  async #applyDeclaredOnce({ name, createdMs, settings }: BucketInfo): Promise<void> {
     const specs = this.#options.declared.filter(({ bucket }) => bucket === name);
     const isAffected = specs.length > 0 ||
       (targetsOf(settings).some(({ isDeclared }) => isDeclared) && this.#options.isOwn(name));

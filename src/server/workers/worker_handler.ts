@@ -74,7 +74,7 @@ export function createWorkerHandler(
   { config, load, store, listeners, log, forward }: WorkerHandlerOptions,
 ): WorkerHandler {
   const configured = createKeyring(config.keyPairs);
-  const isOwn = ({ operation }: Recognized, { headers }: IncomingRequest) => {
+  const workerHandles = ({ operation }: Recognized, { headers }: IncomingRequest) => {
     if (!("bucket" in operation) || Atomics.load(listeners, 0) > 0) return false;
     // CORS and the console's address are checked on the main thread, and archives unpacked there.
     if (headers.has("origin") || headers.has("sec-fetch-site")) return false;
@@ -85,11 +85,11 @@ export function createWorkerHandler(
     config,
     configured,
     load,
-    isOwn,
+    workerHandles,
     services: {
       store,
       log,
-      accessLogs: { isUsed: false, note: () => {}, add: () => {} },
+      accessLogs: { isUsed: false, updateSource: () => {}, add: () => {} },
       readEvents: { areWanted: false, setNotifications: () => {}, notify: () => {} },
       listening: new Listeners(),
       webhooks: [],

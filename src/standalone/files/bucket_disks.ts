@@ -73,7 +73,9 @@ export class BucketDisks {
     this.#unmarked.delete(bucket); // The next disk may get the same device number.
     const isPlausible = isMarked ||
       (hasTemp ? temps.listMarked(bucket).length === 0 : this.#showsFiles(bucket));
-    if (!isPlausible || (!isWritten && !this.#recognize(bucket, stat, isMarked))) return false;
+    if (!isPlausible || (!isWritten && !this.#isServedFolderOrCopy(bucket, stat, isMarked))) {
+      return false;
+    }
     this.#unmarked.set(bucket, identity);
     this.#copies.delete(bucket);
     return true;
@@ -106,7 +108,7 @@ export class BucketDisks {
    * served or a complete copy of it. The creation time identifies a directory. Without one, the
    * files must confirm the inode number of a root, which many disks share.
    */
-  #recognize(bucket: string, { bornMs, ino }: FileStat, isMarked: boolean): boolean {
+  #isServedFolderOrCopy(bucket: string, { bornMs, ino }: FileStat, isMarked: boolean): boolean {
     const { dataDir, files, places, isShared } = this.#options;
     const [path, record] = [places.pathOf(bucket), identityPath(dataDir, bucket)];
     const [last, now] = [readSmallFile(files, record)?.toString(), `${path}\n${bornMs || ino}`];

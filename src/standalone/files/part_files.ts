@@ -57,7 +57,7 @@ export class PartFiles {
   }
 
   /** Releases a reservation after the part has been recorded or has failed. */
-  async release({ uploadId, number }: PartName, place: PartPlace): Promise<void> {
+  async releaseReservation({ uploadId, number }: PartName, place: PartPlace): Promise<void> {
     const file = place.isShared ? this.#shared.get(uploadId) : undefined;
     file?.writing.delete(number);
     if (file?.writing.size === 0) this.#shared.delete(uploadId);

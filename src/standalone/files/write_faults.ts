@@ -111,7 +111,7 @@ export class WriteFaults {
       }
       this.#full.delete(bucket);
       // A missing directory is not a fault here. The journal creates it or reports the failure.
-      if (!isMissing(error)) this.#note(bucket, error).isBucketBlocked = true;
+      if (!isMissing(error)) this.#recordFault(bucket, error).isBucketBlocked = true;
     }
     return undefined;
   }
@@ -129,7 +129,7 @@ export class WriteFaults {
 
   noteFailure(bucket: string, key: string, error: unknown): void {
     if (error instanceof DiskStalled) return; // The disk reports its own state.
-    this.#note(bucket, error).waiting.add(key);
+    this.#recordFault(bucket, error).waiting.add(key);
     // Probes whether the failure affects the whole bucket or only this key.
     if (this.#writable.delete(bucket)) void glance(() => unlessStalled(() => this.#tryNow(bucket)));
   }
@@ -145,7 +145,7 @@ export class WriteFaults {
     this.#end(bucket);
   }
 
-  #note(bucket: string, error: unknown): BucketFault {
+  #recordFault(bucket: string, error: unknown): BucketFault {
     const now = performance.now();
     const fault = this.#faults.get(bucket) ??
       { waiting: new Set(), isBucketBlocked: false, error, backoffMs: 0, retryAtMs: now };

@@ -164,7 +164,7 @@ export class StoreBackup {
     for (const name of source.tree.places.list(this.#write.listBucketNames())) {
       const isBeingMade = () => source.view.read.findJournal(name, "")?.action === "makeBucket";
       if (source.tree.findBucket(name) || isBeingMade()) {
-        this.#note(this.#writer.makeBucket(name));
+        this.#recordTreeChange(this.#writer.makeBucket(name));
         buckets.push(name);
       } else if (this.#hasPreviousFiles(name)) {
         throw new StartError(
@@ -279,7 +279,7 @@ export class StoreBackup {
     const path = target.tree.temps.path(temp);
     const mtime = files.statExpected(path)?.mtimeMs; // The file system may have chosen its own.
     const change = this.#writer.move(bucket, key, path, target.tree.findFile(bucket, key));
-    this.#note(change);
+    this.#recordTreeChange(change);
     if (row === undefined) this.#leaveUnrecorded(bucket, key, change);
     else this.#write.putObject({ ...row, mtime: mtime ?? row.mtime }, parts ?? null);
     this.#bytes += size;
@@ -532,7 +532,7 @@ export class StoreBackup {
     );
   }
 
-  #note(change: TreeChange): void {
+  #recordTreeChange(change: TreeChange): void {
     for (const folder of change.made) {
       this.#write.putDirectory(folder);
     }

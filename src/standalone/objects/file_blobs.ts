@@ -146,7 +146,7 @@ export class FileBlobs implements Blobs<FileBlob> {
     try {
       await this.#inheritAccess(target, place.temp);
     } catch (error) {
-      if (part !== undefined) await partFiles.release({ bucket, ...part }, place);
+      if (part !== undefined) await partFiles.releaseReservation({ bucket, ...part }, place);
       throw error;
     }
     return { place, mtime: backdatedMtime(clock), md5Memory };
@@ -286,7 +286,7 @@ export class FileBlobs implements Blobs<FileBlob> {
   async discard(blob: FileBlob): Promise<void> {
     const { journal, partFiles, temps } = this.#context;
     if (blob.kind === "part" && blob.held) {
-      await partFiles.release(blob.held.name, blob.held.place);
+      await partFiles.releaseReservation(blob.held.name, blob.held.place);
     }
     if (blob.kind === "temp" && !journal.temps().includes(blob.temp)) {
       await temps.discard([blob.temp]);
@@ -334,7 +334,7 @@ export class FileBlobs implements Blobs<FileBlob> {
       const { digest } = await receiveBody(body, { ...options, bytesMax: -1, place });
       return receivedBlob(target, new ReceivedFile(place, options.mtime, digest));
     } catch (error) {
-      await partFiles.release(name, place);
+      await partFiles.releaseReservation(name, place);
       return this.#noteFailure(error);
     }
   }

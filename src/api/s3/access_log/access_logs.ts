@@ -84,7 +84,7 @@ export class AccessLogs implements AsyncDisposable {
       const buckets = await pass.listBuckets();
       const names = new Set(buckets.map(({ name }) => name));
       for (const name of this.#sources.keys()) if (!names.has(name)) this.#sources.delete(name);
-      for (const bucket of buckets) this.note(bucket);
+      for (const bucket of buckets) this.updateSource(bucket);
     } finally {
       await this.deliver();
     }
@@ -99,7 +99,9 @@ export class AccessLogs implements AsyncDisposable {
   }
 
   /** Updates the cached logging configuration of a bucket. */
-  note({ name, createdMs, owner, region = this.#options.region, settings }: BucketInfo): void {
+  updateSource(
+    { name, createdMs, owner, region = this.#options.region, settings }: BucketInfo,
+  ): void {
     const logging = findLogging(settings);
     if (logging === undefined) this.#sources.delete(name);
     else this.#sources.set(name, { name, createdMs, owner, region, logging });

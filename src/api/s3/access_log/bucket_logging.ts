@@ -17,7 +17,7 @@ export const LOGGING: Setting = {
     if (logging !== undefined) await checkTarget(call, logging);
     const settings = { logging: logging === undefined ? null : JSON.stringify(logging) };
     await store.updateBucket(bucket, { settings });
-    accessLogs.note(await requireAvailableBucket(store, bucket));
+    accessLogs.updateSource(await requireAvailableBucket(store, bucket));
     return new Reply(null);
   },
 };

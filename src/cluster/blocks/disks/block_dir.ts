@@ -33,7 +33,7 @@ export interface BlockDirOptions extends DiskBlocksOptions {
   readonly sharers: number;
   readonly outages: Outages;
   /** Saves the node's list of disks without this one. */
-  readonly onRelease: () => Promise<void>;
+  readonly onRetire: () => Promise<void>;
 }
 
 const FOLDERS = [".cas", ".tmp"];
@@ -109,9 +109,9 @@ export class BlockDir implements BlockDisk {
     await this.#device.withoutStalling(() => probing);
   }
 
-  async release(): Promise<void> {
-    const { dataDir, entry, files, onRelease } = this.#options;
-    await onRelease();
+  async retire(): Promise<void> {
+    const { dataDir, entry, files, onRetire } = this.#options;
+    await onRetire();
     await this[Symbol.asyncDispose]();
     if (entry.id !== DATA_DIR_ID) removeBlockIndex(dataDir, entry.id, files);
   }

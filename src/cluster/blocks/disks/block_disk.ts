@@ -27,7 +27,7 @@ export interface BlockDisk extends AsyncDisposable {
    */
   probe(isSuspect: boolean): Promise<void>;
   /** Closes a drained disk, and removes it from the node's list of disks. */
-  release(): Promise<void>;
+  retire(): Promise<void>;
 }
 
 export interface DiskStore extends BlockStore {

@@ -265,7 +265,7 @@ export class DiskSet implements BlockStore {
     if (failure !== undefined) throw failure;
     const isEmpty = store.isIndexComplete && store.stats().blocks === 0;
     if (!isEmpty || await disk.confirm() === undefined || isGone()) return;
-    await disk.release();
+    await disk.retire();
     this.#disks = this.#disks.filter((other) => other !== disk);
     this.#drained.push(disk);
   }

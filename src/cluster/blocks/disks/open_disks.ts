@@ -65,8 +65,8 @@ export async function openDisks(options: DiskBlocksOptions & DisksOptions): Prom
   for (const [index, entry] of entries.entries()) {
     const device = devices[index];
     const sharers = device === undefined ? 1 : devices.filter((other) => other === device).length;
-    const onRelease = () => (kept.delete(dir), save());
-    const dir: BlockDir = new BlockDir({ ...options, entry, nodeId, sharers, outages, onRelease });
+    const onRetire = () => (kept.delete(dir), save());
+    const dir: BlockDir = new BlockDir({ ...options, entry, nodeId, sharers, outages, onRetire });
     kept.add(opened.use(dir));
   }
   await Promise.all(Array.from(kept, (dir) => dir.probe(true)));

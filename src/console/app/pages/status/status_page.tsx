@@ -114,10 +114,10 @@ function Figures({ status }: { readonly status: Status }) {
     <dl class="figures">
       <Totals status={status} />
       {freeBytes !== undefined && totalBytes !== undefined && (
-        <Disk title="Disk" {...{ freeBytes, totalBytes }} />
+        <DiskSpace title="Disk" {...{ freeBytes, totalBytes }} />
       )}
       {bucketDisks.map((disk) => (
-        <Disk key={disk.bucket} title={`Disk of ${disk.bucket}`} {...disk} />
+        <DiskSpace key={disk.bucket} title={`Disk of ${disk.bucket}`} {...disk} />
       ))}
       {certificateExpires !== undefined && (
         <Figure name="Certificate expiry" value={<RelativeTime time={certificateExpires} />} />
@@ -148,7 +148,7 @@ function Totals({ status }: { readonly status: Status }) {
   );
 }
 
-function Disk(
+function DiskSpace(
   { title, freeBytes, totalBytes }: Omit<BucketDisk, "bucket"> & { readonly title: string },
 ) {
   return (
