@@ -56,7 +56,7 @@ export async function answerS3(
   state.admin?.cluster?.requireReady();
   const received = openIncomingRequest(raw, requestId, progress.sender);
   progress.headers = received.headers;
-  await state.batches.join();
+  await state.batches.join(); // Concurrent requests start together, which saves CPU time.
   const cache = hasToken(received) ? await findCacheRequest(state, received, progress) : undefined;
   const tolerant = isTolerant(services);
   const original = cache?.request ?? received;
@@ -78,6 +78,7 @@ export async function answerS3(
     findOperation(request, progress, progress.address, identify, tolerant);
   request = recognized.request;
   const { operation, need, handle } = recognized;
+  // A worker forwards the requests that worker_handler.ts does not allow to the main thread.
   if (state.workerHandles?.(recognized, request) === false) needMainThread();
   progress.operation = operation.name;
   if (request.headers.has("origin") || request.headers.has("sec-fetch-site")) {
@@ -106,6 +107,7 @@ export async function answerS3(
   using intake = STREAMED.includes(operation.name)
     ? new UploadIntake(memory, services.staging, info.remoteAddr)
     : undefined;
+  // The payload's stream throws if the body's length, hash or signature is wrong.
   const payload = openPayload(sent, authentication, {
     intake,
     idleMsMax,
@@ -175,8 +177,8 @@ async function findCacheRequest(
 }
 
 /**
- * Identifies the operation, or throws the error of `recognize` regardless of the caller. On failure
- * it still records a caller with a valid signature for the log.
+ * Identifies the operation, or throws the error of `recognizeOperation` regardless of the caller.
+ * On failure it still records a caller with a valid signature for the log.
  */
 function findOperation(
   request: IncomingRequest,

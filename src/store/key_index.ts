@@ -1,6 +1,7 @@
 /**
  * Defines the metadata index, which stores everything about buckets, keys and uploads except the
  * bytes. An implementation only orders versions. All other S3 rules are passed to it as functions.
+ * The implementations use SQLite, CASPaxos among peers, and PostgreSQL.
  */
 
 import type {

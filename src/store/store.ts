@@ -1,7 +1,7 @@
 /**
  * Implements ObjectStore on top of any KeyIndex and Blobs. Every write stores the bytes durably,
- * then changes the index with a rule from rules/changes.ts, and then deletes the replaced bytes. A
- * crash in between can leave unreferenced bytes, but never an entry without its bytes.
+ * and then changes the index with a rule from rules/changes.ts. The engine deletes the replaced
+ * bytes afterward. A crash can leave unreferenced bytes, but never an entry without its bytes.
  *
  * A single server's Blobs keeps a small body in memory, and its KeyIndex commits that body with the
  * entry. See ../standalone/journal/journal.ts.
@@ -105,6 +105,10 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
     });
   }
 
+  /**
+   * Opens the bytes of a version. A single server reads the journal's pending entry, or else the
+   * file, after comparing its size and modification time with the catalog.
+   */
   open(target: api.VersionAddress, customerKey?: CustomerKey): Promise<api.OpenObject> {
     return this.#core.withObject(target, ({ info, blob }) => {
       if (!target.isBackground) this.#core.quotas?.noteRead(info);

@@ -1,7 +1,7 @@
 /**
- * The journal holds the changes that are committed in the catalog but not yet durable in the files.
- * A pending entry takes precedence over the key's file, so an object changes atomically when its
- * transaction commits.
+ * The journal holds the changes that are committed in the SQLite catalog but not yet durable in the
+ * files. A pending entry takes precedence over the key's file, so an object changes atomically when
+ * its transaction commits.
  *
  * An entry passes through four states:
  * - committed: it is in the catalog, together with the body if that is small.
@@ -10,7 +10,9 @@
  * - settled: the file would survive a power cut, and the entry is deleted.
  *
  * The remaining entries are replayed at startup. A newer entry for a key supersedes the older one.
- * In a served folder, the response waits until the entry has settled.
+ *
+ * The response waits until the entry is durable, and a busy server materializes it afterward. In a
+ * served folder (`dir=`), the response waits until the entry has settled.
  */
 
 import type { LoopRecords } from "../../base/async/run_record.ts";

@@ -35,7 +35,8 @@ import { READ_WHOLE_BYTES_MAX } from "../../../store/hashed_body.ts";
 export async function getObject(call: ReadCall): Promise<Reply> {
   const wanted = await prepareRead(call);
   const findStart = (info: ObjectInfo): number => planRead(call, info, wanted).range?.start ?? 0;
-  // Outside a build cache, this is just `Store.open`.
+  // This calls `Store.open`, which verifies small files and all blocks. A build cache also verifies
+  // large files, and reports damage as a miss.
   using object = await openVerified(call, findStart);
   const plan = planRead(call, object.info, wanted);
   await completeRead("ObjectAccessed:Get", call, object.info, plan.headers);

@@ -150,6 +150,7 @@ class BodyIntake {
       freeBytes(bytes);
       grant[Symbol.dispose]();
     };
+    // The promise resolves when a write quorum of nodes has stored the block.
     const storing: Promise<void> = exchange.store(hash, bytes, release).catch((error) => {
       this.#fault ??= { error };
     }).finally(() => this.#storing.delete(storing));
