@@ -3,17 +3,20 @@
 import { followsMinioInNewBuckets } from "../api/s3/acl/minio_access.ts";
 import type { Config } from "./config/config.ts";
 import { S3Error } from "../base/errors.ts";
+import { type Log, silentLog } from "../base/log.ts";
 import { MINIO_ACCESS } from "../store/minio_origin.ts";
 import type { ObjectStore } from "../store/object_store.ts";
 import { publicPolicy } from "../store/rules/public_policy.ts";
 
 /**
  * Creates missing buckets with the administrator as their owner, and applies the configured access
- * and quota. Existing buckets keep their owner and objects. A private bucket keeps a custom policy.
+ * and quota. Existing buckets keep their owner, their objects and a custom policy, because
+ * replacing that policy could publish what it keeps private.
  */
 export async function createBuckets(
   store: ObjectStore,
   config: Pick<Config, "buckets" | "keyPairs">,
+  log: Log = silentLog,
 ): Promise<void> {
   const owner = config.keyPairs.find((pair) => pair.role === "admin")?.accessKeyId;
   for (const { name, isPublic, quota, initialAccess } of config.buckets) {
@@ -32,9 +35,15 @@ export async function createBuckets(
     }
     const open = publicPolicy(name);
     const { policy } = await store.findBucket(name) ?? {};
+    if (isPublic && policy !== undefined && policy !== open) {
+      log.notice(
+        `--buckets: ${name} keeps its own policy, which decides what is public. ` +
+          "To apply :public instead, delete that policy and restart",
+      );
+    }
     await store.updateBucket(name, {
       acl: "private",
-      ...(isPublic && { policy: open }),
+      ...(isPublic && policy === undefined && { policy: open }),
       ...(!isPublic && policy === open && { policy: null }),
       ...(quota && { settings: { quota: JSON.stringify(quota) } }),
     });

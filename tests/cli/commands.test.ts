@@ -324,3 +324,22 @@ Deno.test("--buckets creates missing buckets and sets the access of existing one
   await createBuckets(store, parseConfig(["--buckets=old"], {}));
   assertEquals((await store.findBucket("old"))?.policy, "another");
 });
+
+Deno.test("--buckets with :public keeps a custom policy, and says so", async () => {
+  const store = await openMemoryStore();
+  const notices = [];
+  const start = () =>
+    createBuckets(store, parseConfig(["--buckets=site:public"], {}), {
+      notice: (text) => notices.push(text),
+    });
+  await start();
+  await start();
+  assertEquals(notices, []);
+  await store.updateBucket("site", { policy: "narrower" });
+  await start();
+  assertEquals((await store.findBucket("site"))?.policy, "narrower");
+  assertMatch(notices.join(), /site keeps its own policy/);
+  await store.updateBucket("site", { policy: null });
+  await start();
+  assertEquals((await store.findBucket("site"))?.policy, publicPolicy("site"));
+});

@@ -74,7 +74,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
   const configure = async (): Promise<void> => {
     configuring++;
     await retryWhenReady(node, async () => {
-      await createBuckets(node.store, config);
+      await createBuckets(node.store, config, log);
       await declare?.();
     }).finally(() => configuring--);
   };

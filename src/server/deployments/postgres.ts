@@ -200,7 +200,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       await requireUniqueId(port, registry.contactOf(registry.self)?.address);
       await node.start();
       if (registry.isRemoved) throw removedNodeError(dataDir);
-      await createBuckets(store, config);
+      await createBuckets(store, config, log);
       background.every("counting deduplicated bytes", SURVEY_POLL_MS, () => {
         const pace = createPace(SURVEY_PACE, background.signal);
         return survey.update(owns(""), systemClock.now(), () => pace(0));

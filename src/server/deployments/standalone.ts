@@ -71,7 +71,7 @@ async function open(config: Config, log: Log, objectClock?: Clock): Promise<Depl
       usesFileThread: changes !== undefined && !isMemoryTight(),
     }),
   );
-  await createBuckets(store, config);
+  await createBuckets(store, config, log);
   const { index, listeners } = store;
   const { integrity } = index;
   const files = changes?.share({

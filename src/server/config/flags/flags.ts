@@ -230,7 +230,7 @@ const STORAGE_FLAGS = {
   },
   "buckets": {
     help:
-      `Buckets to create at startup, as a list of ${BUCKET_SYNTAX}. Anonymous clients can read a public bucket. A full bucket refuses writes, or with evict deletes its least recently used objects, and with unused also those that were not used for that long. With dir, a single server serves an existing folder, which it never changes with readonly.`,
+      `Buckets to create at startup, as a list of ${BUCKET_SYNTAX}. Anonymous clients can read a public bucket, unless it has its own policy. Every start resets each bucket's ACL. A full bucket refuses writes, or with evict deletes its least recently used objects, and with unused also those that were not used for that long. With dir, a single server serves an existing folder, which it never changes with readonly.`,
     placeholder: "LIST",
     parse: parseBuckets,
   },
