@@ -190,7 +190,7 @@ export const COMMAND_TABLE = {
   },
   check: {
     group: "Data",
-    summary: "Read every object and compare it with its recorded hash.",
+    summary: "Read every object that has a recorded hash, and compare it with that hash.",
     example: "zs3 check --data-dir=/srv/s3 --check-rate=50",
     flags: [...DATA, "json"],
     actions: [{

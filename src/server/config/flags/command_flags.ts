@@ -83,7 +83,7 @@ export const COMMAND_FLAGS = {
   },
   "at": {
     help:
-      'Time to return to, such as 3h, "yesterday 18:00", monday or 2026-05-01T12:00Z. Without it, only missing files are restored.',
+      'Time to return to, such as 3h, "yesterday 18:00", monday or 2026-05-01T12:00Z. Without it, only missing and damaged files are restored.',
     placeholder: "TIME",
   },
   "list": {
