@@ -10,7 +10,12 @@ import { S3Error } from "../../base/errors.ts";
 import { KiB } from "../../base/limits.ts";
 import { hashStateOf, UNPROVEN } from "../../store/etag_hash.ts";
 import { findObject, requireBucket } from "../../store/find_object.ts";
-import type { KeyAddress, ObjectInfo, VersionAddress } from "../../store/object_store.ts";
+import type {
+  KeyAddress,
+  ObjectInfo,
+  ObjectMeta,
+  VersionAddress,
+} from "../../store/object_store.ts";
 import { findChange, findNewRetention, type Updatable } from "./find_change.ts";
 import { findMarker, isReplica, type Marker, originalOf, originOf } from "./marker.ts";
 import { findMovedCopy } from "./moved_copy.ts";
@@ -51,9 +56,16 @@ export interface CopyResult {
 /** Runs before `next` replaces an existing copy. A failure leaves that copy in place. */
 export type BeforeReplace = (next: ObjectInfo) => Promise<void>;
 
+interface AttemptOptions {
+  readonly isResend: boolean;
+  readonly isUpdate: boolean;
+  readonly beforeReplace: BeforeReplace | undefined;
+}
+
 /**
  * Copies the current version of a key. With `isResend`, it replaces a copy whose metadata matches.
- * Throws RemoteError and the errors of the store.
+ * With `isUpdate`, a request has changed the object's metadata. Throws RemoteError and the errors
+ * of the store.
  */
 export async function copyObject(
   store: SourceStore,
@@ -61,11 +73,13 @@ export async function copyObject(
   remote: RemoteBucket,
   isResend = false,
   beforeReplace?: BeforeReplace,
+  isUpdate = false,
 ): Promise<CopyResult> {
+  const options = { isResend, isUpdate, beforeReplace };
   const address = { bucket, key, isBackground: true };
   for (let attempt = 1;; attempt++) {
     try {
-      return await attemptCopy(store, address, remote, attempt > 1, isResend, beforeReplace);
+      return await attemptCopy(store, address, remote, attempt > 1, options);
     } catch (error) {
       if (error instanceof S3Error && error.code === "NoSuchKey") return result("gone");
       if (!isConflict(error)) throw error;
@@ -139,8 +153,7 @@ async function attemptCopy(
   address: VersionAddress,
   remote: RemoteBucket,
   isRetry: boolean,
-  isResend: boolean,
-  beforeReplace: BeforeReplace | undefined,
+  { isResend, isUpdate, beforeReplace }: AttemptOptions,
 ): Promise<CopyResult> {
   await remote.features();
   const origin = originOf(await requireBucket(store, address.bucket));
@@ -165,15 +178,17 @@ async function attemptCopy(
   const isAsChecked = info.meta.encryption?.kind === first.meta.encryption?.kind &&
     findMarker(info)?.origin === findMarker(first)?.origin;
   if (!isAsChecked) throw sourceChanged();
+  let inherited: ObjectMeta | undefined;
   if (copy !== undefined) {
     const isDamaged = copy.isDamaged || isResend;
-    const change = await findChange(store, info, origin, { ...copy, isDamaged }, remote);
+    const change = await findChange(store, info, origin, { ...copy, isDamaged }, remote, isUpdate);
     if (change === undefined) return result("unchanged");
     if (change.kind === "newer") return result("newer");
     if (change.kind === "update") {
       for (const part of change.parts) await update(remote, info, copy, part);
       return result("updated");
     }
+    inherited = change.inherited;
   }
   const bytes = await readSource(
     store,
@@ -188,7 +203,11 @@ async function attemptCopy(
   if (copy !== undefined) await beforeReplace?.(info);
   const mayCopy = mayBeMoved && !isResend && !isRetry;
   const moved = mayCopy ? await findMovedCopy(store, remote, info, bytes) : undefined;
-  const sent = await uploadObject(remote, { info, bytes, marker, replaces: copy?.etag, moved });
+  // The earlier origin lets later comparisons recognize that the metadata is inherited.
+  const written = inherited && copy?.marker
+    ? { info: { ...info, meta: inherited }, marker: { ...marker, origin: copy.marker.origin } }
+    : { info, marker };
+  const sent = await uploadObject(remote, { ...written, bytes, replaces: copy?.etag, moved });
   return { outcome: "copied", bytes: sent };
 }
 

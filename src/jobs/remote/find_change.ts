@@ -2,7 +2,8 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { EtagHash } from "../../store/etag_hash.ts";
-import type { ObjectInfo, ObjectLock, Retention } from "../../store/object_store.ts";
+import type { ObjectInfo, ObjectLock, ObjectMeta, Retention } from "../../store/object_store.ts";
+import { inheritMetadata, mayHaveLostMetadata } from "./lost_metadata.ts";
 import { originalOf } from "./marker.ts";
 import type { RemoteBucket } from "./remote_bucket.ts";
 import {
@@ -17,7 +18,13 @@ import { chunksOf, findPlainHash, type SourceStore } from "./source_bytes.ts";
 
 /** The change that makes the target match. "newer" means that the target must stay as it is. */
 export type Change =
-  | { readonly kind: "upload" | "newer"; readonly reason: string }
+  | { readonly kind: "newer"; readonly reason: string }
+  | {
+    readonly kind: "upload";
+    readonly reason: string;
+    /** The metadata to send, if the object has lost its own and only the copy has it. */
+    readonly inherited?: ObjectMeta;
+  }
   | { readonly kind: "update"; readonly reason: string; readonly parts: readonly Updatable[] };
 
 /** The metadata that S3 can change without an upload. */
@@ -26,6 +33,7 @@ export type Updatable = "tags" | "retention" | "legal hold";
 /**
  * Returns undefined if the target matches. `origin` identifies the local bucket. `info` must have
  * been read after `copy`: it then supersedes any copy from this bucket, whatever the clocks say.
+ * `isUpdate` states that a request has changed the object's metadata.
  */
 export async function findChange(
   store: SourceStore,
@@ -33,11 +41,27 @@ export async function findChange(
   origin: string,
   copy: RemoteObject,
   remote: RemoteBucket,
+  isUpdate = false,
+): Promise<Change | undefined> {
+  const hasContent = [info.etag, findPlainHash(info)].includes(copy.etag) ||
+    copy.marker?.etag === originalOf(info, origin).etag ||
+    (copy.marker?.origin !== origin && await hasBytesOf(store, info, copy));
+  if (!hasContent || !mayHaveLostMetadata(info, origin, copy)) {
+    return await compare(info, origin, hasContent, copy, remote);
+  }
+  const inherited = await inheritMetadata(info, copy, remote, isUpdate);
+  const change = await compare({ ...info, meta: inherited }, origin, hasContent, copy, remote);
+  return change?.kind === "upload" ? { ...change, inherited } : change;
+}
+
+async function compare(
+  info: ObjectInfo,
+  origin: string,
+  hasContent: boolean,
+  copy: RemoteObject,
+  remote: RemoteBucket,
 ): Promise<Change | undefined> {
   const original = originalOf(info, origin);
-  const hasContent = [info.etag, findPlainHash(info)].includes(copy.etag) ||
-    copy.marker?.etag === original.etag ||
-    (copy.marker?.origin !== origin && await hasBytesOf(store, info, copy));
   const reason = await findUploadReason(info, hasContent, copy, remote);
   if (reason === undefined && copy.isDamaged) {
     return { kind: "upload", reason: "the copy is damaged on the target" };

@@ -12,6 +12,7 @@ import {
 } from "@std/assert";
 import { listExpired } from "../../../src/jobs/replication/format/server_state.ts";
 import { parseConfig } from "../../../src/server/config/config.ts";
+import { flipByte } from "../../support/disks/flip_byte.ts";
 import { administrator, allow, endpointOf, makeUserAs } from "../../support/clients/actions.ts";
 import { startProviderMock } from "../../support/copies/provider_mock.ts";
 import { errorReply } from "../../support/copies/provider_quirks.ts";
@@ -190,6 +191,82 @@ Deno.test("only one server writes to a target", async ({ step }) => {
     assertEquals((await world.direct.must("GET", "/backup/docs/a")).text, "again");
   });
 });
+
+for (const scope of ["docs", "--all"]) {
+  Deno.test(`${scope}: the copies keep the metadata that is lost with the catalog`, async () => {
+    await using world = await openWorld();
+    // A target without tags receives the object again whenever they change.
+    if (scope === "docs") world.target.quirks.add("noTagging");
+    const root = scope === "docs" ? "/backup" : "/backup/docs";
+    const flags = scope === "docs" ? [] : ["--take-over"];
+    const sse = { "x-amz-server-side-encryption": "AES256" };
+    const meta = { "content-type": "text/x-note", "x-amz-meta-mtime": "1", "x-amz-tagging": "a=b" };
+    const first = await world.start("source", { buckets: ["docs"] });
+    const keys = ["plain", "parts", "secret", "rotten", "rotten-secret"];
+    for (const key of keys.filter((it) => it !== "parts")) {
+      await first.must("PUT", `/docs/${key}`, key, { ...meta, ...(/secret/.test(key) && sse) });
+    }
+    const created = await first.must("POST", "/docs/parts?uploads", undefined, meta);
+    const upload = `/docs/parts?uploadId=${texts(created.text, "UploadId")[0]}`;
+    const etag = (await first.must("PUT", `${upload}&partNumber=1`, "parts")).headers.get("etag");
+    const part = `<Part><PartNumber>1</PartNumber><ETag>${etag}</ETag></Part>`;
+    await first.must("POST", upload, `<CompleteMultipartUpload>${part}</CompleteMultipartUpload>`);
+    const copyAll = async (server: typeof first) => {
+      const { code, output } = await server.replication(
+        world.target,
+        "add",
+        scope,
+        world.to,
+        ...flags,
+      );
+      assertEquals(code, 0, output);
+      let report;
+      await until(async () => {
+        [report] =
+          JSON.parse((await server.must("GET", "/_zs3/replication?bucket=docs")).text).targets;
+        return report?.state === "current";
+      }, () => JSON.stringify(report));
+      return report.failures.map(({ key }) => key).sort();
+    };
+    const readCopy = async (key: string) => {
+      const { text, headers } = await world.direct.must("GET", `${root}/${key}`);
+      const tags = await world.direct.must("GET", `${root}/${key}?tagging`);
+      const names = ["content-type", "x-amz-meta-mtime", "x-amz-meta-zs3-saved"];
+      return [text, ...names.map((name) => headers.get(name)), texts(tags.text, "Value")].join();
+    };
+    assertEquals(await copyAll(first), []);
+    const expected = await Promise.all(keys.map(readCopy));
+    await first.close();
+
+    await Deno.remove(`${world.path}/source/.index`, { recursive: true });
+    for (const key of ["rotten", "rotten-secret"]) {
+      await flipByte(`${world.path}/source/docs/${key}`, 1);
+    }
+    const source = await world.start("source");
+    assertEquals(await copyAll(source), ["rotten", "rotten-secret"]);
+    assertEquals(await Promise.all(keys.map(readCopy)), expected);
+    if (scope === "--all") {
+      await world.restore("restored", ["--detached"]);
+      const { headers } = await (await world.start("restored")).must("GET", "/docs/plain");
+      assertEquals([headers.get("x-amz-meta-mtime"), headers.get("x-amz-tagging-count")], [
+        "1",
+        "1",
+      ]);
+    }
+
+    const awaitCopy = (key: string, pattern: RegExp) =>
+      until(async () => pattern.test(await readCopy(key)), `${key} to match ${pattern}`);
+    const tagging = "<Tagging><TagSet><Tag><Key>c</Key><Value>new</Value></Tag></TagSet></Tagging>";
+    await source.must("PUT", "/docs/plain?tagging", tagging);
+    await awaitCopy("plain", /^plain,text\/x-note,1,.*new/);
+    await source.must("DELETE", "/docs/plain?tagging");
+    await awaitCopy("plain", /^plain,text\/x-note,1,,$/);
+    await source.must("PUT", "/docs/parts", "parts", { "content-type": "binary/octet-stream" });
+    await awaitCopy("parts", /^parts,binary\/octet-stream,,,$/);
+    const { output } = await source.replication(world.target, "verify", scope);
+    assertMatch(output, /^newer: rotten:.*\n\w+: rotten-secret:.*\n.*: 2 problems/);
+  });
+}
 
 Deno.test("nothing is copied to a target that does not return the owner's token", async () => {
   await using world = await openWorld();

@@ -85,11 +85,11 @@ export class BucketDestination implements Destination<RangeListing> {
   /** `before` lets the caller save an existing copy first. */
   async copy(
     key: string,
-    { mayDelete, isResend }: CopyOptions,
+    { mayDelete, isResend, isUpdate }: CopyOptions,
     before?: BeforeReplace,
   ): Promise<CopyResult> {
     const address = { bucket: this.#bucket, key };
-    const result = await copyObject(this.#store, address, this.remote, isResend, before);
+    const result = await copyObject(this.#store, address, this.remote, isResend, before, isUpdate);
     if (result.outcome !== "gone" || !mayDelete) return result;
     const isSibling = (origin: string) => this.#isSibling(origin);
     const outcome = await deleteCopy(this.#store, address, this.remote, isSibling);

@@ -43,10 +43,10 @@ const LOOKUPS_BEFORE_LISTING = 16;
 
 /** Every method throws RemoteError. */
 export class HistoryFolder {
+  readonly origin: string;
   readonly #root: RemoteBucket;
   readonly #path: string;
   readonly #bucket: string;
-  readonly #origin: string;
   #lookups = 0;
   #names: Promise<ReadonlySet<string> | undefined> | undefined;
 
@@ -54,7 +54,7 @@ export class HistoryFolder {
   constructor(root: RemoteBucket, bucket: string, origin: string) {
     this.#root = root;
     this.#bucket = bucket;
-    this.#origin = origin;
+    this.origin = origin;
     this.#path = bucketFolderOf(bucket, origin);
   }
 
@@ -74,7 +74,7 @@ export class HistoryFolder {
     const stored = decodeDocument<KeyHistory & { readonly origin?: string }>(bytes);
     if (typeof stored?.key !== "string" || !Array.isArray(stored.versions)) return "damaged";
     const { origin, ...history } = stored;
-    const isOwn = (origin ?? this.#origin) === this.#origin &&
+    const isOwn = (origin ?? this.origin) === this.origin &&
       historyNameOf(history.key) === name &&
       history.versions.every(({ info }) =>
         info.bucket === this.#bucket && info.key === history.key
@@ -84,7 +84,7 @@ export class HistoryFolder {
   }
 
   put(history: KeyHistory): Promise<void> {
-    const bytes = encodeDocument({ ...history, origin: this.#origin });
+    const bytes = encodeDocument({ ...history, origin: this.origin });
     return putBytes(this.#root, this.#path + historyNameOf(history.key), bytes);
   }
 

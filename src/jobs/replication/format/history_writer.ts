@@ -11,6 +11,7 @@ import { NULL_VERSION, versionIdOf } from "../../../store/version_id.ts";
 import { ImportStopped } from "../../import/import_contract.ts";
 import { download } from "../../import/remote_read.ts";
 import { copyRange } from "../../remote/copy_within.ts";
+import { mayHaveLostMetadata } from "../../remote/lost_metadata.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
 import { RemoteError, unlessStatus } from "../../remote/remote_error.ts";
 import type { RemoteObject } from "../../remote/remote_object.ts";
@@ -153,7 +154,7 @@ export class HistoryWriter {
     const deletedMs = existing.length === 0 ? earlierMs ?? nowMs : undefined;
     const history = JSON.parse(JSON.stringify({ key, copy: identity, deletedMs, versions }));
     const isStored = this.#old !== undefined || this.#isDamaged;
-    const isNeeded = needsHistory(history, copy);
+    const isNeeded = needsHistory(history, copy, folder.origin);
     const { lacksOrigin: _, ...stored } = { ...this.#old };
     // Only a target that copies deletions is sure to permit them.
     if (isStored && !isNeeded && copiesDeletions) await folder.delete(key);
@@ -265,12 +266,19 @@ export function asPlaintext(version: RecordedObject, { marker }: RemoteObject): 
 }
 
 /** Returns whether a restore needs the history, given the ordinary copy. */
-function needsHistory({ versions }: KeyHistory, copy: RemoteObject | undefined): boolean {
+function needsHistory(
+  { versions }: KeyHistory,
+  copy: RemoteObject | undefined,
+  origin: string,
+): boolean {
   const [first] = versions;
   if (first === undefined) return copy !== undefined;
-  const isExact = first.kind === "object" && first.removedMs === undefined &&
-    first.savedHash === undefined && copy?.marker?.modifiedMs === first.info.modifiedMs;
-  return !(isExact && isPlain(versions));
+  const isCopied = first.kind === "object" && first.removedMs === undefined &&
+    first.savedHash === undefined && copy !== undefined;
+  if (!isCopied || !isPlain(versions)) return true;
+  // A history would hide the metadata that only the ordinary copy still has.
+  return copy.marker?.modifiedMs !== first.info.modifiedMs &&
+    !mayHaveLostMetadata(first.info, origin, copy);
 }
 
 async function* readStored(store: Store<unknown>, version: RecordedObject): Body {

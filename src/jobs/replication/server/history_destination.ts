@@ -134,7 +134,7 @@ export class HistoryDestination implements Destination<Listing> {
       deletesCopy = (await store.index.find(address))?.kind !== "object";
       if (deletesCopy) await keep();
     }
-    const result = await this.#ordinary.copy(key, { mayDelete: deletesCopy, isResend }, keep)
+    const result = await this.#ordinary.copy(key, { ...options, mayDelete: deletesCopy }, keep)
       .catch((error): CopyResult => {
         if (!(error instanceof RemoteError && OBSTACLES.includes(error.code))) throw error;
         return { outcome: "unchanged", bytes: 0 };

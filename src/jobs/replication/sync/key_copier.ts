@@ -270,7 +270,8 @@ export class KeyCopier {
     const namesVersions = (mayDelete || removals.length > 0) &&
       (await store.findBucket(bucket))?.versioning !== undefined;
     const isDeleted = namesVersions ? matchRemovals(removals, isFollowed) : () => mayDelete;
-    const options = { mayDelete, isDeleted, isResend: isDamaged === true, keeping };
+    const isUpdate = kind === "update";
+    const options = { mayDelete, isDeleted, isResend: isDamaged === true, isUpdate, keeping };
     const { outcome, bytes } = await destination.copy(key, options);
     if (outcome === "newer") throw new RemoteError("Superseded", SUPERSEDED);
     if (outcome === "copied") progress.copiedObjects++;

@@ -40,6 +40,8 @@ export interface CopyOptions {
   readonly isDeleted?: (version: Version) => boolean;
   /** Whether the copy may be damaged although its metadata matches. */
   readonly isResend?: boolean;
+  /** Whether a request has changed the metadata, so that absent tags were removed and not lost. */
+  readonly isUpdate?: boolean;
   /** The settings with which the replaced state is kept in the copy's past. */
   readonly keeping?: Keeping | undefined;
 }
