@@ -17,7 +17,7 @@ import { findTargetParts } from "../../../src/jobs/remote/target_url.ts";
 import { SiteClients } from "../../../src/jobs/replication/bucket/site_clients.ts";
 import { TargetStore } from "../../../src/jobs/replication/targets/target_store.ts";
 import { openFileStore } from "../../../src/standalone/file_store.ts";
-import { allObjects } from "../../../src/store/all_versions.ts";
+import { allObjects, allVersions } from "../../../src/store/all_versions.ts";
 import type { ObjectStore } from "../../../src/store/object_store.ts";
 import { targetsOf } from "../../../src/store/rules/replication_targets.ts";
 import { patternBytes } from "../../support/bytes.ts";
@@ -260,6 +260,54 @@ Deno.test("a versioned target restores an escaped key, and not one that was dele
   const words = ["restore", bucket, `--from=${mock.url}/offsite`, `--data-dir=${temp.path}`];
   const { output } = await runInProcess(["replication", ...words], remoteCredentials(mock));
   assertMatch(output, /noncurrent versions are not copied[^]*^imported 2 objects .* 1 left out/m);
+});
+
+Deno.test("the versions of a deleted key are restored under that key, not its escaped name", async () => {
+  await using mock = await startMock(PROVIDERS.MinIO);
+  await using local = await openLocalBucket();
+  const { store, bucket } = local;
+  using remote = openRemote(mock, "offsite");
+  const body = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
+  await remote.client.call({ method: "PUT", bucket: "offsite", query: { versioning: "" }, body });
+  const write = async (key: string, text: string) => {
+    await local.put(key, text);
+    using fresh = openRemote(mock, "offsite");
+    await copyObject(store, { bucket, key }, fresh);
+  };
+  for (const key of ["!//gone", "!//gone", ".zs3-keys/%2fx", "a", "a/b"]) await write(key, "old");
+  for (const key of ["!//gone", "a/b", "a"]) {
+    await store.delete({ bucket, key });
+    using fresh = openRemote(mock, "offsite");
+    await deleteCopy(store, { bucket, key }, fresh);
+  }
+  // Without `a`, this key no longer needs an escaped name, so its versions have two names.
+  await write("a/b", "new");
+  assert((await listNames(mock)).includes("a/b"));
+
+  await using temp = await TempDir.make();
+  const words = ["restore", bucket, `--from=${mock.url}/offsite`, `--data-dir=${temp.path}`];
+  const { code, output } = await runInProcess(["replication", ...words], remoteCredentials(mock));
+  assertEquals(code, 0, output);
+  await using restored = await openFileStore({ dataDir: temp.path, durability: "relaxed" });
+  const found = await Array.fromAsync(
+    (await Array.fromAsync(allVersions(restored, bucket))).flat(),
+    async (entry) => {
+      if (entry.kind === "marker") return `${entry.marker.key} deleted`;
+      using object = await restored.open(entry.object);
+      return `${entry.object.key} ${await new Response(object.body()).text()}`;
+    },
+  );
+  assertEquals(found, [
+    ...[
+      "!//gone deleted",
+      "!//gone old",
+      "!//gone old",
+      ".zs3-keys/%2fx old",
+      "a deleted",
+      "a old",
+    ],
+    ...["a/b new", "a/b deleted", "a/b old"],
+  ]);
 });
 
 Deno.test("a provider's virtual-hosted URL names the same target as its path-style URL", () => {
