@@ -247,7 +247,10 @@ for (const scope of ["docs", "--all"]) {
     assertEquals(await Promise.all(keys.map(readCopy)), expected);
     if (scope === "--all") {
       await world.restore("restored", ["--detached"]);
-      const { headers } = await (await world.start("restored")).must("GET", "/docs/plain");
+      const restored = await world.start("restored");
+      assertEquals((await restored.must("GET", "/docs/rotten")).text, "rotten");
+      assertEquals((await restored.must("GET", "/docs/rotten-secret")).text, "rotten-secret");
+      const { headers } = await restored.must("GET", "/docs/plain");
       assertEquals([headers.get("x-amz-meta-mtime"), headers.get("x-amz-tagging-count")], [
         "1",
         "1",

@@ -6,6 +6,7 @@ import type { Store } from "../../../store/store.ts";
 import { NULL_VERSION } from "../../../store/version_id.ts";
 import { Unsupported } from "../../import/import_contract.ts";
 import type { CopyResult } from "../../remote/copy_object.ts";
+import { mayHaveLostMetadata } from "../../remote/lost_metadata.ts";
 import { originOf } from "../../remote/marker.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
 import { BUCKET_LOCKED, RemoteError } from "../../remote/remote_error.ts";
@@ -47,7 +48,7 @@ import { openRemotePast, pastHooksOf, RemotePast } from "./remote_past.ts";
 import { refusesOverwrites } from "../format/revisions.ts";
 import { readBackRemote } from "../../restore/read_back.ts";
 import type { CopyReader } from "../past/copy_reader.ts";
-import { requireBucket } from "../../../store/find_object.ts";
+import { findObject, requireBucket } from "../../../store/find_object.ts";
 import { parentsOf } from "../../../base/disk/paths.ts";
 
 export interface HistoryDestinationOptions {
@@ -139,6 +140,8 @@ export class HistoryDestination implements Destination<Listing> {
         if (!(error instanceof RemoteError && OBSTACLES.includes(error.code))) throw error;
         return { outcome: "unchanged", bytes: 0 };
       });
+    // A restore prefers a history to the ordinary copy, which may be the only intact one.
+    if (result.outcome === "newer" && await this.#mayBeDamagedOriginal(bucket, key)) return result;
     // A new ordinary copy has a new identity, which outdates any history.
     const isDone = writer === undefined && result.outcome === "copied" && !isResend &&
       isPlain(await readRecorded(store, address, false));
@@ -210,6 +213,15 @@ export class HistoryDestination implements Destination<Listing> {
     const storage = await this.#openPast();
     const list = async () => (await storage.findKey(key)).listRestorable(Infinity);
     return await readBackRemote(() => findCopy(this.#ordinary.remote, key), list);
+  }
+
+  /** Returns whether a file that differs from its copy may have lost its hash with the catalog. */
+  async #mayBeDamagedOriginal(bucket: BucketInfo, key: string): Promise<boolean> {
+    const address = { bucket: bucket.name, key, isBackground: true };
+    const info = await findObject(this.#options.store, address);
+    const copy = await findCopy(this.#ordinary.remote, key);
+    return info !== undefined && copy !== undefined &&
+      mayHaveLostMetadata(info, originOf(bucket), copy);
   }
 
   async #findBucket(): Promise<BucketInfo> {
