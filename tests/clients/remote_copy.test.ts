@@ -135,6 +135,18 @@ for (const name of ["zs3", "MinIO", "Garage"] as const) {
       await deleteCopy(store, { bucket, key: "nest/a/b" }, remote);
     });
 
+    await step("lists the keys of a folder that has replaced a deleted file", async () => {
+      await local.put("swap/a", "file");
+      await copy("swap/a");
+      await store.delete({ bucket, key: "swap/a" });
+      await deleteCopy(store, { bucket, key: "swap/a" }, remote);
+      await local.put("swap/a/b", "in a folder");
+      await copy("swap/a/b");
+      using reader = openRemote(server, "offsite/my site");
+      assertEquals(await Array.fromAsync(reader.list("swap/"), ({ key }) => key), ["swap/a/b"]);
+      assertEquals(await differences("swap/"), []);
+    });
+
     await step("sends a change of tags, if possible without the bytes", async () => {
       for (const tags of [{ x: "1" }, {}]) {
         await store.update({ bucket, key: "dir/file" }, { tags });

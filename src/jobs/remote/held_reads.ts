@@ -43,11 +43,11 @@ export class HeldReads {
 
   /** Remembers only the absence of an object and the response to a HEAD, but no body. */
   async answer(
-    { method, key = "", query = {}, headers = {} }: RemoteRequest,
+    { method, key = "", query = {}, headers = {}, isUnshared }: RemoteRequest,
     send: () => Promise<Reply>,
   ): Promise<Reply> {
     const held = this.#held.get(key);
-    if (held === undefined) return await send();
+    if (held === undefined || isUnshared) return await send();
     if (method !== "GET" && method !== "HEAD") return await send().finally(() => held.answers = {});
     if (Object.values(query).some((it) => it !== undefined)) return await send();
     const { answers } = held;

@@ -31,6 +31,7 @@ const AWKWARD_KEYS: readonly (readonly [ProbedCapability, (key: string) => boole
 /** The questions that choosing a name asks of the target. */
 export interface NameTarget {
   can(capability: ProbedCapability): Promise<boolean>;
+  /** Returns whether the name has an object or a delete marker. */
   exists(name: string): Promise<boolean>;
   /** Returns whether the target lists an object in the folder `name/`. */
   hasChildren(name: string): Promise<boolean>;

@@ -58,10 +58,7 @@ export class RemoteBucket implements Disposable {
   readonly #stop = new AbortController();
   readonly #names: ObjectNames = new ObjectNames({
     can: (capability) => this.can(capability),
-    exists: async (name) => {
-      const request = { method: "HEAD", bucket: this.bucket, key: this.prefix + name } as const;
-      return await unlessStatus([400, 404], this.client.call(request)) !== undefined;
-    },
+    exists: (name) => this.isOccupied(name),
     hasChildren: async (name) => {
       const query = { bucket: this.bucket, prefix: `${this.prefix}${name}/`, keysMax: 2 };
       for await (const child of listNames(this.client, query)) {
@@ -141,6 +138,16 @@ export class RemoteBucket implements Disposable {
   /** Prepares a write of the key, and escapes its name if the target cannot hold the key. */
   async place(key: string): Promise<void> {
     if ((await this.features()).origin === undefined) await this.#names.place(key);
+  }
+
+  /** Returns whether the name has an object or a delete marker. On MinIO, both hide `name/…`. */
+  async isOccupied(name: string): Promise<boolean> {
+    const address = { bucket: this.bucket, key: this.prefix + name };
+    const lookup = this.client.call({ method: "HEAD", ...address, isUnshared: true })
+      .catch((error) =>
+        error instanceof RemoteError && error.isDeleteMarker || Promise.reject(error)
+      );
+    return await unlessStatus([400, 404], lookup) !== undefined;
   }
 
   /** Records that the key's object was deleted. Returns whether its name was escaped. */

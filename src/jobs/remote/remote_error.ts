@@ -1,6 +1,12 @@
 import { S3Error } from "../../base/errors.ts";
 import { isThisMachine } from "../../base/http/this_machine.ts";
 
+interface RemoteErrorOptions extends ErrorOptions {
+  readonly isRetryable?: boolean;
+  readonly status?: number;
+  readonly isDeleteMarker?: boolean;
+}
+
 /** A failure to copy to or from another S3 server. Its message never contains credentials. */
 export class RemoteError extends Error {
   /** The server's S3 error code, or a code of this client such as "Unreachable". */
@@ -12,17 +18,16 @@ export class RemoteError extends Error {
   readonly isRetryable: boolean;
   /** The HTTP status, if the server responded. */
   readonly status: number | undefined;
+  /** Whether the server reported a delete marker as the key's current version. */
+  readonly isDeleteMarker: boolean;
 
-  constructor(
-    code: string,
-    message: string,
-    options: ErrorOptions & { readonly isRetryable?: boolean; readonly status?: number } = {},
-  ) {
+  constructor(code: string, message: string, options: RemoteErrorOptions = {}) {
     super(message, options);
     this.name = "RemoteError";
     this.code = code;
     this.isRetryable = options.isRetryable ?? false;
     this.status = options.status;
+    this.isDeleteMarker = options.isDeleteMarker ?? false;
   }
 }
 

@@ -322,7 +322,8 @@ export class S3Client implements Disposable {
       const next = findRegionalRoute(route, failed.status, region);
       if (next === undefined || attempt === REMOTE_ROUTE_ATTEMPTS_MAX) {
         const hint = hintOf(request, failed.status, error, region);
-        const refusal = this.#errorOf(failed.status, error, hint);
+        const isDeleteMarker = failed.headers["x-amz-delete-marker"] === "true";
+        const refusal = this.#errorOf(failed.status, error, hint, isDeleteMarker);
         pacing.noteRefusal(refusal, failed.headers["retry-after"], size);
         throw refusal;
       }
@@ -418,7 +419,12 @@ export class S3Client implements Disposable {
     return new RemoteError("Unreachable", message, { isRetryable: true, cause });
   }
 
-  #errorOf(status: number, error: XmlElement | undefined, hint = ""): RemoteError {
+  #errorOf(
+    status: number,
+    error: XmlElement | undefined,
+    hint = "",
+    isDeleteMarker = false,
+  ): RemoteError {
     const code = textOf(error, "Code") ?? `status ${status}`;
     if (code === BUCKET_LOCKED) this.dialect.isLocked = true;
     const detail = [code + (hint && ` (${hint})`), textOf(error, "Message")]
@@ -428,6 +434,7 @@ export class S3Client implements Disposable {
     return new RemoteError(code, `${this.origin} responded with ${detail}`, {
       isRetryable,
       status,
+      isDeleteMarker,
     });
   }
 }

@@ -280,7 +280,17 @@ Deno.test("the versions of a deleted key are restored under that key, not its es
     using fresh = openRemote(mock, "offsite");
     await deleteCopy(store, { bucket, key }, fresh);
   }
-  // Without `a`, this key no longer needs an escaped name, so its versions have two names.
+  // Without any version of `a`, this key needs no escaped name, so its versions have two names.
+  const query = { versions: "", prefix: "a" };
+  const { text } = await remote.client.call({ method: "GET", bucket: "offsite", query });
+  for (const [, versionId] of text.matchAll(/<VersionId>(.*?)</g)) {
+    await remote.client.call({
+      method: "DELETE",
+      bucket: "offsite",
+      key: "a",
+      query: { versionId },
+    });
+  }
   await write("a/b", "new");
   assert((await listNames(mock)).includes("a/b"));
 
@@ -298,14 +308,7 @@ Deno.test("the versions of a deleted key are restored under that key, not its es
     },
   );
   assertEquals(found, [
-    ...[
-      "!//gone deleted",
-      "!//gone old",
-      "!//gone old",
-      ".zs3-keys/%2fx old",
-      "a deleted",
-      "a old",
-    ],
+    ...["!//gone deleted", "!//gone old", "!//gone old", ".zs3-keys/%2fx old"],
     ...["a/b new", "a/b deleted", "a/b old"],
   ]);
 });

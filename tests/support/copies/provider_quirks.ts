@@ -156,7 +156,7 @@ export const QUIRKS = {
   /** MinIO, as tests/clients/remote_copy.test.ts shows with the real server. */
   dropsLeadingSlash: (request, next) => next({ ...request, key: request.key.replace(/^\/+/, "") }),
 
-  /** MinIO, as the same test shows: a key `a` hides `a/b` from listings. */
+  /** MinIO, as the same test shows: a key `a` hides `a/b` from listings, even if it is deleted. */
   async hidesNestedKeys(request, next) {
     const reply = await next(request);
     if (!isListing(request)) return reply;
@@ -171,7 +171,9 @@ export const QUIRKS = {
           key: key.slice(0, index),
           query: {},
         });
-        if (parent.status === 200) text = text.replace(entry, "");
+        if (parent.status === 200 || parent.headers["x-amz-delete-marker"]) {
+          text = text.replace(entry, "");
+        }
       }
     }
     return { ...reply, body: Buffer.from(text) };

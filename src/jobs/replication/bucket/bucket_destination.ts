@@ -54,7 +54,7 @@ export class BucketDestination implements Destination<RangeListing> {
   readonly target: BucketTarget["target"];
   readonly #store: Store<unknown>;
   readonly #bucket: string;
-  /** Whether the target has an object at a key, for the keys that could hide others. */
+  /** Whether the target has an object or a delete marker at a key, for the keys that could hide others. */
   readonly #parents = new Map<string, Promise<boolean>>();
 
   /** Takes ownership of `remote`. */
@@ -191,7 +191,7 @@ export class BucketDestination implements Destination<RangeListing> {
     if (isEscaped(key)) return false;
     for (const { index } of key.matchAll(/(?<=[^/])\/(?!$)/g)) {
       const parent = key.slice(0, index);
-      const exists = this.#parents.get(parent) ?? this.remote.head(parent).then(Boolean);
+      const exists = this.#parents.get(parent) ?? this.remote.isOccupied(parent);
       this.#parents.set(parent, exists);
       if (!isEscaped(parent) && await exists) return true;
     }
