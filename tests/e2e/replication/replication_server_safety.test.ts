@@ -202,7 +202,7 @@ for (const scope of ["docs", "--all"]) {
     const sse = { "x-amz-server-side-encryption": "AES256" };
     const meta = { "content-type": "text/x-note", "x-amz-meta-mtime": "1", "x-amz-tagging": "a=b" };
     const first = await world.start("source", { buckets: ["docs"] });
-    const keys = ["plain", "parts", "secret", "rotten", "rotten-secret"];
+    const keys = ["plain", "parts", "secret", "resized", "rotten", "rotten-secret"];
     for (const key of keys.filter((it) => it !== "parts")) {
       await first.must("PUT", `/docs/${key}`, key, { ...meta, ...(/secret/.test(key) && sse) });
     }
@@ -242,14 +242,18 @@ for (const scope of ["docs", "--all"]) {
     for (const key of ["rotten", "rotten-secret"]) {
       await flipByte(`${world.path}/source/docs/${key}`, 1);
     }
+    // An edit with another size is not damage, even if it is older than the copy.
+    await Deno.writeTextFile(`${world.path}/source/docs/resized`, "an older file");
+    await Deno.utime(`${world.path}/source/docs/resized`, 1e9, 1e9);
     const source = await world.start("source");
-    assertEquals(await copyAll(source), ["rotten", "rotten-secret"]);
+    assertEquals(await copyAll(source), ["resized", "rotten", "rotten-secret"]);
     assertEquals(await Promise.all(keys.map(readCopy)), expected);
     if (scope === "--all") {
       await world.restore("restored", ["--detached"]);
       const restored = await world.start("restored");
       assertEquals((await restored.must("GET", "/docs/rotten")).text, "rotten");
       assertEquals((await restored.must("GET", "/docs/rotten-secret")).text, "rotten-secret");
+      assertEquals((await restored.must("GET", "/docs/resized")).text, "an older file");
       const { headers } = await restored.must("GET", "/docs/plain");
       assertEquals([headers.get("x-amz-meta-mtime"), headers.get("x-amz-tagging-count")], [
         "1",
@@ -267,7 +271,10 @@ for (const scope of ["docs", "--all"]) {
     await source.must("PUT", "/docs/parts", "parts", { "content-type": "binary/octet-stream" });
     await awaitCopy("parts", /^parts,binary\/octet-stream,,,$/);
     const { output } = await source.replication(world.target, "verify", scope);
-    assertMatch(output, /^newer: rotten:.*\n\w+: rotten-secret:.*\n.*: 2 problems/);
+    assertMatch(
+      output,
+      /^newer: resized:.*\nnewer: rotten:.*\n\w+: rotten-secret:.*\n.*: 3 problems/,
+    );
   });
 }
 

@@ -215,12 +215,15 @@ export class HistoryDestination implements Destination<Listing> {
     return await readBackRemote(() => findCopy(this.#ordinary.remote, key), list);
   }
 
-  /** Returns whether a file that differs from its copy may have lost its hash with the catalog. */
+  /**
+   * Returns whether a file that differs from its copy may have lost its hash with the catalog. A
+   * different size is an edit, as it is everywhere else.
+   */
   async #mayBeDamagedOriginal(bucket: BucketInfo, key: string): Promise<boolean> {
     const address = { bucket: bucket.name, key, isBackground: true };
     const info = await findObject(this.#options.store, address);
     const copy = await findCopy(this.#ordinary.remote, key);
-    return info !== undefined && copy !== undefined &&
+    return info !== undefined && copy?.size === info.size &&
       mayHaveLostMetadata(info, originOf(bucket), copy);
   }
 
