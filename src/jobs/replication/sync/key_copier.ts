@@ -64,7 +64,7 @@ interface Arrival {
 const ARRIVALS_MAX = 50_000;
 const NOT_OWN = "this node is no longer responsible for the bucket";
 const SUPERSEDED = "the target has another object that is not older, and it was left in place: " +
-  "upload the object again to replace that one, or restore it from the target";
+  "get that one with zs3 restore BUCKET/KEY --from=TARGET --to=DIR, and upload the right one";
 
 export class KeyCopier {
   readonly #context: TargetContext;
