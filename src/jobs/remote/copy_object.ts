@@ -56,26 +56,21 @@ export interface CopyResult {
 /** Runs before `next` replaces an existing copy. A failure leaves that copy in place. */
 export type BeforeReplace = (next: ObjectInfo) => Promise<void>;
 
-interface AttemptOptions {
-  readonly isResend: boolean;
-  readonly isUpdate: boolean;
-  readonly beforeReplace: BeforeReplace | undefined;
+interface CopyObjectOptions {
+  /** Whether to replace a copy although its metadata matches. */
+  readonly isResend?: boolean | undefined;
+  /** Whether a request has changed the object's metadata. */
+  readonly isUpdate?: boolean | undefined;
+  readonly beforeReplace?: BeforeReplace | undefined;
 }
 
-/**
- * Copies the current version of a key. With `isResend`, it replaces a copy whose metadata matches.
- * With `isUpdate`, a request has changed the object's metadata. Throws RemoteError and the errors
- * of the store.
- */
+/** Copies the current version of a key. Throws RemoteError and the errors of the store. */
 export async function copyObject(
   store: SourceStore,
   { bucket, key }: KeyAddress,
   remote: RemoteBucket,
-  isResend = false,
-  beforeReplace?: BeforeReplace,
-  isUpdate = false,
+  options: CopyObjectOptions = {},
 ): Promise<CopyResult> {
-  const options = { isResend, isUpdate, beforeReplace };
   const address = { bucket, key, isBackground: true };
   for (let attempt = 1;; attempt++) {
     try {
@@ -153,7 +148,7 @@ async function attemptCopy(
   address: VersionAddress,
   remote: RemoteBucket,
   isRetry: boolean,
-  { isResend, isUpdate, beforeReplace }: AttemptOptions,
+  { isResend = false, isUpdate = false, beforeReplace }: CopyObjectOptions,
 ): Promise<CopyResult> {
   await remote.features();
   const origin = originOf(await requireBucket(store, address.bucket));

@@ -54,7 +54,7 @@ export class BucketDestination implements Destination<RangeListing> {
   readonly target: BucketTarget["target"];
   readonly #store: Store<unknown>;
   readonly #bucket: string;
-  /** Whether the target has an object or a delete marker at a key, for the keys that could hide others. */
+  /** Whether the target has an object or a delete marker, for each key that could hide others. */
   readonly #parents = new Map<string, Promise<boolean>>();
 
   /** Takes ownership of `remote`. */
@@ -89,7 +89,8 @@ export class BucketDestination implements Destination<RangeListing> {
     before?: BeforeReplace,
   ): Promise<CopyResult> {
     const address = { bucket: this.#bucket, key };
-    const result = await copyObject(this.#store, address, this.remote, isResend, before, isUpdate);
+    const options = { isResend, isUpdate, beforeReplace: before };
+    const result = await copyObject(this.#store, address, this.remote, options);
     if (result.outcome !== "gone" || !mayDelete) return result;
     const isSibling = (origin: string) => this.#isSibling(origin);
     const outcome = await deleteCopy(this.#store, address, this.remote, isSibling);
