@@ -45,7 +45,7 @@ export class MemoryDisk implements BlockDisk {
     return Promise.resolve();
   }
 
-  release(): Promise<void> {
+  retire(): Promise<void> {
     this.isReleased = true;
     return Promise.resolve();
   }
