@@ -1,7 +1,7 @@
 /**
  * A Kademlia node (Maymounkov and Mazières: Kademlia, a Peer-to-peer Information System Based on
  * the XOR Metric, 2002). It answers requests, looks up nodes and providers, and refreshes its
- * routing table. Only clusters of peers use it, and those on PostgreSQL do not.
+ * routing table. A cluster on PostgreSQL has no DHT.
  *
  * A read normally needs no lookup. It first asks the nodes to which the placement assigns the
  * block, and uses the DHT only if they lack it. See ../blocks/exchange/block_search.ts.

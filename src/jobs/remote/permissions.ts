@@ -49,6 +49,6 @@ export interface RemoteRequest {
   readonly body?: string | Uint8Array | { readonly size: number; open(): Body };
   /** Whether a transient failure is reported immediately, instead of being retried. */
   readonly isSingleAttempt?: boolean | undefined;
-  /** Whether a lookup needs the server's own answer, because a listing omits delete markers. */
+  /** Whether a lookup bypasses `HeldReads`, whose listings omit delete markers. */
   readonly isUnshared?: boolean;
 }

@@ -140,7 +140,7 @@ export class HistoryDestination implements Destination<Listing> {
         if (!(error instanceof RemoteError && OBSTACLES.includes(error.code))) throw error;
         return { outcome: "unchanged", bytes: 0 };
       });
-    // A restore prefers a history to the ordinary copy, which may be the only intact one.
+    // A history would save the damaged bytes, and a restore would prefer them to the intact copy.
     if (result.outcome === "newer" && await this.#mayBeDamagedOriginal(bucket, key)) return result;
     // A new ordinary copy has a new identity, which outdates any history.
     const isDone = writer === undefined && result.outcome === "copied" && !isResend &&
@@ -216,8 +216,8 @@ export class HistoryDestination implements Destination<Listing> {
   }
 
   /**
-   * Returns whether a file that differs from its copy may have lost its hash with the catalog. A
-   * different size is an edit, as it is everywhere else.
+   * Returns whether a file that differs from its copy may be damaged, which a rebuilt catalog
+   * cannot detect. A file with a different size counts as edited.
    */
   async #mayBeDamagedOriginal(bucket: BucketInfo, key: string): Promise<boolean> {
     const address = { bucket: bucket.name, key, isBackground: true };
