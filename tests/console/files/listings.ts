@@ -104,7 +104,6 @@ async function testHistory(files: FileVisit): Promise<void> {
     await files.open(`objects/${Bucket}/`, Bucket);
     await visit.press("View at an earlier time");
     const local = new Date(at.getTime() + 9 * 3_600_000).toISOString().slice(0, 19);
-    await page.waitForSelector("dialog .moments"); // The list moves the buttons when it arrives.
     await page.locator("dialog input").fill(local);
     await confirm("View");
     await files.seesRows("deleted/", "changed.txt", "same");

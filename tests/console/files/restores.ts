@@ -30,7 +30,6 @@ export async function testRestores(files: FileVisit): Promise<void> {
   await write("garbage");
   const preview = async (key: string) => {
     await visit.press("Restore…");
-    await page.waitForSelector("dialog .moments"); // The list moves the buttons when it arrives.
     await (await page.waitForSelector("dialog input")).evaluate((input, ms) => {
       input.valueAsNumber = ms - new Date(ms).getTimezoneOffset() * 60_000;
       input.dispatchEvent(new Event("input"));

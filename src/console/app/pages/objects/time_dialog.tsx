@@ -62,11 +62,15 @@ export function TimeDialog(props: SelectionDialogProps & { onChoose?: (at: Date)
       onClose={() => entered ? choose(entered) : onClose()}
       onSubmit={submit}
     >
-      <MomentList {...{ bucket, path }} onChoose={choose} />
+      <div class="time-choices">
+        <div>
+          <MomentList {...{ bucket, path }} onChoose={choose} />
+        </div>
+        <p class="hint">
+          Times are in this device's time zone. <Reach {...{ bucket, path }} />
+        </p>
+      </div>
       <Field label="Or enter a date and time" type="datetime-local" step={1} {...textField} />
-      <p class="hint">
-        Times are in this device's time zone. <Reach {...{ bucket, path }} />
-      </p>
     </Dialog>
   );
 }
