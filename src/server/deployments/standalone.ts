@@ -33,8 +33,7 @@ import { UPLOAD_SWEEP_INTERVAL_MS } from "../../jobs/upload_expiry.ts";
 import { locateFolders } from "../../standalone/files/locate_folders.ts";
 import { findDisk } from "../../base/disk/disk.ts";
 import { queryMounts, querySpace } from "../../base/disk/disk_queries.ts";
-import { confirmKeyFile } from "../../store/encryption/key_file.ts";
-import { describeLostKey } from "./lost_key.ts";
+import { describeLostKey, isKeyLost } from "./lost_key.ts";
 
 export const STANDALONE: DeploymentKind = {
   isOfflineLocal: true,
@@ -73,7 +72,7 @@ async function open(config: Config, log: Log, objectClock?: Clock): Promise<Depl
     }),
   );
   await createBuckets(store, config, log);
-  const hasKey = await confirmKeyFile(config.dataDir, config.encryptionKeys, diskFiles);
+  const hasKey = !await isKeyLost(store, config);
   const { index, listeners } = store;
   const { integrity } = index;
   const shareFiles = () =>

@@ -94,25 +94,33 @@ export function fingerprintsPath(dataDir: string): string {
 
 /**
  * Records the fingerprints of the key file's keys. Returns false, and keeps the earlier ones, if
- * the file has lost all of its keys and none is configured in their place.
+ * none of those keys is in the file or among the `configured` ones.
  */
 export async function confirmKeyFile(
   dataDir: string,
   configured: readonly MasterKey[],
   files: Files,
 ): Promise<boolean> {
-  const path = fingerprintsPath(dataDir);
-  const known: string[] = readSmallFile(files, path)?.toString().match(/\w+/g) ?? [];
-  const present = readKeyFile(dataDir, files).map(({ bytes }) =>
-    hash("sha256", bytes).slice(0, 16)
-  );
+  const known: string[] =
+    readSmallFile(files, fingerprintsPath(dataDir))?.toString().match(/\w+/g) ?? [];
+  const present = readKeyFile(dataDir, files).map(fingerprintOf);
   if (present.join() === known.join()) return true;
-  const isLost = known.length > 0 && !present.some((it) => known.includes(it));
-  if (isLost && configured.length === 0) return false;
-  // A full disk must not keep the server from starting.
-  await Promise.try(() => replaceFile(files, path, present.join("\n"), { isPrivate: true }))
-    .catch(() => {});
+  const available = [...present, ...configured.map(fingerprintOf)];
+  if (known.length > 0 && !available.some((it) => known.includes(it))) return false;
+  await recordFingerprints(dataDir, files);
   return true;
+}
+
+/** Replaces the recorded fingerprints with those of the key file's present keys. */
+export async function recordFingerprints(dataDir: string, files: Files): Promise<void> {
+  const text = readKeyFile(dataDir, files).map(fingerprintOf).join("\n");
+  // A full disk must not keep the server from starting.
+  await Promise.try(() => replaceFile(files, fingerprintsPath(dataDir), text, { isPrivate: true }))
+    .catch(() => {});
+}
+
+function fingerprintOf({ bytes }: MasterKey): string {
+  return hash("sha256", bytes).slice(0, 16);
 }
 
 /** Generates a master key, and resolves when it is durable. */

@@ -187,6 +187,26 @@ Deno.test("a server without copies reports a lost master key, also if it has a n
   assertEquals(await home.settle(), []);
 });
 
+Deno.test("with supplied keys, a lost master key is reported only while it is needed", async () => {
+  await using home = await openHome({ hasCopies: false });
+  const generated = Deno.readTextFileSync(`${home.dataDir}/.encryption-keys`).trim();
+  const restart = async (...keys: string[]) => {
+    await home.stop();
+    home.serverFlags = [`--encryption-keys=${[`own:${btoa("k".repeat(32))}`, ...keys]}`];
+    await home.start();
+    return (await home.settle()).join();
+  };
+  await home.lose("data/.encryption-keys");
+  assertMatch(await restart(), /master key in \S+ was lost/);
+  assertMatch(await restart(), /master key in \S+ was lost/);
+
+  Deno.writeTextFileSync(`${home.dataDir}/.encryption-keys`, generated);
+  assertEquals(await restart(), "");
+  assertEquals((await home.zs3("rekey", generated.split(":")[0])).code, 0, home.outputs.join("\n"));
+  await home.lose("data/.encryption-keys");
+  assertEquals(await restart(), "");
+});
+
 Deno.test("a server without copies can continue without .zs3, as status advises", async () => {
   await using home = await openHome({ hasCopies: false });
   await LOSSES[".zs3 is lost"](home);

@@ -1,9 +1,10 @@
-/** Runs `zs3 backup`, `cache`, `replication`, `restore` and `import` without a child process. */
+/** Runs those commands of zs3 that tests use most, without a child process. */
 
 import { backup } from "../../../src/cli/commands/backup_command.ts";
 import { runCacheCommand } from "../../../src/cli/commands/cache_command.ts";
 import { runReplicationCommand } from "../../../src/cli/commands/replication_command.ts";
 import { importData } from "../../../src/cli/import/transfer.ts";
+import { rekey } from "../../../src/cli/commands/upkeep_commands.ts";
 import { parseConfig } from "../../../src/server/config/config.ts";
 import { lineLog } from "../../../src/server/log/log.ts";
 import { runRestoreCommand } from "../../../src/cli/commands/restore_command.ts";
@@ -15,12 +16,16 @@ export async function runInProcess(
   const lines: string[] = [];
   const print = (line: string) => void lines.push(line);
   const config = parseConfig(words, environment);
-  const other = config.command === "restore" ? runRestoreCommand : runReplicationCommand;
-  const run = config.command === "import" ? importData : other;
-  const code = config.command === "cache"
-    ? await runCacheCommand(config, print, () => {})
-    : config.command === "backup"
-    ? await backup(config, lineLog("text", print), print)
-    : await run({ config, log: lineLog("text", print), print });
+  const context = { config, log: lineLog("text", print), print };
+  const commands = {
+    backup: () => backup(config, context.log, print),
+    cache: () => runCacheCommand(config, print, () => {}),
+    import: () => importData(context),
+    rekey: () => rekey(config, print),
+    replication: () => runReplicationCommand(context),
+    restore: () => runRestoreCommand(context),
+  };
+  if (!(config.command in commands)) throw new Error(`${config.command} cannot run in process`);
+  const code = await commands[config.command]();
   return { code, output: lines.join("\n") };
 }
