@@ -4,6 +4,7 @@
  */
 
 import { AwsClient } from "aws4fetch";
+import { printOut } from "../src/cli/print.ts";
 import { BUILD_FLAGS } from "./harness/builds.ts";
 import { addUser, clientOf } from "./harness/client.ts";
 import { Connection } from "./harness/connection.ts";
@@ -20,13 +21,16 @@ const PROBE_INTERVAL_MS = 2;
 const LINGER_MS = 250;
 
 export const benchmark: Benchmark = {
-  // `--disk` names a directory on another file system than the temporary directory.
-  flags: { ...BUILD_FLAGS, only: "", rounds: 3, disk: "/dev/shm" },
+  // `--disk` names a directory on another file system than the temporary directory. The shipped
+  // permissions exclude /dev/shm.
+  flags: { ...BUILD_FLAGS, only: "", rounds: 3, disk: "" },
   async measure(run): Promise<void> {
-    const scenarios = run.flags.select(SCENARIOS);
+    const other = run.flags.string("disk");
+    if (other === "") printOut("Skipping the scenarios on an extra disk, which need --disk.");
+    const scenarios = run.flags.select(SCENARIOS).filter((it) => other || it.place !== "disk");
     await run.interleave(run.builds, async (build, dir) => {
       await using stack = new AsyncDisposableStack();
-      const disk = await Deno.makeTempDir({ dir: run.flags.string("disk"), prefix: "zs3-bench-" });
+      const disk = await Deno.makeTempDir({ dir: other || dir, prefix: "zs3-bench-" });
       stack.defer(() => Deno.remove(disk, { recursive: true }));
       const buckets = await Promise.all(scenarios.map(async ({ name, place }) => {
         if (place === undefined) return name;
