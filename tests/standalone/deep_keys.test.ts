@@ -3,7 +3,9 @@
 import { existsSync, mkdirSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { systemClock } from "../../src/base/async/clock.ts";
+import { TURN_MS_MAX } from "../../src/base/async/concurrency.ts";
 import { diskFiles } from "../../src/base/disk/files.ts";
+import { FolderSyncs } from "../../src/base/disk/folder_syncs.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
 import { DEEP_RECHECK_MS, DeepFolders } from "../../src/standalone/files/deep_folders.ts";
 import {
@@ -69,6 +71,35 @@ Deno.test("the emptied folders of a deep key are removed after the response", as
     assertEquals(await listNames(counted.store), ["a/kept"]);
   }
   assertEquals([...Deno.readDirSync(`${temp.path}/${BUCKET}/a`)].map((it) => it.name), ["kept"]);
+});
+
+Deno.test("a missing deep path is not passed to Deno's open", async () => {
+  await using temp = await TempDir.make();
+  using stack = new DisposableStack();
+  const opened = [];
+  const openSync = stack.adopt(Deno.openSync, (original) => Deno.openSync = original);
+  Deno.openSync = (path, how) => (opened.push(path), openSync(path, how));
+  const path = `${temp.path}/${FOLDER}x`;
+  await diskFiles.sync(path);
+  assertEquals([diskFiles.open(path), opened.includes(path)], [undefined, false]);
+  mkdirSync(path, { recursive: true });
+  await diskFiles.sync(path);
+  assert(opened.includes(path));
+});
+
+Deno.test("deep folders that are slow to open are synced in separate turns", async () => {
+  const events = [];
+  const syncs = new FolderSyncs({
+    sync() {
+      events.push("sync");
+      setTimeout(() => events.push("turn"), 0);
+      for (const endMs = performance.now() + TURN_MS_MAX + 1; performance.now() < endMs;);
+      return Promise.resolve();
+    },
+  });
+  await Promise.all([1, 2, 3].map((name) => syncs.sync(`/${FOLDER}${name}`)));
+  await new Promise((resolve) => setTimeout(resolve, 0));
+  assertEquals(events.join(), "sync,turn,sync,turn,sync,turn");
 });
 
 Deno.test("a remembered walk does not follow a new symlink to another directory", async () => {

@@ -5,8 +5,10 @@
  * succeed without any I/O. The directory is therefore modified before it is synced again.
  */
 
+import { TimeSlice } from "../async/concurrency.ts";
 import { type Files, isMissing } from "./files.ts";
 import { findDisk } from "./disk.ts";
+import { isDeep } from "./paths.ts";
 import { ignoreThrown } from "../errors.ts";
 
 /** The name of a short-lived subdirectory. No bucket, key or block has this name. */
@@ -23,6 +25,7 @@ export class FolderSyncs {
   readonly #syncs = new Map<string, FolderSync>();
   /** Directories whose last sync failed. */
   readonly #failed = new Set<string>();
+  readonly #turn = new TimeSlice();
 
   constructor(files: Files) {
     this.#files = files;
@@ -47,6 +50,7 @@ export class FolderSyncs {
   async #sync(path: string): Promise<void> {
     try {
       if (this.#failed.has(path)) await this.#modify(path);
+      while (isDeep(path) && this.#turn.isOver) await this.#turn.rest();
       await this.#files.sync(path);
     } catch (error) {
       if (!isMissing(error)) {

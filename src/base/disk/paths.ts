@@ -1,5 +1,8 @@
 /** String operations on paths whose separator is "/". */
 
+export const SHALLOW_LEVELS_MAX = 32;
+const DEEP = new RegExp(`^(?:[^/]*/){${SHALLOW_LEVELS_MAX}}`);
+
 /** Joins a directory and a relative path. Either may be empty. */
 export function join(folder: string, path: string): string {
   return folder === "" || path === "" ? folder + path : `${folder}/${path}`;
@@ -37,4 +40,13 @@ export function isWithin(folder: string, path: string): boolean {
 /** Returns whether one of two absolute paths is the other, or lies inside it. */
 export function areNested(first: string, second: string): boolean {
   return isWithin(first, second) || isWithin(second, first);
+}
+
+/**
+ * Returns whether a path has so many levels that a system call for each would delay other requests.
+ * The kernel resolves the whole path in every call, so their cost is quadratic. Unless it has all
+ * permissions, Deno makes such calls before it opens a file, which takes 10 ms for 500 levels.
+ */
+export function isDeep(path: string): boolean {
+  return path.length > 2 * SHALLOW_LEVELS_MAX && DEEP.test(path);
 }

@@ -30,6 +30,11 @@ export function createSystemCalls(fs: Fs) {
       Error.stackTraceLimit = stackTraceLimit;
     }
   };
+  // Deno resolves a missing path once for each missing level, which takes seconds for 500 levels.
+  const openSync = (path: string, how: Deno.OpenOptions): Deno.FsFile => {
+    if (!how.create && !how.createNew && /^(?:[^/]*\/){32}/.test(path)) lstat(path);
+    return Deno.openSync(path, how);
+  };
   return {
     existsSync: (path: string) => fs.existsSync(path),
     statSync(path: string, isExpected: boolean) {
@@ -49,8 +54,8 @@ export function createSystemCalls(fs: Fs) {
     readLinkSync: (path: string) => Deno.readLinkSync(path),
     readDirSync: (path: string) => Array.from(Deno.readDirSync(path), toEntry),
     readTextFileSync: (path: string) => Deno.readTextFileSync(path),
-    openSync: (path: string, how: Deno.OpenOptions): SystemFile => Deno.openSync(path, how),
-    tryOpenSync: (path: string) => Deno.openSync(path).close(),
+    openSync: (path: string, how: Deno.OpenOptions): SystemFile => openSync(path, how),
+    tryOpenSync: (path: string) => openSync(path, { read: true }).close(),
     linkSync: (path: string, name: string) => Deno.linkSync(path, name),
     symlinkSync: (target: string, path: string) => Deno.symlinkSync(target, path),
     renameSync: (from: string, to: string) => Deno.renameSync(from, to),
@@ -75,7 +80,7 @@ export function createSystemCalls(fs: Fs) {
     remove: (path: string) => Deno.remove(path),
     // The entry was modified recently, so opening it does not wait for the disk.
     fsync: async (path: string) =>
-      await sync(Deno.openSync(path, { read: true, write: Deno.build.os === "windows" })),
+      await sync(openSync(path, { read: true, write: Deno.build.os === "windows" })),
     async *readDir(path: string) {
       for await (const entry of Deno.readDir(path)) yield toEntry(entry);
     },

@@ -20,20 +20,20 @@ import {
   unlessUnreadable,
 } from "../../base/disk/files.ts";
 import { FolderSyncs } from "../../base/disk/folder_syncs.ts";
-import { join, nameOf, parentOf, parentsOf } from "../../base/disk/paths.ts";
+import {
+  isDeep,
+  join,
+  nameOf,
+  parentOf,
+  parentsOf,
+  SHALLOW_LEVELS_MAX,
+} from "../../base/disk/paths.ts";
 import { missingBucket } from "../../store/find_object.ts";
 import type { KeyAddress } from "../../store/object_store.ts";
 import { BucketDisks, type BucketDisksOptions } from "./bucket_disks.ts";
 import { BucketPlaces } from "./bucket_places.ts";
 import { FolderNames } from "./folder_names.ts";
-import {
-  isDeep,
-  keyToAliasPath,
-  keyToPath,
-  keyToPortablePath,
-  pathToKey,
-  SHALLOW_LEVELS_MAX,
-} from "./key_path.ts";
+import { keyToAliasPath, keyToPath, keyToPortablePath, pathToKey } from "./key_path.ts";
 import { SkippedFiles } from "./skipped_files.ts";
 import { hasInvalidName, isInSystemFolder } from "./tree_walk.ts";
 import { BUCKET_VERSIONS, NEW_FILE, TempFiles } from "./temp_files.ts";

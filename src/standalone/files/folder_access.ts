@@ -9,10 +9,9 @@
 
 import { applyUmask, SETGID, succeeds } from "../../base/disk/file_access.ts";
 import type { FileAccess, Files, OpenFile } from "../../base/disk/files.ts";
-import { isWithin, join, parentOf, parentsOf } from "../../base/disk/paths.ts";
+import { isDeep, isWithin, join, parentOf, parentsOf } from "../../base/disk/paths.ts";
 import type { KeyAddress } from "../../store/object_store.ts";
 import type { FileTree } from "./file_tree.ts";
-import { isDeep } from "./key_path.ts";
 import { NEW_FILE } from "./temp_files.ts";
 
 const STICKY = 0o1000;

@@ -40,8 +40,6 @@ const ALIAS = "%~=";
 export const PORTABLE = "%~@";
 
 const CHUNK_BYTES_MAX = 200;
-export const SHALLOW_LEVELS_MAX = 32;
-const DEEP = new RegExp(`^(?:[^/]*/){${SHALLOW_LEVELS_MAX}}`);
 
 // deno-lint-ignore no-control-regex -- the pattern must match control characters
 const CONTROL = /[\0-\x1f\x7f]/;
@@ -184,14 +182,6 @@ export function directoriesOf(path: string): KeyDirectory[] {
 /** The result is unique, because other prefixes end with "/" or with a much longer chunk. */
 function markPortable(prefix: string): string {
   return prefix + (prefix === "" || prefix.endsWith("/") ? PORTABLE : `/+${PORTABLE}`);
-}
-
-/**
- * Returns whether a relative path has so many levels that a system call for each would delay other
- * requests. The kernel resolves the whole path in every call, so their cost is quadratic.
- */
-export function isDeep(path: string): boolean {
-  return path.length > 2 * SHALLOW_LEVELS_MAX && DEEP.test(path);
 }
 
 /** Returns whether a name differs from the part of the key that it stands for. */

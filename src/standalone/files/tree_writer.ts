@@ -5,13 +5,12 @@
 
 import { applyAccess, findWithheld } from "../../base/disk/file_access.ts";
 import { type FileAccess, type Files, ifOwner, isOtherFileSystem } from "../../base/disk/files.ts";
-import { parentOf, parentsOf } from "../../base/disk/paths.ts";
+import { isDeep, parentOf, parentsOf } from "../../base/disk/paths.ts";
 import type { FileTree, FoundFile } from "./file_tree.ts";
 import { createNewFile, makeKeyFolder, newFilePath, removeUnused } from "./folder_access.ts";
 import {
   directoriesOf,
   directoryToPrefix,
-  isDeep,
   type KeyDirectory,
   keyToPath,
   pathToKey,

@@ -1,7 +1,8 @@
 /** Syncs the files of materialized journal entries, and then deletes the entries. */
 
-import { eachLimited } from "../../base/async/concurrency.ts";
+import { eachLimited, TimeSlice } from "../../base/async/concurrency.ts";
 import type { Disk } from "../../base/disk/disk.ts";
+import { isDeep } from "../../base/disk/paths.ts";
 import { S3Error } from "../../base/errors.ts";
 import { systemReason } from "../../base/start_error.ts";
 import type { Catalog } from "../catalog/catalog.ts";
@@ -220,7 +221,9 @@ export class Settler {
   async #sync(batch: readonly Materialized[]): Promise<Map<Materialized, unknown>> {
     const failed = new Map<Materialized, unknown>();
     const concurrency = this.#startSyncs(batch) ? batch.length : FSYNC_CONCURRENCY;
+    const turn = new TimeSlice();
     await eachLimited(batch, concurrency, async (materialized) => {
+      while (isDeep(materialized.entry.key) && turn.isOver) await turn.rest();
       await this.syncWritten(materialized.entry).catch((error) => failed.set(materialized, error));
     });
     const folders = new Set(batch.flatMap(({ touched }) => touched));

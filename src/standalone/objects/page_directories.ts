@@ -1,5 +1,6 @@
 /** Finds the directories that can affect a list page, and scans those that have changed. */
 
+import { isDeep } from "../../base/disk/paths.ts";
 import { allSettled, TimeSlice } from "../../base/async/concurrency.ts";
 import {
   type FoldedEntry,
@@ -14,7 +15,6 @@ import type { DirectoryRow } from "../../store/rows/catalog_rows.ts";
 import type { FileTree, FolderState } from "../files/file_tree.ts";
 import {
   directoriesOf,
-  isDeep,
   type KeyDirectory,
   keyToPath,
   keyToPortablePath,
