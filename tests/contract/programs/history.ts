@@ -26,6 +26,8 @@ interface Violation {
   readonly operation: Operation;
   /** The states in which the search tried the step. */
   readonly states: State[];
+  /** Whether the search gave up before it had tried every order. */
+  readonly isUndecided?: boolean;
 }
 
 /** The search limit. A correct history needs a small fraction of it. */
@@ -38,7 +40,7 @@ export function checkHistory(world: World, history: readonly Entry[]): void {
   checkListings(history);
   const violation = findViolation(world, history);
   if (violation === undefined) return;
-  const { operation: { action, returnedAt }, states } = violation;
+  const { operation: { action, returnedAt }, states, isUndecided } = violation;
   const keys = keysOf(action.call);
   const predictions = states.slice(0, STATES_SHOWN).map((state) => {
     const held = Object.entries(state.keys).filter(([key]) => isAmong(key, keys));
@@ -51,6 +53,7 @@ export function checkHistory(world: World, history: readonly Entry[]): void {
   });
   throw new Error([
     `The model cannot explain ${brief(action.call)} -> ${brief(action.outcome)}`,
+    ...isUndecided ? [`  within the limit of ${VISITS_MAX} states`] : [],
     ...new Set(predictions),
     describeHistory(history.filter(({ calledAt }) => calledAt < returnedAt), action.call),
   ].join("\n"));
@@ -106,7 +109,8 @@ function findViolation(world: World, history: readonly Entry[]): Violation | und
     visited.add(name);
     if (first.id > (furthest?.operation.id ?? -1)) furthest = { operation: first, states: [] };
     if (first === furthest?.operation) furthest.states.push(state);
-    const choices = ready.map((it) => ({ it, states: applyStep(world, state, it.action) }));
+    const candidates = ready.every((it) => it === first || commute(it, first)) ? [first] : ready;
+    const choices = candidates.map((it) => ({ it, states: applyStep(world, state, it.action) }));
     // A step that cannot change any state loses nothing by going first.
     const read = choices.find(({ it, states }) => states[0] === state && !isRename(it));
     return (read ? [read] : choices).some(({ it, states }) =>
@@ -118,7 +122,14 @@ function findViolation(world: World, history: readonly Entry[]): Violation | und
       stepsOf(number, entry.call, entry.outcome).map((action) => ({ ...entry, action }))
     )
     .sort((a, b) => a.returnedAt - b.returnedAt).map((operation, id) => ({ ...operation, id }));
-  return search(initialState(world.features), operations) ? undefined : furthest;
+  if (search(initialState(world.features), operations)) return undefined;
+  return { ...furthest, isUndecided: visited.size > VISITS_MAX };
+}
+
+/** Deletions of different versions have the same results in any order, as in a large batch. */
+function commute({ action: { call: a } }: Operation, { action: { call: b } }: Operation): boolean {
+  return [a, b].every((it) => it.do === "delete" && it.version && !it.ifMatch) &&
+    (a.key !== b.key || a.version !== b.version);
 }
 
 /** The rename of a folder may move objects although it fails. */

@@ -346,7 +346,13 @@ function renameFolder(world: World, state: State, { call, outcome }: Step): Stat
   const keys = KEYS.filter((key) => key.startsWith(from) && lookUp(state, { key }).object);
   const move = (before: State, key: string) =>
     rename(world, before, key, call.key + key.slice(from.length));
-  const errors = keys.flatMap((key) => move(state, key).errors ?? []).filter(Boolean);
+  // An object whose new key is taken stays, so its lock and its permissions may not be looked at.
+  const errors = keys.flatMap((key) => {
+    const own = move(state, key).errors ?? [];
+    return outcome.error === PRECONDITION_FAILED && own.includes(outcome.error)
+      ? [outcome.error]
+      : own;
+  }).filter(Boolean);
   if (errors.some((error) => error !== PRECONDITION_FAILED)) {
     return errors.includes(outcome.error) ? [state] : [];
   }

@@ -15,6 +15,8 @@ import { drawSoakSeeds, findReplayedSeeds, inBatches, replayHint } from "./seeds
 const PROGRAM_REQUESTS = 100;
 /** The requests of all topologies together. Zero selects the fixed seeds. */
 const REQUESTS = environmentNumber("ZS3_TEST_REQUESTS", IS_EXHAUSTIVE ? 1_000_000 : 0);
+/** A long run continues after a failure, because the next one may have another cause. */
+const FAILURES_MAX = 10;
 /** Programs run concurrently, because each of them waits for its copies and events. */
 const PARALLEL_PROGRAMS = { standalone: 6, peers: 2, postgres: 3 };
 
@@ -33,11 +35,16 @@ export function randomProgramsTest(name: string, suite: Suite): void {
     const count = Math.ceil(REQUESTS * suite.share / PROGRAM_REQUESTS);
     const seeds = findReplayedSeeds() ??
       (count === 0 ? suite.seeds : drawSoakSeeds(count, suite.engine));
-    for (const batch of inBatches(seeds)) await runPrograms(name, suite, batch);
+    const failures: string[] = [];
+    for (const batch of inBatches(seeds)) {
+      if (failures.length < FAILURES_MAX) await runPrograms(name, suite, batch, failures);
+    }
+    if (failures.length > 0) throw new Error(`${failures.length} failed, first:\n${failures[0]}`);
   });
 }
 
-async function runPrograms(name: string, suite: Suite, seeds: number[]): Promise<void> {
+/** Prints each failure at once, and adds it to `failures`. */
+async function runPrograms(name: string, suite: Suite, seeds: number[], failures: string[]) {
   const { engine } = suite;
   const plans = seeds.map((seed) => (
     { seed, engine, features: drawFeatures(seed, engine), requests: PROGRAM_REQUESTS }
@@ -45,12 +52,12 @@ async function runPrograms(name: string, suite: Suite, seeds: number[]): Promise
   printLine(Deno.stdout, `${seeds.length} seeds from ${seeds[0]} to ${seeds.at(-1)}`);
   await using deployment = await startDeployment(suite, plans.map((it) => it.features));
   await checkProtections(deployment);
-  const failures: string[] = [];
   await eachLimited(plans, PARALLEL_PROGRAMS[engine], async (plan) => {
-    if (failures.length > 0) return;
-    await runProgram(deployment, plan).catch((error) =>
-      failures.push(`${replayHint(suite.file, name, plan)}\n${error.stack}`)
-    );
+    if (failures.length >= FAILURES_MAX) return;
+    await runProgram(deployment, plan).catch((error) => {
+      const report = `${replayHint(suite.file, name, plan)}\n${error.stack}\n${deployment.logs()}`;
+      failures.push(report);
+      printLine(Deno.stdout, report);
+    });
   });
-  if (failures.length > 0) throw new Error([...failures, deployment.logs()].join("\n\n"));
 }
