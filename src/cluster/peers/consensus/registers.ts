@@ -37,7 +37,7 @@ import type { MemberKey } from "../../members/member.ts";
 import { BucketClosing, unknownOutcome } from "../../members/unavailable.ts";
 
 const PROPOSAL_MS_MAX = 10_000;
-const RETRIES_MIN = 3;
+const RETRIES_MIN = 8;
 export const CHANGES_REMEMBERED_MAX = 32; // change ids per record, for detecting retries
 
 export interface RegistersOptions extends Proposer {
@@ -118,7 +118,7 @@ export class Registers {
       return propose(
         this.#options,
         (ballot) => this.#attempt(name, others, decide, ballot, sent),
-        // A stalled machine may have used up the time on its first attempts.
+        // On a slow machine, a few attempts against ordinary contention use up the time.
         (retries) => retries < RETRIES_MIN || timers.elapsed() <= endMs,
       );
     });
