@@ -31,6 +31,7 @@ import { JournalEntries } from "./journal_entries.ts";
 import {
   bodyOf,
   changesKeyFile,
+  fileUnchanged,
   type JournaledFiles,
   type JournalEntry,
   journalEntry,
@@ -201,9 +202,7 @@ export class Journal {
     if (entry.isMaterialized) await this.#settler.settleEntry(entry);
     if (!this.#entries.isCurrent(entry) && !entry.isOverruled) return;
     this.#settleSoon();
-    throw new S3Error("ServiceUnavailable", {
-      message: "The object's file could not be changed. `zs3 status` shows the details.",
-    });
+    throw fileUnchanged();
   }
 
   /**
@@ -216,7 +215,7 @@ export class Journal {
     this.#materializer.materializeNow(entry);
     await this.#materializer.sent.find(entry);
     const isLeft = !entry.isMaterialized && this.#entries.isCurrent(entry);
-    if (isLeft) throw new S3Error("ServiceUnavailable");
+    if (isLeft) throw fileUnchanged();
   }
 
   /**

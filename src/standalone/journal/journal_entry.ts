@@ -1,6 +1,7 @@
 /** A journal entry and its row in the catalog. */
 
 import type { Files } from "../../base/disk/files.ts";
+import { S3Error } from "../../base/errors.ts";
 import type { CatalogChange } from "../catalog/catalog.ts";
 import type { CatalogSession } from "../catalog/catalog_session.ts";
 import type { JournalAction, JournalRow } from "../../store/rows/catalog_rows.ts";
@@ -131,4 +132,10 @@ export interface JournaledFiles {
   readonly isSnapshot: boolean;
   /** Reports conflicts, and background failures that will be retried. */
   readonly onFault: (what: string, error: unknown) => void;
+}
+
+/** Returns the error for a request that depends on an entry which could not be applied. */
+export function fileUnchanged(reason = "The object's file could not be changed."): S3Error {
+  const message = `${reason} \`zs3 status\` shows the details.`;
+  return new S3Error("ServiceUnavailable", { message });
 }

@@ -3,11 +3,10 @@
 import { eachLimited, TimeSlice } from "../../base/async/concurrency.ts";
 import type { Disk } from "../../base/disk/disk.ts";
 import { isDeep } from "../../base/disk/paths.ts";
-import { S3Error } from "../../base/errors.ts";
 import { systemReason } from "../../base/start_error.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import type { JournalEntries } from "./journal_entries.ts";
-import { idOf, type JournaledFiles, type JournalEntry } from "./journal_entry.ts";
+import { fileUnchanged, idOf, type JournaledFiles, type JournalEntry } from "./journal_entry.ts";
 import type { NewDirectories } from "./new_directories.ts";
 import type { StepBatches } from "./step_batches.ts";
 import { FSYNC_CONCURRENCY } from "../../base/disk/files.ts";
@@ -125,7 +124,7 @@ export class Settler {
   async syncWritten(entry: JournalEntry): Promise<void> {
     const { entries, files } = this.#options;
     if (entry.action !== "write" || !entries.isCurrent(entry)) return;
-    if (!entry.isMaterialized) throw new S3Error("ServiceUnavailable");
+    if (!entry.isMaterialized) throw fileUnchanged("The object's file could not be synced.");
     const { written } = entry;
     if (written === undefined) return;
     await (written.syncing ??= this.#rewriteOnFailure(entry, files.sync(written.path)));

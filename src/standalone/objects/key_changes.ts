@@ -17,7 +17,7 @@ import type { FileBuckets } from "./file_buckets.ts";
 import type { FileStoreContext } from "./file_store_context.ts";
 import { toTempFile } from "./restored_blob.ts";
 import { backdatedMtime } from "../files/temp_files.ts";
-import type { FileAction, JournalEntry } from "../journal/journal_entry.ts";
+import { type FileAction, fileUnchanged, type JournalEntry } from "../journal/journal_entry.ts";
 import type {
   Change,
   KeyState,
@@ -383,13 +383,15 @@ class Attempt implements KeyState, Stamp, VersionChain<VersionRow> {
     const isDropping = (): boolean =>
       catalog.read.findJournal(bucket, versionPlace(key, id)) !== undefined;
     if (isDropping()) await journal.flush(bucket);
-    if (isDropping()) throw new S3Error("ServiceUnavailable");
-    await journal.materializeKey(bucket, key);
-    await journal.syncFile(bucket, key);
-    await versions.keep(bucket, key, id, () => {
+    if (isDropping()) throw fileUnchanged("A version's earlier file could not be removed.");
+    const isNewest = (): boolean => {
       const newest = catalog.read.findHotObject(bucket, key)?.row;
       return newest !== undefined && identityOf(newest) === identityOf(row);
-    });
+    };
+    await journal.materializeKey(bucket, key);
+    // A write that has committed meanwhile has kept this version, and its own file may be pending.
+    if (isNewest()) await journal.syncFile(bucket, key);
+    await versions.keep(bucket, key, id, isNewest);
     return id;
   }
 
