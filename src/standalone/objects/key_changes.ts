@@ -379,17 +379,18 @@ class Attempt implements KeyState, Stamp, VersionChain<VersionRow> {
     const { catalog, journal, versions } = this.#context;
     const id = row.version ?? placeOfNull(row, catalog.read.findLastVersion(bucket, key)?.id);
     await catalog.transact(() => {}); // Waits until the version itself is durable.
-    // A version that was stored again may await the removal of its earlier file, also in a replay.
-    const isDropping = (): boolean =>
-      catalog.read.findJournal(bucket, versionPlace(key, id)) !== undefined;
-    if (isDropping()) await journal.flush(bucket);
-    if (isDropping()) throw fileUnchanged("A version's earlier file could not be removed.");
     const isNewest = (): boolean => {
       const newest = catalog.read.findHotObject(bucket, key)?.row;
       return newest !== undefined && identityOf(newest) === identityOf(row);
     };
+    // A version that was stored again may await the removal of its earlier file, also in a replay.
+    // The entries of a change that has replaced or deleted it meanwhile do not matter.
+    const isDropping = (): boolean =>
+      catalog.read.findJournal(bucket, versionPlace(key, id)) !== undefined && isNewest();
+    if (isDropping()) await journal.flush(bucket);
+    if (isDropping()) throw fileUnchanged("A version's earlier file could not be removed.");
+    if (!isNewest()) return id;
     await journal.materializeKey(bucket, key);
-    // A write that has committed meanwhile has kept this version, and its own file may be pending.
     if (isNewest()) await journal.syncFile(bucket, key);
     await versions.keep(bucket, key, id, isNewest);
     return id;

@@ -37,15 +37,20 @@ export async function runProgram(deployment: Deployment, plan: ProgramPlan): Pro
   const history: Entry[] = [];
   const idle = [...deployment.connections];
   while (idle.length < CLIENTS) idle.push(...deployment.connections);
+  const running = new Set<Promise<unknown>>();
   let clock = 0;
   const perform = async (call: Call) => {
     const [connection] = idle.splice(0, 1);
     const calledAt = clock++;
-    const { reply, outcome } = await client.send(connection, call);
+    const sending = client.send(connection, call);
+    running.add(sending);
+    const { reply, outcome } = await sending;
+    running.delete(sending);
     history.push({ call, outcome, calledAt, returnedAt: clock++ });
     idle.push(connection);
     if (reply.status >= 500 && reply.status !== 501) {
       const summary = `${brief(call)} answered ${reply.status}: ${reply.text}`;
+      await Promise.allSettled(running); // The requests that overlap with this one may explain it.
       throw new Error(`${summary}\n${describeHistory(history, call)}`);
     }
     generator.observe(call, outcome);

@@ -1,0 +1,49 @@
+// Tags: own-process
+/** Tests a write that overlaps with the deletion of the version that it replaces. */
+
+import { assertEquals } from "@std/assert";
+import { setTimeout } from "node:timers/promises";
+import { diskFiles } from "../../src/base/disk/files.ts";
+import { openFileStore } from "../../src/standalone/file_store.ts";
+import { at, BUCKET, createBucket, put, readText } from "../contract/object_store/support.ts";
+import { TempDir } from "../support/temp_dir.ts";
+
+const COMMITS = 5;
+
+/** Stores a promoted version, whose deletion must remove a file. Returns the version's id. */
+async function storePromoted(dataDir: string): Promise<string> {
+  await using store = await openFileStore({ dataDir, durability: "relaxed" });
+  await createBucket(store, BUCKET);
+  await store.updateBucket(BUCKET, { versioning: "Enabled" });
+  const [first, second] = [await put(store, "key", "first"), await put(store, "key", "second")];
+  await store.delete({ ...at("key"), versionId: second.versionId });
+  return first.versionId;
+}
+
+for (let delay = 0; delay < COMMITS; delay++) {
+  Deno.test(`a write succeeds if its predecessor is deleted ${delay} commits later`, async () => {
+    await using temp = await TempDir.make();
+    const versionId = await storePromoted(temp.path);
+    // Each fsync of the catalog starts the next of these requests.
+    const [arrivals, running] = [[], []];
+    const sync = () => (running.push(arrivals.shift()?.()), setTimeout(2));
+    const open = (path, toSync) => {
+      const file = diskFiles.open(path, toSync);
+      return path.endsWith("-wal") ? Object.assign(file, { sync }) : file;
+    };
+    const files = { ...diskFiles, open };
+    await using store = await openFileStore({ dataDir: temp.path, durability: "strict", files });
+    const keepBusy = () => store.updateBucket(BUCKET, { tags: { n: crypto.randomUUID() } });
+    const remove = () => store.delete({ ...at("key"), versionId });
+    arrivals.push(...Array.from({ length: COMMITS }, (_, n) => n === delay ? remove : keepBusy));
+
+    // On a busy machine, one commit follows another without waiting for more changes.
+    using stack = new DisposableStack();
+    let nowMs = performance.now();
+    performance.now = () => nowMs += 10;
+    stack.defer(() => delete performance.now);
+    await Promise.all([keepBusy(), put(store, "key", "third")]);
+    while (running.length > 0) await Promise.all(running.splice(0));
+    assertEquals([arrivals, await readText(store, "key")], [[], "third"]);
+  });
+}
