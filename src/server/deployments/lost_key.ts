@@ -2,46 +2,84 @@
 
 import { diskFiles } from "../../base/disk/files.ts";
 import { resolveAbsolute } from "../../base/disk/system_paths.ts";
+import { messageOf } from "../../base/errors.ts";
 import type { Problem } from "../../base/problem.ts";
 import { quoteForShell } from "../../base/shell.ts";
-import { allVersions } from "../../store/all_versions.ts";
+import { allUploads, allVersions } from "../../store/all_versions.ts";
 import {
   confirmKeyFile,
   fingerprintsPath,
   keyFilePath,
   recordFingerprints,
 } from "../../store/encryption/key_file.ts";
+import { openObjectKey, usesMasterKey } from "../../store/encryption/object_key.ts";
+import type { ObjectMeta } from "../../store/object_store.ts";
 import { isDirectory, targetsOf } from "../../store/rules/replication_targets.ts";
 import type { Store } from "../../store/store.ts";
 import type { Config } from "../config/config.ts";
 
+const UNREADABLE = "so the objects that it encrypted cannot be read";
+
+/** Returns the problem for status, if there is one. */
+export type LostKeyCheck = () => Promise<Problem | undefined>;
+
 /**
- * Returns whether the generated key has disappeared while it may be needed. An operator who has
- * supplied keys removes it after `zs3 rekey`, so that case is decided by listing all versions.
+ * Compares the key file with its recorded fingerprints. An operator who has supplied keys removes
+ * the generated one after `zs3 rekey`, so its absence is then a problem only if an object needs it.
  */
-export async function isKeyLost(store: Store<unknown>, config: Config): Promise<boolean> {
-  const { dataDir, encryptionKeys } = config;
-  if (await confirmKeyFile(dataDir, encryptionKeys, diskFiles)) return false;
-  if (encryptionKeys.length === 0) return true;
-  if (!await requireKeysOfVersions(store).then(() => true, () => false)) return true;
-  await recordFingerprints(dataDir, diskFiles);
-  return false;
+export async function openLostKeyCheck(
+  store: Store<unknown>,
+  { dataDir, encryptionKeys }: Config,
+): Promise<LostKeyCheck> {
+  if (await confirmKeyFile(dataDir, encryptionKeys, diskFiles)) {
+    return () => Promise.resolve(undefined);
+  }
+  if (encryptionKeys.length === 0) return () => describeLostKey(store, dataDir, UNREADABLE);
+  const search = async (): Promise<boolean> => {
+    if (await hasUnreadableKey(store)) return true;
+    await recordFingerprints(dataDir, diskFiles);
+    return false;
+  };
+  let isNeeded: Promise<boolean> | undefined;
+  return async () => {
+    try {
+      if (!await (isNeeded ??= search())) return undefined;
+      return await describeLostKey(store, dataDir, UNREADABLE);
+    } catch (error) {
+      isNeeded = undefined;
+      const effect = `and it is unknown whether objects need it: ${messageOf(error)}`;
+      return await describeLostKey(store, dataDir, effect);
+    }
+  };
 }
 
-/** Throws if a version names a master key that the store lacks, or a bucket cannot be listed. */
-async function requireKeysOfVersions(store: Store<unknown>): Promise<void> {
-  for (const { name, isMissing } of await store.listBuckets()) {
-    if (isMissing) throw new Error(`the bucket ${name} is missing`);
+/**
+ * Returns whether no master key unwraps the data key of some version or upload. Throws if a bucket
+ * cannot be listed.
+ */
+async function hasUnreadableKey(store: Store<unknown>): Promise<boolean> {
+  const isUnreadable = async ({ encryption }: ObjectMeta): Promise<boolean> =>
+    encryption !== undefined && usesMasterKey(encryption) &&
+    await openObjectKey(encryption, undefined, store.masterKeys).then(() => false, () => true);
+  const buckets = await store.listBuckets();
+  const missing = buckets.find(({ isMissing }) => isMissing);
+  if (missing !== undefined) throw new Error(`the bucket ${missing.name} is missing`);
+  for (const { name } of buckets) {
+    for await (const { meta } of allUploads(store, name)) if (await isUnreadable(meta)) return true;
     for await (const versions of allVersions(store, name, { skipsHashing: true })) {
-      for (const version of versions) {
-        const encryption = version.kind === "object" ? version.object.meta.encryption : undefined;
-        if (encryption && encryption.kind !== "customer") store.masterKeys.get(encryption.keyId);
+      for (const it of versions) {
+        if (it.kind === "object" && await isUnreadable(it.object.meta)) return true;
       }
     }
   }
+  return false;
 }
 
-export async function describeLostKey(store: Store<unknown>, given: string): Promise<Problem> {
+async function describeLostKey(
+  store: Store<unknown>,
+  given: string,
+  effect: string,
+): Promise<Problem> {
   const dataDir = resolveAbsolute(given);
   const path = keyFilePath(dataDir);
   const buckets = await store.listBuckets().catch(() => []);
@@ -53,7 +91,7 @@ export async function describeLostKey(store: Store<unknown>, given: string): Pro
   return {
     kind: "master-key-lost",
     subject: "",
-    message: `the master key in ${path} was lost, so the objects that it encrypted cannot be read`,
+    message: `the master key in ${path} was lost, ${effect}`,
     remedy: `${returning}, and restart the server. If the key is gone for good, delete ` +
       `${fingerprintsPath(dataDir)} before the restart`,
   };

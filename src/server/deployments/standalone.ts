@@ -33,7 +33,7 @@ import { UPLOAD_SWEEP_INTERVAL_MS } from "../../jobs/upload_expiry.ts";
 import { locateFolders } from "../../standalone/files/locate_folders.ts";
 import { findDisk } from "../../base/disk/disk.ts";
 import { queryMounts, querySpace } from "../../base/disk/disk_queries.ts";
-import { describeLostKey, isKeyLost } from "./lost_key.ts";
+import { type LostKeyCheck, openLostKeyCheck } from "./lost_key.ts";
 
 export const STANDALONE: DeploymentKind = {
   isOfflineLocal: true,
@@ -72,7 +72,7 @@ async function open(config: Config, log: Log, objectClock?: Clock): Promise<Depl
     }),
   );
   await createBuckets(store, config, log);
-  const hasKey = !await isKeyLost(store, config);
+  const findLostKey = await openLostKeyCheck(store, config);
   const { index, listeners } = store;
   const { integrity } = index;
   const shareFiles = () =>
@@ -102,7 +102,7 @@ async function open(config: Config, log: Log, objectClock?: Clock): Promise<Depl
     openWriter: () => storeWriter(store, store.blobs),
     start: () => Promise.resolve(),
     endStreams: () => listeners.endAll(),
-    status: (isRoutine) => readStatus(store, config, hasKey, isRoutine),
+    status: (isRoutine) => readStatus(store, config, findLostKey, isRoutine),
     async exposeMetrics(metrics) {
       exposeCommits(metrics, index.commits);
       const { entries, bytes } = index.journalLoad;
@@ -119,7 +119,7 @@ async function open(config: Config, log: Log, objectClock?: Clock): Promise<Depl
 async function readStatus(
   store: FileStore,
   { dataDir, diskAlertPercent }: Config,
-  hasKey: boolean,
+  findLostKey: LostKeyCheck,
   isRoutine = false,
 ): Promise<DeploymentStatus> {
   const { index } = store;
@@ -136,7 +136,7 @@ async function readStatus(
   const problems = [
     ...outages.values().filter(({ subject }) => !isHanging || subject !== "buckets"),
     ...named,
-    hasKey ? undefined : await describeLostKey(store, dataDir),
+    await findLostKey(),
     findSpaceProblem("the disk", space, diskAlertPercent),
     ...[...mounts].map(([name, own]) =>
       findSpaceProblem(describeMount(name), own, diskAlertPercent)

@@ -197,13 +197,19 @@ Deno.test("with supplied keys, a lost master key is reported only while it is ne
     return (await home.settle()).join();
   };
   await home.lose("data/.encryption-keys");
-  assertMatch(await restart(), /master key in \S+ was lost/);
-  assertMatch(await restart(), /master key in \S+ was lost/);
+  assertMatch(await restart(), /master key in \S+ was lost, so/);
+  const namesake = `${generated.split(":")[0]}:${btoa("n".repeat(32))}`;
+  assertMatch(await restart(namesake), /master key in \S+ was lost, so/);
 
   Deno.writeTextFileSync(`${home.dataDir}/.encryption-keys`, generated);
   assertEquals(await restart(), "");
   assertEquals((await home.zs3("rekey", generated.split(":")[0])).code, 0, home.outputs.join("\n"));
   await home.lose("data/.encryption-keys");
+  await home.stop();
+  Deno.renameSync(`${home.dataDir}/docs`, `${home.dataDir}.docs`);
+  assertMatch(await restart(), /unknown whether objects need it: the bucket docs is missing/);
+  Deno.renameSync(`${home.dataDir}.docs`, `${home.dataDir}/docs`);
+  await until(async () => (await home.settle()).length === 0, "a clean status");
   assertEquals(await restart(), "");
 });
 
