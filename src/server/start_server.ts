@@ -293,12 +293,15 @@ export async function openServer(
     await Promise.all([workers.cutConnections(), consolePort?.http.cutConnections()]);
   };
 
+  let closing: Promise<void> | undefined;
   const ready = deployment.start(port).then(async () => {
     await (deployment.configure?.(refreshUsers) ?? refreshUsers());
     if (config.previousSecret !== undefined) {
       const { renewSecrets } = await import("./renew_secrets.ts");
-      await retryUnavailable(() => renewSecrets(store, api.identities.store, jobs.cipher, log))
-        .catch(onFault);
+      const renew = async () => {
+        if (!closing) await renewSecrets(store, api.identities.store, jobs.cipher, log);
+      };
+      await (config.cluster === undefined ? renew() : retryUnavailable(renew)).catch(onFault);
     }
     // Only a name can resolve to an outdated address.
     const advertise = config.cluster?.advertise;
@@ -308,7 +311,6 @@ export async function openServer(
   });
   ready.catch(() => {}); // A server that is closed before it is ready may have no caller waiting.
   const resources = opened.move();
-  let closing: Promise<void> | undefined;
   const close = () => closing ??= resources.disposeAsync();
   const url = baseUrl(config, port);
   const { scheme, authority } = splitUrl(url);
