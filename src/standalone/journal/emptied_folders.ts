@@ -27,11 +27,11 @@ export class EmptiedFolders {
     this.#buckets.set(bucket, { paths: first, done: this.#pruneAll(bucket, first) });
   }
 
-  /** Resolves when the folders have been removed, except for those on a stalled disk. */
-  async idle(): Promise<void> {
+  /** Resolves when the folders of one or all buckets have been removed, unless their disk stalls. */
+  async idle(only?: string): Promise<void> {
     const { disks } = this.#options.tree;
     for (const [bucket, { done }] of this.#buckets) {
-      await disks.of(bucket).withoutStalling(() => done);
+      if (bucket === (only ?? bucket)) await disks.of(bucket).withoutStalling(() => done);
     }
   }
 

@@ -264,7 +264,7 @@ export class Journal {
     await this.#materializer.sent.idle();
     const disk = bucket === undefined ? undefined : this.#options.tree.disks.of(bucket);
     await this.#settler.settleAll(disk);
-    await this.#emptied.idle();
+    await this.#emptied.idle(bucket);
   }
 
   async close(): Promise<void> {

@@ -222,7 +222,8 @@ export class Settler {
     const concurrency = this.#startSyncs(batch) ? batch.length : FSYNC_CONCURRENCY;
     const turn = new TimeSlice();
     await eachLimited(batch, concurrency, async (materialized) => {
-      while (isDeep(materialized.entry.key) && turn.isOver) await turn.rest();
+      const { key, written } = materialized.entry;
+      while (!written?.syncing && isDeep(key) && turn.isOver) await turn.rest();
       await this.syncWritten(materialized.entry).catch((error) => failed.set(materialized, error));
     });
     const folders = new Set(batch.flatMap(({ touched }) => touched));

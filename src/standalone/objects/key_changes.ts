@@ -372,7 +372,8 @@ class Attempt implements KeyState, Stamp, VersionChain<VersionRow> {
 
   /**
    * Preserves the current version's file in `.versions` and returns the id under which it is
-   * stored.
+   * stored. Does nothing if another change has replaced or deleted the version meanwhile, because
+   * the next attempt then reads another current version.
    */
   async #keep(row: ObjectRow): Promise<string> {
     const { bucket, key } = row;
@@ -384,7 +385,6 @@ class Attempt implements KeyState, Stamp, VersionChain<VersionRow> {
       return newest !== undefined && identityOf(newest) === identityOf(row);
     };
     // A version that was stored again may await the removal of its earlier file, also in a replay.
-    // The entries of a change that has replaced or deleted it meanwhile do not matter.
     const isDropping = (): boolean =>
       catalog.read.findJournal(bucket, versionPlace(key, id)) !== undefined && isNewest();
     if (isDropping()) await journal.flush(bucket);
