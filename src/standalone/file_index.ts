@@ -275,9 +275,9 @@ export class FileIndex implements KeyIndex<FileBlob> {
         ? read.findLastVersion(bucket, key)
         : read.findVersion(bucket, key, versionId);
       const file = row && (row.meta === null ? undefined : this.#findVersionFile(row));
-      // A version that was promoted to current between the two reads is missed by both.
+      // Both reads miss a version that became current between them. Only a worker has revisions.
       const isChanged = read.revisionOf(bucket, key) !== revision ||
-        (disk.isSeparate && read.findObject(bucket, key)?.version !== currentId);
+        read.findObject(bucket, key)?.version !== currentId;
       return isChanged ? this.find(target) : row && noncurrentVersion(row, file);
     });
   }

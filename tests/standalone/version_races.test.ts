@@ -1,5 +1,5 @@
 // Tags: own-process
-/** Tests a write that overlaps with the deletion of the version that it replaces. */
+/** Tests requests that overlap with a change of the newest version. */
 
 import { assertEquals } from "@std/assert";
 import { setTimeout } from "node:timers/promises";
@@ -9,6 +9,8 @@ import { at, BUCKET, createBucket, put, readText } from "../contract/object_stor
 import { TempDir } from "../support/temp_dir.ts";
 
 const COMMITS = 5;
+/** More microtasks than a small write takes until its commit. */
+const MICROTASKS = 150;
 
 /** Stores a promoted version, whose deletion must remove a file. Returns the version's id. */
 async function storePromoted(dataDir: string): Promise<string> {
@@ -47,3 +49,21 @@ for (let delay = 0; delay < COMMITS; delay++) {
     assertEquals([arrivals, await readText(store, "key")], [[], "third"]);
   });
 }
+
+Deno.test("a read never gets an older version while a write replaces a null marker", async () => {
+  await using temp = await TempDir.make();
+  await using store = await openFileStore({ dataDir: temp.path, durability: "relaxed" });
+  await createBucket(store, BUCKET);
+  await store.updateBucket(BUCKET, { versioning: "Enabled" });
+  await put(store, "key", "older");
+  await store.updateBucket(BUCKET, { versioning: "Suspended" });
+  const seen = new Set();
+  for (let delay = 0; delay < MICROTASKS; delay++) {
+    await store.delete(at("key"));
+    const writing = put(store, "key", "newer");
+    for (let step = 0; step < delay; step++) await Promise.resolve();
+    seen.add(await readText(store, "key").catch((error) => error.code));
+    await writing;
+  }
+  assertEquals(seen, new Set(["NoSuchKey", "newer"]));
+});
