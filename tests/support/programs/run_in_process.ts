@@ -17,7 +17,7 @@ export async function runInProcess(
   const print = (line: string) => void lines.push(line);
   const config = parseConfig(words, environment);
   const context = { config, log: lineLog("text", print), print };
-  const commands = {
+  const commands: Record<string, () => Promise<number>> = {
     backup: () => backup(config, context.log, print),
     cache: () => runCacheCommand(config, print, () => {}),
     import: () => importData(context),
@@ -25,7 +25,8 @@ export async function runInProcess(
     replication: () => runReplicationCommand(context),
     restore: () => runRestoreCommand(context),
   };
-  if (!(config.command in commands)) throw new Error(`${config.command} cannot run in process`);
-  const code = await commands[config.command]();
+  const run = commands[config.command];
+  if (run === undefined) throw new Error(`${config.command} cannot run in process`);
+  const code = await run();
   return { code, output: lines.join("\n") };
 }
