@@ -27,7 +27,7 @@ export class EmptiedFolders {
     this.#buckets.set(bucket, { paths: first, done: this.#pruneAll(bucket, first) });
   }
 
-  /** Resolves when the folders of one or all buckets have been removed, unless their disk stalls. */
+  /** Resolves when the folders of one or all buckets are gone, unless their disk stalls. */
   async idle(only?: string): Promise<void> {
     const { disks } = this.#options.tree;
     for (const [bucket, { done }] of this.#buckets) {
