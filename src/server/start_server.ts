@@ -301,6 +301,7 @@ export async function openServer(
       const renew = async () => {
         if (!closing) await renewSecrets(store, api.identities.store, jobs.cipher, log);
       };
+      // A single server is unavailable if a directory is missing, which a retry does not change.
       await (config.cluster === undefined ? renew() : retryUnavailable(renew)).catch(onFault);
     }
     // Only a name can resolve to an outdated address.

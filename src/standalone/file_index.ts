@@ -275,7 +275,8 @@ export class FileIndex implements KeyIndex<FileBlob> {
         ? read.findLastVersion(bucket, key)
         : read.findVersion(bucket, key, versionId);
       const file = row && (row.meta === null ? undefined : this.#findVersionFile(row));
-      // Both reads miss a version that became current between them. Only a worker has revisions.
+      // Both reads miss a version that became current between them. The revision shows that only
+      // in a worker, so the current row is compared too.
       const isChanged = read.revisionOf(bucket, key) !== revision ||
         read.findObject(bucket, key)?.version !== currentId;
       return isChanged ? this.find(target) : row && noncurrentVersion(row, file);

@@ -31,7 +31,8 @@ export class EmptiedFolders {
   async idle(only?: string): Promise<void> {
     const { disks } = this.#options.tree;
     for (const [bucket, { done }] of this.#buckets) {
-      if (bucket === (only ?? bucket)) await disks.of(bucket).withoutStalling(() => done);
+      if (only !== undefined && bucket !== only) continue;
+      await disks.of(bucket).withoutStalling(() => done);
     }
   }
 

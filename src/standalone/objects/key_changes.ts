@@ -391,6 +391,7 @@ class Attempt implements KeyState, Stamp, VersionChain<VersionRow> {
     if (isDropping()) throw fileUnchanged("A version's earlier file could not be removed.");
     if (!isNewest()) return id;
     await journal.materializeKey(bucket, key);
+    // The pending file of a newer write cannot be synced yet, and is not needed here.
     if (isNewest()) await journal.syncFile(bucket, key);
     await versions.keep(bucket, key, id, isNewest);
     return id;

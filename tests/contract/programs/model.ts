@@ -346,7 +346,7 @@ function renameFolder(world: World, state: State, { call, outcome }: Step): Stat
   const keys = KEYS.filter((key) => key.startsWith(from) && lookUp(state, { key }).object);
   const move = (before: State, key: string) =>
     rename(world, before, key, call.key + key.slice(from.length));
-  // An object whose new key is taken stays, so its lock and its permissions may not be looked at.
+  // The server skips an object whose new key is taken, before it checks locks and permissions.
   const errors = keys.flatMap((key) => {
     const own = move(state, key).errors ?? [];
     return outcome.error === PRECONDITION_FAILED && own.includes(outcome.error)
