@@ -8,7 +8,7 @@
  */
 
 import { invalidRequest } from "../../../base/errors.ts";
-import { allSettled, TimeSlice } from "../../../base/async/concurrency.ts";
+import { allSettled, pollIfDue, TimeSlice } from "../../../base/async/concurrency.ts";
 import { causeOf, type ObjectCall, type ObjectHandler } from "../call.ts";
 import { readArchive, skipEntry } from "../../../base/archive/read_archive.ts";
 import { LIMITS, MiB } from "../../../base/limits.ts";
@@ -99,6 +99,7 @@ async function storeObjects(
     await allSettled(Array.from(batch.values(), (put) => store.put(put)));
     batch.clear();
     batchBytes = weight = 0;
+    await pollIfDue();
   };
   for await (const { key, meta, size, body, encryption } of objects) {
     const put = { ...common, key, sizeHint: size, ...(encryption && { encryption }) };
