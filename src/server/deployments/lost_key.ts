@@ -1,24 +1,28 @@
-/** Reports that a single server has started without its generated master key. */
+/** Reports that a single server has lost its generated master key. */
 
+import { systemTimers, waitAtMost } from "../../base/async/timers.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import { resolveAbsolute } from "../../base/disk/system_paths.ts";
-import { messageOf } from "../../base/errors.ts";
+import { messageOf, unlessThrown } from "../../base/errors.ts";
 import type { Problem } from "../../base/problem.ts";
 import { quoteForShell } from "../../base/shell.ts";
 import { allUploads, allVersions } from "../../store/all_versions.ts";
 import {
-  confirmKeyFile,
   fingerprintsPath,
+  hasLostKey,
   keyFilePath,
+  openMasterKeys,
   recordFingerprints,
 } from "../../store/encryption/key_file.ts";
+import type { MasterKeys } from "../../store/encryption/master_keys.ts";
 import { openObjectKey, usesMasterKey } from "../../store/encryption/object_key.ts";
 import type { ObjectMeta } from "../../store/object_store.ts";
 import { isDirectory, targetsOf } from "../../store/rules/replication_targets.ts";
 import type { Store } from "../../store/store.ts";
 import type { Config } from "../config/config.ts";
 
-const UNREADABLE = "so the objects that it encrypted cannot be read";
+/** The time for which status waits for the search through all versions, which then continues. */
+const SEARCH_WAIT_MS = 2_000;
 
 /** Returns the problem for status, if there is one. */
 export type LostKeyCheck = () => Promise<Problem | undefined>;
@@ -31,24 +35,35 @@ export async function openLostKeyCheck(
   store: Store<unknown>,
   { dataDir, encryptionKeys }: Config,
 ): Promise<LostKeyCheck> {
-  if (await confirmKeyFile(dataDir, encryptionKeys, diskFiles)) {
-    return () => Promise.resolve(undefined);
-  }
-  if (encryptionKeys.length === 0) return () => describeLostKey(store, dataDir, UNREADABLE);
+  const isLost = (): boolean => hasLostKey(dataDir, encryptionKeys, diskFiles);
+  const record = (): Promise<void> => recordFingerprints(dataDir, encryptionKeys, diskFiles);
+  // The server reads its keys only at the start, so they outlive the file until the next one.
+  const isInMemory = !isLost();
+  if (isInMemory) await record();
+  const describe = (effect: string) => describeLostKey(store, dataDir, effect, isInMemory);
   const search = async (): Promise<boolean> => {
-    if (await hasUnreadableKey(store)) return true;
-    await recordFingerprints(dataDir, diskFiles);
+    if (encryptionKeys.length === 0) return true;
+    const keys = isInMemory ? openMasterKeys(dataDir, encryptionKeys, diskFiles) : store.masterKeys;
+    if (await hasUnreadableKey(store, keys)) return true;
+    await record();
     return false;
   };
-  let isNeeded: Promise<boolean> | undefined;
+  let searching: Promise<boolean> | undefined;
   return async () => {
+    // A data directory that cannot be read is reported as an outage.
+    if (isInMemory && !unlessThrown(Error, isLost)) return searching = undefined;
     try {
-      if (!await (isNeeded ??= search())) return undefined;
-      return await describeLostKey(store, dataDir, UNREADABLE);
+      const isNeeded = await waitAtMost(systemTimers, SEARCH_WAIT_MS, searching ??= search());
+      if (isNeeded === undefined) {
+        const problem = await describe("and the server is checking whether objects need it");
+        return { ...problem, remedy: "Wait for the result", isExpected: true };
+      }
+      if (!isNeeded) return undefined;
+      const when = isInMemory ? " after the next restart" : "";
+      return await describe(`so the objects that it encrypted cannot be read${when}`);
     } catch (error) {
-      isNeeded = undefined;
-      const effect = `and it is unknown whether objects need it: ${messageOf(error)}`;
-      return await describeLostKey(store, dataDir, effect);
+      searching = undefined;
+      return await describe(`and it is unknown whether objects need it: ${messageOf(error)}`);
     }
   };
 }
@@ -57,10 +72,10 @@ export async function openLostKeyCheck(
  * Returns whether no master key unwraps the data key of some version or upload. Throws if a bucket
  * cannot be listed.
  */
-async function hasUnreadableKey(store: Store<unknown>): Promise<boolean> {
+async function hasUnreadableKey(store: Store<unknown>, keys: MasterKeys): Promise<boolean> {
   const isUnreadable = async ({ encryption }: ObjectMeta): Promise<boolean> =>
     encryption !== undefined && usesMasterKey(encryption) &&
-    await openObjectKey(encryption, undefined, store.masterKeys).then(() => false, () => true);
+    await openObjectKey(encryption, undefined, keys).then(() => false, () => true);
   const buckets = await store.listBuckets();
   const missing = buckets.find(({ isMissing }) => isMissing);
   if (missing !== undefined) throw new Error(`the bucket ${missing.name} is missing`);
@@ -79,6 +94,7 @@ async function describeLostKey(
   store: Store<unknown>,
   given: string,
   effect: string,
+  isInMemory: boolean,
 ): Promise<Problem> {
   const dataDir = resolveAbsolute(given);
   const path = keyFilePath(dataDir);
@@ -92,7 +108,9 @@ async function describeLostKey(
     kind: "master-key-lost",
     subject: "",
     message: `the master key in ${path} was lost, ${effect}`,
-    remedy: `${returning}, and restart the server. If the key is gone for good, delete ` +
-      `${fingerprintsPath(dataDir)} before the restart`,
+    remedy: isInMemory
+      ? `${returning}. If the key has no copy, download those objects before you stop the server`
+      : `${returning}, and restart the server. If the key is gone for good, delete ` +
+        `${fingerprintsPath(dataDir)} before the restart`,
   };
 }

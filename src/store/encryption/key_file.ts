@@ -8,6 +8,7 @@ import { hash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import type { Files } from "../../base/disk/files.ts";
 import { readSmallFile, replaceFile } from "../../base/disk/small_files.ts";
+import { unlessThrown } from "../../base/errors.ts";
 import { type MasterKey, MasterKeys, parseMasterKeys } from "./master_keys.ts";
 import { decodeText } from "../../base/text.ts";
 import type { ObjectMeta } from "../object_store.ts";
@@ -93,30 +94,41 @@ export function fingerprintsPath(dataDir: string): string {
 }
 
 /**
- * Records the fingerprints of the key file's keys. Returns false, and keeps the earlier ones, if
- * none of those keys is in the file or among the `configured` ones.
+ * Returns whether keys were recorded, and none of them is in the key file or among the `configured`
+ * ones. A key file that cannot be read has no keys.
  */
-export async function confirmKeyFile(
+export function hasLostKey(
   dataDir: string,
   configured: readonly MasterKey[],
   files: Files,
-): Promise<boolean> {
-  const known: string[] =
-    readSmallFile(files, fingerprintsPath(dataDir))?.toString().match(/\w+/g) ?? [];
-  const present = readKeyFile(dataDir, files).map(fingerprintOf);
-  if (present.join() === known.join()) return true;
-  const available = [...present, ...configured.map(fingerprintOf)];
-  if (known.length > 0 && !available.some((it) => known.includes(it))) return false;
-  await recordFingerprints(dataDir, files);
-  return true;
+): boolean {
+  const known = readFingerprints(dataDir, files);
+  if (known.length === 0) return false;
+  const present = unlessThrown(Error, () => readKeyFile(dataDir, files)) ?? [];
+  return ![...present, ...configured].some((key) => known.includes(fingerprintOf(key)));
 }
 
-/** Replaces the recorded fingerprints with those of the key file's present keys. */
-export async function recordFingerprints(dataDir: string, files: Files): Promise<void> {
-  const text = readKeyFile(dataDir, files).map(fingerprintOf).join("\n");
+/**
+ * Records the fingerprints of the key file's keys. An earlier one stays only if its key has moved
+ * to the `configured` ones.
+ */
+export async function recordFingerprints(
+  dataDir: string,
+  configured: readonly MasterKey[],
+  files: Files,
+): Promise<void> {
+  const known = readFingerprints(dataDir, files);
+  const moved = configured.map(fingerprintOf).filter((it) => known.includes(it));
+  const present = readKeyFile(dataDir, files).map(fingerprintOf);
+  const text = [...new Set([...present, ...moved])].join("\n");
+  if (text === known.join("\n")) return;
   // A full disk must not keep the server from starting.
   await Promise.try(() => replaceFile(files, fingerprintsPath(dataDir), text, { isPrivate: true }))
     .catch(() => {});
+}
+
+function readFingerprints(dataDir: string, files: Files): string[] {
+  return readSmallFile(files, fingerprintsPath(dataDir))?.toString().match(/\w+/g) ?? [];
 }
 
 function fingerprintOf({ bytes }: MasterKey): string {
@@ -128,7 +140,7 @@ async function makeKey(dataDir: string, files: Files): Promise<MasterKey> {
   const bytes = crypto.getRandomValues(new Uint8Array(KEY_BYTES));
   const key = { name: `made-${new Date().toISOString().slice(0, 10)}`, bytes };
   await writeKeyFile(dataDir, [key], files);
-  await confirmKeyFile(dataDir, [], files);
+  if (!hasLostKey(dataDir, [], files)) await recordFingerprints(dataDir, [], files);
   return key;
 }
 
