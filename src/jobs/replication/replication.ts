@@ -47,6 +47,7 @@ import {
 import {
   adviseChoice,
   awaitsChoice,
+  describeAcceptedLoss,
   findLostCatalog,
   findLostRecords,
   forgetStaleClaims,
@@ -205,13 +206,14 @@ export class Replication implements AsyncDisposable {
   async accept(bucket: string | undefined): Promise<string[]> {
     const { store } = this.#options;
     const accepted = await this.holds.accept(bucket);
-    if (bucket !== undefined || !(await store.listBuckets()).some(isRebuilt)) return accepted;
+    const rebuilt = bucket === undefined ? (await store.listBuckets()).filter(isRebuilt) : [];
+    if (rebuilt.length === 0) return accepted;
     // The copies must lose their owner first.
     await this.refresh();
     await recordOutdated(store, await this.#listHeld());
     await clearRebuilt(store);
     await this.refresh();
-    return [...accepted, "the bucket settings and the metadata were lost with the catalog"];
+    return [...accepted, describeAcceptedLoss(rebuilt)];
   }
 
   /** Throws InvalidRequest while the operator has not decided how to continue after a loss. */

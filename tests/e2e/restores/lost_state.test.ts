@@ -124,15 +124,19 @@ Deno.test("a restore from a stale mirror leaves a later off-site copy alone", as
 Deno.test("a mirror is taken over only when no damaged file would replace its copy", async () => {
   await using home = await openHome();
   await home.lose("data/.index", { decays: true });
+  Deno.truncateSync(`${home.dataDir}/docs/report`);
   await home.start();
-  await home.zs3("replication", "accept");
+  const accepted = await home.zs3("replication", "accept");
+  assertMatch(accepted.output, /no bucket policy restricts docs, photos/);
   const takeOver = ["replication", "add", "--all", "--take-over", `--to=${home.mirror}`];
   const refusal = await home.zs3(...takeOver);
   assertEquals(refusal.code, 1);
   assertMatch(refusal.output, /photos\/decayed differs from its copy and is not newer/);
   assertEquals(await home.listReplacedCopies(), []);
   await home.put("photos/decayed");
-  assertEquals((await home.zs3(...takeOver)).code, 0, home.outputs.join("\n"));
+  const { code, output } = await home.zs3(...takeOver);
+  assertEquals(code, 0, home.outputs.join("\n"));
+  assertMatch(output, /replace docs\/report: it is empty here, and its copy is not/);
   await home.settle();
   assertEquals((await home.listStates()).sort(), ["current", "down"]);
 });
@@ -187,6 +191,20 @@ Deno.test("a server without copies reports a lost master key, also if it has a n
   assertEquals(await home.settle(), []);
 });
 
+Deno.test("a master key that is lost while the server runs is reported before a restart", async () => {
+  await using home = await openHome();
+  await home.start();
+  await home.lose("data/.encryption-keys");
+  const advice = (await home.settle()).join();
+  assertMatch(advice, /master key in \S+ was lost.*after the next restart/);
+  const [, from, to] = /`cp -p (\S+) (\S+)`/.exec(advice);
+  Deno.writeTextFileSync(to, "damaged");
+  assertMatch((await home.settle()).join(), /master key in \S+ was lost/);
+  Deno.copyFileSync(from, to);
+  await until(async () => (await home.settle()).length === 0, "a clean status");
+  assertEquals(await home.listLosses(), []);
+});
+
 Deno.test("with supplied keys, a lost master key is reported only while it is needed", async () => {
   await using home = await openHome({ hasCopies: false });
   const generated = Deno.readTextFileSync(`${home.dataDir}/.encryption-keys`).trim();
@@ -200,12 +218,14 @@ Deno.test("with supplied keys, a lost master key is reported only while it is ne
   assertMatch(await restart(), /master key in \S+ was lost, so/);
   const namesake = `${generated.split(":")[0]}:${btoa("n".repeat(32))}`;
   assertMatch(await restart(namesake), /master key in \S+ was lost, so/);
+  assertEquals(await restart(generated), "");
+  assertMatch(await restart(), /master key in \S+ was lost, so/);
 
   Deno.writeTextFileSync(`${home.dataDir}/.encryption-keys`, generated);
   assertEquals(await restart(), "");
   assertEquals((await home.zs3("rekey", generated.split(":")[0])).code, 0, home.outputs.join("\n"));
-  await home.lose("data/.encryption-keys");
   await home.stop();
+  await home.lose("data/.encryption-keys");
   Deno.renameSync(`${home.dataDir}/docs`, `${home.dataDir}.docs`);
   assertMatch(await restart(), /unknown whether objects need it: the bucket docs is missing/);
   Deno.renameSync(`${home.dataDir}.docs`, `${home.dataDir}/docs`);

@@ -21,11 +21,12 @@ import type { MirrorContents } from "./mirror_contents.ts";
 import { removeVersions } from "./mirror_key.ts";
 import { readMd5 } from "./stored_versions.ts";
 
-type Difference = "absent" | "changed" | "stale";
+type Difference = "absent" | "changed" | "emptied" | "stale";
 
 const LINES: Record<Difference, (name: string) => string> = {
   absent: (name) => `drop ${name}, which this server does not have`,
   changed: (name) => `replace ${name}`,
+  emptied: (name) => `replace ${name}: it is empty here, and its copy is not`,
   stale: (name) => `keep ${name}: it differs and is not newer here, which prevents the take-over`,
 };
 
@@ -143,7 +144,8 @@ async function compareContent(
     if (hash !== undefined && hash === findContentHash(copy.info)) return undefined;
     if (await readMd5(store, info) === await mirror.readMd5(copy.info)) return undefined;
   }
-  if (info.modifiedMs > copy.info.modifiedMs) return "changed";
+  const isEmptied = info.size === 0 && copy.info.size > 0;
+  if (info.modifiedMs > copy.info.modifiedMs) return isEmptied ? "emptied" : "changed";
   return await mirror.areIntact([copy]) ? "stale" : "changed";
 }
 

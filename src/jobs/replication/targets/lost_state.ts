@@ -113,6 +113,15 @@ export async function findLostCatalog(
   };
 }
 
+/** Says what the operator has accepted, and names the buckets that reopen without a policy. */
+export function describeAcceptedLoss(rebuilt: readonly BucketInfo[]): string {
+  const loss = "the bucket settings and the metadata were lost with the catalog";
+  const open = rebuilt.filter(({ name, policy }) => name !== SYSTEM_BUCKET && policy === undefined);
+  if (open.length === 0) return loss;
+  return `${loss}. Users have access again, and no bucket policy restricts ` +
+    open.map(({ name }) => name).join(", ");
+}
+
 /**
  * Records that the operator has chosen this server's state while these copies were not written to.
  * They lack everything that the server stores from now on.
@@ -141,7 +150,7 @@ export async function adviseChoice(
     : `replace the copy with this server's state: ${takeOverCommand(url, bucket)}`;
   const outdated = (await findRebuildable<Outdated>(store, OUTDATED_KEY))?.value;
   if (outdated?.[url] === findAddedMs(await listServerTargets(store), url)) {
-    return `The copy lacks this server's latest work, so ${replacing}. A restore from the copy ` +
+    return `The copy may lack this server's latest work, so ${replacing}. A restore from the copy ` +
       "would discard that work";
   }
   const elsewhere = isDirectory({ url }) ? "" : "use another prefix, or ";
