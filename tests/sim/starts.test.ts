@@ -8,7 +8,7 @@ import { SETUPS, simulateStarts } from "./starts.ts";
 
 const SEEDS = 2 * environmentNumber("ZS3_TEST_SEEDS_FACTOR", 1);
 
-/** The only remedy that each setup may need. */
+/** The only remedy that each setup may need, apart from the removal of a lost machine. */
 const REMEDIES = { "no multicast": "--bootstrap", "LAN alone": "hand-over" };
 
 for (const setup of SETUPS) {
@@ -17,6 +17,6 @@ for (const setup of SETUPS) {
     for (let seed = 1; seed <= SEEDS; seed++) {
       for (const remedy of await simulateStarts(seed, setup)) remedies.add(remedy);
     }
-    assertEquals([...remedies], setup in REMEDIES ? [REMEDIES[setup]] : []);
+    assertEquals(remedies, new Set([REMEDIES[setup] ?? [], "remove"].flat()));
   });
 }

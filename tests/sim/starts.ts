@@ -38,7 +38,7 @@ export async function simulateStarts(
   const live = async () => {
     await firstStart(world);
     await world.settle();
-    for (const episode of shuffled(Object.values(EPISODES), random)) {
+    for (const episode of [...shuffled(Object.values(EPISODES), random), lostMachine]) {
       cluster.trace.note("episode", world.episode = episode.name);
       await episode(world);
       await world.settle();
@@ -219,12 +219,13 @@ class World {
     for (let round = 1; !names.every(isSteady); round++) {
       if (round > 150) throw new GuaranteeViolation("the remedies do not lead to one cluster");
       await cluster.loop.sleep(1_000);
-      if (round % 30 === 0) { for (const name of names) await this.#follow(name); }
+      if (round % 30 === 0) { for (const name of names) await this.follow(name); }
     }
     await this.expectService(names);
   }
 
-  async #follow(name) {
+  /** Does what the node prints, if that is a remedy. */
+  async follow(name) {
     const { cluster } = this;
     const advice = this.peer(name)?.obstacle ?? "";
     const [, target] = /empty data directory.* zs3 nodes hand-over (\w+):9000$/.exec(advice) ?? [];
@@ -354,6 +355,22 @@ async function stoppedClock(world) {
   cluster.start(name);
   await world.settle();
   cluster.stepClock(name, offMs);
+}
+
+/** Replaces a machine with one at another address, whose advice shortens the wait to join. */
+async function lostMachine(world) {
+  const { cluster, random, names } = world;
+  const [lost] = names.splice(random.below(names.length), 1, "successor");
+  cluster.scrap(lost);
+  cluster.add("successor");
+  cluster.start("successor");
+  const endMs = cluster.loop.nowMs + SIM_TIMES.goneAfterMs;
+  while (world.remedies.at(-1) !== "remove" && cluster.loop.nowMs < endMs) {
+    await cluster.loop.sleep(1_000);
+    if (world.peer("successor")?.obstacle?.includes("nodes remove")) {
+      await world.follow("successor");
+    }
+  }
 }
 
 function shuffled(items, random) {

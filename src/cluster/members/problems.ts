@@ -210,7 +210,7 @@ function explainSilence(
     return {
       ...identity,
       message: `${silence}, and cannot be evicted without a majority of the nodes`,
-      remedy: "Bring the unreachable nodes back, or restore the cluster",
+      remedy: "Bring the unreachable nodes back, or restore the cluster (see zs3 help backup)",
     };
   }
   if (keepsMembers) {
