@@ -93,7 +93,7 @@ export async function answerS3(
   const caller = progress.caller = authentication.caller;
   refuseHostilePage(state, recognized, caller, progress);
 
-  // 3. Authorize the operation. In a cluster, its lookups share one round trip.
+  // 3. Authorize the operation. In a cluster, an IAM identity's lookups share one round trip.
   using prefetch = state.isCluster
     ? startPrefetch(services.store, operation, request, caller)
     : undefined;

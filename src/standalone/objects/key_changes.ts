@@ -372,8 +372,8 @@ class Attempt implements KeyState, Stamp, VersionChain<VersionRow> {
 
   /**
    * Preserves the current version's file in `.versions` and returns the id under which it is
-   * stored. Does nothing if another change has replaced or deleted the version meanwhile, because
-   * the next attempt then reads another current version.
+   * stored. Does nothing if another change has replaced or deleted the version meanwhile. The next
+   * attempt then reads another version, or this one after a promotion, which retains its file.
    */
   async #keep(row: ObjectRow): Promise<string> {
     const { bucket, key } = row;
