@@ -178,7 +178,7 @@ export class FileBlobs implements Blobs<FileBlob> {
       } catch (error) {
         throw error instanceof Deno.errors.NotFound ? new BlobGone() : error;
       }
-      if (!this.#isThere(source)) throw new BlobGone();
+      if (!await this.#isThere(source)) throw new BlobGone();
       if ((await tree.run(to.bucket, endCopy, temp, inherited))?.size !== size) {
         throw new BlobGone();
       }
@@ -449,21 +449,36 @@ export class FileBlobs implements Blobs<FileBlob> {
     try {
       const opening = open(this.#pathOf(blob));
       const isThere = this.#isThere(blob);
-      return { value: await opening, isThere };
+      return { value: await opening, isThere: await isThere };
     } catch (error) {
       // A write to a longer key may just have moved the file, and put a directory in its place.
-      if (!this.#isThere(blob) || errorCodeOf(error) === "EISDIR") throw new BlobGone();
+      if (errorCodeOf(error) === "EISDIR" || !await this.#isThere(blob)) throw new BlobGone();
       throw target ? await look(() => this.#context.tree.explainReadError(target, error)) : error;
     }
   }
 
   /** Returns whether a file that was just opened still belongs to the blob's version. */
-  #isThere(blob: FileBlob): boolean {
+  #isThere(blob: FileBlob): boolean | Promise<boolean> {
     if (blob.kind !== "file") return true;
     const { read } = this.#context.catalog;
-    if (blob.hot !== undefined) return read.isCurrent(blob.hot);
+    if (blob.hot !== undefined) return read.isCurrent(blob.hot) && this.#isSameFile(blob);
     const row = blob.noncurrent;
     return row === undefined || read.findVersionAt(row.bucket, row.key, row.id)?.etag === row.etag;
+  }
+
+  /**
+   * Returns whether the path still has the file that the lookup saw, which may have grown. A rename
+   * or another program replaces a file before its row changes. Never rejects.
+   */
+  async #isSameFile({ path, stat: seen }: ObjectFile): Promise<boolean> {
+    if (seen === undefined) return true;
+    try {
+      const now = await look(() => this.#context.files.stat(path));
+      if (now?.size === seen.size) return now.mtimeMs === seen.mtimeMs;
+      return now?.ino === seen.ino && now.size > seen.size;
+    } catch {
+      return false; // The next attempt's lookup reports a disk that keeps failing.
+    }
   }
 
   #pathOf(blob: StoredBlob): string {

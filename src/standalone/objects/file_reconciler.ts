@@ -61,7 +61,7 @@ export type Located =
   /** The data is in memory, from the journal or from the cache. */
   | Present & { readonly kind: "bytes"; readonly bytes: Uint8Array<ArrayBuffer> }
   /** The data is in the file at the absolute `path`. */
-  | Present & { readonly kind: "file"; readonly path: string }
+  | Present & { readonly kind: "file"; readonly path: string; readonly stat?: FileStat }
   /** The file does not match its catalog row. */
   | { readonly kind: "stale" };
 
@@ -156,9 +156,9 @@ export class FileReconciler implements Disposable {
       this.#defer(row);
     }
     hot.path = found.plainPath;
-    const { path, linkTarget } = found;
+    const { path, stat, linkTarget } = found;
     return bytes === undefined
-      ? { kind: "file", hot, path, linkTarget }
+      ? { kind: "file", hot, path, stat, linkTarget }
       : { kind: "bytes", hot, bytes, linkTarget };
   }
 

@@ -1,6 +1,7 @@
 /** Compares the bytes that a request reads from an object's file with the recorded hash. */
 
 import { hash as hashAtOnce } from "node:crypto";
+import type { FileStat } from "../../base/disk/files.ts";
 import { type Digest, openDigest } from "../../base/hashes/checksum.ts";
 import { BlobGone } from "../../store/blobs.ts";
 import { EtagHash, findContentHash } from "../../store/etag_hash.ts";
@@ -29,6 +30,8 @@ import { look } from "../../base/disk/lookups.ts";
 export interface ObjectFile {
   readonly kind: "file";
   readonly path: string;
+  /** The status that the lookup saw at the path of a key. */
+  readonly stat?: FileStat;
   readonly hot?: HotObject;
   readonly noncurrent?: VersionRow;
 }

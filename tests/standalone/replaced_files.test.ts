@@ -1,0 +1,58 @@
+/** Tests reads whose file is replaced after their lookup, as a rename does before it commits. */
+
+import { assertEquals } from "@std/assert";
+import { openFileStore } from "../../src/standalone/file_store.ts";
+import {
+  at,
+  BUCKET,
+  createBucket,
+  md5Of,
+  pattern,
+  put,
+  readBytes,
+} from "../contract/object_store/support.ts";
+import { TempDir } from "../support/temp_dir.ts";
+
+/** The sizes of the old and the new file. Files of up to 64 KiB are read at once. */
+const SIZES = [[5_000, 12], [12, 5_000], [70_000, 12], [70_000, 70_000], [70_000, 90_000]];
+/** With any checksum, a copy inherits the hashes of its source instead of computing them. */
+const CHECKSUM = { algorithm: "CRC32", value: "AAAAAA==", type: "FULL_OBJECT" };
+
+/** Each reader returns the ETag and the bytes that it got. */
+const READERS = {
+  async read(store) {
+    using object = await store.open(at("key"));
+    return [object.info.etag, await new Response(object.body()).bytes()];
+  },
+  async copy(store) {
+    const plan = ({ meta }) => ({ meta, checksum: "keep" });
+    const { etag } = await store.copy({ from: at("key"), to: at("copy"), plan });
+    return [etag, await readBytes(store, at("copy"))];
+  },
+};
+
+for (const [name, read] of Object.entries(READERS)) {
+  for (const [oldSize, newSize] of SIZES) {
+    Deno.test(`a ${name} gets one version if ${newSize} bytes replace ${oldSize}`, async () => {
+      await using temp = await TempDir.make();
+      const [dataDir, other] = [`${temp.path}/data`, `${temp.path}/other`];
+      await Deno.mkdir(dataDir);
+      await using store = await openFileStore({ dataDir, durability: "relaxed" });
+      await createBucket(store, BUCKET);
+      await put(store, "key", pattern(oldSize, 1), { meta: { checksum: CHECKSUM } });
+      await store.index.tree.flush();
+      store.blobs.evictCached(at("key"));
+      const content = pattern(newSize, 2);
+      await Deno.writeFile(other, content);
+      await Deno.utime(other, 1e9, 1e9);
+      store.index.find = async (target) => {
+        delete store.index.find;
+        const found = await store.index.find(target);
+        await Deno.rename(other, `${dataDir}/${BUCKET}/key`);
+        return found;
+      };
+      const [etag, bytes] = await read(store);
+      assertEquals([etag, md5Of(bytes)], [md5Of(content), md5Of(content)]);
+    });
+  }
+}
