@@ -109,7 +109,9 @@ Deno.test("no background work makes a synchronous call to an extra disk", { igno
   // A cache, and a second mirror.
   await zs3("cache create cache --size=1M --force");
   for (const key of "abcde") await client.must("PUT", `/cache/${key}`, LARGE);
-  await until(async () => await read(`${cache}/a`) === "absent", "an eviction");
+  // The eviction skips an object whose copy is under way, even the oldest one.
+  const readCached = () => Promise.all(Array.from("abcde", (key) => read(`${cache}/${key}`)));
+  await until(async () => (await readCached()).includes("absent"), "an eviction");
   await zs3("cache clear cache");
   await zs3(`replication add served --to=${added}`);
   await untilFile(`${added}/served/a/large`, LARGE);
