@@ -57,3 +57,9 @@ export function isSameOrShifted(aMs: number, bMs: number): boolean {
 function isSameStep(ctimeMs: number, nowMs: number): boolean {
   return nowMs >= ctimeMs && nowMs < ctimeMs + CTIME_STEP_MS + CLOCK_TICK_MS;
 }
+
+/** Returns whether `now` describes the file `before`, either unchanged or with more bytes. */
+export function isUnchangedOrGrown(before: FileStat, now: FileStat): boolean {
+  if (now.ino !== before.ino) return false;
+  return now.size > before.size || (now.size === before.size && now.mtimeMs === before.mtimeMs);
+}

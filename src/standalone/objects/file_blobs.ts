@@ -10,6 +10,7 @@ import { BlobGone, type Blobs, type BlobTarget } from "../../store/blobs.ts";
 import { ObjectDamaged } from "../../store/damaged_objects.ts";
 import { findVerifier, type ObjectFile, recordDamage } from "./read_verifier.ts";
 import type { PartRow } from "../../store/rows/catalog_rows.ts";
+import { isUnchangedOrGrown } from "../catalog/file_evidence.ts";
 import type { HotObject } from "../catalog/hot_objects.ts";
 import { FileBuckets } from "./file_buckets.ts";
 import { BytesObject, FileObject } from "../files/file_object.ts";
@@ -163,7 +164,8 @@ export class FileBlobs implements Blobs<FileBlob> {
     const { files, tree } = this.#context;
     const path = this.#pathOf(source);
     const size = (await look(() => files.stat(path)))?.size;
-    if (size === undefined) throw new BlobGone();
+    const seen = source.kind === "file" ? source.stat : undefined;
+    if (size === undefined || (seen !== undefined && seen.size !== size)) throw new BlobGone();
     const row = source.kind === "file" ? source.hot?.row ?? source.noncurrent : undefined;
     if (size <= INLINE_BODY_BYTES_MAX) {
       const { bucket, key } = row ?? to;
@@ -474,8 +476,7 @@ export class FileBlobs implements Blobs<FileBlob> {
     if (seen === undefined) return true;
     try {
       const now = await look(() => this.#context.files.stat(path));
-      if (now?.size === seen.size) return now.mtimeMs === seen.mtimeMs;
-      return now?.ino === seen.ino && now.size > seen.size;
+      return now !== undefined && isUnchangedOrGrown(seen, now);
     } catch {
       return false; // The next attempt's lookup reports a disk that keeps failing.
     }

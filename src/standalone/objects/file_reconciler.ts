@@ -36,7 +36,13 @@ import { newStamp } from "../../store/version_id.ts";
 import { externalChange } from "../../store/rules/changes.ts";
 import { REUSED_BYTES_MIN } from "../../store/rules/replication_queue.ts";
 import { WRONG_HASH } from "../../store/damaged_objects.ts";
-import { ctimeToRecord, hasNewCtime, isEdited, isJustChanged } from "../catalog/file_evidence.ts";
+import {
+  ctimeToRecord,
+  hasNewCtime,
+  isEdited,
+  isJustChanged,
+  isUnchangedOrGrown,
+} from "../catalog/file_evidence.ts";
 import {
   factsOfFile,
   type FileFacts,
@@ -511,9 +517,6 @@ function isComparable(row: ObjectRow | undefined, stat: FileStat): boolean {
   return row?.size === stat.size && row.etag !== null;
 }
 
-/** Returns whether `now` is the file `before`, either unchanged or with more bytes. */
 function isSameOrLonger(before: FoundFile, { path, stat }: FoundFile): boolean {
-  if (path !== before.path || stat.ino !== before.stat.ino) return false;
-  return stat.size > before.stat.size ||
-    (stat.size === before.stat.size && stat.mtimeMs === before.stat.mtimeMs);
+  return path === before.path && isUnchangedOrGrown(before.stat, stat);
 }
