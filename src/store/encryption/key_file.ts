@@ -109,8 +109,8 @@ export function hasLostKey(
 }
 
 /**
- * Records the fingerprints of the key file's keys. An earlier one stays only if its key has moved
- * to the `configured` ones.
+ * Records the fingerprints of the key file's keys. If the file is gone, those of the keys that have
+ * moved to the `configured` ones stay.
  */
 export async function recordFingerprints(
   dataDir: string,
@@ -120,7 +120,7 @@ export async function recordFingerprints(
   const known = readFingerprints(dataDir, files);
   const moved = configured.map(fingerprintOf).filter((it) => known.includes(it));
   const present = readKeyFile(dataDir, files).map(fingerprintOf);
-  const text = [...new Set([...present, ...moved])].join("\n");
+  const text = (present.length > 0 ? present : moved).join("\n");
   if (text === known.join("\n")) return;
   // A full disk must not keep the server from starting.
   await Promise.try(() => replaceFile(files, fingerprintsPath(dataDir), text, { isPrivate: true }))
