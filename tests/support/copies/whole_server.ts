@@ -33,9 +33,17 @@ export async function startSource(options: SourceOptions) {
 }
 
 export function clientOf(url: string, { accessKeyId, secretAccessKey } = ADMIN) {
-  const client = new AwsClient({ accessKeyId, secretAccessKey, service: "s3", retries: 3 });
+  const client = new AwsClient({ accessKeyId, secretAccessKey, service: "s3", retries: 0 });
   const send = async (method: string, path: string, body?: BodyInit, headers = {}) => {
-    const response = await client.fetch(url + path, { method, body, headers });
+    const attempt = () => client.fetch(url + path, { method, body, headers });
+    let response = await attempt();
+    // The retries of aws4fetch leave each refusal's body open, which fails Deno's leak check.
+    for (const pauseMs of [25, 50, 100]) {
+      if (response.status < 500 && response.status !== 429) break;
+      await response.body?.cancel();
+      await new Promise((resolve) => setTimeout(resolve, pauseMs));
+      response = await attempt();
+    }
     const bytes = await response.bytes();
     const text = new TextDecoder().decode(bytes);
     return { status: response.status, headers: response.headers, bytes, text };
