@@ -59,7 +59,8 @@ export interface KeyIndex<Blob> extends api.IndexQueries, AsyncDisposable {
   listEventQueues(countMax?: number): Promise<readonly EventQueue[]>;
   /**
    * Returns up to about `limit` events, oldest first, starting after the queued event `after` if it
-   * is given. The events of one key are in the order of its changes.
+   * is given. The events of one key are in the order of its changes. The result MUST be empty only
+   * if no such event waits.
    */
   listEvents(
     queue: EventQueue,

@@ -5,6 +5,7 @@
 
 import { eachLimited } from "../../../base/async/concurrency.ts";
 import { sleep } from "../../../base/async/timers.ts";
+import { LIMITS } from "../../../base/limits.ts";
 import type { EventQueue, QueuedEvent } from "../../../store/model.ts";
 import {
   type ClusterRecord,
@@ -76,11 +77,23 @@ export class PeerEvents {
     // A batch contains all events of a key, so the next batch starts at the following key.
     const last = after && nameKey(objectName(after.bucket, after.key));
     const from = last !== undefined && names.has(last) ? 1 + [...names.keys()].indexOf(last) : 0;
-    const asked = names.values().drop(from).take(limit).toArray();
+    // An empty result means an empty queue, so the search continues past delivered events.
+    const rest = names.values();
+    for (let skipped = 0; skipped < from; skipped++) rest.next();
+    for (let size = limit;; size = Math.min(2 * size, LIMITS.listKeysMax)) {
+      const asked = rest.take(size).toArray();
+      if (asked.length === 0) return [];
+      const waiting = (await this.#read(queue, asked)).filter((events) => events.length > 0);
+      if (waiting.length > 0) return waiting.slice(0, limit).flat();
+    }
+  }
+
+  /** Returns the undelivered events of each record. */
+  async #read(queue: EventQueue, names: readonly RecordName[]): Promise<QueuedEvent[][]> {
     // A local record may come from a proposal that is later lost. A quorum read returns only chosen
     // records.
-    const found = await this.#options.quorum.read(asked);
-    return asked.flatMap((name, index) => {
+    const found = await this.#options.quorum.read(names);
+    return names.map((name, index) => {
       const events = eventsOf(found[index]).filter(({ target }) => target === queue.target);
       if (events.length === 0) this.#forget(queue, name);
       return events.map((event) => ({ ...event, bucket: name.bucket, key: name.key }));
