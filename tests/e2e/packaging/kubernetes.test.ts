@@ -150,7 +150,7 @@ async function install(kubernetes: Kubernetes, changes: object, secrets = {}) {
     let run;
     await until(async () => {
       run = await kubernetes.tryRun("kubectl exec zs3-0 -- zs3 status");
-      const members = new Set(run.stdout.match(/zs3-\d(?=\.zs3-nodes)/g));
+      const members = new Set(run.stdout.match(/^ +zs3-\d(?=\.zs3-nodes)/gm));
       return run.code === 0 && members.size === nodes;
     }, () => `${nodes} healthy nodes in:\n${run.stdout}${run.stderr}`);
   }
