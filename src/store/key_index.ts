@@ -59,8 +59,8 @@ export interface KeyIndex<Blob> extends api.IndexQueries, AsyncDisposable {
   listEventQueues(countMax?: number): Promise<readonly EventQueue[]>;
   /**
    * Returns up to about `limit` events, oldest first, starting after the queued event `after` if it
-   * is given. The events of one key are in the order of its changes. The result MUST be empty only
-   * if no such event waits.
+   * is given. The events of one key are in the order of its changes. The result MUST NOT be empty
+   * if there is such an event.
    */
   listEvents(
     queue: EventQueue,

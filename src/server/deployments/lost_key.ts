@@ -37,7 +37,7 @@ export async function openLostKeyCheck(
 ): Promise<LostKeyCheck> {
   const isLost = (): boolean => hasLostKey(dataDir, encryptionKeys, diskFiles);
   const record = (): Promise<void> => recordFingerprints(dataDir, encryptionKeys, diskFiles);
-  // The server reads its keys only at the start, so they outlive the file until the next one.
+  // A key that was present at startup stays in memory, even if its file is lost later.
   const isInMemory = !isLost();
   if (isInMemory) await record();
   const describe = (effect: string) => describeLostKey(store, dataDir, effect, isInMemory);
@@ -51,7 +51,10 @@ export async function openLostKeyCheck(
   let searching: Promise<boolean> | undefined;
   return async () => {
     // A data directory that cannot be read is reported as an outage.
-    if (isInMemory && !unlessThrown(Error, isLost)) return searching = undefined;
+    if (isInMemory && !unlessThrown(Error, isLost)) {
+      searching = undefined;
+      return undefined;
+    }
     try {
       const isNeeded = await waitAtMost(systemTimers, SEARCH_WAIT_MS, searching ??= search());
       if (isNeeded === undefined) {

@@ -77,9 +77,10 @@ export class PeerEvents {
     // A batch contains all events of a key, so the next batch starts at the following key.
     const last = after && nameKey(objectName(after.bucket, after.key));
     const from = last !== undefined && names.has(last) ? 1 + [...names.keys()].indexOf(last) : 0;
-    // An empty result means an empty queue, so the search continues past delivered events.
+    // This avoids `drop`, whose iterator the first `take` would close.
     const rest = names.values();
     for (let skipped = 0; skipped < from; skipped++) rest.next();
+    // An empty result means an empty queue, so the search continues past delivered events.
     for (let size = limit;; size = Math.min(2 * size, LIMITS.listKeysMax)) {
       const asked = rest.take(size).toArray();
       if (asked.length === 0) return [];
