@@ -2,14 +2,12 @@
 
 import type { Disk } from "../../base/disk/disk.ts";
 import type { OpenFile } from "../../base/disk/files.ts";
-import { openChunkStream, RESPONSE_CHUNK_BYTES_MIN } from "../../base/http/chunk_stream.ts";
+import { openChunkStream } from "../../base/http/chunk_stream.ts";
 import type { ByteRange, ObjectInfo, OpenObject } from "../../store/object_store.ts";
 import { READ_WHOLE_BYTES_MAX } from "../../store/hashed_body.ts";
 
 /** The duration of a read from which its file counts as cold, even on a disk that seemed fast. */
 const COLD_READ_MS = 30;
-/** A stream holds two chunks for a client that does not read, so it saves no memory below this. */
-const UNSTREAMED_BYTES_MAX = 2 * RESPONSE_CHUNK_BYTES_MIN;
 
 /** Inspects the chunks of a whole object before they are sent. An error fails the stream. */
 export type Verifier = (chunk: Uint8Array, isLast: boolean) => void | Promise<void>;
@@ -55,7 +53,8 @@ export class FileObject implements OpenObject {
     const size = (range?.end ?? this.info.size - 1) - start + 1;
     const { disk } = this.#reading;
     const verify = size === this.info.size ? this.#reading.verify : undefined;
-    if (size <= (verify ? READ_WHOLE_BYTES_MAX : UNSTREAMED_BYTES_MAX) && disk.isDirect) {
+    // A stream frees its buffers at once. Larger whole bodies would force full collections.
+    if (size <= READ_WHOLE_BYTES_MAX && disk.isDirect) {
       return disk.measure(size, () => readSlice(this.info, this.#file, start, size));
     }
     if (start > 0) this.#file.seekSync(start);
