@@ -75,13 +75,17 @@ export class LoadRule {
     const addsWorker = loads.length < this.#threadsMax &&
       nowMs - (this.#busySinceMs ?? nowMs) >= BUSY_MS_MIN;
     if (addsWorker) this.#busySinceMs = undefined;
-    return { addsWorker, moves: planMoves(shares, this.#concurrency) };
+    return { addsWorker, moves: planMoves(shares, this.#concurrency, inFlight) };
   }
 }
 
-function planMoves(shares: readonly number[], concurrency: number): number[] {
+function planMoves(shares: readonly number[], concurrency: number, inFlight: number): number[] {
   // A lone client is fastest on the main thread, and so is a request that a worker would forward.
-  if (concurrency < CONCURRENCY_MIN) return shares.map((_, at) => at === 0 ? 0 : CONCURRENCY_MIN);
+  if (concurrency < CONCURRENCY_MIN) {
+    // On average, a client reconnects once per thread until it reaches the main one.
+    const count = Math.max(CONCURRENCY_MIN, inFlight * shares.length);
+    return shares.map((_, at) => at === 0 ? 0 : count);
+  }
   const least = Math.min(...shares);
   const count = Math.ceil(concurrency / shares.length);
   return shares.map((share) => share >= BUSY_SHARE && least < share / 2 ? count : 0);

@@ -67,3 +67,7 @@ Deno.test("a busy thread gives up connections only while another has much less w
 Deno.test("without concurrent clients, only the workers give up connections", () => {
   assertEquals(openRule().decide([1, 0, 0.5], 1).moves.map(Boolean), [false, true, true]);
 });
+
+Deno.test("a worker that only forwards requests may give up all of its connections at once", () => {
+  assertEquals(openRule().decide([1, 0.5], 0, 16).moves, [0, 32]);
+});
