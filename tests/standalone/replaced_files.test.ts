@@ -10,11 +10,15 @@ import {
   pattern,
   put,
   readBytes,
+  readText,
 } from "../contract/object_store/support.ts";
 import { TempDir } from "../support/temp_dir.ts";
 
 /** The sizes of the old and the new file. Files of up to 64 KiB are read at once. */
-const SIZES = [[5_000, 12], [12, 5_000], [70_000, 12], [70_000, 70_000], [70_000, 90_000]];
+const SIZES = [[5_000, 12], [12, 12], [12, 5_000], [70_000, 12], [70_000, 70_000], [
+  70_000,
+  90_000,
+]];
 /** With any checksum, a copy inherits the hashes of its source instead of computing them. */
 const CHECKSUM = { algorithm: "CRC32", value: "AAAAAA==", type: "FULL_OBJECT" };
 
@@ -56,3 +60,31 @@ for (const [name, read] of Object.entries(READERS)) {
     });
   }
 }
+
+Deno.test("a small file that is replaced by one of the same size and mtime is not damaged", async () => {
+  await using temp = await TempDir.make();
+  const [dataDir, other] = [`${temp.path}/data`, `${temp.path}/other`];
+  const path = `${dataDir}/${BUCKET}/key`;
+  await Deno.mkdir(dataDir);
+  await using store = await openFileStore({ dataDir, durability: "relaxed" });
+  await createBucket(store, BUCKET);
+  await put(store, "key", "old");
+  await store.index.tree.flush();
+  store.blobs.evictCached(at("key"));
+  const { mtime } = await Deno.stat(path);
+  await Deno.writeTextFile(other, "new");
+  await Deno.utime(other, mtime, mtime);
+  const find = store.index.find.bind(store.index);
+  // The file changes after the first lookup, and its row before the second one.
+  store.index.find = async (target) => {
+    store.index.find = async () => {
+      delete store.index.find;
+      await put(store, "key", "new");
+      return await find(target);
+    };
+    const found = await find(target);
+    await Deno.rename(other, path);
+    return found;
+  };
+  assertEquals(await readText(store, "key"), "new");
+});

@@ -425,7 +425,7 @@ export class FileBlobs implements Blobs<FileBlob> {
         object.size,
         () => tree.run(object.bucket, readObject, path, object),
       );
-    const { value: bytes, isThere } = await this.#access(blob, read, object);
+    const { value: bytes, isThere } = await this.#access(blob, read, object, verify !== undefined);
     if (bytes === undefined || !isThere) throw new BlobGone();
     await verify?.(bytes, true);
     return bytes;
@@ -447,10 +447,11 @@ export class FileBlobs implements Blobs<FileBlob> {
     blob: StoredBlob,
     open: (path: string) => T | Promise<T>,
     target: KeyAddress | undefined,
+    isHashCompared: boolean = false,
   ): Promise<{ value: T; isThere: boolean }> {
     try {
       const opening = open(this.#pathOf(blob));
-      const isThere = this.#isThere(blob);
+      const isThere = this.#isThere(blob, isHashCompared);
       return { value: await opening, isThere: await isThere };
     } catch (error) {
       // A write to a longer key may just have moved the file, and put a directory in its place.
@@ -459,11 +460,16 @@ export class FileBlobs implements Blobs<FileBlob> {
     }
   }
 
-  /** Returns whether a file that was just opened still belongs to the blob's version. */
-  #isThere(blob: FileBlob): boolean | Promise<boolean> {
+  /**
+   * Returns whether a file that was just opened still belongs to the blob's version. A caller that
+   * compares the hash notices a replaced file by itself, which saves a system call.
+   */
+  #isThere(blob: FileBlob, isHashCompared: boolean = false): boolean | Promise<boolean> {
     if (blob.kind !== "file") return true;
     const { read } = this.#context.catalog;
-    if (blob.hot !== undefined) return read.isCurrent(blob.hot) && this.#isSameFile(blob);
+    if (blob.hot !== undefined) {
+      return read.isCurrent(blob.hot) && (isHashCompared || this.#isSameFile(blob));
+    }
     const row = blob.noncurrent;
     return row === undefined || read.findVersionAt(row.bucket, row.key, row.id)?.etag === row.etag;
   }

@@ -16,7 +16,7 @@ import type { ObjectInfo } from "../../store/object_store.ts";
 import type { VersionRow } from "../../store/rows/catalog_rows.ts";
 import { READ_WHOLE_BYTES_MAX } from "../../store/hashed_body.ts";
 import { isCache } from "../../store/quota.ts";
-import { isJustChanged } from "../catalog/file_evidence.ts";
+import { isJustChanged, isUnchangedOrGrown } from "../catalog/file_evidence.ts";
 import type { HotObject } from "../catalog/hot_objects.ts";
 import type { Verifier } from "../files/file_object.ts";
 import type { FileStoreContext } from "./file_store_context.ts";
@@ -118,11 +118,12 @@ function findPartSizes(
  */
 export function recordDamage(
   { catalog, files, damaged, tree }: Context,
-  { path, hot, noncurrent }: ObjectFile,
+  { path, stat: seen, hot, noncurrent }: ObjectFile,
 ): boolean {
   const stat = files.stat(path);
   const info = hot?.info ?? (noncurrent && noncurrentInfo(noncurrent));
   if (stat === undefined || info === undefined) return false;
+  if (seen !== undefined && !isUnchangedOrGrown(seen, stat)) return false;
   if (hot !== undefined && !describesFile(hot.row, stat)) return false;
   // An edit with the same size and mtime may have been recorded during the read.
   if (hot && catalog.read.findObject(info.bucket, info.key)?.etag !== hot.row.etag) {
