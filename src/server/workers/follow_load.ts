@@ -9,6 +9,7 @@
 import { Background } from "../../base/async/background.ts";
 import type { LoopTracker } from "../../base/async/run_record.ts";
 import type { Timers } from "../../base/async/timers.ts";
+import { KiB } from "../../base/limits.ts";
 import type { LoadMeter, ThreadLoad } from "./load_meter.ts";
 import type { Workers } from "./workers.ts";
 
@@ -18,6 +19,11 @@ export const BUSY_MS_MIN = 1_000; // how long the threads must stay busy before 
 export const BUSY_SHARE = 0.6;
 /** One client can have two requests in flight, because the end of a response is reported late. */
 export const CONCURRENCY_MIN = 3;
+/**
+ * The mean body size from which a worker helps on two cores. With smaller requests, the second core
+ * is needed for syncs, garbage collection and local clients, and a worker costs a tenth of the speed.
+ */
+export const TWO_CORE_BODY_BYTES_MIN = 128 * KiB;
 
 export interface FollowLoadOptions {
   readonly threadsMax: number;
@@ -65,7 +71,11 @@ export class LoadRule {
 
   /** `loads` has the latest sample of each thread, starting with the main thread. */
   decide(nowMs: number, loads: readonly ThreadLoad[], inFlight: number): Decision {
-    const seen = loads.flatMap(({ concurrency }) => concurrency ?? []);
+    const bodyBytesMin = this.#threadsMax === 2 ? TWO_CORE_BODY_BYTES_MIN : 0;
+    const seen = loads.flatMap(({ concurrency, bodyBytes }) => {
+      if (concurrency === undefined) return [];
+      return bodyBytes >= bodyBytesMin ? concurrency : 0;
+    });
     // Large transfers can all outlast a sample.
     this.#concurrency = seen.length > 0 ? Math.max(...seen) : Math.min(this.#concurrency, inFlight);
     const shares = loads.map(({ cpuShare }) => cpuShare);
@@ -80,9 +90,9 @@ export class LoadRule {
 }
 
 function planMoves(shares: readonly number[], concurrency: number, inFlight: number): number[] {
-  // A lone client is fastest on the main thread, and so is a request that a worker would forward.
+  // A lone client is fastest on the main thread, and so are requests that do not suit a worker.
   if (concurrency < CONCURRENCY_MIN) {
-    // On average, a client reconnects once per thread until it reaches the main one.
+    // To reach the main thread, a client needs about as many reconnections as there are threads.
     const count = Math.max(CONCURRENCY_MIN, inFlight * shares.length);
     return shares.map((_, at) => at === 0 ? 0 : count);
   }

@@ -15,6 +15,8 @@ export interface ThreadLoad {
    * A request that a worker cannot answer counts as 0. Undefined if the thread has answered none.
    */
   readonly concurrency: number | undefined;
+  /** The mean size of the bodies that those requests transferred. */
+  readonly bodyBytes: number;
 }
 
 export interface LoadSources {
@@ -53,10 +55,13 @@ export class LoadMeter {
     const [nowMs, cpuMs] = [performance.now(), readCpuMs()];
     const cpuShare = (cpuMs - this.#sampledCpuMs) / Math.max(1, nowMs - this.#sampledAtMs);
     [this.#sampledAtMs, this.#sampledCpuMs] = [nowMs, cpuMs];
-    const counts = this.#answered.splice(0)
+    const answered = this.#answered.splice(0);
+    const counts = answered
       .map(({ record, inFlight }) => this.#sources.isForWorker?.(record) === false ? 0 : inFlight)
       .sort((a, b) => a - b);
-    return { cpuShare, concurrency: counts[counts.length >> 1] };
+    const totalBytes = answered.reduce((sum, { record }) => sum + transferredBytes(record), 0);
+    const bodyBytes = totalBytes / Math.max(1, answered.length);
+    return { cpuShare, concurrency: counts[counts.length >> 1], bodyBytes };
   }
 
   /**
@@ -88,6 +93,10 @@ export class LoadMeter {
     if (response.ok && isRead) response.headers.set("connection", "close");
     return response;
   }
+}
+
+function transferredBytes({ method, receivedBytes = 0, sentBytes = 0 }: RequestRecord): number {
+  return receivedBytes + (method === "HEAD" ? 0 : sentBytes);
 }
 
 function readCpuMs(): number {

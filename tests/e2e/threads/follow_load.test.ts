@@ -9,7 +9,6 @@ import { RawClient } from "../../support/clients/raw_client.ts";
 import { IS_EXHAUSTIVE } from "../../support/exhaustive.ts";
 import {
   CAN_FAKE_CORES,
-  countCores,
   countWorkers,
   largeMachine,
 } from "../../support/programs/large_machine.ts";
@@ -99,7 +98,7 @@ for (const isTls of IS_EXHAUSTIVE ? [false, true] : [false]) {
     await using temp = await TempDir.make();
     const environment = await largeMachine(temp.path);
     // The smaller budget allows three threads.
-    const threads = Math.min(IS_EXHAUSTIVE ? 8 : 3, await countCores(environment));
+    const threads = IS_EXHAUSTIVE ? 8 : 3;
     const flags = [
       "--buckets=bkt,limited:size=1G",
       "--log-level=error",

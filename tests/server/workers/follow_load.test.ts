@@ -3,16 +3,18 @@ import {
   BUSY_MS_MIN,
   LoadRule,
   SAMPLE_INTERVAL_MS,
+  TWO_CORE_BODY_BYTES_MIN,
 } from "../../../src/server/workers/follow_load.ts";
+import { LoadMeter } from "../../../src/server/workers/load_meter.ts";
 
 const SAMPLES_NEEDED = BUSY_MS_MIN / SAMPLE_INTERVAL_MS + 1;
 
 /** Feeds a rule with samples on a fake clock. */
-function openRule(threadsMax = 8) {
+function openRule(threadsMax = 8, bodyBytes = 1) {
   const rule = new LoadRule(threadsMax);
   let nowMs = 0;
   const decide = (shares: number[], concurrency: number | undefined, inFlight = 0) => {
-    const loads = shares.map((cpuShare) => ({ cpuShare, concurrency }));
+    const loads = shares.map((cpuShare) => ({ cpuShare, concurrency, bodyBytes }));
     return rule.decide(nowMs += SAMPLE_INTERVAL_MS, loads, inFlight);
   };
   /** Repeats a sample, and returns the numbers of those that added a worker, starting at 1. */
@@ -46,7 +48,7 @@ Deno.test("no worker is added where it would not help", () => {
   for (const [name, sample] of Object.entries(cases)) {
     assertEquals(openRule().repeat(100, ...sample), [], name);
   }
-  assertEquals(openRule(2).repeat(100, [1, 1], 20), [], "the maximum");
+  assertEquals(openRule(3).repeat(100, [1, 1, 1], 20), [], "the maximum");
 });
 
 Deno.test("transfers that outlast a sample count until they end", () => {
@@ -70,4 +72,21 @@ Deno.test("without concurrent clients, only the workers give up connections", ()
 
 Deno.test("a worker that only forwards requests may give up all of its connections at once", () => {
   assertEquals(openRule().decide([1, 0.5], 0, 16).moves, [0, 32]);
+});
+
+Deno.test("on two cores, only large bodies get a worker, and small ones leave it", () => {
+  const [small, large] = [-1, 0].map((more) => openRule(2, TWO_CORE_BODY_BYTES_MIN + more));
+  assertEquals(small.repeat(100, [1], 20), []);
+  assertEquals(large.repeat(SAMPLES_NEEDED, [1], 20), [SAMPLES_NEEDED]);
+  assertEquals(small.decide([1, 0], 20, 20).moves, [0, 40]);
+  assertEquals(large.decide([1, 0], 20, 20).moves, [10, 0]);
+});
+
+Deno.test("a sample has the mean size of the transferred bodies", () => {
+  const meter = new LoadMeter({ countInFlight: () => 5 });
+  const log = meter.watching({ request() {} });
+  log.request({ method: "PUT", receivedBytes: 100, sentBytes: 0 });
+  log.request({ method: "GET", sentBytes: 200 });
+  log.request({ method: "HEAD", sentBytes: 9000 });
+  assertEquals([meter.sample().bodyBytes, meter.sample().bodyBytes], [100, 0]);
 });

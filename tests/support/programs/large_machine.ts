@@ -1,19 +1,15 @@
 /** Runs the program with the default threads of an eight-core machine (see large_machine.c). */
 
 import { fileURLToPath } from "node:url";
-import { findTool, runTool, skipUnlessRequired } from "../clients/tools.ts";
+import { findTool, runTool } from "../clients/tools.ts";
 import { until } from "../until.ts";
 import { BUSY_MS_MIN } from "../../../src/server/workers/follow_load.ts";
 
 const BURST_REQUESTS = 32;
 const SOURCE = fileURLToPath(new URL("large_machine.c", import.meta.url));
 const compiler = Deno.build.os === "linux" ? findTool("gcc") : undefined;
-if (compiler !== undefined && navigator.hardwareConcurrency < 2) {
-  // The library cannot hide a cgroup's CPU quota.
-  skipUnlessRequired("workers need at least two cores");
-}
 
-export const CAN_FAKE_CORES = compiler !== undefined && navigator.hardwareConcurrency >= 2;
+export const CAN_FAKE_CORES = compiler !== undefined;
 
 /**
  * Builds the library in `dir`, and returns the program's environment. Any work counts as a full
@@ -23,13 +19,6 @@ export async function largeMachine(dir: string): Promise<Record<string, string>>
   const library = `${dir}/large_machine.so`;
   await runTool(compiler, ["-shared", "-fPIC", "-o", library, SOURCE, "-ldl"]);
   return { LD_PRELOAD: library, ZS3_TEST_BUSY: "1", ZS3_THREADS: "" };
-}
-
-/** Returns the number of cores that a process with this environment sees, which a quota limits. */
-export async function countCores(environment: Record<string, string>): Promise<number> {
-  const words = ["eval", "console.log(String(navigator.hardwareConcurrency))"];
-  const deno = { path: Deno.execPath(), version: "" };
-  return Number((await runTool(deno, words, { environment })).stdout);
 }
 
 /** Returns the number of workers that listen on the server's IPv4 port. */
