@@ -61,7 +61,7 @@ for (const [name, read] of Object.entries(READERS)) {
   }
 }
 
-Deno.test("a small file that is replaced by one of the same size and mtime is not damaged", async () => {
+Deno.test("a read is retried if a file of the same size and mtime arrives before its row", async () => {
   await using temp = await TempDir.make();
   const [dataDir, other] = [`${temp.path}/data`, `${temp.path}/other`];
   const path = `${dataDir}/${BUCKET}/key`;

@@ -3,11 +3,17 @@
 import type { Disk } from "../../base/disk/disk.ts";
 import type { OpenFile } from "../../base/disk/files.ts";
 import { openChunkStream } from "../../base/http/chunk_stream.ts";
+import { KiB } from "../../base/limits.ts";
 import type { ByteRange, ObjectInfo, OpenObject } from "../../store/object_store.ts";
 import { READ_WHOLE_BYTES_MAX } from "../../store/hashed_body.ts";
 
 /** The duration of a read from which its file counts as cold, even on a disk that seemed fast. */
 const COLD_READ_MS = 30;
+/**
+ * Leaves room for one encrypted chunk with its nonce and tag. A larger body is streamed, so that the
+ * listener can free its buffers, which would otherwise cause full garbage collections.
+ */
+const UNSTREAMED_BYTES_MAX = READ_WHOLE_BYTES_MAX + KiB;
 
 /** Inspects the chunks of a whole object before they are sent. An error fails the stream. */
 export type Verifier = (chunk: Uint8Array, isLast: boolean) => void | Promise<void>;
@@ -53,8 +59,7 @@ export class FileObject implements OpenObject {
     const size = (range?.end ?? this.info.size - 1) - start + 1;
     const { disk } = this.#reading;
     const verify = size === this.info.size ? this.#reading.verify : undefined;
-    // A stream frees its buffers at once. Larger whole bodies would force full collections.
-    if (size <= READ_WHOLE_BYTES_MAX && disk.isDirect) {
+    if (size <= (verify ? READ_WHOLE_BYTES_MAX : UNSTREAMED_BYTES_MAX) && disk.isDirect) {
       return disk.measure(size, () => readSlice(this.info, this.#file, start, size));
     }
     if (start > 0) this.#file.seekSync(start);
