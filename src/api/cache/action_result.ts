@@ -4,6 +4,7 @@
  */
 
 import { BinaryReader, WireType } from "@bufbuild/protobuf/wire";
+import type { TimeSlice } from "../../base/async/concurrency.ts";
 
 export interface BlobReference {
   /** "tree" if the blob is a `Tree` message, which names further blobs. */
@@ -29,28 +30,32 @@ export const TREE: Schema = { 1: DIRECTORY, 2: DIRECTORY }; // root and children
 const HASH_CHARS_MIN = 32; // MD5, the shortest of the protocol's hashes
 
 /** Returns the blobs that a message names, or undefined if the bytes are not such a message. */
-export function findReferences(message: Uint8Array, schema: Schema): BlobReference[] | undefined {
+export async function findReferences(
+  message: Uint8Array,
+  schema: Schema,
+  turn: TimeSlice,
+): Promise<BlobReference[] | undefined> {
   const references: BlobReference[] = [];
   try {
-    collect(message, schema, references);
+    for (const reference of readReferences(message, schema)) {
+      // Bazel never downloads the empty blob, and need not upload it.
+      if (reference.size !== 0) references.push(reference);
+      if (turn.isOver) await turn.rest();
+    }
     return references;
   } catch {
     return undefined;
   }
 }
 
-function collect(message: Uint8Array, schema: Schema, references: BlobReference[]): void {
+function* readReferences(message: Uint8Array, schema: Schema): Generator<BlobReference> {
   const reader = new BinaryReader(message);
   while (reader.pos < reader.len) {
     const [number, type] = reader.tag();
     const field = type === WireType.LengthDelimited ? schema[number] : undefined;
     if (field === undefined) reader.skip(type, number);
-    else if (typeof field === "object") collect(reader.bytes(), field, references);
-    else {
-      const reference = parseDigest(reader.bytes(), field);
-      // Bazel never downloads the empty blob, and need not upload it.
-      if (reference.size !== 0) references.push(reference);
-    }
+    else if (typeof field === "object") yield* readReferences(reader.bytes(), field);
+    else yield parseDigest(reader.bytes(), field);
   }
 }
 

@@ -82,7 +82,7 @@ class BlobCheck {
     using _reservation = await this.#memory.take(bytes, caller, bytes);
     const body = object.body();
     const message = body instanceof Uint8Array ? body : await new Response(body).bytes();
-    const references = findReferences(message, schema);
+    const references = await findReferences(message, schema, this.#turn);
     if (references === undefined && schema === TREE) throw miss("The action names a broken tree.");
     // Other tools, such as ccache with layout=bazel, store data in ac/ that names no blobs.
     await this.#requireAll(references ?? []);

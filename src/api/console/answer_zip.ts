@@ -7,6 +7,7 @@
  */
 
 import { makeZip } from "client-zip";
+import { TimeSlice } from "../../base/async/concurrency.ts";
 import type { Handler } from "../../base/http/http_port.ts";
 import { openIncomingRequest } from "../../base/http/incoming_request.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -47,7 +48,7 @@ export async function answerZip(
   const payload = openPayload(request, authentication);
   using reservation = await memory.take(payload.length, caller, LIMITS.zipManifestBytesMax);
   const form = await readSmallBody(payload, LIMITS.zipManifestBytesMax);
-  const manifest = parseManifest(new TextDecoder().decode(form));
+  const manifest = await parseManifest(new TextDecoder().decode(form));
 
   const entries = readEntries(manifest, exchange, handle);
   const held = reservation.move();
@@ -78,10 +79,12 @@ async function* readEntries(
 ): AsyncGenerator<ZipEntry, void> {
   const headers = [...raw.headers].filter(([name]) => !FORM_HEADER.test(name));
   const origin = raw.url.slice(0, raw.url.indexOf("/_zs3/"));
-  const names = new EntryNames(objects.map(([key]) => key.slice(prefix.length)));
+  const turn = new TimeSlice();
+  const names = await EntryNames.of(objects.map(([key]) => key.slice(prefix.length)), turn);
   const errorsName = names.claim(ERRORS_NAME);
   const errors: string[] = [];
   for (const [key, ownQuery] of objects) {
+    if (turn.isOver) await turn.rest();
     // A URL parser would drop the segment and address another key.
     if (key.split("/").includes(".")) {
       errors.push(`${JSON.stringify(key)}: a URL cannot contain the segment "."`);

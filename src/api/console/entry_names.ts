@@ -1,5 +1,7 @@
 /** Names the entries of a ZIP file, so that none collide or leave the target folder. */
 
+import type { TimeSlice } from "../../base/async/concurrency.ts";
+
 export class EntryNames {
   /** The folded paths of all entries, sorted. A set of their ancestors could be far larger. */
   readonly #paths: readonly string[];
@@ -9,8 +11,17 @@ export class EntryNames {
   #number = 2;
 
   /** Takes the paths of all entries. A folder's path ends with "/". */
-  constructor(paths: readonly string[]) {
-    this.#paths = paths.map((path) => fold(sanitize(path))).sort();
+  static async of(paths: readonly string[], turn: TimeSlice): Promise<EntryNames> {
+    const folded: string[] = [];
+    for (const path of paths) {
+      if (turn.isOver) await turn.rest();
+      folded.push(fold(sanitize(path)));
+    }
+    return new EntryNames(folded.sort());
+  }
+
+  private constructor(paths: readonly string[]) {
+    this.#paths = paths;
   }
 
   /**

@@ -1,5 +1,6 @@
 /** Parses the list of objects for a ZIP download. */
 
+import { TimeSlice } from "../../base/async/concurrency.ts";
 import { invalidRequest, S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { checkKey, isOperatorBucketName } from "../../store/names.ts";
@@ -17,7 +18,8 @@ export interface Manifest {
 }
 
 /** Parses a `text/plain` form with the single field `manifest`. Throws InvalidRequest. */
-export function parseManifest(form: string): Manifest {
+export async function parseManifest(form: string): Promise<Manifest> {
+  const turn = new TimeSlice();
   const { name, bucket, prefix, query, objects } = parseField(form);
   if (
     typeof name !== "string" || typeof bucket !== "string" || typeof prefix !== "string" ||
@@ -29,6 +31,7 @@ export function parseManifest(form: string): Manifest {
   }
   checkKey(name);
   for (const [key] of objects) {
+    if (turn.isOver) await turn.rest();
     checkKey(key);
     if (!key.startsWith(prefix) || key === prefix) throw invalid("has a key outside its prefix");
   }

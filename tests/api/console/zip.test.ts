@@ -1,5 +1,6 @@
 import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { EntryNames } from "../../../src/api/console/entry_names.ts";
+import { TimeSlice } from "../../../src/base/async/concurrency.ts";
 import { LIMITS } from "../../../src/base/limits.ts";
 import { openTestServer } from "../../support/clients/s3_client.ts";
 
@@ -9,28 +10,42 @@ function form(changes = {}) {
   return { body: `manifest=${JSON.stringify({ ...MANIFEST, ...changes })}\r\n` };
 }
 
-function namesOf(...paths) {
-  const names = new EntryNames(paths);
+async function namesOf(...paths) {
+  const names = await EntryNames.of(paths, new TimeSlice());
   return paths.map((path) => names.claim(path));
 }
 
-Deno.test("entry names stay inside the target folder, and are unique", () => {
+Deno.test("entry names stay inside the target folder, and are unique", async () => {
   assertEquals(
-    namesOf("/a", "../a", "a\\..\\b", "C:x.txt", "C_x.txt", "a//./b/", "a\nb", ".hidden", "b/.."),
+    await namesOf(
+      "/a",
+      "../a",
+      "a\\..\\b",
+      "C:x.txt",
+      "C_x.txt",
+      "a//./b/",
+      "a\nb",
+      ".hidden",
+      "b/..",
+    ),
     ["_/a", "_/a (2)", "a_.._b", "C_x.txt", "C_x (3).txt", "a/_/_/b/", "a_b", ".hidden", "b/_"],
   );
 });
 
-Deno.test("a file is renamed if a folder has its name, in either order", () => {
-  assertEquals(namesOf("f", "f.txt", "f/g"), ["f (2)", "f.txt", "f/g"]);
-  assertEquals(namesOf("F/g/h", "f/g", "f"), ["F/g/h", "f/g (2)", "f (3)"]);
-  assertEquals(namesOf("f", "f/", "f (2)/g"), ["f (3)", "f/", "f (2)/g"]);
+Deno.test("a file is renamed if a folder has its name, in either order", async () => {
+  assertEquals(await namesOf("f", "f.txt", "f/g"), ["f (2)", "f.txt", "f/g"]);
+  assertEquals(await namesOf("F/g/h", "f/g", "f"), ["F/g/h", "f/g (2)", "f (3)"]);
+  assertEquals(await namesOf("f", "f/", "f (2)/g"), ["f (3)", "f/", "f (2)/g"]);
 });
 
-Deno.test("files are renamed if Windows or macOS treats their names as equal", () => {
-  assertEquals(namesOf("A.txt", "a.txt", "a (2).txt"), ["A.txt", "a (2).txt", "a (2) (3).txt"]);
-  assertEquals(namesOf("\u00e9", "e\u0301"), ["\u00e9", "e\u0301 (2)"]);
-  assertEquals(namesOf("D/", "d/", "D/a", "d. /a"), ["D/", "d/", "D/a", "d. /a (2)"]);
+Deno.test("files are renamed if Windows or macOS treats their names as equal", async () => {
+  assertEquals(await namesOf("A.txt", "a.txt", "a (2).txt"), [
+    "A.txt",
+    "a (2).txt",
+    "a (2) (3).txt",
+  ]);
+  assertEquals(await namesOf("\u00e9", "e\u0301"), ["\u00e9", "e\u0301 (2)"]);
+  assertEquals(await namesOf("D/", "d/", "D/a", "d. /a"), ["D/", "d/", "D/a", "d. /a (2)"]);
 });
 
 Deno.test("a ZIP download needs a signature and a valid manifest", async () => {
