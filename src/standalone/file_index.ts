@@ -3,6 +3,7 @@
  * compares the key's file with its row and records external changes in the catalog.
  */
 
+import { pollIfDue } from "../base/async/concurrency.ts";
 import { KeyedQueue } from "../base/async/keyed_queue.ts";
 import { listConflictProblems } from "./journal/replaced_content.ts";
 import type { Aged, StaleWhileRevalidate } from "../base/async/stale_while_revalidate.ts";
@@ -358,6 +359,8 @@ export class FileIndex implements KeyIndex<FileBlob> {
   }
 
   async listVersions(bucket: string, query: api.VersionQuery): Promise<api.VersionPage> {
+    // Cached pages need no I/O, so a walk through a bucket would never let other requests in.
+    if (query.after !== undefined) await pollIfDue();
     const { disks } = this.#context.tree;
     await disks.prefetchFolder(bucket, query.prefix);
     const { versioning } = await this.#buckets.get(bucket);

@@ -25,7 +25,7 @@ import {
   type Task,
   type Writer,
 } from "./plan/task.ts";
-import { allSettled } from "../../base/async/concurrency.ts";
+import { allSettled, pollIfDue } from "../../base/async/concurrency.ts";
 import { Semaphore } from "../../base/async/semaphore.ts";
 import type { ImportTotals } from "../import/import_report.ts";
 
@@ -274,6 +274,7 @@ export async function visitKeys<Item>(
   await allSettled(Array.from({ length: COMMITTING_MAX }, async () => {
     for await (const item of shared) {
       using slot = await slots.acquire(1);
+      await pollIfDue(); // Unchanged keys need no I/O, and would keep other requests waiting.
       // The keys that wait for a slot would otherwise each run into the same outage.
       if (hasFailed) return;
       await visit(item, slot).catch((error) => {

@@ -1,6 +1,6 @@
 /** Lists and reads the earlier states of a running server's objects. It writes nothing. */
 
-import { eachLimited, inBatches } from "../../base/async/concurrency.ts";
+import { eachLimited, inBatches, pollIfDue } from "../../base/async/concurrency.ts";
 import { systemTimers, waitAtMost } from "../../base/async/timers.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import { ScratchSet } from "../../base/disk/scratch_set.ts";
@@ -118,6 +118,7 @@ async function readHistory(
   key: string,
   copies: Browsing["copies"],
 ): Promise<PastState[]> {
+  await pollIfDue();
   if (!await access.mayList(key)) return [];
   const versions = await readVersions(store, { bucket, key }, versioning !== undefined);
   if (!await access.mayRead(key)) {

@@ -1,5 +1,6 @@
 /** Carries out the request of one client. Only a restore that changes the bucket becomes a job. */
 
+import { pollIfDue } from "../../base/async/concurrency.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Log } from "../../base/log.ts";
 import { StartError } from "../../base/start_error.ts";
@@ -25,6 +26,7 @@ export async function restoreOrder(
     const options = { access, trustsVersions, onPlan: entries ? undefined : onPlan };
     let total: RestoreReport | undefined;
     for (const entry of entries ?? [order]) {
+      await pollIfDue();
       // This throws after a cancellation, which a series of unchanged entries would not notice.
       if (total !== undefined) await send({ kind: "progress", bytes: total.bytes });
       const request = { ...order, ...entry };
