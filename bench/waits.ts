@@ -13,7 +13,8 @@ import type { Sample } from "./harness/results.ts";
 import type { Benchmark } from "./harness/run.ts";
 import { BUCKET, startZs3, type Subject } from "./harness/subject.ts";
 import { mainThreadSeconds } from "./harness/usage.ts";
-import { SCENARIOS, type Step } from "./waits/scenarios.ts";
+import { SCENARIOS, WEBHOOK } from "./waits/scenarios.ts";
+import type { Step } from "./waits/steps.ts";
 
 const PROBE = `/${BUCKET}/probe`;
 const PROBE_INTERVAL_MS = 2;
@@ -38,8 +39,16 @@ export const benchmark: Benchmark = {
         await Deno.mkdir(path);
         return `${name}:dir=${path}`;
       }));
+      const { addr } = stack.use(
+        Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, () => new Response()),
+      );
       // A second thread could answer the probe, and hide the wait.
-      const words = [...build.command, "--threads=1", `--buckets=${[BUCKET, ...buckets]}`];
+      const words = [
+        ...build.command,
+        "--threads=1",
+        `--buckets=${[BUCKET, ...buckets]}`,
+        `--webhooks=${WEBHOOK}=http://127.0.0.1:${addr.port}/`,
+      ];
       const subject = stack.use(await startZs3(build.name, words, dir));
       await clientOf(subject)("PUT", PROBE, "probe");
       const credentials = await addUser(subject, "probe", BUCKET);

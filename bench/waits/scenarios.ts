@@ -1,24 +1,22 @@
 /** The most expensive requests that the limits in `limits.ts` allow. */
 
 import { Buffer } from "node:buffer";
+import { hash } from "node:crypto";
 import { gzipSync } from "node:zlib";
-import { LIMITS } from "../../src/base/limits.ts";
-
-export interface Step {
-  /** The name of the measurement, or undefined for a step that only prepares another. */
-  readonly title?: string;
-  readonly method: string;
-  readonly path: string;
-  readonly body?: string | Uint8Array<ArrayBuffer>;
-  readonly headers?: Readonly<Record<string, string>>;
-  readonly service?: "iam";
-  readonly isAnonymous?: boolean;
-  /** The status of a refusal that is also an acceptable response. */
-  readonly status?: number;
-}
-
-/** Each `yield` returns the body of the response. */
-type Steps = Generator<Step, void, string>;
+import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
+import { GiB, LIMITS } from "../../src/base/limits.ts";
+import {
+  callIam,
+  deleteAll,
+  get,
+  makePublic,
+  put,
+  readElement,
+  type Step,
+  type Steps,
+  tar,
+  times,
+} from "./steps.ts";
 
 export interface Scenario {
   /** The name of the scenario and of its bucket. */
@@ -42,9 +40,17 @@ export const SCENARIOS: readonly Scenario[] = [
   { name: "settings", steps: settings },
   { name: "heads", steps: heads },
   { name: "archive", steps: archives },
+  { name: "rules", steps: rules },
+  { name: "form", steps: form },
+  { name: "zip", steps: zipDownloads },
+  { name: "bazel", steps: bazelAction },
+  { name: "restore", steps: restores },
   { name: "identities", steps: identities },
+  { name: "buckets", steps: buckets },
 ];
 
+/** The name of the server's only webhook. */
+export const WEBHOOK = "hook";
 const LEVELS = 510;
 const RULE = "<Rule><Status>Enabled</Status><Expiration><Days>9</Days></Expiration></Rule>";
 const VERSIONING = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
@@ -118,14 +124,17 @@ function* lifecycleRules(bucket: string): Steps {
 
 function* parts(bucket: string): Steps {
   const created = yield { method: "POST", path: `${bucket}/key?uploads` };
-  const path = `${bucket}/key?uploadId=${/<UploadId>([^<]+)/.exec(created)?.[1]}`;
+  const path = `${bucket}/key?uploadId=${readElement(created, "UploadId")}`;
+  for (let n = 1; n <= LIMITS.partNumberMax; n++) yield put(`${path}&partNumber=${n}`, "x");
+  yield { title: "list", ...get(path) };
   const part = (n: number) =>
     `<Part><PartNumber>${n + 1}</PartNumber><ETag>&quot;${"0".repeat(32)}&quot;</ETag>` +
     "<ChecksumCRC32>AAAAAA==</ChecksumCRC32></Part>";
   const list = times(LIMITS.partNumberMax, part).join("");
   const body = `<CompleteMultipartUpload>${list}</CompleteMultipartUpload>`;
-  // The parts themselves would take 50 GiB, so the request fails after its list has been read.
+  // Parts of the minimum size would take 50 GiB, so the request fails after its list has been read.
   yield { title: "complete", method: "POST", path, body, status: 400 };
+  yield { title: "abort", method: "DELETE", path };
 }
 
 function* batches(bucket: string): Steps {
@@ -176,64 +185,123 @@ function* heads(bucket: string): Steps {
 }
 
 function* archives(bucket: string): Steps {
-  const small = tar(times(10_000, (n) => `${n % 100}/${n}`));
+  const small = tar(times(LIMITS.archiveEntriesMax, (n) => `${n % 100}/${n}`));
   yield { title: "small files", ...put(`${bucket}/all.tar`, small), headers: EXTRACT };
   const zeros = new Uint8Array(gzipSync(tar(["zeros"], 128 << 20)));
   yield { title: "compressed zeros", ...put(`${bucket}/all.tar.gz`, zeros), headers: EXTRACT };
 }
 
+function* rules(bucket: string): Steps {
+  const prefix = (n: number) => `${n}-`.padStart(1000, "p");
+  const routes = times(
+    LIMITS.routingRulesMax,
+    (n) =>
+      `<RoutingRule><Condition><KeyPrefixEquals>${prefix(n)}</KeyPrefixEquals></Condition>` +
+      `<Redirect><ReplaceKeyWith>${prefix(n)}</ReplaceKeyWith></Redirect></RoutingRule>`,
+  );
+  const website = "<WebsiteConfiguration><IndexDocument><Suffix>i</Suffix></IndexDocument>" +
+    `<RoutingRules>${routes.join("")}</RoutingRules></WebsiteConfiguration>`;
+  yield { title: "website", ...put(`${bucket}?website`, website) };
+  const queues = times(
+    LIMITS.notificationsMax,
+    (n) =>
+      `<QueueConfiguration><Queue>arn:minio:sqs::${WEBHOOK}:webhook</Queue>` +
+      "<Event>s3:ObjectCreated:*</Event><Filter><S3Key><FilterRule><Name>prefix</Name>" +
+      `<Value>${prefix(n)}</Value></FilterRule></S3Key></Filter></QueueConfiguration>`,
+  );
+  const events = `<NotificationConfiguration>${queues.join("")}</NotificationConfiguration>`;
+  yield { title: "notifications", ...put(`${bucket}?notification`, events) };
+  yield { title: "PUT an object", ...put(`${bucket}/${prefix(0)}`, "x") };
+}
+
+function* form(bucket: string): Steps {
+  yield makePublic(bucket);
+  const field = (name: string) =>
+    `--b\r\nContent-Disposition: form-data; name="${name}"\r\n\r\nx\r\n`;
+  const count = Math.floor(LIMITS.postFieldsBytesMax / field("x-ignore-000").length) - 2;
+  const names = ["key", ...times(count, (n) => `x-ignore-${n}`), "file"];
+  const body = `${names.map(field).join("")}--b--\r\n`;
+  const headers = { "content-type": "multipart/form-data; boundary=b" };
+  yield { title: "POST", method: "POST", path: bucket, body, headers, isAnonymous: true };
+}
+
+function* zipDownloads(bucket: string): Steps {
+  const key = `${"é. /".repeat(48)}x`;
+  yield makePublic(bucket);
+  yield put(`${bucket}/${key}`, "x");
+  const keys = { "colliding names": () => key, "missing objects": (n: number) => key + n };
+  for (const [title, keyOf] of Object.entries(keys)) {
+    const objects = times(LIMITS.zipEntriesMax, (n) => [keyOf(n), ""]);
+    const manifest = { name: "all.zip", bucket: bucket.slice(1), prefix: "", query: "", objects };
+    yield {
+      title,
+      method: "POST",
+      path: "/_zs3/zip",
+      body: `manifest=${JSON.stringify(manifest)}`,
+    };
+  }
+}
+
+function* bazelAction(bucket: string): Steps {
+  const quota = `<Quota><StorageQuota>${GiB}</StorageQuota><WhenFull>evict</WhenFull></Quota>`;
+  yield put(`${bucket}?quota`, quota);
+  yield makePublic(bucket);
+  yield callIam({ Action: "CreateUser", UserName: "bazel" });
+  const keys = yield callIam({ Action: "CreateAccessKey", UserName: "bazel" });
+  const token = `${readElement(keys, "AccessKeyId")}:${readElement(keys, "SecretAccessKey")}`;
+  const name = hash("sha1", "x");
+  yield put(`${bucket}/cas/${name}`, "x");
+  const { LengthDelimited, Varint } = WireType;
+  const outputFile = new BinaryWriter().tag(2, LengthDelimited).fork().tag(2, LengthDelimited)
+    .fork()
+    .tag(1, LengthDelimited).string(name).tag(2, Varint).int64(1).join().join().finish();
+  const size = LIMITS.bazelMessageBytesMax - LIMITS.bazelMessageBytesMax % outputFile.length;
+  yield put(`${bucket}/ac/${name}`, Buffer.alloc(size, outputFile));
+  const headers = { authorization: `Bearer ${token}` };
+  yield { title: "hit", ...get(`${bucket}/ac/${name}`), headers, isAnonymous: true };
+}
+
+function* restores(bucket: string): Steps {
+  yield put(`${bucket}?versioning`, VERSIONING);
+  yield { ...put(`${bucket}/all.tar`, tar(times(20_000, String))), headers: EXTRACT };
+  const count = Math.floor(LIMITS.restoreOrderBytesMax / '{"path":"000000"},'.length);
+  const entries = times(count, (n) => ({ path: `${n}` }));
+  const command = (name: string, fields: object): Step => ({
+    method: "POST",
+    path: `/_zs3/${name}`,
+    headers: { "x-zs3-command": "1" },
+    body: JSON.stringify({ bucket: bucket.slice(1), path: "", ...fields }),
+  });
+  const preview = (entries?: readonly object[]): Step =>
+    command("restore", { atMs: Date.now(), isDryRun: true, entries });
+  // All entries would take minutes, so an invalid last one ends the request after it is parsed.
+  yield { title: "parse", ...preview([...entries, {}]), status: 400 };
+  yield { title: "preview of entries", ...preview(entries.slice(19_500, 20_500)) };
+  yield { title: "preview of a bucket", ...preview() };
+  yield { title: "list the past", ...command("restore/list", { depth: "all" }) };
+  yield { title: "list the moments", ...command("restore/moments", {}) };
+}
+
+/** Runs last, because it leaves no room for another bucket. */
+function* buckets(bucket: string): Steps {
+  const listed = (yield get("/")).match(/<Bucket>/g)?.length ?? 0;
+  const count = LIMITS.bucketsMax - listed - 1; // The system bucket counts too.
+  for (let n = 1; n < count; n++) yield put(`${bucket}-${n}`, "");
+  yield { title: "create the last", ...put(`${bucket}-last`, "") };
+  yield { title: "list", ...get("/") };
+  yield { title: "status", ...get("/_zs3/status") };
+}
+
 /** Fills the stored document of all users, which every change rewrites. */
 function* identities(bucket: string): Steps {
-  const call = (fields: Record<string, string>): Step => ({
-    method: "POST",
-    path: "/",
-    service: "iam",
-    headers: { "content-type": "application/x-www-form-urlencoded" },
-    body: `${new URLSearchParams({ Version: "2010-05-08", ...fields })}`,
-  });
   const statement = (n: number) => (
     { Effect: "Allow", Action: "s3:Get*", Resource: `arn:aws:s3:::${bucket.slice(1)}/${n}*` }
   );
   for (let n = 0; n < 180; n++) {
     const Statement = times(240, (at) => statement(1000 * n + at));
     const PolicyDocument = JSON.stringify({ Version: "2012-10-17", Statement });
-    yield call({ Action: "CreatePolicy", PolicyName: `policy${n}`, PolicyDocument });
+    yield callIam({ Action: "CreatePolicy", PolicyName: `policy${n}`, PolicyDocument });
   }
-  yield { title: "create a user", ...call({ Action: "CreateUser", UserName: "last" }) };
-  yield { title: "list policies", ...call({ Action: "ListPolicies", MaxItems: "1000" }) };
-}
-
-function get(path: string): Step {
-  return { method: "GET", path };
-}
-
-function put(path: string, body: NonNullable<Step["body"]>): Step {
-  return { method: "PUT", path, body };
-}
-
-function deleteAll(bucket: string, objects: readonly string[]): Step {
-  const body = `<Delete>${objects.map((it) => `<Object>${it}</Object>`).join("")}</Delete>`;
-  return { method: "POST", path: `${bucket}?delete`, body };
-}
-
-function times<T>(count: number, make: (n: number) => T): T[] {
-  return Array.from({ length: count }, (_, n) => make(n));
-}
-
-/** Returns a GNU tar archive of files that are filled with zeros. */
-function tar(names: readonly string[], size = 1): Uint8Array<ArrayBuffer> {
-  const entry = (type: string, content: Uint8Array): Uint8Array[] => {
-    const header = Buffer.alloc(512);
-    header.write("file");
-    header.write(content.length.toString(8).padStart(11, "0"), 124);
-    header.write(`        ${type}`, 148);
-    header.write("ustar  ", 257);
-    header.write(`${header.reduce((sum, byte) => sum + byte).toString(8).padStart(6, "0")}\0`, 148);
-    return [header, content, Buffer.alloc(-content.length & 511)];
-  };
-  const entries = names.flatMap((name) => [
-    ...entry("L", Buffer.from(`${name}\0`)),
-    ...entry("0", Buffer.alloc(size)),
-  ]);
-  return new Uint8Array(Buffer.concat([...entries, Buffer.alloc(1024)]));
+  yield { title: "create a user", ...callIam({ Action: "CreateUser", UserName: "last" }) };
+  yield { title: "list policies", ...callIam({ Action: "ListPolicies", MaxItems: "1000" }) };
 }
