@@ -60,7 +60,7 @@ Deno.test("the names of a ZIP download are prepared with a pause for each", asyn
   assertEquals(turn.rests, 50);
 });
 
-Deno.test("a Bazel message is parsed with a pause for each blob", async () => {
+Deno.test("a Bazel message is parsed with a pause for each field", async () => {
   const [turn, writer] = [new SpentSlice(), new BinaryWriter()];
   const { LengthDelimited, Varint } = WireType;
   for (let size = 1; size <= 50; size++) {
@@ -68,5 +68,6 @@ Deno.test("a Bazel message is parsed with a pause for each blob", async () => {
       .tag(1, LengthDelimited).string("0".repeat(64)).tag(2, Varint).int64(size).join().join();
   }
   const references = await findReferences(writer.finish(), ACTION_RESULT, turn);
-  assertEquals([references.length, turn.rests], [50, 50]);
+  assertEquals(references.length, 50);
+  assert(turn.rests >= 100, `${turn.rests} pauses`);
 });

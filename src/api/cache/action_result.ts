@@ -39,7 +39,7 @@ export async function findReferences(
   try {
     for (const reference of readReferences(message, schema)) {
       // Bazel never downloads the empty blob, and need not upload it.
-      if (reference.size !== 0) references.push(reference);
+      if (reference !== undefined && reference.size !== 0) references.push(reference);
       if (turn.isOver) await turn.rest();
     }
     return references;
@@ -48,9 +48,14 @@ export async function findReferences(
   }
 }
 
-function* readReferences(message: Uint8Array, schema: Schema): Generator<BlobReference> {
+/** Also yields undefined before each field, so that the caller can pause between any two. */
+function* readReferences(
+  message: Uint8Array,
+  schema: Schema,
+): Generator<BlobReference | undefined> {
   const reader = new BinaryReader(message);
   while (reader.pos < reader.len) {
+    yield undefined;
     const [number, type] = reader.tag();
     const field = type === WireType.LengthDelimited ? schema[number] : undefined;
     if (field === undefined) reader.skip(type, number);

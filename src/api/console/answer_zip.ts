@@ -7,7 +7,7 @@
  */
 
 import { makeZip } from "client-zip";
-import { TimeSlice } from "../../base/async/concurrency.ts";
+import { pollIfDue, TimeSlice } from "../../base/async/concurrency.ts";
 import type { Handler } from "../../base/http/http_port.ts";
 import { openIncomingRequest } from "../../base/http/incoming_request.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -79,12 +79,12 @@ async function* readEntries(
 ): AsyncGenerator<ZipEntry, void> {
   const headers = [...raw.headers].filter(([name]) => !FORM_HEADER.test(name));
   const origin = raw.url.slice(0, raw.url.indexOf("/_zs3/"));
-  const turn = new TimeSlice();
-  const names = await EntryNames.of(objects.map(([key]) => key.slice(prefix.length)), turn);
+  const paths = objects.map(([key]) => key.slice(prefix.length));
+  const names = await EntryNames.of(paths, new TimeSlice());
   const errorsName = names.claim(ERRORS_NAME);
   const errors: string[] = [];
   for (const [key, ownQuery] of objects) {
-    if (turn.isOver) await turn.rest();
+    await pollIfDue();
     // A URL parser would drop the segment and address another key.
     if (key.split("/").includes(".")) {
       errors.push(`${JSON.stringify(key)}: a URL cannot contain the segment "."`);
