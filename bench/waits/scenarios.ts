@@ -274,7 +274,7 @@ function* restores(bucket: string): Steps {
   });
   const preview = (entries?: readonly object[]): Step =>
     command("restore", { atMs: Date.now(), isDryRun: true, entries });
-  // All entries would take minutes, so an invalid last one ends the request after it is parsed.
+  // Previewing all entries would take minutes, so an invalid last one ends the request early.
   yield { title: "parse", ...preview([...entries, {}]), status: 400 };
   yield { title: "preview of entries", ...preview(entries.slice(19_500, 20_500)) };
   yield { title: "preview of a bucket", ...preview() };

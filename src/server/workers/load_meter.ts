@@ -15,7 +15,7 @@ export interface ThreadLoad {
    * A request that a worker cannot answer counts as 0. Undefined if the thread has answered none.
    */
   readonly concurrency: number | undefined;
-  /** The mean size of the bodies that those requests transferred. */
+  /** The mean number of body bytes that the examined requests sent and received. */
   readonly bodyBytes: number;
 }
 

@@ -10,8 +10,8 @@ import { READ_WHOLE_BYTES_MAX } from "../../store/hashed_body.ts";
 /** The duration of a read from which its file counts as cold, even on a disk that seemed fast. */
 const COLD_READ_MS = 30;
 /**
- * Leaves room for one encrypted chunk with its nonce and tag. A larger body is streamed, so that the
- * listener can free its buffers, which would otherwise cause full garbage collections.
+ * The largest body that is read in one piece. It fits an encrypted chunk with its nonce and tag.
+ * Larger ones would cause full garbage collections, whereas the listener frees a stream's buffers.
  */
 const UNSTREAMED_BYTES_MAX = READ_WHOLE_BYTES_MAX + KiB;
 
