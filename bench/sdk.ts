@@ -9,11 +9,11 @@ import { BUCKET, type Subject } from "./harness/subject.ts";
 import { caption } from "./harness/tables.ts";
 import { takeTurns } from "./harness/turns.ts";
 import { type Load, LOADS } from "./sdk/loads.ts";
-import { ratesTable } from "./sdk/tables.ts";
+import { floorTable, ratesTable } from "./sdk/tables.ts";
 
 export const benchmark: Benchmark = {
-  flags: { ...BUILD_FLAGS, only: "", servers: "zs3,minio,versitygw", rounds: 5, scale: 1 },
-  pages: { "README.md": [caption, ratesTable] },
+  flags: { ...BUILD_FLAGS, only: "", servers: "zs3,floor,minio,versitygw", rounds: 5, scale: 1 },
+  pages: { "README.md": [caption, ratesTable], "bench/README.md": [floorTable] },
   async measure(run): Promise<void> {
     const loads = run.flags.select(LOADS);
     const client = await buildClient(run.dir);

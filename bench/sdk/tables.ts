@@ -10,17 +10,15 @@ import {
 import { formatNumber, formatRatios, markdownTable, titleOf } from "../harness/tables.ts";
 import { LOADS } from "./loads.ts";
 
-/** Shows each server's rates and highest peak of memory, and the speed of zs3 relative to MinIO. */
+/** Shows each product's rates and highest peak of memory, and the speed of zs3 relative to MinIO. */
 export function ratesTable(results: Results): string {
-  const servers = Object.keys(results.rounds);
-  const rates = (server: string, load: string): number[] =>
-    valuesOf(results, server, load, "perSecond");
+  const servers = Object.keys(results.rounds).filter((it) => it !== "floor" && it !== "before");
   return markdownTable([
     ["Operations per second", ...servers.map((it) => titleOf(results, it)), "zs3 / MinIO (range)"],
     ...LOADS.map(({ name, title }) => [
       title,
       ...servers.map((server) => formatNumber(medianOf(results, server, name, "perSecond"))),
-      formatRatios(divideRounds(rates("zs3", name), rates("minio", name))),
+      compareSpeeds(results, name, "zs3", "minio"),
     ]),
     [
       "Peak memory in MB",
@@ -28,4 +26,22 @@ export function ratesTable(results: Results): string {
       "",
     ],
   ]);
+}
+
+/** Shows which part of the distance to MinIO is the runtime's, and compares with a baseline. */
+export function floorTable(results: Results): string {
+  const pairs = ([["floor", "minio"], ["zs3", "floor"], ["zs3", "before"]] as const)
+    .filter((pair) => pair.every((server) => server in results.rounds));
+  return markdownTable([
+    ["Ratio of speeds", ...pairs.map((pair) => pair.map((it) => titleOf(results, it)).join(" / "))],
+    ...LOADS.map(({ name, title }) => [
+      title,
+      ...pairs.map(([server, other]) => compareSpeeds(results, name, server, other)),
+    ]),
+  ]);
+}
+
+function compareSpeeds(results: Results, load: string, server: string, other: string): string {
+  const rates = (name: string): number[] => valuesOf(results, name, load, "perSecond");
+  return formatRatios(divideRounds(rates(server), rates(other)));
 }

@@ -78,7 +78,7 @@ export class Program implements AsyncDisposable {
     const { flags = [] } = options;
     const usual = [`--data-dir=${dataDir}`, ...tlsFlags, ...await indexFlags(dataDir, flags)];
     const words = withDefaults(usual, flags);
-    // On the two cores of CI, the default is one thread, which would leave the workers untested.
+    // By default a server starts with one thread, which would leave the workers untested.
     const isSingle = options.main === undefined && !words.includes("--distributed");
     const environment = { ...(isSingle && { ZS3_THREADS: "2" }), ...options.environment };
     const process = command(words, environment, options).spawn();
