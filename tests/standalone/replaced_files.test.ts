@@ -1,6 +1,7 @@
 /** Tests reads whose file is replaced after their lookup, as a rename does before it commits. */
 
 import { assertEquals } from "@std/assert";
+import { diskFiles } from "../../src/base/disk/files.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
 import {
   at,
@@ -88,3 +89,28 @@ Deno.test("a read is retried if a file of the same size and mtime arrives before
   };
   assertEquals(await readText(store, "key"), "new");
 });
+
+for (const [source, other] of [["a", "a/b"], ["a/b", "a"]]) {
+  Deno.test(`a copy of ${source} is retried if ${other} takes the place of its file`, async () => {
+    await using temp = await TempDir.make();
+    const files = { ...diskFiles };
+    await using store = await openFileStore({ dataDir: temp.path, durability: "relaxed", files });
+    await createBucket(store, BUCKET);
+    const content = pattern(70_000);
+    await put(store, source, content, { meta: { checksum: CHECKSUM } });
+    await store.index.tree.flush();
+    const isDeleted = source === "a/b"; // A folder gives way to a file only when it is empty.
+    files.copy = async (from, to) => {
+      files.copy = diskFiles.copy;
+      if (isDeleted) await store.delete(at(source));
+      await store.index.tree.flush();
+      await put(store, other, "x");
+      await store.index.tree.flush();
+      await diskFiles.copy(from, to);
+    };
+    const plan = ({ meta }) => ({ meta, checksum: "keep" });
+    const outcome = await store.copy({ from: at(source), to: at("copy"), plan })
+      .then(async () => md5Of(await readBytes(store, at("copy"))), (error) => error.code ?? error);
+    assertEquals(outcome, isDeleted ? "NoSuchKey" : md5Of(content));
+  });
+}

@@ -472,6 +472,12 @@ export function isMissing(error: unknown): boolean {
     errorCodeOf(error) === "ENOENT"; // A name that Windows forbids has only this code.
 }
 
+/** Returns whether `Files.copy` found no file. For a directory, Deno's code is only EINVAL. */
+export function isSourceMissing(error: unknown): boolean {
+  return isMissing(error) ||
+    (error instanceof Error && error.message.startsWith("the source path is neither a regular"));
+}
+
 /** The error codes of a disk or a file server that has failed. */
 const FAILURE_CODES: ReadonlySet<unknown> = new Set([
   ...["EIO", "ENXIO", "ENODEV", "ENOMEDIUM", "EUCLEAN", "EBADMSG", "EREMOTEIO", "ESHUTDOWN"],

@@ -18,6 +18,7 @@ import type { FileStoreContext } from "./file_store_context.ts";
 import {
   errorCodeOf,
   type FileAccess,
+  isSourceMissing,
   type OpenFile,
   openToRead,
   WRITE_BUFFER_BYTES,
@@ -178,7 +179,8 @@ export class FileBlobs implements Blobs<FileBlob> {
       try {
         await files.copy(path, temp); // This also copies the mode.
       } catch (error) {
-        throw error instanceof Deno.errors.NotFound ? new BlobGone() : error;
+        // A write to a longer key moves the file, and puts a directory in its place.
+        throw isSourceMissing(error) ? new BlobGone() : error;
       }
       if (!await this.#isThere(source)) throw new BlobGone();
       if ((await tree.run(to.bucket, endCopy, temp, inherited))?.size !== size) {
