@@ -77,7 +77,7 @@ async function send({ url, credentials }: Subject, step: Step): Promise<string> 
     : new AwsClient({ accessKeyId, secretAccessKey, region, service, retries: 0 });
   const response = await client.fetch(url + path, { method, headers, body });
   const text = await response.text();
-  if (response.ok || response.status === status) return text;
+  if (response.ok ? step.isComplete?.(text) ?? true : response.status === status) return text;
   throw new Error(`${method} ${path.slice(0, 80)}: ${text.slice(0, 400)}`);
 }
 

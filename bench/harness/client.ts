@@ -63,12 +63,15 @@ export async function addUser(
   await call("CreateUser");
   await call("PutUserPolicy", { PolicyName: "own", PolicyDocument });
   const created = await call("CreateAccessKey");
-  const read = (element: string) => new RegExp(`<${element}>([^<]+)`).exec(created)?.[1] ?? "";
   return {
     ...server.credentials,
-    accessKey: read("AccessKeyId"),
-    secretKey: read("SecretAccessKey"),
+    accessKey: readElement(created, "AccessKeyId"),
+    secretKey: readElement(created, "SecretAccessKey"),
   };
+}
+
+export function readElement(xml: string, name: string): string {
+  return new RegExp(`<${name}>([^<]+)`).exec(xml)?.[1] ?? "";
 }
 
 /** Returns a function that sends a signed request and returns the body. It throws on an error. */

@@ -4,14 +4,15 @@ import { Buffer } from "node:buffer";
 import { hash } from "node:crypto";
 import { gzipSync } from "node:zlib";
 import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
+import { COMMAND_HEADER } from "../../src/api/admin/admin_request.ts";
 import { GiB, LIMITS } from "../../src/base/limits.ts";
+import { readElement } from "../harness/client.ts";
 import {
   callIam,
   deleteAll,
   get,
   makePublic,
   put,
-  readElement,
   type Step,
   type Steps,
   tar,
@@ -238,6 +239,7 @@ function* zipDownloads(bucket: string): Steps {
       method: "POST",
       path: "/_zs3/zip",
       body: `manifest=${JSON.stringify(manifest)}`,
+      isComplete: (zip) => zip.includes("_MISSING_FILES.txt") === (title === "missing objects"),
     };
   }
 }
@@ -269,7 +271,8 @@ function* restores(bucket: string): Steps {
   const command = (name: string, fields: object): Step => ({
     method: "POST",
     path: `/_zs3/${name}`,
-    headers: { "x-zs3-command": "1" },
+    headers: { [COMMAND_HEADER]: "1" },
+    isComplete: (events) => /"kind":"(?:done|listed)"/.test(events),
     body: JSON.stringify({ bucket: bucket.slice(1), path: "", ...fields }),
   });
   const preview = (entries?: readonly object[]): Step =>

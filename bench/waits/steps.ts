@@ -13,6 +13,8 @@ export interface Step {
   readonly isAnonymous?: boolean;
   /** The status of a refusal that is also an acceptable response. */
   readonly status?: number;
+  /** Checks a streamed response, which reports a failure in its body after the status 200. */
+  readonly isComplete?: (body: string) => boolean;
 }
 
 /** Each `yield` returns the body of the response. */
@@ -68,8 +70,4 @@ export function makePublic(bucket: string): Step {
   const Resource = `arn:aws:s3:::${bucket.slice(1)}/*`;
   const Statement = [{ Effect: "Allow", Principal: "*", Action: "s3:*", Resource }];
   return put(`${bucket}?policy`, JSON.stringify({ Statement }));
-}
-
-export function readElement(xml: string, name: string): string {
-  return new RegExp(`<${name}>([^<]+)`).exec(xml)?.[1] ?? "";
 }
