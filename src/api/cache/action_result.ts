@@ -48,7 +48,7 @@ export async function findReferences(
   }
 }
 
-/** Also yields undefined before each field, so that the caller can pause between any two. */
+/** Yields each reference. Yields undefined before every field, so that the caller can pause. */
 function* readReferences(
   message: Uint8Array,
   schema: Schema,

@@ -472,7 +472,10 @@ export function isMissing(error: unknown): boolean {
     errorCodeOf(error) === "ENOENT"; // A name that Windows forbids has only this code.
 }
 
-/** Returns whether `Files.copy` found no file. For a directory, Deno's code is only EINVAL. */
+/**
+ * Returns whether `Files.copy` failed because its source is missing or is a directory. Only the
+ * message identifies a directory, because the error's code is the generic EINVAL.
+ */
 export function isSourceMissing(error: unknown): boolean {
   return isMissing(error) ||
     (error instanceof Error && error.message.startsWith("the source path is neither a regular"));

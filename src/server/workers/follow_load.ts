@@ -20,8 +20,8 @@ export const BUSY_SHARE = 0.6;
 /** One client can have two requests in flight, because the end of a response is reported late. */
 export const CONCURRENCY_MIN = 3;
 /**
- * The minimum mean body size for a worker on two cores. With smaller requests, syncs, garbage
- * collection and local clients need the second core, and a worker reduces the throughput by 10%.
+ * The minimum mean body size for a worker on two cores. For smaller bodies, a worker reduces the
+ * throughput by 10%, because it competes with syncs, garbage collection and local clients.
  */
 export const TWO_CORE_BODY_BYTES_MIN = 128 * KiB;
 
@@ -90,7 +90,8 @@ export class LoadRule {
 }
 
 function planMoves(shares: readonly number[], concurrency: number, inFlight: number): number[] {
-  // The main thread is fastest for a lone client, forwarded requests and small ones on two cores.
+  // A lone client is fastest on the main thread. So are the requests whose concurrency counts as 0:
+  // those that a worker would forward, and small ones on two cores.
   if (concurrency < CONCURRENCY_MIN) {
     // To reach the main thread, a client needs about as many reconnections as there are threads.
     const count = Math.max(CONCURRENCY_MIN, inFlight * shares.length);
