@@ -190,6 +190,24 @@ Deno.test("the old key retains a version that the new key's history cannot show"
   }
 });
 
+Deno.test("a rename can be retried if the file to retain is away as it is copied", async () => {
+  await using temp = await TempDir.make();
+  const files = { ...diskFiles };
+  await using store = await openStore(temp.path, undefined, files);
+  await store.updateBucket(bucket, { versioning: "Enabled" });
+  const writtenMs = Date.now();
+  await until(() => Date.now() > writtenMs + 3, "a later time");
+  await store.delete({ bucket, key: "new/a" });
+  files.copy = async (from, to) => {
+    files.copy = diskFiles.copy;
+    await Deno.rename(from, `${temp.path}/away`);
+    await diskFiles.copy(from, to).finally(() => Deno.rename(`${temp.path}/away`, from));
+  };
+  assertEquals((await assertRejects(() => store.rename(RENAME), S3Error)).code, "SlowDown");
+  await store.rename(RENAME);
+  assertEquals(await listMetadata(store), [["new/a", META.user]]);
+});
+
 Deno.test("a read-only folder refuses a rename", async () => {
   await using temp = await TempDir.make();
   const [dataDir, path] = [`${temp.path}/data`, `${temp.path}/folder`];

@@ -114,3 +114,23 @@ for (const [source, other] of [["a", "a/b"], ["a/b", "a"]]) {
     assertEquals(outcome, isDeleted ? "NoSuchKey" : md5Of(content));
   });
 }
+
+Deno.test("without hard links, a version is kept although its file moves meanwhile", async () => {
+  await using temp = await TempDir.make();
+  const files = { ...diskFiles, link: () => false };
+  await using store = await openFileStore({ dataDir: temp.path, durability: "relaxed", files });
+  await createBucket(store, BUCKET);
+  await store.updateBucket(BUCKET, { versioning: "Enabled" });
+  const content = pattern(70_000);
+  const { versionId } = await put(store, "a", content);
+  await store.index.tree.flush();
+  files.copy = async (from, to) => {
+    files.copy = diskFiles.copy;
+    await put(store, "a/b", "x");
+    await store.index.tree.flush();
+    await diskFiles.copy(from, to);
+  };
+  await put(store, "a", "new");
+  assertEquals([await readText(store, "a"), await readText(store, "a/b")], ["new", "x"]);
+  assertEquals(await readBytes(store, { ...at("a"), versionId }), content);
+});

@@ -13,6 +13,7 @@ import {
   type Files,
   type FileStat,
   ifOwner,
+  isSourceMissing,
   isUnreadable,
   unlessUnavailable,
 } from "../../base/disk/files.ts";
@@ -70,8 +71,11 @@ export class VersionFiles {
    */
   async keep(bucket: string, key: string, id: string, isStill: () => boolean): Promise<void> {
     const place = `${bucket}/${versionPlace(key, id)}`;
-    const start = () =>
-      this.#keep(bucket, key, id, isStill).finally(() => this.#keeping.delete(place));
+    const attempt = () => this.#keep(bucket, key, id, isStill);
+    // A write to `a/b` moves the file of `a`, possibly between its lookup and its copy.
+    const retryIfMoved = (error: unknown) =>
+      isSourceMissing(error) ? attempt() : Promise.reject(error);
+    const start = () => attempt().catch(retryIfMoved).finally(() => this.#keeping.delete(place));
     await this.#keeping.getOrInsertComputed(place, start);
   }
 
@@ -250,10 +254,15 @@ export class VersionFiles {
     if (found === undefined) return undefined;
     const { temps } = this.#tree;
     const temp = temps.newName(bucket) + RESTORED;
-    await temps.create(temp, this.#isStrict, async (path) => {
-      await this.#files.copy(found.path, path);
-      await this.#tree.run(bucket, endVersionCopy, found, path, path);
-    });
+    try {
+      await temps.create(temp, this.#isStrict, async (path) => {
+        await this.#files.copy(found.path, path);
+        await this.#tree.run(bucket, endVersionCopy, found, path, path);
+      });
+    } catch (error) {
+      if (isSourceMissing(error)) return undefined;
+      throw error;
+    }
     const after = await find();
     if (after !== undefined && describesFile(row, after.stat)) return temp;
     await temps.discard([temp]);
