@@ -258,7 +258,8 @@ export async function openServer(
     }),
   );
   if (options.followsLoad && threads.max > threads.atStart) {
-    const following = { threadsMax: threads.max, meter, workers, countInFlight };
+    const cores = navigator.hardwareConcurrency;
+    const following = { threadsMax: threads.max, cores, meter, workers, countInFlight };
     opened.use(followLoad({ ...following, timers: systemTimers, loops: log.loops }));
   }
   const measure = async () => [...await workers.measure(), log.metrics.measure()];

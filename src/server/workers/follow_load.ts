@@ -27,6 +27,7 @@ export const TWO_CORE_BODY_BYTES_MIN = 128 * KiB;
 
 export interface FollowLoadOptions {
   readonly threadsMax: number;
+  readonly cores: number;
   /** The main thread's meter. */
   readonly meter: LoadMeter;
   readonly workers: Pick<Workers, "add" | "sampleLoads" | "move">;
@@ -43,9 +44,9 @@ export interface Decision {
 
 /** Follows the load until the result is disposed. */
 export function followLoad(
-  { threadsMax, meter, workers, countInFlight, timers, loops }: FollowLoadOptions,
+  { threadsMax, cores, meter, workers, countInFlight, timers, loops }: FollowLoadOptions,
 ): Disposable {
-  const rule = new LoadRule(threadsMax);
+  const rule = new LoadRule(threadsMax, cores);
   // Errors appear only in the status, because the server works with the threads that it has.
   const background = new Background(timers, () => {}, loops);
   background.every("following the load", SAMPLE_INTERVAL_MS, async () => {
@@ -62,19 +63,20 @@ export function followLoad(
 
 export class LoadRule {
   readonly #threadsMax: number;
+  readonly #bodyBytesMin: number;
   #concurrency = 0;
   #busySinceMs: number | undefined;
 
-  constructor(threadsMax: number) {
+  constructor(threadsMax: number, cores: number) {
     this.#threadsMax = threadsMax;
+    this.#bodyBytesMin = cores === 2 ? TWO_CORE_BODY_BYTES_MIN : 0;
   }
 
   /** `loads` has the latest sample of each thread, starting with the main thread. */
   decide(nowMs: number, loads: readonly ThreadLoad[], inFlight: number): Decision {
-    const bodyBytesMin = this.#threadsMax === 2 ? TWO_CORE_BODY_BYTES_MIN : 0;
     const seen = loads.flatMap(({ concurrency, bodyBytes }) => {
       if (concurrency === undefined) return [];
-      return bodyBytes >= bodyBytesMin ? concurrency : 0;
+      return bodyBytes >= this.#bodyBytesMin ? concurrency : 0;
     });
     // Large transfers can all outlast a sample.
     this.#concurrency = seen.length > 0 ? Math.max(...seen) : Math.min(this.#concurrency, inFlight);

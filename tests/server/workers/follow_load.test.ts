@@ -10,8 +10,8 @@ import { LoadMeter } from "../../../src/server/workers/load_meter.ts";
 const SAMPLES_NEEDED = BUSY_MS_MIN / SAMPLE_INTERVAL_MS + 1;
 
 /** Feeds a rule with samples on a fake clock. */
-function openRule(threadsMax = 8, bodyBytes = 1) {
-  const rule = new LoadRule(threadsMax);
+function openRule(threadsMax = 8, bodyBytes = 1, cores = threadsMax) {
+  const rule = new LoadRule(threadsMax, cores);
   let nowMs = 0;
   const decide = (shares: number[], concurrency: number | undefined, inFlight = 0) => {
     const loads = shares.map((cpuShare) => ({ cpuShare, concurrency, bodyBytes }));
@@ -80,6 +80,10 @@ Deno.test("on two cores, only large bodies get a worker, and small ones leave it
   assertEquals(large.repeat(SAMPLES_NEEDED, [1], 20), [SAMPLES_NEEDED]);
   assertEquals(small.decide([1, 0], 20, 20).moves, [0, 40]);
   assertEquals(large.decide([1, 0], 20, 20).moves, [10, 0]);
+});
+
+Deno.test("with more cores, small bodies get a worker even if memory allows only one", () => {
+  assertEquals(openRule(2, 1, 4).repeat(SAMPLES_NEEDED, [1], 20), [SAMPLES_NEEDED]);
 });
 
 Deno.test("a sample has the mean size of the transferred bodies", () => {
