@@ -38,6 +38,14 @@ interface GroupResult {
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
 /** A report names a larger group after its folder. */
 const NAMED_FILES_MAX = 8;
+const DENO_TEST = [
+  "test",
+  "-A",
+  "--no-check",
+  // All cores are busy, so fewer garbage collections on one thread save CPU time.
+  "--v8-flags=--min-semi-space-size=32,--single-threaded-gc",
+  "--preload=./tests/support/internal_errors.ts",
+];
 
 async function main(words: string[]): Promise<number> {
   const { _: [name, ...prefixes], times } = parseArgs(words, { boolean: ["times"], string: ["_"] });
@@ -129,7 +137,7 @@ async function runGroup(
   // `deno test` loads all modules again for each file argument, but not for a preloaded file.
   const words = files.map((file, index) => index < files.length - 1 ? `--preload=./${file}` : file);
   const { success, signal, stdout, stderr } = await new Deno.Command(Deno.execPath(), {
-    args: ["test", "-A", "--no-check", "--preload=./tests/support/internal_errors.ts", ...words],
+    args: [...DENO_TEST, ...words],
     cwd: ROOT,
     env: {
       ...tier.environment,

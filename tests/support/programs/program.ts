@@ -187,6 +187,6 @@ export function programCommand(): string[] {
     return [Deno.execPath(), "run", "--quiet", "-A", MAIN];
   }
   // From the sources, a server bundles its console in a subprocess.
-  const script = OTHER_PROGRAM === "" ? ["--allow-run", MAIN] : [OTHER_PROGRAM];
+  const script = OTHER_PROGRAM === "" ? ["--allow-run", MAIN] : ["--no-config", OTHER_PROGRAM];
   return [Deno.execPath(), "run", "--quiet", ...DENO_FLAGS, ...script];
 }
