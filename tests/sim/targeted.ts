@@ -1,8 +1,10 @@
 /**
- * Targeted simulations for rules in src/cluster/peers/rules.ts that random faults rarely exercise.
+ * Targeted simulations for situations that random faults rarely produce. Most of them exercise a
+ * rule in src/cluster/peers/rules.ts.
  */
 
 import { SeededRandom } from "../support/seed.ts";
+import { allVersions } from "../../src/store/all_versions.ts";
 import type { ObjectStore } from "../../src/store/object_store.ts";
 import { clusterNodes, type ClusterNodesOptions } from "./cluster_nodes.ts";
 import { type Content, Contents } from "./contents.ts";
@@ -50,6 +52,25 @@ export function readThenLose(seed: number, broken: ClusterNodesOptions = {}): Pr
         throw new GuaranteeViolation(`${node} reads ${later.id} after ${id} was read`);
       }
     }
+  });
+}
+
+/** Deletes the same versions through all nodes at once, while each message takes `delayMs`. */
+export function deleteThroughAllNodes(seed: number, delayMs: number): Promise<void> {
+  return play(seed, {}, [10], async ({ cluster, contents, ask }) => {
+    await ask("n1", (store) => store.updateBucket(BUCKET, { versioning: "Enabled" }));
+    const versions = [];
+    for (let count = 0; count < 6; count++) {
+      versions.unshift(await ask("n1", (store) => putContent(store, TARGET, contents.make())));
+    }
+    for (const node of NODES) cluster.network.setExtraDelay(addressOf(node), delayMs / 2);
+    await Promise.all(NODES.map(async (node) => {
+      for (const { versionId } of versions) {
+        await ask(node, (store) => store.delete({ ...TARGET, versionId }));
+      }
+    }));
+    const left = await ask("n1", (store) => Array.fromAsync(allVersions(store, BUCKET)));
+    if (left.length > 0) throw new GuaranteeViolation("a deleted version remains");
   });
 }
 

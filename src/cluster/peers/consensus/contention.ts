@@ -13,6 +13,7 @@ import type { Timestamp } from "../records/record.ts";
 const PROPOSAL_PAUSE_MS = 10; // the initial backoff after a proposal is preempted
 const PROPOSAL_PAUSE_MS_MAX = 200;
 const SLOW_PROPOSAL_MS = 1_000; // caps the proposal duration that scales the backoff
+const PAUSE_ATTEMPTS_MAX = 4; // the longest backoff, as a multiple of that duration
 const RETRIES_MAX = 20;
 const BUSY = "Too many requests change this object or bucket at the same time. Please try again.";
 
@@ -36,6 +37,7 @@ export async function propose<T>(
   attempt: (ballot: Timestamp) => Promise<T>,
   mayRetry = (retries: number): boolean => retries < RETRIES_MAX,
 ): Promise<T> {
+  let longestMs = 0;
   for (let retries = 0;; retries++) {
     const startMs = timers.elapsed();
     try {
@@ -45,14 +47,16 @@ export async function propose<T>(
       if (!mayRetry(retries)) throw new S3Error("ServiceUnavailable", { message: BUSY, cause });
       if (cause.ballot !== undefined) clock.observe(cause.ballot);
     }
-    await backOff(timers, random, retries, timers.elapsed() - startMs);
+    // An attempt that is preempted early does not show how long the competing one needs.
+    longestMs = Math.max(longestMs, timers.elapsed() - startMs);
+    await backOff(timers, random, retries, longestMs);
   }
 }
 
 /**
  * Sleeps with exponential backoff and jitter, so that competing proposers do not collide again. The
- * backoff scales with `tookMs`, the duration of the last attempt, to suit slow nodes. That duration
- * is capped, because the machine may have been suspended for minutes.
+ * backoff scales with `tookMs`, the duration of the longest attempt, to suit slow nodes. That
+ * duration is capped, because the machine may have been suspended for minutes.
  */
 export function backOff(
   timers: Timers,
@@ -62,7 +66,11 @@ export function backOff(
 ): Promise<void> {
   const slowMs = Math.min(tookMs, SLOW_PROPOSAL_MS);
   const firstMs = Math.max(PROPOSAL_PAUSE_MS, slowMs / 2);
-  const msMax = backoffMs(attempt, firstMs, Math.max(PROPOSAL_PAUSE_MS_MAX, 2 * slowMs));
+  const msMax = backoffMs(
+    attempt,
+    firstMs,
+    Math.max(PROPOSAL_PAUSE_MS_MAX, PAUSE_ATTEMPTS_MAX * slowMs),
+  );
   const [byte = 0] = random.bytes(1);
   return sleep(timers, msMax * byte / 256);
 }

@@ -37,7 +37,7 @@ import type { MemberKey } from "../../members/member.ts";
 import { BucketClosing, unknownOutcome } from "../../members/unavailable.ts";
 
 const PROPOSAL_MS_MAX = 10_000;
-const RETRIES_MIN = 8;
+const RETRIES_MIN = 16;
 export const CHANGES_REMEMBERED_MAX = 32; // change ids per record, for detecting retries
 
 export interface RegistersOptions extends Proposer {
