@@ -208,6 +208,26 @@ Deno.test("a rename can be retried if the file to retain is away as it is copied
   assertEquals(await listMetadata(store), [["new/a", META.user]]);
 });
 
+for (const step of ["makeDirectory", "rename"]) {
+  Deno.test(`a file that takes a new folder's name before ${step} makes clients copy`, async () => {
+    await using temp = await TempDir.make();
+    const files = { ...diskFiles };
+    await using store = await openStore(temp.path, undefined, files);
+    const folder = `${temp.path}/home/new`;
+    files[step] = (...args) => {
+      if (args.some((it) => String(it).startsWith(folder))) {
+        files[step] = diskFiles[step];
+        if (step === "rename") Deno.removeSync(folder);
+        Deno.writeTextFileSync(folder, "x");
+      }
+      return diskFiles[step](...args);
+    };
+    const rename = () => store.rename({ ...RENAME, from: "old/a", to: "new/a" });
+    assertEquals((await assertRejects(rename, S3Error)).code, "NotImplemented");
+    assertEquals((await store.head({ bucket, key: "old/a" })).meta.user, META.user);
+  });
+}
+
 Deno.test("a read-only folder refuses a rename", async () => {
   await using temp = await TempDir.make();
   const [dataDir, path] = [`${temp.path}/data`, `${temp.path}/folder`];

@@ -100,11 +100,16 @@ export class EntryMoves {
   /** Creates the missing folders above `path`, and returns them. */
   async makeParents(path: string): Promise<string[]> {
     const made: string[] = [];
+    const taken = () => cannotRename("A file or link has the name of a new folder");
     for (const parent of parentsOf(path)) {
       const found = await this.#stat(parent);
       if (found?.kind === "directory") continue;
-      if (found !== undefined) throw cannotRename("A file or link has the name of a new folder");
-      await this.#tree.run(this.#bucket, makeFolder, this.#bucket, this.#absolute(parent));
+      if (found !== undefined) throw taken();
+      try {
+        await this.#tree.run(this.#bucket, makeFolder, this.#bucket, this.#absolute(parent));
+      } catch (error) {
+        throw error instanceof Deno.errors.AlreadyExists ? taken() : error;
+      }
       made.push(parent);
     }
     return made;

@@ -9,7 +9,7 @@
 import { TimeSlice } from "../../base/async/concurrency.ts";
 import { KeyedQueue } from "../../base/async/keyed_queue.ts";
 import { DiskStalled } from "../../base/disk/disk_channel.ts";
-import { asStorageError } from "../../base/disk/files.ts";
+import { asStorageError, isMissing } from "../../base/disk/files.ts";
 import { parentOf } from "../../base/disk/paths.ts";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -402,7 +402,7 @@ async function moveEntry(
       if (attempt > 1) made.push(...await entries.makeParents(move.to));
       return await entries.move(move, mayReplace);
     } catch (error) {
-      if (!(error instanceof Deno.errors.NotFound) || attempt === MOVE_ATTEMPTS_MAX) throw error;
+      if (!isMissing(error) || attempt === MOVE_ATTEMPTS_MAX) throw error;
     }
   }
 }
