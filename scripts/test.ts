@@ -42,7 +42,7 @@ const DENO_TEST = [
   "test",
   "-A",
   "--no-check",
-  // All cores are busy, so fewer garbage collections on one thread save CPU time.
+  // To save CPU time, V8 collects garbage less often and without helper threads.
   "--v8-flags=--min-semi-space-size=32,--single-threaded-gc",
   "--preload=./tests/support/internal_errors.ts",
 ];

@@ -190,7 +190,7 @@ Deno.test("the old key retains a version that the new key's history cannot show"
   }
 });
 
-Deno.test("a rename can be retried if the file to retain is away as it is copied", async () => {
+Deno.test("a rename answers SlowDown if the file to retain moves during its copy", async () => {
   await using temp = await TempDir.make();
   const files = { ...diskFiles };
   await using store = await openStore(temp.path, undefined, files);
@@ -209,7 +209,7 @@ Deno.test("a rename can be retried if the file to retain is away as it is copied
 });
 
 for (const step of ["makeDirectory", "rename"]) {
-  Deno.test(`a file that takes a new folder's name before ${step} makes clients copy`, async () => {
+  Deno.test(`a rename answers 501 if a file takes its folder's name before ${step}`, async () => {
     await using temp = await TempDir.make();
     const files = { ...diskFiles };
     await using store = await openStore(temp.path, undefined, files);

@@ -13,7 +13,7 @@ import type { Timestamp } from "../records/record.ts";
 const PROPOSAL_PAUSE_MS = 10; // the initial backoff after a proposal is preempted
 const PROPOSAL_PAUSE_MS_MAX = 200;
 const SLOW_PROPOSAL_MS = 1_000; // caps the proposal duration that scales the backoff
-const PAUSE_ATTEMPTS_MAX = 4; // the longest backoff, as a multiple of that duration
+const BACKOFF_FACTOR_MAX = 4; // the longest backoff, as a multiple of the proposal duration
 const RETRIES_MAX = 20;
 const BUSY = "Too many requests change this object or bucket at the same time. Please try again.";
 
@@ -66,11 +66,8 @@ export function backOff(
 ): Promise<void> {
   const slowMs = Math.min(tookMs, SLOW_PROPOSAL_MS);
   const firstMs = Math.max(PROPOSAL_PAUSE_MS, slowMs / 2);
-  const msMax = backoffMs(
-    attempt,
-    firstMs,
-    Math.max(PROPOSAL_PAUSE_MS_MAX, PAUSE_ATTEMPTS_MAX * slowMs),
-  );
+  const capMs = Math.max(PROPOSAL_PAUSE_MS_MAX, BACKOFF_FACTOR_MAX * slowMs);
+  const msMax = backoffMs(attempt, firstMs, capMs);
   const [byte = 0] = random.bytes(1);
   return sleep(timers, msMax * byte / 256);
 }
