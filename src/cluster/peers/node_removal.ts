@@ -8,7 +8,7 @@ import type { NodeId } from "../transport/transport.ts";
 import { isQuiet } from "./membership/failure_detector.ts";
 import type { NodeParts } from "./node_parts.ts";
 import { fetchReport } from "./node_reports.ts";
-import { findReplacedAt } from "./membership/replacement.ts";
+import { findEvictedAt } from "./membership/replacement.ts";
 import { isStaying, STAGE } from "./membership/stages.ts";
 
 /**
@@ -22,8 +22,6 @@ export async function removeMember(
   isForced: boolean,
 ): Promise<NodeId> {
   const { options, membership, core, joining } = parts;
-  const replaced = findReplacedAt(name, membership.list(), options.goneAfterMs);
-  if (replaced !== undefined && !isForced) return nodeOf(replaced.member);
   const staying = new Set(membership.staying());
   const others = membership.list().filter(({ member }) => staying.has(member)).map((info) => ({
     member: info.member,
@@ -31,8 +29,18 @@ export async function removeMember(
     address: info.address,
     isSilent: isQuiet(info),
   }));
+  // A script that starts a new node, and then removes the old one by its address, may come after
+  // the automatic eviction. It means the old node, unless the new one is lost too.
+  const evicted = isForced
+    ? undefined
+    : findEvictedAt(name, membership.list(), options.goneAfterMs);
+  const mayBeLost = others.some(({ address, isSilent }) => address === name && isSilent);
+  if (evicted !== undefined && !mayBeLost) return evicted;
   const { member, id } = requireNamed(others, name);
-  if (!isForced && await fetchReport(parts, member, true)) throw stillReachable();
+  if (!isForced && await fetchReport(parts, member, true)) {
+    if (evicted !== undefined) return evicted;
+    throw stillReachable();
+  }
   // Readiness is not required, because the lost member may be what prevents it.
   if (
     !joining.isTrusted || !membership.isSettled || membership.isEvicted ||

@@ -33,6 +33,35 @@ for (const [how, bootstrap] of [["with", [contactOf(0).address]], ["without", []
   });
 }
 
+Deno.test("replacement: removing the address means the lost member, also in an idle cluster", async () => {
+  await using bench = await NodeBench.open(3, DEFAULT_TIMES);
+  await bench.createBucket(0);
+  await bench.replace(2, { bootstrap: [contactOf(0).address] });
+  await bench.sleep(20_000);
+  for (let second = 0; second < 30; second++) {
+    await bench.sleep(1_000);
+    const removed = await bench.drive(bench.node(second % 2).remove(contactOf(2).address, false));
+    assertEquals(removed, contactOf(2).id);
+  }
+  assertEquals(stageOf(bench.node(0), 3), STAGE.settled);
+
+  bench.isolate(3);
+  await bench.sleep(10_000);
+  const removed = await bench.drive(bench.node(0).remove(contactOf(2).address, false));
+  assertEquals(removed, contactOf(3).id);
+});
+
+Deno.test("replacement: a removal succeeds if another node has just evicted the member", async () => {
+  await using bench = await NodeBench.open(3, DEFAULT_TIMES);
+  await bench.createBucket(0);
+  bench.isolate(2);
+  for (const index of [0, 1]) {
+    await bench.sleep(10_000);
+    const removed = await bench.drive(bench.node(index).remove(contactOf(2).address, false));
+    assertEquals(removed, contactOf(2).id);
+  }
+});
+
 Deno.test("replacement: a node that loses its disk again while joining is replaced too", async () => {
   await using bench = await NodeBench.open(3, DEFAULT_TIMES);
   await bench.replace(2);

@@ -5,6 +5,7 @@
  */
 
 import { type MemberKey, nodeOf } from "../../members/member.ts";
+import type { NodeId } from "../../transport/transport.ts";
 import type { MemberInfo } from "./view.ts";
 import { isStaying, STAGE } from "./stages.ts";
 
@@ -31,22 +32,18 @@ export function isReplaced(old: MemberInfo, members: readonly MemberInfo[]): boo
     members.every((other) => other.member === old.member || !isMissing(other));
 }
 
-/**
- * Returns the member that a reachable node has replaced at the address within `withinMs`. A script
- * that starts the new node and then removes the old one by its address means that member.
- */
-export function findReplacedAt(
+/** Returns the last evicted node that was heard at the address within `withinMs`. */
+export function findEvictedAt(
   address: string,
   members: readonly MemberInfo[],
   withinMs: number,
-): MemberInfo | undefined {
+): NodeId | undefined {
   const here = members.filter((member) => member.address === address);
-  const isLost = ({ stage, heardAgoMs = Infinity }: MemberInfo) =>
-    isStaying(stage) && heardAgoMs >= WATCH_INTERVAL_MS;
-  if (here.some(isLost)) return undefined;
-  return here.find(({ stage, isDisplaced, heardAgoMs = Infinity }) =>
-    isDisplaced && !isStaying(stage) && heardAgoMs < withinMs
-  );
+  const staying = here.filter(({ stage }) => isStaying(stage)).map(({ member }) => nodeOf(member));
+  return here
+    .filter(({ heardAgoMs = Infinity }) => heardAgoMs < withinMs)
+    .map(({ member }) => nodeOf(member))
+    .findLast((id) => !staying.includes(id));
 }
 
 /** Returns whether other nodes answer in place of all members, apart from those still joining. */
