@@ -16,6 +16,7 @@ import { assert, assertEquals, equal } from "@std/assert";
 import type { Durability } from "../../src/standalone/catalog/catalog.ts";
 import { AwsClient } from "../support/clients/aws_client.ts";
 import { patternBytes, sha256 } from "../support/bytes.ts";
+import { expectFaults } from "../support/internal_errors.ts";
 import { Program } from "../support/programs/program.ts";
 import { type DiskKind, isMountable, SmallDisk } from "../support/disks/small_disk.ts";
 import { until } from "../support/until.ts";
@@ -53,6 +54,8 @@ for (const { disk, durability } of CASES) {
 }
 
 async function fillAndFree(kind: DiskKind, durability: Durability): Promise<void> {
+  // The journal is trimmed in the background, which fails while even the reserve is occupied.
+  expectFaults(/syncing files to disk.*(?:StorageFull|ENOSPC)/);
   await using disk = await SmallDisk.mount(kind, DISK_MIB);
   const options = {
     dataDir: `${disk.path}/data`,
