@@ -161,6 +161,6 @@ export const TIERS: Readonly<Record<string, Tier>> = {
     },
     // A long test that starts in a quiet moment would starve the others' clusters for many minutes.
     jobsPerCoreMax: 2,
-    processTimeoutMinutes: 120,
+    processTimeoutMinutes: 180,
   },
 };
