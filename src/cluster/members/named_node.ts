@@ -11,14 +11,17 @@ interface NamedNode {
 
 const ID_PREFIX_CHARS_MIN = 6;
 
+/** Returns whether `name` is the node's address, its id or a prefix of its id. */
+export function hasName({ id, address }: Omit<NamedNode, "isSilent">, name: string): boolean {
+  return address === name || (name.length >= ID_PREFIX_CHARS_MIN && id.startsWith(name));
+}
+
 /**
  * Returns the node with this address, id or id prefix. Prefers an unreachable node, because a new
  * node may have taken over its address. Throws InvalidArgument unless exactly one node matches.
  */
 export function requireNamed<Node extends NamedNode>(nodes: readonly Node[], name: string): Node {
-  const named = nodes.filter(({ id, address }) =>
-    address === name || (name.length >= ID_PREFIX_CHARS_MIN && id.startsWith(name))
-  );
+  const named = nodes.filter((node) => hasName(node, name));
   const unreachable = named.filter(({ isSilent }) => isSilent);
   const [found, ...others] = unreachable.length > 0 ? unreachable : named;
   if (found !== undefined && others.length === 0) return found;

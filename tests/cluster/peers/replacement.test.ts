@@ -1,12 +1,13 @@
 /** Tests that a node which returns with an empty disk replaces its former self. */
 
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertRejects } from "@std/assert";
 import { nodeOf } from "../../../src/cluster/members/member.ts";
 import { STAGE } from "../../../src/cluster/peers/membership/stages.ts";
 import { contactOf, keyOf } from "./bench.ts";
 import { NodeBench } from "./node_bench.ts";
 
 const DEFAULT_TIMES = { goneAfterMs: 900_000, gossipIntervalMs: 30_000 };
+const SHORT_TIMES = { goneAfterMs: 60_000, gossipIntervalMs: 5_000 };
 const TEXT = "x".repeat(5000);
 
 const stageOf = (node, index) => node.members().find(({ member }) => member === keyOf(index)).stage;
@@ -51,14 +52,27 @@ Deno.test("replacement: removing the address means the lost member, also in an i
   assertEquals(removed, contactOf(3).id);
 });
 
-Deno.test("replacement: a removal succeeds if another node has just evicted the member", async () => {
-  await using bench = await NodeBench.open(3, DEFAULT_TIMES);
+Deno.test("removal: succeeds for a lost node that is already evicted", async () => {
+  await using bench = await NodeBench.open(4, SHORT_TIMES);
   await bench.createBucket(0);
-  bench.isolate(2);
-  for (const index of [0, 1]) {
-    await bench.sleep(10_000);
-    const removed = await bench.drive(bench.node(index).remove(contactOf(2).address, false));
-    assertEquals(removed, contactOf(2).id);
+  bench.isolate(3);
+  await bench.sleep(120_000);
+  assertEquals(stageOf(bench.node(0), 3), STAGE.gone);
+  const { id, address } = contactOf(3);
+  for (const [name, isForced] of [[address, false], [address, true], [id, false]]) {
+    assertEquals(await bench.drive(bench.node(0).remove(name, isForced)), id);
+  }
+});
+
+Deno.test("removal: fails for an evicted node that is running, because it may rejoin", async () => {
+  await using bench = await NodeBench.open(4, SHORT_TIMES);
+  await bench.createBucket(0);
+  bench.content(3).records.findOutage = () => "EIO";
+  await bench.sleep(120_000);
+  assertEquals(stageOf(bench.node(0), 3), STAGE.gone);
+  for (const isForced of [false, true]) {
+    const remove = () => bench.drive(bench.node(0).remove(contactOf(3).address, isForced));
+    await assertRejects(remove, Error, "is running and may rejoin");
   }
 });
 

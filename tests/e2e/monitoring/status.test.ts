@@ -94,6 +94,7 @@ Deno.test("a lost node can be replaced immediately", async () => {
   assertEquals(removed.code, 0, removed.stderr);
   const fresh = await joining;
   await until(async () => (await ask(fresh, "status")).code === 0, "all to be well again");
+  assertEquals(await ask(second, "nodes", "remove", address), removed);
 
   // A running node can be removed too, and does not rejoin.
   const leaving = new URL(second.url).host;

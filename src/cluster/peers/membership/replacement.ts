@@ -5,7 +5,6 @@
  */
 
 import { type MemberKey, nodeOf } from "../../members/member.ts";
-import type { NodeId } from "../../transport/transport.ts";
 import type { MemberInfo } from "./view.ts";
 import { isStaying, STAGE } from "./stages.ts";
 
@@ -32,18 +31,12 @@ export function isReplaced(old: MemberInfo, members: readonly MemberInfo[]): boo
     members.every((other) => other.member === old.member || !isMissing(other));
 }
 
-/** Returns the last evicted node that was heard at the address within `withinMs`. */
-export function findEvictedAt(
-  address: string,
-  members: readonly MemberInfo[],
-  withinMs: number,
-): NodeId | undefined {
-  const here = members.filter((member) => member.address === address);
-  const staying = here.filter(({ stage }) => isStaying(stage)).map(({ member }) => nodeOf(member));
-  return here
-    .filter(({ heardAgoMs = Infinity }) => heardAgoMs < withinMs)
-    .map(({ member }) => nodeOf(member))
-    .findLast((id) => !staying.includes(id));
+/** Returns the members whose nodes were evicted and have not rejoined, the last heard first. */
+export function listEvicted(members: readonly MemberInfo[]): MemberInfo[] {
+  const staying = members.filter(({ stage }) => isStaying(stage)).map((it) => nodeOf(it.member));
+  const silentMs = ({ heardAgoMs = Number.MAX_VALUE }: MemberInfo): number => heardAgoMs;
+  return members.filter(({ member }) => !staying.includes(nodeOf(member)))
+    .sort((a, b) => silentMs(a) - silentMs(b));
 }
 
 /** Returns whether other nodes answer in place of all members, apart from those still joining. */
