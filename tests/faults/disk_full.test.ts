@@ -54,8 +54,6 @@ for (const { disk, durability } of CASES) {
 }
 
 async function fillAndFree(kind: DiskKind, durability: Durability): Promise<void> {
-  // The journal is trimmed in the background, which fails while even the reserve is occupied.
-  expectFaults(/syncing files to disk.*(?:StorageFull|ENOSPC)/);
   await using disk = await SmallDisk.mount(kind, DISK_MIB);
   const options = {
     dataDir: `${disk.path}/data`,
@@ -177,6 +175,8 @@ async function fill(client: AwsClient, stored: Stored): Promise<void> {
 
 /** Runs `run` while another program's file occupies the server's reserve. */
 async function withNoRoomAtAll(disk: string, run: () => Promise<void>): Promise<void> {
+  // Background work, such as trimming the journal, may fail meanwhile.
+  expectFaults(/ - fault: .*(?:StorageFull|ENOSPC)/);
   const path = `${disk}/another program's`;
   using file = await Deno.open(path, { write: true, createNew: true });
   const block = new Uint8Array(4096);
