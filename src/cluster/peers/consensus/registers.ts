@@ -65,6 +65,8 @@ export interface Facts extends Pick<Prepared, "current" | "others"> {
    * written to a quorum and the proposal restarts.
    */
   readonly confirm: () => Promise<void>;
+  /** Stores `current` under this ballot, unless it is outdated, and restarts the proposal. */
+  readonly renew: () => Promise<never>;
 }
 
 /**
@@ -137,8 +139,10 @@ export class Registers {
     const facts = await quorum.prepare(name, ballot, others);
     const { current, isChosen } = facts;
     const unchosen = isChosen ? undefined : current;
+    // An earlier attempt may be on a minority, and must not take effect after a different answer.
+    const isPending = current !== undefined && sent.some((each) => each.ballot > current.version);
     // The promise would keep a joining node from pulling the record until the promise expires.
-    const unchanged = membership.hasJoiningVoter ? current : unchosen;
+    const unchanged = isPending || membership.hasJoiningVoter ? current : unchosen;
     /** Has the record accepted, if there is one, and returns its other holders. */
     const finish = async (
       record?: ClusterRecord,
@@ -164,12 +168,14 @@ export class Registers {
       };
     }
     if (!sent.every((each) => wouldRemember(current, each))) throw unknownOutcome();
-    const confirm = async (): Promise<void> => {
-      if (unchosen === undefined) return;
-      await finish(unchosen);
+    const renew = async (): Promise<never> => {
+      await finish(current);
       throw new Preempted(undefined);
     };
-    const deciding = Promise.try(decide, { ...facts, confirm }, ballot);
+    const confirm = async (): Promise<void> => {
+      if (unchosen !== undefined) await renew();
+    };
+    const deciding = Promise.try(decide, { ...facts, confirm, renew }, ballot);
     const { record, ...terms } = await deciding.catch(async (error) => {
       if (!(error instanceof Preempted)) await finish(unchanged);
       throw error;

@@ -8,7 +8,7 @@ import type { VersionAddress } from "../../../store/object_store.ts";
 import { type ClusterRecord, type Timestamp as Ballot, tombstone } from "../records/record.ts";
 import type { JsonObject } from "../../../base/json.ts";
 import { nameOf, objectName, uploadName, versionName } from "../records/record.ts";
-import { newStamp } from "../../../store/version_id.ts";
+import { newStamp, NULL_VERSION } from "../../../store/version_id.ts";
 import type { BlockBlob } from "../../blocks/blobs/block_blobs.ts";
 import { Preempted, type Proposer } from "../consensus/contention.ts";
 import { versionMs } from "../records/hybrid_clock.ts";
@@ -70,7 +70,7 @@ export class KeyPlan<Answer> {
 
   /**
    * Runs the rule and builds its plan. Errors of the rule propagate. `earlier` is the last plan of
-   * the same change that wrote its `before` records, and was then preempted.
+   * the same change that deleted a noncurrent version, and was then preempted.
    */
   static async make<Answer>(
     options: KeyPlanOptions,
@@ -100,7 +100,7 @@ export class KeyPlan<Answer> {
       },
     };
     const stamp = newStamp(timers.now(), random, () => chain.greatestId);
-    if (earlier !== undefined && await earlier.#hasDeleted(chain)) {
+    if (earlier !== undefined && await earlier.#hasDeleted(chain, records)) {
       // The rule would find nothing to delete, so its answer and its events would be lost.
       const plan = new KeyPlan(options, earlier.answer, chain);
       for (const entry of earlier.#dropped) plan.#dropBefore(entry);
@@ -113,16 +113,32 @@ export class KeyPlan<Answer> {
     return plan;
   }
 
+  get dropsNoncurrent(): boolean {
+    return this.#dropped.length > 0;
+  }
+
   /**
-   * Returns whether this plan has deleted a noncurrent version, which no other change has also
-   * deleted, rewritten or promoted.
+   * Whether the history that places the current null version is newer than the key's record. A
+   * change with a lower ballot than this one may then have replaced that version since it was read.
    */
-  async #hasDeleted({ newest }: RecordChain): Promise<boolean> {
+  get mayMisplaceNull(): boolean {
+    const { records: { current } } = this.#options;
+    const chain = this.#chain;
+    return current !== undefined && chain.hasObject && chain.currentId === NULL_VERSION &&
+      chain.latestEntries().some(({ version }) => version > current.version);
+  }
+
+  /**
+   * Returns whether this plan's deletion of a noncurrent version stands, because no other change
+   * has also deleted, rewritten or promoted that version.
+   */
+  async #hasDeleted({ newest }: RecordChain, { current }: KeyRecords): Promise<boolean> {
     const { quorum, ballot } = this.#options;
     const isPromoted = this.#dropped.map(versionOf).some(({ info }) =>
       info.versionId === newest?.info.versionId && info.modifiedMs === newest?.info.modifiedMs
     );
-    if (this.#dropped.length === 0 || isPromoted) return false;
+    const isRemoved = this.#dropped.some(({ sub }) => removedPlaces(current).includes(sub));
+    if (isPromoted || isRemoved) return false;
     const found = await quorum.read(this.#dropped.map(nameOf));
     return found.every((record) => record?.version === ballot);
   }
@@ -142,7 +158,8 @@ export class KeyPlan<Answer> {
       this.record ??= current ?? tombstone(objectName(bucket, key), ballot);
     }
     if (this.record !== undefined) {
-      const removed = change.remove === undefined ? [] : this.after.map(({ sub }) => sub);
+      const removed = [...this.#dropped, ...change.remove === undefined ? [] : this.after]
+        .map(({ sub }) => sub);
       this.record = this.#carryCompletions(withRemovedPlaces(this.record, removed));
       this.record = withEvents(this.record, [...eventsOf(current), ...newEvents(events, ballot)]);
     }

@@ -156,7 +156,7 @@ export function noncurrentVersion(newest: ClusterRecord, place: string): Cluster
 
 /**
  * Returns the places of the version that the key's last change has removed. Their history records
- * are deleted after that change, so they may still exist.
+ * may still exist, or have the tombstone of a competing deletion that was preempted.
  */
 export function removedPlaces(record: ClusterRecord | undefined): readonly string[] {
   return record?.data["removed"] as readonly string[] | undefined ?? [];

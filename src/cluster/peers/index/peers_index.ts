@@ -127,7 +127,7 @@ export class PeersIndex implements KeyIndex<BlockBlob> {
     const { answer: { plan, home } } = await registers.change(
       objectName(target.bucket, target.key),
       bucketAndUpload(target),
-      async ({ current, others: [bucketRecord, upload], confirm }, ballot) => {
+      async ({ current, others: [bucketRecord, upload], confirm, renew }, ballot) => {
         const home = buckets.requireOpen(bucketRecord);
         const records: KeyRecords = {
           current,
@@ -141,10 +141,11 @@ export class PeersIndex implements KeyIndex<BlockBlob> {
           rule,
           earlier,
         );
+        if (plan.mayMisplaceNull) await renew();
         if (plan.before.length > 0) await confirm();
         if (plan.blob !== undefined) plan.blob = await renewLeases(plan.blob, 4, intake);
         for (const record of plan.before) await quorum.write([record], home);
-        earlier = plan;
+        if (plan.dropsNoncurrent) earlier = plan;
         return { record: plan.record, bucket: home, answer: { plan, home } };
       },
     );

@@ -1,0 +1,55 @@
+// Tags: soak
+
+/** Tests the history of a key that three peers change at once, with random message delays. */
+
+import { assertEquals } from "@std/assert";
+import { infoOf } from "../../src/store/all_versions.ts";
+import { NodeBench } from "../cluster/peers/node_bench.ts";
+import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";
+import { SeededRandom } from "../support/seed.ts";
+
+const NODES = [0, 1, 2];
+const KEYS = [..."abcdefghijklmnopqrst"];
+const DELAYS_MS = [0, 0, 0, 0, 1, 1, 2, 5, 20, 80];
+/** Some interleavings occur for only one key in a thousand. */
+const SEEDS = IS_EXHAUSTIVE ? 200 : 50;
+
+for (let seed = 1; seed <= SEEDS; seed++) {
+  Deno.test(`racing peers keep versions in order, and delete each once, seed ${seed}`, async () => {
+    await using bench = await NodeBench.open(NODES.length, { gossipIntervalMs: 30_000 });
+    const random = new SeededRandom(seed);
+    await bench.createBucket(0);
+    for (const key of KEYS) await bench.put(0, key, "the null version");
+    await bench.drive(bench.node(0).store.updateBucket("bucket", { versioning: "Enabled" }));
+    bench.gate = async () => void await bench.loop.sleep(random.pick(DELAYS_MS));
+    for (const key of KEYS) await bench.drive(race(bench, random, key));
+  });
+}
+
+async function race(bench: NodeBench, random: SeededRandom, key: string): Promise<void> {
+  const remove = (node: number, versionId?: string) =>
+    bench.node(node).store.delete({ bucket: "bucket", key, versionId });
+  const list = async () => {
+    const query = { prefix: key, delimiter: "", after: undefined, limit: 99 };
+    return (await bench.node(random.pick(NODES)).store.listVersions("bucket", query)).entries;
+  };
+  const idOf = (entry) => infoOf(entry).versionId;
+
+  await Promise.all(NODES.map(async (node) => {
+    await bench.loop.sleep(random.below(40));
+    await (random.oneIn(3) ? bench.putting(node, key, new Uint8Array(3)) : remove(node));
+  }));
+  const entries = await list();
+  assertEquals(entries.map((it) => idOf(it) === "null"), [false, false, false, true], "the order");
+
+  const reported = [];
+  await Promise.all(NODES.map(async (node) => {
+    for (const ids = entries.map(idOf); ids.length > 0;) {
+      const [id] = ids.splice(random.below(Math.min(2, ids.length)), 1);
+      if ((await remove(node, id)).isMarker) reported.push(id);
+    }
+  }));
+  assertEquals(await list(), [], "the remaining versions");
+  const markers = entries.filter(({ kind }) => kind === "marker").map(idOf);
+  assertEquals(reported.sort(), markers.sort(), `${reported.length} of ${markers.length} markers`);
+}
