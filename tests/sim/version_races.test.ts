@@ -3,6 +3,7 @@
 /** Tests the history of a key that three peers change at once, with random message delays. */
 
 import { assertEquals } from "@std/assert";
+import { ignoreCodes } from "../../src/base/errors.ts";
 import { infoOf } from "../../src/store/all_versions.ts";
 import { NodeBench } from "../cluster/peers/node_bench.ts";
 import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";
@@ -41,6 +42,14 @@ async function race(bench: NodeBench, random: SeededRandom, key: string): Promis
   }));
   const entries = await list();
   assertEquals(entries.map((it) => idOf(it) === "null"), [false, false, false, true], "the order");
+
+  const tagged = { bucket: "bucket", key, versionId: "null" };
+  await Promise.all([
+    bench.loop.sleep(random.below(40)).then(() => remove(0, "null")),
+    bench.node(1).store.update(tagged, { tags: { a: "b" } }).catch(ignoreCodes("NoSuchVersion")),
+  ]);
+  entries.pop();
+  assertEquals((await list()).map(idOf), entries.map(idOf), "the versions after one deletion");
 
   const reported = [];
   await Promise.all(NODES.map(async (node) => {

@@ -80,6 +80,8 @@ export type Decide<Answer> = (
 
 export interface Change<Answer> {
   readonly answer: Answer;
+  /** The ballot of the last attempt, which may only have found that an earlier one was chosen. */
+  readonly ballot: Timestamp;
   /** The other members that accepted the change. */
   readonly holders: readonly MemberKey[];
 }
@@ -119,7 +121,7 @@ export class Registers {
       const endMs = timers.elapsed() + PROPOSAL_MS_MAX / 2;
       return propose(
         this.#options,
-        (ballot) => this.#attempt(name, others, decide, ballot, sent),
+        async (ballot) => ({ ...await this.#attempt(name, others, decide, ballot, sent), ballot }),
         // On a slow machine, a few attempts against ordinary contention use up the time.
         (retries) => retries < RETRIES_MIN || timers.elapsed() <= endMs,
       );
@@ -133,7 +135,7 @@ export class Registers {
     decide: Decide<Answer>,
     ballot: Timestamp,
     sent: Attempt<Answer>[],
-  ): Promise<Change<Answer>> {
+  ): Promise<Omit<Change<Answer>, "ballot">> {
     const { quorum, membership, membership: { epoch }, timers, random } = this.#options;
     const endMs = timers.elapsed() + PROPOSAL_MS_MAX;
     const facts = await quorum.prepare(name, ballot, others);

@@ -79,6 +79,8 @@ export class KeyPlan<Answer> {
   ): Promise<KeyPlan<Answer>> {
     const { target: { versionId, uploadId }, records, timers, random } = options;
     const bucket = bucketInfo(options.bucket);
+    // This comes first, so that the chain includes whatever has overwritten those tombstones.
+    const hasDeleted = earlier !== undefined && await earlier.#hasOwnTombstones();
     const chain = await RecordChain.read(records, versionId, bucket);
     // A later change has extended the history, so a null version would be archived in the wrong
     // place.
@@ -100,7 +102,7 @@ export class KeyPlan<Answer> {
       },
     };
     const stamp = newStamp(timers.now(), random, () => chain.greatestId);
-    if (earlier !== undefined && await earlier.#hasDeleted(chain, records)) {
+    if (hasDeleted && !earlier.#isOvertaken(chain, records)) {
       // The rule would find nothing to delete, so its answer and its events would be lost.
       const plan = new KeyPlan(options, earlier.answer, chain);
       for (const entry of earlier.#dropped) plan.#dropBefore(entry);
@@ -129,18 +131,28 @@ export class KeyPlan<Answer> {
   }
 
   /**
-   * Returns whether this plan's deletion of a noncurrent version stands, because no other change
-   * has also deleted, rewritten or promoted that version.
+   * Returns new tombstones for the removed version, if this plan was preempted and yet chosen. A
+   * competing change that lost may have rewritten that version under a ballot in between.
    */
-  async #hasDeleted({ newest }: RecordChain, { current }: KeyRecords): Promise<boolean> {
+  lateTombstones(lastBallot: Ballot): ClusterRecord[] {
+    const { target: { bucket, key }, ballot } = this.#options;
+    const places = lastBallot === ballot ? [] : removedPlaces(this.record);
+    return places.map((place) => tombstone(versionName(bucket, key, place), lastBallot));
+  }
+
+  /** Returns whether no other change has overwritten the tombstones in `before`. */
+  async #hasOwnTombstones(): Promise<boolean> {
     const { quorum, ballot } = this.#options;
+    const found = await quorum.read(this.#dropped.map(nameOf));
+    return found.every((record) => record?.version === ballot);
+  }
+
+  /** Returns whether another change has promoted or removed the version that this plan deleted. */
+  #isOvertaken({ newest }: RecordChain, { current }: KeyRecords): boolean {
     const isPromoted = this.#dropped.map(versionOf).some(({ info }) =>
       info.versionId === newest?.info.versionId && info.modifiedMs === newest?.info.modifiedMs
     );
-    const isRemoved = this.#dropped.some(({ sub }) => removedPlaces(current).includes(sub));
-    if (isPromoted || isRemoved) return false;
-    const found = await quorum.read(this.#dropped.map(nameOf));
-    return found.every((record) => record?.version === ballot);
+    return isPromoted || this.#dropped.some(({ sub }) => removedPlaces(current).includes(sub));
   }
 
   async #apply(change: Change<BlockBlob>, stamp: Stamp): Promise<void> {

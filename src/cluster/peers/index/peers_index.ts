@@ -124,7 +124,7 @@ export class PeersIndex implements KeyIndex<BlockBlob> {
     const { registers, buckets, quorum, intake, requireReady } = this.#options;
     requireReady();
     let earlier: KeyPlan<Answer> | undefined;
-    const { answer: { plan, home } } = await registers.change(
+    const { answer: { plan, home }, ballot: lastBallot } = await registers.change(
       objectName(target.bucket, target.key),
       bucketAndUpload(target),
       async ({ current, others: [bucketRecord, upload], confirm, renew }, ballot) => {
@@ -149,7 +149,9 @@ export class PeersIndex implements KeyIndex<BlockBlob> {
         return { record: plan.record, bucket: home, answer: { plan, home } };
       },
     );
-    for (const record of plan.after) await quorum.write([record], home);
+    for (const record of [...plan.after, ...plan.lateTombstones(lastBallot)]) {
+      await quorum.write([record], home);
+    }
     if (plan.blob !== undefined) await renewLeases(plan.blob, 2, intake);
     return plan.answer;
   }
