@@ -27,6 +27,33 @@ for (let seed = 1; seed <= SEEDS; seed++) {
   });
 }
 
+Deno.test("of a legal hold and a deletion that race, exactly one succeeds", async () => {
+  await using bench = await NodeBench.open(NODES.length, { gossipIntervalMs: 30_000 });
+  const random = new SeededRandom(1);
+  const [first, second, third] = NODES.map((node) => bench.node(node).store);
+  await bench.createBucket(0);
+  const locking = { versioning: "Enabled", settings: { lock: "{}" } };
+  await bench.drive(first.updateBucket("bucket", locking));
+  const succeeds = (request, refusal) =>
+    bench.loop.sleep(random.below(20)).then(request).then(() => true, ignoreCodes(refusal))
+      .then(Boolean);
+  for (let count = 0; count < 30 * SEEDS; count++) {
+    const key = `key ${count}`;
+    bench.gate = () => undefined;
+    await bench.put(0, key, "noncurrent");
+    const { versionId } = await bench.drive(first.head({ bucket: "bucket", key }));
+    await bench.put(0, key, "current");
+    const target = { bucket: "bucket", key, versionId };
+    bench.gate = async () => void await bench.loop.sleep(random.pick(DELAYS_MS));
+    const [isDeleted, isHeld] = await bench.drive(Promise.all([
+      succeeds(() => first.delete(target), "AccessDenied"),
+      succeeds(() => second.update(target, { lock: { isHeld: true } }), "NoSuchVersion"),
+    ]));
+    const exists = await bench.drive(third.index.find(target)) !== undefined;
+    assertEquals({ isDeleted, isHeld }, { isDeleted: !exists, isHeld: exists }, key);
+  }
+});
+
 async function race(bench: NodeBench, random: SeededRandom, key: string): Promise<void> {
   const remove = (node: number, versionId?: string) =>
     bench.node(node).store.delete({ bucket: "bucket", key, versionId });

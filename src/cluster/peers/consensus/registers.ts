@@ -55,6 +55,8 @@ export interface Decision<Answer> {
   readonly bucket?: ClusterRecord;
   /** Whether to wait for enough members to intersect the quorum of every later write. */
   readonly isForAll?: boolean;
+  /** Whether to decide again after a preemption, even if this attempt was chosen. */
+  readonly isRepeated?: boolean;
   readonly answer: Answer;
 }
 
@@ -162,7 +164,7 @@ export class Registers {
       throw new Preempted(undefined);
     };
     await finish(); // `decide` may write, so it must not see an outdated state.
-    const done = sent.find(({ id }) => hasChange(current, id));
+    const done = sent.find(({ id, isRepeated }) => !isRepeated && hasChange(current, id));
     if (done !== undefined) {
       return {
         answer: done.answer,

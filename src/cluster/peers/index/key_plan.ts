@@ -55,6 +55,8 @@ export class KeyPlan<Answer> {
   readonly after: ClusterRecord[] = [];
   /** The content of the new object, if the change adds one. */
   blob: BlockBlob | undefined;
+  /** Whether `before` changes the metadata of a noncurrent version. */
+  updatesNoncurrent = false;
   readonly answer: Answer;
   readonly #options: KeyPlanOptions;
   readonly #chain: RecordChain;
@@ -224,6 +226,7 @@ export class KeyPlan<Answer> {
         break;
       }
       case "update":
+        this.updatesNoncurrent = step.entry !== undefined;
         if (step.entry !== undefined) this.before.push(withMetadata(step.entry, step.info, ballot));
         else if (current) this.record = withMetadata(current, step.info, ballot);
         break;

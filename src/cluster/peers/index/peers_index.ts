@@ -146,7 +146,9 @@ export class PeersIndex implements KeyIndex<BlockBlob> {
         if (plan.blob !== undefined) plan.blob = await renewLeases(plan.blob, 4, intake);
         for (const record of plan.before) await quorum.write([record], home);
         if (plan.dropsNoncurrent) earlier = plan;
-        return { record: plan.record, bucket: home, answer: { plan, home } };
+        // A deletion that preempts the update may not have seen a new lock.
+        const isRepeated = plan.updatesNoncurrent;
+        return { record: plan.record, bucket: home, isRepeated, answer: { plan, home } };
       },
     );
     for (const record of [...plan.after, ...plan.lateTombstones(lastBallot)]) {
