@@ -208,6 +208,35 @@ Deno.test("a rename answers SlowDown if the file to retain moves during its copy
   assertEquals(await listMetadata(store), [["new/a", META.user]]);
 });
 
+for (const reader of ["read", "listing"]) {
+  Deno.test(`a retained version stays readable if a ${reader} notices the move first`, async () => {
+    await using temp = await TempDir.make();
+    const files = { ...diskFiles };
+    await using store = await openStore(temp.path, undefined, files);
+    await store.updateBucket(bucket, { versioning: "Enabled" });
+    const writtenMs = Date.now();
+    await until(() => Date.now() > writtenMs + 3, "a later time");
+    await store.delete({ bucket, key: "new/a" });
+    const read = () =>
+      store.head({ bucket, key: "old/a", versionId: "null" }).then((it) => it.etag, String);
+    const etag = await read();
+    let during;
+    const readAndSync = async (path: string): Promise<void> => {
+      files.sync = diskFiles.sync;
+      if (reader === "listing") await listMetadata(store);
+      during = await read();
+      await diskFiles.sync(path);
+    };
+    files.rename = (from, to) => {
+      diskFiles.rename(from, to);
+      if (from.endsWith("/home/old")) files.sync = readAndSync;
+    };
+    await store.rename(RENAME);
+    assertEquals([during, await read()], [etag, etag]);
+    assertEquals(await listMetadata(store), [["new/a", META.user]]);
+  });
+}
+
 for (const step of ["makeDirectory", "rename"]) {
   Deno.test(`a rename answers 501 if a file takes its folder's name before ${step}`, async () => {
     await using temp = await TempDir.make();

@@ -87,6 +87,8 @@ const STILL_COMPARING = "The object's file is being compared with its recorded h
 export class FileReconciler implements Disposable {
   /** Receives the keys whose files no request will hash. */
   onUnhashed: (target: KeyAddress) => void = () => {};
+  /** Runs within the transaction that records a missing file. */
+  onMissing: (change: CatalogChange, target: KeyAddress) => void = () => {};
   readonly #context: FileStoreContext;
   /** The refreshes in flight, at most one per key. */
   readonly #refreshing = new Map<string, Promise<boolean>>();
@@ -457,6 +459,7 @@ export class FileReconciler implements Disposable {
     // The file's directory may have been moved away, and would return with the recorded mtime.
     const prefix = directoryToPrefix(parentOf(keyToPath(key)));
     if (prefix) change.setDirectoryMtime(bucket, prefix, null);
+    this.onMissing(change, { bucket, key });
   }
 
   /** Queues the events that `externalChange` decides on, and returns the id of its new version. */

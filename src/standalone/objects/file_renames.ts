@@ -43,6 +43,8 @@ interface Item {
   readonly replaced: ObjectRow | undefined;
   /** The temp file with a copy of the version, if the old key retains it. */
   retained?: string | undefined;
+  /** The committed journal entry that moves that copy into the history, until it is scheduled. */
+  retention?: JournalEntry | undefined;
 }
 
 /** The attempts to settle the journal entries of both names. */
@@ -56,10 +58,17 @@ export class FileRenames {
   readonly #queue = new KeyedQueue();
   /** The running rename of each bucket, with both names without a final slash. */
   readonly #running = new Map<string, { names: readonly string[]; ended: Promise<void> }>();
+  /** The items of each bucket's running move, by their old keys. */
+  readonly #moving = new Map<string, Map<string, Item>>();
 
   constructor(context: FileStoreContext, reconciler: FileReconciler) {
     this.#context = context;
     this.#reconciler = reconciler;
+    // A reader may notice the move first, and must still find the retained version.
+    reconciler.onMissing = (change, { bucket, key }) => {
+      const item = this.#moving.get(bucket)?.get(key);
+      if (item !== undefined) this.#recordRetained(change, item);
+    };
   }
 
   /** Returns the end of a running rename for which a change of the key must wait. */
@@ -87,7 +96,7 @@ export class FileRenames {
   }
 
   async #rename(rename: Rename): Promise<void> {
-    const { catalog, damaged, folders, objectClock, tree } = this.#context;
+    const { catalog, damaged, folders, journal, objectClock, tree } = this.#context;
     const { bucket, from, to } = rename;
     for (const key of [from, to]) await folders.prepareWrite(bucket, key);
     await this.#settleJournal(rename);
@@ -113,9 +122,12 @@ export class FileRenames {
     const moving = items.filter(({ move }) => !blocked.has(move));
     try {
       await this.#retainVersions(bucket, moving);
+      this.#moving.set(bucket, new Map(moving.map((item) => [item.row.key, item])));
       await this.#move(rename, entries, whole, moves, moving);
     } finally {
-      const used = new Set(this.#context.journal.temps());
+      this.#moving.delete(bucket);
+      this.#scheduleRetentions(moving);
+      const used = new Set(journal.temps());
       const copies = moving.flatMap(({ retained }) => retained ?? []);
       await tree.temps.discard(copies.filter((temp) => !used.has(temp)));
     }
@@ -265,11 +277,8 @@ export class FileRenames {
       await this.#sync(bucket, changed.map(parentOf));
     } finally {
       await this.#inBatches(bucket, items, (change, item) => {
-        if (done.has(item.move)) {
-          this.#record(change, rename, item);
-          return this.#recordRetained(change, item);
-        }
-        if (item.move !== uncertain) this.#withdraw(change, item);
+        if (done.has(item.move)) this.#record(change, rename, item);
+        else if (item.move !== uncertain) this.#withdraw(change, item);
       });
       await this.#dropLinks(items.filter(({ move, retained }) => done.has(move) && !retained));
     }
@@ -325,13 +334,24 @@ export class FileRenames {
   }
 
   /** Stores the retained copy as a noncurrent version of the old key, below its delete marker. */
-  #recordRetained(change: CatalogChange, item: Item): JournalEntry | undefined {
+  #recordRetained(change: CatalogChange, item: Item): void {
     const { row: { version, ...facts }, parts, oldId: id, retained: temp } = item;
     const { bucket, key } = facts;
-    if (id === undefined || temp === undefined || !change.findBucket(bucket)) return undefined;
+    if (id === undefined || temp === undefined) return;
     change.putVersion({ ...facts, id, is_null: version === null ? 1 : 0 }, parts);
-    const place = versionPlace(key, id);
-    return this.#context.journal.plan(change, { bucket, key: place, action: "moveVersion", temp });
+    const action = { bucket, key: versionPlace(key, id), action: "moveVersion", temp } as const;
+    const entry = this.#context.journal.plan(change, action);
+    change.onCommit(() => {
+      item.retention = entry;
+      this.#moving.get(bucket)?.delete(key);
+    });
+  }
+
+  #scheduleRetentions(items: readonly Item[]): void {
+    for (const item of items) {
+      if (item.retention !== undefined) this.#context.journal.scheduleFileChange(item.retention);
+      item.retention = undefined;
+    }
   }
 
   /**
@@ -366,16 +386,14 @@ export class FileRenames {
   async #inBatches(
     bucket: string,
     items: readonly Item[],
-    apply: (change: CatalogChange, item: Item) => JournalEntry | void,
+    apply: (change: CatalogChange, item: Item) => void,
   ): Promise<void> {
     for (let at = 0; at < items.length; at += RESCAN_BATCH) {
       const batch = items.slice(at, at + RESCAN_BATCH);
-      const planned = await this.#reconciler.transact(
-        bucket,
-        [],
-        (change) => batch.flatMap((it) => apply(change, it) ?? []),
-      );
-      for (const entry of planned) this.#context.journal.scheduleFileChange(entry);
+      await this.#reconciler.transact(bucket, [], (change) => {
+        for (const item of batch) apply(change, item);
+      });
+      this.#scheduleRetentions(batch);
     }
   }
 
