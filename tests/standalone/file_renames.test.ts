@@ -24,6 +24,14 @@ async function openStore(dataDir: string, settings?: object, files = diskFiles) 
   return store;
 }
 
+/** Gives the new key a later delete marker, so that the old key must retain its version. */
+async function deleteNewKeyLater(store): Promise<void> {
+  await store.updateBucket(bucket, { versioning: "Enabled" });
+  const writtenMs = Date.now();
+  await until(() => Date.now() > writtenMs + 3, "a later time");
+  await store.delete({ bucket, key: "new/a" });
+}
+
 async function listMetadata(store) {
   return (await Array.fromAsync(allObjects(store, bucket))).map((
     { key, meta },
@@ -194,10 +202,7 @@ Deno.test("a rename answers SlowDown if the file to retain moves during its copy
   await using temp = await TempDir.make();
   const files = { ...diskFiles };
   await using store = await openStore(temp.path, undefined, files);
-  await store.updateBucket(bucket, { versioning: "Enabled" });
-  const writtenMs = Date.now();
-  await until(() => Date.now() > writtenMs + 3, "a later time");
-  await store.delete({ bucket, key: "new/a" });
+  await deleteNewKeyLater(store);
   files.copy = async (from, to) => {
     files.copy = diskFiles.copy;
     await Deno.rename(from, `${temp.path}/away`);
@@ -213,13 +218,10 @@ for (const reader of ["read", "listing"]) {
     await using temp = await TempDir.make();
     const files = { ...diskFiles };
     await using store = await openStore(temp.path, undefined, files);
-    await store.updateBucket(bucket, { versioning: "Enabled" });
-    const writtenMs = Date.now();
-    await until(() => Date.now() > writtenMs + 3, "a later time");
-    await store.delete({ bucket, key: "new/a" });
+    await deleteNewKeyLater(store);
     const read = () =>
       store.head({ bucket, key: "old/a", versionId: "null" }).then((it) => it.etag, String);
-    const etag = await read();
+    const { etag } = await store.head({ bucket, key: "old/a" });
     let during;
     const readAndSync = async (path: string): Promise<void> => {
       files.sync = diskFiles.sync;
