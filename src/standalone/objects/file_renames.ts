@@ -44,7 +44,7 @@ interface Item {
   /** The temp file with a copy of the version, if the old key retains it. */
   retained?: string | undefined;
   /** The committed journal entry that moves that copy into the history, until it is scheduled. */
-  retention?: JournalEntry | undefined;
+  pendingEntry?: JournalEntry | undefined;
 }
 
 /** The attempts to settle the journal entries of both names. */
@@ -126,7 +126,7 @@ export class FileRenames {
       await this.#move(rename, entries, whole, moves, moving);
     } finally {
       this.#moving.delete(bucket);
-      this.#scheduleRetentions(moving);
+      this.#scheduleRetained(moving);
       const used = new Set(journal.temps());
       const copies = moving.flatMap(({ retained }) => retained ?? []);
       await tree.temps.discard(copies.filter((temp) => !used.has(temp)));
@@ -342,15 +342,17 @@ export class FileRenames {
     const action = { bucket, key: versionPlace(key, id), action: "moveVersion", temp } as const;
     const entry = this.#context.journal.plan(change, action);
     change.onCommit(() => {
-      item.retention = entry;
+      item.pendingEntry = entry;
       this.#moving.get(bucket)?.delete(key);
     });
   }
 
-  #scheduleRetentions(items: readonly Item[]): void {
+  #scheduleRetained(items: readonly Item[]): void {
     for (const item of items) {
-      if (item.retention !== undefined) this.#context.journal.scheduleFileChange(item.retention);
-      item.retention = undefined;
+      if (item.pendingEntry !== undefined) {
+        this.#context.journal.scheduleFileChange(item.pendingEntry);
+      }
+      item.pendingEntry = undefined;
     }
   }
 
@@ -393,7 +395,7 @@ export class FileRenames {
       await this.#reconciler.transact(bucket, [], (change) => {
         for (const item of batch) apply(change, item);
       });
-      this.#scheduleRetentions(batch);
+      this.#scheduleRetained(batch);
     }
   }
 

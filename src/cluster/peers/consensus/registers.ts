@@ -82,7 +82,7 @@ export type Decide<Answer> = (
 
 export interface Change<Answer> {
   readonly answer: Answer;
-  /** The ballot of the last attempt, which may only have found that an earlier one was chosen. */
+  /** The ballot of the last attempt. The answer may come from an earlier attempt. */
   readonly ballot: Timestamp;
   /** The other members that accepted the change. */
   readonly holders: readonly MemberKey[];

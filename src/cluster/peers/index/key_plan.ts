@@ -81,7 +81,7 @@ export class KeyPlan<Answer> {
   ): Promise<KeyPlan<Answer>> {
     const { target: { versionId, uploadId }, records, timers, random } = options;
     const bucket = bucketInfo(options.bucket);
-    // This comes first, so that the chain includes whatever has overwritten those tombstones.
+    // The earlier tombstones are read first, so that the chain has any record that replaced them.
     const hasDeleted = earlier !== undefined && await earlier.#hasOwnTombstones();
     const chain = await RecordChain.read(records, versionId, bucket);
     // A later change has extended the history, so a null version would be archived in the wrong
@@ -122,8 +122,8 @@ export class KeyPlan<Answer> {
   }
 
   /**
-   * Whether the history that places the current null version is newer than the key's record. A
-   * change with a lower ballot than this one may then have replaced that version since it was read.
+   * Whether the null version is current, but a history record is newer than the key's record.
+   * Another change may then have replaced the null version, which would be archived out of order.
    */
   get mayMisplaceNull(): boolean {
     const { records: { current } } = this.#options;
@@ -133,8 +133,8 @@ export class KeyPlan<Answer> {
   }
 
   /**
-   * Returns new tombstones for the removed version, if this plan was preempted and yet chosen. A
-   * competing change that lost may have rewritten that version under a ballot in between.
+   * Returns new tombstones for the removed version, if this plan was chosen after a preemption.
+   * The preempting change may have overwritten the first ones before it failed.
    */
   lateTombstones(lastBallot: Ballot): ClusterRecord[] {
     const { target: { bucket, key }, ballot } = this.#options;
