@@ -169,8 +169,10 @@ class ServerRun {
     return this.#isClosed;
   }
 
-  /** Closes the port and all connections immediately, including active ones. */
+  /** Closes the port and all connections immediately, unless a shutdown has begun. */
   cut(): void {
+    // After `shutdown`, an abort closes nothing and raises an uncaught BadResource (Deno 2.9.6).
+    if (this.#isClosed) return;
     this.#isClosed = true;
     this.#cut.abort();
   }

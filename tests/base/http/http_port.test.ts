@@ -8,6 +8,7 @@ import {
 } from "../../../src/base/http/http_port.ts";
 import { settle, StepTimers } from "../../support/step_timers.ts";
 import { RESTART_BACKOFF_MS_MAX } from "../../../src/base/async/backoff.ts";
+import { catchStrayErrors } from "../../../src/server/log/stray_errors.ts";
 
 const INFO: Deno.ServeHandlerInfo<Deno.NetAddr> = {
   remoteAddr: { transport: "tcp", hostname: "127.0.0.1", port: 1 },
@@ -205,4 +206,22 @@ Deno.test("a new server starts on the port after connections are force-closed", 
     [12_345, false],
   ]);
   await port.shutdown();
+});
+
+Deno.test("Deno.serve: force-closing connections during and after a shutdown raises no error", async () => {
+  const faults: unknown[] = [];
+  using _ = catchStrayErrors({ fault: (_id, error) => faults.push(error) });
+  const port = new HttpPort({
+    serve: (port, signal, handler) =>
+      Deno.serve({ hostname: "127.0.0.1", port, signal, onListen: () => {} }, handler),
+    port: 0,
+    handler: () => Promise.resolve(new Response()),
+    isShared: false,
+    onFault: (error) => faults.push(error),
+    timers: new StepTimers(),
+  });
+  await Promise.all([port.shutdown(), port.cutConnections()]);
+  await port.cutConnections();
+  assertEquals(faults, []);
+  await assertRejects(() => fetch(`http://127.0.0.1:${port.addr.port}/`));
 });
