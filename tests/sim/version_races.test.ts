@@ -27,17 +27,41 @@ for (let seed = 1; seed <= SEEDS; seed++) {
   });
 }
 
-Deno.test("of a legal hold and a deletion that race, exactly one succeeds", async () => {
+Deno.test("of a legal hold and a deletion that race, exactly one succeeds", () =>
+  raceOnNoncurrent(30 * SEEDS, async ([first, second, third], target, pause) => {
+    const succeeds = (request, refusal) =>
+      pause().then(request).then(() => true, ignoreCodes(refusal)).then(Boolean);
+    const [isDeleted, isHeld] = await Promise.all([
+      succeeds(() => first.delete(target), "AccessDenied"),
+      succeeds(() => second.update(target, { lock: { isHeld: true } }), "NoSuchVersion"),
+    ]);
+    const exists = await third.index.find(target) !== undefined;
+    assertEquals({ isDeleted, isHeld }, { isDeleted: !exists, isHeld: exists }, target.key);
+  }));
+
+Deno.test("a legal hold stays if it is set again while its release is still running", () =>
+  raceOnNoncurrent(6 * SEEDS, async ([first, second, third], target, pause) => {
+    const hold = (store, isHeld) => store.update(target, { lock: { isHeld } });
+    const isHeld = async (store) => (await store.head(target)).meta.lock?.isHeld === true;
+    const holdAgain = async () => {
+      while (await isHeld(second)) await pause();
+      await hold(second, true);
+    };
+    await hold(first, true);
+    await Promise.all([hold(first, false), holdAgain()]);
+    assertEquals(await isHeld(third), true, target.key);
+  }));
+
+/** Calls `run` with the three stores for each of many noncurrent versions that can be locked. */
+async function raceOnNoncurrent(races: number, run): Promise<void> {
   await using bench = await NodeBench.open(NODES.length, { gossipIntervalMs: 30_000 });
   const random = new SeededRandom(1);
-  const [first, second, third] = NODES.map((node) => bench.node(node).store);
+  const stores = NODES.map((node) => bench.node(node).store);
+  const [first] = stores;
   await bench.createBucket(0);
   const locking = { versioning: "Enabled", settings: { lock: "{}" } };
   await bench.drive(first.updateBucket("bucket", locking));
-  const succeeds = (request, refusal) =>
-    bench.loop.sleep(random.below(20)).then(request).then(() => true, ignoreCodes(refusal))
-      .then(Boolean);
-  for (let count = 0; count < 30 * SEEDS; count++) {
+  for (let count = 0; count < races; count++) {
     const key = `key ${count}`;
     bench.gate = () => undefined;
     await bench.put(0, key, "noncurrent");
@@ -45,14 +69,9 @@ Deno.test("of a legal hold and a deletion that race, exactly one succeeds", asyn
     await bench.put(0, key, "current");
     const target = { bucket: "bucket", key, versionId };
     bench.gate = async () => void await bench.loop.sleep(random.pick(DELAYS_MS));
-    const [isDeleted, isHeld] = await bench.drive(Promise.all([
-      succeeds(() => first.delete(target), "AccessDenied"),
-      succeeds(() => second.update(target, { lock: { isHeld: true } }), "NoSuchVersion"),
-    ]));
-    const exists = await bench.drive(third.index.find(target)) !== undefined;
-    assertEquals({ isDeleted, isHeld }, { isDeleted: !exists, isHeld: exists }, key);
+    await bench.drive(run(stores, target, () => bench.loop.sleep(random.below(20))));
   }
-});
+}
 
 async function race(bench: NodeBench, random: SeededRandom, key: string): Promise<void> {
   const remove = (node: number, versionId?: string) =>

@@ -4,7 +4,7 @@
  */
 
 import type { Change, KeyState, NewEvent, Rule, Stamp, UploadState } from "../../../store/model.ts";
-import type { VersionAddress } from "../../../store/object_store.ts";
+import type { ObjectInfo, VersionAddress } from "../../../store/object_store.ts";
 import { type ClusterRecord, type Timestamp as Ballot, tombstone } from "../records/record.ts";
 import type { JsonObject } from "../../../base/json.ts";
 import { nameOf, objectName, uploadName, versionName } from "../records/record.ts";
@@ -27,14 +27,18 @@ import {
   noncurrentVersion,
   objectRecord,
   removedPlaces,
+  updateIds,
   versionOf,
   withMetadata,
   withRemovedPlaces,
+  withUpdateId,
 } from "./object_record.ts";
 
 interface KeyPlanOptions extends Proposer {
   readonly target: VersionAddress & { readonly uploadId?: string };
   readonly ballot: Ballot;
+  /** Identifies the change across all of its attempts. */
+  readonly changeId: string;
   readonly bucket: ClusterRecord;
   readonly records: KeyRecords;
   readonly quorum: Pick<Quorum, "read">;
@@ -181,7 +185,7 @@ export class KeyPlan<Answer> {
   }
 
   #execute(step: VersionStep<BlockBlob, ClusterRecord>): void {
-    const { target: { bucket, key }, records: { current }, ballot } = this.#options;
+    const { target: { bucket, key }, records: { current }, ballot, changeId } = this.#options;
     const { isVersioned, hasObject } = this.#chain;
     const name = objectName(bucket, key);
     switch (step.kind) {
@@ -226,11 +230,23 @@ export class KeyPlan<Answer> {
         break;
       }
       case "update":
-        this.updatesNoncurrent = step.entry !== undefined;
-        if (step.entry !== undefined) this.before.push(withMetadata(step.entry, step.info, ballot));
-        else if (current) this.record = withMetadata(current, step.info, ballot);
+        if (step.entry !== undefined) {
+          this.updatesNoncurrent = true;
+          this.before.push(withUpdateId(this.#updateOnce(step.entry, step.info), changeId));
+        } else if (current) this.record = this.#updateOnce(current, step.info);
         break;
     }
+  }
+
+  /**
+   * Returns the record with the new metadata, unless an earlier attempt has already applied it.
+   * Clients can read that attempt, so applying it again could undo their later updates.
+   */
+  #updateOnce(record: ClusterRecord, info: ObjectInfo): ClusterRecord {
+    const { ballot, changeId } = this.#options;
+    return updateIds(record).includes(changeId)
+      ? { ...record, version: ballot }
+      : withMetadata(record, info, ballot);
   }
 
   /**

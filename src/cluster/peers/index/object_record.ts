@@ -219,6 +219,19 @@ export function withMetadata(
   return { ...record, version, data, patches: {} };
 }
 
+/** The number of updates that a version remembers. It bounds the record's size. */
+const UPDATES_REMEMBERED_MAX = 8;
+
+/** Returns the ids of the latest metadata updates that a version received while it was noncurrent. */
+export function updateIds({ data }: ClusterRecord): readonly string[] {
+  return data["updates"] as readonly string[] | undefined ?? [];
+}
+
+export function withUpdateId(record: ClusterRecord, id: string): ClusterRecord {
+  const updates = [...new Set([...updateIds(record), id])].slice(-UPDATES_REMEMBERED_MAX);
+  return { ...record, data: { ...record.data, updates } };
+}
+
 type NewBucket =
   & Pick<BucketInfo, "name" | "createdMs" | "owner" | "acl">
   & Partial<BucketInfo>;
