@@ -100,7 +100,7 @@ export class HttpPort {
 
   /**
    * Closes all connections immediately, including active ones. Resolves when the port accepts
-   * connections again.
+   * connections again. Does nothing after `shutdown`.
    */
   async cutConnections(): Promise<void> {
     this.#current.cut();

@@ -43,7 +43,7 @@ interface Item {
   readonly replaced: ObjectRow | undefined;
   /** The temp file with a copy of the version, if the old key retains it. */
   retained?: string | undefined;
-  /** The committed journal entry that moves that copy into the history, until it is scheduled. */
+  /** The journal entry for `retained`, if it has been committed but not yet scheduled. */
   pendingEntry?: JournalEntry | undefined;
 }
 
@@ -304,6 +304,7 @@ export class FileRenames {
     const { bucket, key, size, mtime, ctime } = row;
     const bucketRow = change.findBucket(bucket);
     if (bucketRow === undefined) return;
+    // Through `onMissing`, this also stores the retained version.
     if (change.findObject(bucket, key)) this.#reconciler.noteMissing(change, bucket, key);
     // `noteFound` recognizes the moved file by its time, which a replaced duplicate has too.
     if (replaced?.mtime === mtime) change.deleteObject(bucket, newKey);

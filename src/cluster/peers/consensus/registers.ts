@@ -56,7 +56,7 @@ export interface Decision<Answer> {
   /** Whether to wait for enough members to intersect the quorum of every later write. */
   readonly isForAll?: boolean;
   /** Whether to decide again after a preemption, even if this attempt was chosen. */
-  readonly isRepeated?: boolean;
+  readonly mustRepeat?: boolean;
   readonly answer: Answer;
 }
 
@@ -164,7 +164,7 @@ export class Registers {
       throw new Preempted(undefined);
     };
     await finish(); // `decide` may write, so it must not see an outdated state.
-    const done = sent.find(({ id, isRepeated }) => !isRepeated && hasChange(current, id));
+    const done = sent.find(({ id, mustRepeat }) => !mustRepeat && hasChange(current, id));
     if (done !== undefined) {
       return {
         answer: done.answer,

@@ -85,7 +85,8 @@ export class KeyPlan<Answer> {
   ): Promise<KeyPlan<Answer>> {
     const { target: { versionId, uploadId }, records, timers, random } = options;
     const bucket = bucketInfo(options.bucket);
-    // The earlier tombstones are read first, so that the chain has any record that replaced them.
+    // This read must precede the chain's. Otherwise a record could replace a tombstone in between,
+    // and the rule would run on a chain that lacks a version which exists.
     const hasDeleted = earlier !== undefined && await earlier.#hasOwnTombstones();
     const chain = await RecordChain.read(records, versionId, bucket);
     // A later change has extended the history, so a null version would be archived in the wrong
@@ -137,8 +138,8 @@ export class KeyPlan<Answer> {
   }
 
   /**
-   * Returns new tombstones for the removed version, if this plan was chosen after a preemption.
-   * The preempting change may have overwritten the first ones before it failed.
+   * Returns new tombstones for the removed version, if this plan was preempted but still chosen.
+   * The preempting change may have overwritten the plan's own tombstones before it failed.
    */
   lateTombstones(lastBallot: Ballot): ClusterRecord[] {
     const { target: { bucket, key }, ballot } = this.#options;

@@ -222,7 +222,7 @@ export function withMetadata(
 /** The number of updates that a version remembers. It bounds the record's size. */
 const UPDATES_REMEMBERED_MAX = 8;
 
-/** Returns the ids of the latest metadata updates that a version received while it was noncurrent. */
+/** Returns the ids of the latest updates that a version received while it was noncurrent. */
 export function updateIds({ data }: ClusterRecord): readonly string[] {
   return data["updates"] as readonly string[] | undefined ?? [];
 }

@@ -148,9 +148,10 @@ export class PeersIndex implements KeyIndex<BlockBlob> {
         if (plan.blob !== undefined) plan.blob = await renewLeases(plan.blob, 4, intake);
         for (const record of plan.before) await quorum.write([record], home);
         if (plan.dropsNoncurrent) earlier = plan;
-        // A deletion that preempts the update may not have seen a new lock.
-        const isRepeated = plan.updatesNoncurrent;
-        return { record: plan.record, bucket: home, isRepeated, answer: { plan, home } };
+        // A competing deletion or update may have read the version before this write, and then
+        // overwritten it. After a preemption, only another attempt can detect that.
+        const mustRepeat = plan.updatesNoncurrent;
+        return { record: plan.record, bucket: home, mustRepeat, answer: { plan, home } };
       },
     );
     for (const record of [...plan.after, ...plan.lateTombstones(lastBallot)]) {
