@@ -32,7 +32,7 @@ import {
   withArrival,
   withLinkTarget,
 } from "../../store/rows/object_row.ts";
-import { newStamp } from "../../store/version_id.ts";
+import { newStamp, NULL_VERSION } from "../../store/version_id.ts";
 import { externalChange } from "../../store/rules/changes.ts";
 import { REUSED_BYTES_MIN } from "../../store/rules/replication_queue.ts";
 import { WRONG_HASH } from "../../store/damaged_objects.ts";
@@ -480,8 +480,9 @@ export class FileReconciler implements Disposable {
     // A row without an ETag is from the discovery of this same file.
     const replacedMs = old?.etag ? old.modified : undefined;
     const unseenMs = this.#context.watches.times.findUnseenMs(bucket, stat?.ctimeMs);
-    const times = { replacedMs, unseenMs, writtenMs };
-    const { versionId, events } = externalChange(bucketInfo(row), key, stamp, stat?.size, times);
+    const displacedId = row.versioning && old?.version === null ? NULL_VERSION : undefined;
+    const details = { replacedMs, unseenMs, writtenMs, versionId: displacedId };
+    const { versionId, events } = externalChange(bucketInfo(row), key, stamp, stat?.size, details);
     // The discovery has queued the file, and a copy waits for its hash.
     if (stat && old?.etag === null && describesFile(old, stat)) return versionId ?? null;
     for (const event of events) change.events.add({ bucket, key, ...event }, stamp.timeMs);

@@ -204,11 +204,11 @@ export function externalChange(
   key: string,
   stamp: Stamp,
   size: number | undefined,
-  times: Pick<QueueEntry, "replacedMs" | "unseenMs" | "writtenMs">,
+  details: Pick<QueueEntry, "replacedMs" | "unseenMs" | "writtenMs" | "versionId">,
 ): { readonly versionId: string | undefined; readonly events: readonly NewEvent[] } {
   const versionId = bucket.versioning && stamp.versionId;
   const kind = size === undefined ? "missing" : "found";
-  const entry = { kind, timeMs: stamp.timeMs, size: size ?? 0, ...times } as const;
+  const entry = { kind, timeMs: stamp.timeMs, size: size ?? 0, ...details } as const;
   return { versionId, events: newEntries(bucket.settings, key, entry) };
 }
 

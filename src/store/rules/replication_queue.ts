@@ -32,12 +32,20 @@ export interface QueueEntry {
   readonly unseenMs?: number | undefined;
   /** The time of a new object, if it differs from `timeMs`. */
   readonly writtenMs?: number | undefined;
-  /** The version that a deletion removed, or the marker that it added. It defaults to "null". */
+  /**
+   * For a deletion, the version that it removed or the marker that it added, by default "null".
+   * For a change by hand, it is present only if that displaced the null version.
+   */
   readonly versionId?: string | undefined;
 }
 
-/** Names a removed version. A removal by hand is queued with the version's time, not its id. */
-export type VersionRemoval = { readonly versionId: string } | { readonly modifiedMs: number };
+/**
+ * Names a removed version. A removal by hand is queued with the version's time, not its id. The
+ * time does not identify a null version, because the copy may still have one that it overwrote.
+ */
+export type VersionRemoval =
+  | { readonly versionId: string }
+  | { readonly modifiedMs: number; readonly isNull?: boolean };
 
 /** Above this size, a new file waits for a search of any length, which may show it to be moved. */
 export const REUSED_BYTES_MIN = 64 * KiB;
@@ -124,9 +132,10 @@ export function mergeKinds(earlier: ChangeKind, later: ChangeKind): ChangeKind {
 }
 
 export function removalsOf(entries: readonly QueueEntry[]): VersionRemoval[] {
-  return entries.flatMap<VersionRemoval>(({ kind, replacedMs, versionId = NULL_VERSION }) => {
-    if (kind === "delete") return { versionId };
-    return kind === "write" || replacedMs === undefined ? [] : { modifiedMs: replacedMs };
+  return entries.flatMap<VersionRemoval>(({ kind, replacedMs, versionId }) => {
+    if (kind === "delete") return { versionId: versionId ?? NULL_VERSION };
+    if (kind === "write" || replacedMs === undefined) return [];
+    return { modifiedMs: replacedMs, ...(versionId === NULL_VERSION && { isNull: true }) };
   });
 }
 
@@ -136,6 +145,7 @@ export function matchRemovals(
   includesByHand: boolean,
 ): (version: Version) => boolean {
   const names = new Set(removals.map((it) => "versionId" in it ? it.versionId : it.modifiedMs));
+  if (includesByHand && removals.some((it) => "isNull" in it)) names.add(NULL_VERSION);
   return ({ info }) =>
     names.has(versionIdOf(info)) || (includesByHand && names.has(info.modifiedMs));
 }

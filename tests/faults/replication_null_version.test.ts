@@ -1,0 +1,50 @@
+// Tags: own-process
+
+/** Tests copies that lag behind the null version, which a write replaces under the same id. */
+
+import { assertEquals } from "@std/assert";
+import { KeyCopier } from "../../src/jobs/replication/sync/key_copier.ts";
+import { openAgingCopies } from "../support/copies/aging_copies.ts";
+
+const SUSPENDED = "<VersioningConfiguration><Status>Suspended</Status></VersioningConfiguration>";
+
+Deno.test("copies drop a null version that was overwritten, and then moved or removed", async () => {
+  await using world = await openAgingCopies();
+  await world.start();
+  const { must } = world.server;
+  const keys = ["moved", "removed"];
+  await must("PUT", "/photos?versioning", SUSPENDED);
+  for (const key of keys) await must("PUT", `/photos/${key}`, "copied");
+  await world.add();
+  await world.settle();
+  const copiedMs = world.clock.now();
+  world.clock.advance(2000);
+  {
+    using _paused = pauseCopies();
+    for (const key of keys) await must("PUT", `/photos/${key}`, `later ${key}`);
+    await must("PUT", "/photos/new?renameObject", "", { "x-amz-rename-source": "photos/moved" });
+    await Deno.remove(`${world.folder}/removed`);
+    await world.notice("removed");
+  }
+  await world.settle();
+  await world.run("verify", "--all", "--read");
+  for (const from of world.copies) {
+    assertEquals(await world.restore(from, "photos", world.clock.now()), { new: "later moved" });
+    const earlier = await world.restore(from, "photos", copiedMs);
+    assertEquals(earlier, { moved: "copied", removed: "copied" });
+  }
+});
+
+function pauseCopies(): Disposable {
+  const { sync } = KeyCopier.prototype;
+  const { promise, resolve } = Promise.withResolvers<void>();
+  KeyCopier.prototype.sync = function (dirty) {
+    return promise.then(() => sync.call(this, dirty));
+  };
+  return {
+    [Symbol.dispose]() {
+      KeyCopier.prototype.sync = sync;
+      resolve();
+    },
+  };
+}
