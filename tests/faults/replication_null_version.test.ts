@@ -13,7 +13,6 @@ Deno.test("copies drop a null version that was overwritten, and then moved or re
   await world.start();
   const { must } = world.server;
   const keys = ["moved", "removed"];
-  await must("PUT", "/photos?versioning", SUSPENDED);
   for (const key of keys) await must("PUT", `/photos/${key}`, "copied");
   await world.add();
   await world.settle();
@@ -23,6 +22,8 @@ Deno.test("copies drop a null version that was overwritten, and then moved or re
     using _paused = pauseCopies();
     for (const key of keys) await must("PUT", `/photos/${key}`, `later ${key}`);
     await must("PUT", "/photos/new?renameObject", "", { "x-amz-rename-source": "photos/moved" });
+    // One change is queued before the bucket has versions, and the other afterwards.
+    await must("PUT", "/photos?versioning", SUSPENDED);
     await Deno.remove(`${world.folder}/removed`);
     await world.notice("removed");
   }

@@ -480,7 +480,8 @@ export class FileReconciler implements Disposable {
     // A row without an ETag is from the discovery of this same file.
     const replacedMs = old?.etag ? old.modified : undefined;
     const unseenMs = this.#context.watches.times.findUnseenMs(bucket, stat?.ctimeMs);
-    const displacedId = row.versioning && old?.version === null ? NULL_VERSION : undefined;
+    // An unversioned bucket needs this too, because it may be versioned before the copy catches up.
+    const displacedId = old?.version === null ? NULL_VERSION : undefined;
     const details = { replacedMs, unseenMs, writtenMs, versionId: displacedId };
     const { versionId, events } = externalChange(bucketInfo(row), key, stamp, stat?.size, details);
     // The discovery has queued the file, and a copy waits for its hash.
