@@ -24,6 +24,7 @@ const ANNOUNCED: Record<string, (difference: Difference) => boolean> = {
   "With a quota, that rename gets 501": (difference) =>
     isRenameOntoHistory(difference) && difference.features.hasQuota &&
     difference.current.outcome.error === "NotImplemented",
+  "Peers no longer omit that a deleted version was a delete marker": onlyAddsMarkers,
 };
 
 const main = await findRelease(LAST_RELEASE.commit);
@@ -72,6 +73,16 @@ function controlTest(name: string, topology: Topology, programs: number): void {
 function isRenameOntoHistory({ call, features, released: { versions = [] } }: Difference): boolean {
   return call.do === "rename" && features.copy === "off" &&
     versions.some(({ key, isLatest }) => key.startsWith(call.key) && !isLatest);
+}
+
+/** Returns whether a deletion differs only in that it reports more of its versions as markers. */
+function onlyAddsMarkers({ call, released, current }: Difference): boolean {
+  const [before, after] = [released, current].map(({ outcome }) => outcome.entries ?? [outcome]);
+  const isKept = (entry, at: number) =>
+    equal(entry, after[at]) || equal({ ...entry, isMarker: true }, after[at]);
+  return ["delete", "deleteMany"].includes(call.do) && equal(released.versions, current.versions) &&
+    released.facts.every((fact) => current.facts.includes(fact)) &&
+    before.length === after.length && before.every(isKept);
 }
 
 /** Returns the key and the ETag of each current version. */
