@@ -4,9 +4,8 @@
 
 import { assertEquals } from "@std/assert";
 import { KeyCopier } from "../../src/jobs/replication/sync/key_copier.ts";
+import { versioningXml } from "../contract/programs/features.ts";
 import { openAgingCopies } from "../support/copies/aging_copies.ts";
-
-const SUSPENDED = "<VersioningConfiguration><Status>Suspended</Status></VersioningConfiguration>";
 
 Deno.test("copies drop a null version that was overwritten, and then moved or removed", async () => {
   await using world = await openAgingCopies();
@@ -23,7 +22,7 @@ Deno.test("copies drop a null version that was overwritten, and then moved or re
     for (const key of keys) await must("PUT", `/photos/${key}`, `later ${key}`);
     await must("PUT", "/photos/new?renameObject", "", { "x-amz-rename-source": "photos/moved" });
     // One change is queued before the bucket has versions, and the other afterwards.
-    await must("PUT", "/photos?versioning", SUSPENDED);
+    await must("PUT", "/photos?versioning", versioningXml("Suspended"));
     await Deno.remove(`${world.folder}/removed`);
     await world.notice("removed");
   }

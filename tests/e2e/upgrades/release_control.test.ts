@@ -17,14 +17,15 @@ const LAST_RELEASE = { version: "0.7.0", commit: "89bd82df" } as const;
 const PROGRAM_REQUESTS = 60;
 
 /** The permitted differences, each by a passage of upgrades.md that announces it. */
-const ANNOUNCED: Record<string, (difference: Difference) => boolean> = {
+const ANNOUNCED: Record<string, (difference: Difference, topology: Topology) => boolean> = {
   "the old key retains the version, unless the bucket has a copy": (difference) =>
     isRenameOntoHistory(difference) && difference.current.outcome.error === undefined &&
     equal(objectsOf(difference.current), objectsOf(difference.released)),
   "With a quota, that rename gets 501": (difference) =>
     isRenameOntoHistory(difference) && difference.features.hasQuota &&
     difference.current.outcome.error === "NotImplemented",
-  "Peers no longer omit that a deleted version was a delete marker": onlyAddsMarkers,
+  "Peers report the deletion of a delete marker": (difference, { engine }) =>
+    engine === "peers" && onlyAddsMarkers(difference),
 };
 
 const main = await findRelease(LAST_RELEASE.commit);
@@ -53,7 +54,8 @@ function controlTest(name: string, topology: Topology, programs: number): void {
       seed,
       features: drawFeatures(seed, topology.engine),
       requests: PROGRAM_REQUESTS,
-      isAnnounced: (it: Difference) => Object.values(ANNOUNCED).some((applies) => applies(it)),
+      isAnnounced: (it: Difference) =>
+        Object.values(ANNOUNCED).some((applies) => applies(it, topology)),
     }));
     const features = plans.map((plan) => plan.features);
     const control = { ...topology, main, database: releasedDatabase };
