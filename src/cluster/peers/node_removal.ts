@@ -16,8 +16,8 @@ import { isStaying, STAGE } from "./membership/stages.ts";
 /**
  * Evicts a member immediately and returns its node id. The other nodes re-replicate its data.
  * `name` is an address, an id or a prefix of an id. A node that is reachable is told never to
- * rejoin. For a node that is already evicted, the call fails only if the node is reachable, because
- * it could then rejoin. Throws InvalidArgument or InvalidRequest.
+ * rejoin. A node that is already evicted could rejoin while it is reachable, so the call then
+ * fails. Throws InvalidArgument or InvalidRequest.
  */
 export async function removeMember(
   parts: NodeParts,

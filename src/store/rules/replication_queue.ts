@@ -41,7 +41,7 @@ export interface QueueEntry {
 
 /**
  * Names a removed version. A removal by hand is queued with the version's time, not its id. The
- * time does not identify a null version, because the copy may still have one that it overwrote.
+ * null version also needs `isNull`, because the copy may still hold an older write with that id.
  */
 export type VersionRemoval =
   | { readonly versionId: string }

@@ -37,8 +37,8 @@ import {
 interface KeyPlanOptions extends Proposer {
   readonly target: VersionAddress & { readonly uploadId?: string };
   readonly ballot: Ballot;
-  /** Identifies the change across all of its attempts. */
-  readonly changeId: string;
+  /** Identifies a metadata update across all of its attempts. */
+  readonly updateId: string;
   readonly bucket: ClusterRecord;
   readonly records: KeyRecords;
   readonly quorum: Pick<Quorum, "read">;
@@ -186,7 +186,7 @@ export class KeyPlan<Answer> {
   }
 
   #execute(step: VersionStep<BlockBlob, ClusterRecord>): void {
-    const { target: { bucket, key }, records: { current }, ballot, changeId } = this.#options;
+    const { target: { bucket, key }, records: { current }, ballot, updateId } = this.#options;
     const { isVersioned, hasObject } = this.#chain;
     const name = objectName(bucket, key);
     switch (step.kind) {
@@ -233,7 +233,7 @@ export class KeyPlan<Answer> {
       case "update":
         if (step.entry !== undefined) {
           this.updatesNoncurrent = true;
-          this.before.push(withUpdateId(this.#updateOnce(step.entry, step.info), changeId));
+          this.before.push(withUpdateId(this.#updateOnce(step.entry, step.info), updateId));
         } else if (current) this.record = this.#updateOnce(current, step.info);
         break;
     }
@@ -244,8 +244,8 @@ export class KeyPlan<Answer> {
    * Clients can read that attempt, so applying it again could undo their later updates.
    */
   #updateOnce(record: ClusterRecord, info: ObjectInfo): ClusterRecord {
-    const { ballot, changeId } = this.#options;
-    return updateIds(record).includes(changeId)
+    const { ballot, updateId } = this.#options;
+    return updateIds(record).includes(updateId)
       ? { ...record, version: ballot }
       : withMetadata(record, info, ballot);
   }

@@ -219,7 +219,7 @@ export function withMetadata(
   return { ...record, version, data, patches: {} };
 }
 
-/** The number of updates that a version remembers. It bounds the record's size. */
+/** Bounds a record's size. An update whose id has been dropped is applied again if it retries. */
 const UPDATES_REMEMBERED_MAX = 8;
 
 /** Returns the ids of the latest updates that a version received while it was noncurrent. */

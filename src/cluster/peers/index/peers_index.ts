@@ -124,7 +124,7 @@ export class PeersIndex implements KeyIndex<BlockBlob> {
     const { registers, buckets, quorum, intake, requireReady } = this.#options;
     requireReady();
     let earlier: KeyPlan<Answer> | undefined;
-    let changeId: string | undefined;
+    let updateId: string | undefined;
     const { answer: { plan, home }, ballot: lastBallot } = await registers.change(
       objectName(target.bucket, target.key),
       bucketAndUpload(target),
@@ -137,9 +137,9 @@ export class PeersIndex implements KeyIndex<BlockBlob> {
           lastVersions: () => this.#lastVersions(target),
           nullVersions: () => this.#nullVersions(target),
         };
-        changeId ??= ballot;
+        updateId ??= ballot;
         const plan = await KeyPlan.make(
-          { ...this.#options, target, ballot, changeId, records, bucket: home },
+          { ...this.#options, target, ballot, updateId, records, bucket: home },
           rule,
           earlier,
         );
