@@ -79,10 +79,10 @@ for (const [loss, lose] of Object.entries(LOSSES)) {
       const log = () => `\n${[...home.outputs, ...problems].join("\n")}`;
 
       if (step === "start" && loss.endsWith("running state")) {
-        assertEquals(await home.listStates(), ["down", "down"], log());
+        assertEquals(home.listSettledStates(), ["down", "down"], log());
       }
       if (step === "take over" && /accepted|taken over|backup|running/.test(loss)) {
-        assertEquals(await home.listStates(), ["current", "current"], log());
+        assertEquals(home.listSettledStates(), ["current", "current"], log());
       }
       if (step.startsWith("restore")) assertEquals(await home.listReplacedCopies(), [], log());
       for (const name of await home.listReplacedCopies()) {
@@ -138,7 +138,7 @@ Deno.test("a mirror is taken over only when no damaged file would replace its co
   assertEquals(code, 0, home.outputs.join("\n"));
   assertMatch(output, /replace docs\/report: it is empty here, and its copy is not/);
   await home.settle();
-  assertEquals((await home.listStates()).sort(), ["current", "down"]);
+  assertEquals(home.listSettledStates().sort(), ["current", "down"]);
 });
 
 Deno.test("a terminal is asked before a take-over and a restore", async () => {

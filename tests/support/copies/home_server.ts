@@ -52,6 +52,8 @@ export async function openHome({ hasCopies = true } = {}) {
   const copy = (from: string, to: string) =>
     cpSync(`${dir}/${from}`, `${dir}/${to}`, { recursive: true, preserveTimestamps: true });
   let server;
+  /** The last status that `settle` has read. */
+  let status;
   let lateMember;
   let goodCopies = new Map();
   const earlierOffsite = new Map();
@@ -90,7 +92,6 @@ export async function openHome({ hasCopies = true } = {}) {
     },
     /** Waits until no target has work left that it can do, and returns the problems. */
     async settle(): Promise<string[]> {
-      let status;
       await until(async () => {
         const { replication = [], serverTargets = [], problemDetails } = status = await server
           .status();
@@ -203,7 +204,8 @@ export async function openHome({ hasCopies = true } = {}) {
     },
     hasWork: async () => (await listLostWork()).length === 0,
     put: (name: string) => put(name),
-    listStates: async () => (await server.status()).serverTargets.map(({ state }) => state),
+    /** A new status would show `copying` whenever a routine search is reading the folders. */
+    listSettledStates: () => status.serverTargets.map(({ state }) => state),
     hasTargets: async () => (await server.status()).serverTargets !== undefined,
     async assertProtected() {
       const { code, output } = await home.zs3("replication", "verify", "--all", "--read");
