@@ -94,6 +94,7 @@ export async function findAndRestore(
   await files.seesRows("draft.html");
   await visit.toggle("Show deleted");
   await files.seesRows("trip/", "draft.html");
+  await visit.sees("The copies reach back to");
   await visit.follow("trip/");
   await visit.follow("photo.png");
   await page.waitForFunction(`document.querySelector(".preview img")?.naturalWidth === 300`);

@@ -103,6 +103,8 @@ Deno.test("console: members", { ignore: chromium === undefined }, async (t) => {
       await visit.sees("This folder is empty");
       await server.settle();
       await visit.toggle("Show deleted");
+      // This hint moves the list down when it arrives.
+      await visit.sees("You see the past only of files whose versions you may read.");
       await visit.follow(file);
       await page.waitForFunction(`document.querySelector(".preview img")?.naturalWidth === 300`);
       await visit.press("Restore this file");
@@ -220,6 +222,9 @@ Deno.test("console: members", { ignore: chromium === undefined }, async (t) => {
     await signIn("root");
     await files.open("users", "Users");
     await visit.press("ann");
+    // Each section of the dialog moves the buttons when it arrives.
+    await visit.sees("Add inline policy");
+    await page.waitForFunction(`!document.querySelector('[aria-busy="true"], .loading')`);
     await addReadOnly("taxes/");
     await visit.press("Remove family/shared/");
     await visit.seesNo("family/shared/");
