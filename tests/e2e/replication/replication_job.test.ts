@@ -275,8 +275,9 @@ test("finds and copies files that were added or edited by hand", async () => {
   await source.awaitCurrent();
   await until(() => Array.from(Deno.readDirSync(folder)).length === 1, "the file");
   await Deno.mkdir(`${folder}/new`);
-  await Deno.writeTextFile(`${folder}/new/file`, "dropped in");
-  await Deno.writeTextFile(`${folder}/edited`, "after the edit");
+  // The writes are synchronous, so that the job cannot copy a truncated file.
+  Deno.writeTextFileSync(`${folder}/new/file`, "dropped in");
+  Deno.writeTextFileSync(`${folder}/edited`, "after the edit");
   // A read notices one file, which starts the search for the others.
   await local.store.head({ bucket, key: "edited" });
   await source.awaitReport(({ copiedObjects }) => copiedObjects === 3);

@@ -48,7 +48,7 @@ Deno.test("files that a program ruins return with their times, modes and folders
     await using source = await world.start(`photos:dir=${folder}`);
     goodMs = await settleCopies(source);
     target.requests.length = 0;
-    for (const name of ["2023/a", ...others]) await Deno.writeTextFile(`${folder}/${name}`, "bad");
+    for (const name of ["2023/a", ...others]) Deno.writeTextFileSync(`${folder}/${name}`, "bad");
     await Deno.remove(`${folder}/2023/b`);
     await Deno.remove(`${folder}/2023/empty`);
     await source.send("HEAD", "/photos/2023/b");

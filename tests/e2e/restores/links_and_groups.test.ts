@@ -5,7 +5,7 @@ import { existsSync } from "node:fs";
 import { ChildOutput, killChild, scriptOptions } from "../../support/programs/child.ts";
 import { MAIN, programCommand } from "../../support/programs/program.ts";
 import { TempDir } from "../../support/temp_dir.ts";
-import { isSuspended } from "../../support/programs/threads.ts";
+import { whileSuspended } from "../../support/programs/threads.ts";
 import { findTool, runTool } from "../../support/clients/tools.ts";
 import { openRestoreWorld } from "../../contract/restore_world.ts";
 import { until } from "../../support/until.ts";
@@ -88,9 +88,7 @@ Deno.test("a copy of a folder with links and groups", { ignore: !setpriv }, asyn
   await t.step("a restore of the whole server", async () => {
     const [copy, data, to] = ["copy", "new", "new folder"].map((name) => `${temp.path}/${name}`);
     // A running server renames and removes files in the mirror, which would make cp fail.
-    server.kill("SIGSTOP");
-    await until(() => isSuspended(server.pid), "the suspension");
-    await runTool(findTool("cp"), ["-a", mirror, copy]).finally(() => server.kill("SIGCONT"));
+    await whileSuspended(server.pid, () => runTool(findTool("cp"), ["-a", mirror, copy]));
     Deno.mkdirSync(to);
     const flags = [`--from=${copy}`, `--data-dir=${data}`, `--buckets=own:dir=${to}`];
     assertRestored(to, await run("restore", "--all", "--yes", ...flags));

@@ -15,6 +15,7 @@ import { Program, runProgram } from "../../support/programs/program.ts";
 import { startProviderMock } from "../../support/copies/provider_mock.ts";
 import { createRemoteBucket } from "../../support/copies/remote_targets.ts";
 import { runInProcess } from "../../support/programs/run_in_process.ts";
+import { whileSuspended } from "../../support/programs/threads.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
 import { restoreAll, startSource } from "../../support/copies/whole_server.ts";
@@ -114,7 +115,8 @@ Deno.test("a mirror replaces a server that was killed", async ({ step }) => {
     await flipByte(theirs, 100);
     assertEquals((await replication(source, "verify", Bucket, "--read")).code, 1);
     await until(() => isIntact(theirs), "the repair of the mirror");
-    await flipByte(ours, 100);
+    // A running server could see the file before its time is reset, and take that for an edit.
+    await whileSuspended(source.pid, () => flipByte(ours, 100));
     assertEquals((await runProgram(["check", `--data-dir=${dataDir}`])).code, 1);
     await until(() => isIntact(ours), "the repair of the source");
     await settle(source);

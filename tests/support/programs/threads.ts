@@ -1,4 +1,6 @@
-/** Inspects the threads of a process on Linux. */
+/** Inspects and suspends the threads of a process on Linux. */
+
+import { until } from "../until.ts";
 
 /** Returns the file with this name of each thread. Omits the threads that end meanwhile. */
 export function readThreads(pid: number, file: "comm" | "status"): string[] {
@@ -15,4 +17,16 @@ export function readThreads(pid: number, file: "comm" | "status"): string[] {
 /** Returns whether a signal has stopped all threads of the process. */
 export function isSuspended(pid: number): boolean {
   return readThreads(pid, "status").every((status) => /^State:\s+T/m.test(status));
+}
+
+/** Runs `action` while the process is suspended. On systems other than Linux, it keeps running. */
+export async function whileSuspended<T>(pid: number, action: () => Promise<T>): Promise<T> {
+  if (Deno.build.os !== "linux") return await action();
+  Deno.kill(pid, "SIGSTOP");
+  try {
+    await until(() => isSuspended(pid), "the suspension");
+    return await action();
+  } finally {
+    Deno.kill(pid, "SIGCONT");
+  }
 }
