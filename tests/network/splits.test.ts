@@ -11,6 +11,7 @@ import { DatabaseSync } from "node:sqlite";
 import { at, BUCKET, createBucket, put, readText } from "../contract/object_store/support.ts";
 import { skipUnlessRequired } from "../support/clients/tools.ts";
 import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";
+import { until } from "../support/until.ts";
 import { all, clusterTest, eventually, type TestCluster } from "./cluster_test.ts";
 import { findClockObstacle } from "./host_program.ts";
 
@@ -118,7 +119,8 @@ clusterTest("a lone node that meets a cluster on the LAN stops serving", SOAK, a
   await Deno.remove(cluster.real.dataDir(1), { recursive: true });
   const lone = await cluster.start(1, lan);
   await fill(cluster);
-  assertMatch(lone.stderr, /has found no other node on the LAN, and serves alone/);
+  const notice = "has found no other node on the LAN, and serves alone";
+  await until(() => lone.stderr.includes(notice), () => `the notice in ${lone.stderr}`);
   await startAll(cluster, [2, 3], lan);
   await eventually("the node halts", async () => assertEquals(await healthOf(cluster, 1), 503));
   await assertServes(cluster, [2, 3]);

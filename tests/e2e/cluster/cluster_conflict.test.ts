@@ -198,7 +198,7 @@ Deno.test("the clone of a blank member takes a new id, and a renamed directory i
   cpSync(group.dataDir(1), group.dataDir(2), { recursive: true });
   cpSync(disks(1), disks(2), { recursive: true });
   await Promise.all([group.start(1), group.start(2)]);
-  assertMatch(group.nodes[2].stderr, /takes a new id/);
+  await until(() => group.nodes[2].stderr.includes("takes a new id"), "the notice of a new id");
   using client = new ObjectClient(group.nodes[2], { maxAttempts: 10 });
   await client.send(new s3.CreateBucketCommand({ Bucket: "data" }));
   assertEquals(await client.put("data", "key", "x".repeat(10_000)), "ok");
