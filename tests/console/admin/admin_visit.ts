@@ -13,9 +13,7 @@ export function adminVisitOf(t: Deno.TestContext, visit: ConsoleVisit) {
   const endpoint = endpointOf(visit.program);
   const admin = new TestUser(endpoint, { accessKeyId: "minioadmin", secretKey: "minioadmin" });
 
-  /** Waits until nothing on the page is being loaded or saved. */
-  const idle = () =>
-    page.waitForFunction(`!document.querySelector('[aria-busy="true"], .loading')`);
+  const idle = () => visit.idle();
 
   const pressWith = async (modifier, key) => {
     await keyboard.down(modifier);

@@ -224,7 +224,7 @@ Deno.test("console: members", { ignore: chromium === undefined }, async (t) => {
     await visit.press("ann");
     // Each section of the dialog moves the buttons when it arrives.
     await visit.sees("Add inline policy");
-    await page.waitForFunction(`!document.querySelector('[aria-busy="true"], .loading')`);
+    await visit.idle();
     await addReadOnly("taxes/");
     await visit.press("Remove family/shared/");
     await visit.seesNo("family/shared/");

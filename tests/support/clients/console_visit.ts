@@ -96,6 +96,11 @@ export class ConsoleVisit implements AsyncDisposable {
     await this.page.locator(`::-p-aria([name="${name}"][role="link"])`).click();
   }
 
+  /** Waits until nothing on the page is being loaded or saved. */
+  async idle(): Promise<void> {
+    await this.page.waitForFunction(`!document.querySelector('[aria-busy="true"], .loading')`);
+  }
+
   /** Selects the option with the given value in a labeled drop-down list. */
   async choose(label: string, value: string): Promise<void> {
     const list = await this.page.waitForSelector(`::-p-aria([name="${label}"][role="combobox"])`);
