@@ -15,7 +15,7 @@ import { mayMount, Mount } from "../../support/disks/mount.ts";
 import { openTestDatabase } from "../../support/cluster/postgres.ts";
 import { Program, runProgram } from "../../support/programs/program.ts";
 import { TempDir } from "../../support/temp_dir.ts";
-import { isSuspended } from "../../support/programs/threads.ts";
+import { whileSuspended } from "../../support/programs/threads.ts";
 import { until } from "../../support/until.ts";
 
 const url = await openTestDatabase();
@@ -112,11 +112,7 @@ Deno.test("check, backup and import cover all disks, and name one that is absent
       assertStringIncludes(stdout, line);
     }
     const plainCopy = `${temp.path}/plain`;
-    node.signal("SIGSTOP");
-    // Other threads may remove files until the thread that receives the signal is scheduled.
-    await until(() => Deno.build.os !== "linux" || isSuspended(node.pid), "the suspension");
-    cpSync(dataDir, plainCopy, { recursive: true });
-    node.signal("SIGCONT");
+    await whileSuspended(node.pid, () => cpSync(dataDir, plainCopy, { recursive: true }));
     await assertRejects(() => start(plainCopy, [c]), Error, `is a copy of ${dataDir}`);
     assertEquals([...Deno.readDirSync(c)], []);
     await node.stop();

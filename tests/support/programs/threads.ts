@@ -1,4 +1,4 @@
-/** Inspects and suspends the threads of a process on Linux. */
+/** Suspends a process, and inspects its threads on Linux. */
 
 import { until } from "../until.ts";
 
@@ -15,16 +15,17 @@ export function readThreads(pid: number, file: "comm" | "status"): string[] {
 }
 
 /** Returns whether a signal has stopped all threads of the process. */
-export function isSuspended(pid: number): boolean {
+function isSuspended(pid: number): boolean {
   return readThreads(pid, "status").every((status) => /^State:\s+T/m.test(status));
 }
 
-/** Runs `action` while the process is suspended. On systems other than Linux, it keeps running. */
-export async function whileSuspended<T>(pid: number, action: () => Promise<T>): Promise<T> {
-  if (Deno.build.os !== "linux") return await action();
+/** Runs `action` while the process is suspended. On Windows, the process keeps running. */
+export async function whileSuspended<T>(pid: number, action: () => T | Promise<T>): Promise<T> {
+  if (Deno.build.os === "windows") return await action();
   Deno.kill(pid, "SIGSTOP");
   try {
-    await until(() => isSuspended(pid), "the suspension");
+    // Other threads continue until the thread that receives the signal is scheduled.
+    if (Deno.build.os === "linux") await until(() => isSuspended(pid), "the suspension");
     return await action();
   } finally {
     Deno.kill(pid, "SIGCONT");
