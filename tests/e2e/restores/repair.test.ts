@@ -275,15 +275,17 @@ Deno.test("a large file that was added by hand is hashed, verified and repaired"
     () => Deno.stat(`${server.dataDir}/bkt/small`).then(() => true, () => false),
     "small",
   );
-  await Deno.writeFile(`${dir.path}/video`, video);
-  await Deno.rename(`${dir.path}/video`, `${server.dataDir}/bkt/video`);
   const check = async () => {
     let text = "";
     const config = parseConfig(["check", `--data-dir=${server.dataDir}`], {});
     await MAINTENANCE.check(config, silentLog, (line) => void (text += `${line}\n`));
     return text;
   };
-  assertMatch(await check(), /^bkt\/video: not verified: .*\n.* not everything was verified/);
+  // A running server could hash the file before the first check.
+  await server.restart(async () => {
+    await Deno.writeFile(`${server.dataDir}/bkt/video`, video);
+    assertMatch(await check(), /^bkt\/video: not verified: .*\n.* not everything was verified/);
+  });
   const before = await describe(server, "video");
   await until(async () => /: no problems/.test(await check()), "the hash of the file");
   await untilCopied(target, "video");
