@@ -23,6 +23,8 @@ export class InjectedFault extends Error {
 
 export class FaultyDisk {
   readonly files: Files;
+  /** The files that have not been closed, with their paths. */
+  readonly openFiles = new Map<OpenFile, string>();
   readonly #n: number;
   readonly #mode: FaultMode;
   /** The inodes of new files that have not been synced. A failed sync loses their data. */
@@ -142,6 +144,8 @@ export class FaultyDisk {
   }
 
   #wrapFile(file: OpenFile, path: string): OpenFile {
+    this.openFiles.set(file, path);
+    const close = () => (this.openFiles.delete(file), file.close());
     return {
       readSync: (buffer) => (this.#step(`read ${path}`), file.readSync(buffer)),
       read: async (buffer) => {
@@ -164,8 +168,8 @@ export class FaultyDisk {
         await file.sync();
         this.#unsynced.delete(diskFiles.stat(path)?.ino);
       },
-      close: () => file.close(),
-      [Symbol.dispose]: () => file.close(),
+      close,
+      [Symbol.dispose]: close,
     };
   }
 }
