@@ -8,7 +8,13 @@
 
 import { sleep, type Timers } from "../../base/async/timers.ts";
 import { ignoreUnavailable } from "../members/unavailable.ts";
-import { type Contact, type NodeId, PeerError, type Transport } from "../transport/transport.ts";
+import {
+  type Contact,
+  type NodeId,
+  PeerError,
+  type Reply,
+  type Transport,
+} from "../transport/transport.ts";
 import { HEARTBEAT_MS, type Registry } from "./registry.ts";
 
 const POLL_MS = 200;
@@ -22,12 +28,21 @@ export function registryTransport(
   const requests = new Map<NodeId, Promise<void>>();
   let refreshing: Promise<void> | undefined;
   const requestHeartbeat = async (to: Contact, timeoutMs: number): Promise<void> => {
-    const { data } = await inner.call(to, { kind: "node.moved", data: {} }, timeoutMs);
-    // A node before 0.6.0 writes only its regular heartbeats.
-    const endMs = timers.elapsed() + (data["hasReported"] === true ? 0 : 2 * HEARTBEAT_MS);
-    for (;; await sleep(timers, POLL_MS)) {
+    const request = (): Promise<Reply> =>
+      inner.call(to, { kind: "node.moved", data: {} }, timeoutMs);
+    const hasArrived = async (): Promise<boolean> => {
       await registry.refresh().catch(ignoreUnavailable);
-      if (registry.hasReported(to.id) || timers.elapsed() >= endMs) return;
+      return registry.hasReported(to.id);
+    };
+    if ((await request()).data["hasReported"] !== true) {
+      // A node before 0.6.0 writes only its regular heartbeats.
+      const endMs = timers.elapsed() + 2 * HEARTBEAT_MS;
+      while (!await hasArrived() && timers.elapsed() < endMs) await sleep(timers, POLL_MS);
+    } else if (!await hasArrived()) {
+      // Two heartbeats in the same millisecond cannot be told apart.
+      await sleep(timers, POLL_MS);
+      await request();
+      await registry.refresh().catch(ignoreUnavailable);
     }
   };
   const call: Transport["call"] = async (to, message, timeoutMs) => {

@@ -31,6 +31,19 @@ Deno.test("only a heartbeat in the own database admits a node", async () => {
   assertEquals(received.at(-1), foreign.id);
 });
 
+Deno.test("a node is admitted although two of its heartbeats have the same time", async () => {
+  const node = { id: "a".repeat(40), seen: 1, zone: "", total_bytes: 1 };
+  const registry = new Registry({ database: { read: () => [node] }, terms: { replicas: 3 } });
+  await registry.refresh();
+  const times = [1, 2];
+  const call = (_, { kind }) => {
+    if (kind === "node.moved") node.seen = times.shift();
+    return Promise.resolve({ data: { hasReported: true, kind } });
+  };
+  const transport = registryTransport({ call }, registry, systemTimers);
+  assertEquals((await transport.call(node, { kind: "work", data: {} }, 1000)).data.kind, "work");
+});
+
 const ID = "b".repeat(40);
 const BEFORE = { id: ID, address: "127.0.0.1:1" };
 const NOW = { id: ID, address: "127.0.0.1:2" };

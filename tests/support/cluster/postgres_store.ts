@@ -1,7 +1,7 @@
 /** Runs a cluster in this process, with an emptied PostgreSQL index and in-memory blocks. */
 
 import { systemRandom } from "../../../src/base/async/clock.ts";
-import { sleep, systemTimers } from "../../../src/base/async/timers.ts";
+import { systemTimers } from "../../../src/base/async/timers.ts";
 import { DatabaseNode } from "../../../src/cluster/postgres/database_node.ts";
 import type { BlockBlob } from "../../../src/cluster/blocks/blobs/block_blobs.ts";
 import { parsePostgresUrl } from "../../../src/cluster/postgres/index/address.ts";
@@ -9,7 +9,6 @@ import { Database, type DatabaseOptions } from "../../../src/cluster/postgres/in
 import { bindQuery, statement } from "../../../src/cluster/postgres/index/statement.ts";
 import type { PostgresIndex } from "../../../src/cluster/postgres/index/postgres_index.ts";
 import { findIdentity, prepareSchema } from "../../../src/cluster/postgres/index/schema.ts";
-import type { Transport } from "../../../src/cluster/transport/transport.ts";
 import type { Store } from "../../../src/store/store.ts";
 import { MemoryBlocks } from "../../sim/disk/memory_blocks.ts";
 import { MemoryNetwork } from "./memory_network.ts";
@@ -30,7 +29,6 @@ export const FILLED_TABLES = [
 ];
 /** For a few rows, DELETE is ten times as fast as TRUNCATE. */
 const EMPTY = FILLED_TABLES.map((table) => bindQuery(statement(`DELETE FROM ${table}`)));
-const HANDSHAKE_MS = 3;
 
 export interface PostgresStores extends AsyncDisposable {
   readonly stores: readonly Store<BlockBlob, PostgresIndex>[];
@@ -84,7 +82,7 @@ function openNode(database: Database, network: MemoryNetwork, index: number): Da
   const node = new DatabaseNode({
     database,
     blocks: MemoryBlocks.make({ timers: systemTimers, syncDelayMs: () => 0 }),
-    transport: withHandshakes(network.transportOf(self)),
+    transport: network.transportOf(self),
     timers: systemTimers,
     random: systemRandom,
     terms: { replicas: 3, writeQuorum: 2, readQuorum: 2 },
@@ -105,19 +103,4 @@ function openNode(database: Database, network: MemoryNetwork, index: number): Da
   });
   network.attach(self, (from, message) => node.handle(from, message));
   return node;
-}
-
-/**
- * Delays the first call to each node, as the real transport's connection and handshake do. That
- * call requests a heartbeat, which goes unnoticed if it has the millisecond of the previous one.
- */
-function withHandshakes(inner: Transport): Transport {
-  const handshakes = new Map<string, Promise<void>>();
-  return {
-    ...inner,
-    call: async (to, message, timeoutMs) => {
-      await handshakes.getOrInsertComputed(to.id, () => sleep(systemTimers, HANDSHAKE_MS));
-      return await inner.call(to, message, timeoutMs);
-    },
-  };
 }
