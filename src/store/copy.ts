@@ -9,7 +9,7 @@ import { hashStateOf, UNPROVEN } from "./etag_hash.ts";
 import type { StoredObject } from "./model.ts";
 import type * as api from "./object_store.ts";
 import * as rules from "./rules/changes.ts";
-import { copyDigest, digested, findReusableMeta } from "./rules/copy_plan.ts";
+import { cancelUnread, copyDigest, digested, findReusableMeta } from "./rules/copy_plan.ts";
 import { objectOf, type StoreCore } from "./store_core.ts";
 
 export async function copy<Blob>(
@@ -69,7 +69,6 @@ async function copyHashed<Blob>(
   const sizeHint = source.info.size;
   const body = digested(bytes, computed.digest);
   const writing = core.encryptedBlobs.write({ ...request.to, sizeHint }, body, encryption);
-  // A write that fails before it reads anything leaves the source stream open.
   const written = await writing.finally(() => cancelUnread(bytes));
   // A new hash does not make doubtful bytes trustworthy.
   const doubt = hashStateOf(source.info) === UNPROVEN && { contentHash: UNPROVEN };
@@ -90,8 +89,4 @@ async function commitCopy<Blob>(
     const info = objectOf(to, written, meta);
     return await core.put({ info, parts: undefined, blob }, condition, "ObjectCreated:Copy", cause);
   });
-}
-
-async function cancelUnread(bytes: ReadableStream | Uint8Array): Promise<void> {
-  if (bytes instanceof ReadableStream && !bytes.locked) await bytes.cancel().catch(() => {});
 }

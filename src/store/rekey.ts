@@ -7,7 +7,7 @@ import type { Rule, Version } from "./model.ts";
 import type { ObjectInfo, VersionAddress } from "./object_store.ts";
 import { write } from "./restore.ts";
 import { withMeta } from "./rules/changes.ts";
-import { digested } from "./rules/copy_plan.ts";
+import { cancelUnread, digested } from "./rules/copy_plan.ts";
 import { withReplication } from "./rules/replication_queue.ts";
 import type { StoreCore } from "./store_core.ts";
 import { versionIdOf } from "./version_id.ts";
@@ -24,7 +24,9 @@ export function rekey<Blob>(
     using plain = await core.encryptedBlobs.open(info, blob, undefined);
     const parts = await core.index.findParts(target);
     const wanted = withEncryption(info, { ...old, keyId: "" }); // This selects the newest key.
-    const object = await write(core, wanted, parts, digested(plain.body(), undefined), false);
+    const bytes = plain.body();
+    const object = await write(core, wanted, parts, digested(bytes, undefined), false)
+      .finally(() => cancelUnread(bytes));
     const rule: Rule<Blob, void> = ({ newest, named }) => {
       const isCurrent = isUnchanged(newest, info);
       const version = isCurrent ? newest : named;

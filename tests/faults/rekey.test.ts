@@ -1,17 +1,17 @@
+// Tags: soak
+
 /**
  * Fails every operation from the n-th on while a noncurrent version is encrypted again. After a
  * restart, the version must be whole, also while the journal still holds its new file.
  */
 
 import { assert, assertEquals } from "@std/assert";
-import { collectGarbage } from "../../src/base/collect_garbage.ts";
 import { diskFiles } from "../../src/base/disk/files.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
 import { INLINE_BODY_BYTES_MAX } from "../../src/store/hashed_body.ts";
 import { bodyOf, md5Of, pattern, PLAIN_META, readBytes } from "../contract/object_store/support.ts";
 import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";
 import { TempDir } from "../support/temp_dir.ts";
-import { until } from "../support/until.ts";
 import { FaultyDisk } from "./faulty.ts";
 
 const KEY = { bucket: "bucket", key: "dir/a" };
@@ -53,11 +53,7 @@ async function rekeyWithFault(bytes: Uint8Array, n: number): Promise<boolean> {
   disk.arm();
   const isDone = await faulty.rekey(noncurrent, "old").then(() => true, () => false);
   await faulty[Symbol.asyncDispose]().catch(() => {});
-  // If the write fails before it reads anything, only the stream's finalizer closes the source.
-  await until(() => {
-    if (disk.openFiles.size > 0) collectGarbage();
-    return disk.openFiles.size === 0;
-  }, () => `${[...disk.openFiles.values()]} to be closed after operation ${n}`);
+  assertEquals([...disk.openFiles.values()], [], `open files after operation ${n}`);
 
   await using store = await open(temp.path, isDone ? [NEW] : [NEW, OLD]);
   assertEquals(md5Of(await readBytes(store, noncurrent)), md5Of(bytes), `operation ${n}`);

@@ -434,11 +434,16 @@ export class FileBlobs implements Blobs<FileBlob> {
   }
 
   async #open(blob: StoredBlob, target?: KeyAddress): Promise<OpenFile> {
-    const open = (path: string) => openToRead(this.#context.files, path);
-    const { value: file, isThere } = await this.#access(blob, open, target);
-    if (file !== undefined && isThere) return file;
-    file?.close();
-    throw new BlobGone();
+    let opening: ReturnType<typeof openToRead>;
+    const open = (path: string) => opening = openToRead(this.#context.files, path);
+    try {
+      const { value: file, isThere } = await this.#access(blob, open, target);
+      if (file === undefined || !isThere) throw new BlobGone();
+      return file;
+    } catch (error) {
+      await Promise.resolve(opening).then((file) => file?.close(), () => {});
+      throw error;
+    }
   }
 
   /**

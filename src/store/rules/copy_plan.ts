@@ -41,3 +41,8 @@ export async function* digested(
     yield chunk;
   }
 }
+
+/** Closes the source of a write, which stays open if the write fails before it reads anything. */
+export async function cancelUnread(bytes: ReadableStream | Uint8Array): Promise<void> {
+  if (bytes instanceof ReadableStream && !bytes.locked) await bytes.cancel().catch(() => {});
+}
