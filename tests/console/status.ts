@@ -3,6 +3,7 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { allow, endpointOf, makeUserAs, TestUser } from "../support/clients/actions.ts";
 import { ConsoleVisit, stepsOf } from "../support/clients/console_visit.ts";
+import { whileSuspended } from "../support/programs/threads.ts";
 import { flipByte } from "../support/disks/flip_byte.ts";
 import { Program } from "../support/programs/program.ts";
 import { TempDir } from "../support/temp_dir.ts";
@@ -71,7 +72,7 @@ export async function watchStatus(t: Deno.TestContext): Promise<void> {
 
   await step("the jobs are listed, and a scrub reports a damaged object", async () => {
     assertMatch((await read(".jobs tbody tr"))[0], /^Lifecycle .*\s(just now|\d+ \w+ ago)\s+0$/s);
-    await flipByte(`${program.dataDir}/photos/4.jpg`, 7);
+    await whileSuspended(program.pid, () => flipByte(`${program.dataDir}/photos/4.jpg`, 7));
     await page.focus(`::-p-aria([name="Start scrub"][role="button"])`);
     await page.keyboard.press("Enter");
     await page.waitForSelector(".scrub li ::-p-text(photos/4.jpg)");

@@ -1,6 +1,7 @@
 /** Tests `zs3 status` and `zs3 nodes remove` on a standalone server and during a cluster outage. */
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
+import { whileSuspended } from "../../support/programs/threads.ts";
 import { flipByte } from "../../support/disks/flip_byte.ts";
 import { findFreePorts } from "../../support/programs/free_ports.ts";
 import { LocalCluster } from "../../support/cluster/local_cluster.ts";
@@ -33,7 +34,7 @@ Deno.test("status reports on a standalone server", async () => {
   await (await fetch(`${program.url}/photos/a.txt`)).body?.cancel();
   const json = JSON.parse((await ask(program, "status", "--json")).stdout);
   assertEquals([json.buckets, json.problems], [1, []]);
-  await flipByte(`${program.dataDir}/photos/a.txt`, 0);
+  await whileSuspended(program.pid, () => flipByte(`${program.dataDir}/photos/a.txt`, 0));
   assertEquals((await runProgram(["check", `--data-dir=${program.dataDir}`])).code, 1);
   const rotten = await ask(program, "status");
   assertEquals(rotten.code, 1);

@@ -285,7 +285,9 @@ Deno.test("a large file that was added by hand is hashed, verified and repaired"
   await server.restart(async () => {
     await Deno.writeFile(`${server.dataDir}/bkt/video`, video);
     assertMatch(await check(), /^bkt\/video: not verified: .*\n.* not everything was verified/);
+    await Deno.rename(`${server.dataDir}/bkt/video`, `${dir.path}/video`);
   });
+  await Deno.rename(`${dir.path}/video`, `${server.dataDir}/bkt/video`);
   const before = await describe(server, "video");
   await until(async () => /: no problems/.test(await check()), "the hash of the file");
   await untilCopied(target, "video");
