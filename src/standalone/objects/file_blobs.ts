@@ -456,11 +456,13 @@ export class FileBlobs implements Blobs<FileBlob> {
     target: KeyAddress | undefined,
     isHashCompared: boolean = false,
   ): Promise<{ value: T; isThere: boolean }> {
+    let opening: T | Promise<T> | undefined;
     try {
-      const opening = open(this.#pathOf(blob));
+      opening = open(this.#pathOf(blob));
       const isThere = this.#isThere(blob, isHashCompared);
       return { value: await opening, isThere: await isThere };
     } catch (error) {
+      Promise.resolve(opening).catch(() => {}); // It was not awaited if the catalog failed.
       // A write to a longer key may just have moved the file, and put a directory in its place.
       if (errorCodeOf(error) === "EISDIR" || !await this.#isThere(blob)) throw new BlobGone();
       throw target ? await look(() => this.#context.tree.explainReadError(target, error)) : error;

@@ -123,7 +123,8 @@ export class EncryptedBlobs<Blob> {
     const request: EncryptionRequest = kind === "aws:kms"
       ? { kind, ...(keyId !== "" && { keyName: keyId }), ...(context && { context }) }
       : DEFAULT_ENCRYPTION;
-    await using chunks = digested(body, undefined); // Disposal cancels the unread rest.
+    // Disposal cancels a partly read body. The caller closes one that was never read.
+    await using chunks = digested(body, undefined);
     const reader = new ByteReader(chunks);
     const last = parts?.at(-1);
     const readPart = (part: SourcePart) => takePart(reader, part.size, part === (last ?? part));
