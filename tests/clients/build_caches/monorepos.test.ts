@@ -1,6 +1,7 @@
 // Tags: soak
 
 import { assertEquals, assertMatch, assertNotEquals, assertNotMatch } from "@std/assert";
+import { whileSuspended } from "../../support/programs/threads.ts";
 import { flipByte } from "../../support/disks/flip_byte.ts";
 import { findTool } from "../../support/clients/tools.ts";
 import { OVERSIZED_BYTES, testBuildTool, withReadAdvice } from "./build_cache.ts";
@@ -56,7 +57,7 @@ testBuildTool("Nx", findTool("nx"), async (world, test) => {
   await test.step("a damaged entry is a miss, and the build replaces it", async () => {
     const folder = `${world.program.dataDir}/builds/v1/cache`;
     const [{ name }] = Deno.readDirSync(folder);
-    await flipByte(`${folder}/${name}`, 1_500_000);
+    await whileSuspended(world.program.pid, () => flipByte(`${folder}/${name}`, 1_500_000));
     assertNotMatch(await build(settings.write, "build"), /remote cache/);
     const rebuilt = await hashOutput();
     assertMatch(await build(settings.read, "build"), /\[remote cache\]/);

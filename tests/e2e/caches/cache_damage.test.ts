@@ -3,6 +3,7 @@
 import { existsSync } from "node:fs";
 import { assertEquals, assertMatch } from "@std/assert";
 import { AwsClient } from "aws4fetch";
+import { whileSuspended } from "../../support/programs/threads.ts";
 import { flipByte } from "../../support/disks/flip_byte.ts";
 import { readMetric } from "../../support/programs/metric.ts";
 import { Program, runProgram } from "../../support/programs/program.ts";
@@ -56,7 +57,7 @@ Deno.test("a cache with damaged entries", async (t) => {
   await t.step("a large entry that is damaged after several hits is a miss", async () => {
     const path = pathOf("plain", SIZES[1]);
     assertEquals(await send("GET", path, readToken), 200);
-    await flipByte(`${temp.path}/${path}`, 10);
+    await whileSuspended(program.pid, () => flipByte(`${temp.path}/${path}`, 10));
     assertEquals(await send("GET", path, readToken), 404);
   });
 

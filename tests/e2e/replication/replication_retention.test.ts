@@ -15,6 +15,7 @@ import { Replication } from "../../../src/jobs/replication/replication.ts";
 import { REPLICATION_SETTLE_MS } from "../../../src/jobs/replication/sync/replicator.ts";
 import { allObjects } from "../../../src/store/all_versions.ts";
 import type { Store } from "../../../src/store/store.ts";
+import { whileSuspended } from "../../support/programs/threads.ts";
 import { flipByte } from "../../support/disks/flip_byte.ts";
 import { openLocalBucket } from "../../support/stores/local_bucket.ts";
 import { openMemoryCluster } from "../../support/cluster/memory_cluster.ts";
@@ -316,7 +317,7 @@ test("a copy that the target knows to be damaged is replaced before the object e
   await local.put("k", "x".repeat(200_000));
   await jobs.settle();
   await until(() => Deno.stat(`${copy.dataDir}/copy/k`).catch(() => false), "the copy's file");
-  await flipByte(`${copy.dataDir}/copy/k`, 0);
+  await whileSuspended(copy.pid, () => flipByte(`${copy.dataDir}/copy/k`, 0));
   assertEquals((await runProgram(["check", `--data-dir=${copy.dataDir}`])).code, 1);
   await runProgram(["status", `--port=${new URL(copy.url).port}`]); // loads the damage
   await until(() => jobs.expire().then(jobs.keys).then((keys) => keys.length === 0), "the expiry");
