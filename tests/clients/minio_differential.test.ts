@@ -5,7 +5,7 @@
  * and compares the answers of the two servers.
  */
 
-import { assertEquals, assertStringIncludes } from "@std/assert";
+import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { isDeepStrictEqual } from "node:util";
 import { printLine } from "../../src/cli/print.ts";
 import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";
@@ -13,7 +13,7 @@ import { findMinio, startMinio } from "../support/services/other_servers.ts";
 import { Program, runProgram } from "../support/programs/program.ts";
 import { SeededRandom, withSeed } from "../support/seed.ts";
 import { TempDir } from "../support/temp_dir.ts";
-import { KMS_KEY, send } from "./minio_data_set.ts";
+import { KMS_KEY, send, valuesOf } from "./minio_data_set.ts";
 import { ADMIN_STEPS } from "./minio_differential/admin_steps.ts";
 import { readAnswers } from "./minio_differential/answers.ts";
 import { KMS_CONTEXT, OBJECT_STEPS, SSE } from "./minio_differential/object_steps.ts";
@@ -133,5 +133,36 @@ Deno.test(
       environment,
     });
     for (const path in copies) assertEquals((await send(zs3.url, "GET", path)).text, body);
+  },
+);
+
+Deno.test(
+  "a version that MinIO lists without its data is reported",
+  { ignore: !minio },
+  async () => {
+    await using temp = await TempDir.make();
+    const path = "/data/tmp/key";
+    {
+      await using server = await startMinio(minio, { drives: [temp.path] });
+      const enableVersioning = (more = "") =>
+        send(server.url, "PUT", "/data?versioning", {
+          body:
+            `<VersioningConfiguration><Status>Enabled</Status>${more}</VersioningConfiguration>`,
+        });
+      await send(server.url, "PUT", "/data");
+      await send(server.url, "PUT", path, { body: "old" });
+      await enableVersioning();
+      await send(server.url, "PUT", path, { body: "new" });
+      await enableVersioning("<ExcludedPrefixes><Prefix>tmp/</Prefix></ExcludedPrefixes>");
+      await send(server.url, "DELETE", path);
+      const { text } = await send(server.url, "GET", "/data?versions");
+      assertEquals(valuesOf(text, "VersionId").at(-1), "null");
+      assertEquals((await send(server.url, "GET", `${path}?versionId=null`)).status, 404);
+    }
+    const options = { dataDir: temp.path, flags: ["server", "--console-port=off"] };
+    await assertRejects(() => Program.start(options), Error, "data/tmp/key: it can't be read");
+    const environment = { ZS3_ACCEPT_INCOMPLETE_IMPORT: "true" };
+    await using zs3 = await Program.start({ ...options, environment });
+    assertEquals((await send(zs3.url, "GET", path)).text, "new");
   },
 );

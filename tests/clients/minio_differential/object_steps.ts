@@ -52,11 +52,12 @@ export const OBJECT_STEPS: Steps = {
     const source = await pickVersion(run);
     return copy(run, source, source.split("?")[0]);
   }],
-  delete: [2, (run) => send(run.url, "DELETE", newPath(run))],
-  deleteVersion: [1, async (run) =>
-    send(run.url, "DELETE", await pickVersion(run), {
-      headers: { "x-amz-bypass-governance-retention": "true" },
-    })],
+  delete: [2, (run) => deleteObject(run, newPath(run))],
+  deleteVersion: [
+    1,
+    async (run) =>
+      deleteObject(run, await pickVersion(run), { "x-amz-bypass-governance-retention": "true" }),
+  ],
   deleteMany: [1, ({ url, random }) => {
     const objects = ["a", "dir/", "tmp/g"].filter(() => random.oneIn(2))
       .map((key) => `<Object><Key>${key}</Key></Object>`);
@@ -165,6 +166,18 @@ function copy(run: Run, source: string, path: string) {
     "x-amz-tagging-directive": directive(),
   };
   return send(run.url, "PUT", path, { headers });
+}
+
+/**
+ * Under a prefix that is excluded from versioning, MinIO deletes the data of a noncurrent null
+ * version, but still lists it. A second request removes that version, which no server can read.
+ */
+async function deleteObject({ url }: Run, path: string, headers = {}) {
+  const reply = await send(url, "DELETE", path, { headers });
+  const { text } = await send(url, "GET", "/history?versioning");
+  const isExcluded = valuesOf(text, "Prefix").some((each) => path.startsWith(`/history/${each}`));
+  if (isExcluded && !path.includes("?")) await send(url, "DELETE", `${path}?versionId=null`);
+  return reply;
 }
 
 /** Uploads one or two parts, whose numbers may have gaps. The last part may be a copy. */
