@@ -160,9 +160,14 @@ Deno.test(
       assertEquals((await send(server.url, "GET", `${path}?versionId=null`)).status, 404);
     }
     const options = { dataDir: temp.path, flags: ["server", "--console-port=off"] };
-    await assertRejects(() => Program.start(options), Error, "data/tmp/key: it can't be read");
+    const startAndStop = async () => {
+      await using _zs3 = await Program.start(options);
+    };
+    await assertRejects(startAndStop, Error, "data/tmp/key: it can't be read");
     const environment = { ZS3_ACCEPT_INCOMPLETE_IMPORT: "true" };
     await using zs3 = await Program.start({ ...options, environment });
     assertEquals((await send(zs3.url, "GET", path)).text, "new");
+    assertEquals(valuesOf((await send(zs3.url, "GET", "/data?versions")).text, "Key"), ["tmp/key"]);
+    assertEquals((await send(zs3.url, "GET", `${path}?versionId=null`)).status, 404);
   },
 );

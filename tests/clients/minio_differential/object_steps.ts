@@ -169,8 +169,8 @@ function copy(run: Run, source: string, path: string) {
 }
 
 /**
- * Under a prefix that is excluded from versioning, MinIO deletes the data of a noncurrent null
- * version, but still lists it. A second request removes that version, which no server can read.
+ * Under a prefix that is excluded from versioning, MinIO can delete the data of a noncurrent null
+ * version and still list it. Every deletion of such a key therefore also deletes the null version.
  */
 async function deleteObject({ url }: Run, path: string, headers = {}) {
   const reply = await send(url, "DELETE", path, { headers });
