@@ -43,6 +43,12 @@ export async function callAdmin(url: string, call: string, query: object, fields
   return await send(url, method, `/minio/admin/v3/${name}?${pairs.join("&")}`, { body, headers });
 }
 
+export async function setVersioning(url: string, bucket: string, status: string, extraXml = "") {
+  const body =
+    `<VersioningConfiguration><Status>${status}</Status>${extraXml}</VersioningConfiguration>`;
+  await must(url, "PUT", `/${bucket}?versioning`, { body });
+}
+
 async function must(url, method, path, options) {
   const reply = await send(url, method, path, options);
   if (reply.status >= 300) throw new Error(`${method} ${path}: ${reply.status} ${reply.text}`);
@@ -94,11 +100,6 @@ export async function fill(url: string, mc: Mc): Promise<void> {
 
 async function fillBuckets(url: string): Promise<void> {
   const put = (path, body?, headers?) => must(url, "PUT", path, { body, headers });
-  const setVersioning = (status, more = "") =>
-    put(
-      "/history?versioning",
-      `<VersioningConfiguration><Status>${status}</Status>${more}</VersioningConfiguration>`,
-    );
   for (const bucket of ["plain", "history", "secret"]) await put(`/${bucket}`);
   await put("/locked", undefined, { "x-amz-bucket-object-lock-enabled": "true" });
   const tags = "<TagSet><Tag><Key>team</Key><Value>a</Value></Tag></TagSet>";
@@ -119,14 +120,15 @@ async function fillBuckets(url: string): Promise<void> {
   await put("/plain/private/file", "private");
 
   await put("/history/public/file", "before versioning");
-  await setVersioning("Enabled");
+  await setVersioning(url, "history", "Enabled");
   for (const key of ["public/file", "public/file", "gone", "mixed"]) {
     await put(`/history/${key}`, key);
   }
   await must(url, "DELETE", "/history/gone");
-  await setVersioning("Suspended");
+  await setVersioning(url, "history", "Suspended");
   await must(url, "DELETE", "/history/mixed");
-  await setVersioning("Enabled", "<ExcludedPrefixes><Prefix>tmp/</Prefix></ExcludedPrefixes>");
+  const excluded = "<ExcludedPrefixes><Prefix>tmp/</Prefix></ExcludedPrefixes>";
+  await setVersioning(url, "history", "Enabled", excluded);
   for (const key of ["mixed", "mixed", "tmp/scratch"]) await put(`/history/${key}`, key);
 
   await put("/locked/held", "held", {

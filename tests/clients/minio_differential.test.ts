@@ -13,7 +13,7 @@ import { findMinio, startMinio } from "../support/services/other_servers.ts";
 import { Program, runProgram } from "../support/programs/program.ts";
 import { SeededRandom, withSeed } from "../support/seed.ts";
 import { TempDir } from "../support/temp_dir.ts";
-import { KMS_KEY, send, valuesOf } from "./minio_data_set.ts";
+import { KMS_KEY, send, setVersioning, valuesOf } from "./minio_data_set.ts";
 import { ADMIN_STEPS } from "./minio_differential/admin_steps.ts";
 import { readAnswers } from "./minio_differential/answers.ts";
 import { KMS_CONTEXT, OBJECT_STEPS, SSE } from "./minio_differential/object_steps.ts";
@@ -144,16 +144,12 @@ Deno.test(
     const path = "/data/tmp/key";
     {
       await using server = await startMinio(minio, { drives: [temp.path] });
-      const enableVersioning = (more = "") =>
-        send(server.url, "PUT", "/data?versioning", {
-          body:
-            `<VersioningConfiguration><Status>Enabled</Status>${more}</VersioningConfiguration>`,
-        });
       await send(server.url, "PUT", "/data");
       await send(server.url, "PUT", path, { body: "old" });
-      await enableVersioning();
+      await setVersioning(server.url, "data", "Enabled");
       await send(server.url, "PUT", path, { body: "new" });
-      await enableVersioning("<ExcludedPrefixes><Prefix>tmp/</Prefix></ExcludedPrefixes>");
+      const excluded = "<ExcludedPrefixes><Prefix>tmp/</Prefix></ExcludedPrefixes>";
+      await setVersioning(server.url, "data", "Enabled", excluded);
       await send(server.url, "DELETE", path);
       const { text } = await send(server.url, "GET", "/data?versions");
       assertEquals(valuesOf(text, "VersionId").at(-1), "null");

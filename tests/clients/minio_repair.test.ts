@@ -10,7 +10,7 @@ import { findMinio, startMinio } from "../support/services/other_servers.ts";
 import { Program, runProgram } from "../support/programs/program.ts";
 import { findRelease } from "../support/releases/releases.ts";
 import { TempDir } from "../support/temp_dir.ts";
-import { putParts, send } from "./minio_data_set.ts";
+import { putParts, send, setVersioning } from "./minio_data_set.ts";
 
 const SCRIPT = fileURLToPath(new URL("../../scripts/repair_minio_import.ts", import.meta.url));
 const [minio, release] = [findMinio(), await findRelease("08be8c23")];
@@ -51,8 +51,7 @@ Deno.test("objects that 0.3.0 scrambled are found and repaired", { ignore }, asy
     await using server = await startMinio(minio, { drives });
     const { url } = server;
     for (const bucket of ["/data", "/history"]) await send(url, "PUT", bucket);
-    const body = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
-    await send(url, "PUT", "/history?versioning", { body });
+    await setVersioning(url, "history", "Enabled");
     await send(url, "PUT", "/data/deleted", { body: "deleted later" });
     for (const [index, path] of PATHS.entries()) {
       // An odd length costs the scrambled copy one byte of a shard.

@@ -169,8 +169,9 @@ function copy(run: Run, source: string, path: string) {
 }
 
 /**
- * Under a prefix that is excluded from versioning, MinIO can delete the data of a noncurrent null
- * version and still list it. Every deletion of such a key therefore also deletes the null version.
+ * Under a prefix that is excluded from versioning, MinIO's DeleteObject without a version id can
+ * remove the data of a noncurrent null version and leave it listed. A second request removes that
+ * entry. DeleteObjects does not have this fault.
  */
 async function deleteObject({ url }: Run, path: string, headers = {}) {
   const reply = await send(url, "DELETE", path, { headers });
