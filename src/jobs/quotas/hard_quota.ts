@@ -4,7 +4,8 @@
  *
  * Between counts, this server's writes and deletions adjust the usage. The estimate errs on the
  * high side, so a single server never exceeds the quota. Files added by hand and writes through
- * other cluster nodes are noticed at the next count.
+ * other cluster nodes are noticed at the next count. Only a large bucket, which is expensive to
+ * count, refuses a write on the estimate alone.
  */
 
 import { sleep, type Timers } from "../../base/async/timers.ts";
@@ -19,6 +20,8 @@ import type { Listing } from "./saved_listings.ts";
 const QUOTA_COUNT_SHARE = 20;
 const QUOTA_IDLE_SHARE = 200; // the corresponding multiple for background counts
 const QUOTA_COUNT_WAIT_MS = 500; // the longest that a write waits for the next count to be due
+/** The limits of a small bucket. A count's duration cannot tell, because it depends on the load. */
+const SMALL_BUCKET = { versionsMax: 1_000, uploadsMax: 20 };
 
 export interface HardQuotaOptions {
   readonly store: ObjectStore;
@@ -39,8 +42,9 @@ export class HardQuota {
   #isCounting = false;
   #countedAt: number;
   #tookMs: number;
-  /** The count that a writer has started. Other writers that need space wait for it. */
-  #working: Promise<unknown> | undefined;
+  #isSmall = false;
+  /** The pending count. Two at once would both subtract the same bytes from `#written`. */
+  #working: Promise<void> | undefined;
 
   constructor(options: HardQuotaOptions, resumed: Listing | undefined) {
     this.#options = options;
@@ -56,15 +60,11 @@ export class HardQuota {
 
   async reserve(quota: Quota, bytes: number): Promise<Reservation> {
     const isFull = () => this.#counted + this.#written + this.#reserved + bytes > quota.bytes;
-    while (isFull() || this.#countedAt === -Infinity) {
-      if (this.#working !== undefined) await this.#working;
-      else {
-        const working = this.#recount();
-        this.#working = working.catch(() => {}).finally(() => this.#working = undefined);
-        await working;
-        if (isFull()) throw quotaExceeded(quota);
-      }
-    }
+    const needsCount = () => isFull() || this.#countedAt === -Infinity;
+    // A count that began before this write may include bytes that were freed since.
+    if (needsCount()) await this.#working?.catch(() => {});
+    if (needsCount()) await this.#joinCount();
+    if (isFull()) throw quotaExceeded(quota);
     this.#reserved += bytes;
     let isFilled = false;
     return {
@@ -85,20 +85,26 @@ export class HardQuota {
   async refresh(): Promise<void> {
     const { timers, search } = this.#options;
     const isDue = this.#countedAt + this.#tookMs * QUOTA_IDLE_SHARE < timers.elapsed();
-    if (this.#working === undefined && isDue) await search(() => this.#recount());
+    if (this.#working === undefined && isDue) await search(() => this.#joinCount());
   }
 
-  /** Counts the bucket. If that is not due yet, waits for a short delay or else skips it. */
+  #joinCount(): Promise<void> {
+    return this.#working ??= this.#recount().finally(() => this.#working = undefined);
+  }
+
+  /** Counts the bucket. If that is not due yet, waits briefly or skips a large bucket. */
   async #recount(): Promise<void> {
     const { timers } = this.#options;
     const waitMs = this.#countedAt + this.#tookMs * QUOTA_COUNT_SHARE - timers.elapsed();
-    if (waitMs > QUOTA_COUNT_WAIT_MS) return;
-    if (waitMs > 0) await sleep(timers, waitMs);
+    if (waitMs > QUOTA_COUNT_WAIT_MS && !this.#isSmall) return;
+    if (waitMs > 0) await sleep(timers, Math.min(waitMs, QUOTA_COUNT_WAIT_MS));
     const startMs = timers.elapsed();
     const before = this.#written;
     this.#isCounting = true;
     try {
-      this.#counted = await this.#count();
+      const { bytes, isSmall } = await this.#count();
+      this.#counted = bytes;
+      this.#isSmall = isSmall;
     } finally {
       this.#isCounting = false;
     }
@@ -107,14 +113,19 @@ export class HardQuota {
     this.#tookMs = this.#countedAt - startMs;
   }
 
-  async #count(): Promise<number> {
+  async #count(): Promise<{ bytes: number; isSmall: boolean }> {
     const { store, bucket } = this.#options;
-    let bytes = 0;
-    for await (const [, partBytes] of measureUploads(store, bucket)) bytes += partBytes;
+    let [bytes, uploadCount, versionCount] = [0, 0, 0];
+    for await (const [, partBytes] of measureUploads(store, bucket)) {
+      bytes += partBytes;
+      uploadCount++;
+    }
     // Versions are counted last, so an upload that completes in between is never missed.
     for await (const versions of allVersions(store, bucket, { skipsHashing: true })) {
       bytes += sizeOf(versions);
+      versionCount += versions.length;
     }
-    return bytes;
+    const { versionsMax, uploadsMax } = SMALL_BUCKET;
+    return { bytes, isSmall: versionCount <= versionsMax && uploadCount <= uploadsMax };
   }
 }
