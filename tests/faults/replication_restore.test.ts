@@ -25,7 +25,7 @@ import { runInProcess } from "../support/programs/run_in_process.ts";
 import { readAnswers } from "../support/releases/same_answers.ts";
 import { environmentNumber, type SeededRandom, withSeed } from "../support/seed.ts";
 import { TempDir } from "../support/temp_dir.ts";
-import { until } from "../support/until.ts";
+import { until, untilFinished } from "../support/until.ts";
 
 const KILLS = environmentNumber("ZS3_TEST_KILLS", 2);
 const WRITERS = 2;
@@ -197,12 +197,15 @@ Deno.test("every copy restores the server after kills of the source", async ({ s
     }
   }
   let status;
-  await until(async () => {
+  const isSettled = async () => {
     status = JSON.parse(await send("GET", `${source.url}/_zs3/replication`));
     // The workload overwrites most of its keys, which is rightly reported as a mass change.
     return status.problemDetails.every(({ kind }) => kind === "mass-change") &&
       [...status.targets, ...status.serverTargets].every(({ state }) => state === "current");
-  }, () => `the copies to settle: ${JSON.stringify(status)}`);
+  };
+  // The kills leave most of the copying undone, which takes minutes on a busy machine.
+  const countCurrent = () => status.targets.filter(({ state }) => state === "current").length;
+  await untilFinished(isSettled, countCurrent, () => `the copies: ${JSON.stringify(status)}`);
   const expected = await readAnswers(source.url, ADMIN);
   await source.stop();
 
