@@ -64,8 +64,11 @@ class Nodes implements AsyncDisposable {
 
   /** Returns the status with which each node answers a listing of buckets. */
   statusesFor(keys): Promise<number[]> {
-    const list = (program) => new TestUser(endpointOf(program), keys).s3("GET", "/");
-    return Promise.all(this.programs.map(async (program) => (await list(program)).status));
+    return Promise.all(this.programs.map(async (program) => {
+      const { status, text } = await new TestUser(endpointOf(program), keys).s3("GET", "/");
+      assert(status < 500, `${text}\n${this.programs.map(({ stderr }) => stderr).join("\n")}`);
+      return status;
+    }));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
