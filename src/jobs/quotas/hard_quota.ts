@@ -1,11 +1,11 @@
 /**
  * Enforces a quota that refuses writes. The bucket's usage is counted on first use, when it appears
- * full, and periodically. The interval between counts is a multiple of their duration.
+ * full, and periodically. The interval between counts grows with their duration.
  *
  * Between counts, this server's writes and deletions adjust the usage. The estimate errs on the
  * high side, so a single server never exceeds the quota. Files added by hand and writes through
- * other cluster nodes are noticed at the next count. Only a large bucket, which is expensive to
- * count, refuses a write on the estimate alone.
+ * other cluster nodes are noticed at the next count. Only a bucket that was large at its last count
+ * refuses a write on the estimate alone.
  */
 
 import { sleep, type Timers } from "../../base/async/timers.ts";
@@ -16,7 +16,7 @@ import type { Quota, Reservation } from "../../store/quota.ts";
 import { measureUploads, quotaExceeded, sizeOf } from "./bucket_size.ts";
 import type { Listing } from "./saved_listings.ts";
 
-/** The minimum interval between counts, as a multiple of their duration. */
+/** The interval between the counts that writers start, as a multiple of their duration. */
 const QUOTA_COUNT_SHARE = 20;
 const QUOTA_IDLE_SHARE = 200; // the corresponding multiple for background counts
 const QUOTA_COUNT_WAIT_MS = 500; // the longest that a write waits for the next count to be due
@@ -43,6 +43,8 @@ export class HardQuota {
   #countedAt: number;
   #tookMs: number;
   #isSmall = false;
+  /** A background count does not postpone this, because it misses concurrent deletions. */
+  #dueForWriterAt = -Infinity;
   /** The pending count. Two at once would both subtract the same bytes from `#written`. */
   #working: Promise<void> | undefined;
 
@@ -62,8 +64,8 @@ export class HardQuota {
     const isFull = () => this.#counted + this.#written + this.#reserved + bytes > quota.bytes;
     const needsCount = () => isFull() || this.#countedAt === -Infinity;
     // A count that began before this write may include bytes that were freed since.
-    if (needsCount()) await this.#working?.catch(() => {});
-    if (needsCount()) await this.#joinCount();
+    if (needsCount() && this.#isCounting) await this.#working?.catch(() => {});
+    if (needsCount()) await this.#joinOrStart(() => this.#recountForWriter());
     if (isFull()) throw quotaExceeded(quota);
     this.#reserved += bytes;
     let isFilled = false;
@@ -85,19 +87,26 @@ export class HardQuota {
   async refresh(): Promise<void> {
     const { timers, search } = this.#options;
     const isDue = this.#countedAt + this.#tookMs * QUOTA_IDLE_SHARE < timers.elapsed();
-    if (this.#working === undefined && isDue) await search(() => this.#joinCount());
+    if (this.#working !== undefined || !isDue) return;
+    await search(() => this.#joinOrStart(() => this.#recount()));
   }
 
-  #joinCount(): Promise<void> {
-    return this.#working ??= this.#recount().finally(() => this.#working = undefined);
+  #joinOrStart(count: () => Promise<void>): Promise<void> {
+    return this.#working ??= count().finally(() => this.#working = undefined);
   }
 
   /** Counts the bucket. If that is not due yet, waits briefly or skips a large bucket. */
-  async #recount(): Promise<void> {
+  async #recountForWriter(): Promise<void> {
     const { timers } = this.#options;
-    const waitMs = this.#countedAt + this.#tookMs * QUOTA_COUNT_SHARE - timers.elapsed();
+    const waitMs = this.#dueForWriterAt - timers.elapsed();
     if (waitMs > QUOTA_COUNT_WAIT_MS && !this.#isSmall) return;
     if (waitMs > 0) await sleep(timers, Math.min(waitMs, QUOTA_COUNT_WAIT_MS));
+    await this.#recount();
+    this.#dueForWriterAt = this.#countedAt + this.#tookMs * QUOTA_COUNT_SHARE;
+  }
+
+  async #recount(): Promise<void> {
+    const { timers } = this.#options;
     const startMs = timers.elapsed();
     const before = this.#written;
     this.#isCounting = true;

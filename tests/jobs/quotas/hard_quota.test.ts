@@ -23,6 +23,7 @@ class Bucket {
         const entries = Array.from({ length: objects }, (_, index) => (
           { kind: "object", object: { key: `${index}`, size: index === 0 ? this.bytes : 0 } }
         ));
+        this.onListed?.();
         return { entries };
       },
     };
@@ -82,4 +83,16 @@ Deno.test("a write during a background count cannot exceed the quota", async () 
   bucket.nowMs += 1000 * LISTING_MS;
   await Promise.all([bucket.quota.refresh(), bucket.assertRefuses(100)]);
   await bucket.assertRefuses(1);
+});
+
+Deno.test("a deletion during a background count of a large bucket makes room", async () => {
+  const bucket = new Bucket({ objects: 1001 });
+  await bucket.write(100);
+  bucket.nowMs += 1000 * LISTING_MS;
+  bucket.onListed = () => {
+    bucket.quota.free(bucket.bytes);
+    bucket.bytes = 0;
+  };
+  await Promise.all([bucket.quota.refresh(), bucket.write(100)]);
+  assertEquals(bucket.bytes, 100);
 });
