@@ -204,8 +204,12 @@ Deno.test("every copy restores the server after kills of the source", async ({ s
       [...status.targets, ...status.serverTargets].every(({ state }) => state === "current");
   };
   // The kills leave most of the copying undone, which takes minutes on a busy machine.
-  const countCurrent = () => status.targets.filter(({ state }) => state === "current").length;
-  await untilFinished(isSettled, countCurrent, () => `the copies: ${JSON.stringify(status)}`);
+  let progress = 0;
+  const measure = () => {
+    const steps = status.targets.map((it) => it.copiedObjects + Number(it.state === "current"));
+    return progress = Math.max(progress, steps.reduce((a, b) => a + b));
+  };
+  await untilFinished(isSettled, measure, () => `the copies: ${JSON.stringify(status)}`);
   const expected = await readAnswers(source.url, ADMIN);
   await source.stop();
 
