@@ -20,7 +20,7 @@ import type { Listing } from "./saved_listings.ts";
 const QUOTA_COUNT_SHARE = 20;
 const QUOTA_IDLE_SHARE = 200; // the corresponding multiple for background counts
 const QUOTA_COUNT_WAIT_MS = 500; // the longest that a write waits for the next count to be due
-/** The limits of a small bucket. A count's duration cannot tell, because it depends on the load. */
+/** A bucket within these limits is cheap to count, even if load has made its last count slow. */
 const SMALL_BUCKET = { versionsMax: 1_000, uploadsMax: 20 };
 
 export interface HardQuotaOptions {
@@ -43,7 +43,10 @@ export class HardQuota {
   #countedAt: number;
   #tookMs: number;
   #isSmall = false;
-  /** A background count does not postpone this, because it misses concurrent deletions. */
+  /**
+   * The time at which a writer's next count is due. A background count does not postpone it,
+   * because that count may have missed concurrent deletions.
+   */
   #dueForWriterAt = -Infinity;
   /** The pending count. Two at once would both subtract the same bytes from `#written`. */
   #working: Promise<void> | undefined;

@@ -1,4 +1,4 @@
-/** When a quota that refuses writes counts its bucket. */
+/** Tests when `HardQuota` recounts a bucket, and when it relies on its estimate. */
 
 import { assertEquals, assertRejects } from "@std/assert";
 import { S3Error } from "../../../src/base/errors.ts";
