@@ -9,7 +9,7 @@ import { Program, runProgram } from "../support/programs/program.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { findTool, runTool } from "../support/clients/tools.ts";
 import { until } from "../support/until.ts";
-import { expectFaults } from "../support/internal_errors.ts";
+import { expectFaults, NO_DESCRIPTORS } from "../support/internal_errors.ts";
 
 const prlimit = findTool("prlimit");
 /** Each upload needs a connection and a file, so these exceed the limit. */
@@ -26,7 +26,7 @@ for (const kind of IS_EXHAUSTIVE ? ["server", "node"] : ["server"]) {
     `a ${kind} that runs out of descriptors loses nothing`,
     { ignore: !prlimit },
     async () => {
-      expectFaults(/Too many open files/, / 500 InternalError/);
+      expectFaults(NO_DESCRIPTORS, / 500 InternalError/);
       await using temp = await TempDir.make();
       const flags = ["--buckets=files", "--log-level=error", "--max-body-memory=1G"];
       if (kind === "node") flags.push("--distributed", "--discovery=off", "--replicas=1");
@@ -52,7 +52,7 @@ for (const kind of IS_EXHAUSTIVE ? ["server", "node"] : ["server"]) {
       };
       assertEquals((await send("PUT", "old", bodyOf("old"))).status, 200);
 
-      const shortage = until(() => program.stderr.includes("Too many open files"), "the shortage");
+      const shortage = until(() => NO_DESCRIPTORS.test(program.stderr), "the shortage");
       async function* pausing(key: string) {
         yield bodyOf(key).subarray(0, -1);
         await shortage;

@@ -22,7 +22,7 @@ import { untilReceiving } from "../support/programs/receiving.ts";
 import { ThreadConnections, THREADS } from "../support/programs/thread_connections.ts";
 import { findTool, runTool } from "../support/clients/tools.ts";
 import { until } from "../support/until.ts";
-import { expectFaults } from "../support/internal_errors.ts";
+import { expectFaults, NO_DESCRIPTORS } from "../support/internal_errors.ts";
 
 const KiB = 1024;
 const MiB = 1024 * KiB;
@@ -58,7 +58,7 @@ Deno.test({
   name: "idle clients that exhaust the file descriptors are disconnected, and others are served",
   ignore: prlimit === undefined,
   fn: async () => {
-    expectFaults(/Too many open files/, / 500 InternalError/);
+    expectFaults(NO_DESCRIPTORS, / 500 InternalError/);
     if (prlimit === undefined) throw new Error("the test should be ignored");
     await using program = await Program.start({ flags: [`--buckets=${Bucket}`] });
     await limitFiles(program, 120);
@@ -67,7 +67,7 @@ Deno.test({
       await Promise.all(
         Array.from({ length: 150 }, () => silent.open(1, latin1("GET /")).catch(ignoreRefusal)),
       );
-      const faults = () => program.stderr.match(/Too many open files/g)?.length ?? 0;
+      const faults = () => program.stderr.split(NO_DESCRIPTORS).length - 1;
       await until(() => faults() >= round, `fault ${round} in the log`);
       await untilServes(program);
     }
@@ -79,7 +79,7 @@ Deno.test({
   name: "the server recovers when idle clients leave only one free file descriptor",
   ignore: prlimit === undefined,
   fn: async () => {
-    expectFaults(/Too many open files/, / 500 InternalError/);
+    expectFaults(NO_DESCRIPTORS, / 500 InternalError/);
     await using program = await Program.start({
       flags: [`--buckets=${Bucket}`, `--threads=${THREADS}`],
     });
@@ -91,7 +91,7 @@ Deno.test({
     const inUse = Array.from(Deno.readDirSync(`/proc/${program.pid}/fd`)).length;
     await limitFiles(program, inUse + 1);
     await untilServes(program);
-    assertMatch(program.stderr, /Too many open files/);
+    assertMatch(program.stderr, NO_DESCRIPTORS);
     await assertStops(program);
   },
 });

@@ -22,6 +22,8 @@ const REPORTED_LINES_MAX = 10;
 
 /** The response to a read of an object that the test has damaged. */
 export const DAMAGED_READ = /\b(?:GetObject|CopyObject|UploadPartCopy)\b.*InternalError/;
+/** A shortage of file descriptors. Deno's APIs capitalize the phrase, and Node's do not. */
+export const NO_DESCRIPTORS = /too many open files/i;
 
 let seen: string[] = [];
 let expected: RegExp[] = [];

@@ -43,10 +43,11 @@ export class DescriptorShortage {
 }
 
 /**
- * Matches EMFILE in errors from other threads, which carry only a message. The phrase does not
- * count inside a path or an object key, which may contain any text.
+ * Matches EMFILE in errors from other threads, which carry only a message. Deno's APIs capitalize
+ * the phrase, and Node's do not. It does not count inside a path or an object key, which may
+ * contain any text.
  */
-const MESSAGE = /^[^'"/]*Too many open files/;
+const MESSAGE = /^[^'"/]*too many open files/i;
 
 /** Returns whether the error or one of its causes is EMFILE. */
 export function isShortage(cause: unknown): boolean {

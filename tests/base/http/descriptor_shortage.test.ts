@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { DescriptorShortage } from "../../../src/base/http/descriptor_shortage.ts";
+import { DescriptorShortage, isShortage } from "../../../src/base/http/descriptor_shortage.ts";
 import { silentLog } from "../../../src/base/log.ts";
 import { StepTimers } from "../../support/step_timers.ts";
 import { LEAVE_PORT_MS } from "../../../src/base/http/http_port.ts";
@@ -35,4 +35,17 @@ Deno.test("descriptor exhaustion closes connections once, after the responses ar
   log.fault("3", emfile());
   await timers.pass(LEAVE_PORT_MS);
   assertEquals(cuts, 2);
+});
+
+Deno.test("a shortage is recognized by its message alone, in Deno's and in Node's wording", () => {
+  const messages = {
+    "Too many open files (os error 24): open '/data/bkt/key'": true,
+    "EMFILE: too many open files, open '/data/bkt/key'": true,
+    "a worker failed and will be restarted: listen EMFILE: too many open files 127.0.0.1:9000":
+      true,
+    "EACCES: permission denied, open '/data/bkt/EMFILE: too many open files'": false,
+  };
+  for (const [message, expected] of Object.entries(messages)) {
+    assertEquals(isShortage(new Error(message)), expected, message);
+  }
 });
