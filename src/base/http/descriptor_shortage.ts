@@ -43,11 +43,10 @@ export class DescriptorShortage {
 }
 
 /**
- * Matches EMFILE in errors from other threads, which carry only a message. Deno's APIs capitalize
- * the phrase, and Node's do not. It does not count inside a path or an object key, which may
- * contain any text.
+ * Matches Deno's and Node's wording of EMFILE in errors from other threads, which carry only a
+ * message. The phrase does not count inside a path or an object key, which may contain any text.
  */
-const MESSAGE = /^[^'"/]*too many open files/i;
+const MESSAGE = /^[^'"/]*(?:Too|EMFILE: too) many open files/;
 
 /** Returns whether the error or one of its causes is EMFILE. */
 export function isShortage(cause: unknown): boolean {

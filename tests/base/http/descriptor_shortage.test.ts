@@ -44,6 +44,7 @@ Deno.test("a shortage is recognized by its message alone, in Deno's and in Node'
     "a worker failed and will be restarted: listen EMFILE: too many open files 127.0.0.1:9000":
       true,
     "EACCES: permission denied, open '/data/bkt/EMFILE: too many open files'": false,
+    "the target answered 500: socket: too many open files": false,
   };
   for (const [message, expected] of Object.entries(messages)) {
     assertEquals(isShortage(new Error(message)), expected, message);
