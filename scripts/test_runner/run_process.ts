@@ -67,7 +67,8 @@ export async function runProcess(
   const count = (word: string) => Number(summary.match(`(\\d+) ${word}`)?.[1] ?? 0);
   const marks = [...output.matchAll(/^CPU MARK (\S+)/gm)].map(([, seconds]) => Number(seconds));
   const unsampled = output.match(/^NOT SAMPLED$/gm)?.length ?? 0;
-  const isCutShort = mayBeCutShort && timeout.aborted && !output.includes(" ... FAILED");
+  // Deno prints notices between the name of a slow test and its result.
+  const isCutShort = mayBeCutShort && timeout.aborted && !/^(.* \.\.\.)? FAILED \(/m.test(output);
   return {
     seconds: (performance.now() - startMs) / 1000,
     cpuSeconds: takeChildCpuSeconds(),

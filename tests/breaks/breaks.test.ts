@@ -33,8 +33,8 @@ for (const { name, file, change, caughtBy } of BREAKS) {
     const source = await Deno.readTextFile(path);
     await Deno.writeTextFile(path, source.replace(...change));
     try {
-      // A module that does not load would also fail, but without a filtered test's name.
-      assertMatch(await runTest(caughtBy), /^.* \.\.\. FAILED \([^]*^FAILED \|/m);
+      // A module that does not load would also fail, but without a test's name and location.
+      assertMatch(await runTest(caughtBy), /^ FAILURES \s+.* => \S+:\d+:\d+$/m);
     } finally {
       await Deno.writeTextFile(path, source);
     }
