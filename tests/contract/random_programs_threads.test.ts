@@ -7,5 +7,5 @@ randomProgramsTest("a server with four threads", {
   file: import.meta.url,
   engine: "standalone",
   threads: [4],
-  seeds: [1, 6, 13, 14],
+  seeds: [1, 6, 13, 14, 827365341],
 });

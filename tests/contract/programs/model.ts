@@ -36,6 +36,8 @@ interface Version extends Attributes {
   readonly version: string;
   /** The object's ETag, or undefined for a delete marker. */
   readonly etag?: string | undefined;
+  /** Whether the version is the delete marker of a rename. */
+  readonly isMove?: true;
 }
 
 type Parts = Readonly<Record<number, { etag: string; isEncrypted?: true | undefined }>>;
@@ -322,7 +324,7 @@ function rename(
   const mayRetain = isVersioned && state.keys[to].length > 0;
   const moved = withNewest(state, to, { ...object, version: isVersioned ? UNSEEN : "null" });
   const leaving = (versions: readonly Version[]) =>
-    withVersions(moved, from, isVersioned ? [{ version: UNSEEN }, ...versions] : []);
+    withVersions(moved, from, isVersioned ? [{ version: UNSEEN, isMove: true }, ...versions] : []);
   // The folder of "a/b" cannot be made while "a" is a file.
   const mayDecline = ifMatch !== undefined || to === "a/b" ||
     (mayRetain && world.features.hasQuota);
@@ -373,7 +375,11 @@ function renameFolder(world: World, state: State, { call, outcome }: Step): Stat
 /** Applies `DUE_LIFECYCLE` to a key. */
 function expire(state: State, key: string): State {
   if (!key.startsWith(EXPIRING_PREFIX)) {
-    const kept = state.keys[key].filter((it, index) => index < 2 || it.isHeld || it.isRetained);
+    const isLocked = (it: Version) => it.isHeld || it.isRetained;
+    // The marker of a rename stays as long as the objects below it.
+    const kept = state.keys[key].filter((it, index, all) =>
+      index < 2 || isLocked(it) || (it.isMove && all.slice(index).some(isLocked))
+    );
     return withVersions(state, key, kept);
   }
   if (lookUp(state, { key }).object === undefined) return state;

@@ -90,7 +90,7 @@ export async function runProgram(deployment: Deployment, plan: ProgramPlan): Pro
   try {
     await checkCopies(deployment, features, contents, listed);
     if (features.hasEvents) await checkEvents(deployment, client, features, history);
-    if (features.hasLifecycle) await expireVersions(deployment, client, features, perform);
+    if (features.hasLifecycle) await expireVersions(deployment, client, features, history, perform);
     for (const call of generator.cleanUp()) await perform(call);
     await perform({ do: "listVersions" });
   } finally {
@@ -105,11 +105,16 @@ async function expireVersions(
   { connections: [connection] }: Deployment,
   client: Client,
   { bucket }: Features,
+  history: readonly Entry[],
   perform: (call: Call) => Promise<Outcome>,
 ): Promise<void> {
   const peek = async (call: Call) => (await client.send(connection, call)).outcome;
   const isLocked = ({ key, version }: Listed) =>
     peek({ do: "head", key, version }).then((it) => it.isHeld || it.isRetained);
+  // No response names the delete marker of a rename.
+  const named = history.flatMap(({ call, outcome }) => stepsOf(0, call, outcome))
+    .filter(({ call }) => call.do === "delete").map(({ outcome }) => outcome.version);
+  const isMove = ({ etag, version }: Listed) => etag === undefined && !named.includes(version);
   await perform({ do: "expire" });
   await untilEqual("the versions that are due", async () => {
     const { listed = [] } = await peek({ do: "listVersions" });
@@ -117,7 +122,13 @@ async function expireVersions(
     for (const [key, versions] of Map.groupBy(listed, (it) => it.key)) {
       if (key.startsWith(EXPIRING_PREFIX)) {
         due.push(...versions.slice(0, 1).filter((it) => it.etag));
-      } else for (const it of versions.slice(2)) if (!await isLocked(it)) due.push(it);
+        continue;
+      }
+      let isAboveLock = false;
+      for (const it of versions.slice(2).reverse()) {
+        if (await isLocked(it)) isAboveLock = true;
+        else if (!isAboveLock || !isMove(it)) due.push(it);
+      }
     }
     return due;
   }, []);
