@@ -23,6 +23,9 @@ for (const [nodes, countedTwice] of [[3, 51707837], [5, 275542087]]) {
   });
 }
 
+Deno.test("progress: status names a peer that answers but cannot call the others", () =>
+  simulateProgress(121284936, { nodes: 3 }));
+
 Deno.test("progress: the check detects that the ends of a broken link evict each other", async () => {
   const options = { nodes: 3, faults: [{ kind: "brokenLink", node: "n1", other: "n2" }] };
   const broken = {

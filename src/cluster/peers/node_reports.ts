@@ -4,7 +4,7 @@ import { blake3Hex } from "../../base/hashes/blake3.ts";
 import type { JsonObject } from "../../base/json.ts";
 import { describeProblem } from "../../base/problem.ts";
 import { count } from "../../base/quantities.ts";
-import type { MemberKey } from "../members/member.ts";
+import { type MemberKey, nodeOf } from "../members/member.ts";
 import { findObstacle, nodesCommand } from "../members/problems.ts";
 import { describeRemoved } from "../members/removal.ts";
 import { succeeds } from "../members/unavailable.ts";
@@ -54,12 +54,19 @@ export async function fetchReports(parts: NodeParts): Promise<readonly MemberRep
   const members = membership.list().filter(({ stage }) => stage < STAGE.gone);
   const ownPlacement = blake3Hex(placement.epoch);
   return await Promise.all(members.map(async (info) => {
-    const report = await fetchReport(parts, info.member, false);
+    const answer = await fetchReport(parts, info.member, false);
+    const report = answer && await canCallBack(parts, info.member) ? answer : undefined;
     // A member that is not settled, or has another view, has not counted its final share.
     const isAgreed = (report?.["placement"] ?? ownPlacement) === ownPlacement;
     const pending = (info.stage !== STAGE.settled || !isAgreed) && { isScanning: true };
     return { ...info, isSelf: info.member === self, report: report && { ...report, ...pending } };
   }));
+}
+
+/** A member that answers but cannot call this node serves nothing, so it counts as unreachable. */
+async function canCallBack({ membership, core }: NodeParts, member: MemberKey): Promise<boolean> {
+  const id = nodeOf(member);
+  return !membership.liveness.isLost(id) || await core.relay.isInContact(id);
 }
 
 /** Returns the member's report, or undefined if the member does not answer. */
