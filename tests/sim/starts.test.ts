@@ -21,3 +21,7 @@ for (const setup of SETUPS) {
     if (USES_FIXED_SEEDS) assertEquals(remedies, permitted);
   });
 }
+
+Deno.test("simulator: a node that returns during a purge resurrects nothing", async () => {
+  await simulateStarts(164493370, "no multicast");
+});

@@ -12,6 +12,7 @@ import {
   type ClusterRecord,
   objectName,
   stampOf,
+  tombstone,
 } from "../../../src/cluster/peers/records/record.ts";
 import { SeededRandom, withSeed } from "../../support/seed.ts";
 import { Bench, keyOf, object, TERMS, version } from "./bench.ts";
@@ -211,6 +212,22 @@ Deno.test("ranges: an evicted node drops old unknown records and pushes nothing"
   assertEquals(difference, { fetched: 1, pushed: 0, dropped: 1 });
   assertEquals(live(bench, 0).map((line) => line.split(" ")[0]), ["new", "theirs"]);
   assertEquals(bench.received(1, "record.write").length, 0);
+});
+
+Deno.test("ranges: an evicted node drops a record whose tombstone is purged meanwhile", async () => {
+  const bench = new Bench(2);
+  const deletion = tombstone(object("deleted", 5), version(6));
+  const { records } = bench.node(1);
+  await bench.drive(bench.node(0).records.apply([object("deleted", 5)]));
+  await bench.drive(records.apply([deletion]));
+  const listNames = records.names.bind(records);
+  records.names = (...range) => {
+    records.find = () => undefined;
+    return listNames(...range);
+  };
+  await bench.drive(bench.node(0).rangeSync.compare(keyOf(1), { purgedBefore: version(0) }));
+  assertEquals(bench.received(1, "record.fetch").length, 1);
+  assertEquals(bench.node(0).records.find(deletion), undefined);
 });
 
 Deno.test("ranges: a nearly empty store catches up with a large one in batches", async () => {

@@ -204,6 +204,10 @@ export class RangeSync {
         (wasPurged ? dropped : toPush).push(record);
       } else if (!lacksStamp(record, other)) {
         toPush.push(record);
+      } else if (returning !== undefined && !other.startsWith(record.version)) {
+        // A promise withholds the later version, or the member has just purged it. If it is a
+        // tombstone, the members that have purged theirs would accept this record again.
+        dropped.push(record);
       }
     }
     // A returning node pushes nothing. The others pull its records after it has rejoined.
