@@ -68,7 +68,8 @@ Deno.test(
     const issued = () => shell(`openssl x509 -in certbot/live/${NAME}/cert.pem -noout -serial`);
     const processId = () => shell("systemctl show --property=MainPID zs3");
     const [serial, id] = [await issued(), await processId()];
-    assertEquals(await served(), serial);
+    // The restart returns before the server listens.
+    await until(async () => await served().catch(() => "") === serial, "the first certificate");
 
     await shell(`${wrapper}\ncertbot renew --force-renewal --no-random-sleep-on-renew`);
     const renewed = await issued();
