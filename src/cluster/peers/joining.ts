@@ -91,9 +91,9 @@ export class Joining {
     return this.#options.standing.isBelieved && !this.#isReturning;
   }
 
-  /** Whether this node is believed, and has pulled from the others since it restarted. */
+  /** Whether this node is trusted, and has pulled from the others since it restarted. */
   get mayVote(): boolean {
-    return this.#hasPulled && this.#options.standing.isBelieved;
+    return this.#hasPulled && this.isTrusted;
   }
 
   get #mustCompare(): boolean {
@@ -232,7 +232,7 @@ export class Joining {
    * belonged to another node.
    */
   async #reconcileAndRejoin(): Promise<void> {
-    const { membership, gossip, rangeSync, horizon } = this.#options;
+    const { membership, gossip, sync, rangeSync, horizon } = this.#options;
     this.#isReturning = true;
     this.stopServing();
     if (membership.diskFailure !== undefined) return;
@@ -241,6 +241,7 @@ export class Joining {
     if (this.isRetired) return;
     for (const member of membership.complete()) {
       const purgedBefore = versionAt(horizon.ms);
+      sync.forgetWithheld(purgedBefore);
       if (!await succeeds(rangeSync.compare(member, { purgedBefore }))) continue;
       await membership.reconciled();
       this.#isReturning = false;

@@ -4,7 +4,12 @@
  */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { encodeChange, encodeRecord } from "../../../src/cluster/peers/consensus/record_codec.ts";
+import { sleep } from "../../../src/base/async/timers.ts";
+import {
+  encodeChange,
+  encodeName,
+  encodeRecord,
+} from "../../../src/cluster/peers/consensus/record_codec.ts";
 import { STAGE } from "../../../src/cluster/peers/membership/stages.ts";
 import { S3Error } from "../../../src/base/errors.ts";
 import { PeerFault } from "../../../src/cluster/transport/transport.ts";
@@ -228,6 +233,20 @@ Deno.test("ranges: an evicted node drops a record whose tombstone is purged mean
   await bench.drive(bench.node(0).rangeSync.compare(keyOf(1), { purgedBefore: version(0) }));
   assertEquals(bench.received(1, "record.fetch").length, 1);
   assertEquals(bench.node(0).records.find(deletion), undefined);
+});
+
+Deno.test("sync: a returning node forgets the blocked records before the horizon", async () => {
+  const bench = new Bench(2);
+  const { replica, sync } = bench.node(0);
+  const blocked = [object("deleted", 5), object("recent", 9)];
+  await bench.drive(bench.node(1).records.apply(blocked));
+  const names = blocked.map((record) => [encodeName(record), null, version(10)]);
+  await bench.drive(replica.answerRead({ names }));
+  await bench.drive(sync.pull(keyOf(1)));
+  await bench.drive(sleep(bench.timers, 60_000));
+  sync.forgetWithheld(version(8));
+  await bench.drive(sync.pullAll([keyOf(1)]));
+  assertEquals(live(bench, 0).map((line) => line.split(" ")[0]), ["recent"]);
 });
 
 Deno.test("ranges: a nearly empty store catches up with a large one in batches", async () => {

@@ -13,6 +13,7 @@ import {
   lacksStamp,
   nameKey,
   type RecordName,
+  type Timestamp,
 } from "../records/record.ts";
 import { isJsonObject, type JsonObject } from "../../../base/json.ts";
 import type { Membership } from "../membership/membership.ts";
@@ -129,6 +130,13 @@ export class Sync {
       }
       if (this.#withheld.get(key) === record) this.#withheld.delete(key);
     });
+  }
+
+  /** Forgets the blocked records that may have been deleted while this node was suspended. */
+  forgetWithheld(purgedBefore: Timestamp): void {
+    for (const [key, { version }] of this.#withheld) {
+      if (version < purgedBefore) this.#withheld.delete(key);
+    }
   }
 
   /** Forgets what was pulled, because this node has discarded its records. */
