@@ -47,7 +47,10 @@ export function statusOf(parts: NodeParts): NodeStatus {
   };
 }
 
-/** Fetches the status report of every member that has not left. */
+/**
+ * Fetches the status report of every member that has not left. A member that answers but cannot
+ * call this node counts as unreachable, as it does for eviction.
+ */
 export async function fetchReports(parts: NodeParts): Promise<readonly MemberReport[]> {
   const { membership, placement } = parts;
   const { self } = membership;
@@ -63,7 +66,7 @@ export async function fetchReports(parts: NodeParts): Promise<readonly MemberRep
   }));
 }
 
-/** A member that answers but cannot call this node serves nothing, so it counts as unreachable. */
+/** Returns whether the member can call this node. Only a member that counts as lost is probed. */
 async function canCallBack({ membership, core }: NodeParts, member: MemberKey): Promise<boolean> {
   const id = nodeOf(member);
   return !membership.liveness.isLost(id) || await core.relay.isInContact(id);

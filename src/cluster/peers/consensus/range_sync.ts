@@ -205,8 +205,9 @@ export class RangeSync {
       } else if (!lacksStamp(record, other)) {
         toPush.push(record);
       } else if (returning !== undefined && !other.startsWith(record.version)) {
-        // A promise withholds the later version, or the member has just purged it. If it is a
-        // tombstone, the members that have purged theirs would accept this record again.
+        // The member's later version was not applied, because a promise blocks it or the member
+        // has just purged it. That version may be a tombstone, so keeping this record could
+        // resurrect the object.
         dropped.push(record);
       }
     }
