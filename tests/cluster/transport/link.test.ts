@@ -1,12 +1,14 @@
 /** Tests links: multiplexing, authentication, and recovery from broken or altered streams. */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
+import { setImmediate } from "node:timers/promises";
 import { systemRandom } from "../../../src/base/async/clock.ts";
 import {
   LinkBroken,
   LinkReader,
   LinkWriter,
 } from "../../../src/cluster/transport/link/link_codec.ts";
+import { LinkEnd } from "../../../src/cluster/transport/link/link_end.ts";
 import {
   LINK_CALL_BYTES_MAX,
   LINK_RECEIVE_TIMEOUT_MS,
@@ -367,6 +369,18 @@ for (
     }
   });
 }
+
+Deno.test("a link stays open if a message is read in the turn in which it was sent", async () => {
+  const end = new LinkEnd(testKey(), "calls", 100);
+  const reader = end.outgoing.getReader();
+  end.send({ number: 1, bytes: patternBytes(10) });
+  await reader.read();
+  const next = reader.read();
+  await setImmediate();
+  end.send({ number: 2, bytes: patternBytes(10) });
+  await setImmediate();
+  assertEquals((await next).done, false);
+});
 
 Deno.test("a piece is invalid on another link or in the other direction", () => {
   const key = testKey().derive("linkKey", ["1"]);

@@ -24,8 +24,10 @@ export class LinkEnd {
     this.#reader = new LinkReader(key, receives, incomingBytesMax, PEER_CALLS_IN_FLIGHT_MAX);
     this.outgoing = new ReadableStream({
       pull: async (controller) => {
-        const isIdle = this.#writer.isEmpty && !this.#isEnded;
-        if (isIdle) await new Promise<void>((resolve) => this.#wake = resolve);
+        // A wake-up may be for a message that an earlier pull has already taken.
+        while (this.#writer.isEmpty && !this.#isEnded) {
+          await new Promise<void>((resolve) => this.#wake = resolve);
+        }
         if (this.#writer.isEmpty) controller.close();
         else controller.enqueue(this.#writer.take());
       },
