@@ -36,6 +36,11 @@ interface Result extends ProcessResult {
 
 /** A report names a larger batch after its folder. */
 const NAMED_FILES_MAX = 8;
+/**
+ * A process that starts in a quiet moment may then run several servers for minutes. With four per
+ * core, 0.2 s of work can hold up a node for longer than its peers wait for a read.
+ */
+const JOBS_PER_CORE_MAX = 2;
 
 async function main(words: string[]): Promise<number> {
   const { _: [name, ...prefixes], times, record, groups, seconds, resume } = parseArgs(words, {
@@ -92,7 +97,7 @@ async function runTier(files: readonly string[], run: Run): Promise<number> {
   const batches = planProcesses(files, run.tier, times);
   printOut(`Running ${files.length} test files in ${batches.length} processes.`);
   const [startMs, startBusyMs] = [performance.now(), busyMsPerCore()];
-  const limits = limitsOf(run.tier);
+  const limits = findLimits();
   const results: Result[] = [];
   let waiting = batches.length;
   await fillCores(batches, limits, async (batch) => {
@@ -124,9 +129,9 @@ async function runTier(files: readonly string[], run: Run): Promise<number> {
  * Returns the number of concurrent processes, unless DENO_JOBS fixes it. It may exceed the core
  * count, because many tests wait for a disk, a timer or another process.
  */
-function limitsOf({ jobsPerCoreMax = 4 }: Tier): JobLimits {
+function findLimits(): JobLimits {
   const [fixed, cores] = [Deno.env.get("DENO_JOBS"), navigator.hardwareConcurrency];
-  return { jobsMin: Number(fixed ?? cores), jobsMax: Number(fixed ?? jobsPerCoreMax * cores) };
+  return { jobsMin: Number(fixed ?? cores), jobsMax: Number(fixed ?? JOBS_PER_CORE_MAX * cores) };
 }
 
 /** Returns undefined if a sample has no time left. `turns` counts the waiting batches per job. */

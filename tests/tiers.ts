@@ -38,8 +38,6 @@ export interface Tier {
   readonly environment: Readonly<Record<string, string>>;
   /** The number of files in `BATCHED` that share a process. The default is one. */
   readonly batchFilesMax?: number;
-  /** The most concurrent processes for each core. The default is four. */
-  readonly jobsPerCoreMax?: number;
   /** The time after which one test process counts as hung. */
   readonly processTimeoutMinutes: number;
 }
@@ -106,8 +104,6 @@ export const TIERS: Readonly<Record<string, Tier>> = {
   soak: {
     includes: (file) => hasTag(file, "soak", "soak-only"),
     environment: { ZS3_TEST_EXHAUSTIVE: "1", ZS3_TEST_SECONDS: "120" },
-    // A long test that starts in a quiet moment would starve the others' clusters for many minutes.
-    jobsPerCoreMax: 2,
     processTimeoutMinutes: 60,
   },
 };
