@@ -7,6 +7,7 @@ import type { Discovery } from "./membership/discovery.ts";
 import type { Gossip } from "./membership/gossip.ts";
 import type { Membership } from "./membership/membership.ts";
 import type { QuorumUpgrade } from "./membership/quorum_upgrade.ts";
+import { STAGE } from "./membership/stages.ts";
 import type { Standing } from "./membership/standing.ts";
 import { versionAt } from "./records/hybrid_clock.ts";
 import type { Quorum } from "./consensus/quorum.ts";
@@ -88,7 +89,7 @@ export class Joining {
 
   /** Whether other nodes may rely on this node's records. */
   get isTrusted(): boolean {
-    return this.#options.standing.isBelieved && !this.#isReturning;
+    return this.#options.standing.isBelieved && !this.#isReturning && !this.#isOutdated;
   }
 
   /** Whether this node is trusted, and has pulled from the others since it restarted. */
@@ -98,7 +99,17 @@ export class Joining {
 
   get #mustCompare(): boolean {
     const { isEvicted, hasForeignRecords } = this.#options.membership;
-    return this.#isReturning || isEvicted || hasForeignRecords;
+    return this.#isReturning || isEvicted || hasForeignRecords || this.#isOutdated;
+  }
+
+  /**
+   * Whether a tombstone was purged after this node reconciled its records. The members keep their
+   * tombstones for it only once they have admitted it.
+   */
+  get #isOutdated(): boolean {
+    const { membership, horizon } = this.#options;
+    return horizon.ms > (membership.reconciledHorizonMs ?? Infinity) &&
+      membership.stageOf(membership.self) === STAGE.known;
   }
 
   start(): void {
@@ -240,10 +251,11 @@ export class Joining {
     if (membership.removals.stepOf(membership.contact.id) !== undefined) await gossip.round();
     if (this.isRetired) return;
     for (const member of membership.complete()) {
-      const purgedBefore = versionAt(horizon.ms);
+      const horizonMs = horizon.ms;
+      const purgedBefore = versionAt(horizonMs);
       sync.forgetWithheld(purgedBefore);
       if (!await succeeds(rangeSync.compare(member, { purgedBefore }))) continue;
-      await membership.reconciled();
+      await membership.reconciled(horizonMs);
       this.#isReturning = false;
       return;
     }

@@ -1,26 +1,140 @@
-import { assertEquals } from "@std/assert";
+/** Tests that an evicted node resurrects no deleted object when it returns. */
+
+import { assert, assertEquals } from "@std/assert";
+import { PROMISE_MS } from "../../../src/cluster/peers/consensus/promises.ts";
 import { Joining } from "../../../src/cluster/peers/joining.ts";
+import { STAGE } from "../../../src/cluster/peers/membership/stages.ts";
+import { objectName } from "../../../src/cluster/peers/records/record.ts";
+import { PeerError } from "../../../src/cluster/transport/transport.ts";
 import { keyOf } from "./bench.ts";
+import { EVICTING, NodeBench } from "./node_bench.ts";
+
+const OPTIONS = { ...EVICTING, tombstoneAgeMs: 20_000, gossipIntervalMs: 2_000 };
+
+const find = (bench, index) => bench.content(index).records.find(objectName("bucket", "old"));
+const stageOf = (node, key) => node.members().find(({ member }) => member === key)?.stage;
+const rejoinedKey = (index) => keyOf(index).replace("#1", "#2");
+const hasRejoined = (bench, index) => stageOf(bench.node(index), rejoinedKey(index)) !== undefined;
+const deleteOld = (bench) =>
+  bench.drive(bench.node(1).store.delete({ bucket: "bucket", key: "old" }));
+
+async function until(bench, condition) {
+  await bench.loop.runUntil(condition, 300_000);
+  assert(condition(), String(condition));
+}
+
+/** Fails the calls that `isCut` selects. */
+function cut(bench, isCut) {
+  bench.gate = (from, to, { kind }) => {
+    if (isCut(from, to, kind)) throw new PeerError("unreachable", "cut");
+  };
+}
+
+/** Opens a cluster whose nodes all have two objects, and which has evicted the given nodes. */
+async function openEvicted(nodes, evicted) {
+  const bench = await NodeBench.open(nodes, OPTIONS);
+  await bench.createBucket(0);
+  for (const key of ["old", "kept"]) await bench.put(0, key, key);
+  await bench.sleep(5_000);
+  cut(bench, (from, to) => evicted.includes(from) !== evicted.includes(to));
+  const stages = () => evicted.map((index) => stageOf(bench.node(1), keyOf(index)));
+  await until(bench, () => stages().every((stage) => stage === STAGE.gone));
+  await bench.sleep(5_000);
+  return bench;
+}
+
+async function assertStaysDeleted(bench) {
+  cut(bench, () => false);
+  await bench.sleep(15_000);
+  await until(bench, () => bench.nodes.every(({ isReady }) => isReady));
+  await bench.sleep(5_000);
+  for (const index of bench.nodes.keys()) {
+    assertEquals(find(bench, index)?.isDeleted ?? true, true, `node ${index}`);
+    assertEquals(await bench.get(index, "kept"), "kept");
+  }
+  assertEquals(bench.faults, []);
+}
 
 Deno.test("rejoining: an evicted node does not vote while it drops records", async () => {
-  const steps = [];
-  const membership = {
-    isSettled: false,
-    isEvicted: true,
-    contact: { id: "self" },
-    removals: { stepOf: () => undefined },
-    complete: () => [keyOf(1)],
-    reconciled: () => void (membership.isEvicted = false),
-    transitions: { advance: () => false },
+  await using bench = await openEvicted(3, [2]);
+  const refusals = [];
+  const read = { kind: "record.read", data: { as: keyOf(0), names: [] } };
+  bench.gate = async (from, _, { kind }) => {
+    if (from !== 2 || kind !== "record.digest" || bench.node(2).isReady) return;
+    const answer = bench.node(2).handle({ id: keyOf(0).split("#")[0], address: "" }, read);
+    refusals.push(await answer.then(() => "none", ({ code }) => code));
   };
-  const joining = new Joining({
-    membership,
-    background: { isStopping: false },
-    standing: { isBelieved: true },
-    horizon: { ms: 0 },
-    sync: { forgetWithheld: () => steps.push("forget") },
-    rangeSync: { compare: () => Promise.resolve(steps.push(`compare, votes: ${joining.mayVote}`)) },
+  await until(bench, () => refusals.length > 0);
+  assertEquals(refusals, ["returning"]);
+});
+
+for (const waits of ["waits", "is restarted", "is upgraded"]) {
+  Deno.test(`rejoining: a node that ${waits} behind a firewall compares again`, async () => {
+    await using bench = await openEvicted(3, [2]);
+    cut(bench, (_, to) => to === 2);
+    await until(bench, () => hasRejoined(bench, 2));
+    await deleteOld(bench);
+    await until(bench, () => [0, 1].every((index) => find(bench, index) === undefined));
+    await bench.sleep(PROMISE_MS); // The deletion's promises would block the old record.
+    assertEquals(find(bench, 2).isDeleted, false);
+    if (waits !== "waits") {
+      await bench.drive(bench.node(2)[Symbol.asyncDispose]());
+      const { records } = bench.content(2);
+      const { reconciledHorizonMs: _, ...earlier } = records.getValue("cluster.view");
+      if (waits === "is upgraded") await bench.drive(records.setValue("cluster.view", earlier));
+      await bench.start(2);
+    }
+    // A listing pulls the records of all members, while views are slow to reach the node.
+    let listings = 0;
+    for (const [index, node] of bench.nodes.entries()) {
+      const { handle } = node;
+      node.handle = async (from, message) => {
+        const isView = message.kind === "cluster.view";
+        if (isView && index === 2) await bench.loop.sleep(100);
+        const reply = await handle.call(node, from, message);
+        if (!isView || message.data.as !== rejoinedKey(2)) return reply;
+        await node.store.listBuckets().then(() => listings++, () => {});
+        await bench.loop.sleep(100);
+        return reply;
+      };
+    }
+    await assertStaysDeleted(bench);
+    assert(listings > 0);
   });
-  await joining.advance();
-  assertEquals([steps, joining.mayVote], [["forget", "compare, votes: false"], true]);
+}
+
+Deno.test("rejoining: a tombstone counts although the compared member has missed it", async () => {
+  await using bench = await openEvicted(4, [3]);
+  const isLagging = (from, to, kind) =>
+    (to === 0 && kind === "record.write") || (from === 0 && kind.startsWith("record."));
+  cut(bench, (from, to, kind) => from === 3 || to === 3 || isLagging(from, to, kind));
+  await deleteOld(bench);
+  await bench.sleep(2 * OPTIONS.tombstoneAgeMs);
+  assertEquals(find(bench, 0).isDeleted, false);
+  // The node meets only the lagging member, and is admitted after the purge.
+  const isApart = (from, to, kind) => to === 3 || (from === 3 && (to > 0 || kind === "peer.relay"));
+  cut(bench, (...call) => isApart(...call) || isLagging(...call));
+  await until(bench, () => hasRejoined(bench, 3));
+  cut(bench, (from, to) => from === 3 || to === 3);
+  await until(bench, () => [0, 1, 2].every((index) => find(bench, index) === undefined));
+  await assertStaysDeleted(bench);
+});
+
+Deno.test("rejoining: a node does not compare with one that was evicted too", async () => {
+  await using bench = await openEvicted(5, [0, 4]);
+  await deleteOld(bench);
+  await until(bench, () => [1, 2, 3].every((index) => find(bench, index) === undefined));
+  // Node 0 answers node 4, and does not learn of its own eviction.
+  cut(bench, (from, to, kind) => from === 0 || (to === 0 && (from < 4 || kind === "cluster.view")));
+  await until(bench, () => stageOf(bench.node(4), rejoinedKey(4)) === STAGE.settled);
+  await assertStaysDeleted(bench);
+});
+
+Deno.test("rejoining: a waiting node stops voting as soon as it learns of a purge", () => {
+  const horizon = { ms: 5 };
+  const membership = { reconciledHorizonMs: 5, stageOf: () => STAGE.known };
+  const joining = new Joining({ membership, horizon, standing: { isBelieved: true } });
+  assert(joining.mayVote);
+  horizon.ms++;
+  assertEquals([joining.mayVote, joining.isTrusted], [false, false]);
 });

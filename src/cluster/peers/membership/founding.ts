@@ -146,6 +146,7 @@ export class Founding {
     const addresses = members.addresses();
     for (const known of [roster, evictions.strays, removals]) known.clear();
     this.#isAllowed = own.isEvicted = own.hasForeignRecords = false;
+    own.reconciledHorizonMs = undefined;
     roster.cluster = cluster;
     roster.setStage(own.member, stage);
     onLeave?.(addresses);

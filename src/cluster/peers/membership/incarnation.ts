@@ -12,6 +12,8 @@ export class Incarnation {
    * and must be reconciled with a member before they are served.
    */
   hasForeignRecords = false;
+  /** The purge horizon at which this node last reconciled its records, if it has ever had to. */
+  reconciledHorizonMs: number | undefined;
   #member: MemberKey;
   /** The highest incarnation that this node had before it was rolled back. */
   #lost = 0;

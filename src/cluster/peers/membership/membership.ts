@@ -140,6 +140,11 @@ export class Membership implements Members {
     return this.#own.hasForeignRecords;
   }
 
+  /** See `Incarnation.reconciledHorizonMs`. */
+  get reconciledHorizonMs(): number | undefined {
+    return this.#own.reconciledHorizonMs;
+  }
+
   /** The failure of this node's data directory that makes it unfit to be a member, if any. */
   get diskFailure(): string | undefined {
     return this.#options.findDiskFailure?.();
@@ -177,11 +182,17 @@ export class Membership implements Members {
   }
 
   /**
-   * Returns the other members that report themselves as settled and are not being evicted. A record
-   * that such a member lacks is either deleted or new.
+   * Returns the other members that report themselves as settled, and that no member is evicting. A
+   * record that such a member lacks is either deleted or new.
    */
   complete(): MemberKey[] {
-    return this.staying().filter((member) => this.#roster.ownStageOf(member) === STAGE.settled);
+    const staying = this.staying();
+    // A returning node has not yet applied the evictions that it missed.
+    const views = staying.flatMap((member) => this.#roster.peerViews.get(member) ?? []);
+    return staying.filter((member) =>
+      this.#roster.ownStageOf(member) === STAGE.settled &&
+      views.every((view) => isStaying(view.get(member) ?? STAGE.known))
+    );
   }
 
   /** Returns the released nodes that are running. They may have blocks that no member has. */
@@ -251,8 +262,9 @@ export class Membership implements Members {
   }
 
   /** Records a reconciliation with a member. An evicted node then rejoins. */
-  reconciled(): Promise<void> {
+  reconciled(horizonMs: number): Promise<void> {
     this.#own.hasForeignRecords = false;
+    this.#own.reconciledHorizonMs = horizonMs;
     return this.#own.isEvicted ? this.rejoin() : this.#saved.save();
   }
 

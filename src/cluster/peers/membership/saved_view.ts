@@ -1,8 +1,9 @@
 /** Persists this node's view of the membership, and loads it at startup. */
 
 import { isJsonObject, type JsonObject } from "../../../base/json.ts";
-import { nodeOf } from "../../members/member.ts";
+import { incarnationOf, nodeOf } from "../../members/member.ts";
 import { isStorageFull } from "../../members/unavailable.ts";
+import { isCount } from "../../transport/message_fields.ts";
 import type { RecordStore } from "../records/content_store.ts";
 import { raisePhase } from "./cluster_id.ts";
 import type { Incarnation } from "./incarnation.ts";
@@ -91,6 +92,9 @@ export class SavedView {
     removals.merge(fields);
     own.hasForeignRecords = fields["isOfAnotherLife"] === true &&
       stages.get(own.member) !== STAGE.settled;
+    // A release before 0.9.0 did not record when it rejoined.
+    const { reconciledHorizonMs = incarnationOf(own.member) > 1 ? 0 : null } = fields;
+    if (isCount(reconciledHorizonMs)) own.reconciledHorizonMs = reconciledHorizonMs;
     if (values.getValue(RETIRED) !== true) return;
     removals.advance(nodeOf(own.member), "released");
     own.isEvicted = true;
@@ -109,6 +113,7 @@ export class SavedView {
       addresses: Object.fromEntries(roster.addresses),
       storage: storage.encode(),
       ...(own.hasForeignRecords && { isOfAnotherLife: true }),
+      reconciledHorizonMs: own.reconciledHorizonMs ?? null,
     });
     this.#gossiped = { as: member, ...shared };
   }

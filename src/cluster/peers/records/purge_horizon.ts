@@ -52,6 +52,11 @@ export class PurgeHorizon {
     return { purgedMs: this.#ms };
   }
 
+  /** Returns whether the sender of a view has yet to learn of the latest purge. */
+  isNewsTo({ purgedMs }: JsonObject): boolean {
+    return isCount(purgedMs) && purgedMs < this.#ms;
+  }
+
   /** Merges the horizon in a member's view, which was current at `sentMs` by the member's clock. */
   async take({ purgedMs }: JsonObject, sentMs: number): Promise<void> {
     const ms = isCount(purgedMs) ? purgedMs : this.#estimate(sentMs);
@@ -64,6 +69,8 @@ export class PurgeHorizon {
     const { timers, tombstoneAgeMs } = this.#options;
     // The node that purged a tombstone may have a clock that is ahead.
     const marginMs = Math.min(2 * LIMITS.clockAheadMsMax, tombstoneAgeMs / 4);
-    return Math.max(0, Math.floor((atMs || timers.now()) - tombstoneAgeMs + marginMs));
+    // Every rise makes a returning node compare again, so the estimate rises in steps.
+    const steps = Math.ceil(((atMs || timers.now()) - tombstoneAgeMs + marginMs) / marginMs);
+    return Math.max(0, Math.floor(steps * marginMs));
   }
 }
