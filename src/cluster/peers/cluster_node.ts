@@ -337,8 +337,10 @@ export class ClusterNode implements AsyncDisposable {
     if (membership.hasOthers) membership.recordContact(from);
     else this.discovered(from.address);
     const handler = findHandler(this.#requests, message.kind);
+    const { reconciledHorizonMs } = membership;
     const reply = await answerPeer(() => handler(message, as), () => membership.self);
     if (!message.kind.startsWith("record.")) return reply;
-    return { data: { ...reply.data, counts: standing.marks.countsFor(as) } };
+    const returning = reconciledHorizonMs !== undefined && { reconciledHorizonMs };
+    return { data: { ...reply.data, counts: standing.marks.countsFor(as), ...returning } };
   }
 }

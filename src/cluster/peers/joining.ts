@@ -7,12 +7,12 @@ import type { Discovery } from "./membership/discovery.ts";
 import type { Gossip } from "./membership/gossip.ts";
 import type { Membership } from "./membership/membership.ts";
 import type { QuorumUpgrade } from "./membership/quorum_upgrade.ts";
-import { STAGE } from "./membership/stages.ts";
 import type { Standing } from "./membership/standing.ts";
 import { versionAt } from "./records/hybrid_clock.ts";
 import type { Quorum } from "./consensus/quorum.ts";
 import type { RangeSync } from "./consensus/range_sync.ts";
 import type { Sync } from "./consensus/sync.ts";
+import type { MemberKey } from "../members/member.ts";
 import type { QuorumTerms } from "../members/quorum_terms.ts";
 import type { RecordStore } from "./records/content_store.ts";
 import type { PurgeHorizon } from "./records/purge_horizon.ts";
@@ -89,7 +89,7 @@ export class Joining {
 
   /** Whether other nodes may rely on this node's records. */
   get isTrusted(): boolean {
-    return this.#options.standing.isBelieved && !this.#isReturning && !this.#isOutdated;
+    return this.#options.standing.isBelieved && !this.#isReturning && !this.#hasMissedPurge;
   }
 
   /** Whether this node is trusted, and has pulled from the others since it restarted. */
@@ -99,17 +99,12 @@ export class Joining {
 
   get #mustCompare(): boolean {
     const { isEvicted, hasForeignRecords } = this.#options.membership;
-    return this.#isReturning || isEvicted || hasForeignRecords || this.#isOutdated;
+    return this.#isReturning || isEvicted || hasForeignRecords || this.#hasMissedPurge;
   }
 
-  /**
-   * Whether a tombstone was purged after this node reconciled its records. The members keep their
-   * tombstones for it only once they have admitted it.
-   */
-  get #isOutdated(): boolean {
+  get #hasMissedPurge(): boolean {
     const { membership, horizon } = this.#options;
-    return horizon.ms > (membership.reconciledHorizonMs ?? Infinity) &&
-      membership.stageOf(membership.self) === STAGE.known;
+    return horizon.ms > (membership.reconciledHorizonMs ?? Infinity);
   }
 
   start(): void {
@@ -227,8 +222,9 @@ export class Joining {
       if (this.isRetired) return this.stopServing();
       if (this.#mustCompare) await this.#reconcileAndRejoin();
       if (!this.isTrusted) continue;
-      const isChanged = await membership.transitions.advance((members) => sync.pullAll(members));
-      if (this.#isReady) await this.#options.upgrade.advance((members) => sync.pullAll(members));
+      const pullAll = (members: readonly MemberKey[]): Promise<boolean> => sync.pullAll(members);
+      const isChanged = await membership.transitions.advance(pullAll, () => !this.#hasMissedPurge);
+      if (this.#isReady) await this.#options.upgrade.advance(pullAll);
       if (!isChanged) continue;
       await gossip.round();
       this.#mustAdvanceAgain = true;
@@ -239,8 +235,8 @@ export class Joining {
 
   /**
    * Reconciles the local records with a member before they are served. This is needed after an
-   * eviction or a rollback, upon which the node rejoins as a new member, and if the data directory
-   * belonged to another node.
+   * eviction or a rollback, upon which the node rejoins as a new member, if the data directory
+   * belonged to another node, and again after each purge until the members have admitted the node.
    */
   async #reconcileAndRejoin(): Promise<void> {
     const { membership, gossip, sync, rangeSync, horizon } = this.#options;

@@ -161,12 +161,18 @@ export function assembleNode(options: ClusterNodeOptions, onChange: () => void):
   const { origin, holdsOriginal, describeHandOver } = options;
   const copies = new CloneDetector({ ...common, random, origin, holdsOriginal, onNotice });
   const standing = new Standing({ ...common, copies, random, onNotice });
-  peers.expectReply = (member) => standing.marks.expectReply(member, !membership.isEvicted);
   const renew = (name: RecordName) => quorum.renew(name);
   const isReady = (): boolean => joining.isReady;
   const onHalt = (): void => joining.stopServing();
   const conflicts = new Conflicts({ ...common, self, origin, describeHandOver, onHalt, onNotice });
   const horizon = new PurgeHorizon({ ...common, tombstoneAgeMs });
+  peers.expectReply = (member) => {
+    const checkMarks = standing.marks.expectReply(member, !membership.isEvicted);
+    return (reply) => {
+      checkMarks(reply);
+      horizon.checkReply(reply);
+    };
+  };
   const floor: ReleaseFloor = new ReleaseFloor(membership, records);
   const checks = { membership, standing, copies, conflicts, horizon, upgrade, floor };
   const gossip = new Gossip({ ...options, ...checks, dht, onNotice, transport: core.relay });

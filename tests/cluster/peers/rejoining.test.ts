@@ -43,6 +43,13 @@ async function openEvicted(nodes, evicted) {
   return bench;
 }
 
+/** Deletes an object, and waits until the members have no trace of it. */
+async function purgeOld(bench, members) {
+  await deleteOld(bench);
+  await until(bench, () => members.every((index) => find(bench, index) === undefined));
+  await bench.sleep(PROMISE_MS); // The deletion's promises would block the old record.
+}
+
 async function assertStaysDeleted(bench) {
   cut(bench, () => false);
   await bench.sleep(15_000);
@@ -73,9 +80,7 @@ for (const waits of ["waits", "is restarted", "is upgraded"]) {
     await using bench = await openEvicted(3, [2]);
     cut(bench, (_, to) => to === 2);
     await until(bench, () => hasRejoined(bench, 2));
-    await deleteOld(bench);
-    await until(bench, () => [0, 1].every((index) => find(bench, index) === undefined));
-    await bench.sleep(PROMISE_MS); // The deletion's promises would block the old record.
+    await purgeOld(bench, [0, 1]);
     assertEquals(find(bench, 2).isDeleted, false);
     if (waits !== "waits") {
       await bench.drive(bench.node(2)[Symbol.asyncDispose]());
@@ -122,17 +127,46 @@ Deno.test("rejoining: a tombstone counts although the compared member has missed
 
 Deno.test("rejoining: a node does not compare with one that was evicted too", async () => {
   await using bench = await openEvicted(5, [0, 4]);
-  await deleteOld(bench);
-  await until(bench, () => [1, 2, 3].every((index) => find(bench, index) === undefined));
+  await purgeOld(bench, [1, 2, 3]);
   // Node 0 answers node 4, and does not learn of its own eviction.
   cut(bench, (from, to, kind) => from === 0 || (to === 0 && (from < 4 || kind === "cluster.view")));
   await until(bench, () => stageOf(bench.node(4), rejoinedKey(4)) === STAGE.settled);
   await assertStaysDeleted(bench);
 });
 
+Deno.test("rejoining: a node takes nothing from one that has missed a purge", async () => {
+  await using bench = await openEvicted(5, [3, 4]);
+  cut(bench, (_, to) => to >= 3);
+  await until(bench, () => hasRejoined(bench, 3) && hasRejoined(bench, 4));
+  await purgeOld(bench, [0, 1, 2]);
+  // Node 3 reaches only node 4, from which it does not learn of the purge.
+  cut(bench, (from, to) => Math.max(from, to) === 3);
+  await bench.sleep(15_000);
+  await assertStaysDeleted(bench);
+});
+
+Deno.test("rejoining: a node that learns of a purge during a pull compares again", async () => {
+  await using bench = await openEvicted(3, [2]);
+  cut(bench, (_, to) => to === 2);
+  await until(bench, () => hasRejoined(bench, 2));
+  await purgeOld(bench, [0, 1]);
+  // The firewall opens during a slow pull.
+  let openedMs;
+  bench.gate = async (from, to, { kind }) => {
+    const isPull = from === 2 && kind === "record.changes";
+    if (isPull && (openedMs ??= bench.loop.nowMs) === bench.loop.nowMs) {
+      await bench.loop.sleep(3_000);
+    }
+    if (to === 2 && openedMs === undefined) throw new PeerError("unreachable", "cut");
+  };
+  await until(bench, () => openedMs !== undefined);
+  await bench.sleep(5_000);
+  await assertStaysDeleted(bench);
+});
+
 Deno.test("rejoining: a waiting node stops voting as soon as it learns of a purge", () => {
   const horizon = { ms: 5 };
-  const membership = { reconciledHorizonMs: 5, stageOf: () => STAGE.known };
+  const membership = { reconciledHorizonMs: 5 };
   const joining = new Joining({ membership, horizon, standing: { isBelieved: true } });
   assert(joining.mayVote);
   horizon.ms++;

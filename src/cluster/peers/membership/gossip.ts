@@ -211,8 +211,6 @@ export class Gossip {
     this.#rejections.delete(from.address);
     if (verdict === "outdated") return true;
     const isNewRun = standing.remember(view.as, data);
-    // A returning node must learn of a purge before the members can read its records (joining.ts).
-    if (this.#isNewcomer(view) && horizon.isNewsTo(data)) return true;
     if (this.#isApplying(view) && !await this.#mayAdmit(from, view.as)) return true;
     if (view.stages.get(view.as) === STAGE.settled) {
       await horizon.take(data, standing.marks.lastSeenMs(from.id));
@@ -225,18 +223,13 @@ export class Gossip {
   }
 
   /** Returns whether the sender asks to join, and has not voted anywhere yet. */
-  #isNewcomer({ as, stages }: View): boolean {
+  #isApplying({ as, stages }: View): boolean {
     const { membership } = this.#options;
+    // A member that rejoins after a rollback is needed for the majority that evicts its old self.
     return membership.isSettled && membership.stageOf(as) === undefined &&
       (stages.get(as) ?? STAGE.known) === STAGE.known &&
+      !establishedNodes(membership.stages).has(nodeOf(as)) &&
       membership.removals.stepOf(nodeOf(as)) !== "released";
-  }
-
-  /** Returns whether the sender is a newcomer that must wait for all members. */
-  #isApplying(view: View): boolean {
-    // A member that rejoins after a rollback is needed for the majority that evicts its old self.
-    return this.#isNewcomer(view) &&
-      !establishedNodes(this.#options.membership.stages).has(nodeOf(view.as));
   }
 
   /** Returns whether all settled members have answered since the node applied (applicants.ts). */

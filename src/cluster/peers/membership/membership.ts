@@ -140,9 +140,12 @@ export class Membership implements Members {
     return this.#own.hasForeignRecords;
   }
 
-  /** See `Incarnation.reconciledHorizonMs`. */
+  /**
+   * The purge horizon at which this node reconciled its records, until all members have admitted
+   * it. From then on they keep their tombstones for it.
+   */
   get reconciledHorizonMs(): number | undefined {
-    return this.#own.reconciledHorizonMs;
+    return this.stageOf(this.self) === STAGE.known ? this.#own.reconciledHorizonMs : undefined;
   }
 
   /** The failure of this node's data directory that makes it unfit to be a member, if any. */

@@ -31,15 +31,18 @@ export class Transitions {
   /**
    * Performs the stage transitions that are due, calling `sync` first for those that require a
    * catch-up. Returns true if the membership changed and must be gossiped. After a failed catch-up
-   * or disk write, the next call retries.
+   * or disk write, the next call retries. `mayContinue` is checked before each transition.
    */
-  async advance(sync: (members: readonly MemberKey[]) => Promise<boolean>): Promise<boolean> {
+  async advance(
+    sync: (members: readonly MemberKey[]) => Promise<boolean>,
+    mayContinue: () => boolean = () => true,
+  ): Promise<boolean> {
     const { roster, founding, saved } = this.#options;
     const failed = new Set<MemberKey>();
     for (;;) {
       if (!founding.mayAdvance) return false;
       const move = this.#listDue().find(({ member }) => !failed.has(member));
-      if (move === undefined) break;
+      if (move === undefined || !mayContinue()) break;
       if (move.syncWith.length > 0 && !await sync(move.syncWith)) failed.add(move.member);
       else if (this.#isStillDue(move)) this.#perform(move);
     }

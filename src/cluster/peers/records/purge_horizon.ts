@@ -9,6 +9,7 @@ import type { Timers } from "../../../base/async/timers.ts";
 import type { JsonObject } from "../../../base/json.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { isCount } from "../../transport/message_fields.ts";
+import { PeerError } from "../../transport/transport.ts";
 import type { RecordStore } from "./content_store.ts";
 
 const HORIZON = "cluster.purged";
@@ -52,9 +53,10 @@ export class PurgeHorizon {
     return { purgedMs: this.#ms };
   }
 
-  /** Returns whether the sender of a view has yet to learn of the latest purge. */
-  isNewsTo({ purgedMs }: JsonObject): boolean {
-    return isCount(purgedMs) && purgedMs < this.#ms;
+  /** Rejects the reply of a returning node that has missed a purge. Throws PeerError. */
+  checkReply({ reconciledHorizonMs }: JsonObject): void {
+    if (!isCount(reconciledHorizonMs) || reconciledHorizonMs >= this.#ms) return;
+    throw new PeerError("refused", "the node must reconcile its records again", "returning");
   }
 
   /** Merges the horizon in a member's view, which was current at `sentMs` by the member's clock. */
@@ -69,7 +71,7 @@ export class PurgeHorizon {
     const { timers, tombstoneAgeMs } = this.#options;
     // The node that purged a tombstone may have a clock that is ahead.
     const marginMs = Math.min(2 * LIMITS.clockAheadMsMax, tombstoneAgeMs / 4);
-    // Every rise makes a returning node compare again, so the estimate rises in steps.
+    // Every rise makes a returning node compare again, so the estimate is rounded up to a step.
     const steps = Math.ceil(((atMs || timers.now()) - tombstoneAgeMs + marginMs) / marginMs);
     return Math.max(0, Math.floor(steps * marginMs));
   }
