@@ -172,3 +172,26 @@ Deno.test("rejoining: a waiting node stops voting as soon as it learns of a purg
   horizon.ms++;
   assertEquals([joining.mayVote, joining.isTrusted], [false, false]);
 });
+
+Deno.test("rejoining: a node forgets its withheld records before it compares", async () => {
+  const steps = [];
+  const membership = {
+    isSettled: false,
+    isEvicted: true,
+    contact: { id: "self" },
+    removals: { stepOf: () => undefined },
+    complete: () => [keyOf(1)],
+    reconciled: () => void (membership.isEvicted = false),
+    transitions: { advance: () => false },
+  };
+  const joining = new Joining({
+    membership,
+    background: { isStopping: false },
+    standing: { isBelieved: true },
+    horizon: { ms: 0 },
+    sync: { forgetWithheld: () => steps.push("forget") },
+    rangeSync: { compare: () => Promise.resolve(steps.push(`compare, votes: ${joining.mayVote}`)) },
+  });
+  await joining.advance();
+  assertEquals([steps, joining.mayVote], [["forget", "compare, votes: false"], true]);
+});
