@@ -92,7 +92,7 @@ export class SavedView {
     removals.merge(fields);
     own.hasForeignRecords = fields["isOfAnotherLife"] === true &&
       stages.get(own.member) !== STAGE.settled;
-    // A release before 0.9.0 did not record when it rejoined.
+    // Releases before 0.9.0 saved no horizon, so a node that rejoined may have missed any purge.
     const { reconciledHorizonMs = incarnationOf(own.member) > 1 ? 0 : null } = fields;
     if (isCount(reconciledHorizonMs)) own.reconciledHorizonMs = reconciledHorizonMs;
     if (values.getValue(RETIRED) !== true) return;
