@@ -208,11 +208,8 @@ export class Replication implements AsyncDisposable {
   /** Ends the hold of one bucket, or all holds and the wait after a lost catalog. */
   async accept(bucket: string | undefined): Promise<string[]> {
     const { store } = this.#options;
-    const targets = bucket === undefined
-      ? []
-      : targetsOf((await store.findBucket(bucket))?.settings);
-    // Only a copy with a past holds a mass change by itself, and only a held one can be accepted.
-    if (bucket !== undefined && targets.length > 0 && !targets.some(({ keepMs }) => keepMs)) {
+    // Only a held mass change can be accepted, and a refusal can name one that is not held yet.
+    if (bucket !== undefined) {
       await findUnanswered({ ...this.#guarding(() => Promise.resolve([])), bucket }, true);
     }
     const accepted = await this.holds.accept(bucket);

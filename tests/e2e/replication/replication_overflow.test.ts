@@ -1,6 +1,6 @@
 /** Tests the past of both kinds of copy when changes reach them late, together, or without times. */
 
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertMatch } from "@std/assert";
 import { existsSync } from "node:fs";
 import { SecretCipher } from "../../../src/api/access/identities/secret_cipher.ts";
 import { systemTimers, type Timers } from "../../../src/base/async/timers.ts";
@@ -12,6 +12,7 @@ import { ConfiguredSecrets } from "../../../src/api/access/identities/configured
 import { NO_META } from "../../../src/jobs/import/remote_source.ts";
 import { ContentCheck } from "../../../src/jobs/import/source_content.ts";
 import { Replication } from "../../../src/jobs/replication/replication.ts";
+import { REPLICATION_SAVE_MS } from "../../../src/jobs/replication/sync/object_status.ts";
 import { loadProgress } from "../../../src/jobs/replication/targets/progress.ts";
 import { openFileStore } from "../../../src/standalone/file_store.ts";
 import { isInGap as hasGapAt } from "../../../src/jobs/replication/past/bucket_past.ts";
@@ -350,3 +351,27 @@ for (const kind of ["mirror", "S3"]) {
     await until(async () => !await isKept(), "the expiry");
   });
 }
+
+Deno.test("accept ends a mass change that erase has found before the replicator", async () => {
+  await using world = await openWorld();
+  const { store } = world;
+  const keys = Array.from({ length: 20 }, (_, at) => `trip/${at}`);
+  for (const key of keys) {
+    await store.put({ bucket, key, body: new Blob([key]).stream(), seal: () => NO_META });
+  }
+  // The replicators look for a mass change on a timer, which stops before the deletions.
+  let isStopped = false;
+  const after = (ms, run) =>
+    systemTimers.after(ms / 5, () => isStopped && ms === REPLICATION_SAVE_MS || run());
+  await using job = world.openJob({ timers: { ...systemTimers, after } });
+  await world.settle(job);
+  isStopped = true;
+  for (const key of keys) await store.delete({ bucket, key });
+  await until(async () => (await job.report(bucket)).every(({ backlog }) => backlog === 0));
+
+  const preview = () =>
+    job.erase(bucket, { path: "trip", isDryRun: true }, () => Promise.resolve([]));
+  assertMatch((await preview()).refusal, /20 objects in photos .*replication accept photos/);
+  assertMatch((await job.accept(bucket)).join(), /^20 objects in photos/);
+  assertEquals((await preview()).refusal, undefined);
+});
