@@ -49,6 +49,33 @@ Deno.test("a hold that is still being stored survives an update, and can be acce
   assertEquals(holds.listProblems(), []);
 });
 
+Deno.test("a node that has not read an answer yet holds only the changes that followed it", async () => {
+  await using dir = await TempDir.make();
+  await using store = await openFileStore({
+    dataDir: dir.path,
+    durability: "relaxed",
+    onFault() {},
+  });
+  const openHolds = () => new Holds({ store, timers: systemTimers, isOwn: () => true });
+  const [copying, answering] = [openHolds(), openHolds()];
+  const problem = { kind: "mass-change", subject: "photos", message: "20 objects", remedy: "" };
+  const hold = { sinceMs: 1000, untilMs: 2000, problem };
+  await copying.update();
+  await copying.confirm(hold);
+  assertEquals(await answering.accept("photos"), ["20 objects"]);
+  // Another target describes the same changes in other words.
+  await copying.confirm({ ...hold, problem: { ...problem, remedy: "Restore" } });
+  await answering.update();
+  assertEquals(answering.listProblems(), []);
+
+  await copying.confirm({
+    ...hold,
+    untilMs: 2001,
+    problem: { ...problem, message: "520 objects" },
+  });
+  assertEquals(await answering.accept("photos"), ["520 objects"]);
+});
+
 Deno.test("an answer that release 0.6.0 dated too late covers no later change", async () => {
   await using dir = await TempDir.make();
   await using store = await openFileStore({

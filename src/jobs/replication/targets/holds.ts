@@ -147,7 +147,11 @@ export class Holds {
       const old = this.#record.held.find((it) => idOf(it.problem) === idOf(hold.problem));
       const updated = old === undefined ? hold : extendHold(old, hold);
       if (isDeepStrictEqual(old, updated)) return false;
-      const add = ({ held }: HoldsRecord) => ({ held: withHold(held, updated) });
+      // The stored record can have an answer that this node has not read yet.
+      const add = (record: HoldsRecord) =>
+        (hold.untilMs ?? hold.sinceMs) <= this.#acceptedMs(answerIdOf(hold), record)
+          ? {}
+          : { held: withHold(record.held, updated) };
       this.#record = { ...this.#record, ...add(this.#record) };
       await this.#change(add);
       return false;
@@ -206,8 +210,8 @@ export class Holds {
     }];
   }
 
-  #acceptedMs(answerId: string): number {
-    const [, ms] = this.#record.accepted.find(([id]) => id === answerId) ?? [];
+  #acceptedMs(answerId: string, { accepted }: HoldsRecord = this.#record): number {
+    const [, ms] = accepted.find(([id]) => id === answerId) ?? [];
     return ms === undefined ? -Infinity : placeRecorded(this.clock, ms);
   }
 
