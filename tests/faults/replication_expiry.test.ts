@@ -30,10 +30,14 @@ async function countContent(world, bucket = "photos"): Promise<number[]> {
   );
 }
 
-/** Accepts the next unexplained removal in a bucket, and returns the command's output. */
-async function acceptRemoval(world, bucket: string): Promise<string> {
+async function untilHeld(world, bucket: string): Promise<void> {
   const isAsked = ({ remedy }) => remedy.includes(`replication accept ${bucket},`);
   await world.until(({ problemDetails }) => problemDetails.some(isAsked), `a hold of ${bucket}`);
+}
+
+/** Accepts the next unexplained removal in a bucket, and returns the command's output. */
+async function acceptRemoval(world, bucket: string): Promise<string> {
+  await untilHeld(world, bucket);
   return await world.run("accept", bucket);
 }
 
@@ -450,6 +454,7 @@ Deno.test("the totals follow a move, and count what a mass change holds", async 
   );
   for (const key of keys) await put(world, `/photos/b/${key}`);
   await world.settle("mass-change");
+  await untilHeld(world, "photos");
   const output = await world.run("add", "--all", `--to=${world.mirror}`, "--keep=off");
   assertMatch(output, /until you run zs3 replication accept photos/);
   await world.settle("mass-change");
