@@ -11,6 +11,7 @@ import {
 } from "../../../src/jobs/replication/targets/mass_change.ts";
 import { findUnaccepted, Holds } from "../../../src/jobs/replication/targets/holds.ts";
 import { deriveTarget } from "../../../src/jobs/replication/targets/server_target.ts";
+import { findUnanswered } from "../../../src/jobs/replication/verify/extra_guard.ts";
 import { openFileStore } from "../../../src/standalone/file_store.ts";
 import { parseEntry, queueOf } from "../../../src/store/rules/replication_queue.ts";
 import { TempDir } from "../../support/temp_dir.ts";
@@ -260,4 +261,40 @@ Deno.test("a second unanswered mass change stays in the status until it is accep
   assertEquals(countsOf(world.holds.listProblems().map(({ message }) => message)), [30, 70]);
   assertEquals(countsOf(await world.holds.accept(bucket)), [30, 70]);
   assertEquals(world.holds.listProblems(), []);
+});
+
+Deno.test("a mass change of new objects within the hour is reported and accepted too", async () => {
+  await using world = await openBucket(0);
+  const { holds, progress } = world;
+  for (const [objects, minutesAgo] of [[20, 10], [30, 5]]) {
+    const times = evenly(objects, Date.now() - minutesAgo * 60_000, 1000);
+    const replacedMs = times[0] - 60_000;
+    countChanges(progress, times.map((timeMs) => ({ kind: "delete", timeMs, replacedMs })));
+    await world.check(times.at(-1));
+    await holds.confirm(findUnaccepted(holds, bucket, progress, times.at(-1)));
+  }
+  const findRecent = () => findUnaccepted(holds, bucket, progress, Date.now());
+  const reported = holds.listProblems([findRecent()]).map(({ message }) => message);
+  assertEquals(countsOf(reported), [20, 30]);
+  assertEquals(countsOf(await holds.accept(bucket)), [20, 30]);
+  assertEquals(findRecent(), undefined);
+});
+
+Deno.test("a target that lags behind does not limit the change that is held", async () => {
+  await using world = await openBucket(0);
+  const { store, holds } = world;
+  await store.index.changeBucket(bucket, (old) => {
+    const [target] = JSON.parse(old.settings.replication);
+    const replication = JSON.stringify(["25", "100", "40"].map((id) => ({ ...target, id })));
+    return { ...old, settings: { replication } };
+  });
+  const entries = evenly(100, Date.now() - 60_000, 1000)
+    .map((timeMs) => ({ kind: "delete", timeMs, replacedMs: 0 }));
+  const readProgress = ({ target }) => {
+    const progress = {};
+    countChanges(progress, entries.slice(0, Number(target.id)));
+    return progress;
+  };
+  await findUnanswered({ store, bucket, holds, readProgress }, true);
+  assertEquals(countsOf(await holds.accept(bucket)), [100]);
 });

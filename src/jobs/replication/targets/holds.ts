@@ -182,11 +182,12 @@ export class Holds {
   /** Returns the problems of the holds, and of the recent mass changes. */
   listProblems(recent: readonly Hold[] = []): Problem[] {
     const others = new Map(recent.map((it) => [idOf(it.problem), it]));
-    const problems = this.#record.held.map(({ sinceMs, problem, next }): Problem => {
+    const problems = this.#record.held.map((hold): Problem => {
+      let { problem } = hold;
       if (problem.kind === LOST.kind) return problem;
       const [{ subject }, id] = [problem, idOf(problem)];
-      const later = others.get(id) ?? next;
-      if (later && later.sinceMs - sinceMs < HOUR_MS && others.delete(id)) problem = later.problem;
+      const later = others.get(id) ?? hold.next;
+      if (later && !isFurtherChange(hold, later) && others.delete(id)) problem = later.problem;
       // Another subject gives a second mass change its own alert.
       else if (later) {
         others.set(id, {
@@ -278,8 +279,13 @@ async function findLastActivityMs(store: ObjectStore): Promise<number> {
 function extendHold(old: Hold, hold: Hold): Hold {
   const { untilMs = 0 } = old.next ?? old;
   if (hold.untilMs === undefined || hold.untilMs < untilMs) return old;
-  if (hold.sinceMs - old.sinceMs >= HOUR_MS) return { ...old, next: hold };
+  if (isFurtherChange(old, hold)) return { ...old, next: hold };
   return hold.sinceMs === old.sinceMs ? hold : old;
+}
+
+/** Returns whether `later` is another mass change, and not another report of the first. */
+function isFurtherChange({ sinceMs, untilMs = Infinity }: Hold, later: Hold): boolean {
+  return later.sinceMs > untilMs || later.sinceMs - sinceMs >= HOUR_MS;
 }
 
 function subjectOfNext(bucket: string): string {

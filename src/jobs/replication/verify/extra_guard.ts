@@ -9,7 +9,7 @@ import { targetsOf } from "../../../store/rules/replication_targets.ts";
 import type { Store } from "../../../store/store.ts";
 import { contains, needsAttention, type RestoreJob } from "../../restore_job.ts";
 import type { BucketTarget, OpenTarget } from "../targets/destination.ts";
-import { findUnaccepted, type Holds } from "../targets/holds.ts";
+import { findUnaccepted, type Hold, type Holds } from "../targets/holds.ts";
 import { detectMassChange } from "../targets/mass_change.ts";
 import type { Progress } from "../targets/progress.ts";
 import { findIntactPast } from "../past/past_storage.ts";
@@ -43,7 +43,7 @@ export async function findUnanswered(
 ): Promise<Objection | undefined> {
   const { store, bucket, holds } = open;
   await holds.update();
-  let change;
+  let change: Hold | undefined;
   for (const target of targetsOf((await store.findBucket(bucket))?.settings)) {
     const progress = structuredClone(await open.readProgress({ bucket, target }));
     // The replicator looks for a mass change only once a second.
@@ -55,9 +55,10 @@ export async function findUnanswered(
       holds.acceptedChanges(bucket),
     );
     const lastMs = progress.changes?.found.at(-1)?.lastMs ?? -Infinity;
-    if (Date.now() - lastMs < MASS_CHANGE_MS) {
-      change ??= findUnaccepted(holds, bucket, progress, lastMs);
-    }
+    if (Date.now() - lastMs >= MASS_CHANGE_MS) continue;
+    // A target that lags behind has counted only a part of the change.
+    const found = findUnaccepted(holds, bucket, progress, lastMs);
+    if ((found?.untilMs ?? 0) > (change?.untilMs ?? 0)) change = found;
   }
   if (change !== undefined && holdsIt) await holds.confirm(change);
   const problem = change?.problem ?? holds.listProblems().find(({ subject }) => subject === bucket);
