@@ -246,9 +246,11 @@ export class Joining {
     // A drained node can meet a refusal before it learns that it was released.
     if (membership.removals.stepOf(membership.contact.id) !== undefined) await gossip.round();
     if (this.isRetired) return;
+    // A later horizon may come with the eviction of a member that is listed below.
+    const horizonMs = horizon.ms;
+    const purgedBefore = versionAt(horizonMs);
+    await membership.transitions.followEvictions();
     for (const member of membership.complete()) {
-      const horizonMs = horizon.ms;
-      const purgedBefore = versionAt(horizonMs);
       sync.forgetWithheld(purgedBefore);
       if (!await succeeds(rangeSync.compare(member, { purgedBefore }))) continue;
       await membership.reconciled(horizonMs);

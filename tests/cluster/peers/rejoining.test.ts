@@ -30,11 +30,11 @@ function cut(bench, isCut) {
   };
 }
 
-/** Opens a cluster whose nodes all have two objects, and which has evicted the given nodes. */
-async function openEvicted(nodes, evicted) {
+/** Opens a cluster whose nodes all have the keys, and which has evicted the given nodes. */
+async function openEvicted(nodes, evicted, keys = ["old", "kept"]) {
   const bench = await NodeBench.open(nodes, OPTIONS);
   await bench.createBucket(0);
-  for (const key of ["old", "kept"]) await bench.put(0, key, key);
+  for (const key of keys) await bench.put(0, key, key);
   await bench.sleep(5_000);
   cut(bench, (from, to) => evicted.includes(from) !== evicted.includes(to));
   const stages = () => evicted.map((index) => stageOf(bench.node(1), keyOf(index)));
@@ -134,6 +134,53 @@ Deno.test("rejoining: a node does not compare with one that was evicted too", as
   await assertStaysDeleted(bench);
 });
 
+/** Opens a cluster that has evicted node 4, then node 3, and then purged an object of node 3. */
+async function openTwoEvicted() {
+  const bench = await openEvicted(5, [4], ["kept"]);
+  await bench.put(0, "old", "old");
+  await bench.sleep(5_000);
+  cut(bench, (from, to) => Math.max(from, to) >= 3);
+  await until(bench, () => stageOf(bench.node(1), keyOf(3)) === STAGE.gone);
+  await purgeOld(bench, [0, 1, 2]);
+  return bench;
+}
+
+const isBetweenSites = (from, to) => (from >= 3) !== (to >= 3);
+
+Deno.test("rejoining: a node pulls nothing from one whose eviction it has just learned of", async () => {
+  await using bench = await openTwoEvicted();
+  cut(bench, isBetweenSites);
+  await until(bench, () => hasRejoined(bench, 4) && find(bench, 4) !== undefined);
+  // Node 3 admits node 4 once it can reach the members, although no view has arrived yet.
+  cut(bench, (from, to, kind) => isBetweenSites(from, to) && kind !== "peer.ping");
+  await until(bench, () => stageOf(bench.node(3), rejoinedKey(4)) !== undefined);
+  // Node 3 answers the pulls of node 4, and does not learn of its own eviction.
+  cut(
+    bench,
+    (from, to, kind) => from === 3 || (to === 3 && (from < 4 || kind === "cluster.view")),
+  );
+  await until(bench, () => stageOf(bench.node(4), rejoinedKey(4)) === STAGE.settled);
+  await assertStaysDeleted(bench);
+});
+
+Deno.test("rejoining: a restarted node does not compare with one that it knew to be evicted", async () => {
+  await using bench = await openTwoEvicted();
+  // Node 4 receives the members' views, but the link fails before it has compared its records.
+  cut(
+    bench,
+    (from, to, kind) =>
+      [from, to].includes(3) || (Math.max(from, to) === 4 && kind !== "cluster.view"),
+  );
+  await until(bench, () => bench.content(4).records.getValue("cluster.purged") > 0);
+  await bench.sleep(100);
+  cut(bench, (from, to) => Math.max(from, to) >= 3);
+  await bench.drive(bench.node(4)[Symbol.asyncDispose]());
+  await bench.start(4);
+  cut(bench, isBetweenSites);
+  await bench.sleep(20_000);
+  await assertStaysDeleted(bench);
+});
+
 Deno.test("rejoining: a node takes nothing from one that has missed a purge", async () => {
   await using bench = await openEvicted(5, [3, 4]);
   cut(bench, (_, to) => to >= 3);
@@ -182,7 +229,7 @@ Deno.test("rejoining: a node forgets its withheld records before it compares", a
     removals: { stepOf: () => undefined },
     complete: () => [keyOf(1)],
     reconciled: () => void (membership.isEvicted = false),
-    transitions: { advance: () => false },
+    transitions: { advance: () => false, followEvictions() {} },
   };
   const joining = new Joining({
     membership,

@@ -185,17 +185,11 @@ export class Membership implements Members {
   }
 
   /**
-   * Returns the other members that report themselves as settled, and that no member is evicting. A
-   * record that such a member lacks is either deleted or new.
+   * Returns the other staying members that report themselves as settled. A record that such a
+   * member lacks is either deleted or new.
    */
   complete(): MemberKey[] {
-    const staying = this.staying();
-    // A returning node has not yet applied the evictions that it missed.
-    const views = staying.flatMap((member) => this.#roster.peerViews.get(member) ?? []);
-    return staying.filter((member) =>
-      this.#roster.ownStageOf(member) === STAGE.settled &&
-      views.every((view) => isStaying(view.get(member) ?? STAGE.known))
-    );
+    return this.staying().filter((member) => this.#roster.ownStageOf(member) === STAGE.settled);
   }
 
   /** Returns the released nodes that are running. They may have blocks that no member has. */

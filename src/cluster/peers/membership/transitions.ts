@@ -7,7 +7,7 @@ import type { Incarnation } from "./incarnation.ts";
 import type { Removals } from "./removals.ts";
 import type { Roster } from "./roster.ts";
 import type { SavedView } from "./saved_view.ts";
-import { dueMoves, type Move, STAGE } from "./stages.ts";
+import { dueMoves, isStaying, type Move, STAGE } from "./stages.ts";
 
 interface TransitionsOptions {
   readonly roster: Roster;
@@ -51,6 +51,21 @@ export class Transitions {
     await saved.save();
     this.#gossipedEpoch = epoch;
     return true;
+  }
+
+  /**
+   * Starts the evictions that other members have reported, and performs no other transition. A
+   * returning node must do that first, because an evicted member can still have deleted records.
+   */
+  async followEvictions(): Promise<void> {
+    const { roster, roster: { stages, peerViews, epoch }, own, saved } = this.#options;
+    for (;;) {
+      const move = dueMoves({ self: own.member, stages, peerViews, shouldEvict: () => false })
+        .find(({ member, to }) => !isStaying(to) && isStaying(stages.get(member) ?? STAGE.gone));
+      if (move === undefined) break;
+      this.#perform(move);
+    }
+    if (roster.epoch !== epoch) await saved.save();
   }
 
   /** Evicts a member that has joined another cluster, unless no majority would remain. */
