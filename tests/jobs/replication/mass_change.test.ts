@@ -263,15 +263,20 @@ Deno.test("a second unanswered mass change stays in the status until it is accep
   assertEquals(world.holds.listProblems(), []);
 });
 
+/** Returns the queue entries for deleting objects that were written a minute earlier. */
+function deleteRecent(objects: number, minutesAgo: number) {
+  const startMs = Date.now() - minutesAgo * 60_000;
+  return evenly(objects, startMs, 1000)
+    .map((timeMs) => ({ kind: "delete", timeMs, replacedMs: startMs - 60_000 }));
+}
+
 Deno.test("a mass change of new objects within the hour is reported and accepted too", async () => {
   await using world = await openBucket(0);
   const { holds, progress } = world;
   for (const [objects, minutesAgo] of [[20, 10], [30, 5]]) {
-    const times = evenly(objects, Date.now() - minutesAgo * 60_000, 1000);
-    const replacedMs = times[0] - 60_000;
-    countChanges(progress, times.map((timeMs) => ({ kind: "delete", timeMs, replacedMs })));
-    await world.check(times.at(-1));
-    await holds.confirm(findUnaccepted(holds, bucket, progress, times.at(-1)));
+    countChanges(progress, deleteRecent(objects, minutesAgo));
+    await world.check();
+    await holds.confirm(findUnaccepted(holds, bucket, progress, Date.now()));
   }
   const findRecent = () => findUnaccepted(holds, bucket, progress, Date.now());
   const reported = holds.listProblems([findRecent()]).map(({ message }) => message);
@@ -280,21 +285,33 @@ Deno.test("a mass change of new objects within the hour is reported and accepted
   assertEquals(findRecent(), undefined);
 });
 
-Deno.test("a target that lags behind does not limit the change that is held", async () => {
-  await using world = await openBucket(0);
+/** Holds what the targets have found, of which each has counted only some of the entries. */
+async function holdAtTargets(world, entries, counted: number[]) {
   const { store, holds } = world;
   await store.index.changeBucket(bucket, (old) => {
     const [target] = JSON.parse(old.settings.replication);
-    const replication = JSON.stringify(["25", "100", "40"].map((id) => ({ ...target, id })));
+    const replication = JSON.stringify(counted.map((count) => ({ ...target, id: `${count}` })));
     return { ...old, settings: { replication } };
   });
-  const entries = evenly(100, Date.now() - 60_000, 1000)
-    .map((timeMs) => ({ kind: "delete", timeMs, replacedMs: 0 }));
-  const readProgress = ({ target }) => {
+  const readProgress = async ({ target }) => {
     const progress = {};
-    countChanges(progress, entries.slice(0, Number(target.id)));
+    for (const entry of entries.slice(0, Number(target.id))) {
+      countChanges(progress, [entry]);
+      await detectMassChange(store, bucket, progress.changes, entry.timeMs);
+    }
     return progress;
   };
   await findUnanswered({ store, bucket, holds, readProgress }, true);
-  assertEquals(countsOf(await holds.accept(bucket)), [100]);
+}
+
+Deno.test("a target that lags behind does not limit the change that is held", async () => {
+  await using world = await openBucket(0);
+  await holdAtTargets(world, deleteRecent(100, 1), [25, 100, 40]);
+  assertEquals(countsOf(await world.holds.accept(bucket)), [100]);
+});
+
+Deno.test("a change that only a lagging target still reports is printed too", async () => {
+  await using world = await openBucket(0);
+  await holdAtTargets(world, [...deleteRecent(100, 10), ...deleteRecent(30, 5)], [130, 100]);
+  assertEquals(countsOf(await world.holds.accept(bucket)), [100, 30]);
 });

@@ -43,7 +43,7 @@ export async function findUnanswered(
 ): Promise<Objection | undefined> {
   const { store, bucket, holds } = open;
   await holds.update();
-  let change: Hold | undefined;
+  const changes: Hold[] = [];
   for (const target of targetsOf((await store.findBucket(bucket))?.settings)) {
     const progress = structuredClone(await open.readProgress({ bucket, target }));
     // The replicator looks for a mass change only once a second.
@@ -55,13 +55,14 @@ export async function findUnanswered(
       holds.acceptedChanges(bucket),
     );
     const lastMs = progress.changes?.found.at(-1)?.lastMs ?? -Infinity;
-    if (Date.now() - lastMs >= MASS_CHANGE_MS) continue;
-    // A target that lags behind has counted only a part of the change.
-    const found = findUnaccepted(holds, bucket, progress, lastMs);
-    if ((found?.untilMs ?? 0) > (change?.untilMs ?? 0)) change = found;
+    const change = findUnaccepted(holds, bucket, progress, lastMs);
+    if (change !== undefined && Date.now() - lastMs < MASS_CHANGE_MS) changes.push(change);
   }
-  if (change !== undefined && holdsIt) await holds.confirm(change);
-  const problem = change?.problem ?? holds.listProblems().find(({ subject }) => subject === bucket);
+  // A target that lags behind reports an earlier change than the others, or only a part of theirs.
+  changes.sort((a, b) => a.sinceMs - b.sinceMs || (b.untilMs ?? 0) - (a.untilMs ?? 0));
+  for (const change of holdsIt ? changes : []) await holds.confirm(change);
+  const problem = changes[0]?.problem ??
+    holds.listProblems().find(({ subject }) => subject === bucket);
   return problem && {
     reason:
       `${problem.message}. Restore what you need, and then run zs3 replication accept ${bucket}`,
