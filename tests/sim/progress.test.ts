@@ -23,6 +23,9 @@ for (const [nodes, countedTwice] of [[3, 51707837], [5, 275542087]]) {
   });
 }
 
+Deno.test("progress: a write outlasts three failed queries in a row", () =>
+  simulateSharedProgress(1321044, 3));
+
 Deno.test("progress: status names a peer that answers but cannot call the others", () =>
   simulateProgress(121284936, { nodes: 3 }));
 

@@ -33,6 +33,9 @@ const KEYS = 12;
 /** Few distinct contents, so that blocks are often referenced again while they are garbage. */
 const CONTENTS = 30;
 
+/** The simulated database throws this for one query in 30. */
+class FailedQuery extends S3Error {}
+
 /**
  * Runs one history under faults, and returns the names of the events that it counted. Throws
  * GuaranteeViolation. With `lagMs`, the upkeep sees new references that much later, as on a
@@ -74,8 +77,10 @@ export async function simulateSharedProgress(seed, nodes) {
   const putSome = async (first) => {
     for (let key = first; key < first + KEYS; key++) {
       const put = () =>
-        cluster.node(random.pick(truth.writable)).store.put(key, new Uint8Array(5_000).fill(key));
-      await put().catch(put).catch(put); // The database fails one query in 30.
+        cluster.node(random.pick(truth.writable)).store.put(key, new Uint8Array(5_000).fill(key))
+          .catch((error) => error instanceof FailedQuery ? put() : Promise.reject(error));
+      // The first call over each broken link fails, and starts the search for a route.
+      await put().catch(put).catch(put);
     }
   };
   const live = async () => {
@@ -151,7 +156,7 @@ function openSimNode(database, lag, { contact, content, transport, timers, rando
     await delay();
     const answer = work();
     await delay();
-    if (random.below(30) === 0) throw new S3Error("ServiceUnavailable");
+    if (random.below(30) === 0) throw new FailedQuery("ServiceUnavailable");
     return answer;
   };
   const keyOf = ({ id }) => memberKey(id, 1);
