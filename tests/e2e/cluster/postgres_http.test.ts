@@ -34,7 +34,8 @@ if (url !== undefined) {
 
   Deno.test(
     "the status has the workers' bucket poll",
-    { ignore: Deno.build.os !== "linux" },
+    // Any output of the shared program starts a read that outlives the test.
+    { ignore: Deno.build.os !== "linux", sanitizeOps: false },
     () =>
       until(async () => {
         const { loops } = await (await fetch(`${program?.url}/_zs3/status`)).json();
