@@ -1,8 +1,8 @@
 /**
  * The entry point: parses the flags, and runs a server or a command.
  *
- * Exit codes: 0 for success, 1 if zs3 could not start or a command found problems, and 2 for an
- * invalid command line.
+ * Exit codes: 0 for success, 1 if zs3 could not start or a command found problems, 2 for an invalid
+ * command line or setting, and 130 for an interrupted restore.
  */
 
 import { parseCommandLine, type ServerSettings } from "./src/cli/command_line.ts";
@@ -35,13 +35,15 @@ async function serve(settings: ServerSettings): Promise<number> {
   const { config, log, reloads } = process;
 
   // Storage is an `ObjectStore` over two interfaces: `KeyIndex` for metadata and `Blobs` for bytes.
-  // The flags select SQLite and plain files, or a cluster whose BLAKE3 blocks a DHT locates.
+  // The flags select SQLite and plain files, or a cluster of BLAKE3 blocks. A cluster's nodes are
+  // either peers, which replicate the metadata and share a DHT, or clients of one PostgreSQL.
   await using deployment = await openDeployment(config, { log, usesMirrorWorkers: true });
 
-  // The dispatcher has no router. It finds the S3 operation by the method, path and query,
-  // authenticates and authorizes the caller, and lets that operation's handler call the store.
+  // No router library is involved: `dispatch` selects the API by host and path. `answerS3` finds
+  // the operation, authenticates and authorizes the caller, and lets its handler call the store.
   const handler = await createHandler(deployment, reloads);
 
+  // Under load, workers share the port. They answer common requests and forward the rest.
   await using server = await startListening(handler, { serve: Deno.serve, followsLoad: true });
   await process.runUntilStopped(server);
   return 0;
@@ -49,7 +51,7 @@ async function serve(settings: ServerSettings): Promise<number> {
 
 // The workers of the bundled program load this file, and also have `import.meta.main` (Deno 2.9).
 if (import.meta.main && !("DedicatedWorkerGlobalScope" in globalThis)) {
+  Deno.exitCode = 1; // Applies if the event loop ends before `main` has returned.
   // A top-level await would deadlock, because the bundle's lazy modules import this one.
-  Deno.exitCode = 1;
   main(Deno.args).then(Deno.exit);
 }
