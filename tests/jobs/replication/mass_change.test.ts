@@ -285,17 +285,17 @@ Deno.test("a mass change of new objects within the hour is reported and accepted
   assertEquals(findRecent(), undefined);
 });
 
-/** Holds what the targets have found, of which each has counted only some of the entries. */
-async function holdAtTargets(world, entries, counted: number[]) {
+/** Holds what the targets have found. Each list has the entries that one target has counted. */
+async function holdAtTargets(world, ...counted) {
   const { store, holds } = world;
   await store.index.changeBucket(bucket, (old) => {
     const [target] = JSON.parse(old.settings.replication);
-    const replication = JSON.stringify(counted.map((count) => ({ ...target, id: `${count}` })));
+    const replication = JSON.stringify(counted.map((_, at) => ({ ...target, id: `${at}` })));
     return { ...old, settings: { replication } };
   });
   const readProgress = async ({ target }) => {
     const progress = {};
-    for (const entry of entries.slice(0, Number(target.id))) {
+    for (const entry of counted[target.id]) {
       countChanges(progress, [entry]);
       await detectMassChange(store, bucket, progress.changes, entry.timeMs);
     }
@@ -306,12 +306,24 @@ async function holdAtTargets(world, entries, counted: number[]) {
 
 Deno.test("a target that lags behind does not limit the change that is held", async () => {
   await using world = await openBucket(0);
-  await holdAtTargets(world, deleteRecent(100, 1), [25, 100, 40]);
+  const entries = deleteRecent(100, 1);
+  await holdAtTargets(world, entries.slice(0, 25), entries, entries.slice(0, 40));
   assertEquals(countsOf(await world.holds.accept(bucket)), [100]);
 });
 
 Deno.test("a change that only a lagging target still reports is printed too", async () => {
   await using world = await openBucket(0);
-  await holdAtTargets(world, [...deleteRecent(100, 10), ...deleteRecent(30, 5)], [130, 100]);
+  const first = deleteRecent(100, 10);
+  await holdAtTargets(world, [...first, ...deleteRecent(30, 5)], first);
   assertEquals(countsOf(await world.holds.accept(bucket)), [100, 30]);
+});
+
+Deno.test("a change is printed in parts until one target has counted all of it", async () => {
+  await using world = await openBucket(0);
+  const entries = deleteRecent(100, 1);
+  const listCounts = () => countsOf(world.holds.listProblems().map(({ message }) => message));
+  await holdAtTargets(world, entries.slice(0, 25), entries.slice(5));
+  assertEquals(listCounts(), [25, 95]);
+  await holdAtTargets(world, entries, entries.slice(5));
+  assertEquals(countsOf(await world.holds.accept(bucket)), [100]);
 });

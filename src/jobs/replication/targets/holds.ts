@@ -31,7 +31,7 @@ export interface Hold {
   readonly scope?: string;
   /** The time of the last change that the problem counts. An answer covers no later change. */
   readonly untilMs?: number;
-  /** The latest further mass change that has happened while this one was unanswered. */
+  /** The latest report with changes after `untilMs`, such as a further mass change. */
   readonly next?: Hold;
 }
 
@@ -279,8 +279,8 @@ async function findLastActivityMs(store: ObjectStore): Promise<number> {
 function extendHold(old: Hold, hold: Hold): Hold {
   const { untilMs = 0 } = old.next ?? old;
   if (hold.untilMs === undefined || hold.untilMs < untilMs) return old;
-  if (isFurtherChange(old, hold)) return { ...old, next: hold };
-  return hold.sinceMs === old.sinceMs ? hold : old;
+  if (hold.sinceMs === old.sinceMs) return hold;
+  return hold.untilMs > untilMs || isFurtherChange(old, hold) ? { ...old, next: hold } : old;
 }
 
 /** Returns whether `later` is another mass change, and not another report of the first. */
