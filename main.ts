@@ -35,8 +35,8 @@ async function serve(settings: ServerSettings): Promise<number> {
   const { config, log, reloads } = process;
 
   // Storage is an `ObjectStore` over two interfaces: `KeyIndex` for metadata and `Blobs` for bytes.
-  // The flags select SQLite and plain files, or a cluster of BLAKE3 blocks. A cluster's nodes are
-  // either peers, which replicate the metadata and share a DHT, or clients of one PostgreSQL.
+  // The flags select SQLite and plain files, or a cluster of BLAKE3 blocks. A cluster keeps its
+  // metadata either on its peers, which also form a DHT, or in one PostgreSQL database.
   await using deployment = await openDeployment(config, { log, usesMirrorWorkers: true });
 
   // No router library is involved: `dispatch` selects the API by host and path. `answerS3` finds

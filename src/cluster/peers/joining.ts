@@ -246,7 +246,8 @@ export class Joining {
     // A drained node can meet a refusal before it learns that it was released.
     if (membership.removals.stepOf(membership.contact.id) !== undefined) await gossip.round();
     if (this.isRetired) return;
-    // A later horizon may come with the eviction of a member that is listed below.
+    // Read the horizon once, before the members. A higher one can arrive with the eviction of a
+    // member in the list, and comparing with that member does not cover the new purge.
     const horizonMs = horizon.ms;
     const purgedBefore = versionAt(horizonMs);
     await membership.transitions.followEvictions();

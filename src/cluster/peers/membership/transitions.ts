@@ -55,7 +55,7 @@ export class Transitions {
 
   /**
    * Starts the evictions that other members have reported, and performs no other transition. A
-   * returning node must do that first, because an evicted member can still have deleted records.
+   * returning node must do that first, because an evicted member may have missed deletions.
    */
   async followEvictions(): Promise<void> {
     const { roster, roster: { stages, peerViews, epoch }, own, saved } = this.#options;

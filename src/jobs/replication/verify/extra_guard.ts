@@ -34,8 +34,8 @@ const MASS_CHANGE_MS = 7 * DAY_MS;
 const STOPPED_RESTORE_MS = DAY_MS;
 
 /**
- * Returns the objection that concerns a whole bucket. `holdsIt` makes a mass change last until it
- * is answered, because `accept` could not end it otherwise on a copy that keeps no past.
+ * Returns the objection that concerns a whole bucket. `holdsIt` also stores a hold for each mass
+ * change that is found, because `accept` ends only the changes that are held.
  */
 export async function findUnanswered(
   open: Omit<GuardedTarget, "destination" | "target">,
@@ -60,7 +60,9 @@ export async function findUnanswered(
   }
   // A target that lags behind reports an earlier change than the others, or only a part of theirs.
   changes.sort((a, b) => a.sinceMs - b.sinceMs || (b.untilMs ?? 0) - (a.untilMs ?? 0));
-  for (const change of holdsIt ? changes : []) await holds.confirm(change);
+  if (holdsIt) {
+    for (const change of changes) await holds.confirm(change);
+  }
   const problem = changes[0]?.problem ??
     holds.listProblems().find(({ subject }) => subject === bucket);
   return problem && {
