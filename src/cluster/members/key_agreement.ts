@@ -3,13 +3,12 @@
  * members have confirmed it, and then stays agreed, so that an unreachable node stops no writes.
  * New objects get the first agreed key.
  *
- * Nodes before 0.9.0 confirm nothing. While no key is agreed, a node therefore uses the keys that
- * no node is known to lack, and prefers one that stored objects already use.
+ * A member may have been unreachable since the first key was set. While no key is agreed, a node
+ * therefore uses the first key that no node is known to lack.
  */
 
 import { systemTimers } from "../../base/async/timers.ts";
 import { S3Error } from "../../base/errors.ts";
-import { LIMITS } from "../../base/limits.ts";
 import type { Problem } from "../../base/problem.ts";
 import { fingerprintOf } from "../../store/encryption/key_record.ts";
 import type { MasterKey } from "../../store/encryption/master_keys.ts";
@@ -27,7 +26,6 @@ export interface KeyAgreementOptions {
 
 /** The age at which a write that cannot have its key repeats the comparison in the background. */
 const COMPARISON_MS_MAX = 5_000;
-const UNCONFIRMED = "is unreachable, or runs a release before 0.9.0";
 
 export class KeyAgreement {
   readonly #options: KeyAgreementOptions;
@@ -37,7 +35,6 @@ export class KeyAgreement {
   #answers: readonly KeysAnswer[] | undefined;
   #comparedAtMs = -Infinity;
   #comparing: Promise<unknown> | undefined;
-  #usedNames: Promise<ReadonlySet<string>> | undefined;
 
   constructor(options: KeyAgreementOptions) {
     this.#options = options;
@@ -102,7 +99,7 @@ export class KeyAgreement {
       throw new S3Error("InvalidRequest", { message });
     }
     return new Map(answers.flatMap(({ address, keys }): [string, string][] => {
-      if (keys === undefined) return [[address, `this node ${UNCONFIRMED}`]];
+      if (keys === undefined) return [[address, "this node is unreachable"]];
       const first = keys.ids.find((id) => keys.agreed.includes(id)) ?? "";
       return nameOf(first) === oldName ? [[address, `put ${newest.name} first on this node`]] : [];
     }));
@@ -132,17 +129,9 @@ export class KeyAgreement {
     else if (systemTimers.elapsed() - this.#comparedAtMs > COMPARISON_MS_MAX) {
       compare().catch(() => {}); // Status repeats the comparison, and reports its failure.
     }
-    const usable = listUsable();
-    const [first, last] = [usable[0], usable.at(-1)];
-    if (first === undefined || last === undefined) {
-      throw new S3Error("ServiceUnavailable", { message: `${this.#explain(wanted)}.` });
-    }
-    if (this.#agreed.size > 0 || first === last) return first;
-    const used = await (this.#usedNames ??= sampleKeyNames(this.#options.store)).catch((error) => {
-      this.#usedNames = undefined;
-      throw error;
-    });
-    return usable.find(({ name }) => used.has(name)) ?? last;
+    const [first] = listUsable();
+    if (first !== undefined) return first;
+    throw new S3Error("ServiceUnavailable", { message: `${this.#explain(wanted)}.` });
   }
 
   #listLacking(key: MasterKey): string[] {
@@ -153,7 +142,7 @@ export class KeyAgreement {
   #explain(key: MasterKey): string {
     const reasons = [
       ...this.#listLacking(key).map((address) => `${address} lacks it`),
-      ...(this.#answers ?? []).flatMap((it) => it.keys ? [] : `${it.address} ${UNCONFIRMED}`),
+      ...(this.#answers ?? []).flatMap((it) => it.keys ? [] : `${it.address} is unreachable`),
     ];
     return `All nodes must have the master key ${key.name} before it is used: ${
       reasons.join("; ")
@@ -167,16 +156,4 @@ function idOf(key: MasterKey): string {
 
 function nameOf(id: string): string {
   return id.slice(0, id.indexOf(":"));
-}
-
-/** Returns the names of the keys that encrypted the first list page of each bucket. */
-async function sampleKeyNames(store: Store<unknown>): Promise<Set<string>> {
-  const names = new Set<string>();
-  const query = { prefix: "", delimiter: "", after: undefined, limit: LIMITS.listKeysMax };
-  for (const { name } of await store.listBuckets()) {
-    for (const entry of (await store.listVersions(name, query)).entries) {
-      if (entry.kind === "object") names.add(entry.object.meta.encryption?.keyId ?? "");
-    }
-  }
-  return names;
 }

@@ -14,7 +14,7 @@ export interface NodeKeys {
 
 export interface KeysAnswer {
   readonly address: string;
-  /** The keys, or undefined if the node did not answer or runs a release before 0.9.0. */
+  /** The keys, or undefined if the node did not answer. */
   readonly keys: NodeKeys | undefined;
 }
 

@@ -51,14 +51,12 @@ export async function removeNode(
   const node = findNamed(parts, all, request);
   const { id, address } = node;
   const others = all.filter((other) => other.id !== id && isStaying(other.stage));
-  // A released node that cannot drain may have rejoined (evictions.ts).
-  const isMember = !node.isSilent &&
-    (membership.removals.stepOf(id) !== "released" || node.report?.["canDrain"] !== true);
+  const isMember = !node.isSilent && membership.removals.stepOf(id) !== "released";
   const isRunning = !node.isSilent || await fetchProgress(parts, id) !== undefined;
   const isRepeated = membership.removals.stepOf(id) === (isMember ? "draining" : "released");
   if (isRepeated && isRunning) return { removed: id, address, isRunning };
   requireMajority(parts, isMember ? [node, ...others] : others);
-  if (isMember) requireDrainable(parts, node, others, request);
+  if (isMember) requireDrainable(parts, others, request);
   const loss = isRunning ? undefined : await checkLoss(parts, others, request.mayLoseData);
   await membership.remove(id, isMember ? "draining" : "released");
   await Promise.all([gossip.round(), joining.advance()]);
@@ -125,17 +123,9 @@ function requireMajority(parts: NodeParts, voters: readonly Surveyed[]): void {
 
 function requireDrainable(
   { membership, options: { terms: { replicas } } }: NodeParts,
-  node: Surveyed,
   others: readonly Surveyed[],
   request: RemovalRequest,
 ): void {
-  const outdated = [node, ...others].filter(({ report }) => report && report["canDrain"] !== true);
-  if (outdated.length > 0) {
-    throw refusal(
-      "A running node can hand over its data only when all nodes run 0.9.0 or later. Upgrade " +
-        `${outdated.map(({ address }) => address).join(", ")} first.`,
-    );
-  }
   const remaining = others.filter(({ id, isSilent }) =>
     !isSilent && membership.removals.stepOf(id) === undefined
   );

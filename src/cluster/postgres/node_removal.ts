@@ -17,7 +17,7 @@ import {
   type RemovalRequest,
   requireRemainingNodes,
 } from "../members/removal.ts";
-import { type NodeId, PeerError } from "../transport/transport.ts";
+import type { NodeId } from "../transport/transport.ts";
 import { readVersionLists } from "./block_lists.ts";
 import type { Database } from "./index/database.ts";
 import type { PostgresReferences } from "./references.ts";
@@ -102,20 +102,12 @@ export class NodeRemoval {
 
   /** Asks a node about its removal. Returns undefined if it does not answer. */
   async fetchProgress(id: NodeId): Promise<RemovalProgress | undefined> {
-    const { registry, core, core: { peers } } = this.#options;
+    const { registry, core: { peers } } = this.#options;
     const member = memberKey(id, 1);
     if (member === registry.self) return this.own ?? parseProgress({});
-    try {
-      const { data } = await peers.call(member, { kind: "node.drain", data: {} }, VIEW_CALL_MS);
-      return parseProgress(data);
-    } catch (error) {
-      ignoreUnavailable(error);
-      if (!(error instanceof PeerError && error.code === "unknownKind")) return undefined;
-    }
-    // A node before 0.9.0 hands its blocks over, but does not count them.
-    const remaining = (await this.#survey()).filter(({ isRemoved }) => !isRemoved);
-    const { absent } = await core.countAbsent(listRunning(remaining), this.#listReferenced);
-    return { blocksLeft: absent, waitsFor: [], isComplete: absent === 0 };
+    const reply = await peers.call(member, { kind: "node.drain", data: {} }, VIEW_CALL_MS)
+      .catch(ignoreUnavailable);
+    return reply ? parseProgress(reply.data) : undefined;
   }
 
   async #survey(): Promise<Surveyed[]> {

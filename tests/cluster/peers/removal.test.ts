@@ -5,12 +5,8 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { STAGE } from "../../../src/cluster/peers/membership/stages.ts";
 import { PeerError } from "../../../src/cluster/transport/transport.ts";
-import { loadReleasedNode } from "../../sim/released_node.ts";
-import { findRelease } from "../../support/releases/releases.ts";
 import { contactOf, keyOf } from "./bench.ts";
 import { NodeBench } from "./node_bench.ts";
-
-const previous = await findRelease("dafe2c2a"); // 0.8.0
 
 const DEFAULTS = {
   goneAfterMs: 900_000,
@@ -225,48 +221,6 @@ Deno.test("removal: a node that 0.8.0 has cut off hands over its last copies", a
   await bench.sleep(200_000);
   assertEquals(stageOf(bench.node(0), 2), STAGE.gone);
   await bench.start(2);
-  await untilRemoved(bench, 2);
-  await stop(bench, 2);
-  await assertReadable(bench, 0);
-});
-
-Deno.test("removal: only a stopped node can leave while a member runs 0.8.0", async () => {
-  await using bench = await openWithObjects(4, DEFAULTS);
-  bench.gate = (_from, to, { kind }) =>
-    to === 1 && kind === "node.report" ? { data: { as: keyOf(1), isReady: true } } : undefined;
-  await assertRejects(() => remove(bench, 0, 3), Error, `Upgrade ${contactOf(1).address} first`);
-  await stop(bench, 3);
-  await remove(bench, 0, 3);
-  await bench.sleep(5_000);
-  assertEquals(stageOf(bench.node(0), 3), STAGE.gone);
-});
-
-Deno.test("removal: a node of 0.8.0 that rejoins stays until it is upgraded", {
-  ignore: previous === undefined,
-}, async () => {
-  const Old = await loadReleasedNode(previous);
-  await using bench = new NodeBench(ONE_REPLICA);
-  for (const index of [0, 1, 2]) await bench.start(index, {}, index === 0 ? undefined : Old);
-  await bench.ready();
-  await bench.createBucket(0);
-  for (const key of KEYS) await bench.put(0, key, textOf(key));
-  await stop(bench, 2);
-  await remove(bench, 0, 2, { mayLoseData: true });
-  await bench.sleep(5_000);
-  await bench.start(2, {}, Old);
-  // A cycle of evictions and returns would add dozens of members in each second.
-  const endMs = bench.loop.nowMs + 60_000;
-  await bench.loop.runUntil(() => bench.node(0).members().length > 4 || bench.loop.nowMs > endMs);
-  assertEquals(bench.node(0).members().length, 4);
-  assert(bench.node(2).isReady);
-  for (const index of [0, 1]) await assertReadable(bench, index);
-  await assertRejects(() => remove(bench, 0, 2), Error, "Upgrade");
-
-  for (const index of [2, 1]) {
-    await stop(bench, index);
-    await bench.start(index);
-    await bench.sleep(10_000);
-  }
   await untilRemoved(bench, 2);
   await stop(bench, 2);
   await assertReadable(bench, 0);
