@@ -89,13 +89,7 @@ class BlobCheck {
   }
 
   async #requireAll(references: readonly BlobReference[]): Promise<void> {
-    let failure: { readonly error: unknown } | undefined;
-    await eachLimited(references, CONCURRENT_LOOKUPS, async (reference) => {
-      if (failure === undefined) {
-        await this.#require(reference).catch((error) => failure ??= { error });
-      }
-    });
-    if (failure !== undefined) throw failure.error;
+    await eachLimited(references, CONCURRENT_LOOKUPS, (reference) => this.#require(reference));
   }
 
   async #require({ kind, hash, size }: BlobReference): Promise<void> {

@@ -103,15 +103,16 @@ export async function forEachBatch<Page>(
  * Waits for all promises to settle, then rejects with the first failure in array order, if any.
  * Unlike `Promise.all`, this leaves no work running after a failure.
  */
-export async function allSettled(work: readonly Promise<unknown>[]): Promise<void> {
-  for (const outcome of await Promise.allSettled(work)) {
+export async function allSettled<T>(work: Iterable<T>): Promise<Awaited<T>[]> {
+  return (await Promise.allSettled(work)).map((outcome) => {
     if (outcome.status === "rejected") throw outcome.reason;
-  }
+    return outcome.value;
+  });
 }
 
 /**
- * Calls `work` for every item, with at most `concurrency` calls in flight. Rejects with the first
- * failure, without stopping the remaining work.
+ * Calls `work` for every item, with at most `concurrency` calls in flight. After a failure, starts
+ * no further call, waits for those in flight, and rejects with the first error.
  */
 export async function eachLimited<T>(
   items: readonly T[],
@@ -119,10 +120,19 @@ export async function eachLimited<T>(
   work: (item: T) => Promise<void>,
 ): Promise<void> {
   const waiting = items.values();
+  const errors: unknown[] = [];
   const worker = async () => {
-    for (const item of waiting) await work(item);
+    try {
+      for (const item of waiting) {
+        if (errors.length > 0) return;
+        await work(item);
+      }
+    } catch (error) {
+      errors.push(error);
+    }
   };
   await Promise.all(Array.from({ length: Math.min(concurrency, items.length) }, worker));
+  if (errors.length > 0) throw errors[0];
 }
 
 /** Yields the items in groups, each of which can be processed concurrently. */

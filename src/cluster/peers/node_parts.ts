@@ -1,5 +1,6 @@
 /** Creates the components of a peer node, and connects them to each other. */
 
+import { allSettled } from "../../base/async/concurrency.ts";
 import type { JsonObject } from "../../base/json.ts";
 import { DISK_FULL } from "../../base/disk/outages.ts";
 import type { Store } from "../../store/store.ts";
@@ -117,7 +118,7 @@ export function assembleNode(options: ClusterNodeOptions, onChange: () => void):
     describeRecords: () => describeRecords(records),
     async discardRecords() {
       promises.clear();
-      await Promise.all([discardDeclared(records), sync.reset()]);
+      await allSettled([discardDeclared(records), sync.reset()]);
     },
     onLeave(addresses) {
       discovery.restart(addresses);

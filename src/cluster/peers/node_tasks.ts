@@ -1,5 +1,6 @@
 /** The background tasks of a peer node. */
 
+import { allSettled } from "../../base/async/concurrency.ts";
 import { UPLOAD_SWEEP_INTERVAL_MS } from "../../jobs/upload_expiry.ts";
 import { DRAIN_INTERVAL_MS } from "../blocks/node/drain.ts";
 import { VIEW_CALL_MS } from "../members/peers.ts";
@@ -61,7 +62,7 @@ async function gossipRound(parts: NodeParts): Promise<void> {
   await joining.advance();
   if (!joining.isReady) return;
   await sync.pullAll(membership.staying());
-  await Promise.all([sync.save(), parts.floor.save()]);
+  await allSettled([sync.save(), parts.floor.save()]);
   await rangeSync.round();
 }
 

@@ -3,6 +3,7 @@
  * configuration and the server-wide targets, and passes this node's targets to `Replicators`.
  */
 
+import { allSettled } from "../../base/async/concurrency.ts";
 import { KeyedQueue } from "../../base/async/keyed_queue.ts";
 import { S3Error } from "../../base/errors.ts";
 import { type ProblemReport, reportProblems } from "../../base/problem.ts";
@@ -420,7 +421,7 @@ export class Replication implements AsyncDisposable {
     this.#isDisposed = true;
     await this.#updates.run("", async () => {
       const parts = [this.drills, this.#replicators, this.#deletedBuckets];
-      await Promise.all(parts.map((it) => it[Symbol.asyncDispose]()));
+      await allSettled(parts.map((it) => it[Symbol.asyncDispose]()));
       if (this.#options.isAlone) await this.holds.storeClock();
     });
     // A check that has just succeeded calls `refresh`, so it must end outside the queue.

@@ -4,6 +4,7 @@
  * watches all the others, so that a thousand idle buckets cost about as much as one.
  */
 
+import { allSettled } from "../../base/async/concurrency.ts";
 import { type Background, storeBackground } from "../../base/async/background.ts";
 import { KeyedQueue } from "../../base/async/keyed_queue.ts";
 import { sleep } from "../../base/async/timers.ts";
@@ -198,7 +199,7 @@ export class Replicators implements AsyncDisposable {
     await this.#background[Symbol.asyncDispose]();
     await this.#updates.run("", async () => {
       const running = [...this.#replicas.values()].flatMap(({ replicator }) => replicator ?? []);
-      await Promise.all(running.map((replicator) => replicator[Symbol.asyncDispose]()));
+      await allSettled(running.map((replicator) => replicator[Symbol.asyncDispose]()));
       // Without the last second of progress, the next start would repeat finished comparisons. A
       // node of a cluster does not wait for a quorum that may be shutting down too.
       for (const replicator of this.#options.isAlone ? running : []) {
@@ -302,7 +303,7 @@ export class Replicators implements AsyncDisposable {
     }
     const idleMs = awake.length + waiting.length > AWAKE_MAX ? 0 : IDLE_MS;
     const idle = awake.filter(({ busyMs }) => elapsedMs - busyMs > idleMs);
-    await Promise.all(idle.map((replica) => this.#stop(replica)));
+    await allSettled(idle.map((replica) => this.#stop(replica)));
     const running = awake.length - idle.length;
     let room = Math.max(0, AWAKE_MAX - running);
     if (room === 0 && running < AWAKE_OVERFLOW_MAX && waiting.some(isQueued)) {

@@ -3,6 +3,7 @@
  * server, an extra disk is separate: only its worker touches it.
  */
 
+import { allSettled } from "../../base/async/concurrency.ts";
 import { Disk } from "../../base/disk/disk.ts";
 import { findDevice } from "../../base/disk/disk_usage.ts";
 import { join, parentOf } from "../../base/disk/paths.ts";
@@ -43,7 +44,7 @@ export class StoreDisks implements Disposable {
     const isUsed = (key: WorkerKey): boolean =>
       this.listSeparate().some((bucket) => this.#keyOf(bucket) === key);
     this.#workers = new DiskWorkers(startThread, isUsed);
-    await Promise.all(
+    await allSettled(
       this.#places.list().map(async (bucket) => {
         using disk = new Disk(this.#places.pathOf(bucket));
         if (await disk.locate(this.#device)) this.#separate(bucket, disk.device);

@@ -8,6 +8,7 @@
  * at a path that is about to be overwritten.
  */
 
+import { allSettled } from "../../base/async/concurrency.ts";
 import { applyAccess, makePrivate, PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
 import {
   type FileAccess,
@@ -212,7 +213,7 @@ export class VersionFiles {
   async protect(): Promise<void> {
     const tree = this.#tree;
     protectVersions(tree, `${tree.dataDir}/.versions`);
-    await Promise.all(Array.from(tree.temps.mounts, (bucket) => {
+    await allSettled(Array.from(tree.temps.mounts, (bucket) => {
       const [root] = this.#roots(bucket);
       return withoutStalling(root, async () => await tree.run(bucket, protectVersions, root));
     }));

@@ -15,6 +15,7 @@
  * served folder (`dir=`), the response waits until the entry has settled.
  */
 
+import { allSettled } from "../../base/async/concurrency.ts";
 import type { LoopRecords } from "../../base/async/run_record.ts";
 import { S3Error } from "../../base/errors.ts";
 import { objectId } from "../../store/names.ts";
@@ -270,7 +271,7 @@ export class Journal {
   async close(): Promise<void> {
     this.#isClosing = true;
     clearTimeout(this.#settleTimer);
-    await Promise.all([this.#materializer.close(), this.flush()]);
+    await allSettled([this.#materializer.close(), this.flush()]);
     await this.#settler.idle();
     await this.#emptied.idle();
     this.#materializer.batches[Symbol.dispose]();

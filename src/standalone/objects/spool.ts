@@ -1,6 +1,6 @@
 /** Streams a body to a temp file. Receiving, hashing and writing run concurrently. */
 
-import { pollIfDue } from "../../base/async/concurrency.ts";
+import { allSettled, pollIfDue } from "../../base/async/concurrency.ts";
 import { S3Error } from "../../base/errors.ts";
 import { KiB, MiB } from "../../base/limits.ts";
 import type { Files, OpenFile } from "../../base/disk/files.ts";
@@ -87,7 +87,7 @@ export class Spool {
     await this.#writing;
     await this.#syncing;
     await file.backdate(mtime);
-    if (isSynced) await Promise.all([file.sync(), temps.syncFolder(this.#place.temp)]);
+    if (isSynced) await allSettled([file.sync(), temps.syncFolder(this.#place.temp)]);
     const lastByte = this.#ring[(this.#size - 1) % this.#ring.length];
     const md5 = await this.#md5.digest();
     file.close();

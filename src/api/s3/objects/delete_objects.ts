@@ -3,7 +3,7 @@
  * bucket. In a batch, a failure is reported per key and does not affect the other keys.
  */
 
-import { pollIfDue, TimeSlice } from "../../../base/async/concurrency.ts";
+import { allSettled, pollIfDue, TimeSlice } from "../../../base/async/concurrency.ts";
 import {
   type BucketCall,
   type BucketHandler,
@@ -66,7 +66,7 @@ export const deleteObjects: BucketHandler = async (call) => {
   const results: Result[] = [];
   for (const batch of splitDeletions(objects)) {
     if (results.length > 0) await pollIfDue();
-    results.push(...await Promise.all(batch.map((deletion) => deleteOne(asking, deletion))));
+    results.push(...await allSettled(batch.map((deletion) => deleteOne(asking, deletion))));
   }
   const reported = results.filter(({ error }) => error !== undefined || !isQuiet);
   const reply = xmlReply(xmlDocument("DeleteResult", reported.map(({ xml }) => xml)));

@@ -3,7 +3,7 @@
  * one scan after startup and updated as records are applied.
  */
 
-import { eachLimited } from "../../../base/async/concurrency.ts";
+import { allSettled, eachLimited } from "../../../base/async/concurrency.ts";
 import { sleep } from "../../../base/async/timers.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { EventQueue, QueuedEvent } from "../../../store/model.ts";
@@ -100,7 +100,7 @@ export class PeerEvents {
     const found = await this.#options.quorum.read(names);
     // The recipient of an event may list the key's versions, and must find the change there.
     const keys = found.flatMap((key) => key && pendingWrites(key).length > 0 ? [key] : []);
-    await Promise.all(keys.map((key) => completeWrites(this.#options, key)));
+    await allSettled(keys.map((key) => completeWrites(this.#options, key)));
     return names.map((name, index) => {
       const events = eventsOf(found[index]).filter(({ target }) => target === queue.target);
       if (events.length === 0) this.#forget(queue, name);

@@ -1,5 +1,6 @@
 /** Decides when this node may found a cluster, and moves it from one cluster to another. */
 
+import { allSettled } from "../../../base/async/concurrency.ts";
 import type { Random } from "../../../base/async/clock.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { type MemberKey, nodeOf } from "../../members/member.ts";
@@ -90,7 +91,7 @@ export class Founding {
       own.renew(roster.lastIncarnation(nodeOf(own.member)));
     }
     const discarding = discardRecords?.();
-    await Promise.all([discarding, this.#leave(cluster, STAGE.known)]);
+    await allSettled([discarding, this.#leave(cluster, STAGE.known)]);
   }
 
   /** Makes this node's records a separate cluster, because they have diverged from its own. */

@@ -5,6 +5,7 @@
  */
 
 import { LRUCache } from "lru-cache";
+import { allSettled } from "../../../base/async/concurrency.ts";
 import type { JsonObject } from "../../../base/json.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { describeProblem } from "../../../base/problem.ts";
@@ -169,7 +170,7 @@ export class Gossip {
     if (membership.isSettled) {
       onNotice(`this node holds no data yet, so it joins the cluster of ${from.address}`);
     }
-    await Promise.all([membership.founding.adopt(view.cluster), copies.clear()]);
+    await allSettled([membership.founding.adopt(view.cluster), copies.clear()]);
     return view;
   }
 
@@ -202,7 +203,7 @@ export class Gossip {
     const verdict = standing.check(from, view.as, data);
     if (verdict === "forked") {
       const reason = "it was rolled back, and has served alone since";
-      await Promise.all([membership.founding.fork(), copies.suspect("restored", reason)]);
+      await allSettled([membership.founding.fork(), copies.suspect("restored", reason)]);
       return false;
     }
     if (findDoubtKind(data["doubt"]) === undefined) copies.refuseStaleMove();
@@ -216,7 +217,7 @@ export class Gossip {
       await horizon.take(data, standing.marks.lastSeenMs(from.id));
     }
     if (!membership.includes(view)) return false;
-    await Promise.all([copies.noteOriginal(view, data), membership.views.take(from, data)]);
+    await allSettled([copies.noteOriginal(view, data), membership.views.take(from, data)]);
     if (isNewRun) void standing.advance();
     // An adoption during the save has forgotten the node, which must then be met again.
     return membership.includes(view);

@@ -302,9 +302,7 @@ export class Database implements AsyncDisposable {
    */
   async #run(connection: Connection, orders: readonly Query[]): Promise<RawOutcome[]> {
     this.#queries += orders.length;
-    const results = orders.map((order) => connection.query(order));
-    await allSettled(results);
-    return await Promise.all(results);
+    return await allSettled(orders.map((order) => connection.query(order)));
   }
 
   /** Retries transient errors for up to `DATABASE_WAIT_MS`, to ride out a restart or failover. */

@@ -65,13 +65,10 @@ export async function inspectEach<Item, Found extends KeyFinding>(
   inspect: (item: Item) => Promise<readonly Found[]>,
 ): Promise<Found[]> {
   const inspected: Found[] = [];
-  const errors: unknown[] = [];
   const concurrency = depth === "bytes" ? READ_CONCURRENCY : INSPECT_CONCURRENCY;
   await eachLimited(items, concurrency, async (item) => {
-    if (errors.length > 0) return;
-    await inspect(item).then((found) => inspected.push(...found), (error) => errors.push(error));
+    inspected.push(...await inspect(item));
   });
-  if (errors.length > 0) throw errors[0];
   return inspected.sort((a, b) => compareUtf8(a.key, b.key));
 }
 

@@ -5,6 +5,7 @@
  * decide, so that a full bucket can still evict what was sent earlier. Both work on any node.
  */
 
+import { allSettled } from "../../../base/async/concurrency.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { findObject, requireBucket } from "../../../store/find_object.ts";
 import type { ObjectInfo } from "../../../store/object_store.ts";
@@ -89,7 +90,7 @@ export class CopyGuard implements CopyChecks {
         return undefined;
       },
       async [Symbol.asyncDispose]() {
-        await Promise.all(checks.map((check) => check[Symbol.asyncDispose]()));
+        await allSettled(checks.map((check) => check[Symbol.asyncDispose]()));
       },
     };
   }
