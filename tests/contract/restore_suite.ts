@@ -9,7 +9,7 @@ import { type CopyKind, earlier, KEYS, openRestoreWorld, OWN_FILE } from "./rest
 import { openFileStore } from "../../src/standalone/file_store.ts";
 import { findText } from "../support/disks/read_file.ts";
 
-const SINCE_0_6 = ["fa7876f3", "89bd82df", "dafe2c2a"];
+const SINCE_0_6 = ["fa7876f3", "89bd82df", "dafe2c2a", "6e57073f"];
 
 const SSE = "x-amz-server-side-encryption-customer";
 const CUSTOMER_KEY = {

@@ -123,12 +123,16 @@ export async function openRestoreWorld(kind: CopyKind) {
 /**
  * Extracts a release's archive where it was written. Unlike `unpack`, tar keeps modes and times.
  */
-export async function extractDisks(commit: string, cleanup: AsyncDisposableStack): Promise<string> {
+export async function extractDisks(
+  commit: string,
+  cleanup: AsyncDisposableStack,
+  name = "disks",
+): Promise<string> {
   const remove = () => rm(DISKS_ROOT, { recursive: true, force: true });
   await remove();
   await Deno.mkdir(DISKS_ROOT);
   cleanup.defer(remove);
-  const archive = fileURLToPath(new URL(`../fixtures/${commit}_disks.tar.gz`, import.meta.url));
+  const archive = fileURLToPath(new URL(`../fixtures/${commit}_${name}.tar.gz`, import.meta.url));
   await runTool({ path: "tar", version: "" }, ["xpf", archive, "-C", DISKS_ROOT]);
   return DISKS_ROOT;
 }

@@ -3,6 +3,7 @@
 import { existsSync } from "node:fs";
 import * as s3 from "@aws-sdk/client-s3";
 import { assert, assertEquals } from "@std/assert";
+import { createAclCalls } from "../../../src/base/disk/acl_calls.ts";
 import { testRestores } from "../../contract/restore_suite.ts";
 import { extractDisks } from "../../contract/restore_world.ts";
 import { endpointOf, TestUser } from "../../support/clients/actions.ts";
@@ -14,6 +15,8 @@ import { Program, runProgram } from "../../support/programs/program.ts";
 import {
   DISKS_ROOT,
   DISKS_SERVERS,
+  familyNode,
+  MEMBER,
   RELEASE_DEPLOYMENTS,
   RELEASE_ENVIRONMENT,
   REMOTE_KEYS,
@@ -26,7 +29,15 @@ import { until } from "../../support/until.ts";
 const url = await openTestDatabase();
 
 for (
-  const commit of ["08be8c23", "323d37fe", "19cf3e73", "fa7876f3", "89bd82df", "dafe2c2a"].filter(
+  const commit of [
+    "08be8c23",
+    "323d37fe",
+    "19cf3e73",
+    "fa7876f3",
+    "89bd82df",
+    "dafe2c2a",
+    "6e57073f",
+  ].filter(
     isTestedRelease,
   )
 ) {
@@ -57,7 +68,7 @@ for (
         // With PostgreSQL, releases before 0.6.0 saved nothing that reveals a copy.
         if (
           deployment === "node" ||
-          (isPostgres && ["fa7876f3", "89bd82df", "dafe2c2a"].includes(commit))
+          (isPostgres && ["fa7876f3", "89bd82df", "dafe2c2a", "6e57073f"].includes(commit))
         ) {
           await step("the unpacked node is recognized as a copy", () => confirmCopy(server));
         }
@@ -78,7 +89,7 @@ for (
 }
 
 for (
-  const commit of ["323d37fe", "19cf3e73", "fa7876f3", "89bd82df", "dafe2c2a"].filter(
+  const commit of ["323d37fe", "19cf3e73", "fa7876f3", "89bd82df", "dafe2c2a", "6e57073f"].filter(
     isTestedRelease,
   )
 ) {
@@ -90,6 +101,57 @@ for (
       testRestores(kind, step));
   }
 }
+
+Deno.test("data of 6e57073f: an encrypted copy, kept files, a password and a drain", async (t) => {
+  await using cleanup = new AsyncDisposableStack();
+  await extractDisks("6e57073f", cleanup, "family");
+  await using offsite = await Program.start(DISKS_SERVERS.offsite);
+  const [, key] = /^recovery key +(\S+)$/m.exec(Deno.readTextFileSync(`${DISKS_ROOT}/sheet.txt`));
+  const assertMemberReads = async (server) => {
+    const member = new TestUser(endpointOf(server), MEMBER);
+    assertEquals((await member.s3("GET", "/folder/encrypted")).text, "secret");
+    assertEquals((await member.s3("GET", "/folder/2023/moved")).text, "before: unmoved");
+  };
+
+  await t.step("the sheet's key restores the objects, the ACL and the password", async () => {
+    const dataDir = `${DISKS_ROOT}/restored`;
+    const source = [`--from=${offsite.url}/copy`, "--detached", ...REMOTE_KEYS];
+    await assertSucceeds(["restore", "--all", `--data-dir=${dataDir}`, ...source], {
+      ZS3_RECOVERY_KEY: key,
+    });
+    assert(createAclCalls().read(`${dataDir}/folder/shared`, "access").includes("u:1234:r--"));
+    await using server = await Program.start({ dataDir });
+    await assertMemberReads(server);
+  });
+
+  await t.step("the server continues its copy and its backup", async () => {
+    await using server = await Program.start(DISKS_SERVERS.home);
+    await assertMemberReads(server);
+    await until(async () => {
+      const { serverTargets } = await (await fetch(`${server.url}/_zs3/status`)).json();
+      return serverTargets[0].state === "current";
+    }, "the copy");
+    await assertSucceeds([
+      "replication",
+      "verify",
+      "--all",
+      "--read",
+      `--port=${new URL(server.url).port}`,
+    ]);
+    const backup = `${DISKS_ROOT}/backup`;
+    await assertChecks(backup, RELEASE_ENVIRONMENT);
+    await assertSucceeds(
+      ["backup", `--data-dir=${DISKS_SERVERS.home.dataDir}`, `--to=${backup}`],
+      RELEASE_ENVIRONMENT,
+    );
+  });
+
+  await t.step("the remaining nodes serve what the drained one held", async () => {
+    const start = async (index) => cleanup.use(await Program.start(familyNode(index)));
+    const [server] = await Promise.all([0, 1].map(start));
+    await assertServes(server, `${DISKS_ROOT}/staying.json`);
+  });
+});
 
 async function testDisks(commit: string, step): Promise<void> {
   await using cleanup = new AsyncDisposableStack();

@@ -1,5 +1,5 @@
 /** The release that is the control for this one. */
-export const LAST_RELEASE = { version: "0.8.0", commit: "dafe2c2a" } as const;
+export const LAST_RELEASE = { version: "0.9.0", commit: "6e57073f" } as const;
 
 /**
  * Returns whether to test against a release, which is named by its version or its commit. CI sets

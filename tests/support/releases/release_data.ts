@@ -41,3 +41,13 @@ export const DISKS_SERVERS = {
 } as const;
 
 export const REMOTE_KEYS = ["--remote-access-key=minioadmin", "--remote-secret-key=minioadmin"];
+
+/** Returns the options of a peer in the archive `family`, which shares the place of `disks`. */
+export function familyNode(index: number) {
+  const flags = [...RELEASE_DEPLOYMENTS.node.flags, "--replicas=1", `--port=${19_305 + index}`];
+  if (index > 0) flags.push("--bootstrap=127.0.0.1:19305");
+  return { dataDir: `${DISKS_ROOT}/peer${index}`, flags, environment: RELEASE_ENVIRONMENT };
+}
+
+/** The name and password of the member in the archive `family`. */
+export const MEMBER = { accessKeyId: "ben", secretKey: "seven blue lanterns" };

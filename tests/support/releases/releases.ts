@@ -22,7 +22,8 @@ export async function findRelease(
     | "19cf3e73"
     | "fa7876f3"
     | "89bd82df"
-    | "dafe2c2a",
+    | "dafe2c2a"
+    | "6e57073f",
 ): Promise<string | undefined> {
   // Deno caches compiled modules by their path, so all processes of a tier share one copy.
   const sharedDir = Deno.env.get("ZS3_TEST_SHARED_DIR");
