@@ -3,12 +3,13 @@
 
     ZS3_RECOVERY_KEY=... python3 recover_encrypted_copy.py COPY OUTPUT
 
-COPY is the directory that contains `.zs3`. The files are written to OUTPUT/BUCKET/KEY. The script
-needs the package `cryptography`, and follows src/manual/formats.md. It exits with status 1 if any
-file could not be recovered.
+COPY is the directory that contains `.zs3`. The files are written to OUTPUT/BUCKET/KEY, and those
+that had been removed by hand to OUTPUT/.removed/BUCKET/KEY. The script needs the package
+`cryptography`, and follows src/manual/formats.md. It exits with status 1 if any file could not be
+recovered, or if the copy's records contradict each other.
 """
 
-import base64, gzip, hashlib, hmac, json, os, re, struct, sys, tempfile, zlib
+import base64, gzip, hashlib, hmac, json, os, struct, sys, tempfile, time, unicodedata, zlib
 from pathlib import Path
 from urllib.parse import quote
 
@@ -67,20 +68,32 @@ def read(name, stored, context=None):
     return open_record((COPY / stored).read_bytes(), context or f"name {name}")
 
 
-def read_state():
-    is_right, skipped = False, []
-    for path in sorted((COPY / ".zs3/state").iterdir(), reverse=True):
+def decode(document):
+    if document is None:
+        raise ValueError("it was deleted")
+    return json.loads(gzip.decompress(document))
+
+
+def read_states():
+    """Returns the intact states, newest first, back to one that has all earlier master keys."""
+    is_right, skipped, states = False, [], []
+    for path in sorted((COPY / ".zs3/state").glob("*"), reverse=True):
         try:
-            envelope = json.loads(gzip.decompress(path.read_bytes()))
+            envelope = decode(path.read_bytes())
             is_right = is_right or envelope.get("keyId") == derive(b"id").hex()
-            content = open_record(base64.b64decode(envelope["data"]), f"name .zs3/state/{path.name}")
+            record = base64.b64decode(envelope["data"])
+            states.append(decode(open_record(record, f"name .zs3/state/{path.name}")))
         except FAULTS:
-            skipped.append(path.name)
-            continue
-        for name in skipped:
-            fail(name, "this state is damaged, so an earlier one is used")
-        return json.loads(gzip.decompress(content))
-    sys.exit("every state is damaged" if is_right else "the recovery key is wrong")
+            skipped += [] if states else [path.name]
+        if states and states[-1].get("hasEarlierKeys"):
+            break
+    if not states and not skipped:
+        sys.exit(f"{COPY}/.zs3/state is missing or empty")
+    if not states:
+        sys.exit("every state is damaged" if is_right else "the recovery key is wrong")
+    for name in skipped:
+        fail(name, "this state is damaged, so an earlier one is used")
+    return states
 
 
 def read_chunks(folder, stored, version):
@@ -91,11 +104,25 @@ def read_chunks(folder, stored, version):
     name = sha256(json.dumps(fields, ensure_ascii=False, separators=(",", ":")))[:32]
     for index in range(-(-own["size"] // CHUNK)):
         leaf = f"{name}.{index}"
-        yield read(f"{folder}versions/{leaf}", child(stored + "versions/", leaf), f"chunk {index}")
+        chunk = read(f"{folder}versions/{leaf}", child(stored + "versions/", leaf), f"chunk {index}")
+        digests = version.get("chunkDigests")
+        if chunk is None or (digests and digests[index] != hashlib.sha256(chunk).hexdigest()[:16]):
+            raise ValueError(f"its chunk {index} was deleted or replaced")
+        yield chunk
 
 
 def open_block(key, part, index, is_last, block):
     return AESGCM(key).decrypt(block[:12], block[12:], struct.pack(">II?", part, index, is_last))
+
+
+def unwrap(encryption, master_keys):
+    """Tries every master key, because two of them may have had the same name."""
+    for key in master_keys:
+        try:
+            return open_block(key, 0, 0, True, base64.b64decode(encryption["wrappedKey"]))
+        except InvalidTag:
+            continue
+    raise ValueError(f"the copy lacks its master key {encryption['keyId']}")
 
 
 def write_content(source, output, version, master_keys):
@@ -105,8 +132,7 @@ def write_content(source, output, version, master_keys):
     if encryption:
         if encryption["kind"] == "customer":
             raise ValueError("it is encrypted with SSE-C")
-        wrapped = base64.b64decode(encryption["wrappedKey"])
-        key = open_block(master_keys[encryption["keyId"]], 0, 0, True, wrapped)
+        key = unwrap(encryption, master_keys)
     for part in version.get("parts") or [{"number": 1, "size": info["size"]}]:
         digest, count = hashlib.md5(), max(1, -(-part["size"] // 65536))
         for index in range(count):
@@ -121,15 +147,12 @@ def write_content(source, output, version, master_keys):
         raise ValueError("it does not have the recorded hash")
 
 
-def recover(folder, stored, history, carried, master_keys):
-    version = next((it for it in history["versions"] if "removedMs" not in it), None)
-    if version is None or version["kind"] != "object":
-        return
-    info, key = version["info"], history["key"]
+def recover(folder, stored, version, carried, master_keys, root):
+    info, key = version["info"], version["info"]["key"]
     if key.endswith("/") and info["size"] == 0:
         return
     is_path = "\0" not in key and not {"", ".", ".."} & set(key.split("/"))
-    path = OUTPUT / info["bucket"] / (key if is_path else "%~" + quote(key, safe=""))
+    path = root / info["bucket"] / (key if is_path else "%~" + quote(key, safe=""))
     path.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryFile(dir=OUTPUT) as source, open(path, "xb") as output:
         try:
@@ -142,21 +165,38 @@ def recover(folder, stored, history, carried, master_keys):
     os.utime(path, (info["modifiedMs"] / 1000,) * 2)
 
 
-def list_manifest(folder, stored, manifest):
-    """Yields the keys and versions that the bucket had at the time of its manifest."""
+def read_manifest(folder, stored, named):
+    """Returns the time of the newest manifest, and the versions of each key that it lists."""
     def document(leaf):
-        content = read(f"{folder}manifest/{leaf}", child(stored + "manifest/", leaf))
-        return json.loads(gzip.decompress(content))
+        return decode(read(f"{folder}manifest/{leaf}", child(stored + "manifest/", leaf)))
 
-    if "hash" in manifest:
-        for _, page in document(f"{manifest['timeMs']}-{manifest['hash']}")["pages"]:
-            yield from ((entry["key"], entry["versions"]) for entry in document(page))
+    roots = [(named["timeMs"], named.get("hash", ""))] if named else []
+    for path in (COPY / stored / "manifest").glob("*"):
+        try:
+            time_ms, digest = open_component(path.name).decode().split("-")
+            roots += [(int(time_ms), digest)] if int(time_ms) <= time.time() * 1000 else []
+        except ValueError:
+            continue  # This name is not that of a root.
+    if not roots:
+        raise ValueError("it was never written, so the first copy may not have finished")
+    time_ms, digest = max(roots)
+    pages = document(f"{time_ms}-{digest}")["pages"] if digest else []
+    return time_ms, {it["key"]: it["versions"] for _, page in pages for it in document(page)}
 
 
-def is_outdated(history, listed, bucket):
-    if listed is None or history["writtenMs"] >= bucket["manifest"]["timeMs"]:
-        return False
+def read_records(folder, stored, kind):
+    """Yields the content of the intact records in `keys/` or `past/`."""
+    for path in filter(Path.is_file, (COPY / stored / kind).rglob("*")):
+        try:
+            leaf = open_component(path.name)
+            record = read(f"{folder}{kind}/{leaf[:-16].hex()}.{leaf[-16:].hex()}", path.relative_to(COPY))
+            if record is not None:
+                yield record
+        except FAULTS as error:
+            fail(path, error)
 
+
+def is_outdated(history, listed):
     def describe(info):
         # The manifest has the ETag of the original if the object is itself a replica.
         source = info.get("meta", {}).get("user", {}).get("zs3-source", "")
@@ -169,47 +209,82 @@ def is_outdated(history, listed, bucket):
     )
 
 
-def recover_bucket(bucket, master_keys):
+def has_reappeared(history, info, past):
+    """Returns whether a history precedes its key's removal, although the past has forgotten it."""
+    ids = [past.get("copy")] + [it.get("id") for it in past["states"]]
+    # A replica has the id of its original.
+    is_known = "zs3-source" in info["meta"]["user"] or f"{max(0, int(info['modifiedMs']))} {info['etag']}" in ids
+    return history["writtenMs"] < past["states"][0]["fromMs"] and not is_known
+
+
+def recover_bucket(bucket, master_keys, options):
     name = bucket["info"]["name"]
     origin = sha256(f"{name}/{bucket['info']['createdMs']}")[:12]
     folder = f".zs3/buckets/{name}/{origin}/"
     stored = child(child(".zs3/buckets/", name + "/"), origin + "/")
-    missing = {}
+    manifest_ms, missing = 0, {}
     try:
-        missing.update(list_manifest(folder, stored, bucket.get("manifest", {})))
+        manifest_ms, missing = read_manifest(folder, stored, bucket.get("manifest"))
     except FAULTS as error:
-        fail(f"the manifest of {name}", error)
-    for path in filter(Path.is_file, (COPY / stored / "keys").rglob("*")):
-        subject = path
+        fail(f"{name}: its manifest is damaged or gone", error)
+    # The records become outdated when the copy stops keeping a past.
+    has_past = bool(options.get("keepMs"))
+    records = read_records(folder, stored, "past") if has_past else []
+    pasts = {it["key"]: it for it in map(decode, records)}
+    for record in read_records(folder, stored, "keys"):
+        end = 4 + int.from_bytes(record[:4], "big")
+        history = decode(record[4:end])
+        subject, root = f"{name}/{history['key']}", OUTPUT
+        listed, past = missing.pop(history["key"], None), pasts.pop(history["key"], None)
+        if listed and history["writtenMs"] < manifest_ms and is_outdated(history, listed):
+            fail(subject, "its history is older than the manifest, so a later version is lost")
+        version = next((it for it in history["versions"] if "removedMs" not in it), None)
+        if version is None or version["kind"] != "object":
+            continue
+        last = past["states"][0] if past else {"fromMs": 0}
+        if past and "id" not in last:
+            if has_reappeared(history, version["info"], past):
+                fail(subject, "it was removed from the copy, but its earlier history has reappeared")
+                continue
+            root = OUTPUT / ".removed"
+            print(f"{subject}: it was deleted or renamed, so it is written below {root}")
+        elif not listed and max(history["writtenMs"], last["fromMs"]) < manifest_ms:
+            # Without a past, this is the usual trace of a file that was removed by hand.
+            (fail if has_past else warn)(subject, "not verified: the copy has it, but its manifest lacks it")
         try:
-            leaf = open_component(path.name)
-            record = read(f"{folder}keys/{leaf[:-16].hex()}.{leaf[-16:].hex()}", path.relative_to(COPY))
-            if record is not None:
-                end = 4 + int.from_bytes(record[:4], "big")
-                history = json.loads(gzip.decompress(record[4:end]))
-                subject = f"{name}/{history['key']}"
-                if is_outdated(history, missing.pop(history["key"], None), bucket):
-                    fail(subject, "its history is older than the manifest, so a later version is lost")
-                recover(folder, stored, history, record[end:], master_keys)
+            recover(folder, stored, version, record[end:], master_keys, root)
         except FAULTS as error:
             fail(subject, error)
+    # The remaining keys have no history. The past says whether they should have one.
+    for key, past in pasts.items():
+        if "id" not in past["states"][0]:
+            missing.pop(key, None)
+        elif "copy" in past and past["states"][0]["fromMs"] > manifest_ms:
+            missing[key] = None
     for key in sorted(missing):
-        fail(f"{name}/{key}", "it is in the manifest, but was lost, damaged or deleted since")
+        fail(f"{name}/{key}", "it is missing from the copy: it was lost, damaged or deleted since")
 
 
 def fail(subject, error):
     FAILURES.append(subject)
+    warn(subject, error)
+
+
+def warn(subject, error):
     print(f"{subject}: {'it is damaged' if isinstance(error, InvalidTag) else error}", file=sys.stderr)
 
 
 if len(sys.argv) != 3 or "ZS3_RECOVERY_KEY" not in os.environ:
     sys.exit(__doc__)
 COPY, OUTPUT, FAILURES = Path(sys.argv[1]), Path(sys.argv[2]), []
-KEY = re.sub(r"[\s-]", "", os.environ["ZS3_RECOVERY_KEY"].upper())
+KEY = "".join(
+    it for it in os.environ["ZS3_RECOVERY_KEY"].upper()
+    if not (it.isspace() or it == "\u2212" or unicodedata.category(it) in ("Pd", "Cf"))
+)
 KEY = KEY.translate(str.maketrans("OIL", "011")).encode()
 os.umask(0o077)
-state = read_state()
-keys = {name: base64.b64decode(key) for name, key in (it.split(":") for it in state["masterKeys"])}
-for saved in filter(lambda it: it["hasObjects"], state["buckets"]):
-    recover_bucket(saved, keys)
+states = read_states()
+keys = {base64.b64decode(it.split(":")[1]) for state in states for it in state["masterKeys"]}
+for saved in filter(lambda it: it["hasObjects"], states[0]["buckets"]):
+    recover_bucket(saved, keys, states[0]["options"])
 sys.exit(1 if FAILURES else 0)

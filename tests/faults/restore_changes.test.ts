@@ -97,7 +97,7 @@ Deno.test("a whole bucket is written out as it last was", async () => {
   for (const [index, from] of world.copies.entries()) {
     const to = `${folder}-${index}`;
     const output = await world.zs3(`restore photos --from=${from} --to=${to}`);
-    assertMatch(output, /photos\/removed: not verified: it was removed earlier/);
+    assertMatch(output, /photos\/removed: it was deleted or renamed[^]*: no problems/);
     assertEquals(readdirSync(to).sort(), ["arrived", "kept"]);
     await world.zs3(`restore photos/removed --from=${from} --to=${to}`);
     assertEquals(Deno.readTextFileSync(`${to}/removed`), "removed");

@@ -16,6 +16,7 @@ import type { BucketTarget } from "./targets/destination.ts";
 import { Drills, type DrillSettings } from "./verify/drills.ts";
 import { reasonOf } from "./sync/key_copier.ts";
 import { listProgress, loadProgress } from "./targets/progress.ts";
+import { acceptIncomplete } from "./mirror/incomplete_buckets.ts";
 import { limitQueues } from "./queue_limits.ts";
 import { Replicators } from "./replicators.ts";
 import {
@@ -208,12 +209,13 @@ export class Replication implements AsyncDisposable {
 
   /** Ends the hold of one bucket, or all holds and the wait after a lost catalog. */
   async accept(bucket: string | undefined): Promise<string[]> {
-    const { store } = this.#options;
+    const { store, mirroring } = this.#options;
     // Only a held mass change can be accepted, and a refusal can name one that is not held yet.
     if (bucket !== undefined) {
       await findUnanswered({ ...this.#guarding(() => Promise.resolve([])), bucket }, true);
     }
     const accepted = await this.holds.accept(bucket);
+    if (mirroring) accepted.push(...await acceptIncomplete(mirroring.dataDir, bucket));
     const rebuilt = bucket === undefined ? (await store.listBuckets()).filter(isRebuilt) : [];
     if (rebuilt.length === 0) return accepted;
     // The copies must lose their owner first.
@@ -335,7 +337,7 @@ export class Replication implements AsyncDisposable {
     using destination = await this.sites.open(place);
     const adoptFailures = () => this.#replicators.adoptFailures(place);
     const open = { ...this.#guarding(listRestores), ...place, destination, adoptFailures };
-    const batch = await verifyBatch(open, query);
+    const batch = await verifyBatch({ ...open, targets: this.targets }, query);
     const { tree } = this.#options.store.index;
     if (batch.next !== undefined || tree === undefined) return batch;
     const folders = (await destination.usePast?.(findIntactBucketPast))?.folders;

@@ -170,6 +170,7 @@ async function restoreOne(
   await restore.makeEntries(writer, extras);
   await destination?.files?.closeFolders(name);
   restore.addTo(totals);
+  for (const line of planner.removed.describe(name)) print(line);
   if (name !== SYSTEM_BUCKET && (isDryRun || beforeMs < Infinity)) {
     const later = planner.later === 0
       ? ""

@@ -26,6 +26,7 @@ import {
   type RestoreReport,
 } from "./plan/restore_contract.ts";
 import type { Offer, Task, Writer } from "./plan/task.ts";
+import { RemovedFiles } from "./removed_files.ts";
 import { withRemovedFolders } from "./removed_folders.ts";
 import { Restore } from "./restore.ts";
 import { isTouched, type ListedKey, type Sources } from "./sources/sources.ts";
@@ -116,6 +117,7 @@ export async function restorePath(
     !isDownload,
   );
   let isOneFile = false;
+  const omitted = new RemovedFiles();
   const displaced: ListedKey[] = [];
   using unwanted = removes && !isDryRun ? new ScratchSet() : undefined;
   await restore.run(files, keys, async (listed) => {
@@ -123,8 +125,9 @@ export async function restorePath(
     isOneFile ||= listed.key === path && !path.endsWith("/");
     if (linkKeys.has(listed.key)) return [];
     if (omitsRemoved && await isLost(listed).catch(() => false)) {
-      const reason = explainRemoved(`${bucket}/${listed.key}`);
-      restore.account.add("notVerified", `${bucket}/${listed.key}`, reason);
+      const name = `${bucket}/${listed.key}`;
+      if (await isExplained(listed).catch(() => false)) omitted.add(listed.key);
+      else restore.account.add("notVerified", name, explainRemoved(name));
       return [];
     }
     const link = removed.get(listed.key) ?? vacated.get(listed.key);
@@ -163,6 +166,7 @@ export async function restorePath(
     await emit?.({ kind: "remark", message: NO_LINKS_RECORDED });
   }
   await restore.makeEntries(writer, [...extras.values(), ...removed.values()]);
+  for (const message of omitted.describe(bucket)) await emit?.({ kind: "remark", message });
   const completeAsOf = trustsVersions
     ? undefined
     : sources.finish(restore.account, isOneFile && restore.isFound);
@@ -184,6 +188,12 @@ async function isLost({ readers }: ListedKey): Promise<boolean> {
   const [found] = readers.values();
   const state = await found?.at(Infinity);
   return state?.kind === "object" && state.isLost === true;
+}
+
+/** Returns whether the server has seen the removal of a lost file. */
+async function isExplained({ readers }: ListedKey): Promise<boolean> {
+  const [found] = readers.values();
+  return found !== undefined && !(await found.listVersions(Infinity)).isUnexplained;
 }
 
 /** Returns the selected links that are on the disk, which the copies may not have recorded yet. */

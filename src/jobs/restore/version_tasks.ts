@@ -10,6 +10,7 @@ import { stateIdOf } from "../replication/past/key_past.ts";
 import { type Policy, writeIdOf } from "./plan/plan_step.ts";
 import type { ServerSelection } from "./plan/restore_contract.ts";
 import type { ObjectOffer, Offer, Task } from "./plan/task.ts";
+import { RECOVERY, RemovedFiles, STAYS_OUT } from "./removed_files.ts";
 import type { Source } from "./sources/source.ts";
 import type { ListedKey, Sources } from "./sources/sources.ts";
 
@@ -28,8 +29,7 @@ export interface VersionTasksOptions extends ServerSelection {
 const REMOVED: Offer = {
   kind: "missing",
   outcome: "notVerified",
-  reason: "it was deleted or renamed, so it stays out. To recover it, run zs3 restore " +
-    "BUCKET/KEY, with --from and --to unless the server continues this copy",
+  reason: `${STAYS_OUT}. To recover it, ${RECOVERY}`,
 };
 const HIDDEN = "it was deleted or renamed, so its versions are restored under a delete marker. " +
   "To recover it, run zs3 restore BUCKET/KEY with an earlier --at";
@@ -37,6 +37,7 @@ const HIDDEN = "it was deleted or renamed, so its versions are restored under a 
 export class VersionTasks {
   /** The number of keys that did not exist at the selected time, and get their latest state. */
   later = 0;
+  readonly removed = new RemovedFiles();
   readonly #options: VersionTasksOptions;
   readonly #policy: Policy;
   /** Whether the bucket may have files that lack their records. */
@@ -66,7 +67,7 @@ export class VersionTasks {
     const { sources, bucket, atMs, beforeMs = Infinity } = this.#options;
     const { key } = listed;
     const then = atMs === undefined ? undefined : await this.#offerState(source, found);
-    const { versions, problem, isRemoved } = await found.listVersions(
+    const { versions, problem, isRemoved, isUnexplained } = await found.listVersions(
       then?.kind === "absent" ? Infinity : beforeMs,
     );
     let offers = versions.map((version): Offer => {
@@ -84,6 +85,7 @@ export class VersionTasks {
       const isGone = source.reader?.record?.keepMs ? isRemoved : this.#options.isSurvivor;
       if (isRemoved && offers[0]?.kind === "marker") offers.unshift(REMOVED);
       else if (isGone) offers = await this.#omitRemoved(offers);
+      if (isRemoved && !isUnexplained) offers = this.#settleRemoval(key, offers);
       if (then?.kind === "missing") offers.unshift(then);
       else if (then && offers[0]?.kind === "object") this.later++;
     } else if (!isSameWrite(then, offers[0]) || then.doubt || await this.#findLocal(key)) {
@@ -115,6 +117,15 @@ export class VersionTasks {
         : undefined;
       return { key, subject, policy, offers: [offer] };
     });
+  }
+
+  /** Takes the doubt from a removal that the server has seen, and notes the file instead. */
+  #settleRemoval(key: string, offers: Offer[]): Offer[] {
+    const [first, ...others] = offers;
+    const isHidden = first?.kind === "marker" && first.doubt === HIDDEN;
+    if (first !== REMOVED && !isHidden) return offers;
+    this.removed.add(key, isHidden ? HIDDEN : STAYS_OUT);
+    return isHidden ? [{ kind: "marker", info: first.info }, ...others] : others;
   }
 
   /** Keeps a file out that was deleted or renamed by hand, although the copy still has it. */

@@ -27,7 +27,11 @@ import { exposeValues } from "../metrics/descriptions.ts";
 import { countThreads, hasCoreForFiles } from "../memory/thread_count.ts";
 import type { Deployment, DeploymentKind, DeploymentStatus, OfflineStore } from "./deployment.ts";
 import { describeTotals } from "./status_parts.ts";
-import { INCOMPLETE, listIncomplete } from "../../jobs/replication/mirror/incomplete_buckets.ts";
+import {
+  INCOMPLETE,
+  listIncomplete,
+  listIncompleteProblems,
+} from "../../jobs/replication/mirror/incomplete_buckets.ts";
 import { endMirror } from "../../jobs/replication/mirror/mirror_identity.ts";
 import { UPLOAD_SWEEP_INTERVAL_MS } from "../../jobs/upload_expiry.ts";
 import { locateFolders } from "../../standalone/files/locate_folders.ts";
@@ -137,6 +141,8 @@ async function readStatus(
   const problems = [
     ...outages.values().filter(({ subject }) => !isHanging || subject !== "buckets"),
     ...named,
+    // The data directory may be unreadable during an outage.
+    ...outages.has("reads") ? [] : listIncompleteProblems(dataDir),
     findSpaceProblem("the disk", space, diskAlertPercent),
     ...[...mounts].map(([name, own]) =>
       findSpaceProblem(describeMount(name), own, diskAlertPercent)

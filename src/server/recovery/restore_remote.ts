@@ -136,5 +136,6 @@ export async function readOwnRemote(
   const saved = { info, hasObjects: true };
   const [bucket = saved] = await withManifests(store, server.id, [saved]);
   const retained = await readRetainedVersions(root, selection.atMs ?? Infinity);
-  return await openServerCopy({ root, remote, bucket, options: server }, selection, retained);
+  const copy = { root, remote, bucket, options: server, isOwn: true } as const;
+  return await openServerCopy(copy, selection, retained);
 }

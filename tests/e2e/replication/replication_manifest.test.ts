@@ -405,7 +405,7 @@ for (
       assertMatch(whole.output, COMPLETE);
       assertMatch(
         files.output,
-        /2023\/a: .* stays out[^]*^complete as of [^]* 1 not verified, 0 left out, 0 failed/m,
+        /2023\/a: .* stays out[^]*^complete as of [^]*: no problems/m,
       );
     } else await expectNamed(0, /2023\/a: not verified: .*deleted since[^]*later: .*on purpose/);
   });

@@ -189,7 +189,7 @@ Deno.test("each kind of loss is restored as the manual says", {
     for (const disk of [photos, mirror, dataDir]) replaceDisk(disk);
     assertMatch(
       await zs3(`${commandsOf("The machine")[0]} --yes`),
-      /removed.jpg.* stays out[^]*--all --to=DIR[^]*complete as of [^]*1 not verified, 0 left/,
+      /removed.jpg.* stays out[^]*--all --to=DIR[^]*complete as of [^]*: no problems/,
     );
     server = await start();
     await settle(1);

@@ -107,16 +107,14 @@ export class Manifests {
     return { timeMs, hash: rootHash };
   }
 
-  /** Returns the last manifest up to a time, or `newest` if there is none. */
-  async choose(newest: ManifestName, atMs: number): Promise<ManifestName> {
-    if (newest.timeMs <= atMs) return newest;
-    let chosen: ManifestName | undefined;
+  /** Lists the manifests that have a root, oldest first. */
+  async list(): Promise<ManifestName[]> {
+    const names: ManifestName[] = [];
     for await (const { key } of this.#root.list(this.#path)) {
       const [, time, hash] = ROOT_NAME.exec(key.slice(this.#path.length)) ?? [];
-      const timeMs = Number(time);
-      if (timeMs <= atMs && timeMs > (chosen?.timeMs ?? 0)) chosen = { timeMs, hash };
+      if (hash !== undefined) names.push({ timeMs: Number(time), hash });
     }
-    return chosen ?? newest;
+    return names.sort((a, b) => a.timeMs - b.timeMs);
   }
 
   /** Yields the entries under a prefix, and reads only their pages. Throws Damaged. */

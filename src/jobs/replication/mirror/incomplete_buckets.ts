@@ -4,6 +4,7 @@
  */
 
 import { diskFiles, type Files } from "../../../base/disk/files.ts";
+import type { Problem } from "../../../base/problem.ts";
 
 const PREFIX = "incomplete-";
 
@@ -13,6 +14,24 @@ export const INCOMPLETE =
 export function listIncomplete(path: string): string[] {
   return diskFiles.readDirectorySync(`${path}/.index`)
     .flatMap(({ name }) => name.startsWith(PREFIX) ? name.slice(PREFIX.length) : []);
+}
+
+/** Describes the marked buckets of a former mirror, which is now a server's data directory. */
+export function listIncompleteProblems(dataDir: string): Problem[] {
+  return listIncomplete(dataDir).map((bucket) => ({
+    kind: "mirror-unfinished",
+    subject: bucket,
+    message: `the bucket ${bucket} comes from a mirror, and ${INCOMPLETE}`,
+    remedy: "Get them from the original disk or from another copy, and then run " +
+      `\`zs3 replication accept ${bucket}\``,
+  }));
+}
+
+/** Removes the mark of one bucket or of all from a former mirror. Returns the ended problems. */
+export async function acceptIncomplete(dataDir: string, bucket?: string): Promise<string[]> {
+  const ended = listIncompleteProblems(dataDir).filter((it) => !bucket || it.subject === bucket);
+  for (const { subject } of ended) await setIncomplete(diskFiles, dataDir, subject, false);
+  return ended.map(({ message }) => message);
 }
 
 /** Resolves when the change is durable. */

@@ -5,6 +5,7 @@ import { IMPORT_CONCURRENCY } from "../../import/import_contract.ts";
 import { BUCKET_PAST, type BucketPast, reachOf } from "./bucket_past.ts";
 import {
   findDisputed,
+  hasReappeared,
   isReadable,
   type KeyPast,
   keyStartOf,
@@ -66,9 +67,14 @@ export interface KeyReader {
    */
   at(atMs: number): Promise<KeptState>;
   /** Returns all versions, including those that were deleted since `sinceMs` and are still kept. */
-  listVersions(sinceMs: number): Promise<KeyVersions & { readonly isRemoved?: boolean }>;
+  listVersions(sinceMs: number): Promise<ListedVersions>;
   /** Returns the kept states, newest first. */
   listStates(): Promise<ListedState[]>;
+}
+
+export interface ListedVersions extends KeyVersions, Pick<KeyState, "isUnexplained"> {
+  /** Whether the key was removed, although the copy still has an object for it. */
+  readonly isRemoved?: boolean;
 }
 
 export interface ListedState
@@ -98,6 +104,7 @@ export interface KeptObject extends CopiedObject {
 
 type FoundPast = KeyPast | "damaged" | undefined;
 
+const REAPPEARED = "it was removed from the copy, but its earlier history has reappeared there";
 const ABSENT = { kind: "absent" } as const;
 
 /** `retainedMs` is the time at which the target's own versions show a copy without a past. */
@@ -198,7 +205,11 @@ function readKey(
   // A key may change during the listing. Its past is written first, so it is read last.
   const load = async (atMs: number): Promise<[CopiedKey, FoundPast]> => {
     const copied = await (finding ??= findWithFallback(storage, key));
-    return [copied, await (reading ??= readPast((copied.current?.fromMs ?? Infinity) >= atMs))];
+    const past = await (reading ??= readPast((copied.current?.fromMs ?? Infinity) >= atMs));
+    if (typeof past === "object" && hasReappeared(past, copied.current)) {
+      throw new Error(REAPPEARED);
+    }
+    return [copied, past];
   };
   const states = new Map<number, Promise<KeptState>>();
   return {
@@ -238,7 +249,8 @@ function readKey(
       const isEmpty = listed.versions.length === 0 && listed.problem === undefined;
       const lost = isEmpty ? await findLatest(storage, copied, past) : ABSENT;
       const versions = lost.kind === "object" ? [lost] : listed.versions;
-      return { ...listed, versions, isRemoved: last.isLost || versions[0]?.kind === "object" };
+      const isRemoved = last.isLost || versions[0]?.kind === "object";
+      return { ...listed, versions, isRemoved, isUnexplained: last.isUnexplained };
     },
   };
 }

@@ -103,6 +103,8 @@ export interface SavedObject extends RecordedObject {
 
 /** The object that a copy holds as the current one of a key. */
 export interface CurrentCopy {
+  /** The authenticated time at which an encrypted copy stored it. */
+  readonly writtenMs?: number | undefined;
   readonly id: string;
   readonly fromMs: number;
   /** The time of the deletion, if the copy has outlived one. */
@@ -197,6 +199,17 @@ export function statesOf(
   const { id, fromMs, deletedMs } = current;
   if (deletedMs === undefined) return withState(states, id, [fromMs]);
   return past?.states ?? withState(withState(states, id, [fromMs]), undefined, [deletedMs]);
+}
+
+/**
+ * Returns whether the current object was erased or has expired, and was then put back. It precedes
+ * the key's removal, but the record, which is written before any new object, does not know it.
+ */
+export function hasReappeared(past: KeyPast, current: CurrentCopy | undefined): boolean {
+  const [last] = past.states;
+  if (current?.writtenMs === undefined || last === undefined || last.id !== undefined) return false;
+  return current.writtenMs < last.fromMs && current.id !== past.copy &&
+    past.states.every(({ id }) => id !== current.id);
 }
 
 /**

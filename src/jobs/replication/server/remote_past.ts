@@ -16,7 +16,7 @@ import { copyWithin } from "../../remote/copy_within.ts";
 import { type BucketId, originOf } from "../../remote/marker.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
 import type { RemoteObject } from "../../remote/remote_object.ts";
-import { PASTS, type SavedObject, stateIdOf } from "../past/key_past.ts";
+import { hasReappeared, PASTS, type SavedObject, stateIdOf } from "../past/key_past.ts";
 import { isCopied, type Keeping, keepPast } from "../past/past_keeper.ts";
 import {
   type CopiedKey,
@@ -54,7 +54,7 @@ import {
 } from "../format/reserved_objects.ts";
 import { selectVersions, type UnrecordedCopy } from "../format/select_versions.ts";
 import { type CopyReader, openCopyReader } from "../past/copy_reader.ts";
-import { inBatches } from "../../../base/async/concurrency.ts";
+import { allSettled, inBatches } from "../../../base/async/concurrency.ts";
 import { type ManifestExpectations, OUTDATED_HISTORY } from "../format/manifest_expectations.ts";
 import { findFolderEnd, findNamedKey, sealedPrefixOf } from "../format/sealed_history.ts";
 
@@ -266,8 +266,10 @@ export class RemotePast implements PastStorage {
     // An ordinary copy supersedes a history that does not describe it, except for its versions.
     const doubt = copy === undefined && await isInDoubt() ? UNPROVEN_HISTORY : undefined;
     const loss = history && this.#expectations?.isOutdated(history) ? OUTDATED_HISTORY : undefined;
+    const current = this.#findCurrent(key, history, copy);
+    if (current && await this.#isStray(key, current)) this.#expectations?.addStray(key);
     return {
-      current: this.#findCurrent(key, history, copy),
+      current,
       problem: found === "damaged" ? "its history is damaged" : loss ?? doubt,
       listRestorable: async (sinceMs) => {
         const selected = selectVersions(this.#versioning, history, copy, sinceMs);
@@ -345,10 +347,10 @@ export class RemotePast implements PastStorage {
     for await (const copies of inBatches(this.#remote.list(""), IMPORT_CONCURRENCY)) {
       // A later bucket with this name records the remaining copies, and expires them itself.
       if (await isReused()) break;
-      await Promise.all(copies.map(({ key }) => this.#deleteCopy(key, this.origin)));
+      await allSettled(copies.map(({ key }) => this.#deleteCopy(key, this.origin)));
     }
     for await (const names of inBatches(this.listNames(""), IMPORT_CONCURRENCY)) {
-      await Promise.all(names.map((name) => this.delete(name)));
+      await allSettled(names.map((name) => this.delete(name)));
     }
   }
 
@@ -364,6 +366,17 @@ export class RemotePast implements PastStorage {
     let bytes = 0;
     for await (const { size } of this.#remote.list(prefix)) bytes += size;
     return bytes;
+  }
+
+  /** Returns whether the manifest lacks an earlier object, and its past does not say why. */
+  async #isStray(key: string, current: CurrentObject): Promise<boolean> {
+    if (!this.#expectations?.omits(key, current.writtenMs ?? Infinity)) return false;
+    const past = await findIntactPast(this, key);
+    const [last] = past?.states ?? [];
+    if (past === undefined || last === undefined) return true;
+    // The past dates a write even if the clock was wrong, or a file has returned unchanged.
+    if (last.id !== undefined) return this.#expectations.omits(key, last.fromMs);
+    return !(last.isLost || last.isMoved || hasReappeared(past, current));
   }
 
   /** Spares the objects of other writers. Returns whether the copy is gone. */
@@ -430,6 +443,7 @@ export class RemotePast implements PastStorage {
       const [saved, { modifiedMs, size }] = [savedVersionOf(newest), newest.info];
       return {
         id: stateIdOf(newest.info),
+        writtenMs: stored?.writtenMs,
         bytes: this.folder.isSealed ? size : 0,
         fromMs: modifiedMs > Date.now() ? stored?.writtenMs ?? modifiedMs : modifiedMs,
         describe: () => Promise.resolve(describeSaved(this, saved)),

@@ -60,6 +60,7 @@ type Listing = ReadonlySet<string> | undefined;
 const MISSING = { kind: "missing", reason: "the target does not have this object" } as const;
 
 export class SealedDestination implements Destination<Listing> {
+  readonly isSealed = true;
   readonly #options: SealedDestinationOptions;
   /** The bucket as it was last found. An outdated one only prevents the sharing of lookups. */
   #lastBucket: BucketInfo | undefined;

@@ -52,6 +52,8 @@ export interface Destination<Listing = unknown> extends Disposable {
   readonly signal: AbortSignal;
   /** The place of the copies, if the target is a single bucket on S3. */
   readonly remote?: RemoteBucket;
+  /** Whether the copy is encrypted, so that only this server can have written its objects. */
+  readonly isSealed?: boolean;
   /** Throws unless the target can receive copies. */
   ping(options?: PingOptions): Promise<void>;
   /** Waits for operations of this destination. If they take longer, disposes of it and throws. */

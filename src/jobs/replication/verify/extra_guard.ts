@@ -12,6 +12,7 @@ import type { BucketTarget, OpenTarget } from "../targets/destination.ts";
 import { findUnaccepted, type Hold, type Holds } from "../targets/holds.ts";
 import { detectMassChange } from "../targets/mass_change.ts";
 import type { Progress } from "../targets/progress.ts";
+import { hasReappeared } from "../past/key_past.ts";
 import { findIntactPast } from "../past/past_storage.ts";
 
 export interface GuardedTarget extends OpenTarget {
@@ -98,6 +99,10 @@ export async function isRemovalRecorded(
   { destination }: OpenTarget,
   key: string,
 ): Promise<boolean> {
-  const last = (await destination.usePast?.((it) => findIntactPast(it, key)))?.states[0];
-  return last !== undefined && last.id === undefined && !last.isUnexplained;
+  return await destination.usePast?.(async (storage) => {
+    const past = await findIntactPast(storage, key);
+    const last = past?.states[0];
+    if (!past || !last || last.id !== undefined || last.isUnexplained) return false;
+    return !destination.isSealed || !hasReappeared(past, (await storage.findKey(key)).current);
+  }) ?? false;
 }

@@ -15,6 +15,8 @@ import { DRILL_OBJECTS_MAX } from "./drill.ts";
 import { readVersions, sizeOf } from "../format/local_keys.ts";
 import { CHANGING, isLost, readQueue, resendLost } from "../sync/lost_copies.ts";
 import { type PastPage, verifyPastPage } from "./verify_past.ts";
+import { verifyManifest } from "./verify_manifest.ts";
+import type { TargetStore } from "../targets/target_store.ts";
 import { withMissingKeys } from "./missing_master_keys.ts";
 import { changeProof, proofNameOf } from "../targets/proof.ts";
 import {
@@ -79,6 +81,7 @@ interface Difference {
 
 interface VerifiedTarget extends GuardedTarget {
   readonly timers: Timers;
+  readonly targets: TargetStore;
   /** Has the replicator retry the failures that were just stored. */
   readonly adoptFailures: () => Promise<void>;
 }
@@ -131,8 +134,9 @@ export async function verifyBatch(
       })
     )
     : undefined;
-  const findings = [...present, ...past?.findings ?? []];
   const next = past?.next ? PAST_POSITION + past.next : step.next;
+  if (next === undefined) present.push(...await verifyManifest(open, open.targets));
+  const findings = [...present, ...past?.findings ?? []];
   const state = depth === "bytes"
     ? await recordProof(open, { findings, next }, Number(after[0]) || NOTHING_READ)
     : "";
@@ -196,10 +200,12 @@ async function inspectNext(
   }
   // An object that only the target has is expected unless its rule copies deletions.
   const takesAll = deletesExtra === true && holdsVersions(target);
-  if (!takesAll && !copiesDeletions(target)) return { findings: [], next: undefined };
+  // The past of an encrypted copy accounts for each such object, unless it was put back.
+  const coversAll = takesAll || Boolean(destination.isSealed && target.keepMs);
+  if (!coversAll && !copiesDeletions(target)) return { findings: [], next: undefined };
   const covers = (key: string): boolean => {
     const rule = findRule(target, key);
-    return rule !== undefined && (takesAll || rule.copiesDeletions);
+    return rule !== undefined && (coversAll || rule.copiesDeletions);
   };
   const findExtras = () => destination.findExtras({ prefix: commonPrefix(target), covers, token });
   const page = await findExtras();

@@ -1,10 +1,13 @@
 /**
- * Compares a server-wide target with its manifests. A restore verifies the content of everything
- * that the target lists, and this check reports what the target no longer lists.
+ * Decides whether a server-wide target has all of a bucket, from its states, its manifests and the
+ * records of its past. Any of them may be missing or older than the rest. A restore verifies what
+ * the target lists, and this check reports what the target no longer lists.
  */
 
+import { isDeepStrictEqual } from "node:util";
+import { HOUR_MS } from "../../../base/quantities.ts";
 import { type CheckedCopy, HiddenCopies, isInPast } from "./hidden_copies.ts";
-import { eachLimited } from "../../../base/async/concurrency.ts";
+import { eachLimited, inBatches } from "../../../base/async/concurrency.ts";
 import { compareUtf8 } from "../../../store/names.ts";
 import { NULL_VERSION, versionIdOf } from "../../../store/version_id.ts";
 import type { Account } from "../../account.ts";
@@ -20,7 +23,7 @@ import {
   type ManifestVersion,
   toManifestVersion,
 } from "../../replication/format/manifest.ts";
-import type { SavedBucket } from "../../replication/format/server_state.ts";
+import { listGenerations, type SavedBucket } from "../../replication/format/server_state.ts";
 import type { CopyReader } from "../../replication/past/copy_reader.ts";
 import { RemotePast } from "../../replication/server/remote_past.ts";
 import { INSPECT_CONCURRENCY } from "../../replication/targets/destination.ts";
@@ -42,6 +45,8 @@ export interface ServerCopy {
   readonly options: Pick<ServerTarget, "keepMs" | "copiesDeletions">;
   /** The time of the saved state that describes the bucket, unless a running server does. */
   readonly savedMs?: number;
+  /** Whether the copy's own server describes the bucket, and therefore names its last manifest. */
+  readonly isOwn?: true;
 }
 
 interface CompletenessRequest extends ServerCopy, Omit<Selection, "bucket"> {
@@ -52,6 +57,15 @@ interface CompletenessRequest extends ServerCopy, Omit<Selection, "bucket"> {
   readonly expectations?: ManifestExpectations | undefined;
 }
 
+interface ManifestChoice {
+  readonly chosen: ManifestName | undefined;
+  readonly mayHaveExpired?: boolean;
+  /** Whether the manifests prove that the copy's last state is outdated. */
+  readonly lacksStates?: boolean;
+}
+
+const STATES_LOST = "the copy's last state is older than its manifests, so later buckets, " +
+  "settings and users may be missing";
 const UNVERIFIED = "completeness is not verified";
 
 /** Enters each missing or hidden item in the account, and returns the manifest's time. */
@@ -61,15 +75,16 @@ export async function checkCompleteness(
 ): Promise<string | undefined> {
   const { root, remote, reader, path, atMs = Infinity, savedMs } = request;
   const { copiesDeletions } = request.options;
-  const { info: bucket, manifest } = request.bucket;
+  const { info: bucket } = request.bucket;
   const hidden = await HiddenCopies.open(root, [bucket.name], atMs, account);
   if (savedMs !== undefined) await hidden?.checkStates(savedMs);
   const reachMs = reader.record?.keepMs ? reader.reachMs : undefined;
   // Deletions leave no trace on the target unless it keeps a past.
   const tracelessMs = copiesDeletions ? reachMs ?? Infinity : -Infinity;
   const copy = { remote, bucket, path, copiesDeletions, tracelessMs, sinceMs: bucket.createdMs };
+  const { chosen, mayHaveExpired, lacksStates } = await chooseManifest(request);
+  if (lacksStates) account.add("failed", bucket.name, STATES_LOST);
   try {
-    const chosen = manifest && await new Manifests(root, bucket).choose(manifest, atMs);
     if (chosen === undefined) {
       account.add("notVerified", bucket.name, `the copy has no manifest, so ${UNVERIFIED}`);
     } else {
@@ -78,15 +93,71 @@ export async function checkCompleteness(
     }
   } catch (error) {
     if (!(error instanceof RemoteError && error.code === "Damaged")) throw error;
-    account.add("notVerified", bucket.name, `its manifest is damaged or gone, so ${UNVERIFIED}`);
+    // A copy that has started again is reported as unfinished, and still names its old manifest.
+    const outcome = mayHaveExpired || !reader.isComplete ? "notVerified" : "failed";
+    account.add(outcome, bucket.name, `its manifest is damaged or gone, so ${UNVERIFIED}`);
   }
   await hidden?.checkCopies(copy);
   await hidden?.checkRecords(copy);
+  if (reachMs !== undefined && atMs === Infinity && !request.isOwn) {
+    await checkLaterChanges(request, copy.sinceMs, account);
+  }
   return timeOf(copy.sinceMs);
 }
 
+/** Chooses the last manifest up to the selected time, whether or not the state names it. */
+async function chooseManifest(
+  { root, bucket: { info, manifest: named }, atMs = Infinity, isOwn }: CompletenessRequest,
+): Promise<ManifestChoice> {
+  if (isOwn && (named?.timeMs ?? 0) <= atMs) return { chosen: named };
+  // A manifest from a clock that was ahead may be older than all others.
+  const stored = (await new Manifests(root, info).list()).filter((it) => it.timeMs <= Date.now());
+  const chosen = stored.concat(named ?? []).sort((a, b) => a.timeMs - b.timeMs)
+    .findLast(({ timeMs }) => timeMs <= atMs) ?? named;
+  // The oldest manifests expire, but the states that name them stay.
+  const mayHaveExpired = (stored[0]?.timeMs ?? 0) > (chosen?.timeMs ?? 0);
+  if (chosen === named || atMs < Infinity) return { chosen, mayHaveExpired };
+  // A state follows each manifest within seconds, unless the server is lost first. The states are
+  // listed again, because the server may still be running.
+  const savedMs = (await listGenerations(root)).reduce((ms, it) => Math.max(ms, it.savedMs), 0);
+  const unnamedMs = stored.find(({ timeMs }) => timeMs > savedMs)?.timeMs ?? Infinity;
+  return { chosen, lacksStates: stored.some(({ timeMs }) => timeMs > unnamedMs + HOUR_MS) };
+}
+
+/** Reports the keys that have changed since the manifest, and lack what their past promises. */
+async function checkLaterChanges(
+  { root, remote, reader, path, bucket: { info } }: CompletenessRequest,
+  manifestMs: number,
+  account: Account,
+): Promise<void> {
+  const reported = new Set(account.toJSON().items.map(({ subject }) => subject));
+  const check = async (key: string): Promise<void> => {
+    const subject = `${info.name}/${key}`;
+    if (!isSelected(path, key) || reported.has(subject)) return;
+    // A shared instance would answer from a listing, which a running server outdates.
+    const storage = new RemotePast(root, remote, info);
+    const past = await findIntactPast(storage, key);
+    const [last, ...older] = past?.states ?? [];
+    // A record precedes its change, so only `copy` proves that the target has had an object.
+    if (last?.id === undefined || past?.copy === undefined) return;
+    const { current, problem } = await storage.findKey(key);
+    if (problem !== undefined || current?.id === last.id || current?.id === past.copy) return;
+    if (current !== undefined && !older.some(({ id }) => id === current.id)) return;
+    if (!isDeepStrictEqual(past, await findIntactPast(storage, key))) return;
+    account.add(
+      "failed",
+      subject,
+      `its content of ${timeOf(last.fromMs)} is missing from the copy`,
+    );
+  };
+  const changed = reader.listChanged(path, manifestMs, true);
+  for await (const keys of inBatches(changed, INSPECT_CONCURRENCY)) {
+    await eachLimited(keys, INSPECT_CONCURRENCY, check);
+  }
+}
+
 async function checkManifest(
-  { root, keys, expectations, atMs = Infinity }: CompletenessRequest,
+  { root, keys, expectations, isOwn, atMs = Infinity }: CompletenessRequest,
   { remote, bucket: info, path, tracelessMs, copiesDeletions }: CheckedCopy,
   manifest: ManifestName,
   account: Account,
@@ -134,6 +205,8 @@ async function checkManifest(
     const selected = entries.filter(({ key }) => isSelected(path, key));
     await eachLimited(selected, INSPECT_CONCURRENCY, check);
   }
+  // A restore in place is meant to bring back what the server no longer has.
+  if (keys === undefined && !isOwn) expectations?.close(path, manifest.timeMs);
 }
 
 /**

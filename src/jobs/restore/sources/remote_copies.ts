@@ -26,7 +26,11 @@ export async function openServerCopy(
   const expectations = root.isSealed && atMs === undefined ? new ManifestExpectations() : undefined;
   const reader = await openRemotePast(root, remote, info, { manifest, retainedMs, expectations });
   const expected = { ...copy, reader, path, atMs, expectations };
-  return { ...reader, check: (account, keys) => checkCompleteness({ ...expected, keys }, account) };
+  return {
+    ...reader,
+    check: (account, keys) => checkCompleteness({ ...expected, keys }, account),
+    enterOmissions: (account) => expectations?.enterStrays(account, info.name),
+  };
 }
 
 /** Opens the target of a single bucket, which has no manifest. Its only past is its versions. */
