@@ -49,6 +49,8 @@ export interface Status extends ProblemReport, Partial<Readonly<BucketTotal>> {
   readonly nodeId?: string;
   readonly isReady?: boolean;
   readonly nodes?: readonly NodeStatus[];
+  /** The new peers that are admitted when all members are reachable or evicted. */
+  readonly waitingNodes?: readonly Pick<NodeStatus, "id" | "address">[];
   readonly underReplicatedBlocks?: number;
   /** The bytes that deduplication saves, before replication. Absent until they are counted. */
   readonly dedupSavedBytes?: number;
@@ -87,6 +89,8 @@ export interface NodeStatus {
   readonly silentSeconds: number;
   /** The number of copies that the node lacks, or null until they have been counted. */
   readonly missingCopies: number | null;
+  /** The size of the node's blocks, if it has reported that. */
+  readonly usedBytes?: number;
   /** The space that is left for blocks, on all of the node's disks. */
   readonly freeBytes: number | null;
   /** The node's `--block-dirs`, if it has any. */

@@ -5,13 +5,14 @@
  */
 
 import { S3Error } from "../errors.ts";
-import { LIMITS, MiB } from "../limits.ts";
+import { GiB, LIMITS, MiB } from "../limits.ts";
 import type { DiskSpace, Files } from "./files.ts";
 import { unlessStalled } from "./disk_channel.ts";
 
 const DISK_RESERVE_BYTES_MIN = 1 * MiB; // the reserve is 1/32 of the disk, within these bounds
 const DISK_RESERVE_BYTES_MAX = 64 * MiB;
 const DISK_RESERVE_FILES_MAX = 1000; // reserved inodes
+const HEADROOM_BYTES_MAX = 1 * GiB; // the headroom is 1/20 of the disk, up to this size
 const DISK_RESERVE_RECHECK_MS = 100;
 
 export class DiskReserve {
@@ -19,6 +20,7 @@ export class DiskReserve {
   readonly bytes: number;
   /** The number of reserved inodes. */
   readonly #inodes: number;
+  readonly #headroomBytes: number;
   readonly #files: Files;
   readonly #path: string;
   readonly #findExtraBytes: () => number;
@@ -36,6 +38,7 @@ export class DiskReserve {
     const { totalBytes, totalFiles } = files.space(path);
     const shareBytes = Math.floor(totalBytes / 32);
     this.bytes = Math.min(Math.max(shareBytes, DISK_RESERVE_BYTES_MIN), DISK_RESERVE_BYTES_MAX);
+    this.#headroomBytes = Math.min(Math.floor(totalBytes / 20), HEADROOM_BYTES_MAX);
     this.#inodes = Math.min(Math.floor(totalFiles / 32), DISK_RESERVE_FILES_MAX);
   }
 
@@ -48,6 +51,11 @@ export class DiskReserve {
   get isFull(): boolean {
     this.#measureIfNeeded(LIMITS.partBytesMin);
     return !this.#fits(LIMITS.partBytesMin, 1);
+  }
+
+  /** The space that optional work may fill, which leaves headroom for uploads before `isFull`. */
+  get roomBytes(): number {
+    return Math.max(0, -this.findShortfall(LIMITS.partBytesMin + this.#headroomBytes, 1));
   }
 
   /** Whether space is so low that writers should wait for pending deletions. */

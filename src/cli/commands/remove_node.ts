@@ -1,13 +1,16 @@
 /** `zs3 nodes remove`: removes a node, and waits until its machine can be switched off. */
 
+import type { Status } from "../../api/admin/status.ts";
 import { sleep, systemTimers } from "../../base/async/timers.ts";
 import { oneLine } from "../../base/one_line.ts";
 import { count } from "../../base/quantities.ts";
 import { StartError } from "../../base/start_error.ts";
+import { hasName } from "../../cluster/members/named_node.ts";
 import type { Removal, RemovalProgress } from "../../cluster/members/removal.ts";
 import type { Config } from "../../server/config/config.ts";
 import type { Print } from "../print.ts";
 import { callAdminEndpoint, postCommand } from "./admin_client.ts";
+import { nodeRow } from "./status_command.ts";
 
 export const COUNT_TIMEOUT_MS = 3_600_000; // for a request that asks for the copies of every block
 const POLL_MS = 500;
@@ -16,6 +19,8 @@ const SILENCE_MS_MAX = 10_000; // how long a draining node may fail to answer
 
 /** Throws StartError if the removal is refused, or if the node stops with the last copy of data. */
 export async function removeNode(config: Config, name: string, print: Print): Promise<void> {
+  const asks = !config.isConfirmed && Deno.stdin.isTerminal() && Deno.stdout.isTerminal();
+  if (asks) await confirmRemoval(config, name, print);
   const first = await requestRemoval<Removal | { readonly removed: null }>(config, name, {
     ...(config.ignoresUnknownNode && { "ignore-unknown": "1" }),
   });
@@ -96,6 +101,18 @@ async function fetchProgress(config: Config, id: string): Promise<RemovalProgres
     const advice = "The removal continues. Keep the node running, and repeat this command";
     throw new StartError(`${cause.message}. ${advice}`, { cause });
   }
+}
+
+/** Shows the member and asks. Any other node has already left or is leaving. Throws StartError. */
+async function confirmRemoval(config: Config, name: string, print: Print): Promise<void> {
+  const { nodes = [] } = await callAdminEndpoint<Partial<Status>>(config, "GET", "/_zs3/status");
+  const named = nodes.filter((node) => hasName(node, name));
+  // The server also prefers an unreachable node to a new one at the same address.
+  const node = named.find(({ isReachable }) => !isReachable) ?? named[0];
+  if (node === undefined || node.state === "draining") return;
+  print(oneLine(nodeRow(node).join("  ")));
+  const kind = node.isReachable ? "running" : "unreachable";
+  if (!confirm(`Remove this ${kind} node for good?`)) throw new StartError("nothing was removed");
 }
 
 function describeNode({ address, removed }: Removal): string {

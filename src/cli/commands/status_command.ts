@@ -33,7 +33,7 @@ export function showStatus(status: Partial<Status>, isJson: boolean, print: Prin
 function statusLines(status: Partial<Status>, problems: readonly string[]): string[] {
   const { version = "of an unknown version", nodes, members = [], jobs = [] } = status;
   const { replication = [], serverTargets = [], restores = [] } = status;
-  const { failuresSurvived, zonesSurvived } = status;
+  const { failuresSurvived, zonesSurvived, waitingNodes = [] } = status;
   const nodeRows = nodes?.map(nodeRow) ?? members.map(({ address, state }) => [address, state]);
   const details = [
     ...usageLines(status),
@@ -42,6 +42,9 @@ function statusLines(status: Partial<Status>, problems: readonly string[]): stri
     ...(failuresSurvived === undefined ? [] : [describeSurvival(failuresSurvived)]),
     ...(zonesSurvived === undefined ? [] : [describeZones(zonesSurvived)]),
     ...alignColumns(nodeRows),
+    ...waitingNodes.map(({ address, id }) =>
+      `${address}  ${id.slice(0, 8)}  waits to join until every member is reachable or has left`
+    ),
     ...alignColumns(nodes?.flatMap(diskRows) ?? []),
     ...alignColumns(jobs.map(jobRow)),
     ...loopLines(status.loops ?? []),
@@ -130,8 +133,8 @@ function* scrubLines(scrub: ScrubStatus): Generator<string> {
   if (repairedCount > 0) yield `${count(repairedCount, "damaged object")} repaired since the start`;
 }
 
-function nodeRow(node: NodeStatus): string[] {
-  const { id, address, state, silentSeconds, missingCopies, freeBytes } = node;
+export function nodeRow(node: NodeStatus): string[] {
+  const { id, address, state, silentSeconds, missingCopies, usedBytes, freeBytes } = node;
   // Servers of 0.3.0 and earlier do not send `isReachable`.
   const { isReachable = state !== "silent" && freeBytes !== null } = node;
   const name = [address, id.slice(0, 8)];
@@ -143,6 +146,7 @@ function nodeRow(node: NodeStatus): string[] {
     missingCopies === null
       ? "copies to make unknown"
       : `${count(missingCopies, "copy", "copies")} to make`,
+    ...(usedBytes === undefined ? [] : [`${formatBytes(usedBytes)} used`]),
     freeBytes === null ? "free space unknown" : `${formatBytes(freeBytes)} left`,
   ];
 }

@@ -48,6 +48,8 @@ export interface BlockStore extends AsyncDisposable {
   findOutage(): string | undefined;
   /** Whether the disk has no room for another large block. */
   readonly isFull: boolean;
+  /** The space that a drain may fill without stopping uploads, or undefined if it is unknown. */
+  readonly roomBytes?: number | undefined;
   /**
    * A counter that increases when blocks vanish or appear in bulk, as when a disk fails or returns.
    * Earlier scans of this store are then out of date. It restarts at 0 with the process.

@@ -10,10 +10,9 @@
 import { systemTimers } from "../../base/async/timers.ts";
 import { S3Error } from "../../base/errors.ts";
 import type { Problem } from "../../base/problem.ts";
-import { fingerprintOf } from "../../store/encryption/key_record.ts";
 import type { MasterKey } from "../../store/encryption/master_keys.ts";
 import type { Store } from "../../store/store.ts";
-import type { KeysAnswer, NodeKeys, PeerKeys } from "./peer_keys.ts";
+import { idOf, type KeysAnswer, type NodeKeys, type PeerKeys } from "./peer_keys.ts";
 
 export interface KeyAgreementOptions {
   readonly store: Store<unknown>;
@@ -148,10 +147,6 @@ export class KeyAgreement {
       reasons.join("; ")
     }`;
   }
-}
-
-function idOf(key: MasterKey): string {
-  return `${key.name}:${fingerprintOf(key)}`;
 }
 
 function nameOf(id: string): string {

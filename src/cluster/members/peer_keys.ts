@@ -1,6 +1,10 @@
 /** Exchanges the names and fingerprints of the master keys with the other nodes. */
 
 import type { Json, JsonObject } from "../../base/json.ts";
+import { fingerprintOf } from "../../store/encryption/key_record.ts";
+import type { MasterKey } from "../../store/encryption/master_keys.ts";
+import { findNeededKeys } from "../../store/needed_keys.ts";
+import type { Store } from "../../store/store.ts";
 import type { MemberKey } from "./member.ts";
 import type { Peers } from "./peers.ts";
 
@@ -43,6 +47,27 @@ export class PeerKeys {
     const theirs = parseKeys(data);
     return { ...theirs && await this.own?.(theirs) };
   }
+}
+
+/** Returns the names of this node's keys that objects need, and that none of `members` confirms. */
+export async function listLastKeys(
+  store: Store<unknown>,
+  peers: Pick<Peers, "ask" | "describe">,
+  members: readonly MemberKey[],
+  signal: AbortSignal,
+): Promise<string[]> {
+  const { all } = store.masterKeys;
+  if (all.length === 0) return [];
+  const answers = await new PeerKeys(peers, () => members).ask({ ids: [], agreed: [] });
+  const shared = all.filter((key) => answers.some(({ keys }) => keys?.ids.includes(idOf(key))));
+  const last = all.filter((key) => !shared.includes(key)).map(({ name }) => name);
+  if (last.length === 0) return [];
+  const needed = await findNeededKeys(store, shared, last, signal);
+  return last.filter((name) => needed.has(name));
+}
+
+export function idOf(key: MasterKey): string {
+  return `${key.name}:${fingerprintOf(key)}`;
 }
 
 function parseKeys({ ids, agreed }: JsonObject): NodeKeys | undefined {

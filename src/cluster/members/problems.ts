@@ -13,6 +13,7 @@ import type { DiskSpace } from "../../base/disk/files.ts";
 interface ReportedState extends Partial<DiskSpace>, Partial<DrainProgress> {
   readonly version?: string;
   readonly uptimeSeconds?: number;
+  readonly usedBytes?: number;
   /** Whether the missing copies have yet to be counted for the current members. */
   readonly isScanning?: boolean;
   /** The number of block copies that the member should have and lacks. */
@@ -54,6 +55,9 @@ export interface ClusterTerms {
   readonly ownAddress: string;
   /** The addresses of the peers that were evicted, and have not been replaced or removed. */
   readonly evicted?: readonly string[];
+  /** The addresses of the removed nodes that are not running, the most recently seen first. */
+  readonly removed?: readonly string[];
+  readonly dataDir?: string;
   readonly diskAlertPercent: number;
   /** Whether only a majority of the members can evict one, as in a peer cluster. */
   readonly needsMajority?: boolean;
@@ -98,9 +102,11 @@ export function findObstacle(
   const addresses = unreachable.join(", ");
   const replaced = others.filter(({ isReplaced }) => isReplaced).map(({ address }) => address);
   if (replaced.length > 1 && replaced.length >= others.length / 2) {
+    const rescue = isEstablished
+      ? adviseImport(dataDir)
+      : "import the remaining data directories into a new cluster (see zs3 help import)";
     return `cannot reach a majority, because the members at ${replaced.join(", ")} were replaced ` +
-      "by new nodes. To keep the data, import the remaining data directories into a new cluster " +
-      "(see zs3 help import). To start over, empty the data directories of all nodes";
+      `by new nodes. To keep the data, ${rescue}. To start over, empty the data directories of all nodes`;
   }
   const member = others.find(({ isSilent, isJoined }) => isJoined && !isSilent);
   // A removal needs a majority. The reachable member may itself lack one.
@@ -115,13 +121,17 @@ export function findObstacle(
       `evicted (--gone-after). If it will not return, run: ${command}`;
   }
   if (unreachable.length > others.length / 2) {
-    return `is waiting for ${addresses}. If they are permanently lost, stop this node, and create ` +
-      `a new first node from its data directory: zs3 import --from=${quoteForShell(dataDir)} ` +
-      `--data-dir=${quoteForShell(`${dataDir}-new`)}`;
+    return `is waiting for ${addresses}. If they are permanently lost, ${adviseImport(dataDir)}`;
   }
   if (unanswered.length === 0) return "is looking for other nodes";
   return "is waiting for other nodes, because a new cluster forms only when all bootstrap nodes " +
     `are running: ${unanswered.join("; ")}`;
+}
+
+function adviseImport(dataDir: string): string {
+  return "stop all nodes, and create a new first node from this data directory and those of any " +
+    `other surviving members: zs3 import --from=${quoteForShell(dataDir)} ` +
+    `--data-dir=${quoteForShell(`${dataDir}-new`)}`;
 }
 
 /** Returns the command that runs an action of `zs3 nodes` on the node at `asked`. */
@@ -208,7 +218,7 @@ function adviseRemoval(address: string, mayLoseData: boolean, terms: ClusterTerm
 function explainSilence(
   { address, silentMs, rejection, hasHeartbeat }: MemberView,
   removal: string | undefined,
-  { goneAfterMs, nowMs, needsMajority, keepsMembers }: ClusterTerms,
+  { goneAfterMs, nowMs, needsMajority, keepsMembers, dataDir = "DIR" }: ClusterTerms,
 ): Problem {
   if (rejection !== undefined) {
     return {
@@ -232,7 +242,8 @@ function explainSilence(
     return {
       ...identity,
       message: `${silence}, and cannot be evicted without a majority of the nodes`,
-      remedy: "Bring the unreachable nodes back, or restore the cluster (see zs3 help backup)",
+      remedy: "Bring the unreachable nodes back. If their disks are lost, restore the cluster " +
+        `(see zs3 help backup), or ${adviseImport(dataDir)}`,
     };
   }
   if (keepsMembers) {
@@ -318,7 +329,7 @@ function* findBrokenLinks(members: readonly MemberView[]): Generator<Problem> {
 
 function* findClusterProblems(
   members: readonly MemberView[],
-  { replicas }: ClusterTerms,
+  { replicas, removed = [] }: ClusterTerms,
 ): Generator<Problem> {
   const missing = replicas - members.length;
   if (missing > 0) {
@@ -334,13 +345,20 @@ function* findClusterProblems(
   // Several members usually miss the same blocks, so their counts cannot be added up.
   const lost = Math.max(0, ...members.map(({ report }) => report?.lostBlocks ?? 0));
   if (lost > 0) {
+    const steps = [
+      "Bring back any node or disk that is missing",
+      removed.length > 0 &&
+      `Start any removed node that was switched off before its drain ended: ${removed.join(", ")}`,
+      members.some(({ report }) => report?.disks) &&
+      "If a disk has left --block-dirs, mount it, list it there again, and restart its node",
+      "If none is left, upload those objects again from a backup, or delete them",
+    ];
     yield {
       kind: "blocks-lost",
       subject: "",
       message: `at least ${count(lost, "block")} of object data cannot be found on any ` +
         "reachable node, so reads of the affected objects fail with 503",
-      remedy: "Bring back any node or disk that is missing. If none is left, upload those " +
-        "objects again from a backup, or delete them",
+      remedy: steps.filter(Boolean).join(". "),
     };
   }
   const copies = members.reduce((sum, { report }) => sum + (report?.underReplicatedBlocks ?? 0), 0);

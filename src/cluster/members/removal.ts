@@ -3,7 +3,7 @@
 import { S3Error } from "../../base/errors.ts";
 import type { JsonObject } from "../../base/json.ts";
 import type { Problem } from "../../base/problem.ts";
-import { count } from "../../base/quantities.ts";
+import { count, formatBytes } from "../../base/quantities.ts";
 import type { Contact } from "../transport/transport.ts";
 import type { NamedNode } from "./named_node.ts";
 
@@ -41,17 +41,20 @@ export type RemovalProgress = DrainProgress & {
   readonly isComplete: boolean;
 };
 
-/** The number of referenced blocks, and of those that no running node has. */
-export interface BlockCount {
+export interface LossCount {
+  /** The number of referenced blocks that no running node has, of the `total`. */
   readonly absent: number;
   readonly total: number;
-}
-
-export interface LossCount extends BlockCount {
   /** The number of object versions that contain an absent block. */
   readonly objects: number;
   /** Whether too many blocks were absent to trace them all, so that `objects` is a lower bound. */
   readonly isPartial: boolean;
+}
+
+interface NodeSpace {
+  readonly isLeaving: boolean;
+  readonly usedBytes: number;
+  readonly roomBytes: number;
 }
 
 export function parseProgress({ blocksLeft, waitsFor, isComplete }: JsonObject): RemovalProgress {
@@ -76,6 +79,25 @@ export function requireRemainingNodes(
   throw refusal(
     `${fact}, but --replicas is ${replicas}. Add a node first, or add --force to continue with ` +
       `${count(remaining, "copy", "copies")} of each object.`,
+  );
+}
+
+/**
+ * Throws InvalidRequest if the remaining nodes lack the room for their new copies. Each block has
+ * at most one copy on a node, so the room of one large node cannot make up for the others.
+ */
+export function requireRoom(nodes: readonly NodeSpace[], replicas: number): void {
+  const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0);
+  const used = nodes.map(({ usedBytes }) => usedBytes);
+  const distinctBytes = Math.max(Math.floor(sum(used) / replicas), ...used);
+  const remaining = nodes.filter(({ isLeaving }) => !isLeaving);
+  const needed = distinctBytes * Math.min(replicas, remaining.length) -
+    sum(remaining.map(({ usedBytes }) => usedBytes));
+  const room = sum(remaining.map((it) => Math.min(it.roomBytes, distinctBytes - it.usedBytes)));
+  if (needed <= room) return;
+  throw refusal(
+    `The remaining nodes would have to take ${formatBytes(needed)}, but have room for only ` +
+      `${formatBytes(room)} of it. Add a node or free some space first.`,
   );
 }
 
@@ -114,7 +136,7 @@ export function joinWarnings(
 
 export function drainProblem(address: string, { blocksLeft, waitsFor }: DrainProgress): Problem {
   const state = blocksLeft === null
-    ? "is counting the blocks that it must hand over"
+    ? waitsFor.length > 0 ? "cannot leave yet" : "is counting the blocks that it must hand over"
     : blocksLeft === 0
     ? "has handed over its blocks, and is about to leave"
     : `has ${count(blocksLeft, "block")} left to hand over`;

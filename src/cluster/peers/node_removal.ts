@@ -56,7 +56,7 @@ export async function removeNode(
   const isRepeated = membership.removals.stepOf(id) === (isMember ? "draining" : "released");
   if (isRepeated && isRunning) return { removed: id, address, isRunning };
   requireMajority(parts, isMember ? [node, ...others] : others);
-  if (isMember) requireDrainable(parts, others, request);
+  if (isMember) await requireDrainable(parts, node, others, request);
   const loss = isRunning ? undefined : await checkLoss(parts, others, request.mayLoseData);
   await membership.remove(id, isMember ? "draining" : "released");
   await Promise.all([gossip.round(), joining.advance()]);
@@ -121,15 +121,16 @@ function requireMajority(parts: NodeParts, voters: readonly Surveyed[]): void {
   );
 }
 
-function requireDrainable(
-  { membership, options: { terms: { replicas } } }: NodeParts,
+async function requireDrainable(
+  { membership, core, options: { terms: { replicas } } }: NodeParts,
+  node: Surveyed,
   others: readonly Surveyed[],
   request: RemovalRequest,
-): void {
-  const remaining = others.filter(({ id, isSilent }) =>
-    !isSilent && membership.removals.stepOf(id) === undefined
-  );
+): Promise<void> {
+  const running = others.filter(({ isSilent }) => !isSilent);
+  const remaining = running.filter(({ id }) => membership.removals.stepOf(id) === undefined);
   requireRemainingNodes(remaining.length, { replicas, nodesMin: PEERS_MIN }, request);
+  await core.drain.requireRoom([node, ...running], remaining);
 }
 
 async function checkLoss(

@@ -19,6 +19,7 @@ export interface NodeStatus {
   readonly isReady: boolean;
   readonly clusterId: string;
   readonly members: readonly MemberInfo[];
+  readonly applicants: readonly MemberInfo[];
   readonly underReplicatedBlocks: number;
   readonly recordsBehind: number;
   readonly dedupSavedBytes: number;
@@ -39,6 +40,7 @@ export function statusOf(parts: NodeParts): NodeStatus {
     isReady: joining.isReady,
     clusterId: membership.cluster.id,
     members: membership.list(),
+    applicants: membership.applicants.list(),
     underReplicatedBlocks: core.upkeep.missing,
     recordsBehind: sync.recordsBehind,
     dedupSavedBytes: referencedBytes - distinctBytes,
@@ -155,8 +157,14 @@ export function findJoinObstacle(parts: NodeParts): string | undefined {
     }
     if (pending.length > 0) return `is waiting for ${pending.join(", ")}, which it has discovered`;
   }
+  // Other new nodes cannot make up a majority of an existing cluster.
+  const established = establishedNodes(membership.stages);
+  const isNew = (info: MemberInfo): boolean =>
+    !isQuiet(info) && !info.isDisplaced && !joined.has(info.member) &&
+    !established.has(nodeOf(info.member));
+  const voters = established.size + joined.size > 0 ? others.filter((it) => !isNew(it)) : others;
   // A settled node can itself remove a lost member, if a majority remains.
-  const mayRemove = membership.isSettled && 2 * others.filter(isQuiet).length <= others.length;
+  const mayRemove = membership.isSettled && 2 * voters.filter(isQuiet).length <= voters.length;
   const self = {
     address: membership.contact.address,
     isSilent: false,
@@ -165,12 +173,11 @@ export function findJoinObstacle(parts: NodeParts): string | undefined {
   };
   return findObstacle({
     rejections: [...others.flatMap(({ rejection }) => rejection ?? []), ...rejections],
-
-    isEstablished: !mayRemove && establishedNodes(membership.stages).has(membership.contact.id),
+    isEstablished: !mayRemove && established.has(membership.contact.id),
     dataDir: parts.options.origin?.path ?? "",
     hasNewQuorums: joining.hasNewQuorums,
     unanswered,
-    others: others.map((info) => ({
+    others: voters.map((info) => ({
       address: info.address,
       isSilent: isQuiet(info),
       isReplaced: info.isDisplaced,

@@ -34,8 +34,12 @@ export function peerRequests(parts: NodeParts): PeerRequests {
   const onceBelieved = once(() => parts.standing.isBelieved);
   const onceVoting = once(() => joining.mayVote);
   const onceTrusted = once(() => joining.isTrusted);
+  const orApplicants = (handler: Handler): Handler => (message, as) => {
+    const isApplicant = membership.applicants.list().some(({ member }) => member === as);
+    return (isApplicant ? handler : forMembers(handler))(message, as);
+  };
   return {
-    "node.report": forMembers(({ data }) => reportSelf(parts, data["isProbe"] === true)),
+    "node.report": orApplicants(({ data }) => reportSelf(parts, data["isProbe"] === true)),
     "node.usage": forMembers(({ data }) => usage.answer(data)),
     "node.keys": forMembers(({ data }) => parts.keys.answer(data)),
     // A release before 0.9.0 sends this to a node that it has begun to evict.

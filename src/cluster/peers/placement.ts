@@ -153,6 +153,10 @@ export class Placement implements BlockPlacement {
     return layout !== undefined && !takers.includes(self);
   }
 
+  get hasDrain(): boolean {
+    return this.#arrange().takers.length < this.#members(isHolder).length;
+  }
+
   rank(place: string): MemberKey[] {
     return this.#arrange().layout?.rank(place) ?? this.#nearest(place, isHolder, Infinity);
   }

@@ -80,15 +80,16 @@ export class NodeRemoval {
    * Throws InvalidArgument, InvalidRequest or ServiceUnavailable.
    */
   async remove(request: RemovalRequest): Promise<Removal | undefined> {
-    const { registry, terms: { replicas }, notifyNodes } = this.#options;
+    const { registry, core, terms: { replicas }, notifyNodes } = this.#options;
     const all = await this.#survey();
     if (request.ignoresUnknown && !all.some((node) => hasName(node, request.name))) return;
     const node = findNamed(all, request.name);
     const others = all.filter((other) => other !== node);
     const members = others.filter(({ isRemoved }) => !isRemoved);
     if (!node.isSilent && !node.isRemoved) {
-      const remaining = members.filter(({ isSilent }) => !isSilent).length;
-      requireRemainingNodes(remaining, { replicas, nodesMin: 1 }, request);
+      const remaining = members.filter(({ isSilent }) => !isSilent);
+      requireRemainingNodes(remaining.length, { replicas, nodesMin: 1 }, request);
+      await core.drain.requireRoom(all.filter(({ isSilent }) => !isSilent), remaining);
     }
     const unreachable = members.filter(({ isSilent }) => isSilent).map(({ address }) => address);
     const loss = node.isSilent

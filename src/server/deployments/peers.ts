@@ -265,7 +265,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
     async status() {
       if (!isStarted) return { isReady: false, problems: [notReadyProblem("is starting")] };
       // The totals come last, because the reports make this node catch up.
-      const status = await describeNode(node, port.address, config);
+      const status = await describeNode(node, port.address, { ...config, dataDir });
       return { ...status, ...describeTotals(await findTotals()) };
     },
     async exposeMetrics(metrics) {
@@ -319,7 +319,7 @@ async function describeNode(
       silentMs: heardAgoMs,
       isJoining: info.stage < STAGE.settled,
     }));
-  const { members, underReplicatedBlocks, recordsBehind, ...status } = node.status();
+  const { members, applicants, underReplicatedBlocks, recordsBehind, ...status } = node.status();
   const ownId = all.flatMap(({ isSelf, member }) => isSelf ? [nodeOf(member)] : [])[0];
   const { diskAlertPercent } = config;
   const terms = { replicas, goneAfterMs, nowMs: systemClock.now(), ownAddress, diskAlertPercent };
@@ -343,6 +343,7 @@ async function describeNode(
       ...apart,
       ...findProblems(reports, {
         ...terms,
+        dataDir: config.dataDir,
         needsMajority: true,
         keepsMembers,
         evicted: node.listFailed(),
@@ -369,6 +370,7 @@ async function describeNode(
       state: view.report?.["blocksLeft"] === undefined ? stageName(view.stage) : "draining",
       ...describeMember(view),
     })),
+    waitingNodes: applicants.map(({ member, address }) => ({ id: nodeOf(member), address })),
     problems,
   };
 }

@@ -67,6 +67,7 @@ import {
   requireCluster,
 } from "./node_settings.ts";
 import { PeerPort } from "./peer_port.ts";
+import { awaitSameSecret, findOtherSecret } from "./secret_check.ts";
 import {
   describeMachine,
   describeMember,
@@ -74,6 +75,9 @@ import {
   measureUsableSpace,
 } from "./status_parts.ts";
 
+const SECRET_REMEDY = "To change the secret, restart all nodes with the new one, and with the " +
+  "old one in ZS3_PREVIOUS_SECRET. Otherwise restart this node with the secret of the others";
+const REJECTION_WAIT_MS = 500; // how long the status waits for the handshake of a silent node
 const SURVEY_POLL_MS = 60_000;
 /** The count always yields, because other nodes may be using the database. */
 const SURVEY_PACE: PaceOptions = {
@@ -140,6 +144,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
     new BlockSurvey(database, (error) => logFault(log, "counting the blocks", error)),
   );
   const background = opened.use(storeBackground(systemTimers, log));
+  let obstacle: string | undefined;
   const resources = opened.move();
   return {
     store,
@@ -200,6 +205,8 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       port.self.port = portNumber;
       await registry.refresh();
       await requireUniqueId(port, registry.contactOf(registry.self)?.address);
+      await awaitSameSecret(port, registry, background.signal, (text) => obstacle = text);
+      obstacle = undefined;
       await node.start();
       if (node.removal.hasLeft) {
         await drained.promise;
@@ -211,7 +218,10 @@ async function open(config: Config, log: Log): Promise<Deployment> {
         return survey.update(owns(""), systemClock.now(), () => pace(0));
       });
     },
-    findObstacle: () => node.removal.own && describeRemoved(node.removal.own),
+    findObstacle: () =>
+      obstacle
+        ? `${obstacle}. ${SECRET_REMEDY}`
+        : node.removal.own && describeRemoved(node.removal.own),
     awaitDirectLinks: () => node.awaitDirectLinks((text) => log.notice(text)),
     endStreams() {
       void database.abortWhenStalled().then((isAborted) => {
@@ -221,18 +231,30 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       port.endLinks();
     },
     async status() {
+      if (obstacle !== undefined) {
+        const problem = { subject: "", message: `this node ${obstacle}`, remedy: SECRET_REMEDY };
+        return { isReady: false, problems: [{ kind: "not-ready", ...problem }] };
+      }
       const counting = survey.latest();
       const reports = await node.reports();
-      const views = members().map((member) => {
-        // Nodes of 0.3.0 and earlier report their version and disk only to the database.
-        const { id, version, freeBytes, totalBytes, isSilent } = member;
-        const report = reports.get(id);
-        return {
-          ...member,
-          hasHeartbeat: !isSilent,
-          report: report && { version, freeBytes, totalBytes, ...report },
-        };
+      const views = await Promise.all(
+        members().map(async (member) => {
+          const report = reports.get(member.id);
+          const rejection = report
+            ? undefined
+            : await findOtherSecret(port, member.address, REJECTION_WAIT_MS);
+          return { ...member, hasHeartbeat: !member.isSilent, report, rejection };
+        }),
+      );
+      const draining = registry.nodes.flatMap((member) => {
+        const report = reports.get(member.id);
+        const { blocksLeft = 0, waitsFor = [] } = report ?? {};
+        return blocksLeft === 0
+          ? []
+          : [{ ...member, isSilent: false, report, blocksLeft, waitsFor }];
       });
+      const removed = registry.nodes.filter(({ id, isRemoved }) => isRemoved && !reports.has(id))
+        .sort((a, b) => a.silentMs - b.silentMs).map(({ address }) => address);
       const { diskAlertPercent } = config;
       const nowMs = systemClock.now();
       const terms = { replicas, goneAfterMs, nowMs, ownAddress: port.address, diskAlertPercent };
@@ -257,10 +279,10 @@ async function open(config: Config, log: Log): Promise<Deployment> {
         ...(views.some(({ zone }) => zone !== "") && { zonesSurvived }),
         ...(underReplicatedBlocks !== undefined && { underReplicatedBlocks }),
         jobs: upkeep.jobs(),
-        nodes: views.map((view) => ({
+        nodes: [...views, ...draining].map((view) => ({
           id: view.id,
           zone: view.zone,
-          state: view.isSilent ? "silent" : "settled",
+          state: view.isRemoved ? "draining" : view.isSilent ? "silent" : "settled",
           ...describeMember(view),
         })),
         problems: [
@@ -268,11 +290,8 @@ async function open(config: Config, log: Log): Promise<Deployment> {
             outageProblem("", left ? `this node ${describeRemoved(left)}` : outage),
           ]),
           ...(node.isReady ? node.marks.holds.map((hold) => holdProblem(hold, port.address)) : []),
-          ...findProblems(views, terms),
-          ...registry.nodes.flatMap(({ id, address }) => {
-            const { blocksLeft = 0, waitsFor = [] } = reports.get(id) ?? {};
-            return blocksLeft === 0 ? [] : [drainProblem(address, { blocksLeft, waitsFor })];
-          }),
+          ...findProblems(views, { ...terms, dataDir, removed }),
+          ...draining.map((view) => drainProblem(view.address, view)),
         ],
       };
     },

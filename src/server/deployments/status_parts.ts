@@ -29,7 +29,8 @@ export function describeMachine(dataDir: string, blocks?: BlockStore): JsonObjec
   const space = Object.entries(findSpace(dataDir) ?? {}).filter(([, n]) => Number.isFinite(n));
   const uptimeSeconds = Math.floor(performance.now() / 1000);
   const disks = blocks instanceof DiskSet && { disks: blocks.describeDisks() };
-  return { version: VERSION, uptimeSeconds, ...Object.fromEntries(space), ...disks };
+  const used = blocks && { usedBytes: blocks.stats().bytes };
+  return { version: VERSION, uptimeSeconds, ...Object.fromEntries(space), ...used, ...disks };
 }
 
 /** Returns the space that a node has for blocks, which determines its share of them. */
@@ -49,12 +50,13 @@ export function describeMember(
   { address, silentMs, report, rejection }: MemberView,
 ): Omit<NodeStatus, "id" | "state"> {
   const { underReplicatedBlocks, isScanning, freeBytes, version, uptimeSeconds } = report ?? {};
-  const disks = report?.disks;
+  const { disks, usedBytes } = report ?? {};
   return {
     address,
     isReachable: report !== undefined,
     silentSeconds: Math.round(silentMs / 1000),
     missingCopies: isScanning ? null : underReplicatedBlocks ?? null,
+    ...(usedBytes !== undefined && { usedBytes }),
     freeBytes: disks === undefined ? freeBytes ?? null : sumFreeBytes(disks),
     ...(disks !== undefined && { disks }),
     ...(version !== undefined && { version }),

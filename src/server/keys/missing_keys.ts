@@ -8,7 +8,6 @@ import { messageOf, unlessThrown } from "../../base/errors.ts";
 import type { Problem } from "../../base/problem.ts";
 import { quoteForShell } from "../../base/shell.ts";
 import { systemReason } from "../../base/start_error.ts";
-import { allUploads, allVersions } from "../../store/all_versions.ts";
 import { keyFilePath, readKeyFile } from "../../store/encryption/key_file.ts";
 import {
   changeKeyRecord,
@@ -19,9 +18,8 @@ import {
   UNKNOWN,
   withKeys,
 } from "../../store/encryption/key_record.ts";
-import { type MasterKey, MasterKeys } from "../../store/encryption/master_keys.ts";
-import { lacksMasterKey } from "../../store/encryption/object_key.ts";
-import type { ObjectMeta } from "../../store/object_store.ts";
+import type { MasterKey } from "../../store/encryption/master_keys.ts";
+import { findNeededKeys } from "../../store/needed_keys.ts";
 import { isDirectory, targetsOf } from "../../store/rules/replication_targets.ts";
 import type { Store } from "../../store/store.ts";
 import type { Config } from "../config/config.ts";
@@ -132,15 +130,8 @@ export class MissingKeys implements AsyncDisposable {
 
   /** Finds out which of the absent keys are needed, and removes the others from the record. */
   async #search({ absent, present }: KeyState): Promise<void> {
-    const keys = new MasterKeys(present);
-    const names = new Set<string>();
-    for await (const { encryption } of allMeta(this.#store)) {
-      this.#closing.signal.throwIfAborted();
-      if (encryption === undefined || names.has(encryption.keyId)) continue;
-      if (!await lacksMasterKey(encryption, keys)) continue;
-      names.add(encryption.keyId);
-      if (absent.every(({ name }) => names.has(name))) break;
-    }
+    const suspects = absent.map(({ name }) => name);
+    const names = await findNeededKeys(this.#store, present, suspects, this.#closing.signal);
     const needed = [...names].map((name) =>
       absent.find((entry) => entry.name === name) ??
         { fingerprint: UNKNOWN, flags: [], ...absent.find((it) => it.name === UNKNOWN), name }
@@ -210,17 +201,4 @@ function idOf({ fingerprint, name }: RecordedKey): string {
 function describeUnreadable(path: string, message: string, remedy: string): Problem[] {
   if (unlessThrown(Error, () => diskFiles.stat(path)) === undefined) return [];
   return [{ kind: "master-key-unreadable", subject: path, message, remedy }];
-}
-
-/** Yields the metadata of all uploads and versions. Throws if a bucket cannot be listed. */
-async function* allMeta(store: Store<unknown>): AsyncGenerator<ObjectMeta> {
-  const buckets = await store.listBuckets();
-  for (const { name } of buckets.filter(({ isMissing }) => !isMissing)) {
-    for await (const { meta } of allUploads(store, name)) yield meta;
-    for await (const versions of allVersions(store, name, { skipsHashing: true })) {
-      for (const it of versions) if (it.kind === "object") yield it.object.meta;
-    }
-  }
-  const missing = buckets.find(({ isMissing }) => isMissing);
-  if (missing !== undefined) throw new Error(`the bucket ${missing.name} is missing`);
 }

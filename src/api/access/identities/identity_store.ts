@@ -78,7 +78,10 @@ export class IdentityStore {
     const lacking = LACKING[hasClusterSecret ? "clusterSecret" : "secretKey"];
     this.#lockout =
       `IAM users cannot authenticate: their secret keys are encrypted with ${lacking}. ` +
-      "Restart with that value in ZS3_PREVIOUS_SECRET";
+      "Restart with that value in ZS3_PREVIOUS_SECRET" +
+      (hasClusterSecret
+        ? ". If another node already has a newer secret, switch to it instead"
+        : "");
     this.#store = store;
     this.#secrets = secrets;
     this.#log = log;

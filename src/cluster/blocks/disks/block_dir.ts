@@ -217,7 +217,11 @@ export class BlockDir implements BlockDisk {
       { ...this.#options.files, space: () => this.#measured },
       this.path,
     );
+    const { sharers } = this.#options;
     return {
+      get roomBytes() {
+        return Math.floor(reserve.roomBytes / sharers);
+      },
       get isFull() {
         return reserve.isFull;
       },

@@ -20,7 +20,9 @@ export interface DiskBlocksOptions extends BlockFilesOptions {
   /** The path of the index, if it is not in the `.index` folder of `dataDir`. */
   readonly indexPath?: string;
   /** The free-space check that runs before a block is written. */
-  readonly reserve?: Pick<DiskReserve, "isFull"> & { require(bytes: number): Promise<void> | void };
+  readonly reserve?: Pick<DiskReserve, "isFull" | "roomBytes"> & {
+    require(bytes: number): Promise<void> | void;
+  };
   /** Receives the errors of background work. */
   readonly onFault?: (what: string, error: unknown) => void;
   readonly openDatabase?: (path: string) => Database;
@@ -160,6 +162,10 @@ export class DiskBlocks implements DiskStore {
   /** See `BlockFiles.testFolders`. */
   testFolders(): Promise<string | undefined> {
     return this.#files.testFolders();
+  }
+
+  get roomBytes(): number | undefined {
+    return unlessUnavailable(() => this.#reserve?.roomBytes);
   }
 
   get isFull(): boolean {

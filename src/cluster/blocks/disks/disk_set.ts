@@ -163,6 +163,11 @@ export class DiskSet implements BlockStore {
     return stores.length > 0 && stores.every(({ isFull }) => isFull);
   }
 
+  get roomBytes(): number {
+    return this.#disks.filter(({ isDraining }) => !isDraining)
+      .reduce((sum, disk) => sum + (storeOf(disk)?.roomBytes ?? 0), 0);
+  }
+
   get generation(): number {
     return [...this.#disks, ...this.#drained]
       .reduce((sum, { generation }) => sum + generation, 0);

@@ -24,6 +24,7 @@ export type BlockExchangeOptions = SearchOptions & BlockPushesOptions & LocalBlo
   readonly placement: Pick<BlockPlacement, "isDraining">;
 };
 
+const NO_ROOM = "the remaining space is reserved for uploads (free some, or add a node)";
 const PROBE = { hashes: [], isProbe: true };
 
 export class BlockExchange {
@@ -154,13 +155,14 @@ export class BlockExchange {
     return decodeHashes((await this.#askRenew(member, data))["missing"], hashes.length);
   }
 
-  /** Returns the reason why the member accepts no blocks, if there is one. Throws PeerError. */
+  /** Returns the reason why the member accepts no copies, if there is one. Throws PeerError. */
   async refusalOn(member: MemberKey): Promise<string | undefined> {
-    const { outage } = await this.#askRenew(member, PROBE);
-    return typeof outage === "string" ? outage : undefined;
+    const { outage, roomBytes } = await this.#askRenew(member, PROBE);
+    if (typeof outage === "string") return outage;
+    return this.#options.placement.hasDrain && roomBytes === 0 ? NO_ROOM : undefined;
   }
 
-  /** Returns the member's `outage` and `isReconciling`, or undefined unless it answers promptly. */
+  /** Returns the member's state and space, or undefined unless it answers promptly. */
   async probe(member: MemberKey): Promise<Reply | undefined> {
     const { membership, peers } = this.#options;
     if (member === membership.self) return { data: await this.local.answerRenew(PROBE) };
@@ -191,8 +193,9 @@ export class BlockExchange {
       this.lost.add(hash);
       throw unavailable("Reading a block of the object", 0, result.asked, 1);
     }
-    const { membership, run } = this.#options;
-    if (this.#holders(hash).includes(membership.self)) {
+    const { membership, placement, run } = this.#options;
+    // During a drain only the repair makes copies, because it checks the room.
+    if (!placement.hasDrain && this.#holders(hash).includes(membership.self)) {
       run("storing a fetched block", () => this.local.store(hash, result.bytes, true));
     }
     return result.bytes;

@@ -151,9 +151,11 @@ export class BlockPushes {
     }
   }
 
-  /** Stores the block on one member, which may be this node. Throws PeerError. */
+  /** Stores a further copy on one member, which may be this node. Throws PeerError. */
   async storeOn(member: MemberKey, hash: string, bytes: Uint8Array<ArrayBuffer>): Promise<void> {
-    await this.#storeOn(member, this.#shipment([], 0, hash, bytes));
+    if (member === this.#options.membership.self) return this.#local.storeCopy(hash, bytes, true);
+    const { put, ...shipment } = this.#shipment([], 0, hash, bytes);
+    await this.#storeOn(member, { ...shipment, put: { ...put, data: { hash, isCopy: true } } });
   }
 
   /**

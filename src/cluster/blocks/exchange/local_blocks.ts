@@ -1,6 +1,7 @@
 /** Stores and leases blocks on this node, and answers the block messages of other nodes. */
 
 import { ignoreUnreadable } from "../../../base/disk/files.ts";
+import { S3Error } from "../../../base/errors.ts";
 import type { JsonObject } from "../../../base/json.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { Dht } from "../../dht/dht.ts";
@@ -9,13 +10,14 @@ import { decodeHash, decodeHashes, malformed } from "../../transport/message_fie
 import { type Message, PeerFault, type Reply } from "../../transport/transport.ts";
 import { type BlockStore, findHeld, findRefusal, withoutFiles } from "../block.ts";
 import type { Leases } from "../ledger/leases.ts";
-import { placeOfBlock } from "../placement/placement.ts";
+import { type BlockPlacement, placeOfBlock } from "../placement/placement.ts";
 import { NodeAudits, type NodeAuditsOptions } from "./node_audits.ts";
 
 export const HASHES_PER_MESSAGE_MAX = 10_000;
 
 export interface LocalBlocksOptions extends NodeAuditsOptions {
   readonly blocks: BlockStore;
+  readonly placement: Pick<BlockPlacement, "hasDrain">;
   readonly leases: Leases;
   readonly dht: Pick<Dht, "announce">;
   readonly counters: Counters;
@@ -28,6 +30,8 @@ export class LocalBlocks {
   readonly #options: LocalBlocksOptions;
   readonly #audits: NodeAudits;
   readonly #afterStore: AfterStore | undefined;
+  /** The size of the blocks that `storeCopy` is writing. */
+  #copyingBytes = 0;
 
   constructor(options: LocalBlocksOptions, afterStore?: AfterStore) {
     this.#afterStore = afterStore;
@@ -45,6 +49,16 @@ export class LocalBlocks {
     counters.add("blocks_stored");
     const pending = this.#afterStore?.(hash, bytes);
     if (pending) await pending;
+  }
+
+  /** Stores a copy that no upload waits for. Throws StorageFull if a drain has used its room. */
+  async storeCopy(hash: string, bytes: Uint8Array<ArrayBuffer>, isChecked: boolean): Promise<void> {
+    const { placement, blocks } = this.#options;
+    const isShort = placement.hasDrain && (blocks.roomBytes ?? Infinity) <= this.#copyingBytes;
+    if (isShort) throw new S3Error("StorageFull");
+    const { length } = bytes;
+    this.#copyingBytes += length;
+    await this.store(hash, bytes, isChecked).finally(() => this.#copyingBytes -= length);
   }
 
   /** The handlers of the block messages, by message kind. */
@@ -72,7 +86,8 @@ export class LocalBlocks {
       throw new PeerFault("malformed", "the block is empty or too large");
     }
     try {
-      await this.store(hash, body, bodyHash === hash);
+      if (data["isCopy"] === true) await this.storeCopy(hash, body, bodyHash === hash);
+      else await this.store(hash, body, bodyHash === hash);
     } catch (cause) {
       // The block store throws TypeError when the bytes do not match the hash.
       if (cause instanceof TypeError) throw malformed("a block that matches its hash");
@@ -90,7 +105,8 @@ export class LocalBlocks {
     // The health check uses this message because every release answers it.
     if (data["isProbe"] === true) {
       const outage = findRefusal(blocks) ?? null;
-      return { missing: [], outage, ...(blocks.isReconciling && { isReconciling: true }) };
+      const space = { usedBytes: blocks.stats().bytes, roomBytes: blocks.roomBytes ?? null };
+      return { missing: [], outage, ...space, isReconciling: blocks.isReconciling === true };
     }
     const isPeek = data["isPeek"] === true;
     if (!isPeek) hashes.forEach((hash) => leases.renew(hash));

@@ -9,9 +9,12 @@
 
 import { eachLimited } from "../../../base/async/concurrency.ts";
 import type { Timers } from "../../../base/async/timers.ts";
+import type { Store } from "../../../store/store.ts";
 import type { MemberKey } from "../../members/member.ts";
 import type { Peers } from "../../members/peers.ts";
-import type { DrainProgress } from "../../members/removal.ts";
+import { listLastKeys } from "../../members/peer_keys.ts";
+import type { QuorumTerms } from "../../members/quorum_terms.ts";
+import { type DrainProgress, requireRoom } from "../../members/removal.ts";
 import { ignoreUnavailable, succeeds } from "../../members/unavailable.ts";
 import type { BlockStore } from "../block.ts";
 import type { BlockExchange } from "../exchange/block_exchange.ts";
@@ -28,8 +31,9 @@ export interface DrainOptions {
   readonly placement: Pick<BlockPlacement, "homes" | "rank" | "epoch" | "isDraining">;
   readonly references: Pick<References, "find" | "catchUp">;
   readonly blocks: BlockStore;
-  readonly exchange: Pick<BlockExchange, "missingOn" | "refusalOn" | "copyTo">;
-  readonly peers: Pick<Peers, "describe">;
+  readonly exchange: Pick<BlockExchange, "missingOn" | "refusalOn" | "copyTo" | "probe">;
+  readonly peers: Pick<Peers, "ask" | "describe">;
+  readonly terms: QuorumTerms;
   readonly timers: Timers;
   readonly signal: AbortSignal;
 }
@@ -47,6 +51,8 @@ interface Pass {
 }
 
 export class Drain {
+  /** The store whose objects may need this node's master keys. */
+  store: Store<unknown> | undefined;
   readonly #options: DrainOptions;
   #last: DrainProgress & { readonly layout: string } | undefined;
   #nextPassMs = 0;
@@ -73,7 +79,7 @@ export class Drain {
 
   /**
    * Returns the result of the last pass, of a member or else of a former one. The count is null if
-   * the placement or a disk has changed since, or if only unreadable disks may have blocks left.
+   * the placement or a disk has changed since, or if only master keys or unreadable disks are left.
    */
   findProgress(isMember = true): DrainProgress {
     const { blocksLeft, waitsFor } = this.#findLastPass(isMember);
@@ -100,10 +106,24 @@ export class Drain {
     // The checks of a final pass cost a file lookup and a write for every copy of every block.
     if (left === 0 && isMember) left = await this.#makePass(true);
     if (left === undefined) return;
-    const waitsFor = left > 0 && isMember ? await this.#listWaits() : [];
-    this.#last = { layout, blocksLeft: left, waitsFor };
+    const waitsFor = isMember ? await (left > 0 ? this.#listWaits() : this.#listKeyWaits()) : [];
+    this.#last = { layout, blocksLeft: left === 0 && waitsFor.length > 0 ? null : left, waitsFor };
     // The counting must leave at least half of the time to the copying.
     this.#nextPassMs = 2 * timers.elapsed() - startMs;
+  }
+
+  /** See `requireRoom`. Checks nothing if a node does not report its space, as in 0.9.0. */
+  async requireRoom<Node extends { readonly member: MemberKey }>(
+    running: readonly Node[],
+    remaining: readonly Node[],
+  ): Promise<void> {
+    const { exchange, terms } = this.#options;
+    const spaces = await Promise.all(running.map(async (node) => {
+      const { usedBytes, roomBytes } = (await exchange.probe(node.member))?.data ?? {};
+      if (typeof usedBytes !== "number" || typeof roomBytes !== "number") return undefined;
+      return { usedBytes, roomBytes, isLeaving: !remaining.includes(node) };
+    }));
+    if (spaces.every((space) => space !== undefined)) requireRoom(spaces, terms.replicas);
   }
 
   /** Implements `CountNeeded` for a former member. Throws ServiceUnavailable. */
@@ -190,6 +210,16 @@ export class Drain {
 
   #copiesNeeded(): number {
     return Math.max(1, this.#options.placement.homes(ANY_PLACE).length);
+  }
+
+  async #listKeyWaits(): Promise<string[]> {
+    const { placement, peers, signal } = this.#options;
+    if (this.store === undefined) return [];
+    const names = await listLastKeys(this.store, peers, placement.rank(ANY_PLACE), signal);
+    return names.map((name) =>
+      `a remaining node with the master key ${name}, which objects need (give all nodes the same ` +
+      "ZS3_ENCRYPTION_KEYS, and restart them one by one)"
+    );
   }
 
   async #listWaits(): Promise<string[]> {

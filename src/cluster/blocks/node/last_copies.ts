@@ -2,7 +2,7 @@
 
 import type { Timers } from "../../../base/async/timers.ts";
 import type { MemberKey } from "../../members/member.ts";
-import type { BlockCount, LossCount } from "../../members/removal.ts";
+import type { LossCount } from "../../members/removal.ts";
 import type { BlockRef } from "../block.ts";
 import type { BlockExchange } from "../exchange/block_exchange.ts";
 import { hashBatches, type References } from "../references.ts";
@@ -25,32 +25,14 @@ export type ListReferenced = Parameters<typeof hashBatches>[0];
 /** Yields the block lists of all object versions, in batches. */
 export type ListObjects = () => AsyncIterable<readonly { readonly blocks: readonly BlockRef[] }[]>;
 
-/** Works like `countAbsent`, and also counts the objects that contain an absent block. */
+/** Counts the blocks that none of `members` has, and their objects. Throws ServiceUnavailable. */
 export async function countLoss(
-  options: LastCopiesOptions,
+  { references, exchange, timers, signal }: LastCopiesOptions,
   members: readonly MemberKey[],
   list: ListReferenced,
   listObjects: ListObjects,
 ): Promise<LossCount> {
   const traced = new Set<string>();
-  const counted = await countAbsent(options, members, list, (hash) => {
-    if (traced.size < TRACED_BLOCKS_MAX) traced.add(hash);
-  });
-  let objects = 0;
-  for await (const batch of traced.size > 0 ? listObjects() : []) {
-    requireRunning(options.signal);
-    objects += batch.filter(({ blocks }) => blocks.some(({ hash }) => traced.has(hash))).length;
-  }
-  return { ...counted, objects, isPartial: traced.size < counted.absent };
-}
-
-/** Counts the referenced blocks that none of `members` has. Throws ServiceUnavailable. */
-export async function countAbsent(
-  { references, exchange, timers, signal }: LastCopiesOptions,
-  members: readonly MemberKey[],
-  list: ListReferenced,
-  onAbsent?: (hash: string) => void,
-): Promise<BlockCount> {
   const counted = { absent: 0, total: 0 };
   for await (const hashes of hashBatches(list, timers, COUNT_BATCH_BLOCKS)) {
     requireRunning(signal);
@@ -70,9 +52,14 @@ export async function countAbsent(
     }
     for (const hash of absent.length > 0 ? await references.find(absent) : []) {
       counted.absent++;
-      onAbsent?.(hash);
+      if (traced.size < TRACED_BLOCKS_MAX) traced.add(hash);
     }
     counted.total += hashes.length;
   }
-  return counted;
+  let objects = 0;
+  for await (const batch of traced.size > 0 ? listObjects() : []) {
+    requireRunning(signal);
+    objects += batch.filter(({ blocks }) => blocks.some(({ hash }) => traced.has(hash))).length;
+  }
+  return { ...counted, objects, isPartial: traced.size < counted.absent };
 }

@@ -27,9 +27,9 @@ import { Leases } from "../ledger/leases.ts";
 import { Ledger, openMemoryLedger } from "../ledger/ledger.ts";
 import { REPAIR_DELAY_MS } from "../upkeep/repair_queue.ts";
 import { withRoomGate } from "../exchange/room_gate.ts";
-import type { BlockCount, LossCount } from "../../members/removal.ts";
+import type { LossCount } from "../../members/removal.ts";
 import { Drain } from "./drain.ts";
-import { countAbsent, countLoss, type ListObjects, type ListReferenced } from "./last_copies.ts";
+import { countLoss, type ListObjects, type ListReferenced } from "./last_copies.ts";
 import { checkStop, type StopQuestion, type StopVerdict } from "./stop_check.ts";
 import { Upkeep, type UpkeepOptions } from "../upkeep/upkeep.ts";
 import { isIndexShared } from "../references.ts";
@@ -133,6 +133,7 @@ export class NodeCore {
     const { exchange, intake, peers, run } = this;
     const blobs = new BlockBlobs({ exchange, intake, prepare, onDamaged: this.#options.onDamaged });
     const store = new Store(index, blobs, new MasterKeys(this.#options.encryptionKeys ?? []));
+    this.drain.store = store;
     return {
       store,
       listening: new EventSubscriptions({ ...this.#options, peers, run, local: store.listeners }),
@@ -149,12 +150,6 @@ export class NodeCore {
   checkStop(question: StopQuestion): Promise<StopVerdict> {
     const { exchange, peers, background: { signal } } = this;
     return checkStop({ ...this.#options, exchange, peers, signal }, question);
-  }
-
-  /** See last_copies.ts. */
-  countAbsent(members: readonly MemberKey[], list: ListReferenced): Promise<BlockCount> {
-    const { exchange, background: { signal } } = this;
-    return countAbsent({ ...this.#options, exchange, signal }, members, list);
   }
 
   /** See last_copies.ts. */
