@@ -25,11 +25,11 @@ import { pathToKey } from "../../standalone/files/key_path.ts";
 import type { Transfer } from "../print.ts";
 import { callAdminEndpoint, postCommand, streamAdminEndpoint } from "./admin_client.ts";
 import { listStates } from "./restore_list.ts";
+import { withPatience } from "../../jobs/remote/patience.ts";
+import { ProgressView } from "../../base/progress_view.ts";
 
 /** The number of changes that are listed before the question. `--dry-run` lists all. */
 const PREVIEW_LINES_MAX = 20;
-/** The interval of the progress lines, which replace the bar outside a terminal. */
-const PROGRESS_LINE_MS = 10_000;
 /** The code with which a shell reports SIGINT. */
 const INTERRUPTED_EXIT_CODE = 130;
 const VERBS = { added: "add", replaced: "replace", removed: "remove", unchanged: "keep" };
@@ -126,7 +126,8 @@ async function run(config: Config, restore: RestoreConfig, emit: Emit): Promise<
     const { isInUse, requireSeparate, restoreFiles } = await import(
       "../../server/recovery/restore.ts"
     );
-    const copy = { config, target: config.remote.target };
+    const remark = (message: string): Promise<void> => emit({ kind: "remark", message });
+    const copy = { config, target: withPatience(config.remote.target, remark) };
     requireSeparate(copy, to);
     // A busy server never closes its mirror, so only that server can read it.
     const isServed = isInUse(copy) && await isServersTarget(config, request);
@@ -172,8 +173,6 @@ class RestoreView implements Disposable {
   readonly #transfer: Transfer;
   readonly #restore: RestoreConfig;
   readonly #bar = new ProgressBar(Deno.stderr);
-  /** The size of the restore, if a preview has determined it. */
-  #totalBytes: number | undefined;
 
   constructor(transfer: Transfer, restore: RestoreConfig) {
     this.#transfer = transfer;
@@ -186,21 +185,18 @@ class RestoreView implements Disposable {
 
   /** Returns the receiver of one run's events, which lists up to `linesMax` changes. */
   follow(linesMax: number): Emit {
-    let [files, keys, done, printedMs] = [0, 0, 0, performance.now()];
+    const { config: { check: { isJson } }, log } = this.#transfer;
+    const view = new ProgressView(this.#bar, isJson ? undefined : (line) => log.notice(line));
+    let [files, keys] = [0, 0];
     return (event) => {
       if (event.kind === "remark") this.#print(event.message);
-      if (event.kind === "progress") [done, keys] = [event.bytes, event.keys ?? keys];
       if (event.kind === "change" && files++ < linesMax) {
         this.#print(`${VERBS[event.action]} ${this.#restore.bucket}/${event.key}`);
       }
-      const note = `${count(keys, "key")} checked, ${files} changed, ${count(done, "byte")}`;
-      const isDue = event.kind === "progress" && performance.now() - printedMs >= PROGRESS_LINE_MS;
-      if (isDue && !this.#bar.isShown && !this.#transfer.config.check.isJson) {
-        this.#transfer.log.notice(note);
-        printedMs = performance.now();
+      if (event.kind === "progress") {
+        keys = event.keys ?? keys;
+        view.show(`${count(keys, "key")} checked, ${files} changed`, event.bytes, event.totalBytes);
       }
-      if (this.#totalBytes === undefined) this.#bar.showText(note);
-      else this.#bar.show({ done, total: this.#totalBytes }, note);
       return Promise.resolve();
     };
   }
@@ -211,7 +207,6 @@ class RestoreView implements Disposable {
     const { atMs } = this.#restore;
     const at = atMs === undefined ? undefined : new Date(atMs).toISOString();
     const account = new Account(undefined, report.account);
-    this.#totalBytes = bytes;
     this.#bar.erase();
     if (this.#transfer.config.check.isJson) {
       this.#transfer.print(JSON.stringify({ ...report, at, isDryRun }));

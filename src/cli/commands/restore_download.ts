@@ -36,7 +36,7 @@ export async function download(
   ask: AskServer,
 ): Promise<RestoreReport> {
   const request = { ...selection, isDownload: true };
-  const resumeAt = await planDownload(to, request, ask);
+  const { resumeAt, totalBytes } = await planDownload(to, request, ask);
   if (request.isDryRun) return await ask({ ...request, resumeAt }, emit);
   using _folders = fillFolders(to);
   const arrivals = new Map<string, Arrival>();
@@ -49,6 +49,7 @@ export async function download(
         }
         return;
       }
+      if (event.kind === "progress") return await emit({ ...event, totalBytes });
       if (event.kind === "file") return void arrivals.set(event.file.key, receive(to, event.file));
       if (event.kind !== "bytes" && event.kind !== "end") return await emit(event);
       const arrival = arrivals.get(event.key);
@@ -67,8 +68,12 @@ export async function download(
   }
 }
 
-/** Checks the space and the files of an earlier run. Returns the first key that is needed. */
-async function planDownload(to: string, request: FolderRequest, ask: AskServer): Promise<string> {
+/** Checks the space and the files of an earlier run. `resumeAt` is the first needed key. */
+async function planDownload(
+  to: string,
+  request: FolderRequest,
+  ask: AskServer,
+): Promise<{ resumeAt: string; totalBytes: number }> {
   let lacking: string | undefined;
   let [last, bytes] = ["", 0];
   const { account } = await ask({ ...request, isDryRun: true }, async (event) => {
@@ -81,8 +86,8 @@ async function planDownload(to: string, request: FolderRequest, ask: AskServer):
   });
   await requireSpace([[to, bytes]], "or use another --to");
   // A key that this run has missed could otherwise pass for a file that is present.
-  if (account.failed + account.leftOut > 0 || !diskFiles.stat(resolveAbsolute(to))) return "";
-  return lacking ?? `${last}\0`;
+  const isFromStart = account.failed + account.leftOut > 0 || !diskFiles.stat(resolveAbsolute(to));
+  return { resumeAt: isFromStart ? "" : lacking ?? `${last}\0`, totalBytes: bytes };
 }
 
 function receive(to: string, file: PlainFile): Arrival {

@@ -27,14 +27,16 @@ import {
 } from "../../server/deployments/unfinished_imports.ts";
 import { describeCompleteness } from "../../jobs/restore/plan/restore_contract.ts";
 import type { Transfer } from "../print.ts";
+import { withPatience } from "../../jobs/remote/patience.ts";
+import { ProgressView } from "../../base/progress_view.ts";
 
 /** Restores one bucket, or the whole server, from the copy that `--from` names. */
 export async function restoreInto(transfer: Transfer, bucket: string | undefined): Promise<number> {
   const { config, config: { remote } } = transfer;
   if (remote === undefined) throw new TypeError("the command names no copy");
   const { kindOf } = await import("../../server/recovery/restore.ts");
-  const copy = { config, target: remote.target };
   return await importInto(transfer, async (open, run) => {
+    const copy = { config, target: withPatience(remote.target, run.print) };
     let opened: ImportDestination | undefined;
     const openAndKeep = async () => opened = await open();
     const totals = await kindOf(copy.target).restore(copy, bucket, openAndKeep, run);
@@ -96,7 +98,8 @@ export async function runImport<Totals extends object>(
     else printResult(line);
   };
   const account = new Account(isJson ? undefined : print);
-  const run: ImportRun = { account, bar, print, deletes: config.importDeletes };
+  const view = new ProgressView(bar, isJson ? undefined : (line) => log.notice(line));
+  const run: ImportRun = { account, bar, view, print, deletes: config.importDeletes };
   const totals = await whileUnfinished(config, account, (begin) => work(run, begin));
   bar.erase();
   printResult(

@@ -30,6 +30,7 @@ import { closeToOthers } from "../../server/recovery/destination.ts";
 import { importServer } from "./server_import.ts";
 import { importInto, runImport } from "./import_run.ts";
 import type { Transfer } from "../print.ts";
+import { withPatience } from "../../jobs/remote/patience.ts";
 
 /** Copies the whole store into a standalone data directory. Returns the exit code. */
 export async function exportStore(kind: DeploymentKind, transfer: Transfer): Promise<number> {
@@ -56,7 +57,10 @@ export async function importData(transfer: Transfer): Promise<number> {
   if (config.remote !== undefined) {
     const { target } = config.remote;
     const { importRemote } = await import("./import_remote.ts");
-    return await importInto(transfer, (open, run) => importRemote(target, open, run));
+    return await importInto(
+      transfer,
+      (open, run) => importRemote(withPatience(target, run.print), open, run),
+    );
   }
   const kind = await findDeploymentKind(config);
   const target = kind.isOfflineLocal ? await prepareDataDir(config.dataDir) : undefined;

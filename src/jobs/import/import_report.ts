@@ -9,6 +9,7 @@ import { NULL_VERSION, publicVersionId } from "../../store/version_id.ts";
 import type { Account } from "../account.ts";
 import { RemoteError } from "../remote/remote_error.ts";
 import { ImportStopped } from "./import_contract.ts";
+import type { ProgressView } from "../../base/progress_view.ts";
 
 /** The settings and the outputs that all steps of one import share. */
 export interface ImportRun {
@@ -16,6 +17,8 @@ export interface ImportRun {
   readonly bar:
     & Pick<ProgressBar, "show" | "erase">
     & Partial<Pick<ProgressBar, "isShown" | "showText">>;
+  /** The display of a restore's progress, which draws on `bar`. */
+  readonly view?: ProgressView;
   /** Prints a remark that concerns no item of the source. */
   readonly print: (line: string) => void;
   /** Whether to delete the versions that the source does not have. */

@@ -21,6 +21,7 @@ import type { ProbedCapability } from "./round_trip.ts";
 import { TargetKnowledge } from "./target_knowledge.ts";
 import { parseTargetUrl } from "./target_url.ts";
 import { Throttle } from "./throttle.ts";
+import type { Patience } from "./patience.ts";
 
 const REMOTE_STREAM_CONCURRENCY = 4; // objects per target that are too large to buffer
 
@@ -32,6 +33,8 @@ export interface RemoteTarget extends Credentials {
   readonly capabilities?: Capabilities | undefined;
   /** The key of an encrypted copy, in its canonical form. It must never be logged. */
   readonly recoveryKey?: string | undefined;
+  /** Present during a restore or an import. */
+  readonly patience?: Patience | undefined;
 }
 
 export interface RemoteOptions {

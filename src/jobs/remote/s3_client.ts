@@ -35,6 +35,7 @@ import type { Seal } from "./seal/seal.ts";
 import { type Credentials, encodeQuery, RequestSigner } from "./sign_request.ts";
 import type { Throttle } from "./throttle.ts";
 import { Uplink } from "./uplink.ts";
+import type { Patience } from "./patience.ts";
 
 const REMOTE_IDLE_MS = 60_000; // a connection without any traffic for this long has failed
 /** The largest XML response. A list page of 1,000 percent-encoded keys takes up to 4 MiB. */
@@ -56,6 +57,7 @@ export interface Endpoint extends Credentials {
   readonly throttle?: Throttle | undefined;
   /** Returns whether the server may reorder two quick writes of one name. */
   readonly reordersWrites?: () => boolean;
+  readonly patience?: Patience | undefined;
 }
 
 /** The deviations of a server that a client has learned from its responses. */
@@ -113,6 +115,7 @@ export class S3Client implements Disposable {
   readonly #idleMs: number;
   readonly #isInsecure: boolean;
   readonly #reordersWrites: () => boolean;
+  readonly #patience: Patience | undefined;
   #agent: http.Agent | undefined;
   /** Aborts each running request. In Deno 2.9, destroying the agent misses reused connections. */
   readonly #running = new Set<(reason: Error) => void>();
@@ -128,6 +131,7 @@ export class S3Client implements Disposable {
     this.#idleMs = idleMs;
     this.#isInsecure = endpoint.isInsecure === true;
     this.#reordersWrites = endpoint.reordersWrites ?? (() => false);
+    this.#patience = endpoint.patience;
     this.dialect = dialect ?? {
       route: firstRoute(this.#url.host, endpoint.region),
       uplink: new Uplink(systemTimers),
@@ -184,7 +188,7 @@ export class S3Client implements Disposable {
     try {
       const listing = { method: "GET", bucket, query: { prefix, "max-keys": "1" } } as const;
       const request = this.dialect.seal?.sealListing(listing) ?? listing;
-      using response = await this.#retry(request, () => this.#route(request, trial));
+      using response = await this.#retryBriefly(() => this.#route(request, trial));
       // A server that ignores the host answers with its list of buckets.
       if (findRoot(await readText(response))?.name !== "ListBucketResult") return false;
     } catch (error) {
@@ -195,9 +199,15 @@ export class S3Client implements Disposable {
     return true;
   }
 
-  async #retry<T>({ isSingleAttempt }: RemoteRequest, attempt: () => Promise<T>): Promise<T> {
+  #retry<T>({ isSingleAttempt }: RemoteRequest, attempt: () => Promise<T>): Promise<T> {
+    if (isSingleAttempt) return attempt();
     const { signal } = this.#closing;
-    for (const delayMs of isSingleAttempt ? [] : REMOTE_RETRY_DELAYS_MS) {
+    return this.#retryBriefly(() => this.#patience?.retry(attempt, signal) ?? attempt());
+  }
+
+  async #retryBriefly<T>(attempt: () => Promise<T>): Promise<T> {
+    const { signal } = this.#closing;
+    for (const delayMs of REMOTE_RETRY_DELAYS_MS) {
       try {
         return await attempt();
       } catch (error) {
@@ -210,7 +220,7 @@ export class S3Client implements Disposable {
   }
 
   #isTransient(error: unknown): boolean {
-    if (!(error instanceof RemoteError)) return false;
+    if (!(error instanceof RemoteError) || this.#patience?.hasEnded) return false;
     if (error.code !== "Unreachable") {
       return TRANSIENT_STATUSES.includes(error.status ?? 0) || error.code === "RequestTimeout";
     }
@@ -304,7 +314,8 @@ export class S3Client implements Disposable {
     }
     for (let attempt = 1;; attempt++) {
       const { route } = dialect;
-      const response = await this.#send(request, route, turn?.drainMs ?? 0).catch((error) => {
+      const send = () => this.#send(request, route, turn?.drainMs ?? 0);
+      const response = await (this.#patience?.pace(send, signal) ?? send()).catch((error) => {
         pacing.noteSent(request);
         throw error;
       });

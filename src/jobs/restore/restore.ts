@@ -34,6 +34,8 @@ export interface RestoreOptions {
   readonly isDryRun?: boolean | undefined;
   readonly emit?: Emit | undefined;
   readonly account?: Account;
+  /** An estimate of the size of all selected objects, including the unchanged ones. */
+  readonly selectedBytes?: number | undefined;
   /** Whether a failure of the destination stops the restore, and not only one task. */
   readonly stopsOnError?: boolean;
   /** Whether the source is a running cluster, whose clients may delete objects. */
@@ -72,6 +74,7 @@ export class Restore {
   lacksContent = false;
   readonly #options: RestoreOptions;
   #transferredBytes = 0;
+  #unchangedBytes = 0;
   #reportedBytes = 0;
   #reportedMs = performance.now();
   #visitedKeys = 0;
@@ -220,7 +223,10 @@ export class Restore {
     if (olderMs !== undefined) totals.older++;
     totals.olderMs = Math.max(totals.olderMs, olderMs ?? 0);
     if (step.action === "update") this.updated++;
-    if (!("saves" in step) || step.action === "update") return void totals.unchanged++;
+    if (!("saves" in step) || step.action === "update") {
+      this.#unchangedBytes += size;
+      return void totals.unchanged++;
+    }
     const action = present === undefined ? "added" : "replaced";
     const freedBytes = present === undefined || present.keptIn === "versions" ? 0 : present.size;
     totals[action]++;
@@ -259,7 +265,9 @@ export class Restore {
     this.#reportedBytes = this.#transferredBytes;
     this.#reportedMs = performance.now();
     const progress = { bytes: this.#reportedBytes, keys: this.#visitedKeys };
-    await this.#options.emit?.({ kind: "progress", ...progress });
+    const totalBytes = (this.#options.selectedBytes ?? Infinity) - this.#unchangedBytes;
+    const total = totalBytes < Infinity && { totalBytes };
+    await this.#options.emit?.({ kind: "progress", ...progress, ...total });
   }
 }
 

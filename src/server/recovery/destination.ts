@@ -22,6 +22,7 @@ import type { BucketInfo } from "../../store/object_store.ts";
 import type { ReplicationTarget } from "../../store/rules/replication_targets.ts";
 import type { Store } from "../../store/store.ts";
 import type { Config } from "../config/config.ts";
+import type { Patience } from "../../jobs/remote/patience.ts";
 
 /** The copy that `--from` names, and the settings of the command. */
 export interface NamedCopy {
@@ -44,6 +45,7 @@ export interface OwnCopy {
   /** The time up to which the target has received all selected changes. */
   readonly sentMs: number;
   readonly signal?: AbortSignal | undefined;
+  readonly patience?: Patience | undefined;
 }
 
 /** Returns the destination for one run. It saves whatever it replaces in the data directory. */

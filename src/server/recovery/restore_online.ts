@@ -7,6 +7,7 @@ import { StartError } from "../../base/start_error.ts";
 import type {
   Emit,
   FolderRequest,
+  RestoreEvent,
   RestoreReport,
   Selection,
 } from "../../jobs/restore/plan/restore_contract.ts";
@@ -38,6 +39,7 @@ import { requireBucket } from "../../store/find_object.ts";
 import { limitCopy, limitDownload, limitWriter } from "./user_limits.ts";
 import { formatBytes } from "../../base/quantities.ts";
 import { queryStat } from "../../base/disk/disk_queries.ts";
+import { Patience } from "../../jobs/remote/patience.ts";
 
 export interface OnlineOptions extends Pick<PathRestore, "trustsVersions"> {
   readonly access: PastAccess;
@@ -49,7 +51,7 @@ export interface OnlineOptions extends Pick<PathRestore, "trustsVersions"> {
 export async function restoreOnline(
   server: RunningServer,
   request: FolderRequest,
-  emit: Emit,
+  send: Emit,
   options: OnlineOptions,
 ): Promise<RestoreReport> {
   const { store, config: { dataDir, encryptionKeys } } = server;
@@ -70,12 +72,13 @@ export async function restoreOnline(
     // The remedy names a path only for a missing disk, which was refused above for other users.
     throw refusal(`${name} is served readonly: ${remedy}`);
   }
-  let copies = await listCopies(server, bucket, request);
+  const { emit, patience } = reportWaits(send);
+  let copies = await listCopies(server, bucket, request, patience);
   const isWatched = copies[0]?.unsent?.isWatched;
   if (recovery !== undefined && !bucket.isMissing && request.atMs !== undefined && !isWatched) {
     // A listing queues the changes by hand that no search has found yet, which the copies lack.
     for await (const _ of allVersions(store, name, { prefix: request.path, skipsHashing: true }));
-    copies = await listCopies(server, bucket, request);
+    copies = await listCopies(server, bucket, request, patience);
   }
   const hasVersions = bucket.versioning !== undefined && !bucket.isMissing && !targetId;
   if (copies.length === 0 && !hasVersions) {
@@ -110,6 +113,15 @@ export async function restoreOnline(
   return await restoreInPlace(server, bucket, restore, options);
 }
 
+/** Repeats the last progress during each wait, because only an event notices a cancellation. */
+function reportWaits(send: Emit): { emit: Emit; patience: Patience } {
+  let progress: RestoreEvent = { kind: "progress", bytes: 0 };
+  return {
+    emit: (event) => send(event.kind === "progress" ? progress = event : event),
+    patience: new Patience((message) => send(message ? { kind: "remark", message } : progress)),
+  };
+}
+
 async function restoreInPlace(
   server: RunningServer,
   bucket: BucketInfo,
@@ -141,6 +153,7 @@ async function restoreInPlace(
       `${savedBytes > 0 ? saving : ""}or use --to with another disk`,
     );
   };
+  let totalBytes = 0;
   if (!request.isDryRun) {
     const writer = limitWriter(
       new StoreWriter({ ...options, trustsRecords: true }),
@@ -151,11 +164,13 @@ async function restoreInPlace(
     const emitProgress: Emit = (it) => it.kind === "progress" ? emit(it) : Promise.resolve();
     const planned = await run({ ...plan, emit: emitProgress });
     await requireRoom(planned);
+    totalBytes = planned.bytes;
     onPlan?.(planned.added + planned.replaced + planned.removed);
   }
   const report = await run({
     ...restore,
     writer,
+    emit: (event) => emit(event.kind === "progress" ? { ...event, totalBytes } : event),
     findAlias: folder ? (key) => findAlias(folder, key) : undefined,
   }).finally(() => request.isDryRun || recovery?.closeFolders(name));
   if (request.isDryRun) await requireRoom(report);
@@ -231,21 +246,27 @@ async function findAlias(folder: string, key: string): Promise<string | undefine
   return isTaken ? keyToAliasPath(key) : undefined;
 }
 
-/** Returns the copies in the order of their use, with those last that lack unknown changes. */
+/**
+ * Returns the copies in the order of their use, with those last that lack unknown changes. Only the
+ * last copy on S3 gets `patience`, because the next copy takes over from any other.
+ */
 export async function listCopies(
   server: RunningServer,
   info: BucketInfo,
   request: Omit<FolderRequest, "isDryRun">,
+  patience?: Patience,
 ): Promise<Copy[]> {
   const { bucket, path, targetId, atMs = Infinity } = request;
   const askedMs = Math.min(Date.now(), atMs);
   const reports = await server.replication.report(bucket);
   const [current, behind]: [Copy[], Copy[]] = [[], []];
-  for (const target of chooseTargets(info, targetId)) {
+  const targets = chooseTargets(info, targetId);
+  for (const target of targets) {
     const report = reports.find(({ id }) => id === target.id);
     const unsent = await findUnsentChanges(server.store, { bucket, target, report }, path, atMs);
     const sentMs = unsent.keys.values().reduce((ms, it) => Math.min(ms, it.firstMs - 1), askedMs);
-    const copy = copyOf({ server, info, target, sentMs }, request);
+    const waiting = target === targets.at(-1) && { patience };
+    const copy = copyOf({ server, info, target, sentMs, ...waiting }, request);
     (unsent.hasOthers ? behind : current).push({ ...copy, unsent });
   }
   return [...current, ...behind];

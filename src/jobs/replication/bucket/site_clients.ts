@@ -3,17 +3,19 @@
 import { LRUCache } from "lru-cache";
 import { S3Error } from "../../../base/errors.ts";
 import type { ReplicationTarget } from "../../../store/rules/replication_targets.ts";
-import { RemoteBucket } from "../../remote/remote_bucket.ts";
+import { RemoteBucket, type RemoteTarget } from "../../remote/remote_bucket.ts";
 import {
   type CredentialCipher,
   parseCredentials,
   type TargetSpec,
 } from "../targets/target_store.ts";
 
-type TargetAccess = Pick<
-  ReplicationTarget,
-  "url" | "region" | "bytesPerSecond" | "sealed" | "capabilities"
->;
+type TargetAccess =
+  & Pick<
+    ReplicationTarget,
+    "url" | "region" | "bytesPerSecond" | "sealed" | "capabilities"
+  >
+  & Pick<RemoteTarget, "patience">;
 
 const UNREADABLE = "the target's credentials are encrypted with an earlier secret key of the " +
   "administrator, or an earlier cluster secret: restart with that value in ZS3_PREVIOUS_SECRET, " +
@@ -43,7 +45,7 @@ export class SiteClients {
     const sharesWith = this.#shared.get(settings) ??
       new RemoteBucket({ ...access, url: this.#url }, { bytesPerSecond });
     this.#shared.set(settings, sharesWith);
-    return new RemoteBucket(access, { signal, sharesWith });
+    return new RemoteBucket({ ...access, patience: target.patience }, { signal, sharesWith });
   }
 }
 

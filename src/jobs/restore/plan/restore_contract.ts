@@ -118,7 +118,13 @@ export type RestoreEvent =
   /** A subfolder whose keys a listing has skipped. */
   | { readonly kind: "subfolder"; readonly key: string }
   | { readonly kind: "listed" }
-  | { readonly kind: "progress"; readonly bytes: number; readonly keys?: number }
+  | {
+    readonly kind: "progress";
+    /** The bytes that have been transferred, and an estimate of all that need a transfer. */
+    readonly bytes: number;
+    readonly totalBytes?: number;
+    readonly keys?: number;
+  }
   | { readonly kind: "remark"; readonly message: string }
   | { readonly kind: "error"; readonly message: string }
   | { readonly kind: "done"; readonly report: RestoreReport };
