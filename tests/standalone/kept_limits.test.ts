@@ -1,52 +1,67 @@
 import { assertEquals } from "@std/assert";
 import { DAY_MS } from "../../src/base/quantities.ts";
 import { type KeptTime, stampOf } from "../../src/standalone/maintenance/kept_folder.ts";
-import { selectKept, sizeLimitOf } from "../../src/standalone/maintenance/kept_limits.ts";
+import { limitOf, selectKept } from "../../src/standalone/maintenance/kept_limits.ts";
 
 const GB = 1e9;
 
-/** Returns what remains after ten nightly backups of 11 GB, as `DAY/BUCKET/PATH`. */
+/** Simulates ten nightly backups of files with these sizes in GB, and returns the kept paths. */
 function remaining(
-  lostOn: (day: number) => Record<string, number>,
-  unfinished: string[] = [],
+  diskGB: number,
+  disk: "the server's" | "another",
+  filesOn: (night: number) => Record<string, number>,
 ): string[] {
+  const bytesOn = (night: number) => Object.values(filesOn(night)).reduce((a, b) => a + b, 0) * GB;
   let times: KeptTime[] = [];
-  for (let day = 0; day < 10; day++) {
-    const files = Object.entries(lostOn(day)).map(([path, size]) => {
-      const stat = { kind: "file", size, mtimeMs: 0, dev: 0, ino: 0 } as const;
-      return { from: day + path, path, stat, hash: undefined };
+  for (let night = 1; night < 10; night++) {
+    const files = Object.entries(filesOn(night - 1)).filter(([path]) => !(path in filesOn(night)))
+      .map(([path, size]) => fileOf(path, size * GB));
+    times.push({ stamp: stampOf(night * DAY_MS), backupBytes: bytesOn(night - 1), files });
+    const limit = limitOf(times, {
+      backupBytes: bytesOn(night),
+      freeBytes: diskGB * GB - bytesOn(night),
+      isServerDisk: disk === "the server's",
     });
-    times.push({ stamp: stampOf(day * DAY_MS), backupBytes: 11 * GB, unfinished, files });
-    const kept = selectKept(times, sizeLimitOf(times));
-    times = times.map((time) => ({ ...time, files: time.files.filter((it) => kept.has(it)) }));
+    const kept = selectKept(times, limit);
+    times = times.map((time) => ({ ...time, files: time.files.filter((it) => kept.has(it)) }))
+      .filter(({ files }) => files.length > 0);
   }
-  return times.flatMap(({ files }) => files.map(({ from }) => from));
+  return times.flatMap(({ files }) => files.map(({ path }) => path));
 }
 
-Deno.test("a nightly dump displaces no copy of a document", () => {
-  assertEquals(
-    remaining((day) => ({ [`/b/dump${day}`]: 10 * GB, ...(day < 2 && { "/b/text": 1000 }) })),
-    ["0/b/text", "1/b/text", "8/b/dump8", "9/b/dump9"],
-  );
+function fileOf(path: string, size: number) {
+  const mtimeMs = path.startsWith("dump") ? DAY_MS : 0;
+  const stat = { kind: "file", size, mtimeMs, dev: 0, ino: 0 } as const;
+  return { from: path, path, stat, hash: undefined };
+}
+
+Deno.test("nightly dumps get a share of the free space, and displace no document", () => {
+  const files = (night: number) => ({
+    [`dump${night}`]: 8,
+    [night ? "final" : "draft"]: 0.01,
+    rest: 10,
+  });
+  assertEquals(remaining(100, "the server's", files), ["draft", "dump8"]);
+  assertEquals(remaining(60, "another", files), ["draft", "dump7", "dump8"]);
+  assertEquals(remaining(Infinity, "another", files).length, 1 + 4, "twice the backup's size");
 });
 
-Deno.test("nightly garbage does not displace the good files", () => {
-  assertEquals(
-    remaining(() => ({ "/b/large": 10 * GB, "/b/small": GB })),
-    ["0/b/large", "0/b/small", "9/b/large", "9/b/small"],
-  );
+Deno.test("nightly dumps do not displace the rest of an unfinished copy", () => {
+  const files = (night: number) => ({ [`dump${night}`]: 5, ...(night === 0 && { a: 15, b: 15 }) });
+  assertEquals(remaining(100, "the server's", files), ["a", "b", "dump8"]);
+  assertEquals(remaining(41, "another", files), ["a", "b"]);
 });
 
-Deno.test("a bucket that is recreated nightly pins one time, and no other bucket", () => {
-  assertEquals(
-    remaining((day) => ({ [`/new/${day}`]: 5 * GB, [`/other/${day}`]: 6 * GB }), ["new"]),
-    ["0/new/0", "8/new/8", "9/new/9", "9/other/9"],
-  );
+Deno.test("garbage in place of all files leaves the good ones on another disk", () => {
+  assertEquals(remaining(100, "another", (night) => night ? { bad: 30 } : { good: 30 }), ["good"]);
 });
 
-Deno.test("a catalog stays as long as a file of its time does", () => {
-  assertEquals(
-    remaining((day) => ({ [`/b/${day}`]: 9 * GB, "/.index/catalog.db": GB })),
-    ["8/b/8", "8/.index/catalog.db", "9/b/9", "9/.index/catalog.db"],
-  );
+Deno.test("a clean-up of the server's disk makes room for uploads", () => {
+  assertEquals(remaining(100, "the server's", (night) => night ? {} : { a: 40, b: 45 }), ["a"]);
+});
+
+Deno.test("no file is kept without the catalog of its time", () => {
+  const files = [fileOf("/b/secret", 1), fileOf("/.index/catalog.db", 5)];
+  const times = [{ stamp: stampOf(0), backupBytes: 6, files }];
+  assertEquals([4, 6].map((bytes) => selectKept(times, () => bytes).size), [0, 2]);
 });

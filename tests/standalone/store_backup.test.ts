@@ -6,6 +6,8 @@
  */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
+import { nextTurn } from "../../src/base/async/concurrency.ts";
+import { S3Error } from "../../src/base/errors.ts";
 import { systemClock, systemRandom } from "../../src/base/async/clock.ts";
 import { BackupFiles, type BackupSummary } from "../../src/jobs/maintenance/backup.ts";
 import { CatalogView } from "../../src/standalone/catalog/catalog_view.ts";
@@ -76,6 +78,7 @@ async function backUp(
       previous: earlier && { view: earlier, tree: treeOf(previous ?? "") },
       files,
       placing: new Meddling(files, meddle),
+      keeping: { keepMs: 0, evicted: [], makeRoom: () => Promise.resolve() },
       watch: {
         progress: () => {},
         problem: (subject) => problems.push(subject),
@@ -121,6 +124,20 @@ function test(name: string, run: (fixture: Fixture) => Promise<void>): void {
 }
 
 const LARGE = 100_000;
+
+test("no worker outlives an attempt that fills the disk", async ({ store, dataDir, to }) => {
+  for (let n = 0; n < 20; n++) await put(store, `k${n}`, pattern(LARGE, n + 1));
+  await settled(dataDir);
+  let [started, running] = [0, 0];
+  const meddle = async () => {
+    if (++started === 3) throw new S3Error("StorageFull");
+    running++;
+    for (let turn = 0; turn < 10; turn++) await nextTurn();
+    running--;
+  };
+  await assertRejects(() => backUp(dataDir, to, { meddle, isElsewhere: true }), S3Error);
+  assertEquals(running, 0, "the next attempt uses the same paths");
+});
 
 for (const isElsewhere of [false, true]) {
   const how = isElsewhere ? "copied" : "by second names";

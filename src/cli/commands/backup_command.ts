@@ -4,7 +4,7 @@
  */
 
 import { isDeepStrictEqual } from "node:util";
-import { removeStaleLogs } from "../../base/disk/data_dir.ts";
+import { catalogPath, removeStaleLogs } from "../../base/disk/data_dir.ts";
 import { findSpace, findSpaceProblem } from "../../base/disk/disk_usage.ts";
 import { makePrivate } from "../../base/disk/file_access.ts";
 import { diskFiles, errorCodeOf, isDiskFull } from "../../base/disk/files.ts";
@@ -12,14 +12,14 @@ import type { Log } from "../../base/log.ts";
 import { oneLine } from "../../base/one_line.ts";
 import { describeProblem } from "../../base/problem.ts";
 import { ProgressBar } from "../../base/progress_bar.ts";
-import { count, formatBytes } from "../../base/quantities.ts";
+import { count, DAY_MS, formatBytes } from "../../base/quantities.ts";
 import { StartError } from "../../base/start_error.ts";
 import { Account } from "../../jobs/account.ts";
 import {
   BackupFiles,
   type BackupSummary,
   type BackupWatch,
-  KEPT_DAYS,
+  KEPT_DAYS_DEFAULT,
   KEPT_FOLDER,
   type KeptTotals,
 } from "../../jobs/maintenance/backup.ts";
@@ -58,18 +58,29 @@ interface Attempt {
   readonly copy: NonNullable<DeploymentKind["backup"]>;
   readonly openCheck: DeploymentKind["openCheck"];
   readonly folder: BackupDirectory;
+  readonly keeping: KeptSpace;
   readonly bar: ProgressBar;
   readonly stop: AbortSignal;
 }
 
-const EVICTED_NAMES_MAX = 10;
+/** The files and folders whose copies cannot have the same group, mode or ACL. */
+interface LostAccess {
+  count: number;
+  example?: string;
+}
+
+const NOTHING_KEPT = "a cluster's backup keeps no deleted or replaced objects: to keep them, " +
+  "add an off-site copy with zs3 replication add --all --to=URL";
 const DELETED = "its file was deleted outside zs3, so the object is not in the backup";
 const DAMAGED = "it is damaged, so its copy in the backup may be damaged too";
 
 /** Returns the exit code, which is 1 if anything was left out or is damaged. */
 export async function backup(config: Config, log: Log, print: Print): Promise<number> {
   const kind = await findDeploymentKind(config);
-  if (!kind.isOfflineLocal) return await exportStore(kind, { config, log, print });
+  if (!kind.isOfflineLocal) {
+    refuseKeep(config);
+    return await exportStore(kind, { config, log, print });
+  }
   const source = await findDataDir(config.dataDir);
   const { backup: copy, openCheck } = await findKindOfDataDir(source);
   if (copy === undefined) {
@@ -77,17 +88,33 @@ export async function backup(config: Config, log: Log, print: Print): Promise<nu
       `${source} has only blocks: back up the database that --index names, or pass --distributed and --index to copy all objects`,
     );
   }
+  if (diskFiles.stat(catalogPath(source)) === undefined) refuseKeep(config);
   using stop = openStopSignal(() => Deno.exit(1));
   using bar = new ProgressBar(Deno.stdout);
   removeStaleLogs(source, diskFiles);
   using folder = await beginBackup(config.backupTo ?? "", source);
-  const attempt = { config, log, print, source, copy, openCheck, folder, bar, stop: stop.signal };
+  const keeping = new KeptSpace({
+    files: diskFiles,
+    source,
+    backup: folder.path,
+    keepMs: config.backupKeepMs ?? KEPT_DAYS_DEFAULT * DAY_MS,
+    stop: stop.signal,
+  });
+  const attempt = { config, log, print, source, copy, openCheck, folder, keeping, bar };
   try {
-    return await backUpWithinSpace(attempt);
+    return await backUpWithinSpace({ ...attempt, stop: stop.signal });
   } catch (error) {
     await removeUnfinished(folder.target);
+    const kept = `${folder.path}/${KEPT_FOLDER}`;
+    if (keeping.evicted.length > 0) {
+      const deleted = count(keeping.evicted.length, "file");
+      log.notice(`zs3 deleted ${deleted} from ${kept} to make room`);
+    }
     if (error === stop.signal.reason) throw new StartError("stopped: no backup was made");
     if (!isDiskFull(error)) throw error;
+    if (keeping.keepMs > 0 && diskFiles.stat(kept) !== undefined) {
+      log.notice(`deleting ${kept} would probably not help: --keep=off deletes it anyway`);
+    }
     throw new StartError(
       `no backup was made, because the disk of ${folder.path} is full or a file is too large for it: ` +
         "free some space, or set --to to another disk",
@@ -96,37 +123,36 @@ export async function backup(config: Config, log: Log, print: Print): Promise<nu
   }
 }
 
+function refuseKeep({ backupKeepMs }: Config): void {
+  if (backupKeepMs) throw new StartError(`--keep needs a single server, because ${NOTHING_KEPT}`);
+}
+
 /** Repeats a backup that runs out of space, as long as kept files can make room for it. */
 async function backUpWithinSpace(attempt: Attempt): Promise<number> {
-  const { source, folder: { path, target }, log, bar, stop } = attempt;
-  const kept = `${path}/${KEPT_FOLDER}`;
-  const space = new KeptSpace(diskFiles, source, path, stop);
+  const { folder: { target }, keeping, log, bar } = attempt;
   while (true) {
     try {
+      await createStaging(target);
       return await backUpOnce(attempt);
     } catch (error) {
       // Free space does not help a file that exceeds the file system's size limit.
       if (!isDiskFull(error) || errorCodeOf(error) === "EFBIG") throw error;
-      if (diskFiles.stat(kept) === undefined) throw error;
+      const hasKeptFolders = diskFiles.stat(`${target}/${KEPT_FOLDER}`) !== undefined;
       await removeUnfinished(target);
-      const { files, bytes } = await space.free();
+      if (await keeping.makeRoom(true)) continue;
+      if (!hasKeptFolders) throw error;
       bar.erase();
-      if (files === 0) {
-        log.notice(`to free space, delete the files in ${kept} that you do not need`);
-        throw error;
-      }
-      const deleted = `${count(files, "file")} of ${formatBytes(bytes)}`;
-      log.notice(`the backup ran out of space, so zs3 deleted ${deleted} from ${kept}`);
-      await createStaging(target);
+      log.notice("the disk is full, so this backup keeps no deleted or replaced files");
+      keeping.keepMs = 0;
     }
   }
 }
 
 async function backUpOnce(attempt: Attempt): Promise<number> {
-  const { config, log, print, source, copy, openCheck, folder, bar, stop } = attempt;
+  const { config, log, print, source, copy, openCheck, folder, keeping, bar, stop } = attempt;
   const { path: to, target, previous } = folder;
   const { isJson } = config.check;
-  const { watch, ...run } = openReport(isJson ? undefined : bar, print, stop);
+  const { watch, lostAccess, ...run } = openReport(isJson ? undefined : bar, print, stop);
   const { account } = run;
   if (previous !== undefined) requireKeysOf(previous, source, config);
   if (previous !== undefined && await isUnusedBackup(source)) {
@@ -142,7 +168,7 @@ async function backUpOnce(attempt: Attempt): Promise<number> {
   // A hard link would change the link count of a file in a read-only folder.
   const files = protectFolders(diskFiles, new BucketPlaces(diskFiles, source).folders);
   const placing = new BackupFiles(files, watch);
-  const summary = await copy({ source, target, previous, files, placing, watch });
+  const summary = await copy({ source, target, previous, files, placing, keeping, watch });
   const hasBlocks = summary.kind === "content";
   {
     // A repair moves damaged blocks aside, so that the next backup does not reuse them.
@@ -153,14 +179,21 @@ async function backUpOnce(attempt: Attempt): Promise<number> {
   if (hasBlocks) carryDamage(knownDamage, damaged, account);
   stop.throwIfAborted();
   await finishBackup(folder, source, hasBlocks ? "cluster.db" : "catalog.db");
-  if (isJson) print(JSON.stringify({ to, summary, account }));
-  else {
+  const kept = hasBlocks ? undefined : summary.kept;
+  if (isJson) {
+    print(JSON.stringify({ to, summary, account, ...(lostAccess.count > 0 && { lostAccess }) }));
+  } else {
     bar.erase();
     if (hasBlocks) describeDiskTotals(summary.disks).forEach((line) => print(line));
-    else if (summary.kept) describeKept(to, summary.kept).forEach((line) => print(line));
+    if (hasBlocks && previous !== undefined && config.backupKeepMs !== 0) print(NOTHING_KEPT);
+    if (kept !== undefined) print(describeKept(to, kept));
+    if (lostAccess.count > 0) print(describeLostAccess(lostAccess));
     print(account.summarize(`${to} has ${summaryText(summary)}`));
   }
-  const full = findSpaceProblem("the disk of the backup", findSpace(to), config.diskAlertPercent);
+  const space = findSpace(to);
+  // Kept files give way to the next backup, so their space counts as free.
+  const available = space && { ...space, freeBytes: space.freeBytes + (kept?.bytes ?? 0) };
+  const full = findSpaceProblem("the disk of the backup", available, config.diskAlertPercent);
   if (full !== undefined) log.notice(describeProblem(full));
   if (!makePrivate(diskFiles, to)) {
     log.notice(
@@ -179,6 +212,7 @@ function openReport(bar: ProgressBar | undefined, print: Print, stop: AbortSigna
     print(line);
   });
   const leftOut = new Set<string>();
+  const lostAccess: LostAccess = { count: 0 };
   const watch: BackupWatch = {
     progress(done, total, subject) {
       stop.throwIfAborted();
@@ -191,11 +225,11 @@ function openReport(bar: ProgressBar | undefined, print: Print, stop: AbortSigna
     },
     deleted: (subject) => account.add("notVerified", subject, DELETED),
     accessDiffers(subject, difference) {
-      const reason = `the backup cannot keep its access: ${difference} after a restore`;
-      account.add("notVerified", subject, reason);
+      lostAccess.count++;
+      lostAccess.example ??= `${subject}: ${difference}`;
     },
   };
-  return { account, leftOut, watch };
+  return { account, leftOut, lostAccess, watch };
 }
 
 /** Throws StartError if replacing the earlier backup could delete the last copy of a master key. */
@@ -220,19 +254,18 @@ function refuseUnfinishedCopy(source: string, subject: string): never {
   );
 }
 
-function describeKept(to: string, { files, bytes, added, evicted }: KeptTotals): string[] {
-  const folder = `${to}/${KEPT_FOLDER}`;
-  const contents =
-    `${folder} has ${count(files, "file")} of ${formatBytes(bytes)} (${added} new) ` +
-    `that the source has deleted or replaced. Each is kept for up to ${KEPT_DAYS} days`;
-  if (evicted.length === 0) return [contents];
-  const names = evicted.slice(0, EVICTED_NAMES_MAX).map((name) => oneLine(name));
-  if (evicted.length > names.length) names.push(`and ${evicted.length - names.length} more`);
-  return [
-    `${folder} has reached its size limit, so zs3 deleted ${count(evicted.length, "file")} early:`,
-    ...names.map((name) => `  ${name}`),
-    contents,
-  ];
+function describeKept(to: string, { files, bytes, added, evicted }: KeptTotals): string {
+  const contents = `${to}/${KEPT_FOLDER} has ${count(files, "file")} of ${formatBytes(bytes)} ` +
+    `(${added} new) that the source has deleted or replaced`;
+  const [first, { length }] = [evicted[0], evicted];
+  if (first === undefined) return contents;
+  const names = oneLine(first) + (length > 1 ? ` and ${length - 1} more` : "");
+  return `${contents}. To save space, zs3 deleted ${count(length, "file")} early: ${names}`;
+}
+
+function describeLostAccess({ count: entries, example }: LostAccess): string {
+  const subject = entries === 1 ? "1 file or folder" : `${entries} files and folders`;
+  return oneLine(`the backup cannot keep the access of ${subject}, such as ${example}`);
 }
 
 /** Adds the objects that a node knows to have lost a block, which its backup cannot reveal. */

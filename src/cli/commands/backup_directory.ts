@@ -12,6 +12,7 @@ import { refuseOverlap } from "../../base/disk/data_dir.ts";
 import { exists } from "../../server/deployments/data_dir.ts";
 import { StartError, systemReason } from "../../base/start_error.ts";
 import { BucketPlaces } from "../../standalone/files/bucket_places.ts";
+import { moveKept } from "../../standalone/maintenance/kept_folder.ts";
 import { findUnmountedReason } from "../../base/disk/fstab.ts";
 import { readJsonFile } from "../../base/disk/small_files.ts";
 
@@ -41,8 +42,8 @@ export interface BackupDirectory extends Disposable {
 }
 
 /**
- * Creates the staging directory. Throws StartError if the target overlaps the data directory, is
- * being written by another backup, or holds anything but an unused backup.
+ * Locks the backup. Throws StartError if the target overlaps the data directory, is being
+ * written by another backup, or holds anything but an unused backup.
  */
 export async function beginBackup(to: string, dataDir: string): Promise<BackupDirectory> {
   const unmounted = findUnmountedReason(to);
@@ -57,7 +58,6 @@ export async function beginBackup(to: string, dataDir: string): Promise<BackupDi
   await finishReplacing(path);
   const previous = await findReplaceable(path) ? path : undefined;
   const target = `${path}.partial`;
-  await createStaging(target);
   const lock = held.move();
   return { path, target, previous, [Symbol.dispose]: () => lock.dispose() };
 }
@@ -87,7 +87,12 @@ export async function finishBackup(
   if (previous !== undefined) await Deno.rename(path, oldOf(path));
   await Deno.rename(target, path);
   await diskFiles.sync(dirname(path));
-  if (previous !== undefined) await Deno.remove(oldOf(path), { recursive: true });
+  if (previous !== undefined) await removeReplaced(path);
+}
+
+async function removeReplaced(path: string): Promise<void> {
+  await moveKept(diskFiles, oldOf(path), path);
+  await Deno.remove(oldOf(path), { recursive: true });
 }
 
 /**
@@ -122,7 +127,7 @@ async function absolute(to: string): Promise<string> {
 async function finishReplacing(path: string): Promise<void> {
   const old = oldOf(path);
   if (readMark(old) === undefined) return;
-  if (await exists(path)) await Deno.remove(old, { recursive: true });
+  if (await exists(path)) await removeReplaced(path);
   else await Deno.rename(old, path);
 }
 
@@ -158,7 +163,9 @@ export async function isUnusedBackup(path: string): Promise<boolean> {
 /** Removes the staging directory of a failed backup. */
 export async function removeUnfinished(partial: string): Promise<void> {
   if (!await exists(partial)) return;
-  if (!await exists(`${partial}/${UNFINISHED}`) && readMark(partial) === undefined) {
+  const isMarked = await exists(`${partial}/${UNFINISHED}`) || readMark(partial) !== undefined;
+  // A full disk may have had room for the directory, but not for its marker.
+  if (!isMarked && !await isEmpty(partial).catch(() => false)) {
     throw new StartError(`${partial} exists and is not an unfinished backup: move it away`);
   }
   await Deno.remove(partial, { recursive: true });

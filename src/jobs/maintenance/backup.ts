@@ -15,7 +15,7 @@ export const BACKUP_CONCURRENCY = 8;
 
 /** The folder in which a backup keeps the files that it has dropped or replaced. */
 export const KEPT_FOLDER = ".missing";
-export const KEPT_DAYS = 30;
+export const KEPT_DAYS_DEFAULT = 30;
 
 /** One run of `zs3 backup`. All paths are absolute. */
 export interface BackupJob {
@@ -25,7 +25,18 @@ export interface BackupJob {
   readonly previous: string | undefined;
   readonly files: Files;
   readonly placing: BackupFiles;
+  readonly keeping: Keeping;
   readonly watch: BackupWatch;
+}
+
+/** The state of `KEPT_FOLDER` that all attempts of one backup share. */
+export interface Keeping {
+  /** The time for which files are kept, or 0 to keep none. */
+  readonly keepMs: number;
+  /** The files that `makeRoom` has deleted early, as `TIME/BUCKET/PATH`. */
+  readonly evicted: readonly string[];
+  /** Deletes kept files of the previous backup if the new one needs their space. */
+  makeRoom(): Promise<unknown>;
 }
 
 export interface BackupWatch extends Pick<CheckWatch, "progress" | "pace"> {
@@ -49,7 +60,7 @@ export interface KeptTotals {
   readonly bytes: number;
   /** The number of files that this run has put there. */
   readonly added: number;
-  /** The files that this run has deleted because of the size limit, as `TIME/BUCKET/PATH`. */
+  /** The files that this run has deleted early to save space, as `TIME/BUCKET/PATH`. */
   readonly evicted: readonly string[];
 }
 

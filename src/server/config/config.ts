@@ -17,7 +17,13 @@ import { parseDeclaredIdentities } from "./declared_identities.ts";
 import { parseHttp } from "./http.ts";
 import { REMOVED_FLAG_NAMES } from "./flags/flags.ts";
 import { parseOpenId } from "./openid.ts";
-import { parseRecoveryKey, parseRemote, parseTargetName, parseWholeServer } from "./remote.ts";
+import {
+  parseKeepFlag,
+  parseRecoveryKey,
+  parseRemote,
+  parseTargetName,
+  parseWholeServer,
+} from "./remote.ts";
 import { parseRestore } from "./restore.ts";
 import { Settings } from "./settings.ts";
 import type { Environment } from "./flags/flag.ts";
@@ -167,6 +173,7 @@ function parseSettings(parsed: Arguments, settings: Settings, environment: Envir
     mayLoseData: settings.value("lose-data") ?? false,
     ignoresUnknownNode: settings.value("ignore-unknown") ?? false,
     backupTo: parseSecondDirectory("backup", command, settings),
+    backupKeepMs: command === "backup" ? parseKeepFlag(settings).keepMs : undefined,
     /** The given settings that have no effect, as the operator wrote them, such as `--address`. */
     withoutEffect: [
       ...REMOVED_FLAG_NAMES.flatMap((name) => settings.findOrigin(name) ?? []),

@@ -162,7 +162,7 @@ export function parseRecoveryKey(settings: Settings): string | undefined {
   throw new UsageError(`the recovery key is wrong, because ${MALFORMED_KEY}`);
 }
 
-function parseKeepFlag(settings: Settings): Pick<RemoteConfig, "keepMs"> {
+export function parseKeepFlag(settings: Settings): Pick<RemoteConfig, "keepMs"> {
   const text = settings.find("keep")?.text;
   return text === undefined ? {} : { keepMs: parseSetting("--keep", () => parseKeep(text)) };
 }

@@ -6,6 +6,7 @@ import type { Account } from "../../jobs/account.ts";
 import type { OpenDestination } from "../../jobs/import/import_contract.ts";
 import type { ImportRun, ImportTotals } from "../../jobs/import/import_report.ts";
 import { newBucket } from "../../jobs/import/remote_source.ts";
+import { KEPT_FOLDER } from "../../jobs/maintenance/backup.ts";
 import { findCompleteMs } from "../../jobs/replication/mirror/complete_times.ts";
 import {
   inheritMirror,
@@ -167,7 +168,8 @@ async function openBucket(
   if (reader === undefined) throw new StartError(`it has no bucket named ${name}`);
   // A backup or a former mirror trails no server.
   if (statMark(path) === undefined || name === SYSTEM_BUCKET) {
-    return { ...reader, isComplete: true };
+    const keptFolder = `${path}/${KEPT_FOLDER}`;
+    return { ...reader, isComplete: true, ...(diskFiles.stat(keptFolder) && { keptFolder }) };
   }
   const check: CheckedReader["check"] = async (account) => {
     // A deleted bucket leaves the mirror only after all of its changes have arrived.

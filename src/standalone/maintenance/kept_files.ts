@@ -1,14 +1,16 @@
 /**
  * Keeps the content that a repeated backup would drop or replace. Nothing distinguishes a
  * deliberate change from an accident, an attack or a copy that has not finished, so all of it stays
- * for 30 days, within the limits of kept_limits.ts.
+ * for the time of `--keep`, within the limits of kept_limits.ts. This file only prepares the folders
+ * and the records. The previous backup stays whole until it is replaced, and then `moveKept` runs.
  */
 
 import { catalogPath } from "../../base/disk/data_dir.ts";
+import { findDevice, findSpace } from "../../base/disk/disk_usage.ts";
 import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
-import { type FileStat, ignoreUnreadable, unlessUnreadable } from "../../base/disk/files.ts";
+import { type FileStat, ignoreUnreadable } from "../../base/disk/files.ts";
 import { parentOf } from "../../base/disk/paths.ts";
-import { readJsonFile, replaceFile } from "../../base/disk/small_files.ts";
+import { replaceFile } from "../../base/disk/small_files.ts";
 import { type BackupJob, KEPT_FOLDER, type KeptTotals } from "../../jobs/maintenance/backup.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
 import { isCache } from "../../store/quota.ts";
@@ -21,29 +23,24 @@ import type { FileTree } from "../files/file_tree.ts";
 import { walkBucket } from "../files/tree_walk.ts";
 import { copyTreeAccess } from "./backup_access.ts";
 import {
-  isAlike,
   KEPT_CATALOG,
   KEPT_RECORD,
   type KeptFile,
   type KeptRecord,
   type KeptTime,
   listStamps,
-  markUnfinished,
-  readKeptTime,
+  readKeptTimes,
   stampOf,
   sumBytes,
 } from "./kept_folder.ts";
-import { selectKept, sizeLimitOf } from "./kept_limits.ts";
-
-/** The file of a backup that identifies the source's directory of each bucket. */
-const DIRECTORIES = ".index/source_directories.json";
+import { type BackupDisk, limitOf, selectKept } from "./kept_limits.ts";
 
 interface Side {
   readonly read: CatalogSession;
   readonly tree: FileTree;
 }
 
-export interface KeptFilesOptions extends Pick<BackupJob, "files" | "placing" | "watch"> {
+export interface KeptFilesOptions extends Pick<BackupJob, "files" | "keeping" | "watch"> {
   readonly source: Pick<Side, "tree">;
   /** The new backup, which has all of its objects. */
   readonly target: Side;
@@ -62,22 +59,20 @@ export class KeptFiles {
     this.#options = options;
   }
 
-  /** Fills the new backup's folder. Returns undefined if there is nothing to keep. */
+  /** Returns undefined if there is nothing to keep. */
   async run(): Promise<KeptTotals | undefined> {
-    const { files, previous: { tree: { dataDir } } } = this.#options;
-    const found: KeptTime[] = [];
-    for (const stamp of listStamps(files, dataDir).current) {
-      found.push(await readKeptTime(files, dataDir, stamp));
-    }
-    found.push(await this.#findLost());
+    const { files, keeping, previous: { tree: { dataDir } } } = this.#options;
+    if (keeping.keepMs === 0) return undefined;
+    const { current } = listStamps(files, dataDir, keeping.keepMs);
+    const found = [...await readKeptTimes(files, dataDir, current), await this.#findLost()];
     for (const [index, time] of found.entries()) found[index] = await this.#withHashes(time);
-    const times = await this.#withoutArrived(found);
-    const kept = selectKept(times, sizeLimitOf(times));
-    const evicted: string[] = [];
+    const { times, backupBytes } = await this.#withoutArrived(found);
+    const kept = selectKept(times, limitOf(times, { backupBytes, ...this.#measureDisk(found) }));
+    const evicted = [...keeping.evicted];
     let added = 0;
     for (const time of times) {
       const staying = time.files.filter((file) => kept.has(file));
-      if (staying.length > 0) await this.#place({ ...time, files: staying });
+      if (staying.length > 0) await this.#prepare({ ...time, files: staying });
       if (time.stamp === this.#stamp) added = staying.length;
       for (const file of time.files) {
         if (!kept.has(file) && file.path !== KEPT_CATALOG) evicted.push(time.stamp + file.path);
@@ -87,6 +82,16 @@ export class KeptFiles {
     return { files: kept.size, bytes: sumBytes([...kept]), added, evicted };
   }
 
+  #measureDisk(found: readonly KeptTime[]): Omit<BackupDisk, "backupBytes"> {
+    const { source: { tree }, target: { tree: { dataDir } } } = this.#options;
+    const used = [tree.dataDir, ...tree.places.list().map((name) => `${tree.bucketPath(name)}/.`)];
+    const heldBytes = sumBytes(found.flatMap((time) => time.files));
+    return {
+      freeBytes: (findSpace(dataDir)?.freeBytes ?? Infinity) + heldBytes,
+      isServerDisk: used.map(findDevice).includes(findDevice(dataDir)),
+    };
+  }
+
   /** Returns the previous backup's files whose content the new backup lacks under their keys. */
   async #findLost(): Promise<KeptTime> {
     const { files, previous, watch, isContinued } = this.#options;
@@ -94,12 +99,10 @@ export class KeptFiles {
     const catalog = catalogPath(previous.tree.dataDir);
     const catalogStat = files.statExpected(catalog);
     let backupBytes = catalogStat?.size ?? 0;
-    const unfinished: string[] = [];
     // The previous catalog may be the only record of the metadata and the buckets' settings.
     let needsCatalog = !isContinued;
     for (const bucket of previous.tree.places.list().filter((name) => this.#isProtected(name))) {
       const root = previous.tree.places.rootOf(bucket);
-      const lostBefore = lost.length;
       for await (const entry of walkBucket(root)) {
         await watch.pace(0);
         if (entry.kind === "unreadable") {
@@ -114,13 +117,11 @@ export class KeptFiles {
         // An encrypted file cannot be read without its row.
         needsCatalog ||= isEncrypted(previous.read.findObject(bucket, entry.key));
       }
-      if (lost.length > lostBefore && this.#isCopied(bucket)) unfinished.push(bucket);
     }
     if (needsCatalog && catalogStat !== undefined) {
       lost.push({ from: catalog, path: KEPT_CATALOG, stat: catalogStat, hash: undefined });
     }
-    const time = { stamp: this.#stamp, backupBytes, unfinished, files: lost };
-    return isContinued ? time : markUnfinished(time, lost);
+    return { stamp: this.#stamp, backupBytes, files: lost };
   }
 
   /** Excludes the buckets whose content zs3 itself replaces all the time. */
@@ -129,17 +130,6 @@ export class KeptFiles {
     if (bucket === SYSTEM_BUCKET) return !isContinued;
     const row = previous.read.findBucket(bucket);
     return row === undefined || !isCache(settingsOf(row));
-  }
-
-  /** Returns whether the source has another directory for the bucket than at the last backup. */
-  #isCopied(bucket: string): boolean {
-    const { previous, target, watch } = this.#options;
-    // The source is itself a backup, which is always a new copy, and is refused if incomplete.
-    if (watch.lacks !== undefined) return false;
-    const [before, now] = [previous, target].map(({ tree }) =>
-      readJsonFile<Record<string, number>>(`${tree.dataDir}/${DIRECTORIES}`)?.[bucket]
-    );
-    return before !== undefined && now !== undefined && before !== now;
   }
 
   async #isLost(bucket: string, key: string, path: string, old: FileStat): Promise<boolean> {
@@ -165,46 +155,44 @@ export class KeptFiles {
     return start === undefined || start !== await this.#hash(path, old.size);
   }
 
+  /** Omits the files that cannot be read. */
   async #withHashes(time: KeptTime): Promise<KeptTime> {
     const files: KeptFile[] = [];
     for (const file of time.files) {
-      files.push({ ...file, hash: file.hash ?? await this.#hash(file.from, file.stat.size) });
+      const hash = file.hash ?? await this.#hash(file.from, file.stat.size);
+      if (hash !== undefined) files.push({ ...file, hash });
     }
     return { ...time, files };
   }
 
   /**
-   * Omits the files that have been renamed or have returned, and marks a bucket whose files are
-   * being copied back. A duplicate that the previous backup already had does not count, because it
-   * explains no disappearance.
+   * Omits the files that have been renamed or have returned, and measures the new backup. A
+   * duplicate that the previous backup already had explains no disappearance.
    */
-  async #withoutArrived(times: readonly KeptTime[]): Promise<KeptTime[]> {
+  async #withoutArrived(found: KeptTime[]): Promise<{ times: KeptTime[]; backupBytes: number }> {
     const { files, previous, target, watch } = this.#options;
-    const sizes = new Set(times.flatMap((time) => time.files.map(({ stat }) => stat.size)));
-    const arrived = new Map<string, FileStat>();
+    const sizes = new Set(found.flatMap((time) => time.files.map(({ stat }) => stat.size)));
+    const arrived = new Set<string>();
     const hashes = new Set<string | undefined>();
+    let backupBytes = files.statExpected(catalogPath(target.tree.dataDir))?.size ?? 0;
     for (const bucket of sizes.size === 0 ? [] : target.tree.places.list()) {
-      const root = target.tree.places.rootOf(bucket);
+      const [root, isCounted] = [target.tree.places.rootOf(bucket), this.#isProtected(bucket)];
       for await (const { kind, path } of walkBucket(root)) {
         await watch.pace(0);
         const stat = kind === "file" ? files.statExpected(`${root.path}/${path}`) : undefined;
+        if (isCounted) backupBytes += stat?.size ?? 0;
         if (stat === undefined || !sizes.has(stat.size)) continue;
         if (isUnchanged(files.stat(`${previous.tree.dataDir}/${bucket}/${path}`), stat)) continue;
         const hash = await this.#hash(`${root.path}/${path}`, stat.size);
         if (hash === undefined) continue;
-        arrived.set(`${hash}/${bucket}/${path}`, stat);
+        arrived.add(`${hash}/${bucket}/${path}`);
         // All empty files are equal, so a new one does not show that another has been renamed.
         if (stat.size > 0) hashes.add(hash);
       }
     }
-    const isCopiedBack = ({ hash, path, stat }: KeptFile): boolean =>
-      isAlike(arrived.get(`${hash}${path}`), stat);
-    return times.map((time) => ({
-      ...markUnfinished(time, time.files.filter(isCopiedBack)),
-      files: time.files.filter(({ hash, path }) =>
-        !hashes.has(hash) && !arrived.has(`${hash}${path}`)
-      ),
-    }));
+    const isAbsent = ({ hash, path }: KeptFile): boolean =>
+      !hashes.has(hash) && !arrived.has(`${hash}${path}`);
+    return { times: found.map((it) => ({ ...it, files: it.files.filter(isAbsent) })), backupBytes };
   }
 
   #hash(path: string, size: number): Promise<string | undefined> {
@@ -212,21 +200,21 @@ export class KeptFiles {
     return hashFile(files, path, size, { pace: (n) => watch.pace(n) }).catch(ignoreUnreadable);
   }
 
-  async #place({ stamp, files: kept, ...facts }: KeptTime): Promise<void> {
-    const { files, previous, target, placing, watch } = this.#options;
+  async #prepare({ stamp, files: kept, backupBytes }: KeptTime): Promise<void> {
+    const { files, previous, target, watch } = this.#options;
     const folder = `${KEPT_FOLDER}/${stamp}`;
     const prepare = (path: string) =>
       makeParents(this.#options, target.tree.dataDir, folder + path);
     const hashes: Record<string, KeptRecord["hashes"][string]> = {};
-    for (const { from, path, stat, hash } of kept) {
+    for (const { path, stat, hash } of kept) {
       await watch.pace(0);
-      await placing.place(from, prepare(path), stat.mtimeMs, () => true);
+      prepare(path);
       if (hash !== undefined) hashes[path] = [hash, stat.mtimeMs];
     }
-    const record: KeptRecord = { ...facts, hashes };
+    const record: KeptRecord = { backupBytes, isNew: stamp === this.#stamp, hashes };
     await replaceFile(files, prepare(KEPT_RECORD), JSON.stringify(record));
     const { dataDir } = previous.tree;
-    await this.#copyAccess(stamp === this.#stamp ? dataDir : `${dataDir}/${folder}`, stamp);
+    await this.#copyAccess(record.isNew ? dataDir : `${dataDir}/${folder}`, stamp);
   }
 
   /**
@@ -244,21 +232,6 @@ export class KeptFiles {
       }
     }
   }
-}
-
-/** Records in a new backup which directories it was made from, so that the next can tell a copy. */
-export async function recordDirectories(
-  files: BackupJob["files"],
-  source: FileTree,
-  target: FileTree,
-): Promise<void> {
-  const identities = target.places.list().map((bucket) => {
-    const stat = unlessUnreadable(() => files.stat(`${source.bucketPath(bucket)}/.`));
-    // Inodes are reused, and on FAT they change with each mount.
-    return [bucket, stat?.bornMs || stat?.ino || undefined];
-  });
-  const text = JSON.stringify(Object.fromEntries(identities));
-  await replaceFile(files, `${target.dataDir}/${DIRECTORIES}`, text);
 }
 
 function isEncrypted(row: ObjectRow | undefined): boolean {

@@ -1,16 +1,24 @@
 /**
- * Reads and verifies the folder in which a backup keeps what it has dropped or replaced:
+ * Reads, fills and verifies the folder in which a backup keeps what it has dropped or replaced:
  *
  *     .missing/TIME/BUCKET/PATH
  *     .missing/TIME/.index/catalog.db   the earlier catalog, if the files need it
  *     .missing/TIME/.record.json        a `KeptRecord`
  */
 
+import { eachLimited } from "../../base/async/concurrency.ts";
 import { catalogPath } from "../../base/disk/data_dir.ts";
-import { type Files, type FileStat, ignoreUnreadable } from "../../base/disk/files.ts";
+import {
+  type Files,
+  type FileStat,
+  FSYNC_CONCURRENCY,
+  ignoreUnreadable,
+  isDiskFull,
+  isMissing,
+} from "../../base/disk/files.ts";
+import { parentOf } from "../../base/disk/paths.ts";
 import { readJsonFile } from "../../base/disk/small_files.ts";
-import { DAY_MS } from "../../base/quantities.ts";
-import { KEPT_DAYS, KEPT_FOLDER } from "../../jobs/maintenance/backup.ts";
+import { KEPT_FOLDER } from "../../jobs/maintenance/backup.ts";
 import type { CheckWatch } from "../../jobs/maintenance/check.ts";
 import { hashFile } from "../files/file_hash.ts";
 
@@ -25,8 +33,8 @@ const UNHASHED = "no hash is recorded for this copy of a dropped or replaced fil
 export interface KeptRecord {
   /** The size of the backup that the files came from. */
   readonly backupBytes: number;
-  /** The folders (see `folderOf`) whose files may be the rest of an unfinished copy. */
-  readonly unfinished: readonly string[];
+  /** Whether the files were objects of the previous backup, and not among its kept files. */
+  readonly isNew: boolean;
   /** The hash and the modification time of each file when it was first kept, by path. */
   readonly hashes: Readonly<Record<string, readonly [hash: string, mtimeMs: number]>>;
 }
@@ -42,25 +50,31 @@ export interface KeptFile {
 }
 
 /** The files that one run of the backup has dropped or replaced. */
-export interface KeptTime extends Omit<KeptRecord, "hashes"> {
+export interface KeptTime extends Pick<KeptRecord, "backupBytes"> {
   readonly stamp: string;
   readonly files: readonly KeptFile[];
 }
 
 /** Returns the times under which a backup keeps files, oldest first. */
-export function listStamps(files: Files, backup: string): Record<"expired" | "current", string[]> {
+export function listStamps(
+  files: Files,
+  backup: string,
+  keepMs = Infinity,
+): Record<"expired" | "current", string[]> {
   // The backup's date counts too, so that one run with a wrong clock expires nothing.
   const madeMs = files.statExpected(catalogPath(backup))?.mtimeMs ?? 0;
-  const oldest = stampOf(Math.min(madeMs, Date.now()) - KEPT_DAYS * DAY_MS);
+  const oldest = stampOf(Math.max(0, Math.min(madeMs, Date.now()) - keepMs));
   const stamps = files.readDirectorySync(`${backup}/${KEPT_FOLDER}`)
     .filter(({ kind }) => kind === "directory").map(({ name }) => name).sort();
-  return {
-    expired: stamps.filter((stamp) => stamp < oldest),
-    current: stamps.filter((stamp) => stamp >= oldest),
-  };
+  const isExpired = (stamp: string): boolean => keepMs === 0 || stamp < oldest;
+  return { expired: stamps.filter(isExpired), current: stamps.filter((it) => !isExpired(it)) };
 }
 
-export async function readKeptTime(files: Files, backup: string, stamp: string): Promise<KeptTime> {
+export function readKeptTimes(files: Files, backup: string, stamps: string[]): Promise<KeptTime[]> {
+  return Array.fromAsync(stamps, (stamp) => readKeptTime(files, backup, stamp));
+}
+
+async function readKeptTime(files: Files, backup: string, stamp: string): Promise<KeptTime> {
   const root = `${backup}/${KEPT_FOLDER}/${stamp}`;
   const record = readJsonFile<Partial<KeptRecord>>(root + KEPT_RECORD);
   const found: KeptFile[] = [];
@@ -72,14 +86,36 @@ export async function readKeptTime(files: Files, backup: string, stamp: string):
     const isEdited = Math.abs(stat.mtimeMs - mtimeMs) >= MTIME_STEP_MS;
     found.push({ from: root + path, path, stat, hash: isEdited ? undefined : hash });
   }
-  const { backupBytes = sumBytes(found), unfinished = [] } = record ?? {};
-  return { stamp, backupBytes, unfinished, files: found };
+  return { stamp, backupBytes: record?.backupBytes ?? 0, files: found };
+}
+
+/**
+ * Moves the files that the records of `backup` name out of the backup that it has `replaced`. A
+ * move needs no space, even on a disk without hard links. This is idempotent.
+ */
+export async function moveKept(files: Files, replaced: string, backup: string): Promise<void> {
+  const folders = new Set<string>();
+  for (const stamp of listStamps(files, backup).current) {
+    const root = `${backup}/${KEPT_FOLDER}/${stamp}`;
+    const record = readJsonFile<Partial<KeptRecord>>(root + KEPT_RECORD);
+    const origin = record?.isNew ? replaced : `${replaced}/${KEPT_FOLDER}/${stamp}`;
+    for (const path of Object.keys(record?.hashes ?? {})) {
+      try {
+        if (files.stat(root + path) === undefined) files.rename(origin + path, root + path);
+        folders.add(parentOf(root + path));
+      } catch (error) {
+        // The user may delete kept files at any time, and they never make a backup fail.
+        if (!isMissing(error) && !isDiskFull(error)) throw error;
+      }
+    }
+  }
+  await eachLimited([...folders], FSYNC_CONCURRENCY, (path) => files.sync(path));
 }
 
 /** Compares the kept files of a backup with their recorded hashes. */
 export async function checkKept(files: Files, backup: string, watch: CheckWatch): Promise<void> {
   const pace = (bytes: number): Promise<void> => watch.pace(bytes);
-  for (const stamp of Object.values(listStamps(files, backup)).flat()) {
+  for (const stamp of listStamps(files, backup).current) {
     for (const { from, path, stat, hash } of (await readKeptTime(files, backup, stamp)).files) {
       const subject = `${KEPT_FOLDER}/${stamp}${path}`;
       const found = await hashFile(files, from, stat.size, { pace }).catch(ignoreUnreadable);
@@ -94,16 +130,6 @@ export async function checkKept(files: Files, backup: string, watch: CheckWatch)
 /** Compares the size and the time, which a rename and `cp -a` keep, to the resolution of FAT. */
 export function isAlike(found: FileStat | undefined, stat: FileStat): boolean {
   return found?.size === stat.size && Math.abs(found.mtimeMs - stat.mtimeMs) < MTIME_STEP_MS;
-}
-
-/** Returns the file's bucket, or the folder of the catalog. */
-export function folderOf({ path }: KeptFile): string {
-  return path.slice(1, path.indexOf("/", 1));
-}
-
-/** Returns `time`, with the folders of `files` marked as unfinished copies. */
-export function markUnfinished(time: KeptTime, files: readonly KeptFile[]): KeptTime {
-  return { ...time, unfinished: [...new Set([...time.unfinished, ...files.map(folderOf)])] };
 }
 
 export function sumBytes(files: readonly KeptFile[]): number {

@@ -1,80 +1,59 @@
 /** Bounds the space that a backup spends on what it has dropped or replaced. */
 
-import { folderOf, KEPT_CATALOG, type KeptFile, type KeptTime, sumBytes } from "./kept_folder.ts";
+import { KEPT_CATALOG, type KeptFile, type KeptTime } from "./kept_folder.ts";
 
+/** The share of the free space for kept files. An upload cannot make them give way. */
+const SHARE = { serverDisk: 0.1, otherDisk: 0.5 } as const;
 /** One backup's worth can hold the good files, and the other the garbage that followed them. */
 const BACKUP_SIZES_MAX = 2;
-/** The size below which saving space is not worth the loss of a copy. */
-const BYTES_ALWAYS_ALLOWED = 1e9;
+/** The size below which saving space on a large disk is not worth the loss of a copy. */
+const SMALL_BYTES = 1e9;
 
-/** The priorities of kept files, highest first. */
-const RANK = { pinned: 0, lastRun: 1, oldestCopy: 2, laterCopy: 3 } as const;
-
-interface RankedFile {
-  readonly file: KeptFile;
-  /** The catalog of the file's time, without which an encrypted file cannot be read. */
-  readonly catalog: KeptFile | undefined;
-  readonly rank: number;
+export interface BackupDisk {
+  /** The size of the new backup, without kept files. */
+  readonly backupBytes: number;
+  /** The space that would be free without kept files. */
+  readonly freeBytes: number;
+  readonly isServerDisk: boolean;
 }
 
-export function sizeLimitOf(times: readonly KeptTime[]): number {
-  const largest = Math.max(...times.map(({ backupBytes }) => backupBytes));
-  return Math.max(BACKUP_SIZES_MAX * largest, BYTES_ALWAYS_ALLOWED);
+/** Returns the bytes allowed for the files of one time and of all later times together. */
+export type KeptLimit = (timeIndex: number) => number;
+
+/**
+ * Allows the space by which the backup has shrunk since each time, plus a common allowance. Later
+ * changes, such as a nightly dump, therefore do not displace the rest of an unfinished copy.
+ */
+export function limitOf(times: readonly KeptTime[], disk: BackupDisk): KeptLimit {
+  const { backupBytes, freeBytes, isServerDisk } = disk;
+  const shrinkage = (index: number): number =>
+    times.slice(index).reduce((most, time) => Math.max(most, time.backupBytes - backupBytes), 0);
+  const allowance = Math.min(
+    Math.max(0, freeBytes - shrinkage(0)) * (isServerDisk ? SHARE.serverDisk : SHARE.otherDisk),
+    Math.max(BACKUP_SIZES_MAX * (backupBytes + shrinkage(0)), SMALL_BYTES),
+  );
+  // A clean-up must make room for uploads, and an unfinished copy needs room for its own rest.
+  return (index) => Math.min(shrinkage(index) + allowance, isServerDisk ? freeBytes / 2 : Infinity);
 }
 
 /**
- * Returns the files that stay within `bytesMax`, and the pinned ones in any case. `times` are
- * ordered from the oldest. The oldest copy of a path has priority, so that nightly garbage does not
- * displace it. Small files have priority too, so that a nightly dump does not displace a document.
+ * Takes each file that fits, from the last of `times`. Within a time, the files that were unchanged
+ * for longest come first, because a recent one is more likely the output of a nightly job.
  */
-export function selectKept(times: readonly KeptTime[], bytesMax: number): Set<KeptFile> {
+export function selectKept(times: readonly KeptTime[], limit: KeptLimit): Set<KeptFile> {
   const kept = new Set<KeptFile>();
+  // Encrypted files cannot be read without the catalog of their time.
+  const rank = ({ path, stat }: KeptFile): number =>
+    path === KEPT_CATALOG ? -Infinity : stat.mtimeMs;
   let bytes = 0;
-  for (const { file, catalog = file, rank } of rankFiles(times)) {
-    const added = [...new Set([file, catalog])].filter((it) => !kept.has(it));
-    if (rank !== RANK.pinned && bytes + sumBytes(added) > bytesMax) continue;
-    bytes += sumBytes(added);
-    for (const it of added) kept.add(it);
+  for (const [index, { files }] of [...times.entries()].reverse()) {
+    const bytesMax = limit(index);
+    for (const file of files.toSorted((a, b) => rank(a) - rank(b))) {
+      if (bytes + file.stat.size <= bytesMax) {
+        bytes += file.stat.size;
+        kept.add(file);
+      } else if (file.path === KEPT_CATALOG) break;
+    }
   }
   return kept;
-}
-
-/** Sorts the files by rank, then from the smallest, and then from the newest. */
-function rankFiles(times: readonly KeptTime[]): RankedFile[] {
-  const pins = choosePins(times);
-  const seen = new Set<string>();
-  const ranked: RankedFile[] = [];
-  for (const time of times) {
-    const catalog = time.files.find(({ path }) => path === KEPT_CATALOG);
-    for (const file of time.files) {
-      const folder = folderOf(file);
-      // A catalog that only serves encrypted files is deleted with the last of them.
-      if (file === catalog && !time.unfinished.includes(folder)) continue;
-      let rank: number = seen.has(file.path) ? RANK.laterCopy : RANK.oldestCopy;
-      if (time === times.at(-1)) rank = RANK.lastRun;
-      if (time === pins.get(folder)) rank = RANK.pinned;
-      ranked.push({ file, catalog, rank });
-      seen.add(file.path);
-    }
-  }
-  return ranked.reverse().sort((a, b) => a.rank - b.rank || a.file.stat.size - b.file.stat.size);
-}
-
-/**
- * Returns for each bucket the time with the largest rest of an unfinished copy. Only that one is
- * pinned, because a job that recreates a bucket makes every night look like an unfinished copy.
- */
-function choosePins(times: readonly KeptTime[]): Map<string, KeptTime> {
-  const pins = new Map<string, KeptTime>();
-  const largest = new Map<string, number>();
-  for (const time of times) {
-    const folders = Map.groupBy(time.files, folderOf);
-    for (const folder of time.unfinished) {
-      const bytes = sumBytes(folders.get(folder) ?? []);
-      if (bytes <= (largest.get(folder) ?? 0)) continue;
-      largest.set(folder, bytes);
-      pins.set(folder, time);
-    }
-  }
-  return pins;
 }

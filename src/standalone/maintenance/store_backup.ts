@@ -33,7 +33,7 @@ import {
   type BackupContext,
   type StoreBackupOptions,
 } from "./backup_context.ts";
-import { KeptFiles, recordDirectories } from "./kept_files.ts";
+import { KeptFiles } from "./kept_files.ts";
 import { ObjectBackup, type Outcome } from "./object_backup.ts";
 import { PreviousBackup } from "./previous_backup.ts";
 import { listUnrecordedVersions } from "./unrecorded_versions.ts";
@@ -49,6 +49,7 @@ export class StoreBackup {
   readonly #copier: ObjectBackup;
   /** The objects that were unreadable or kept changing. */
   readonly #leftOut = new Set<string>();
+  readonly #trash: string[] = [];
   #objects = 0;
   #bytes = 0;
   #bytesTotal = 0;
@@ -74,6 +75,7 @@ export class StoreBackup {
       this.#reportSkipped(entry);
     }
     const buckets = this.#takeBuckets();
+    await this.#context.keeping.makeRoom();
     this.#bytesTotal = buckets.reduce((sum, name) => sum + this.#write.sumSizes(name), 0);
     for (const bucket of buckets) {
       await this.#takeRecorded(bucket);
@@ -81,6 +83,7 @@ export class StoreBackup {
       await this.#takeDeleted(bucket);
       await this.#reportUnrecordedVersions(bucket);
     }
+    await this.#context.target.tree.temps.discard(this.#trash);
     await backUpUploads(this.#context);
     database.exec("COMMIT");
     const { linked, copied } = placing;
@@ -97,8 +100,7 @@ export class StoreBackup {
   }
 
   async #keepMissing(isContinued: boolean): Promise<KeptTotals | undefined> {
-    const { source, target, previous, files } = this.#context;
-    await recordDirectories(files, source.tree, target.tree);
+    const { target, previous } = this.#context;
     return previous && await new KeptFiles({
       ...this.#context,
       target: { read: this.#write, tree: target.tree },
@@ -287,6 +289,6 @@ export class StoreBackup {
       this.#write.putDirectory(folder);
     }
     for (const path of change.touched) this.#context.folders.add(path);
-    if (change.trash.length > 0) void this.#context.target.tree.temps.discard(change.trash);
+    this.#trash.push(...change.trash);
   }
 }

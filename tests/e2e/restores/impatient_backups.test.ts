@@ -5,11 +5,10 @@ import { execFileSync } from "node:child_process";
 import { existsSync, globSync } from "node:fs";
 import { diskFiles } from "../../../src/base/disk/files.ts";
 import { DAY_MS } from "../../../src/base/quantities.ts";
-import { beginBackup } from "../../../src/cli/commands/backup_directory.ts";
-import { listStamps, readKeptTime } from "../../../src/standalone/maintenance/kept_folder.ts";
+import { beginBackup, createStaging } from "../../../src/cli/commands/backup_directory.ts";
+import { listStamps } from "../../../src/standalone/maintenance/kept_folder.ts";
 import { overwriteKeepingTime } from "../../support/copies/mirrored_folder.ts";
 import { clientOf, startSource } from "../../support/copies/whole_server.ts";
-import { isMountable, SmallDisk } from "../../support/disks/small_disk.ts";
 import { DAMAGED_READ, expectFaults } from "../../support/internal_errors.ts";
 import { Program, runProgram } from "../../support/programs/program.ts";
 import { runInProcess } from "../../support/programs/run_in_process.ts";
@@ -110,7 +109,6 @@ Deno.test("a served folder that is still being moved loses no file", LINUX_ONLY,
   assertMatch(await backUp(root), /\.missing has 3 files .*\(0 new\)/);
   assertEquals(listKept(root), ["b", "sub/c", "sub/d"]);
   const [stamp = ""] = listStamps(diskFiles, `${root}/backup`).current;
-  assertEquals((await readKeptTime(diskFiles, `${root}/backup`, stamp)).unfinished, ["photos"]);
   Deno.writeTextFileSync(`${root}/new/b`, "a later edit");
   recover(root, "new");
   assertEquals((await server.must("GET", "/photos/b")).text, "a later edit");
@@ -326,49 +324,6 @@ Deno.test("kept files return with the access of their folders", LINUX_ONLY, asyn
   assertEquals(describe(".")[0]?.mode, 0o750);
 });
 
-Deno.test("kept files make room for a backup, unless they are being copied back", {
-  ignore: LINUX_ONLY.ignore || !await isMountable("tmpfs"),
-}, async () => {
-  await using temp = await TempDir.make();
-  await using disk = await SmallDisk.mount("tmpfs", 9);
-  const [root, folder] = [temp.path, `${temp.path}/folder`];
-  await prepare(root, "folder");
-  const run = () => runInProcess(["backup", `--data-dir=${root}/data`, `--to=${disk.path}/backup`]);
-  const dump = (day: number, sizeMiB = 2) =>
-    Deno.writeFileSync(`${folder}/dump${day}`, new Uint8Array(sizeMiB * 2 ** 20).fill(day));
-  const kept = () => listKept(disk.path);
-  for (let day = 1; day <= 6; day++) {
-    sh(`rm -f ${folder}/dump*`);
-    dump(day);
-    const { code, output } = await run();
-    assertEquals([code, /out of space, so zs3 deleted 1 file/.test(output)], [0, day > 4], output);
-  }
-  assertEquals(kept(), ["dump3", "dump4", "dump5"]);
-
-  dump(7, 10);
-  await assertRejects(run, Error, "is full");
-  assertEquals(kept(), ["dump3", "dump4", "dump5"], "nothing is deleted in vain");
-
-  sh(`cd ${folder}; rm -r dump* sub`);
-  assertEquals((await run()).code, 0);
-  sh(`cd ${disk.path}/backup; cp -a .missing/*/photos/sub ${folder}`);
-  dump(8, 7);
-  await assertRejects(run, Error, "is full");
-  assert(kept().includes("dump6"), "the rest of an unfinished copy stays");
-
-  // The copy stalls, so nothing returns between the next two backups.
-  sh(`rm ${folder}/dump8`);
-  assertEquals((await run()).code, 0);
-  dump(8, 7);
-  await assertRejects(run, Error, "is full");
-  assert(kept().includes("dump6"), "the rest of a stalled copy stays");
-
-  // No backup succeeds for a month.
-  const now = Date.now;
-  Date.now = () => now() + 31 * DAY_MS;
-  assertEquals((await run().finally(() => Date.now = now)).code, 0);
-});
-
 Deno.test(
   "a backup that is copied over its source no longer refers to served folders",
   LINUX_ONLY,
@@ -388,6 +343,7 @@ Deno.test("a second backup to the same place does not disturb the first", LINUX_
   await prepare(root);
   {
     using first = await beginBackup(`${root}/backup`, `${root}/data`);
+    await createStaging(first.target);
     Deno.writeTextFileSync(`${first.target}/work`, "");
     await assertRejects(() => backUp(root), Error, "another zs3 backup is writing to");
     assert(existsSync(`${first.target}/work`));

@@ -26,6 +26,8 @@ export interface Copy {
 }
 
 export interface CheckedReader extends CopyReader {
+  /** The folder in which a backup keeps deleted and replaced files. No restore reads it. */
+  readonly keptFolder?: string;
   /**
    * Enters the selected items that the copy should have but lacks, or at least those with these
    * keys. Returns the manifest's time.
@@ -201,6 +203,8 @@ export class Source implements AsyncDisposable {
     const isBeforeCopy = atMs < (this.reader?.record?.sinceMs ?? 0);
     const cause = isUncertain
       ? "its state at that time is uncertain, because it appeared at an unknown time"
+      : this.reader?.keptFolder !== undefined
+      ? `it is newer than that time: look for its earlier content in ${this.reader.keptFolder}`
       : isBeforeCopy
       ? "the copy began after that time, and the file is new or was changed since"
       : "its state at that time is no longer kept";

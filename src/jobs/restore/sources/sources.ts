@@ -188,7 +188,10 @@ export class Sources implements AsyncDisposable {
     const reachMs = Math.min(...listed.map(({ reader }) => reader?.reachMs ?? Infinity));
     if (reachMs > atMs) {
       const reach = reachMs === Infinity ? "keep no past" : `reach back to ${timeOf(reachMs)}`;
-      const reason = `its copies ${reach}, so files may be missing or have later content`;
+      const [kept] = listed.flatMap(({ reader }) => reader?.keptFolder ?? []);
+      const reason = kept === undefined
+        ? `its copies ${reach}, so files may be missing or have later content`
+        : `--at does not read a backup's deleted and replaced files: copy them from ${kept}/TIME/${bucket}`;
       account.add(isCovered || this.#versions ? "notVerified" : "leftOut", bucket, reason);
     }
     return undefined;

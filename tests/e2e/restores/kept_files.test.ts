@@ -1,0 +1,202 @@
+/** Tests that the files in a backup's `.missing` never cost a backup. */
+
+import { assert, assertEquals, assertMatch, assertNotMatch, assertRejects } from "@std/assert";
+import { execFileSync } from "node:child_process";
+import { existsSync, globSync } from "node:fs";
+import { basename } from "node:path";
+import { diskFiles } from "../../../src/base/disk/files.ts";
+import { MiB } from "../../../src/base/limits.ts";
+import { DAY_MS } from "../../../src/base/quantities.ts";
+import { stampOf } from "../../../src/standalone/maintenance/kept_folder.ts";
+import { startSource } from "../../support/copies/whole_server.ts";
+import { type DiskKind, isMountable, SmallDisk } from "../../support/disks/small_disk.ts";
+import { runProgram } from "../../support/programs/program.ts";
+import { runInProcess } from "../../support/programs/run_in_process.ts";
+import { TempDir } from "../../support/temp_dir.ts";
+
+const NEEDS = {
+  tmpfs: { ignore: !await isMountable("tmpfs") },
+  exfat: { ignore: !await isMountable("exfat") },
+};
+
+/** Starts a server, whose backup goes to a disk of 16 MiB if its kind is given. */
+async function open(kind?: DiskKind, flags: string[] = []) {
+  await using stack = new AsyncDisposableStack();
+  const { path: root } = stack.use(await TempDir.make());
+  const disk = kind ? stack.use(await SmallDisk.mount(kind, 16)).path : root;
+  const [dataDir, to] = [`${root}/data`, `${disk}/backup`];
+  const { must } = stack.use(await startSource({ dataDir, buckets: ["photos"], flags }));
+  const held = stack.move();
+  let uploads = 0;
+  return {
+    ...{ root, disk, dataDir, to, must },
+    put: (key: string, sizeMiB = 0.1) =>
+      must("PUT", `/photos/${key}`, new Uint8Array(Math.round(sizeMiB * MiB)).fill(++uploads)),
+    remove: (...keys: string[]) => Promise.all(keys.map((it) => must("DELETE", `/photos/${it}`))),
+    async backUp(...flags: string[]): Promise<string> {
+      const run = await runInProcess(["backup", `--data-dir=${dataDir}`, `--to=${to}`, ...flags]);
+      assertEquals(run.code, 0, run.output);
+      return run.output;
+    },
+    kept: () => globSync(`${to}/.missing/*/photos/*`).map((path) => basename(path)).sort(),
+    [Symbol.asyncDispose]: () => held.disposeAsync(),
+  };
+}
+
+/** Leaves a backup that keeps the file `a`. */
+async function keepOne({ put, remove, backUp, kept }, sizeMiB?: number): Promise<void> {
+  await put("a", sizeMiB);
+  await backUp();
+  await remove("a");
+  await backUp();
+  assertEquals(kept(), ["a"]);
+}
+
+for (const kind of ["tmpfs", "exfat"] as const) {
+  Deno.test(`the oldest kept files give way to a backup on ${kind}`, NEEDS[kind], async () => {
+    await using world = await open(kind);
+    const { put, remove, backUp, kept } = world;
+    for (let night = 1; night <= 4; night++) {
+      await remove(`dump${night - 1}`);
+      await put(`dump${night}`, 1.5);
+      await backUp();
+    }
+    assertEquals(kept(), ["dump1", "dump2", "dump3"]);
+    await remove("dump4");
+    await put("large", 17);
+    await assertRejects(backUp, Error, "is full");
+    assertEquals(kept(), ["dump1", "dump2", "dump3"], "nothing is deleted in vain");
+    await put("large", 10);
+    assertMatch(await backUp(), /deleted 3 files early: \S+\/photos\/dump1 and 2 more\n/);
+    assertEquals(kept(), ["dump4"]);
+  });
+}
+
+Deno.test("an unfinished copy loses nothing on a nearly full disk", NEEDS.tmpfs, async () => {
+  await using world = await open("tmpfs");
+  const { put, remove, backUp, kept, to, dataDir } = world;
+  const absent = ["a", "b", "c", "d"];
+  for (const key of absent) await put(key, 3.3);
+  await backUp();
+  await remove(...absent);
+  while (absent.length > 0) {
+    for (let night = 0; night < 2; night++) await backUp();
+    assertEquals(kept(), absent);
+    const [path = ""] = globSync(`${to}/.missing/*/photos/${absent.shift()}`);
+    execFileSync("cp", ["-a", path, `${dataDir}/photos`]);
+  }
+});
+
+Deno.test("a backup that fills the disk starts again, and is whole", NEEDS.tmpfs, async () => {
+  await using world = await open("tmpfs");
+  await keepOne(world, 10);
+  // The estimate of the needed space omits noncurrent versions.
+  const versioning = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
+  await world.must("PUT", "/photos?versioning", versioning);
+  for (let n = 0; n < 100; n++) await world.put(`k${n % 25}`);
+  assertMatch(
+    await world.backUp(),
+    /1 file early.*\n.* has 25 objects.*no problems \(100 verified/,
+  );
+  assertEquals(world.kept(), []);
+});
+
+Deno.test("kept files give way on a disk that others have filled", NEEDS.exfat, async () => {
+  await using world = await open("exfat");
+  await keepOne(world, 2);
+  const { freeBytes } = diskFiles.space(world.disk);
+  Deno.writeFileSync(`${world.disk}/film`, new Uint8Array(freeBytes));
+  assertMatch(await world.backUp(), /deleted 1 file early/);
+});
+
+Deno.test("a backup without room for the records keeps nothing", async () => {
+  await using world = await open();
+  await world.put("a");
+  await world.backUp();
+  await world.remove("a");
+  using _fault = failRename(/\.record\.json$/, "ENOSPC");
+  assertMatch(await world.backUp(), /keeps no deleted or replaced files\n.*has 0 objects/);
+});
+
+Deno.test("the next backup finishes an interrupted move of kept files", async () => {
+  await using world = await open();
+  for (const key of ["b", "c"]) await world.put(key);
+  await keepOne(world);
+  for (const [removed, failing] of [["b", "a"], ["c", "c"]]) {
+    await world.remove(removed);
+    using _fault = failRename(new RegExp(`missing/.*/photos/${failing}$`), "EIO");
+    await assertRejects(world.backUp, Error, "EIO");
+  }
+  await world.backUp();
+  assertEquals([world.kept(), existsSync(`${world.to}.old`)], [["a", "b", "c"], false]);
+});
+
+Deno.test("kept files are synced in their new place before the old backup goes", async () => {
+  await using world = await open();
+  const [{ sync }, synced] = [diskFiles, [] as string[]];
+  diskFiles.sync = (path) => {
+    if (existsSync(`${world.to}.old`) && existsSync(`${path}/a`)) synced.push(path);
+    return sync(path);
+  };
+  await keepOne(world).finally(() => diskFiles.sync = sync);
+  assertEquals(synced, globSync(`${world.to}/.missing/*/photos`));
+});
+
+Deno.test("--keep sets how long files are kept", async () => {
+  await using world = await open();
+  const { backUp, kept, to } = world;
+  await keepOne(world);
+  const [time = ""] = globSync(`${to}/.missing/*`);
+  Deno.renameSync(time, `${to}/.missing/${stampOf(Date.now() - 50 * DAY_MS)}`);
+  await assertRejects(() => backUp("--keep=long"), Error, "--keep must be a duration");
+  for (const keep of ["forever", "51d"]) await backUp(`--keep=${keep}`);
+  assertEquals(kept(), ["a"]);
+  await backUp("--keep=49d");
+  assertEquals(kept(), []);
+  await world.put("b");
+  await keepOne(world);
+  await world.remove("b");
+  assertNotMatch(await backUp("--keep=off"), /\.missing/);
+  assert(!existsSync(`${to}/.missing`));
+});
+
+Deno.test("access that cannot be kept takes one line, and no verdict", NEEDS.exfat, async () => {
+  await using world = await open("exfat");
+  for (let n = 0; n < 30; n++) await world.put(`${n}.jpg`);
+  const lines = (await world.backUp()).split("\n").filter((it) => !/other users can/.test(it));
+  assertEquals(lines.length, 2, lines.join("\n"));
+  assertMatch(lines[0], /cannot keep the access of 3\d files and folders, such as .*its mode/);
+  assertMatch(lines[1], /no problems \(30 verified, 0 not verified/);
+  assertMatch(await world.backUp("--json"), /"lostAccess":\{"count":3\d,/);
+});
+
+Deno.test("a node's backup says that it keeps nothing", async () => {
+  await using world = await open(undefined, ["--distributed", "--discovery=off"]);
+  await world.put("a");
+  await assertRejects(() => world.backUp("--keep=30d"), Error, "--keep needs a single server");
+  await world.backUp();
+  assertMatch(await world.backUp(), /keeps no deleted or replaced objects: .*off-site copy/);
+  assertNotMatch(await world.backUp("--keep=off"), /off-site/);
+});
+
+Deno.test("a restore to a time names the kept files of a backup", async () => {
+  await using world = await open();
+  await world.put("b");
+  await keepOne(world);
+  for (const path of ["photos", "photos/a", "photos/b"]) {
+    const flags = [`--from=${world.to}`, "--at=yesterday", `--to=${world.root}/restored`];
+    const { code, stdout } = await runProgram(["restore", path, ...flags]);
+    assertEquals(code, 1, stdout);
+    assertMatch(stdout, /backup\/\.missing\/TIME\/photos/);
+    assertNotMatch(stdout, /no past|no longer kept/);
+  }
+});
+
+function failRename(target: RegExp, code: string): Disposable {
+  const { rename } = diskFiles;
+  diskFiles.rename = (from, to) => {
+    if (target.test(to)) throw Object.assign(new Error(code), { code });
+    rename(from, to);
+  };
+  return { [Symbol.dispose]: () => void (diskFiles.rename = rename) };
+}
