@@ -4,6 +4,7 @@
  * its ciphertext. They are saved in chunks, which need nothing but PUT and GET from a provider.
  */
 
+import { hash } from "node:crypto";
 import { freeBytes } from "../../../base/bytes.ts";
 import { MiB } from "../../../base/limits.ts";
 import { encryptedSize } from "../../../store/encryption/chunk_format.ts";
@@ -55,6 +56,9 @@ interface Inline {
   readonly id: string;
   readonly bytes: Uint8Array;
 }
+
+/** The fields with which a history describes saved bytes. */
+export type SavedContent = Pick<RecordedObject, "savedHash" | "chunkDigests">;
 
 type StoredHistory = KeyHistory & { readonly origin?: string };
 
@@ -160,16 +164,21 @@ export class HistoryFolder {
   }
 
   /**
-   * Saves the bytes of a version, and returns their hash. `open` is called once a stream is free.
+   * Saves the bytes of a version, and returns their hashes. `open` is called once a stream is free.
    * Throws SourceDamaged before the last chunk is sent, unless the bytes have the recorded hash.
    */
-  async saveContent(version: RecordedObject, open: () => Body, copy?: CopyChunk): Promise<string> {
+  async saveContent(
+    version: RecordedObject,
+    open: () => Body,
+    copy?: CopyChunk,
+  ): Promise<SavedContent> {
     const { streams, signal } = this.#root;
     const { size } = storedBytesOf(version.info);
     using _stream = size > SMALL_BYTES_MAX ? await streams.acquire(1, signal) : undefined;
     const hash = hashOf(version);
     const keys = this.#chunksOf(version).map(({ key }) => key);
     const buffer = new Uint8Array(Math.min(size, CHUNK_BYTES));
+    const chunkDigests: string[] | undefined = this.isSealed ? [] : undefined;
     let [filled, total, sent] = [0, 0, 0];
     let mayCopy = copy !== undefined && (this.isSealed || !await refusesOverwrites(this.#root));
     // The plaintext of an encrypted version needs the same protection as its ordinary copy.
@@ -177,6 +186,7 @@ export class HistoryFolder {
     const headers = encryption && !encryption.bytes ? { [ENCRYPTION_HEADER]: "AES256" } : {};
     const send = async (chunk: Uint8Array): Promise<void> => {
       const key = keys[sent] ?? "";
+      chunkDigests?.push(chunkDigestOf(chunk));
       mayCopy &&= await copy?.(this.#root.locate(key), sent * CHUNK_BYTES, chunk) ?? false;
       if (!mayCopy) await putBytes(this.#root, key, chunk, headers);
       sent++;
@@ -201,18 +211,18 @@ export class HistoryFolder {
     if (size > 0) await send(buffer.subarray(0, filled));
     // `holdContent` retains a small buffer, and only the seal is known to send a copy of it.
     if (this.isSealed && size > INLINE_BYTES_MAX) freeBytes(buffer);
-    return digest;
+    return { savedHash: digest, chunkDigests };
   }
 
   /** Works like `saveContent`, but leaves the small content to the `put` of the history. */
-  async holdContent(version: RecordedObject, open: () => Body): Promise<string> {
+  async holdContent(version: RecordedObject, open: () => Body): Promise<SavedContent> {
     let held: Inline | undefined;
-    const savedHash = await this.saveContent(version, open, (_to, _start, bytes) => {
+    const saved = await this.saveContent(version, open, (_to, _start, bytes) => {
       held = { id: recordedIdOf(version), bytes };
       return Promise.resolve(true);
     });
     this.#held = held;
-    return savedHash;
+    return saved;
   }
 
   /**
@@ -240,12 +250,14 @@ export class HistoryFolder {
     }
   }
 
-  /** Yields the saved bytes. The caller verifies them. */
+  /** Yields the saved chunks, and checks the digest of each first. The caller checks `savedHash`. */
   async *readContent(version: RecordedObject): Body {
     const carried = this.#carried.get(version.info);
-    for (const { key } of this.#chunksOf(version)) {
+    const { chunkDigests } = version;
+    for (const [index, { key }] of this.#chunksOf(version).entries()) {
       const bytes = carried ?? await findBytes(this.#root, key);
       if (bytes === undefined || isUnauthentic(bytes)) throw damaged(key);
+      if (chunkDigests && chunkDigests[index] !== chunkDigestOf(bytes)) throw damaged(key);
       yield* this.#root.client.throttle?.pace([bytes], this.#root.signal) ?? [bytes];
     }
   }
@@ -341,6 +353,14 @@ export async function hasSavedBytes(
   const hash = hashOf(saved);
   for await (const bytes of chunksOf(object.body())) hash.update(bytes);
   return hash.digest() === saved.savedHash;
+}
+
+/**
+ * Binds a chunk to its version, which the seal does not do. 64 bits are enough, because the target
+ * sees no digest and can substitute only authentic chunks, and they keep large histories small.
+ */
+export function chunkDigestOf(chunk: Uint8Array): string {
+  return hash("sha256", chunk).slice(0, 16);
 }
 
 function hashOf({ info, parts }: RecordedObject): EtagHash {

@@ -199,8 +199,8 @@ export class HistoryWriter {
     if (listed.kind === "marker") return listed;
     const { store, folder, isResend } = this.#options;
     const id = recordedIdOf(listed);
-    const known = this.#known.get(id);
-    let version = { ...listed, parts: known?.parts, savedHash: known?.savedHash };
+    const { parts, savedHash, chunkDigests } = this.#known.get(id) ?? {};
+    let version: RecordedObject = { ...listed, parts, savedHash, chunkDigests };
     if (listed.info.partCount !== undefined && version.parts === undefined) {
       const parts = await store.findParts({ ...listed.info, isBackground: true });
       if (parts?.length !== listed.info.partCount) throw new VersionGone();
@@ -212,12 +212,12 @@ export class HistoryWriter {
       const isCarried = folder.isSealed && isFirst && version.savedHash === undefined &&
         storedBytesOf(listed.info).size <= INLINE_BYTES_MAX;
       if (await beginUpload(folder, version)) this.#unfinished.push(id);
-      const savedHash = await (isCarried
+      const saved = await (isCarried
         ? folder.holdContent(version, open)
         : folder.saveContent(version, open, copy).catch((error) =>
           this.#abandon(version, error)
         ));
-      version = { ...version, savedHash };
+      version = { ...version, ...saved };
       this.#sent.add(id);
       this.sentBytes += listed.info.size;
       this.hasSaved = true;
@@ -283,9 +283,9 @@ export class HistoryWriter {
     const open = () => download({ remote, key, versionId: undefined }, copy);
     try {
       const plain = asPlaintext(version, copy);
-      const savedHash = await folder.saveContent(plain, open, await this.#findCopier(version));
+      const saved = await folder.saveContent(plain, open, await this.#findCopier(version));
       if (!this.#known.has(recordedIdOf(version))) this.#recorded.push(version);
-      this.#known.set(recordedIdOf(version), { ...plain, savedHash });
+      this.#known.set(recordedIdOf(version), { ...plain, ...saved });
     } catch (error) {
       if (error instanceof ImportStopped) throw error.cause;
       // A damaged copy of a deleted version must not hold up the versions that exist.

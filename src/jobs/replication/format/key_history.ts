@@ -48,6 +48,8 @@ export interface RecordedObject {
   readonly parts?: readonly ObjectPart[] | undefined;
   /** The hash of the saved content. Without it, the ordinary copy has the content. */
   readonly savedHash?: string | undefined;
+  /** The digest of each saved chunk. Only an encrypted copy has them, except from release 0.9.0. */
+  readonly chunkDigests?: readonly string[] | undefined;
 }
 
 interface RecordedMarker {

@@ -116,8 +116,10 @@ export function pastHooksOf(storage: RemotePast, key: string, keeping: Keeping):
 }
 
 /** Describes a version whose content its history has saved. */
-function savedVersionOf({ info, parts, savedHash = "" }: RecordedObject): SavedObject {
-  return { kind: "object", info, parts, savedHash, evidence: { kind: "hash", hash: savedHash } };
+function savedVersionOf(version: RecordedObject): SavedObject {
+  const { info, parts, savedHash = "", chunkDigests } = version;
+  const evidence = { kind: "hash", hash: savedHash } as const;
+  return { kind: "object", info, parts, savedHash, chunkDigests, evidence };
 }
 
 export class RemotePast implements PastStorage {
