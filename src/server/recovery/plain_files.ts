@@ -6,6 +6,7 @@ import { PRIVATE_FOLDER, restoreAccess } from "../../base/disk/file_access.ts";
 import { diskFiles, type Files, ifOwner } from "../../base/disk/files.ts";
 import { isWithin, parentsOf } from "../../base/disk/paths.ts";
 import { resolveAbsolute } from "../../base/disk/system_paths.ts";
+import { ignoreThrown } from "../../base/errors.ts";
 import { FolderSyncs } from "../../base/disk/folder_syncs.ts";
 import { ObjectProblem } from "../../jobs/import/source_content.ts";
 import type { PlainFile } from "../../jobs/restore/plan/restore_contract.ts";
@@ -43,7 +44,7 @@ export async function placePlainFile(directory: string, file: PlainFile): Promis
   if (stat === undefined) {
     const apply: Place["apply"] = async (_change, body) => {
       if (lacksFolder || !relative.includes("/")) {
-        makeFolders(root, [...parentsOf(relative), ...isFolder ? [relative] : []]);
+        await makeFolders(root, [...parentsOf(relative), ...isFolder ? [relative] : []]);
       }
       return isFolder ? void await Array.fromAsync(body) : await writeFile(root, path, file, body);
     };
@@ -74,7 +75,7 @@ export async function makePlainEntries(
   entries: readonly FolderEntry[],
 ): Promise<Omission[]> {
   const root = resolveAbsolute(directory);
-  makeFolders(root, []);
+  await makeFolders(root, []);
   return await restoreEntries(owningFiles(root), root, entries, true);
 }
 
@@ -83,13 +84,18 @@ export function fillFolders(directory: string): Disposable {
   return { [Symbol.dispose]: () => closeFolders(diskFiles, resolveAbsolute(directory)) };
 }
 
-function makeFolders(root: string, folders: readonly string[]): void {
-  if (diskFiles.stat(root) === undefined) {
-    Deno.mkdirSync(root, { recursive: true, mode: PRIVATE_FOLDER });
+async function makeFolders(root: string, folders: readonly string[]): Promise<void> {
+  const made: string[] = [];
+  for (let path = root; path !== dirname(path) && !diskFiles.stat(path); path = dirname(path)) {
+    made.push(path);
   }
+  if (made.length > 0) Deno.mkdirSync(root, { recursive: true, mode: PRIVATE_FOLDER });
   for (const path of folders.map((it) => resolveAbsolute(root, it))) {
-    if (diskFiles.stat(path) === undefined) owningFiles(root).makeDirectory(path);
+    if (!diskFiles.stat(path) && owningFiles(root).makeDirectory(path)) made.push(path);
   }
+  // An existing parent may be writable without being readable, and cannot be synced then.
+  const unlessDenied = ignoreThrown(Deno.errors.PermissionDenied);
+  for (const path of made) await folderSyncs.sync(dirname(path)).catch(unlessDenied);
 }
 
 /** Returns file operations whose new folders belong to the owner of `root`. */

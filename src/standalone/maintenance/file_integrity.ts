@@ -32,11 +32,13 @@ export function fileIntegrity(
     check: (watch, from) => new StoreCheck(store, watch).run(from),
     uncache: ({ bucket, key }) => catalog.read.hot.forget(bucket, key),
     async keepAside({ blob }, aside) {
-      if (blob.kind === "bytes") return await Deno.writeFile(aside(), blob.bytes);
-      if (blob.kind !== "file") return;
+      if (blob.kind !== "file" && blob.kind !== "bytes") return;
       const path = aside();
+      if (blob.kind === "bytes") await Deno.writeFile(path, blob.bytes);
       // A bucket that is a mount point is on another file system.
-      if (findDisk(blob.path) || !files.link(blob.path, path)) await files.copy(blob.path, path);
+      else if (findDisk(blob.path) || !files.link(blob.path, path)) {
+        await files.copy(blob.path, path);
+      }
       // These bytes may be an edit that exists nowhere else.
       const folder = parentOf(path);
       for (const each of [path, folder, parentOf(folder), tree.dataDir]) await files.sync(each);

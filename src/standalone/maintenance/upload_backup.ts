@@ -1,5 +1,6 @@
 /** Copies the unfinished multipart uploads into a backup. */
 
+import { parentOf } from "../../base/disk/paths.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { readSource, reportUnreadable } from "../../jobs/maintenance/backup.ts";
 import { BACKUP_ROUNDS_MAX, type BackupContext } from "./backup_context.ts";
@@ -35,6 +36,7 @@ async function backUpUpload(context: BackupContext, id: string): Promise<void> {
       target.tree.temps.makeFolder(temp);
       if (!await placing.placeCopy(from, to, mtimeMs)) break;
       placed.push(temp);
+      context.folders.add(parentOf(to)).add(parentOf(parentOf(to)));
     }
     if (placed.length === temps.size) {
       context.write.uploads.put(upload);
