@@ -1,0 +1,200 @@
+/** Tests that a single server's files survive a power failure from the moment that they must. */
+
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import { existsSync } from "node:fs";
+import { diskFiles } from "../../../src/base/disk/files.ts";
+import { ReplacedObjects } from "../../../src/jobs/import/replaced_objects.ts";
+import { openFileStore } from "../../../src/standalone/file_store.ts";
+import { Changes, openSharedContext } from "../../../src/standalone/workers/shared_store.ts";
+import { storeWriter } from "../../../src/standalone/workers/store_writer.ts";
+import { openWorkerStore } from "../../../src/standalone/workers/worker_store.ts";
+import {
+  at,
+  bodyOf,
+  BUCKET,
+  createBucket,
+  createUpload,
+  md5Of,
+  MiB,
+  PLAIN_META,
+  put,
+  putPart,
+} from "../../contract/object_store/support.ts";
+import { DurableView } from "../../support/disks/durable_view.ts";
+
+const LARGE = "x".repeat(100_000);
+
+/** Opens a store with one bucket, in a state that is durable. */
+async function openStore(options = {}) {
+  const stack = new AsyncDisposableStack();
+  const disk = stack.use(await DurableView.make());
+  const dataDir = disk.path;
+  const store = stack.use(await openFileStore({ dataDir, durability: "strict", ...options }));
+  await createBucket(store, BUCKET);
+  const settle = () => store.index.tree.flush().then(() => disk.syncAll());
+  await settle();
+  return Object.assign(stack, { disk, dataDir, store, settle, folder: `${dataDir}/${BUCKET}` });
+}
+
+Deno.test("a new catalog and each commit are durable", async () => {
+  await using disk = await DurableView.make();
+  await using store = await openFileStore({ dataDir: disk.path, durability: "strict" });
+  await createBucket(store, BUCKET);
+  await store.index.tree.flush();
+  await store.updateBucket(BUCKET, { versioning: "Enabled" });
+  disk.assertDurable(`${disk.path}/.index/catalog.db-wal`);
+});
+
+Deno.test("a part is durable when it is acknowledged", async () => {
+  await using world = await openStore();
+  const { disk, dataDir, store } = world;
+  const upload = await createUpload(store, "a");
+  for (const [index, content] of ["small", LARGE].entries()) {
+    await putPart(store, upload, index + 1, content);
+    assert(diskFiles.readDirectorySync(`${dataDir}/.tmp`).length > 0);
+    disk.assertDurable(`${dataDir}/.tmp`);
+  }
+});
+
+Deno.test("a part that a worker receives is durable too", async () => {
+  const changes = new Changes();
+  await using world = await openStore({ changes });
+  const { disk, dataDir, store } = world;
+  const { diskNames, integrity: { damaged: { memory: damaged } } } = store.index;
+  const shared = { dataDir, diskNames, damaged, separateBuckets: [], isStrict: true };
+  await using worker = openWorkerStore(changes.share(shared), storeWriter(store, store.blobs));
+  await putPart(worker, await createUpload(store, "a"), 1, LARGE);
+  disk.assertDurable(`${dataDir}/.tmp`);
+});
+
+Deno.test("a long body is synced while it arrives", async () => {
+  await using world = await openStore();
+  await put(world.store, "a", Array(12).fill(new Uint8Array(MiB)));
+  assertEquals(world.disk.synced.filter((path) => path.includes("/.tmp/")).length, 2);
+});
+
+Deno.test("a temporary file is durable before it becomes an object", async () => {
+  const rename = (from: string, to: string) => {
+    if (to === `${world.folder}/b`) hadNames.push(world.disk.hasDurableName(from));
+    diskFiles.rename(from, to);
+  };
+  const hadNames: boolean[] = [];
+  await using world = await openStore({ files: { ...diskFiles, rename, link: () => false } });
+  const { disk, store } = world;
+  await store.updateBucket(BUCKET, { versioning: "Enabled" });
+  await put(store, "b", LARGE);
+  await put(store, "a", `${LARGE}a`);
+  const plan = () => ({ meta: PLAIN_META, checksum: "keep" });
+  const { versionId } = await store.copy({ from: at("a"), to: at("b"), plan });
+  await store.delete({ ...at("b"), versionId });
+  await store.index.tree.flush();
+  assertEquals(hadNames, [true, true, true]);
+  assertEquals(disk.torn.filter((path) => path.startsWith(world.folder)), []);
+  disk.assertDurable(world.folder);
+});
+
+Deno.test("a small object is durable when its journal entry is dropped", async () => {
+  await using world = await openStore();
+  await put(world.store, "x/y/a", "small");
+  await world.store.index.tree.flush();
+  assertEquals(world.store.index.journalLoad.entries, 0);
+  world.disk.assertDurable(world.folder);
+});
+
+Deno.test("a noncurrent version is durable when its successor is acknowledged", async () => {
+  await using world = await openStore({ files: { ...diskFiles, link: () => false } });
+  await world.store.updateBucket(BUCKET, { versioning: "Enabled" });
+  for (const content of ["first", "second"]) await put(world.store, "a", content);
+  world.disk.assertDurable(`${world.dataDir}/.versions`);
+});
+
+Deno.test("a file that the journal cannot sync does not become a noncurrent version", async () => {
+  let isFailing = true;
+  const sync = (path: string) =>
+    isFailing && path.endsWith(`/${BUCKET}/a`)
+      ? Promise.reject(new Error("EIO"))
+      : diskFiles.sync(path);
+  await using world = await openStore({ files: { ...diskFiles, sync } });
+  await world.store.updateBucket(BUCKET, { versioning: "Enabled" });
+  await put(world.store, "a", "first");
+  await assertRejects(() => put(world.store, "a", "second").finally(() => isFailing = false));
+});
+
+Deno.test("a file that is copied across file systems is durable before its rename", async () => {
+  const rename = (from: string, to: string) => {
+    if (from.includes("/.tmp/")) throw Object.assign(new Error("EXDEV"), { code: "EXDEV" });
+    diskFiles.rename(from, to);
+  };
+  await using world = await openStore({ files: { ...diskFiles, rename } });
+  await put(world.store, "a", LARGE);
+  await world.store.index.tree.flush();
+  assertEquals(world.disk.torn, []);
+  world.disk.assertDurable(`${world.folder}/a`);
+});
+
+Deno.test("a rename and the deletion of a folder are durable", async () => {
+  await using world = await openStore();
+  const { disk, store, folder } = world;
+  for (const key of ["old/a", "old/b"]) await put(store, key, "text");
+  Deno.mkdirSync(`${folder}/empty`);
+  await world.settle();
+  await store.rename({ bucket: BUCKET, from: "old/a", to: "new/a", admit() {} });
+  disk.assertDurable(folder);
+  await store.index.tree.removeFolder(BUCKET, "empty/");
+  assert(!existsSync(`${folder}/empty`));
+  disk.assertDurable(folder);
+});
+
+Deno.test("the removal of a deep key is durable before its folders are pruned", async () => {
+  const key = `${"d/".repeat(40)}a`;
+  const wasDurable: boolean[] = [];
+  const removeDirectory = (path: string) => {
+    if (`${path}/a`.endsWith(key)) wasDurable.push(world.disk.hasDurableName(`${path}/a`));
+    return diskFiles.removeDirectory(path);
+  };
+  // With strict durability, the journal's own fsync could happen to come first.
+  const files = { ...diskFiles, removeDirectory };
+  await using world = await openStore({ files, durability: "relaxed" });
+  await put(world.store, key, "text");
+  await world.settle();
+  await world.store.delete(at(key));
+  await world.store.index.tree.flush();
+  assertEquals(wasDurable, [true]);
+});
+
+Deno.test("a link to a file that was added by hand is durable", async () => {
+  await using world = await openStore();
+  Deno.writeTextFileSync(`${world.folder}/a`, "text");
+  const { temp } = await world.store.index.tree.link(at("a"), md5Of("text"));
+  world.disk.assertDurable(`${world.dataDir}/.tmp/${temp}`);
+});
+
+Deno.test("each step of a refill is durable", async () => {
+  await using world = await openStore();
+  const { disk, store, folder } = world;
+  const info = await put(store, "x/a", "text");
+  await world.settle();
+  Deno.removeSync(folder, { recursive: true });
+  disk.syncAll();
+  await store.recovery.beginRefill(BUCKET);
+  disk.assertDurable(folder);
+  await store.recovery.findWriter(at("x/a"), info)(bodyOf("text"));
+  disk.assertDurable(`${folder}/x/a`);
+  await store.recovery.endRefill(BUCKET);
+  disk.assertDurable(folder);
+});
+
+Deno.test("content that a repair or a restore sets aside is durable", async () => {
+  await using world = await openStore();
+  const { disk, dataDir, store, folder } = world;
+  Deno.writeTextFileSync(`${folder}/a`, "text");
+  const blobs = [{ kind: "file", path: `${folder}/a` }, { kind: "bytes", bytes: Uint8Array.of(1) }];
+  for (const blob of blobs) {
+    const aside = `${dataDir}/.damaged/${blob.kind}`;
+    Deno.mkdirSync(aside, { recursive: true });
+    await store.index.integrity.keepAside({ blob }, () => `${aside}/a`);
+    disk.assertDurable(`${aside}/a`);
+  }
+  await new ReplacedObjects(store, dataDir).preserve(at("a"));
+  disk.assertDurable(`${dataDir}/.replaced`);
+});

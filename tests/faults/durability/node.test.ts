@@ -1,0 +1,70 @@
+/** Tests that the files of a cluster node are durable when their writers return. */
+
+import { assert, assertEquals } from "@std/assert";
+import { systemTimers } from "../../../src/base/async/timers.ts";
+import { openDatabase } from "../../../src/base/disk/database.ts";
+import { diskFiles } from "../../../src/base/disk/files.ts";
+import { blake3Hex } from "../../../src/base/hashes/blake3.ts";
+import { writeMarker } from "../../../src/cluster/blocks/disks/disk_list.ts";
+import { Ledger, openLedgerFile } from "../../../src/cluster/blocks/ledger/ledger.ts";
+import { openDiskContent } from "../../../src/cluster/peers/records/disk_content.ts";
+import { DurableView } from "../../support/disks/durable_view.ts";
+
+/** The values of `PRAGMA synchronous`. */
+const [NORMAL, FULL] = [1, 2];
+const BYTES = Uint8Array.of(1, 2, 3);
+
+Deno.test("a node's records and blocks are durable", async () => {
+  await using disk = await DurableView.make();
+  const beforeDisks = () => assert(disk.hasDurableName(`${disk.path}/.index/cluster.db-wal`));
+  await using content = await openDiskContent({
+    dataDir: disk.path,
+    durability: "strict",
+    beforeDisks,
+  });
+  await content.blocks.write(blake3Hex(BYTES), BYTES);
+  disk.assertDurable(`${disk.path}/.cas`);
+  assertEquals(disk.torn, []);
+});
+
+Deno.test("the folders of an extra disk are durable before it takes blocks", async () => {
+  await using disk = await DurableView.make("data", "extra");
+  const [dataDir, extra] = [`${disk.path}/data`, `${disk.path}/extra`];
+  // The model cannot see the thread of an extra disk.
+  const sync = (path: string) =>
+    Deno.open(path).then((file) => file.sync().finally(() => file.close()));
+  const options = { dataDir, blockDirs: [extra], files: { ...diskFiles, sync } };
+  await using _content = await openDiskContent({ ...options, durability: "strict" });
+  disk.assertDurable(`${extra}/.cas`);
+});
+
+Deno.test("SQLite syncs the checkpoints of the records, the index of blocks and the ledger", async () => {
+  await using disk = await DurableView.make();
+  const opened = [];
+  const open = (path: string) => opened[opened.push(openDatabase(path)) - 1];
+  const options = { dataDir: disk.path, durability: "strict", openDatabase: open };
+  await using _content = await openDiskContent(options);
+  using ledger = openLedgerFile(disk.path);
+  const levelOf = (database) => database.prepare("PRAGMA synchronous").get().synchronous;
+  assertEquals([...opened, ledger].map(levelOf), [NORMAL, NORMAL, NORMAL]);
+  new Ledger(ledger, systemTimers);
+  assertEquals(levelOf(ledger), NORMAL);
+});
+
+Deno.test("the marker of a disk is durable", async () => {
+  await using disk = await DurableView.make();
+  await writeMarker({ path: disk.path, id: "disk" }, "node", diskFiles);
+  disk.assertDurable();
+  assertEquals(disk.torn, []);
+});
+
+Deno.test("the ledger commits its mark of buffered leases with an fsync", async () => {
+  await using disk = await DurableView.make(".index");
+  using database = openLedgerFile(disk.path);
+  database.exec(`
+    CREATE TEMP TABLE levels(level);
+    CREATE TEMP TRIGGER marked AFTER UPDATE ON state WHEN new.hasBufferedLeases > 0
+    BEGIN INSERT INTO levels SELECT synchronous FROM pragma_synchronous; END`);
+  new Ledger(database, systemTimers);
+  assertEquals(database.prepare("SELECT level FROM levels").get().level, FULL);
+});
