@@ -43,7 +43,7 @@ Deno.test("a single server's backup is durable", async () => {
   await put(store, "deleted/a", "deleted");
   await store.updateBucket(BUCKET, { versioning: "Enabled" });
   for (const text of ["first", "second"]) await put(store, "x/y/a", text);
-  await put(store, "secret", "text", { encryption: { kind: "server" } });
+  await put(store, "secret", "text", { encryption: { kind: "AES256" } });
   await putPart(store, await createUpload(store, "b"), 1, "part");
   await store.index.tree.flush();
   await backUp(disk, standalone, "catalog.db");

@@ -5,7 +5,7 @@ import { existsSync } from "node:fs";
 import { diskFiles } from "../../../src/base/disk/files.ts";
 import { ReplacedObjects } from "../../../src/jobs/import/replaced_objects.ts";
 import { openFileStore } from "../../../src/standalone/file_store.ts";
-import { Changes, openSharedContext } from "../../../src/standalone/workers/shared_store.ts";
+import { Changes } from "../../../src/standalone/workers/shared_store.ts";
 import { storeWriter } from "../../../src/standalone/workers/store_writer.ts";
 import { openWorkerStore } from "../../../src/standalone/workers/worker_store.ts";
 import {

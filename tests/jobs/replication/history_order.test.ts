@@ -1,0 +1,95 @@
+/** Fails single writes of a history's update, to test that each precedes the one that needs it. */
+
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import { HistoryWriter } from "../../../src/jobs/replication/format/history_writer.ts";
+import { keepPast, replacePast } from "../../../src/jobs/replication/past/past_keeper.ts";
+import { findIntactPast } from "../../../src/jobs/replication/past/past_storage.ts";
+import { RemotePast } from "../../../src/jobs/replication/server/remote_past.ts";
+import { copyObject } from "../../../src/jobs/remote/copy_object.ts";
+import { createRemoteBucket, openRemote, startZs3 } from "../../support/copies/remote_targets.ts";
+import { openLocalBucket } from "../../support/stores/local_bucket.ts";
+
+const refuse = () => Promise.reject(new Error("refused"));
+
+/** Returns a key with one version, whose content is saved with its history. */
+async function openKey() {
+  const stack = new AsyncDisposableStack();
+  const target = stack.use(await startZs3());
+  await createRemoteBucket(target, "copy");
+  const { store, bucket, put } = stack.use(await openLocalBucket());
+  const root = stack.use(openRemote(target, "copy"));
+  const remote = stack.use(openRemote(target, `copy/${bucket}`, { sharesWith: root }));
+  const storage = new RemotePast(root, remote, await store.findBucket(bucket));
+  const [{ folder }, address] = [storage, { bucket, key: "a" }];
+  const options = { store, address, remote, folder, copiesDeletions: true, isDeleted: () => true };
+  const update = async (more = {}) => (await HistoryWriter.open({ ...options, ...more })).finish();
+  await put("a", "first");
+  await update();
+  const [first] = (await folder.find("a")).versions;
+  const assertKept = async () => {
+    assertEquals((await folder.find("a"))?.versions.map(({ info }) => info.etag), [
+      first.info.etag,
+    ]);
+    assert(await folder.hasContent(first));
+  };
+  return Object.assign(stack, { ...options, storage, put, update, first, assertKept });
+}
+
+Deno.test("a history is replaced only after the past has saved its old content", async () => {
+  await using key = await openKey();
+  await key.put("a", "second");
+  await assertRejects(
+    () => key.update({ past: { record: refuse, listUsed: () => [] } }),
+    Error,
+    "refused",
+  );
+  await key.assertKept();
+});
+
+Deno.test("a history follows its new content, and precedes the deletion of its old content", async () => {
+  await using key = await openKey();
+  await key.put("a", "second");
+  for (const write of ["saveContent", "put"]) {
+    key.folder[write] = refuse;
+    await assertRejects(() => key.update(), Error, "refused");
+    delete key.folder[write];
+    await key.assertKept();
+  }
+  await key.update();
+  assertEquals(await key.folder.hasContent(key.first), false);
+});
+
+Deno.test("a history keeps an absent version that no deletion names", async () => {
+  await using key = await openKey();
+  await key.store.delete(key.address);
+  await key.update({ isDeleted: () => false });
+  await key.assertKept();
+});
+
+Deno.test("a history is purged only after its content", async () => {
+  await using key = await openKey();
+  key.folder.deleteContent = refuse;
+  const purge = { deletesCopy: true, isExpired: () => true, used: new Map() };
+  await assertRejects(() => key.storage.purge("a", purge), Error, "refused");
+  await key.assertKept();
+});
+
+Deno.test("a record of the past forgets content only after that is deleted", async () => {
+  await using key = await openKey();
+  const { storage, store, address, remote } = key;
+  await key.put("b", "content");
+  await copyObject(store, { ...address, key: "b" }, remote);
+  const nowMs = Date.now() + 1;
+  const keeping = { keepMs: 60_000, nowMs, changesMs: [nowMs], usage: { objects: 0, bytes: 0 } };
+  await keepPast(storage, { key: "b", isDestructive: true }, keeping);
+  const past = await findIntactPast(storage, "b");
+  storage.discard = refuse;
+  await assertRejects(
+    () => replacePast(storage, past, { ...past, states: [] }, keeping),
+    Error,
+    "refused",
+  );
+  assertEquals(await findIntactPast(storage, "b"), past);
+  // Content that the record still names is not discarded.
+  await replacePast(storage, past, { ...past, isUnlisted: true }, keeping);
+});
