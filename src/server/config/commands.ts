@@ -70,7 +70,7 @@ export const COMMAND_TABLE = {
     example: "zs3 nodes remove 10.0.0.7:9000",
     flags: CLIENT,
     flagHelp: { from: "Data directories of the cluster's other nodes, separated by commas." },
-    actions: [{ usage: "remove ADDRESS", flags: ["force", "lose-data", "ignore-unknown"] }, {
+    actions: [{ usage: "remove ADDRESS", flags: ["force", "lose-data", "ignore-unknown", "yes"] }, {
       usage: "safe-to-stop ADDRESS",
     }, {
       usage: "confirm",
