@@ -4,9 +4,14 @@
  * checked as well as addresses.
  */
 
+import { parse } from "tldts-icann";
 import { plainAddress } from "./client_address.ts";
 import { splitUrl } from "./incoming_request.ts";
-import { isTopLevelDomain } from "./top_level_domains.ts";
+
+/** The special-use names that the Public Suffix List has too (RFC 7686, 8375, 9462 and 9665). */
+const SPECIAL_USE = /(?:^|\.)(?:onion|(?:home|resolver|service)\.arpa)\.*$/i;
+/** The labels that a country could get, and the one that stands for a public domain (RFC 2606). */
+const ALWAYS_PUBLIC = /^(?:[a-z]{2}$|xn--|example$)/;
 
 /** Returns whether an IP address is a loopback address. */
 export function isLoopback(address: string): boolean {
@@ -35,8 +40,8 @@ export function isLocalPage(url: string): boolean {
  */
 export function isPublicName(host: string): boolean {
   const [, label = ""] = /\.([^.]+)\.*$/.exec(host.toLowerCase()) ?? [];
-  // RFC 2606 reserves `example` to stand for a public domain.
-  return label === "example" || isTopLevelDomain(label);
+  if (label === "" || SPECIAL_USE.test(host)) return false;
+  return ALWAYS_PUBLIC.test(label) || parse(`name.${label}`).isIcann === true;
 }
 
 /** Removes the port from `host:port` or `[v6]:port`. */

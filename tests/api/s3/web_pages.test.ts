@@ -153,11 +153,24 @@ Deno.test("only host names that no third party can control are accepted", async 
   const own = ["localhost:9000", "127.0.0.1", "[::1]:9000", "192.168.1.7:9000", "minio:9000"];
   const local = ["box.local:9000", "host.docker.internal:9000", "s3.example.com"];
   const unregistrable = ["minio.storage.svc:9000", "minio.my-apps", "s3.app_default", "nas.lan."];
-  for (const host of [...own, ...local, ...unregistrable, "minio.minio", "s3.backend"]) {
+  const special = ["nas.home.arpa", "NAS.Home.Arpa.:9000", "nas.default.service.arpa", "a.onion"];
+  for (
+    const host of [...own, ...local, ...special, ...unregistrable, "minio.minio", "s3.backend"]
+  ) {
     assertEquals(await statusOf(host), 200, host);
   }
   const foreign = ["evil.example:9000", "evil.example.:9000", "s3.example.com.evil.example"];
-  for (const host of [...foreign, "minio.storage", "svc.evil.com", "evil.xn--p1ai", "my-app.COM"]) {
+  const lookalikes = ["myhome.arpa", "home.arpa.evil.com", "1.2.ip6.arpa"];
+  for (
+    const host of [
+      ...foreign,
+      ...lookalikes,
+      "minio.storage",
+      "svc.evil.com",
+      "evil.xn--p1ai",
+      "my-app.COM",
+    ]
+  ) {
     assertEquals(await statusOf(host), 403, host);
   }
   assertEquals((await as("anonymous")("GET", "/_zs3/health", { host: "lb.example" })).status, 200);
