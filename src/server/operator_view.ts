@@ -17,6 +17,7 @@ import type { OpenDeployment } from "./open_deployment.ts";
 import { findExpiryMs, readValidities } from "./ports/certificate_expiry.ts";
 import type { OpenPort } from "./ports/listen.ts";
 import type { Reloads } from "./reload.ts";
+import { listNotes } from "./log/banner.ts";
 
 /** The parts of a server that exist once it listens. */
 export interface RunningParts {
@@ -97,6 +98,7 @@ export function findStatusSources(
     restores,
     loops: log.loops,
     chain: readValidities(running.main.tls?.cert ?? ""),
+    notes: listNotes(config),
     keyringProblem: running.findKeyringProblem(),
     reloadProblem: running.findReloadProblem(),
     listAlertProblems: () => running.monitoring.listProblems(),

@@ -22,6 +22,8 @@ export interface Status extends ProblemReport, Partial<Readonly<BucketTotal>> {
   readonly countedAgeSeconds?: number | null;
   /** The earliest expiry in this server's TLS chain, in ISO 8601. */
   readonly certificateExpires?: string;
+  /** The limits of this set-up. Unlike problems, they need no action. */
+  readonly notes?: readonly string[];
   /** The background jobs of this server, not of its whole cluster. */
   readonly jobs?: readonly JobStatus[];
   /** The other recurring work of this server, such as gossip. A loop appears when it first runs. */

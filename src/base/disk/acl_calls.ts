@@ -114,6 +114,11 @@ export function createAclCalls() {
       if (size >= 0) return decode(new DataView(buffer.buffer, 0, size)) || undefined;
       if (errno.getInt32() in FAILURES) throw failure(errno.getInt32(), "lgetxattr", path);
     },
+    /** Returns whether this process can see the extended attribute on the entry. */
+    hasAttribute(path: string, name: string): boolean {
+      const libc = loaded ??= load();
+      return typeof libc !== "string" && libc.get.call(toC(path), toC(name), null, 0n) > 0;
+    },
     /** An access ACL also sets the mode's rights. An empty default ACL removes the present one. */
     write(path: string, kind: AclKind, acl: string): void {
       const libc = loaded ??= load();

@@ -2,7 +2,7 @@
 
 import process from "node:process";
 import { formatAcl, isSameAccess, withGroup, withoutAcl, withOwner } from "./acl.ts";
-import type { AclKind } from "./acl_calls.ts";
+import { type AclKind, createAclCalls } from "./acl_calls.ts";
 import { type FileAccess, type Files, isDiskFull } from "./files.ts";
 import { DiskStalled } from "./disk_channel.ts";
 import { modifyDirectory } from "./folder_syncs.ts";
@@ -29,6 +29,14 @@ let umask: number | undefined;
  */
 export function loadUmask(known?: number): number {
   return umask ??= known ?? (Deno.build.os === "windows" ? 0 : process.umask());
+}
+
+/** Explains that this process cannot read ACLs, or returns undefined if it can. */
+export function describeUnreadAcls(): string | undefined {
+  const obstacle = createAclCalls().findObstacle();
+  return obstacle &&
+    `not read, because ${obstacle}. zs3 goes by modes alone, so a file with an ACL ` +
+      "can gain readers when it is overwritten, moved or restored";
 }
 
 /** Returns the mode that the umask leaves of `mode`. */
@@ -82,7 +90,9 @@ export function restoreAccess(
   const access = hasGroup ? allowed : withGroup(allowed, found.gid);
   if (defaultAcl !== (found.defaultAcl ?? "")) trySetAcl(files, path, "default", defaultAcl);
   const possibleMode = applyAcl(files, path, found, access);
-  succeeds(() => files.setMode(path, possibleMode));
+  // Even a chmod to the same mode removes the ACLs of Synology and of some ZFS datasets.
+  const { mode: modeNow } = isSameAccess(found, access) ? found : files.findAccess(path) ?? found;
+  if (modeNow !== possibleMode) succeeds(() => files.setMode(path, possibleMode));
   if (wanted.uid !== found.uid) applyOwner(files, path, access, found.uid);
   return describeDifferences(files.findAccess(path) ?? found, recorded);
 }

@@ -54,6 +54,7 @@ function statusLines(status: Partial<Status>, problems: readonly string[]): stri
     ...sharedDiskLines(replication),
     ...searchLines(replication),
     ...uncopiedLines(status.bucketsWithoutTarget ?? []),
+    ...status.notes ?? [],
   ];
   return [
     `zs3 ${version}${nodes === undefined ? "" : `, a cluster of ${count(nodes.length, "node")}`}`,

@@ -22,6 +22,7 @@ import { GiB } from "../../base/limits.ts";
 import { examineBuckets, examineFiles, examineKnownDamage, examinePublicAcls } from "./buckets.ts";
 import { findFileSystem, IN_MEMORY, judgeFileSystem } from "./file_system.ts";
 import { about, type Finding } from "./finding.ts";
+import { examineForeignAcls } from "./foreign_acls.ts";
 import { examineMasterKeys } from "./master_keys.ts";
 import { judgeSyncs, timeSyncs } from "./sync_speed.ts";
 
@@ -64,6 +65,7 @@ export async function examineDataDir(config: Config): Promise<DataDirReport> {
     if (stat !== undefined) findings.push(await judgeClockByFiles(path));
   } else if (stat !== undefined) {
     findings.push(examineBuckets(path), await judgeClockByFiles(path), ...await examineFiles(path));
+    findings.push(...await examineForeignAcls(path));
   }
   findings.push(...examineKnownDamage(path), ...examinePublicAcls(path));
   findings.push(...examineMasterKeys(path, config.encryptionKeys));

@@ -4,7 +4,7 @@
  */
 
 import { devNull } from "node:os";
-import { createAclCalls } from "../../base/disk/acl_calls.ts";
+import { describeUnreadAcls } from "../../base/disk/file_access.ts";
 import { MiB } from "../../base/limits.ts";
 import { count, formatDuration } from "../../base/quantities.ts";
 import { systemReason } from "../../base/start_error.ts";
@@ -58,11 +58,8 @@ export function describeVersions(): Finding {
 
 function examineAcls(): Finding {
   const { ok, note } = about("ACLs");
-  const obstacle = createAclCalls().findObstacle();
-  return obstacle === undefined ? ok("the POSIX ACLs of files are read and preserved") : note(
-    `not read, because ${obstacle}. zs3 goes by modes alone, so a file with an ACL can gain ` +
-      "readers when it is overwritten, moved or restored",
-  );
+  const unread = describeUnreadAcls();
+  return unread ? note(unread) : ok("the POSIX ACLs of files are read and preserved");
 }
 
 /** Checks the port by binding it briefly. */

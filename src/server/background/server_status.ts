@@ -26,6 +26,7 @@ export interface StatusSources {
   readonly restores: RestoreJobs;
   /** The certificates in use. The list is empty without TLS. */
   readonly chain: readonly Validity[];
+  readonly notes: readonly string[];
   readonly keyringProblem: string | undefined;
   readonly reloadProblem: Problem | undefined;
   readonly listAlertProblems: () => readonly Problem[];
@@ -46,6 +47,7 @@ export async function readStatus(sources: StatusSources): Promise<Status> {
     ...status,
     ...replication,
     ...(expiryMs !== undefined && { certificateExpires: new Date(expiryMs).toISOString() }),
+    ...(sources.notes.length > 0 && { notes: sources.notes }),
     jobs: [...jobs.scheduler.status(), ...status.jobs ?? []],
     loops: sources.loops.status(),
     scrub: jobs.integrity.status(),

@@ -9,6 +9,7 @@ import { failuresSurvived } from "../../cluster/members/quorum_terms.ts";
 import { count } from "../../base/quantities.ts";
 import { isLoopback } from "../../base/http/this_machine.ts";
 import { VERSION } from "../../base/version.ts";
+import { describeUnreadAcls } from "../../base/disk/file_access.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import { listNonBuckets } from "../../standalone/files/tree_walk.ts";
 
@@ -46,9 +47,16 @@ export function bannerLines(
     ...(config.cluster === undefined ? [] : [`  cluster   ${clusterText(config.cluster)}`]),
     ...(config.buckets.length === 0 ? [] : [`  buckets   ${bucketList(config)}`]),
     ...unservedLines(config),
+    ...listNotes(config).map((text) => `  note      ${text}`),
     ...warningLines(config),
     `  try       ${tryLine(config, url)}`,
   ];
+}
+
+/** Lists the limits of this set-up that the banner and the status state without an alarm. */
+export function listNotes({ buckets }: Config): string[] {
+  const unread = buckets.some(({ folder }) => folder !== undefined) && describeUnreadAcls();
+  return unread ? [`ACLs are ${unread}`] : [];
 }
 
 export function warningLines(config: Config): string[] {

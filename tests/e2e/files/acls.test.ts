@@ -1,7 +1,8 @@
 /** Tests ACLs in the program as it ships, without privileges, and without `--allow-ffi`. */
 
-import { assertEquals, assertMatch } from "@std/assert";
+import { assertEquals, assertMatch, assertNotMatch } from "@std/assert";
 import { DENO_FLAGS } from "../../../scripts/build/compile.ts";
+import { runTool } from "../../support/clients/tools.ts";
 import { clientOf } from "../../support/copies/whole_server.ts";
 import {
   FAMILY,
@@ -12,7 +13,7 @@ import {
   USERS,
 } from "../../support/disks/real_users.ts";
 import { ChildOutput, killChild, scriptOptions } from "../../support/programs/child.ts";
-import { MAIN, programCommand } from "../../support/programs/program.ts";
+import { MAIN, programCommand, runProgram } from "../../support/programs/program.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
 
@@ -106,6 +107,14 @@ Deno.test("a server without privileges names the owner that it cannot keep", opt
   });
 
   await t.step("doctor", async () => assertMatch(await server.doctor(), /ok +ACLs /));
+
+  await t.step("doctor names the kinds of ACL that zs3 cannot keep", async () => {
+    assertNotMatch(await server.doctor(), /cannot keep/);
+    await must("PUT", "/share/samba/report", "text");
+    const script = 'import os, sys; os.setxattr(sys.argv[1], "security.NTACL", b"deny")';
+    await runTool({ path: "python3", version: "" }, ["-c", script, `${server.root}/samba/report`]);
+    assertMatch(await server.doctor(), /note +ACLs .*security\.NTACL.*samba\/report/);
+  });
 });
 
 Deno.test("without --allow-ffi, the server believes the mode", options, async () => {
@@ -115,5 +124,14 @@ Deno.test("without --allow-ffi, the server believes the mode", options, async ()
   await must("PUT", "/share/file", "new");
   assertEquals(readersOf(`${root}/file`), "ann bob");
   assertMatch(await server.doctor(), /note +ACLs +not read, because .* without --allow-ffi/);
-  assertEquals(/ffi|permission/i.test(server.output.stderr), false);
+  const note = /ACLs are not read, because .* without --allow-ffi.*/;
+  const printed = server.output.stdout + server.output.stderr;
+  assertMatch(printed, note);
+  assertEquals(/ffi|permission/i.test(printed.replace(note, "")), false);
+  const status = await runProgram([
+    "status",
+    `--port=${new URL((await server.output.ready)[1]).port}`,
+  ]);
+  assertMatch(status.stdout, note);
+  assertEquals(status.code, 0, status.stdout);
 });
