@@ -38,7 +38,7 @@ export async function useObjects(t: Deno.TestContext): Promise<void> {
     await visit.fill("User name or access key", "minioadmin");
     await visit.fill("Password or secret key", "wrong");
     await visit.press("Sign in");
-    await visit.sees("The password or secret key is wrong.");
+    await visit.sees("The name or password is wrong.");
   });
 
   await step("a new user creates a bucket and uploads a file", async () => {

@@ -19,6 +19,7 @@ import {
   arnOf,
   type Identities,
   isDisabled,
+  keysOf,
   type User,
 } from "../access/identities/identities.ts";
 import { isAccessKey } from "../access/identities/names.ts";
@@ -124,7 +125,11 @@ async function setPassword(call: ServiceCall, caller: SignedCaller): Promise<Res
       throw invalid(`The secret key of ${key.id} is set in the server's configuration.`);
     }
     putPassword(user, key, password, dataKey);
-    return { AccessKeyId: key.id, Status: key.isActive ? "Active" : "Inactive" };
+    // Anyone who knew the old password may have created these.
+    const OtherAccessKeys = keysOf(identities, user).filter((other) =>
+      other !== key && other.isActive
+    ).map(({ id }) => id);
+    return { AccessKeyId: key.id, Status: key.isActive ? "Active" : "Inactive", OtherAccessKeys };
   }, authorize);
 }
 

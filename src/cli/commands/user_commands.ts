@@ -150,8 +150,11 @@ async function setPassword(ask: Ask, UserName: string): Promise<string> {
   const condition = textOf(result, "Status") === "Active"
     ? ""
     : ` after \`zs3 key enable ${name} ${key}\``;
+  const others = itemsOf(result, "OtherAccessKeys").map(({ text }) => asWord(text)).join(", ");
+  const remaining = others && `\nthese access keys of ${name} remain: ${others}. ` +
+      `If you do not know one, run \`zs3 key remove ${name} KEY\``;
   return `set the password of ${name}, who can sign in as ${key}${condition}. The user's ` +
-    "sessions have ended, and apps that use this access key need the new password";
+    `sessions have ended, and apps that use this access key need the new password${remaining}`;
 }
 
 function promptPassword(): string {

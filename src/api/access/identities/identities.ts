@@ -312,6 +312,14 @@ export function hasUsers({ users, serviceAccounts = [], providers }: Identities)
   return users.length + serviceAccounts.length + providers.length > 0;
 }
 
+/** Lists every access key that acts for a user: its own, and then its service accounts. */
+export function keysOf({ serviceAccounts = [] }: Identities, user: User): AccessKey[] {
+  const accounts = serviceAccounts.filter(({ parent }) =>
+    parent.kind === "user" && parent.id === user.id
+  );
+  return [...user.keys, ...accounts];
+}
+
 /** Lists the access keys of all users and service accounts. */
 export function allKeys({ users, serviceAccounts = [] }: Identities): AccessKey[] {
   return [...users.flatMap(({ keys }) => keys), ...serviceAccounts];

@@ -17,6 +17,7 @@ import {
   type AccessKey,
   arnOf,
   callerArn,
+  keysOf,
   removeUser,
   type User,
 } from "../../access/identities/identities.ts";
@@ -39,7 +40,7 @@ import {
   requireNew,
   underPath,
 } from "./results.ts";
-import { type Input, invalid } from "./input.ts";
+import { invalid } from "./input.ts";
 
 /** The user in `UserName`. For the authorization, that parameter defaults to the caller. */
 export const USER: Subject<User> = {
@@ -83,7 +84,7 @@ export const USER_ACTIONS = {
       if (status !== "Active" && status !== "Inactive") {
         throw invalid("Status must be Active or Inactive.");
       }
-      const key = findKey(findUser(call), call.input);
+      const key = findKey(findUser(call), call);
       key.isActive = status === "Active";
       key.isSuspended = undefined;
     },
@@ -118,10 +119,16 @@ export const USER_ACTIONS = {
       user.keys.push(key);
       return { AccessKey: describeKey(user, key, secretKey) };
     },
-    ListAccessKeys: (user, { input }) =>
-      page(input, "AccessKeyMetadata", user.keys.map((key) => describeKey(user, key))),
-    DeleteAccessKey(user, { input }) {
-      const key = findKey(user, input);
+    ListAccessKeys: (user, { input, identities }) =>
+      page(
+        input,
+        "AccessKeyMetadata",
+        keysOf(identities, user).map((key) => describeKey(user, key)),
+      ),
+    DeleteAccessKey(user, call) {
+      const { identities } = call;
+      const key = findKey(user, call);
+      identities.serviceAccounts &&= identities.serviceAccounts.filter((other) => other !== key);
       user.keys = user.keys.filter((other) => other !== key);
     },
   }),
@@ -141,9 +148,10 @@ function describeKey(user: User, key: AccessKey, secretKey?: string): Result {
   };
 }
 
-function findKey({ keys }: User, input: Input): AccessKey {
+function findKey(user: User, { input, identities }: ActionCall): AccessKey {
   const wanted = input.requireString("AccessKeyId");
-  return keys.find(({ id }) => id === wanted) ?? absent(`The access key ${wanted}`);
+  return keysOf(identities, user).find(({ id }) => id === wanted) ??
+    absent(`The access key ${wanted}`);
 }
 
 /** Returns the user in `UserName`, which defaults to the caller. Throws NoSuchEntity. */

@@ -6,6 +6,13 @@ import { SERVER } from "./server.ts";
 import { endSession, keyOf, type Session } from "./session.ts";
 import { childOf, textOf } from "./xml.ts";
 
+export interface PasswordChange {
+  /** The access key that has the password. */
+  readonly accessKey: string;
+  /** The user's other active access keys, which the change does not affect. */
+  readonly otherKeys: readonly string[];
+}
+
 /** Verifies typed credentials, and exchanges them for temporary ones if the server offers that. */
 export async function signIn(typed: Session, stays: boolean): Promise<Session> {
   const signer = new Client(typed);
@@ -42,17 +49,20 @@ export async function signOut(): Promise<void> {
 }
 
 /** Changes the user's own password, which ends all sessions. Returns a new session. */
-export async function changePassword(current: string, Password: string): Promise<Session> {
+export async function changePassword(
+  current: string,
+  Password: string,
+): Promise<PasswordChange & { readonly session: Session }> {
   const { session } = client;
   const accessKeyId = keyOf(session);
   const signer = new Client({ accessKeyId, secretAccessKey: current });
-  await call("SetPassword", { Password, Device: deviceOf(accessKeyId) }, signer);
-  return await signIn({ accessKeyId, secretAccessKey: Password }, session.signIn?.stays ?? false);
+  const result = await call("SetPassword", { Password, Device: deviceOf(accessKeyId) }, signer);
+  const typed = { accessKeyId, secretAccessKey: Password };
+  return { ...parseChange(result), session: await signIn(typed, session.signIn?.stays ?? false) };
 }
 
-/** Sets a user's password, and returns the access key that has it. */
-export async function setPassword(UserName: string, Password: string): Promise<string> {
-  return textOf(await call("SetPassword", { UserName, Password }), "AccessKeyId");
+export async function setPassword(UserName: string, Password: string): Promise<PasswordChange> {
+  return parseChange(await call("SetPassword", { UserName, Password }));
 }
 
 /** Returns a link to an object, which keeps working after the user has signed out. */
@@ -71,6 +81,12 @@ function deviceOf(accessKeyId: string): string {
 
 function deviceNameOf(accessKeyId: string): string {
   return `zs3-device${SERVER.basePath}/${accessKeyId}`;
+}
+
+function parseChange(result: Element): PasswordChange {
+  const others = childOf(result, "OtherAccessKeys")?.children ?? [];
+  const otherKeys = Array.from(others, ({ textContent }) => textContent ?? "");
+  return { accessKey: textOf(result, "AccessKeyId"), otherKeys };
 }
 
 function parseCredentials(credentials: Element | undefined): Session {

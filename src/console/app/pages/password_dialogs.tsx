@@ -6,7 +6,7 @@ import { keyOf, type Session } from "../api/session.ts";
 import { changePassword, setPassword } from "../api/sign_in.ts";
 import { Dialog } from "../parts/dialog.tsx";
 import { Field, useField } from "../parts/field.tsx";
-import { notify } from "../parts/notices.tsx";
+import { notify, warn } from "../parts/notices.tsx";
 
 export function ChangePasswordDialog(
   { onSignIn }: { readonly onSignIn: (session: Session) => void },
@@ -15,8 +15,10 @@ export function ChangePasswordDialog(
   const [current, currentField] = useField();
   const password = useNewPassword();
   const submit = async () => {
-    onSignIn(await changePassword(current.trim(), password.require(user)));
+    const { session, otherKeys } = await changePassword(current.trim(), password.require(user));
+    onSignIn(session);
     notify("Password changed");
+    warnOfKeys(otherKeys);
   };
   return (
     <Dialog title="Change password" action="Change" isDisabled={current === ""} onSubmit={submit}>
@@ -42,8 +44,9 @@ export function SetPasswordDialog(
 ) {
   const password = useNewPassword();
   const submit = async () => {
-    const accessKey = await setPassword(user, password.require(user));
+    const { accessKey, otherKeys } = await setPassword(user, password.require(user));
     notify(`Set the password for the user name ${accessKey}`);
+    warnOfKeys(otherKeys);
     onSet();
   };
   return (
@@ -76,6 +79,11 @@ export function useNewPassword(label = "New password", advice = "") {
       </>
     ),
   };
+}
+
+function warnOfKeys(keys: readonly string[]): void {
+  if (keys.length === 0) return;
+  warn(`These access keys remain: ${keys.join(", ")}. An administrator can delete unknown ones.`);
 }
 
 /** Tells a password manager whose password the form sets. */

@@ -2,7 +2,7 @@
 
 import { useEffect, useState } from "preact/hooks";
 import { SERVER } from "../api/server.ts";
-import { messageOf } from "../api/server_error.ts";
+import { hasCode, messageOf } from "../api/server_error.ts";
 import { type Ending, type Session, takeEnding } from "../api/session.ts";
 import { signIn } from "../api/sign_in.ts";
 import { finishSignOn, isCallback, NoAccessError, startSignOn } from "../api/sign_on.ts";
@@ -14,6 +14,8 @@ import { Fault } from "../parts/states.tsx";
 export interface SignInProps {
   readonly onSignIn: (session: Session) => void;
 }
+
+const WRONG_CREDENTIALS = "The name or password is wrong. Capital letters matter in both.";
 
 const ENDINGS: Readonly<Record<Ending["kind"], string>> = {
   expired: "Your session has expired. Sign in again to continue.",
@@ -49,7 +51,9 @@ export function SignIn({ onSignIn }: SignInProps) {
       }
       onSignIn(session);
     } catch (error) {
-      setState({ isBusy: false, fault: messageOf(error) });
+      const isWrong = !sessionToken &&
+        hasCode(error, "InvalidClientTokenId", "SignatureDoesNotMatch");
+      setState({ isBusy: false, fault: isWrong ? WRONG_CREDENTIALS : messageOf(error) });
     }
   };
   const keyFields = (
