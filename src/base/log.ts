@@ -43,7 +43,7 @@ export interface RequestRecord {
   readonly key: string | undefined;
   /** The caller's access key, or undefined if the caller is anonymous or failed to authenticate. */
   readonly accessKeyId: string | undefined;
-  /** The IAM user or role behind the access key. Like `keyGroup`, it is only for statistics. */
+  /** The IAM user or role behind the access key. */
   readonly userName?: string | undefined;
   /** The name under which the statistics count the request, if it is not the access key. */
   readonly keyGroup?: "(temporary)" | "(administrator)" | undefined;
@@ -61,6 +61,8 @@ export interface RequestRecord {
    * or 405, the cause of a 403, or the keys that DeleteObjects refused.
    */
   readonly reason?: string | undefined;
+  /** The keys that DeleteObjects deleted. */
+  readonly deletedKeys?: readonly string[] | undefined;
   /** The declared length of the request body, if it has one. */
   readonly receivedBytes: number | undefined;
   /** The length of the response body, or undefined for a stream of unknown length. */

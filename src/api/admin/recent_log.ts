@@ -5,6 +5,9 @@ import type { RequestRecord } from "../../base/log.ts";
 /** Log lines retained for the console, and as many of its own requests. */
 export const RECENT_LINES_MAX = 200;
 
+/** The most deleted keys that a retained line names. The server's log has all of them. */
+const DELETED_KEYS_MAX = 20;
+
 /** A request record or a server message. */
 export type RecentLine =
   | RequestRecord
@@ -17,6 +20,7 @@ export type LogLine =
     & Readonly<Record<"time" | "operation" | "target" | "address", string>>
     & Readonly<Record<"user" | "error" | "reason", string | null>>
     & { readonly status: number; readonly durationMs: number; readonly isConsole: boolean }
+    & { readonly userName?: string }
   );
 
 export interface LogPage {
@@ -30,7 +34,7 @@ export class LineBuffer {
   #count = 0;
 
   add(line: RecentLine): void {
-    this.#lines[this.#count++ % RECENT_LINES_MAX] = line;
+    this.#lines[this.#count++ % RECENT_LINES_MAX] = "text" in line ? line : withKeysInReason(line);
   }
 
   /** Removes and returns all lines, in the order in which they were added. */
@@ -69,6 +73,16 @@ export class RecentLog {
   }
 }
 
+/** Replaces the deleted keys, which can take a megabyte, with a short description. */
+function withKeysInReason(line: RequestRecord): RequestRecord {
+  if (!line.deletedKeys?.length) return line;
+  const { deletedKeys, ...rest } = line;
+  const names = deletedKeys.slice(0, DELETED_KEYS_MAX).map((key) => JSON.stringify(key));
+  const more = deletedKeys.length - names.length;
+  const deleted = `deleted ${names.join(", ")}${more > 0 ? `, and ${more} more` : ""}`;
+  return { ...rest, reason: line.reason === undefined ? deleted : `${line.reason}; ${deleted}` };
+}
+
 function lineJson(line: RecentLine): LogLine {
   const time = new Date(line.timeMs).toISOString();
   if ("text" in line) return { time, text: line.text, isFault: line.isFault };
@@ -80,6 +94,7 @@ function lineJson(line: RecentLine): LogLine {
     status: line.status,
     durationMs: line.durationMs,
     user: line.accessKeyId ?? null,
+    ...(line.userName !== undefined && { userName: line.userName }),
     address: line.clientAddress,
     error: line.errorCode ?? null,
     reason: line.reason ?? null,

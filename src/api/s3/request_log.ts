@@ -72,6 +72,7 @@ export function describeRequest(
     status: reply.status,
     errorCode: error?.code,
     reason: error ? findReason(error, caller, headers) : describeRefusedKeys(reply.deleted),
+    deletedKeys: reply.deleted?.flatMap(({ key, error }) => error === undefined ? key : []),
     sentBytes: reply.size,
     isLaterRange: reply.status === 206 && !reply.headers["content-range"]?.startsWith("bytes 0-"),
   };

@@ -56,7 +56,8 @@ export function outageLog(log: Log): OutageLog & Pick<Log, "loops"> {
 /**
  * Formats a request. The fields are time, request id, access key, operation, bucket and key,
  * status, error code, bytes received, bytes sent, duration and client address. A missing field is
- * "-". The reason for an error follows if its code does not explain it.
+ * "-". The reason for an error follows if its code does not explain it, and then the name of
+ * a user with another access key, and the keys that DeleteObjects deleted.
  */
 function requestText(record: RequestRecord): string {
   const target = record.bucket === undefined
@@ -69,11 +70,14 @@ function requestText(record: RequestRecord): string {
   const operation = record.operation ?? field(record.method);
   const { status, errorCode = "-", receivedBytes = "-", sentBytes = "-" } = record;
   const reason = record.reason === undefined ? "" : ` ${field(record.reason)}`;
+  const { userName = key, deletedKeys } = record;
+  const user = userName === key ? "" : ` user=${field(userName)}`;
+  const deleted = deletedKeys?.length ? ` deleted=${JSON.stringify(deletedKeys)}` : "";
   return `${formatTime(record.timeMs)} ${record.requestId} ${field(key)} ${operation} ${
     field(target)
   } ` +
     `${status} ${errorCode} ${receivedBytes} ${sentBytes} ${record.durationMs.toFixed(1)}ms ` +
-    `${record.clientAddress}${reason}`;
+    `${record.clientAddress}${reason}${user}${deleted}`;
 }
 
 /**
@@ -91,7 +95,6 @@ const formatSecond = memoizeLast((second: number) =>
 function requestJson(record: RequestRecord): string {
   const {
     timeMs,
-    userName: _user,
     keyGroup: _group,
     isLaterRange: _range,
     isCacheRefusal: _refusal,

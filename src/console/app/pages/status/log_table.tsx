@@ -101,7 +101,7 @@ function Line({ line }: { readonly line: LogLine }) {
         {error ?? status}
       </td>
       <td class="number">{durationMs < 1 ? "< 1" : Math.round(durationMs)} ms</td>
-      <td class="wide-only" title={address}>{user ?? "anonymous"}</td>
+      <td class="wide-only" title={address}>{line.userName ?? user ?? "anonymous"}</td>
     </tr>
   );
 }
