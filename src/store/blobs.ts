@@ -53,6 +53,8 @@ export interface Blobs<Blob> {
   ): Promise<FileAccess | undefined>;
   /** Converts a new blob to one whose file will have at most this access, whatever it replaces. */
   restrict?(blob: Blob, to: KeyAddress, access: FileAccess): Promise<Blob>;
+  /** Gives the file of a new blob this time. Returns undefined outside a served folder. */
+  backdate?(blob: Blob, to: KeyAddress, mtimeMs: number): Promise<Blob | undefined>;
   /**
    * Concatenates the parts of an upload, without copying if they are contiguous. Throws BlobGone.
    */

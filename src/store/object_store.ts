@@ -294,6 +294,8 @@ export interface Cause {
   readonly requestId?: string;
   /** The `BUCKET/KEY` of the object's copy, if a deletion completes a move. */
   readonly movedTo?: string;
+  /** The modification time of the client's file, if an upload should keep it. */
+  readonly fileTimeMs?: number;
 }
 
 export interface PutRequest extends KeyAddress {

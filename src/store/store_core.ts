@@ -108,15 +108,15 @@ export class StoreCore<Blob> {
     cause: api.Cause | undefined,
   ): Promise<api.ObjectInfo> {
     const { bucket, key } = draft.info;
-    const commit = (final: rules.Draft<Blob>) => {
-      const put = rules.putObject(final, condition);
+    const commit = async (final: rules.Draft<Blob>) => {
+      const put = rules.putObject(await this.backdate(final, cause), condition);
       const rule: typeof put = (state, stamp) => {
         const required = final.info.meta.encryption === undefined &&
           findBucketEncryption(state.bucket.settings)?.standard;
         if (required) throw new EncryptionRequired(required);
         return put(state, stamp);
       };
-      return this.change({ bucket, key }, rule, event, cause);
+      return await this.change({ bucket, key }, rule, event, cause);
     };
     try {
       return await this.commit(draft, commit);
@@ -175,6 +175,16 @@ export class StoreCore<Blob> {
       blob,
       async () => await this.blobs.restrict?.(blob, to, access) ?? blob,
     );
+  }
+
+  /** Gives a new object the time of the client's file, where the engine keeps such times. */
+  async backdate(
+    draft: rules.Draft<Blob>,
+    { fileTimeMs }: api.Cause = {},
+  ): Promise<rules.Draft<Blob>> {
+    if (fileTimeMs === undefined) return draft;
+    const blob = await this.blobs.backdate?.(draft.blob, draft.info, fileTimeMs);
+    return blob === undefined ? draft : { ...draft, blob, fileTimeMs };
   }
 
   /** Runs `work`, and discards the blob if it fails. */

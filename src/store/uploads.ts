@@ -122,7 +122,7 @@ export async function completeUpload<Blob>(
     const object = objectOf(request, written, { ...meta, ...(checksum && { checksum }) });
     const info = { ...object, partCount: plan.parts.length };
     const commit = async (draft: rules.Draft<Blob>) => {
-      const rule = rules.completeUpload(draft, request);
+      const rule = rules.completeUpload(await core.backdate(draft, request.cause), request);
       const event = "ObjectCreated:CompleteMultipartUpload";
       const info = await core.change(request, rule, event, request.cause);
       core.quotas?.noteUpload(request, undefined);

@@ -128,3 +128,10 @@ export function causeOf({ caller, request }: Pick<Call, "caller" | "request">): 
     requestId: request.id,
   };
 }
+
+/** Adds the time of the uploaded file, which the console sends in seconds since the Unix epoch. */
+export function causeOfUpload(call: Pick<Call, "caller" | "request">): Cause {
+  const seconds = call.request.headers.get("x-zs3-file-time");
+  const isTime = seconds !== undefined && /^[1-9]\d{0,10}$/.test(seconds);
+  return isTime ? { ...causeOf(call), fileTimeMs: Number(seconds) * 1000 } : causeOf(call);
+}

@@ -214,6 +214,19 @@ export class FileBlobs implements Blobs<FileBlob> {
     return this.#newFile(to, fill, { suffix: RESTORED });
   }
 
+  async backdate(
+    blob: FileBlob,
+    { bucket }: KeyAddress,
+    mtime: number,
+  ): Promise<FileBlob | undefined> {
+    const { tree, temps, clock, isStrict } = this.#context;
+    if (!tree.places.folders.has(bucket) || mtime >= backdatedMtime(clock)) return undefined;
+    if (blob.kind === "temp") {
+      await temps.create(blob.temp, isStrict, (path) => tree.run(bucket, dateFile, path, mtime));
+    }
+    return Object.assign({}, blob, { mtime });
+  }
+
   async join(parts: readonly FileBlob[], to: UploadAddress): Promise<FileBlob> {
     await this.#prepare(to);
     const rows = parts.flatMap((part) => part.kind === "part" ? part.row : []);

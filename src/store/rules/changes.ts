@@ -18,6 +18,8 @@ import { isExcludedFromVersioning } from "./versioning_exclusions.ts";
 /** A new object before it is assigned a time and a version id. */
 export type Draft<Blob> = Omit<NewObject<Blob>, "kind" | "info"> & {
   readonly info: Omit<api.ObjectInfo, "modifiedMs" | "versionId">;
+  /** The time that `Blobs.backdate` has given to the blob. */
+  readonly fileTimeMs?: number;
 };
 
 /** Returns the rule for PutObject and CopyObject. */
@@ -30,7 +32,10 @@ export function putObject<Blob>(
     const modifiedMs = stamp.timeMs;
     const meta = metaOfNew(draft.info.meta, state.bucket, modifiedMs);
     const versionId = idOfNewVersion(state.bucket, draft.info.key, stamp);
-    const info = { ...draft.info, meta, modifiedMs, versionId };
+    // A replacement needs a later time than its predecessor, or caches and syncs would miss it.
+    const backdated = draft.fileTimeMs !== undefined && state.newest === undefined &&
+      { modifiedMs: draft.fileTimeMs, arrivedMs: modifiedMs };
+    const info = { ...draft.info, meta, modifiedMs, versionId, ...backdated };
     return { change: { add: { ...draft, kind: "object", info } }, answer: info };
   };
 }

@@ -2,7 +2,7 @@
  * PutObject: atomically writes one version, with metadata from the headers and data from the body.
  */
 
-import { causeOf, type ObjectHandler } from "../call.ts";
+import { causeOfUpload, type ObjectHandler } from "../call.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { requireAccepted } from "../acl/accept_acl.ts";
 import { isArchiveUpload } from "./archived_object.ts";
@@ -31,7 +31,7 @@ export const putObject: ObjectHandler = async (call) => {
     bucket: operation.bucket,
     key: operation.key,
     body: incoming.body,
-    cause: causeOf(call),
+    cause: causeOfUpload(call),
     ...(payload.length !== undefined && { sizeHint: payload.length }),
     ...(condition !== undefined && { condition }),
     ...(encryption !== undefined && { encryption }),

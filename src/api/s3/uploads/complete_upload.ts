@@ -1,7 +1,7 @@
 /** CompleteMultipartUpload: assembles an object from exactly the parts that the client lists. */
 
 import { TimeSlice } from "../../../base/async/concurrency.ts";
-import { causeOf, type ObjectCall, type ObjectHandler } from "../call.ts";
+import { causeOfUpload, type ObjectCall, type ObjectHandler } from "../call.ts";
 import { readSmallBody } from "../../auth/body/payload.ts";
 import { atMostOneChecksum } from "../../auth/body/declared_checksum.ts";
 import { findAlgorithmOfHeader, parseChecksumValue } from "../../../base/hashes/checksum.ts";
@@ -53,7 +53,7 @@ export const completeMultipartUpload: ObjectHandler = async (call) => {
   const work = complete(call, {
     ...target,
     parts,
-    cause: causeOf(call),
+    cause: causeOfUpload(call),
     ...(condition !== undefined && { condition }),
     ...(checksum !== undefined && { checksum }),
     ...(checksumType !== undefined && { checksumType }),

@@ -29,13 +29,13 @@ export async function beginUpload(
 export async function completeUpload(
   { path, uploadId }: MultipartUpload,
   etags: readonly string[],
-  condition: RequestHeaders = {},
+  headers: RequestHeaders = {},
 ): Promise<void> {
   const parts = etags.map((etag, at) =>
     element("Part", leaf("PartNumber", at + 1), leaf("ETag", etag))
   );
   const body = element("CompleteMultipartUpload", parts.join(""));
-  await client.read({ method: "POST", path, query: { uploadId }, headers: condition, body });
+  await client.read({ method: "POST", path, query: { uploadId }, headers, body });
 }
 
 /** Aborts an upload, which deletes its parts. */

@@ -47,17 +47,18 @@ export class Transfer {
   async run(signal: AbortSignal): Promise<boolean> {
     const { file, destination } = this;
     const type: RequestHeaders = file.type === "" ? {} : { "content-type": file.type };
+    const time = { "x-zs3-file-time": String(Math.floor(file.lastModified / 1000)) };
     const isWritten = await destination.write(signal, async (key, condition) => {
       const path = pathOf(destination.bucket, key);
       if (file.size <= WHOLE_BYTES_MAX) {
         // The condition goes into the query. With a conditional header, the browser would add a
         // Cache-Control header, which would be stored with the object.
-        return await this.#send(0, { path, query: condition }, file, signal);
+        return await this.#send(0, { path, query: condition, headers: time }, file, signal);
       }
       if (this.#upload?.path !== path) await this.discard();
       const upload = this.#upload ??= await beginUpload(path, type, condition);
       await this.#sendParts(upload, signal);
-      await completeUpload(upload, this.#etags, condition);
+      await completeUpload(upload, this.#etags, { ...condition, ...time });
       this.#upload = undefined;
     });
     if (!isWritten) await this.discard();
@@ -112,7 +113,7 @@ export class Transfer {
  * Content-Type. Throws ServerError, or AbortError if `signal` aborts.
  */
 async function sendBody(
-  options: Pick<RequestOptions, "path" | "query">,
+  { headers = {}, ...options }: Pick<RequestOptions, "path" | "query" | "headers">,
   body: Blob,
   signal: AbortSignal,
   onSent: (bytes: number) => void,
@@ -125,6 +126,7 @@ async function sendBody(
   try {
     await new Promise<void>((resolve, reject) => {
       request.open("PUT", url);
+      for (const [name, value] of Object.entries(headers)) request.setRequestHeader(name, value);
       request.upload.onprogress = ({ loaded }) => onSent(Math.min(loaded, body.size));
       request.onload = () => resolve();
       request.onerror = () => reject(new TypeError("no response"));
