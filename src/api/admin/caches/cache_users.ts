@@ -14,6 +14,7 @@ import {
 import {
   type AccessKey,
   type Identities,
+  keysOf,
   removeUser,
   type User,
 } from "../../access/identities/identities.ts";
@@ -132,11 +133,8 @@ export function removeCacheUsers(
 }
 
 /** Returns the access keys and service accounts that an administrator has added to the user. */
-function listOtherKeys({ serviceAccounts = [] }: Identities, user: User): AccessKey[] {
-  return [
-    ...user.keys.filter(({ id }) => id !== user.name),
-    ...serviceAccounts.filter(({ parent }) => parent.kind === "user" && parent.id === user.id),
-  ];
+function listOtherKeys(identities: Identities, user: User): AccessKey[] {
+  return keysOf(identities, user).filter(({ id }) => id !== user.name);
 }
 
 function findUser({ users }: Identities, name: string): User | undefined {
