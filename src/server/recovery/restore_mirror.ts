@@ -169,7 +169,7 @@ async function openBucket(
   // A backup or a former mirror trails no server.
   if (statMark(path) === undefined || name === SYSTEM_BUCKET) {
     const keptFolder = `${path}/${KEPT_FOLDER}`;
-    return { ...reader, isComplete: true, ...(diskFiles.stat(keptFolder) && { keptFolder }) };
+    return { ...reader, ...(diskFiles.stat(keptFolder) && { keptFolder }) };
   }
   const check: CheckedReader["check"] = async (account) => {
     // A deleted bucket leaves the mirror only after all of its changes have arrived.
