@@ -18,7 +18,8 @@ export async function isOffline(
   versionId?: string,
 ): Promise<boolean> {
   if (!isArchived) return false;
-  const headers = size === 0 ? {} : { range: "bytes=0-0" };
+  // An encrypted record can only be read whole.
+  const headers = size === 0 || remote.isSealed ? {} : { range: "bytes=0-0" };
   const request = { method: "GET", ...remote.locate(key), query: { versionId }, headers } as const;
   using response = await unlessStatus([403], remote.client.open(request));
   return response === undefined;

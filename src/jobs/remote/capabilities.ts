@@ -1,6 +1,7 @@
 /** Names what a target can do, and describes the fallback for each thing that it cannot. */
 
 import { LOCK_PERMISSION } from "./permissions.ts";
+import { count } from "../../base/quantities.ts";
 
 const ESCAPED = "so such objects are stored under an escaped name in .zs3-keys/";
 const SAVED = "saved in each copy's metadata";
@@ -44,6 +45,14 @@ export function describeFallbacks(capabilities: Capabilities): string[] {
   const texts = { ...FALLBACKS, ...(capabilities.isLockDenied && { hasLock: LOCK_DENIED }) };
   return Object.entries(texts)
     .flatMap(([name, text]) => capabilities[name as Capability] === false ? text : []);
+}
+
+/** Says for how long the default retention of a target with Object Lock protects the copy. */
+export function describeLock(lockDays: number, target = "the target"): string {
+  return lockDays === 0
+    ? `${target} has Object Lock without a default retention, so an intruder can delete the copy`
+    : `${target} locks each file for ${count(lockDays, "day")} after it was sent. zs3 does not ` +
+      "renew locks, so a file that stays unchanged for longer is unprotected";
 }
 
 export const PROVIDER_CAN_READ =

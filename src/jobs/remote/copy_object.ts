@@ -35,6 +35,7 @@ import {
 } from "./source_bytes.ts";
 import { isProbeKey } from "./round_trip.ts";
 import { acceptsParts, uploadObject } from "./upload_object.ts";
+import type { PartialUploads } from "./partial_uploads.ts";
 
 /** Up to this size, a wasted PUT costs no more than a HEAD. */
 export const REMOTE_OPTIMISTIC_BYTES_MAX = 64 * KiB;
@@ -62,6 +63,7 @@ interface CopyObjectOptions {
   /** Whether a request has changed the object's metadata. */
   readonly isUpdate?: boolean | undefined;
   readonly beforeReplace?: BeforeReplace | undefined;
+  readonly uploads?: PartialUploads | undefined;
 }
 
 /** Copies the current version of a key. Throws RemoteError and the errors of the store. */
@@ -148,7 +150,7 @@ async function attemptCopy(
   address: VersionAddress,
   remote: RemoteBucket,
   isRetry: boolean,
-  { isResend = false, isUpdate = false, beforeReplace }: CopyObjectOptions,
+  { isResend = false, isUpdate = false, beforeReplace, uploads }: CopyObjectOptions,
 ): Promise<CopyResult> {
   await remote.features();
   const origin = originOf(await requireBucket(store, address.bucket));
@@ -202,7 +204,13 @@ async function attemptCopy(
   const written = inherited && copy?.marker
     ? { info: { ...info, meta: inherited }, marker: { ...marker, origin: copy.marker.origin } }
     : { info, marker };
-  const sent = await uploadObject(remote, { ...written, bytes, replaces: copy?.etag, moved });
+  const sent = await uploadObject(remote, {
+    ...written,
+    bytes,
+    replaces: copy?.etag,
+    moved,
+    uploads,
+  });
   return { outcome: "copied", bytes: sent };
 }
 
@@ -248,7 +256,9 @@ async function update(
 function isConflict(error: unknown): error is RemoteError {
   return error instanceof RemoteError &&
     (error.status === 412 ||
-      ["ConditionalRequestConflict", "NoSuchKey", "SourceChanged"].includes(error.code));
+      ["ConditionalRequestConflict", "NoSuchKey", "SourceChanged", "UploadLost"].includes(
+        error.code,
+      ));
 }
 
 function result(outcome: CopyResult["outcome"]): CopyResult {

@@ -44,7 +44,7 @@ export async function copyWithin(
   ) => {
     const parts = divide(object.size, bytes)
       .map((range): SendPart => async (request) => ({ ETag: await send(request, range) }));
-    await sendMultipart(client, to, parts, { create: whole.headers, complete: {} });
+    await sendMultipart(client, to, parts, whole.headers);
     return true;
   };
   const isCopied = object.size > RELAYED_PART_BYTES &&
@@ -78,7 +78,7 @@ export async function copyRange(
   try {
     // S3 copies a range only into a part.
     if (bytes.length < object.size) {
-      await sendMultipart(from.remote.client, to, [part], { create: headers, complete: {} });
+      await sendMultipart(from.remote.client, to, [part], headers);
     } else etag = await tryCopyObject(from, object, { method: "PUT", ...to, headers });
   } catch (error) {
     if (error instanceof RemoteError) return false;

@@ -7,12 +7,14 @@ import type { KeyAddress } from "../../store/object_store.ts";
 import { ORIGIN_HEADER, REPLICATION_HEADER } from "./marker.ts";
 import { RemoteError, unlessStatus } from "./remote_error.ts";
 import { ENCRYPTION_HEADER, isFromMinio } from "./remote_object.ts";
-import { findRoot, textOf } from "./response_xml.ts";
+import { childrenOf, findRoot, textOf, type XmlElement } from "./response_xml.ts";
 import type { S3Client } from "./s3_client.ts";
 
 export interface Features {
   readonly hasTags: boolean;
   readonly hasLock: boolean;
+  /** The default retention, which is 0 without one, and undefined without Object Lock. */
+  readonly lockDays: number | undefined;
   /** Whether the credentials may not read the lock configuration, so `hasLock` is unknown. */
   readonly isLockDenied: boolean;
   /** The bucket's identity in markers, if the server is zs3. */
@@ -42,10 +44,12 @@ export async function probeFeatures(client: S3Client, root: KeyAddress): Promise
     if (!(error instanceof RemoteError && error.isRetryable)) throw error;
     return error.status === 500 ? undefined : client.call(request);
   });
+  const lockDays = findLockDays(findRoot(lockXml ?? ""));
   return {
     hasTags: await unlessStatus(UNSUPPORTED, unlessStatus([403, 404], tagging).then(() => true)) ??
       false,
-    hasLock: textOf(findRoot(lockXml ?? ""), "ObjectLockEnabled") === "Enabled",
+    hasLock: lockDays !== undefined,
+    lockDays,
     isLockDenied: lockXml === undefined,
     origin: head?.headers[ORIGIN_HEADER],
     isMinio: head !== undefined && isFromMinio(head.headers),
@@ -62,6 +66,12 @@ export async function probeEncryption(client: S3Client, root: KeyAddress): Promi
   return await unlessStatus([403, ...UNSUPPORTED], encrypted)
     .catch((error) => error?.status === 500 ? undefined : Promise.reject(error)) ??
     await probeUpload(client, root, {});
+}
+
+function findLockDays(configuration: XmlElement | undefined): number | undefined {
+  if (textOf(configuration, "ObjectLockEnabled") !== "Enabled") return undefined;
+  const [retention] = childrenOf(childrenOf(configuration, "Rule")[0], "DefaultRetention");
+  return Number(textOf(retention, "Days")) || 365 * Number(textOf(retention, "Years")) || 0;
 }
 
 async function probeUpload(

@@ -74,6 +74,13 @@ export function isTargetFull(error: unknown): boolean {
     FULL_MESSAGE.test(error.message);
 }
 
+/** Works like `isTargetFull`, for the message of an error that a progress has stored. */
+export function isFullReason(reason = ""): boolean {
+  return /disk is full|no space|StorageFull|InsufficientStorage|status 507|quota|storage cap/i.test(
+    reason,
+  );
+}
+
 export function isBucketLocked(error: unknown): boolean {
   return error instanceof RemoteError && error.code === BUCKET_LOCKED;
 }

@@ -1,11 +1,8 @@
 /** Uploads a verified object to a target, with one PUT or in parts. */
 
 import { mapValues } from "../../base/json.ts";
-import { checksumHeaderName, isChecksumTypeAllowed } from "../../base/hashes/checksum.ts";
-import type { Checksum, ObjectInfo } from "../../store/object_store.ts";
 import { formatMarker, type Marker, MARKER_NAME } from "./marker.ts";
-import { copyMovedObject, copyMovedPart, type MovedCopy } from "./moved_copy.ts";
-import { sendMultipart, type SendPart } from "./multipart.ts";
+import { copyMovedObject } from "./moved_copy.ts";
 import type { RemoteBucket } from "./remote_bucket.ts";
 import { RemoteError } from "./remote_error.ts";
 import {
@@ -21,15 +18,10 @@ import {
 import { FEW_PARTS_MAX } from "./round_trip.ts";
 import { formatSaved, SAVED_NAME, type SavedMetadata } from "./saved_metadata.ts";
 import { encodeQuery } from "./sign_request.ts";
-import type { SourceBytes, SourcePart } from "./source_bytes.ts";
+import { integrityHeaders, type UploadContent, uploadParts } from "./upload_parts.ts";
 
-export interface Upload {
-  readonly info: ObjectInfo;
-  readonly bytes: SourceBytes;
+export interface Upload extends UploadContent {
   readonly marker: Marker;
-  /** The ETag of the object to replace, or undefined if the key must not exist. */
-  readonly replaces: string | undefined;
-  readonly moved?: MovedCopy | undefined;
 }
 
 type Headers = Record<string, string>;
@@ -182,7 +174,7 @@ async function send(
   }
   const [first] = bytes.parts;
   if (bytes.isMultipart || first === undefined) {
-    return await sendParts(remote, upload, headers, condition);
+    return await uploadParts(remote, upload, headers, condition);
   }
   await remote.call(key, {
     method: "PUT",
@@ -208,42 +200,4 @@ async function objectHeaders(
     ...(hasLock && lockHeaders(activeLock(info.meta.lock))),
     ...(info.meta.encryption && { [ENCRYPTION_HEADER]: "AES256" }),
   };
-}
-
-function integrityHeaders(part: SourcePart, checksum: Checksum | undefined): Headers {
-  return {
-    "content-md5": part.md5,
-    ...(checksum && part.checksum && { [checksumHeaderName(checksum.algorithm)]: part.checksum }),
-  };
-}
-
-async function sendParts(
-  remote: RemoteBucket,
-  { info: { key, meta }, bytes, moved }: Upload,
-  headers: Headers,
-  condition: Headers,
-): Promise<number> {
-  const checksum =
-    meta.checksum && isChecksumTypeAllowed(meta.checksum.algorithm, meta.checksum.type)
-      ? meta.checksum
-      : undefined;
-  const type = checksum && { "x-amz-checksum-type": checksum.type };
-  const algorithm = checksum && { "x-amz-checksum-algorithm": checksum.algorithm };
-  let sent = 0;
-  const parts = bytes.parts.map((part): SendPart => async (request) => {
-    const copied = moved && await copyMovedPart(moved, request, part);
-    if (copied) return { ETag: copied };
-    sent += part.size;
-    const headers = integrityHeaders(part, checksum);
-    const response = await remote.call(key, { ...request, headers, body: part.body });
-    const sum = checksum && { [`Checksum${checksum.algorithm}`]: part.checksum ?? "" };
-    return { ETag: response.headers.etag ?? "", ...sum };
-  });
-  const whole = checksum?.type === "FULL_OBJECT" &&
-    { ...type, [checksumHeaderName(checksum.algorithm)]: checksum.value };
-  await sendMultipart(remote.client, remote.locate(key), parts, {
-    create: { ...headers, ...algorithm, ...type },
-    complete: { ...condition, ...whole },
-  });
-  return sent;
 }
