@@ -1,7 +1,7 @@
 /** Keeps the noncurrent versions of a moved file from those who may not read it at its new key. */
 
 import { readAllVersions } from "../../jobs/replication/format/local_keys.ts";
-import { findLastKey, movesOfVersions } from "../../jobs/replication/format/moved_versions.ts";
+import { followMoves, movesOfVersions } from "../../jobs/replication/format/moved_versions.ts";
 import { findObject } from "../../store/find_object.ts";
 import { withStoredVersionId } from "../../store/minio_origin.ts";
 import type { VersionAddress } from "../../store/object_store.ts";
@@ -29,7 +29,7 @@ export async function mayFollowMove(
   const versions = await readAllVersions(store, { bucket, key });
   const move = movesOfVersions(versions).get(versionId);
   if (move === undefined || versions.get(versionId)?.kind !== "object") return true;
-  const last = await findLastKey(store, move);
+  const { last } = await followMoves({ store }, move);
   if (last !== undefined) {
     // A request for a missing key is granted to those who may only list it, so that they get a 404.
     const isPast = await findObject(store, last) === undefined;

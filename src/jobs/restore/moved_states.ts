@@ -10,9 +10,9 @@ import { readVersions, type Versions } from "../replication/format/local_keys.ts
 import type { CopyReader, KeyReader, ListedState } from "../replication/past/copy_reader.ts";
 import { type Move, stateIdOf, withMove } from "../replication/past/key_past.ts";
 import {
-  findLastKey,
-  MOVES_MAX,
+  followMoves,
   movesOfVersions,
+  UNKNOWN_KEY,
   type VersionMove,
 } from "../replication/format/moved_versions.ts";
 import type { PastAccess } from "./past_access.ts";
@@ -24,9 +24,6 @@ export interface Viewer {
   /** The moves that are still queued for the copy, by their old keys and oldest first. */
   readonly unsentMoves?: ReadonlyMap<string, readonly VersionMove[]> | undefined;
 }
-
-/** The key of a move whose destination was not recorded. Only the administrator may follow it. */
-const UNKNOWN = "";
 
 /** Returns a reader for which the withheld states have never existed. */
 export function withoutMoved<Reader extends CopyReader>(reader: Reader, viewer: Viewer): Reader {
@@ -44,7 +41,7 @@ export async function withoutMovedVersions(versions: Versions, viewer: Viewer): 
   const shown = new Map(versions);
   const decisions = new Map<VersionMove, Promise<boolean>>();
   for (const [id, move] of movesOfVersions(versions)) {
-    const decision = decisions.getOrInsertComputed(move, () => mayFollowMarkers(move, viewer));
+    const decision = decisions.getOrInsertComputed(move, () => mayFollow(move, viewer));
     if (!await decision) shown.delete(id);
   }
   return shown;
@@ -56,7 +53,7 @@ export async function isWithheldVersion(info: ObjectInfo, viewer: Viewer): Promi
   if (access.isAdmin || info.versionId === undefined) return false;
   const versions = await readVersions(store, { bucket, key: info.key }, true);
   const move = movesOfVersions(versions).get(versionIdOf(info));
-  return move !== undefined && !await mayFollowMarkers(move, viewer);
+  return move !== undefined && !await mayFollow(move, viewer);
 }
 
 function limitKey(found: KeyReader, reader: CopyReader, viewer: Viewer): KeyReader {
@@ -65,7 +62,7 @@ function limitKey(found: KeyReader, reader: CopyReader, viewer: Viewer): KeyRead
     const all = await listWithMoves(found, reader, viewer);
     const decisions = new Map<string, Promise<boolean>>();
     const decide = (move: Move): Promise<boolean> =>
-      decisions.getOrInsertComputed(JSON.stringify(move), () => mayFollow(move, reader, viewer));
+      decisions.getOrInsertComputed(JSON.stringify(move), () => mayFollow(move, viewer, reader));
     const shown: ListedState[] = [];
     for (const state of all) {
       if (state.move && !await decide(state.move)) continue;
@@ -94,41 +91,17 @@ function limitKey(found: KeyReader, reader: CopyReader, viewer: Viewer): KeyRead
   };
 }
 
-async function mayFollow(first: Move, reader: CopyReader, viewer: Viewer): Promise<boolean> {
-  const { access } = viewer;
-  if (access.isAdmin && (first.bucket ?? viewer.bucket) === viewer.bucket) {
-    return first.key === UNKNOWN || await access.mayFollow(first.key);
+async function mayFollow(move: Move, viewer: Viewer, reader?: CopyReader): Promise<boolean> {
+  const { store, bucket, access } = viewer;
+  const first = { ...move, bucket: move.bucket ?? bucket };
+  // The administrator's restore of a whole bucket must not read another record for each move.
+  if (reader && access.isAdmin && first.bucket === bucket) {
+    return first.key === UNKNOWN_KEY || await access.mayFollow(first.key);
   }
-  for (let [move, count] = [first, 0]; move.key !== UNKNOWN && count < MOVES_MAX; count++) {
-    const { bucket = viewer.bucket, key, atMs } = move;
-    if (bucket !== viewer.bucket) return await mayFollowMarkers({ bucket, key, atMs }, viewer);
-    const next = await findNextMove(move, reader, viewer);
-    if (next === undefined) return await access.mayFollow(key);
-    move = next;
-  }
-  return false;
-}
-
-/** Returns the move by which a file left its new key, which the copy may not have seen yet. */
-async function findNextMove(
-  { key, atMs }: Move,
-  reader: CopyReader,
-  viewer: Viewer,
-): Promise<Move | undefined> {
-  const states = await listWithMoves(await reader.openKey(key), reader, viewer);
-  const next = states.findLast((it) => it.move !== undefined && it.move.atMs >= atMs)?.move ??
-    findUnsentMove(viewer, key, atMs);
-  if (next !== undefined || states.some(({ id }) => id !== undefined)) return next;
-  const newKey = viewer.store.index.moves?.findNewKey({ bucket: viewer.bucket, key });
-  return newKey === undefined ? undefined : { key: newKey, atMs };
-}
-
-function findUnsentMove({ unsentMoves }: Viewer, key: string, fromMs: number): Move | undefined {
-  return unsentMoves?.get(key)?.find(({ atMs }) => atMs >= fromMs);
-}
-
-async function mayFollowMarkers(move: VersionMove, { store, access }: Viewer): Promise<boolean> {
-  const last = await findLastKey(store, move);
+  const listStates = async (key: string) =>
+    reader ? listWithMoves(await reader.openKey(key), reader, viewer) : [];
+  const copy = { ...viewer, listStates, catalog: store.index.moves };
+  const { last } = await followMoves(reader ? { store, copy } : { store }, first);
   return last === undefined ? access.isAdmin : await access.mayFollow(last.key, last.bucket);
 }
 
@@ -136,12 +109,11 @@ async function mayFollowMarkers(move: VersionMove, { store, access }: Viewer): P
 async function listWithMoves(
   { key, listStates }: KeyReader,
   { record }: CopyReader,
-  viewer: Viewer,
+  { store: { index }, bucket, unsentMoves }: Viewer,
 ): Promise<readonly ListedState[]> {
-  const { store: { index }, bucket } = viewer;
   let states: readonly ListedState[] = (await listStates()).map((it) => {
-    const move = it.move ? undefined : findUnsentMove(viewer, key, it.fromMs);
-    return move ? { ...it, move } : it;
+    const move = it.move ?? unsentMoves?.get(key)?.find(({ atMs }) => atMs >= it.fromMs);
+    return { ...it, move };
   });
   const [last] = states;
   const newKey = index.moves?.findNewKey({ bucket, key });
@@ -150,19 +122,15 @@ async function listWithMoves(
   if (last && newKey !== undefined && mayHaveLeft && !last.move) {
     if (last.id === undefined) states = withMove(states, { key: newKey });
     else if ((await index.find({ bucket, key }))?.kind !== "object") {
-      const absence = { fromMs: Date.now(), atMs: Date.now(), describe: undefined };
-      const ended = { ...last, untilMs: absence.fromMs };
-      const [, marked = ended, ...older] = withMove<ListedState>([
-        absence,
-        ended,
-        ...states.slice(1),
-      ], { key: newKey });
-      states = [{ ...last, move: marked.move }, ...older];
+      // The copy has yet to record the absence, so the file is taken to have left just now.
+      const end = states.findIndex((it) => it.move !== undefined || it.isMoved);
+      const move = { key: newKey, atMs: Date.now() };
+      states = states.map((it, at) => it.id && (end < 0 || at < end) ? { ...it, move } : it);
     }
   }
   for (const [at, { isMoved, move }] of states.entries()) {
     if (!isMoved || move) continue;
-    states = [...states.slice(0, at), ...withMove(states.slice(at), { key: UNKNOWN })];
+    states = [...states.slice(0, at), ...withMove(states.slice(at), { key: UNKNOWN_KEY })];
   }
   return states;
 }

@@ -58,7 +58,7 @@ Deno.test("a move that is a copy and a deletion takes the past along", async (t)
 
   let atMs = await settleCopies(server);
   for (const content of ["first", "second"]) {
-    for (const key of ["a", "b", "c", "d", "e"]) {
+    for (const key of ["a", "b", "c", "d", "e", "f"]) {
       for (const bucket of ["plain", "versioned"]) {
         await ann.must("PUT", `/${bucket}/trip/${key}`, content);
       }
@@ -84,6 +84,11 @@ Deno.test("a move that is a copy and a deletion takes the past along", async (t)
     assertEquals(await view(bob, "plain/trip/a"), [[], [404, 404]]);
   });
 
+  await t.step("another file at the middle key does not end the chain", async () => {
+    await ann.must("PUT", "/other/trip/a", "another file");
+    assertEquals(await view(bob, "plain/trip/a"), [[], [404, 404]]);
+  });
+
   await t.step("within a bucket, before and after a copy has recorded the move", async () => {
     await move("plain/trip/b", "plain/trip/between");
     await settleCopies(server);
@@ -95,12 +100,16 @@ Deno.test("a move that is a copy and a deletion takes the past along", async (t)
     // The copy never has a file under this name.
     await move("plain/trip/e", "plain/trip/unseen");
     await move("plain/trip/unseen", "plain/own/e");
+    // The copy has only a later file under this name.
+    await move("plain/trip/f", "plain/trip/reused");
+    await move("plain/trip/reused", "plain/own/f");
+    await ann.must("PUT", "/plain/trip/reused", "another file");
     for (const settles of [false, true]) {
       if (settles) {
         target.faults.clear();
         await settleCopies(server);
       }
-      for (const key of ["b", "c", "e"]) {
+      for (const key of ["b", "c", "e", "f"]) {
         assertEquals(await view(bob, `plain/trip/${key}`), [[], [404, 404]], `${key} ${settles}`);
         assertEquals((await view(ann, `plain/trip/${key}`))[1], [200, 200]);
       }

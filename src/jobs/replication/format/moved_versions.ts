@@ -1,6 +1,6 @@
 /**
- * Follows the moves that delete markers record. A move ends the versions below its marker, and
- * reading them needs permission for the key that the file has now.
+ * Follows a file's moves, for S3, restores and `erase`. Reading what a move has left behind needs
+ * permission for the key that the file has now.
  */
 
 import { ignoreCodes } from "../../../base/errors.ts";
@@ -13,10 +13,25 @@ export interface VersionMove extends KeyAddress {
   readonly atMs: number;
 }
 
-type Reader = Pick<ObjectStore, "listVersions">;
+type RecordedMove = Omit<VersionMove, "bucket"> & { readonly bucket?: string | undefined };
 
-/** The number of successive moves that are followed. A longer chain counts as unknown. */
-export const MOVES_MAX = 32;
+export interface MoveRecords {
+  readonly store: Pick<ObjectStore, "listVersions">;
+  /** The records of the bucket whose copy is open. Other buckets have only delete markers. */
+  readonly copy?: {
+    readonly bucket: string;
+    readonly listStates: (
+      key: string,
+    ) => Promise<readonly { move?: RecordedMove | undefined; id?: string | undefined }[]>;
+    /** The moves in the copy's queue and among its failures, by their old keys and oldest first. */
+    readonly unsentMoves?: ReadonlyMap<string, readonly VersionMove[]> | undefined;
+    readonly catalog: { findNewKey(old: KeyAddress): string | undefined } | undefined;
+  };
+}
+
+/** The key of a move whose destination was not recorded. */
+export const UNKNOWN_KEY = "";
+const MOVES_MAX = 32;
 
 /** Returns the first move after each version that has one. A marker has its own move. */
 export function movesOfVersions(versions: Versions): Map<string, VersionMove> {
@@ -29,23 +44,40 @@ export function movesOfVersions(versions: Versions): Map<string, VersionMove> {
   return moves;
 }
 
-/**
- * Returns the key at which a file's moves end. Returns undefined if that key has no version left,
- * because a further move may then have gone unrecorded.
- */
-export async function findLastKey(
-  store: Reader,
+/** Returns the keys that a file went through. `last` is missing if the records lose its track. */
+export async function followMoves(
+  records: MoveRecords,
   first: VersionMove,
-): Promise<KeyAddress | undefined> {
-  for (let [move, count] = [first, 0]; count < MOVES_MAX; count++) {
+): Promise<{ keys: KeyAddress[]; last?: KeyAddress }> {
+  const keys: KeyAddress[] = [];
+  for (let move = first; move.key !== UNKNOWN_KEY && keys.length < MOVES_MAX;) {
     const { bucket, key, atMs } = move;
-    const versions = await readAllVersions(store, move).catch(ignoreCodes("NoSuchBucket"));
-    if (!versions?.size) return undefined;
-    const next = [...versions.values()].map(findMove).findLast((it) => it && it.atMs >= atMs);
-    if (next === undefined) return { bucket, key };
-    move = next;
+    keys.push({ bucket, key });
+    const next = (await listMoves(records, move)).find((it) => it && it.atMs >= atMs);
+    if (next === undefined) return { keys, last: { bucket, key } };
+    move = { ...next, bucket: next.bucket ?? bucket };
   }
-  return undefined;
+  return { keys };
+}
+
+/** Returns the moves away from a key at which a file arrived. Those with a time are oldest first. */
+async function listMoves(
+  { store, copy }: MoveRecords,
+  arrival: VersionMove,
+): Promise<(RecordedMove | undefined)[]> {
+  const { bucket, key, atMs } = arrival;
+  if (bucket === copy?.bucket) {
+    const states = (await copy.listStates(key)).toReversed();
+    // The catalog has no times, so it decides only for a key that the copy has never held.
+    const newKey = states.some(({ id }) => id) ? undefined : copy.catalog?.findNewKey(arrival);
+    const paired = newKey === undefined ? undefined : { key: newKey, atMs };
+    return [...states.map(({ move }) => move), ...copy.unsentMoves?.get(key) ?? [], paired];
+  }
+  const found = await readAllVersions(store, arrival).catch(ignoreCodes("NoSuchBucket"));
+  const versions = [...found?.values() ?? []].reverse();
+  // Without the version that arrived, the file may have left unrecorded, and another taken its key.
+  const isTracked = versions.some(({ info }) => info.modifiedMs <= atMs);
+  return [...versions.map(findMove), isTracked ? undefined : { key: UNKNOWN_KEY, atMs }];
 }
 
 function findMove({ kind, info }: Version): VersionMove | undefined {

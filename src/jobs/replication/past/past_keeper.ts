@@ -91,7 +91,7 @@ export async function keepPast(
   const movedTo = keeping.movedTo === undefined ? undefined : parseObjectPath(keeping.movedTo);
   const hasLeft = next === undefined && movedTo !== undefined;
   // A key that was written only once needs no record.
-  const mayLackRecord = found === undefined && !wasMissed && !hasLeft && !removed?.length;
+  const mayLackRecord = found === undefined && !wasMissed && !movedTo && !removed?.length;
   if (mayLackRecord && (next === "copied" || isNew)) return;
   const { current: copy, listVersions } = await storage.findKey(key);
   // The storage distrusts a time that is ahead of the system clock, which may itself be behind.
@@ -116,9 +116,12 @@ export async function keepPast(
     states = withCause(states, before[0]?.id !== undefined, keeping, sparesVersions);
   }
   if (movedTo !== undefined) states = withMove(states, movedTo);
-  // A file can arrive and leave between two copies. Its earlier names must still lead to it.
-  if (hasLeft && states[0]) {
-    states = states.with(0, { ...states[0], move: { ...movedTo, atMs: Math.max(...timesMs) } });
+  // A file can arrive and leave between two copies, and another one can then take its key. The
+  // absence records the move, because the file's earlier names must still lead to it.
+  const at = hasLeft ? 0 : states.findIndex((it) => it.id !== id);
+  if (movedTo && states[at] && (hasLeft || !(states[at].id ?? states[at].move))) {
+    const move = { ...movedTo, atMs: Math.max(...timesMs) - Number(!hasLeft) };
+    states = states.with(at, { ...states[at], move });
   }
   if (old === undefined) states = withVersions(states, (await listVersions()).at(-1)?.modifiedMs);
   states = states.filter((state, index) => index === 0 || isReadable(state, current));

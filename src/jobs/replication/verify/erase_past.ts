@@ -32,7 +32,7 @@ import { INSPECT_CONCURRENCY, type OpenTarget } from "../targets/destination.ts"
 import { loadProgress } from "../targets/progress.ts";
 import { RemotePast } from "../server/remote_past.ts";
 import { eraseEarlierHistories, listHiddenHistories } from "./erase_sealed.ts";
-import { etagOf, listKeysMovedTo, listRelatedKeys, type Place } from "./related_keys.ts";
+import { etagOf, listRelatedKeys, type Place } from "./related_keys.ts";
 
 export interface EraseRequest {
   /** A key or a folder. */
@@ -149,7 +149,7 @@ export async function noteMovedAway(
   await destination.usePast?.(async (storage) => {
     using keys = new ScratchSet();
     for (const key of unsent) keys.add(key);
-    for await (const key of listKeysMovedTo(storage, bucket, place)) keys.add(key);
+    for await (const key of listRelatedKeys(open, storage, place)) keys.add(key);
     const s3 = await openVersions({ open, storage });
     const copy = { ...open, open, storage, s3, isVersioned, sparesCopies: false };
     for await (const key of keys.values()) {
@@ -293,7 +293,7 @@ async function noteRelated(erasure: Erasure, erased: ScratchSet): Promise<void> 
   const { store, bucket, open, storage, path, etags, result } = erasure;
   using related = new ScratchSet();
   if (storage) {
-    for await (const key of listRelatedKeys(storage, erasure, etags)) {
+    for await (const key of listRelatedKeys(erasure, storage, erasure, etags)) {
       related.add(key);
     }
   }

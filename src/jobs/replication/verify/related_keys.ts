@@ -1,70 +1,42 @@
 /** Finds the keys outside an erased path whose past may hold the same files. */
 
 import type { ScratchSet } from "../../../base/disk/scratch_set.ts";
-import { MOVES_MAX } from "../format/moved_versions.ts";
+import { followMoves } from "../format/moved_versions.ts";
 import { isSelected } from "../../restore/plan/restore_contract.ts";
-import type { KeyPast, KeyState, Move } from "../past/key_past.ts";
+import type { KeyState } from "../past/key_past.ts";
+import type { OpenTarget } from "../targets/destination.ts";
 import { findIntactPast, listPasts, type PastStorage } from "../past/past_storage.ts";
 
 export type Place = { readonly bucket: string; readonly path: string };
 
 /**
- * Yields the keys from which a file was moved to the path, and those with an earlier state that has
- * one of the erased ETags. Only the ETag reveals a move that a client made as a copy and a deletion. Both
- * relations are stored under the old key, so this reads all records of the bucket.
+ * Yields the keys of a bucket's copy from which a file was moved to the place, and those with an
+ * earlier state that has one of the ETags, as after a client's own copy and deletion. Both relations
+ * are stored under the old key, so this reads all records of the bucket.
  */
 export async function* listRelatedKeys(
+  { store, bucket }: Pick<OpenTarget, "store" | "bucket">,
   storage: PastStorage,
   place: Place,
-  etags: ScratchSet,
+  etags?: ScratchSet,
 ): AsyncGenerator<string> {
-  const isErased = ({ id }: KeyState): boolean => id !== undefined && etags.has(etagOf(id));
-  for await (const past of listPasts(storage)) {
-    if (isSelected(place.path, past.key)) continue;
-    if (
-      past.states.slice(1).some(isErased) || await wasMovedTo(storage, place.bucket, past, place)
-    ) {
-      yield past.key;
+  const isErased = ({ id }: KeyState) => id !== undefined && etags?.has(etagOf(id));
+  const isInPlace = (it: { bucket: string; key: string }): boolean =>
+    it.bucket === place.bucket && isSelected(place.path, it.key);
+  const listStates = async (key: string) => (await findIntactPast(storage, key))?.states ?? [];
+  const records = { store, copy: { bucket, listStates, catalog: store.index.moves } };
+  for await (const { key, states } of listPasts(storage)) {
+    if (isInPlace({ bucket, key })) continue;
+    let isRelated = states.slice(1).some(isErased);
+    for (const [, move] of new Map(states.flatMap(({ move }) => move ? [[move.atMs, move]] : []))) {
+      const first = { ...move, bucket: move.bucket ?? bucket };
+      isRelated ||= (await followMoves(records, first)).keys.some(isInPlace);
     }
-  }
-}
-
-/** Yields the keys of another bucket from which a file was moved to the path. */
-export async function* listKeysMovedTo(
-  storage: PastStorage,
-  bucket: string,
-  place: Place,
-): AsyncGenerator<string> {
-  for await (const past of listPasts(storage)) {
-    if (await wasMovedTo(storage, bucket, past, place)) yield past.key;
+    if (isRelated) yield key;
   }
 }
 
 /** Returns the ETag in a result of `stateIdOf`. */
 export function etagOf(stateId: string): string {
   return stateId.slice(stateId.indexOf(" ") + 1);
-}
-
-async function wasMovedTo(
-  storage: PastStorage,
-  own: string,
-  past: KeyPast,
-  place: Place,
-): Promise<boolean> {
-  const moves = new Map(past.states.flatMap(({ move }) => move ? [[move.atMs, move]] : []));
-  for (const first of moves.values()) {
-    let move: Move | undefined = first;
-    for (let count = 0; move !== undefined && count < MOVES_MAX; count++) {
-      const { bucket = own, key } = move;
-      if (bucket === place.bucket && isSelected(place.path, key)) return true;
-      if (bucket !== own) break;
-      move = await findNextMove(storage, move);
-    }
-  }
-  return false;
-}
-
-async function findNextMove(storage: PastStorage, { key, atMs }: Move): Promise<Move | undefined> {
-  const past = await findIntactPast(storage, key);
-  return past?.states.findLast(({ move }) => move !== undefined && move.atMs >= atMs)?.move;
 }
