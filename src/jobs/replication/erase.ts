@@ -80,7 +80,7 @@ export async function eraseFromCopies(
   }
   // The listing also queues the changes by hand that no search has found yet.
   const content = await describeContent(context, request.path, isGone);
-  const objection = isGone ? undefined : await findUnanswered(context, false);
+  const objection = isGone ? undefined : await findUnanswered(context);
   const refusal = objection && `Nothing is erased, because ${objection.reason}.`;
   if (refusal && !request.isDryRun) throw invalidRequest(refusal);
   const reports = isGone ? [] : await context.report();

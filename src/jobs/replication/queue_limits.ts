@@ -2,7 +2,7 @@
 
 import { LIMITS } from "../../base/limits.ts";
 import type { EventQueue } from "../../store/model.ts";
-import { isReplicationQueue } from "../../store/rules/replication_queue.ts";
+import { COUNTED_QUEUE, isReplicationQueue, queueOf } from "../../store/rules/replication_queue.ts";
 import { isActive, targetsOf } from "../../store/rules/replication_targets.ts";
 import type { BucketTarget } from "./targets/destination.ts";
 import { REPLICATION_BATCH_MAX } from "./sync/queue_drain.ts";
@@ -15,7 +15,7 @@ export const REPLICATION_QUEUE_STRETCH = 5;
 
 export interface QueueLimitOptions extends Pick<ReplicatorOptions, "store"> {
   readonly targets: Pick<TargetStore, "change">;
-  readonly replicators: Pick<Replicators, "noteOverflow">;
+  readonly replicators: Pick<Replicators, "noteOverflow" | "counter">;
   readonly isOwn: (bucket: string) => boolean;
   readonly isStopping: () => boolean;
   readonly queueMax?: number;
@@ -31,8 +31,11 @@ export async function limitQueues(
   own: readonly BucketTarget[],
 ): Promise<number> {
   const { store: { index }, isOwn, queueMax = LIMITS.replicationQueueMax } = options;
-  const queues = (await index.listEventQueues())
+  const all = (await index.listEventQueues())
     .filter((queue) => isReplicationQueue(queue) && isOwn(queue.bucket));
+  const isCounted = (it: EventQueue) => it.target === queueOf(it.bucket, COUNTED_QUEUE.id).target;
+  for (const { bucket } of all.filter(isCounted)) options.replicators.counter.wake(bucket);
+  const queues = all.filter((queue) => !isCounted(queue));
   const unused = new Map(queues.map((queue) => [nameOfQueue(queue), queue]));
   for (const each of own) {
     const { bucket, target: { id, isOverflowed = false } } = each;

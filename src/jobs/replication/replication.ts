@@ -15,7 +15,7 @@ import { CopyGuard } from "./verify/copy_guard.ts";
 import type { BucketTarget } from "./targets/destination.ts";
 import { Drills, type DrillSettings } from "./verify/drills.ts";
 import { reasonOf } from "./sync/key_copier.ts";
-import { listProgress, loadProgress } from "./targets/progress.ts";
+import { listProgress } from "./targets/progress.ts";
 import { acceptIncomplete } from "./mirror/incomplete_buckets.ts";
 import { limitQueues } from "./queue_limits.ts";
 import { Replicators } from "./replicators.ts";
@@ -55,7 +55,7 @@ import {
 } from "./targets/lost_state.ts";
 import { eraseFromCopies, type EraseReport } from "./erase.ts";
 import type { EraseRequest } from "./verify/erase_past.ts";
-import { findUnanswered, type GuardedTarget } from "./verify/extra_guard.ts";
+import type { GuardedTarget } from "./verify/extra_guard.ts";
 import { findRemovedPast, type KeptPast } from "./removed_past.ts";
 import type { Conflict } from "./targets/site.ts";
 import { clearRebuilt, isRebuilt } from "../../store/rules/rebuilt_buckets.ts";
@@ -210,10 +210,9 @@ export class Replication implements AsyncDisposable {
   /** Ends the hold of one bucket, or all holds and the wait after a lost catalog. */
   async accept(bucket: string | undefined): Promise<string[]> {
     const { store, mirroring } = this.#options;
-    // Only a held mass change can be accepted, and a refusal can name one that is not held yet.
-    if (bucket !== undefined) {
-      await findUnanswered({ ...this.#guarding(() => Promise.resolve([])), bucket }, true);
-    }
+    const queues = bucket === undefined ? await store.index.listEventQueues(1) : [{ bucket }];
+    const names = new Set(queues.map((it) => it.bucket));
+    await Promise.all(names.values().map((name) => this.#replicators.counter.settle(name)));
     const accepted = await this.holds.accept(bucket);
     if (mirroring) accepted.push(...await acceptIncomplete(mirroring.dataDir, bucket));
     const rebuilt = bucket === undefined ? (await store.listBuckets()).filter(isRebuilt) : [];
@@ -432,10 +431,8 @@ export class Replication implements AsyncDisposable {
 
   /** Returns the services of the commands that delete copies. */
   #guarding(listRestores: GuardedTarget["listRestores"]) {
-    const readProgress = async (place: BucketTarget) =>
-      this.#replicators.find(place)?.replicator?.progress ??
-        await loadProgress(this.#options.store, place.bucket, place.target);
-    return { ...this.#options, holds: this.holds, listRestores, readProgress };
+    const { counter } = this.#replicators;
+    return { ...this.#options, holds: this.holds, listRestores, counter };
   }
 
   /** Returns the URLs of the server-wide targets that wait for the operator's choice. */

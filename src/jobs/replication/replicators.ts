@@ -9,12 +9,14 @@ import { type Background, storeBackground } from "../../base/async/background.ts
 import { KeyedQueue } from "../../base/async/keyed_queue.ts";
 import { sleep } from "../../base/async/timers.ts";
 import { S3Error } from "../../base/errors.ts";
-import type { EventQueue } from "../../store/model.ts";
+import type { EventQueue, QueuedEvent } from "../../store/model.ts";
 import { parseEntry, queueOf } from "../../store/rules/replication_queue.ts";
 import type { FolderScope } from "../../store/folder_tree.ts";
-import type { ReplicationTarget } from "../../store/rules/replication_targets.ts";
+import { holdsVersions, type ReplicationTarget } from "../../store/rules/replication_targets.ts";
 import { isRoutineDue } from "./sync/catch_up.ts";
 import type { BucketTarget } from "./targets/destination.ts";
+import { ChangeCounter, COUNTS_PREFIX } from "./sync/change_counter.ts";
+import { deleteSystemRecord } from "./targets/system_record.ts";
 import { FileScan } from "./sync/file_scan.ts";
 import { isRetryDue, reasonOf } from "./sync/key_copier.ts";
 import { isUpkeepDue } from "./sync/past_upkeep.ts";
@@ -45,7 +47,8 @@ const POLL_SHARE = 20;
 const RECORD_POLL_MS = 20;
 
 export interface ReplicatorsOptions
-  extends Omit<ReplicatorOptions, keyof BucketTarget | "destination" | "progress" | "scan"> {
+  extends
+    Omit<ReplicatorOptions, keyof BucketTarget | "destination" | "progress" | "scan" | "counter"> {
   readonly sites: Pick<Sites, "open">;
 }
 
@@ -64,6 +67,7 @@ export interface Replica extends BucketTarget {
 }
 
 export class Replicators implements AsyncDisposable {
+  readonly counter: ChangeCounter;
   readonly #options: ReplicatorsOptions;
   readonly #background: Background;
   /** The replicas by `nameOf`, least recently started first. */
@@ -78,7 +82,9 @@ export class Replicators implements AsyncDisposable {
 
   constructor(options: ReplicatorsOptions) {
     this.#options = options;
-    this.#background = storeBackground(options.timers, options.log);
+    const background = this.#background = storeBackground(options.timers, options.log);
+    const ensureSearched = (event: QueuedEvent) => this.#ensureSearched(event);
+    this.counter = new ChangeCounter({ ...options, background, ensureSearched });
   }
 
   get size(): number {
@@ -223,6 +229,8 @@ export class Replicators implements AsyncDisposable {
         const isOwn = target.serverTargetId === undefined;
         if (isOwn) log.notice(`replication of ${bucket} to ${target.url} has ended`);
         await deleteProgress(store, bucket, target.id);
+        const isLast = active.every((it) => it.bucket !== bucket);
+        if (isLast) await deleteSystemRecord(store, COUNTS_PREFIX + bucket);
       }
     }
   }
@@ -234,7 +242,8 @@ export class Replicators implements AsyncDisposable {
       const progress = await loadProgress(this.#options.store, bucket, target);
       const destination = await this.#options.sites.open(replica);
       const context = { ...this.#options, bucket, target, progress, destination, scan };
-      Object.assign(replica, { progress, replicator: new Replicator(context) });
+      const replicator = new Replicator({ ...context, counter: this.counter });
+      Object.assign(replica, { progress, replicator });
     } catch (error) {
       if (!(error instanceof S3Error)) throw error;
       replica.startError = reasonOf(error);
@@ -247,6 +256,19 @@ export class Replicators implements AsyncDisposable {
     } finally {
       replica.replicator = undefined;
     }
+  }
+
+  async #ensureSearched(event: QueuedEvent): Promise<boolean> {
+    for (const replica of this.#replicas.values()) {
+      const { bucket, target, scan } = replica;
+      if (bucket !== event.bucket || !holdsVersions(target) || scan.ensureSearched(event)) continue;
+      // A target that has been down since the start has not begun to search yet.
+      const progress = replica.progress ?? await loadProgress(this.#options.store, bucket, target);
+      replica.progress ??= progress;
+      if (replica.replicator === undefined) this.#watch();
+      return false;
+    }
+    return true;
   }
 
   #watch(): void {

@@ -9,7 +9,7 @@ import { parseEntry } from "../../store/rules/replication_queue.ts";
 import { targetsOf } from "../../store/rules/replication_targets.ts";
 import type { BucketTarget } from "./targets/destination.ts";
 import type { Drills } from "./verify/drills.ts";
-import { loadProgress, type Progress } from "./targets/progress.ts";
+import { loadProgress } from "./targets/progress.ts";
 import { nameOf, nameOfQueue, queueNameOf, type Replicators } from "./replicators.ts";
 import { reportServerTarget, type ServerTargetReport } from "./server/server_report.ts";
 import {
@@ -30,7 +30,7 @@ import {
   UNKNOWN_REMEDY,
 } from "./sync/target_report.ts";
 import type { DeclaredTarget } from "./targets/target_store.ts";
-import { findUnaccepted, type Hold, type Holds } from "./targets/holds.ts";
+import type { Holds } from "./targets/holds.ts";
 import { listDeletedEntries } from "./targets/deleted_entries.ts";
 import {
   adviseChoice,
@@ -70,12 +70,8 @@ export async function describeReplication(sources: ReportSources): Promise<Repli
   const buckets = await store.listBuckets();
   const servers = await listServerTargets(store);
   const isLost = hasLostCatalog(buckets);
-  // Each target of a bucket notices a mass change, but it is one problem.
-  const massChanges = new Map<string, Hold>();
-  const targets = await reportTargets(sources, buckets, servers, undefined, (bucket, progress) => {
-    const change = findUnaccepted(sources.holds, bucket, progress, sources.timers.now());
-    if (change !== undefined) massChanges.set(bucket, change);
-  });
+  const targets = await reportTargets(sources, buckets, servers, undefined);
+  if (targets.length > 0) await sources.holds.read();
   const deleted = servers.length > 0 ? await listDeletedEntries(store) : [];
   const serverTargets: ServerTargetReport[] = [];
   for (const server of servers) {
@@ -114,7 +110,7 @@ export async function describeReplication(sources: ReportSources): Promise<Repli
       ...lostCatalog ? [lostCatalog] : [],
       ...reporters.flatMap((one) => one.problemDetails),
       ...unapplied,
-      ...sources.holds.listProblems([...massChanges.values()]),
+      ...sources.holds.listProblems(),
     ]),
   };
 }
@@ -125,7 +121,6 @@ export async function reportTargets(
   buckets: readonly BucketInfo[],
   servers: readonly ServerTarget[],
   only: string | undefined,
-  onProgress?: (bucket: string, progress: Progress) => void,
 ): Promise<TargetReport[]> {
   const { store, targets, sites, replicators, drills, isOwn, isAlone } = sources;
   const all = listExpectedTargets(buckets, servers);
@@ -159,7 +154,6 @@ export async function reportTargets(
     const progress = running
       ? { ...running.progress, hasBacklog: false }
       : await loadProgress(store, bucket, target);
-    onProgress?.(bucket, progress);
     const check = checks.get(target.serverTargetId);
     const probe = sites.of(target).findProbe(each);
     const hold = isLost && awaitsChoice(target) ? HELD : undefined;

@@ -53,6 +53,8 @@ export type VersionRemoval =
 export const REUSED_BYTES_MIN = 64 * KiB;
 
 const QUEUE_PREFIX = "replication:";
+/** The stand-in for a target that names a bucket's queue for the detection of mass changes. */
+export const COUNTED_QUEUE = { id: "counted-changes" } as const;
 
 export function queueOf(bucket: string, targetId: string): EventQueue {
   return { bucket, target: QUEUE_PREFIX + targetId, waiting: 0 };
@@ -111,6 +113,7 @@ export function newEntries(
   { mayPromote = false, isNoncurrent = false, removesVersion = false } = {},
 ): NewEvent[] {
   const events: NewEvent[] = [];
+  let counted: string | undefined;
   for (const target of targetsOf(settings)) {
     const rule = findRule(target, key);
     const hasHistory = holdsVersions(target);
@@ -125,7 +128,9 @@ export function newEntries(
     // An undefined element becomes an empty field.
     const text = [queued, timeMs, size, ...hasHistory ? details : []].join(" ").trimEnd();
     events.push({ target: QUEUE_PREFIX + target.id, text });
+    if (hasHistory && replacedMs !== undefined) counted = text;
   }
+  if (counted) events.unshift({ target: QUEUE_PREFIX + COUNTED_QUEUE.id, text: counted });
   return events;
 }
 

@@ -58,22 +58,19 @@ Deno.test("a node that has not read an answer yet holds only the changes that fo
   });
   const openHolds = () => new Holds({ store, timers: systemTimers, isOwn: () => true });
   const [copying, answering] = [openHolds(), openHolds()];
-  const problem = { kind: "mass-change", subject: "photos", message: "20 objects", remedy: "" };
-  const hold = { sinceMs: 1000, untilMs: 2000, problem };
+  const removal = (key: string, ms: number) =>
+    unexplainedRemoval({ bucket: "photos", url: "/mirror" }, key, ms);
+  const [earlier, later] = [removal("a", 1000), removal("b", Date.now() + 3_600_000)];
   await copying.update();
-  await copying.confirm(hold);
-  assertEquals(await answering.accept("photos"), ["20 objects"]);
-  // Another target describes the same changes in other words.
-  await copying.confirm({ ...hold, problem: { ...problem, remedy: "Restore" } });
+  await answering.confirm(earlier);
+  assertEquals(await answering.accept("photos"), [earlier.problem.message]);
+  await copying.confirm(earlier);
   await answering.update();
   assertEquals(answering.listProblems(), []);
 
-  await copying.confirm({
-    ...hold,
-    untilMs: 2001,
-    problem: { ...problem, message: "520 objects" },
-  });
-  assertEquals(await answering.accept("photos"), ["520 objects"]);
+  await copying.update();
+  await copying.confirm(later);
+  assertEquals(await answering.accept("photos"), [later.problem.message]);
 });
 
 Deno.test("an answer that release 0.6.0 dated too late covers no later change", async () => {
@@ -87,13 +84,13 @@ Deno.test("an answer that release 0.6.0 dated too late covers no later change", 
   await openHolds().update();
   const [nowMs, byMs] = [Date.now(), 1e10];
   const ahead = { fromMs: nowMs - 1000, untilMs: nowMs - 1000 + byMs, byMs };
-  const accepted = [["mass-change photos", ahead.untilMs]];
+  const accepted = [["unexplained-removal photos", ahead.untilMs]];
   const record = { clock: { nowMs, skips: [], ahead }, answers: 2, held: [], accepted };
   const body = new Blob([JSON.stringify(record)]).stream();
   await store.put({ bucket: SYSTEM_BUCKET, key: "replication/holds", body, seal: () => NO_META });
   const holds = openHolds();
   await holds.update();
-  const problem = { kind: "mass-change", subject: "photos", message: "", remedy: "" };
-  assertEquals(holds.isAccepted({ sinceMs: nowMs - 1500, problem }), true);
-  assertEquals(holds.isAccepted({ sinceMs: nowMs, problem }), false);
+  const problem = { kind: "unexplained-removal", subject: "photos", message: "", remedy: "" };
+  assertEquals(await holds.confirm({ sinceMs: nowMs - 1500, problem }), true);
+  assertEquals(await holds.confirm({ sinceMs: nowMs, problem }), false);
 });

@@ -4,20 +4,24 @@ import { DAY_MS } from "../../../src/base/quantities.ts";
 import { type TrackedProblem, trackProblems } from "../../../src/jobs/alerts/problem_tracker.ts";
 import { NO_META } from "../../../src/jobs/import/remote_source.ts";
 import {
-  type ChangeCounts,
   countChanges,
   detectMassChange,
   findMassChange,
 } from "../../../src/jobs/replication/targets/mass_change.ts";
-import { findUnaccepted, Holds } from "../../../src/jobs/replication/targets/holds.ts";
+import { Holds } from "../../../src/jobs/replication/targets/holds.ts";
 import { deriveTarget } from "../../../src/jobs/replication/targets/server_target.ts";
+import { Background } from "../../../src/base/async/background.ts";
+import { AGELESS } from "../../../src/jobs/replication/past/retention.ts";
+import { ChangeCounter } from "../../../src/jobs/replication/sync/change_counter.ts";
+import { writeSystemRecord } from "../../../src/jobs/replication/targets/system_record.ts";
 import { findUnanswered } from "../../../src/jobs/replication/verify/extra_guard.ts";
 import { openFileStore } from "../../../src/standalone/file_store.ts";
-import { parseEntry, queueOf } from "../../../src/store/rules/replication_queue.ts";
+import { COUNTED_QUEUE, parseEntry, queueOf } from "../../../src/store/rules/replication_queue.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
 
 const bucket = "photos";
+const noCounts = () => ({ periods: [], found: [] });
 
 /** Opens a bucket with a target, whose queue `check` processes. */
 async function openBucket(objects: number, settings = {}) {
@@ -42,17 +46,17 @@ async function openBucket(objects: number, settings = {}) {
   });
   const filledMs = Date.now();
   await until(() => Date.now() > filledMs + 1, "a later time");
-  const progress: { changes?: ChangeCounts } = {};
-  const holds = new Holds({ store, timers: systemTimers, isOwn: () => true });
-  await holds.update();
+  const clock = { aheadMs: 0 };
+  const timers = { ...systemTimers, now: () => Date.now() + clock.aheadMs };
+  const holds = new Holds({ store, timers, isOwn: () => true });
   return {
-    ...{ store, put, progress, holds },
+    ...{ store, put, holds, clock, target, counts: noCounts() },
     async check(nowMs = Date.now()) {
-      const events = await store.index.listEvents(queueOf(bucket, target.id), 500);
-      countChanges(progress, events.map(parseEntry), holds.acceptedChanges(bucket));
+      const events = await store.index.listEvents(queueOf(bucket, COUNTED_QUEUE.id), 500);
+      countChanges(this.counts, events.map(parseEntry));
       await store.index.removeEvents(events);
-      await detectMassChange(store, bucket, progress.changes, nowMs, holds.acceptedChanges(bucket));
-      return findMassChange(bucket, progress.changes, nowMs);
+      await detectMassChange(store, bucket, this.counts, nowMs);
+      return findMassChange(bucket, this.counts)?.problem;
     },
     [Symbol.asyncDispose]: () => stack.disposeAsync(),
   };
@@ -74,7 +78,6 @@ Deno.test("replacing a fifth of a bucket causes exactly one alert", async () => 
   }
   assertEquals(messages.length, 1);
   assertMatch(messages.join(), /^31 objects in photos .*zs3 restore photos --at=\S+Z$/);
-  assertEquals(await world.check(Date.now() + DAY_MS), undefined);
 });
 
 Deno.test("lifecycle rules, a busy key and temporary objects are no mass change", async () => {
@@ -114,7 +117,7 @@ Deno.test("a daily job becomes routine, unless it grows or replaces old objects"
     const times = Array.from({ length }, (_, at) => (day + 1) * DAY_MS + at * 3000);
     const replacedMs = day === 5 ? 0 : day * DAY_MS;
     countChanges(
-      world.progress,
+      world.counts,
       times.map((timeMs) => ({ kind: "found", timeMs, size: 1, replacedMs })),
     );
     results.push((await world.check(times.at(-1)))?.remedy?.split("=")[1]);
@@ -135,7 +138,7 @@ async function findUndoMs(world, edits: number[]): Promise<number | undefined> {
 async function edit(world, edits: number[], stopsAtAlert = false) {
   let problem;
   for (const timeMs of edits) {
-    countChanges(world.progress, [{ kind: "found", timeMs, size: 1, replacedMs: 0 }]);
+    countChanges(world.counts, [{ kind: "found", timeMs, size: 1, replacedMs: 0 }]);
     problem = await world.check(timeMs) ?? problem;
     if (problem && stopsAtAlert) break;
   }
@@ -155,7 +158,7 @@ Deno.test("an even overwrite is found at any speed, and its own start is offered
     [40 * HOUR_MS, [5 * HOUR_MS]],
   ];
   for (const [spanMs, leadsMs] of cases) {
-    delete world.progress.changes;
+    world.counts = noCounts();
     const good = leadsMs.map((ms) => DAY_MS - ms);
     const { remedy } = await edit(world, [...good, ...evenly(300, DAY_MS, spanMs)], true);
     assertMatch(remedy, /01T23:59:59.999Z \(\d+ objects\).*--at=TIME$/, `${spanMs}: ${remedy}`);
@@ -177,7 +180,7 @@ Deno.test("no time is suggested for a mass change with a pause, or beside other 
   await using world = await openBucket(100);
   // The first burst is a mass change by itself only in the last two cases.
   for (const [first, size] of [[1, 75], [16, 80], [15, 15], [30, 30], [80, 1]]) {
-    delete world.progress.changes;
+    world.counts = noCounts();
     const { remedy } = await edit(world, [
       ...evenly(first, DAY_MS, 10),
       ...evenly(size, DAY_MS + 60_000, 10),
@@ -193,7 +196,7 @@ Deno.test("no time is suggested for a mass change with a pause, or beside other 
 Deno.test("a key that is rewritten constantly does not move the offered time back", async () => {
   await using world = await openBucket(100);
   for (const timeMs of evenly(600, DAY_MS - 1_800_000, 1_800_000)) {
-    countChanges(world.progress, [{ kind: "found", timeMs, size: 1, replacedMs: timeMs - 3000 }]);
+    countChanges(world.counts, [{ kind: "found", timeMs, size: 1, replacedMs: timeMs - 3000 }]);
   }
   const { remedy } = await edit(world, evenly(75, DAY_MS, 900));
   assertMatch(remedy, /01T23:59:[45]\S+ \(7\d objects\).*--at=TIME$/);
@@ -215,115 +218,86 @@ Deno.test("slowly replacing files with others under new names is found at one ha
     const key = `${at}`;
     await world.store.delete({ bucket, key }, undefined, { by: "lifecycle" });
     await world.put(`${key}.locked`);
-    countChanges(world.progress, [{ kind: "missing", timeMs, size: 0, replacedMs: 0 }]);
+    countChanges(world.counts, [{ kind: "missing", timeMs, size: 0, replacedMs: 0 }]);
   }
   assertMatch((await world.check(startMs + 5 * HOUR_MS)).message, /^50 objects/);
 });
 
-/** Records a burst that starts some minutes ago, and updates the holds as a replicator does. */
-async function burst(world, objects: number, minutesAgo: number, isShown = true) {
-  const { holds, progress } = world;
-  const times = evenly(objects, Date.now() - minutesAgo * 60_000, 1000);
-  const entries = times.map((timeMs) => ({ kind: "found", timeMs, size: 1, replacedMs: 0 }));
-  countChanges(progress, entries, holds.acceptedChanges(bucket));
-  await world.check(times.at(-1));
-  const change = findUnaccepted(holds, bucket, progress, times.at(-1));
-  if (change !== undefined && isShown) await holds.confirm(change);
+/** Has a new counter process the deletions of objects that were written at `replacedMs`. */
+async function burst({ store, holds }, objects: number, startMs: number, replacedMs = 1) {
+  const events = evenly(objects, startMs, 1000)
+    .map((ms) => ({ sequencer: `${ms}`, text: `delete ${ms} 0 ${replacedMs}` }));
+  const done = Promise.withResolvers();
+  Object.assign(store.index, { listEvents: () => events, removeEvents: done.resolve });
+  await using background = new Background(systemTimers, (_, error) => done.reject(error));
+  new ChangeCounter({ store, holds, background, timers: systemTimers }).wake(bucket);
+  await done.promise;
 }
 
-const countsOf = (messages: string[]) => messages.map((message) => parseInt(message));
+const ago = (minutes: number) => Date.now() - minutes * 60_000;
+const accept = async ({ holds }) => (await holds.accept(bucket)).map((it) => parseInt(it));
 
 Deno.test("an acceptance does not silence a mass change that follows minutes later", async () => {
   await using world = await openBucket(100);
-  await burst(world, 30, 10);
-  assertEquals(countsOf(await world.holds.accept(bucket)), [30]);
-  await burst(world, 5, 8);
+  await burst(world, 30, ago(10));
+  assertEquals(await accept(world), [30]);
+  await burst(world, 5, ago(8));
   assertEquals(world.holds.listProblems(), []);
-  await burst(world, 65, 6);
-  assertEquals(countsOf(await world.holds.accept(bucket)), [5 + 65]);
-  await burst(world, 1, 4);
-  assertEquals(world.holds.listProblems(), []);
-});
-
-Deno.test("an acceptance covers only the changes that it prints", async () => {
-  await using world = await openBucket(100);
-  await burst(world, 30, 10);
-  await burst(world, 70, 8, false);
-  assertEquals(countsOf(await world.holds.accept(bucket)), [30]);
-  assertMatch((await world.check()).message, /^70 objects/);
-  assert(findUnaccepted(world.holds, bucket, world.progress, Date.now()));
-});
-
-Deno.test("a second unanswered mass change stays in the status until it is accepted", async () => {
-  await using world = await openBucket(100);
-  await burst(world, 30, 600);
-  await burst(world, 70, 300);
-  assertEquals(countsOf(world.holds.listProblems().map(({ message }) => message)), [30, 70]);
-  assertEquals(countsOf(await world.holds.accept(bucket)), [30, 70]);
+  await burst(world, 65, ago(6));
+  assertEquals(await accept(world), [5 + 65]);
+  await burst(world, 1, ago(4));
   assertEquals(world.holds.listProblems(), []);
 });
 
-/** Returns the queue entries for deleting objects that were written a minute earlier. */
-function deleteRecent(objects: number, minutesAgo: number) {
-  const startMs = Date.now() - minutesAgo * 60_000;
-  return evenly(objects, startMs, 1000)
-    .map((timeMs) => ({ kind: "delete", timeMs, replacedMs: startMs - 60_000 }));
-}
-
-Deno.test("a mass change of new objects within the hour is reported and accepted too", async () => {
+Deno.test("changes count after a step back of the clock, before and after an acceptance", async () => {
   await using world = await openBucket(0);
-  const { holds, progress } = world;
-  for (const [objects, minutesAgo] of [[20, 10], [30, 5]]) {
-    countChanges(progress, deleteRecent(objects, minutesAgo));
-    await world.check();
-    await holds.confirm(findUnaccepted(holds, bucket, progress, Date.now()));
+  await burst(world, 30, ago(1));
+  await burst(world, 5, ago(10));
+  assertEquals(await accept(world), [35]);
+  await burst(world, 70, ago(20));
+  assertEquals(await accept(world), [70]);
+});
+
+Deno.test("entries that a crash leaves in the queue count once", async () => {
+  await using world = await openBucket(0);
+  const startMs = ago(1);
+  for (let run = 0; run < 3; run++) await burst(world, 25, startMs);
+  assertEquals(await accept(world), [25]);
+});
+
+Deno.test("each mass change has its own alert, and a full list counts those that it omits", async () => {
+  await using world = await openBucket(0);
+  for (let at = 0; at < 12; at++) await burst(world, 20 + at, ago(2000 - 100 * at));
+  assertEquals(new Set(world.holds.listProblems().map(({ subject }) => subject)).size, 10);
+  const messages = await world.holds.accept(bucket);
+  assertEquals(messages.map((it) => parseInt(it)), [20, 21, 22, 23, 24, 25, 26, 27, 28, 31]);
+  assertMatch(messages.at(-1), /after 2 unlisted mass changes$/);
+});
+
+Deno.test("without a past, a mass change is shown for an hour and protects for a week", async () => {
+  await using world = await openBucket(0);
+  const { holds, clock } = world;
+  await burst(world, 30, ago(1));
+  assert(holds.horizonOf(bucket, 1000) !== AGELESS);
+  const [guarded, results] = [{ bucket, holds, counter: { settle: () => true } }, []];
+  for (clock.aheadMs of [0, 2 * HOUR_MS, 8 * DAY_MS]) {
+    results.push([holds.listProblems().length, !!await findUnanswered(guarded)]);
   }
-  const findRecent = () => findUnaccepted(holds, bucket, progress, Date.now());
-  const reported = holds.listProblems([findRecent()]).map(({ message }) => message);
-  assertEquals(countsOf(reported), [20, 30]);
-  assertEquals(countsOf(await holds.accept(bucket)), [20, 30]);
-  assertEquals(findRecent(), undefined);
+  assertEquals(results, [[1, true], [0, true], [0, false]]);
 });
 
-/** Holds what the targets have found. Each list has the entries that one target has counted. */
-async function holdAtTargets(world, ...counted) {
-  const { store, holds } = world;
-  await store.index.changeBucket(bucket, (old) => {
-    const [target] = JSON.parse(old.settings.replication);
-    const replication = JSON.stringify(counted.map((_, at) => ({ ...target, id: `${at}` })));
-    return { ...old, settings: { replication } };
-  });
-  const readProgress = async ({ target }) => {
-    const progress = {};
-    for (const entry of counted[target.id]) {
-      countChanges(progress, [entry]);
-      await detectMassChange(store, bucket, progress.changes, entry.timeMs);
-    }
-    return progress;
+Deno.test("the holds and the routine job that release 0.9.0 recorded survive", async () => {
+  await using world = await openBucket(0);
+  const holdOf = (objects: number) => {
+    const problem = { kind: "mass-change", subject: bucket, message: `${objects}`, remedy: "" };
+    return { sinceMs: objects, untilMs: objects, problem };
   };
-  await findUnanswered({ store, bucket, holds, readProgress }, true);
-}
-
-Deno.test("a target that lags behind does not limit the change that is held", async () => {
-  await using world = await openBucket(0);
-  const entries = deleteRecent(100, 1);
-  await holdAtTargets(world, entries.slice(0, 25), entries, entries.slice(0, 40));
-  assertEquals(countsOf(await world.holds.accept(bucket)), [100]);
-});
-
-Deno.test("a change that only a lagging target still reports is printed too", async () => {
-  await using world = await openBucket(0);
-  const first = deleteRecent(100, 10);
-  await holdAtTargets(world, [...first, ...deleteRecent(30, 5)], first);
-  assertEquals(countsOf(await world.holds.accept(bucket)), [100, 30]);
-});
-
-Deno.test("a change is printed in parts until one target has counted all of it", async () => {
-  await using world = await openBucket(0);
-  const entries = deleteRecent(100, 1);
-  const listCounts = () => countsOf(world.holds.listProblems().map(({ message }) => message));
-  await holdAtTargets(world, entries.slice(0, 25), entries.slice(5));
-  assertEquals(listCounts(), [25, 95]);
-  await holdAtTargets(world, entries, entries.slice(5));
-  assertEquals(countsOf(await world.holds.accept(bucket)), [100]);
+  const holds = { answers: 0, accepted: [], held: [{ ...holdOf(40), next: holdOf(50) }] };
+  await writeSystemRecord(world.store, "replication/holds", holds, undefined);
+  const found = [3, 2, 1].map((days) => Date.now() - days * DAY_MS)
+    .map((ms) => ({ sinceMs: ms, undoMs: ms - 1, lastMs: ms, objects: 25, deleted: 0 }));
+  const key = `replication/${bucket}.${world.target.id}.json`;
+  await writeSystemRecord(world.store, key, { changes: { periods: [], found } }, undefined);
+  await burst(world, 25, ago(1), found[2].lastMs);
+  assertEquals(await accept(world), [40, 50]);
 });

@@ -20,7 +20,6 @@ function drainOf(world, sync, moves?, scan?) {
     progress: { failures: world.failures ?? [] },
     save: world.save,
     copier: { ready() {}, sync },
-    holds: { acceptedChanges: () => () => false },
     background: { run: (_name, work) => work() },
     timers: {
       elapsed: () => world.second * 1000,

@@ -20,7 +20,8 @@ export function openTarget(
   const destination = new BucketDestination(store, { bucket, target }, remote);
   const holds = new Holds({ store, timers: systemTimers, isOwn: () => false });
   const listRestores = () => Promise.resolve([]);
-  return { store, bucket, target, destination, holds, listRestores, async adoptFailures() {} };
+  const guards = { holds, listRestores, counter: { settle: () => true } };
+  return { store, bucket, target, destination, ...guards, async adoptFailures() {} };
 }
 
 /** Yields the counts and differences of each batch, with its last key. */

@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { backoffMs } from "../../../base/async/backoff.ts";
 import { DAY_MS, HOUR_MS } from "../../../base/quantities.ts";
+import { COUNTED_QUEUE } from "../../../store/rules/replication_queue.ts";
 import { findRule } from "../../../store/rules/replication_targets.ts";
 import { admits, type DailyWindow, windowFor } from "../../daily_window.ts";
 import {
@@ -32,6 +33,7 @@ import { readQueue } from "./lost_copies.ts";
 import { INSPECT_CONCURRENCY, listExtras } from "../targets/destination.ts";
 import { eachLimited } from "../../../base/async/concurrency.ts";
 import type { Version } from "../../../store/model.ts";
+import type { ChangeCounter } from "./change_counter.ts";
 import { findQueuedMs } from "./queue_drain.ts";
 
 const COUNT_BYTES_MIN = 1_000_000;
@@ -42,6 +44,7 @@ const MANIFEST_MS = 10_000;
 
 export interface PastUpkeepOptions extends TargetContext {
   readonly copier: KeyCopier;
+  readonly counter: ChangeCounter;
   readonly past: PastProgress;
 }
 
@@ -254,9 +257,11 @@ export class PastUpkeep {
     const { store, bucket, target, past: { keepMs }, holds, copier, signal } = this.#options;
     if ((await store.findBucket(bucket))?.isMissing) throw new Error("its directory is missing");
     const { expiredMs, dailyMs } = holds.horizonOf(bucket, keepMs);
-    // The changes that are still queued may turn out to be a mass change.
-    const queuedMs = keepMs ? await findQueuedMs(this.#options) - 1 : Infinity;
-    const horizon = { expiredMs: Math.min(expiredMs, queuedMs), dailyMs };
+    // An uncounted change may be part of a mass change. A queued one has no state in the past yet.
+    await this.#options.counter.settle(bucket, signal);
+    const queues = keepMs ? [target, COUNTED_QUEUE] : [];
+    const queuedMs = await Promise.all(queues.map((it) => findQueuedMs(this.#options, it)));
+    const horizon = { expiredMs: Math.min(expiredMs, Math.min(...queuedMs) - 1), dailyMs };
     return {
       ...copier.keepingOf(this.#options.past),
       count: { objects: 0, bytes: 0, removedBytes: 0, unconfirmed: undefined },

@@ -13,7 +13,6 @@ import { type KeyCopier, REPLICATION_CONCURRENCY, type TargetContext } from "./k
 import { EditBackoff } from "./edit_backoff.ts";
 import type { DirtyKey } from "../targets/progress.ts";
 import type { FileScan } from "./file_scan.ts";
-import { countChanges } from "../targets/mass_change.ts";
 import { earliest } from "../past/key_past.ts";
 import {
   mergeKinds,
@@ -75,8 +74,11 @@ export function mergeEntries(key: string, entries: readonly QueueEntry[]): Dirty
 }
 
 /** Returns the time of the oldest queued change, or Infinity if the queue is empty. */
-export async function findQueuedMs({ store, bucket, target }: OpenTarget): Promise<number> {
-  const [oldest] = await store.index.listEvents(queueOf(bucket, target.id), 1);
+export async function findQueuedMs(
+  { store, bucket, target }: OpenTarget,
+  { id }: { id: string } = target,
+): Promise<number> {
+  const [oldest] = await store.index.listEvents(queueOf(bucket, id), 1);
   return oldest ? parseEntry(oldest).timeMs : Infinity;
 }
 
@@ -89,8 +91,6 @@ export class QueueDrain {
   readonly #largeSlots = new Semaphore(REPLICATION_LARGE_WAITING_MAX);
   /** The keys that are being copied, or whose entries have not been removed yet. */
   readonly #busy = new Set<string>();
-  /** The keys whose entries have been counted, but must be processed again. */
-  readonly #retried = new Set<string>();
   readonly #backoff = new EditBackoff();
   /** The entries that have been processed and can be removed. */
   #finished: QueuedEvent[] = [];
@@ -205,25 +205,10 @@ export class QueueDrain {
     return false;
   }
 
-  /** Counts the changes for the detection of mass changes. A move destroys nothing. */
-  #count(key: string, entries: readonly QueueEntry[]): void {
-    const { store: { index: { moves } }, bucket, progress, holds } = this.#options;
-    const isMove = ({ kind, replacedMs }: QueueEntry): boolean =>
-      kind === "missing" &&
-      (moves?.findNewKey({ bucket, key }) !== undefined ||
-        entries.at(-1)?.writtenMs === replacedMs);
-    countChanges(
-      progress,
-      entries.filter((entry) => !isMove(entry)),
-      holds.acceptedChanges(bucket),
-    );
-  }
-
   /** Waits for a free slot, and then copies the key in the background. */
   async #start(key: string, events: readonly QueuedEvent[]): Promise<true> {
     const { copier, background, progress, timers, signal } = this.#options;
     const entries = events.map(parseEntry);
-    if (!this.#retried.delete(key)) this.#count(key, entries);
     const dirty = mergeEntries(key, entries);
     if (entries.some((it) => it.kind === "found" && !isDiscovery(it))) {
       progress.hasFoundFiles = true;
@@ -237,10 +222,7 @@ export class QueueDrain {
     this.#busy.add(key);
     background.run("replication copies", async () => {
       using _slot = slot;
-      if (!await copier.sync(dirty)) {
-        this.#retried.add(key);
-        return void this.#busy.delete(key);
-      }
+      if (!await copier.sync(dirty)) return void this.#busy.delete(key);
       this.#backoff.noteCopy(key, entries.at(-1), timers.elapsed());
       this.#finished.push(...events);
       this.#latestMs = Math.max(this.#latestMs, ...entries.map(({ timeMs }) => timeMs));

@@ -4,7 +4,7 @@ import { type Background, storeBackground } from "../../../base/async/background
 import { CatchUp } from "./catch_up.ts";
 import type { FileScan } from "./file_scan.ts";
 import { KeyCopier, type TargetContext } from "./key_copier.ts";
-import { detectMassChange } from "../targets/mass_change.ts";
+import type { ChangeCounter } from "./change_counter.ts";
 import {
   countFailures,
   isProgressComplete,
@@ -14,8 +14,7 @@ import {
 import { QueueDrain } from "./queue_drain.ts";
 import { REPLICATION_SAVE_MS } from "./object_status.ts";
 import { PastUpkeep } from "./past_upkeep.ts";
-import { findUnaccepted } from "../targets/holds.ts";
-import { targetsOf } from "../../../store/rules/replication_targets.ts";
+import { holdsVersions, targetsOf } from "../../../store/rules/replication_targets.ts";
 
 /** The polling interval of an idle queue, which bounds the usual lag. */
 export const REPLICATION_POLL_MS = 250;
@@ -26,6 +25,7 @@ export interface ReplicatorOptions extends Omit<TargetContext, "signal"> {
   /** Whether this is a single server, whose objects are files that other programs can change. */
   readonly isAlone: boolean;
   readonly scan: FileScan;
+  readonly counter: ChangeCounter;
 }
 
 export class Replicator implements AsyncDisposable {
@@ -91,13 +91,10 @@ export class Replicator implements AsyncDisposable {
   }
 
   async #update(): Promise<void> {
-    const { store, bucket, progress, timers, scan, holds } = this.#options;
+    const { bucket, target, scan, counter } = this.#options;
+    if (holdsVersions(target)) counter.wake(bucket);
     await this.#drain.updateSyncedTime();
-    const isAccepted = holds.acceptedChanges(bucket);
-    await detectMassChange(store, bucket, progress.changes, timers.now(), isAccepted)
-      .finally(this.save);
-    const change = findUnaccepted(holds, bucket, progress, timers.now());
-    if (change && progress.past?.keepMs) await holds.confirm(change);
+    await this.save();
     // The first search finds the files that changed before the server's start.
     if (scan.hasScanned) await this.#recordCompleteTime();
   }

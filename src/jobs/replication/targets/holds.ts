@@ -3,11 +3,10 @@
  * changes that the owner has not accepted yet. Its record outlives targets and buckets.
  */
 
-import { isDeepStrictEqual } from "node:util";
 import { KeyedQueue } from "../../../base/async/keyed_queue.ts";
 import type { Timers } from "../../../base/async/timers.ts";
 import type { Problem } from "../../../base/problem.ts";
-import { formatDuration, HOUR_MS } from "../../../base/quantities.ts";
+import { count, DAY_MS, formatDuration, HOUR_MS } from "../../../base/quantities.ts";
 import { SYSTEM_BUCKET } from "../../../store/names.ts";
 import type { ObjectStore } from "../../../store/object_store.ts";
 import {
@@ -15,23 +14,25 @@ import {
   findUnansweredMs,
   observeClock,
   type PastClock,
-  placeReading,
   placeRecorded,
   timeAtAge,
 } from "../past/past_clock.ts";
 import { AGELESS, type Horizon, HOURLY_MS } from "../past/retention.ts";
-import { findProgress, listProgress, type Progress } from "./progress.ts";
+import { findProgress, listProgress } from "./progress.ts";
 import { changeSystemRecord, findRebuildable, type SystemRecord } from "./system_record.ts";
-import { findMassChange, type IsAccepted } from "./mass_change.ts";
 
 export interface Hold {
   readonly sinceMs: number;
   readonly problem: Problem;
   /** The copy that an answer is limited to, if the problem does not concern all of them. */
   readonly scope?: string;
-  /** The time of the last change that the problem counts. An answer covers no later change. */
+  /** The end of a mass change. A node of release 0.9.0 needs it as the time of the answer. */
   readonly untilMs?: number;
-  /** The latest report with changes after `untilMs`, such as a further mass change. */
+  /** The time of the last report, if the bucket has no past to hold. Such a mass change lapses. */
+  readonly reportedMs?: number | undefined;
+  /** The number of mass changes that this one has displaced from a full list. */
+  readonly displaced?: number;
+  /** A further mass change, as release 0.9.0 stored it. */
   readonly next?: Hold;
 }
 
@@ -61,6 +62,9 @@ const LOST: Problem = {
 };
 /** The interval for storing the clock. It is long, so that an idle disk can sleep. */
 const STORE_INTERVAL_MS = 12 * HOUR_MS;
+/** The time for which a mass change that lapses protects the copies. Status shows it for an hour. */
+export const LAPSE_MS = 7 * DAY_MS;
+const MASS_CHANGES_MAX = 10; // per bucket
 
 export class Holds {
   readonly #options: HoldsOptions;
@@ -68,6 +72,7 @@ export class Holds {
   readonly #steps = new KeyedQueue();
   #record = NONE;
   #clock: PastClock | undefined;
+  #clockAnswer: number | undefined;
   /** The elapsed time of the last reading of the clock. */
   #observedMs = 0;
 
@@ -91,12 +96,19 @@ export class Holds {
 
   readonly readClock = (): PastClock => this.clock;
 
-  /** Reads the record, which any node can change, and stores the clock if that is due. */
+  /** Reads the record, which any node can change. */
+  async read(): Promise<void> {
+    await this.#steps.run(
+      "",
+      async () => this.#record = (await this.#find())?.value ?? this.#record,
+    );
+  }
+
+  /** Reads the record, and stores the clock if that is due. */
   async update(): Promise<void> {
     const { store, timers } = this.#options;
-    const old = this.#record;
-    const read = async () => this.#record = (await this.#find())?.value ?? this.#record;
-    const { clock: stored, clockAnswer } = await this.#steps.run("", read);
+    await this.read();
+    const { clock: stored, clockAnswer } = this.#record;
     if (this.#clock === undefined) {
       const activeMs = await findLastActivityMs(store);
       const { nowMs = activeMs || timers.now(), skips = [], ahead } = stored ?? {};
@@ -105,9 +117,10 @@ export class Holds {
       const isLater = activeMs > nowMs && activeMs - nowMs <= STORE_INTERVAL_MS && !setBackMs;
       this.#clock = { ...stored, nowMs: isLater ? activeMs : nowMs, skips, setBackMs };
       this.#observedMs = timers.elapsed();
-    } else if (clockAnswer !== old.clockAnswer && this.clock.isBehind) {
+    } else if (clockAnswer !== this.#clockAnswer && this.clock.isBehind) {
       this.#clock = acceptClock(this.clock, timers.now());
     }
+    this.#clockAnswer = clockAnswer;
     const { nowMs, isBehind } = this.clock;
     const isStale = Math.abs(nowMs - (stored?.nowMs ?? -Infinity)) > STORE_INTERVAL_MS;
     if (isStale || isBehind !== stored?.isBehind) await this.storeClock();
@@ -122,88 +135,73 @@ export class Holds {
   horizonOf(bucket: string, keepMs: number): Horizon {
     const { clock } = this;
     const isHeld = ({ problem }: Hold): boolean => [bucket, LOST.subject].includes(problem.subject);
-    if (findUnansweredMs(clock) || this.#record.held.some(isHeld)) return AGELESS;
+    if (findUnansweredMs(clock) || this.#list(0).some(isHeld)) return AGELESS;
     return { expiredMs: timeAtAge(clock, keepMs), dailyMs: timeAtAge(clock, HOURLY_MS) };
   }
 
-  isAccepted(hold: Hold): boolean {
-    return hold.sinceMs <= this.#acceptedMs(answerIdOf(hold));
+  has(bucket: string, sinceMs: number): boolean {
+    return this.#record.held.some((it) => it.problem.subject === bucket && it.sinceMs === sinceMs);
   }
 
-  /** Returns a test for the times of a bucket's queued changes. */
-  acceptedChanges(bucket: string): IsAccepted {
-    const { clock } = this;
-    const acceptedMs = this.#acceptedMs(idOf({ kind: "mass-change", subject: bucket }));
-    return (timeMs) => placeReading(clock, timeMs) <= acceptedMs;
+  /** Adds a mass change to its bucket's list, or updates the entry that has the same start. */
+  async report(change: Hold, holdsPast: boolean): Promise<void> {
+    await this.#change((record) => {
+      const held = this.#list(LAPSE_MS, record);
+      const own = held.filter((it) => idOf(it) === idOf(change));
+      const same = own.find(({ sinceMs }) => sinceMs === change.sinceMs);
+      const old = same ?? own[MASS_CHANGES_MAX - 1];
+      const displaced = (old?.displaced ?? 0) + Number(old !== same);
+      const reportedMs = holdsPast ? undefined : this.clock.nowMs;
+      return { held: [...held.filter((it) => it !== old), { ...change, displaced, reportedMs }] };
+    });
+    await this.read();
   }
 
-  /**
-   * Returns whether the owner has accepted a change that began at `sinceMs`. If not, holds the
-   * bucket that is the problem's subject. The first problem stays, because it has the time to undo.
-   */
+  /** Returns whether the owner has accepted a removal. If not, holds the problem's bucket. */
   confirm(hold: Hold): Promise<boolean> {
+    const isAccepted = ({ accepted }: HoldsRecord): boolean =>
+      accepted.some(([id, ms]) =>
+        id === answerIdOf(hold) && hold.sinceMs <= placeRecorded(this.clock, ms)
+      );
     return this.#steps.run("", async () => {
-      if (this.isAccepted(hold)) return true;
-      const old = this.#record.held.find((it) => idOf(it.problem) === idOf(hold.problem));
-      const updated = old === undefined ? hold : extendHold(old, hold);
-      if (isDeepStrictEqual(old, updated)) return false;
+      if (isAccepted(this.#record)) return true;
+      if (this.#record.held.some((it) => idOf(it) === idOf(hold))) return false;
+      this.#record = { ...this.#record, held: withHold(this.#record.held, hold) };
       // The stored record can have an answer that this node has not read yet.
-      const add = (record: HoldsRecord) =>
-        (hold.untilMs ?? hold.sinceMs) <= this.#acceptedMs(answerIdOf(hold), record)
-          ? {}
-          : { held: withHold(record.held, updated) };
-      this.#record = { ...this.#record, ...add(this.#record) };
-      await this.#change(add);
+      await this.#change((old) => isAccepted(old) ? {} : { held: withHold(old.held, hold) });
       return false;
     });
   }
 
-  /** Ends the hold of a bucket, or all holds. Returns the messages of their problems. */
+  /** Removes the holds of a bucket, or all holds. Returns the messages of exactly those. */
   async accept(bucket: string | undefined): Promise<string[]> {
     await this.update();
-    const isEnded = ({ subject }: Problem): boolean =>
-      bucket === undefined || subject === bucket || subject === subjectOfNext(bucket);
-    const ended = this.listProblems().filter(isEnded);
-    const { nowMs } = this.clock;
-    const times = new Map(
-      this.#record.held.filter(({ problem }) => isEnded(problem))
-        .map((hold) => [answerIdOf(hold), (hold.next ?? hold).untilMs ?? nowMs]),
-    );
-    await this.#change(({ answers, clockAnswer, held, accepted }) => ({
-      answers: answers + 1,
-      clockAnswer: bucket === undefined ? answers + 1 : clockAnswer,
-      held: held.filter((hold) => !times.has(answerIdOf(hold))),
-      accepted: [...new Map([...accepted, ...times])],
-    }));
+    const clock = bucket === undefined ? this.#listClockProblems() : [];
+    let ended: Hold[] = [];
+    await this.#change((old) => {
+      const [held, answers] = [this.#list(LAPSE_MS, old), old.answers + 1];
+      ended = held.filter(({ problem }) => problem.subject === (bucket ?? problem.subject));
+      const accepted = new Map(old.accepted);
+      for (const hold of ended) accepted.set(answerIdOf(hold), hold.untilMs ?? this.clock.nowMs);
+      return {
+        answers,
+        clockAnswer: bucket === undefined ? answers : old.clockAnswer,
+        held: held.filter((hold) => !ended.includes(hold)),
+        accepted: [...accepted],
+      };
+    });
     await this.update();
-    return ended.map(({ message }) => message);
+    return [...ended.map(describeHold), ...clock].map(({ message }) => message);
   }
 
-  /** Returns the problems of the holds, and of the recent mass changes. */
-  listProblems(recent: readonly Hold[] = []): Problem[] {
-    const others = new Map(recent.map((it) => [idOf(it.problem), it]));
-    const problems = this.#record.held.map((hold): Problem => {
-      let { problem } = hold;
-      if (problem.kind === LOST.kind) return problem;
-      const [{ subject }, id] = [problem, idOf(problem)];
-      const later = others.get(id) ?? hold.next;
-      if (later && !isFurtherChange(hold, later) && others.delete(id)) problem = later.problem;
-      // Another subject gives a second mass change its own alert.
-      else if (later) {
-        others.set(id, {
-          ...later,
-          problem: { ...later.problem, subject: subjectOfNext(subject) },
-        });
-      }
-      const remedy =
-        `Nothing in its past expires until you run zs3 replication accept ${subject}, ` +
-        "which is the only step left if you have already restored it";
-      return { ...problem, remedy: `${remedy}. ${problem.remedy}` };
-    });
-    problems.push(...others.values().map(({ problem }) => problem));
+  listProblems(lapseMs = HOUR_MS): Problem[] {
+    return [...this.#list(lapseMs).map(describeHold), ...this.#listClockProblems()];
+  }
+
+  #listClockProblems(): Problem[] {
     const behindMs = findUnansweredMs(this.clock);
-    if (behindMs === undefined) return problems;
-    return [...problems, {
+    if (behindMs === undefined) return [];
+    return [{
       kind: "clock-behind",
       subject: "",
       message: `the clock went back by ${formatDuration(behindMs)}, so no copy's past expires`,
@@ -211,9 +209,9 @@ export class Holds {
     }];
   }
 
-  #acceptedMs(answerId: string, { accepted }: HoldsRecord = this.#record): number {
-    const [, ms] = accepted.find(([id]) => id === answerId) ?? [];
-    return ms === undefined ? -Infinity : placeRecorded(this.clock, ms);
+  #list(lapseMs: number, { held }: HoldsRecord = this.#record): Hold[] {
+    return held.flatMap(({ next, ...hold }) => next ? [hold, next] : hold)
+      .filter(({ reportedMs: ms }) => !ms || Math.abs(this.clock.nowMs - ms) < lapseMs);
   }
 
   /** Fails closed: a damaged record may have held any bucket, so it holds all of them. */
@@ -228,21 +226,6 @@ export class Holds {
     const apply = (old = this.#record): HoldsRecord => ({ ...old, ...edit(old) });
     return changeSystemRecord(this.#options.store, KEY, apply, () => this.#find());
   }
-}
-
-/** Returns a recent mass change, unless the owner has accepted it. */
-export function findUnaccepted(
-  holds: Holds,
-  bucket: string,
-  { changes }: Progress,
-  nowMs: number,
-): Hold | undefined {
-  const problem = findMassChange(bucket, changes, nowMs);
-  if (problem === undefined) return undefined;
-  const { sinceMs = nowMs, lastMs = nowMs } = changes?.found.at(-1) ?? {};
-  const place = (ms: number): number => placeReading(holds.clock, ms);
-  const hold = { sinceMs: place(sinceMs), untilMs: place(lastMs), problem };
-  return holds.isAccepted(hold) ? undefined : hold;
 }
 
 /** `origin` identifies a deleted bucket among those that have had its name. */
@@ -272,34 +255,28 @@ async function findLastActivityMs(store: ObjectStore): Promise<number> {
   return lastMs;
 }
 
-/**
- * Updates a held mass change, whose counts and moments grow while it lasts. Each target of the
- * bucket reports it, so the report of a target that lags behind is ignored.
- */
-function extendHold(old: Hold, hold: Hold): Hold {
-  const { untilMs = 0 } = old.next ?? old;
-  if (hold.untilMs === undefined || hold.untilMs < untilMs) return old;
-  if (hold.sinceMs === old.sinceMs) return hold;
-  return hold.untilMs > untilMs || isFurtherChange(old, hold) ? { ...old, next: hold } : old;
-}
-
-/** Returns whether `later` is another mass change, and not another report of the first. */
-function isFurtherChange({ sinceMs, untilMs = Infinity }: Hold, later: Hold): boolean {
-  return later.sinceMs > untilMs || later.sinceMs - sinceMs >= HOUR_MS;
-}
-
-function subjectOfNext(bucket: string): string {
-  return `${bucket} again`;
+function describeHold(hold: Hold, at: number, all: readonly Hold[]): Problem {
+  const { problem, displaced, reportedMs } = hold;
+  let { subject, message, remedy } = problem;
+  if (problem.kind !== LOST.kind && reportedMs === undefined) {
+    remedy = `Nothing in its past expires until you run zs3 replication accept ${subject}, ` +
+      `which is the only step left if you have already restored it. ${remedy}`;
+  }
+  if (displaced) message += `, after ${count(displaced, "unlisted mass change")}`;
+  // Another subject gives each further mass change its own alert.
+  const earlier = all.slice(0, at).filter((it) => idOf(it) === idOf(hold)).length;
+  if (earlier > 0) subject += earlier === 1 ? " again" : ` again ${earlier}`;
+  return { ...problem, subject, message, remedy };
 }
 
 function withHold(held: readonly Hold[], hold: Hold): Hold[] {
-  return [...held.filter(({ problem }) => idOf(problem) !== idOf(hold.problem)), hold];
+  return [...held.filter((it) => idOf(it) !== idOf(hold)), hold];
 }
 
-function answerIdOf({ problem, scope }: Hold): string {
-  return scope === undefined ? idOf(problem) : `${idOf(problem)} ${scope}`;
+function answerIdOf(hold: Hold): string {
+  return hold.scope === undefined ? idOf(hold) : `${idOf(hold)} ${hold.scope}`;
 }
 
-function idOf({ kind, subject }: Pick<Problem, "kind" | "subject">): string {
+function idOf({ problem: { kind, subject } }: Hold): string {
   return `${kind} ${subject}`;
 }

@@ -1,26 +1,23 @@
-/**
- * Notices when a large share of a bucket is overwritten or deleted. It reads the replication queue,
- * which has the changes of all nodes and those that were made by hand.
- */
+/** Decides when the overwritten and deleted objects are an unusually large share of a bucket. */
 
 import { pollIfDue } from "../../../base/async/concurrency.ts";
-import type { Problem } from "../../../base/problem.ts";
 import { count, DAY_MS, HOUR_MS } from "../../../base/quantities.ts";
 import { allObjects } from "../../../store/all_versions.ts";
 import type { ObjectStore } from "../../../store/object_store.ts";
 import { parseQuota } from "../../../store/quota.ts";
 import type { QueueEntry } from "../../../store/rules/replication_queue.ts";
+import type { Hold } from "./holds.ts";
 
-/** The recent replacements in one bucket. They are stored with the progress of a target. */
+/** The recent replacements in one bucket. */
 export interface ChangeCounts {
   /** The overlapping periods of the last day, oldest first. */
   periods: Period[];
-  /** The recent mass changes, oldest first. */
-  found: Period[];
+  /** The recent mass changes, oldest first. One that has left the list of holds is accepted. */
+  found: (Period & { isListed?: boolean; isAccepted?: boolean })[];
   /** The periods that start a burst, before and during the last mass change, oldest first. */
   moments?: Period[];
-  /** The time at which the last one was found. An outage of the target delays that. */
-  foundMs?: number;
+  /** The checksums of the last counted entries, which a crash can leave in the queue. */
+  batch?: number[];
   /** A lower bound of the number of objects in the bucket, and the time of that result. */
   size?: { readonly objects: number; readonly measuredMs: number };
 }
@@ -46,9 +43,6 @@ interface Period {
   older?: number;
 }
 
-/** Returns whether the owner has accepted the bucket's changes up to this time. */
-export type IsAccepted = (timeMs: number) => boolean;
-
 /** The least number and share of the objects that make a mass change. */
 const IN_HOUR = { objects: 20, share: 0.2 };
 const IN_DAY = { objects: 50, share: 0.5 };
@@ -65,27 +59,20 @@ const USUAL_SHARE = 0.8;
 const REMEMBERED_MS = 30 * DAY_MS;
 const FOUND_MAX = 10;
 
-/**
- * Counts the queue entries that replace or delete an object. They may arrive in any order. The
- * count starts again after the last accepted change.
- */
-export function countChanges(
-  progress: { changes?: ChangeCounts | undefined },
-  entries: readonly QueueEntry[],
-  isAccepted: IsAccepted = () => false,
-): void {
-  if (progress.changes !== undefined) forgetAccepted(progress.changes, isAccepted);
+/** Counts the queue entries that replace or delete an object. They may arrive in any order. */
+export function countChanges(counts: ChangeCounts, entries: readonly QueueEntry[]): void {
   for (const { kind, timeMs, replacedMs, unseenMs = timeMs } of entries) {
-    if (replacedMs === undefined || isAccepted(timeMs)) continue;
-    const counts = progress.changes ??= { periods: [], found: [] };
+    if (replacedMs === undefined) continue;
     placeInPeriod(counts.periods, timeMs, replacedMs);
     const running = counts.found.slice(-1)
-      .find(({ sinceMs, lastMs }) => timeMs - lastMs < HOUR_MS && !isAccepted(sinceMs));
+      .find(({ lastMs, isAccepted }) => Math.abs(timeMs - lastMs) < HOUR_MS && !isAccepted);
     const first = counts.found.find(({ lastMs }) => timeMs - lastMs < REMEMBERED_MS);
     const followed = running ? [running, ...extendMoments(counts, running, timeMs)] : [];
     for (const period of [...counts.periods, ...followed]) {
       const ageMs = timeMs - period.sinceMs;
-      if (ageMs < -SKEW_MS || (ageMs >= DAY_MS && !followed.includes(period))) continue;
+      // A running mass change also takes the entries that a step back of the clock dates before it.
+      if (ageMs < -SKEW_MS && period.sinceMs > (running?.sinceMs ?? -Infinity)) continue;
+      if (ageMs >= DAY_MS && !followed.includes(period)) continue;
       if (replacedMs >= period.sinceMs) continue;
       period.objects++;
       if (ageMs < HOUR_MS) period.inHour = (period.inHour ?? 0) + 1;
@@ -101,15 +88,12 @@ export function countChanges(
 export async function detectMassChange(
   store: ObjectStore,
   bucket: string,
-  counts: ChangeCounts | undefined,
+  counts: ChangeCounts,
   nowMs: number,
-  isAccepted: IsAccepted = () => false,
 ): Promise<void> {
-  if (counts === undefined) return;
   forgetFuture(counts, nowMs);
-  forgetAccepted(counts, isAccepted);
   const { found, size: known } = counts;
-  const endedMs = found.at(-1)?.lastMs ?? -Infinity;
+  const endedMs = found.slice(-1).find((it) => !it.isAccepted)?.lastMs ?? -Infinity;
   const periods = counts.periods.filter(({ sinceMs }) => sinceMs > endedMs);
   const newestMs = periods.at(-1)?.sinceMs ?? 0;
   counts.periods = periods.filter(({ sinceMs }) => newestMs - sinceMs < DAY_MS);
@@ -118,7 +102,7 @@ export async function detectMassChange(
   const isMeasured = known !== undefined && Math.abs(period.lastMs - known.measuredMs) < HOUR_MS;
   if (isMeasured && weightOf(period) < known.objects) return;
   const info = await store.findBucket(bucket);
-  if (info === undefined || info.isMissing) return;
+  if (info === undefined) return;
   const quota = info.settings?.quota;
   if (quota !== undefined && parseQuota(quota).whenFull === "evict") {
     return void counts.periods.splice(0);
@@ -130,28 +114,22 @@ export async function detectMassChange(
   counts.found = [...recent, { ...period }].slice(-FOUND_MAX);
   counts.moments = periods.filter(({ pauseMs = Infinity }, at) => at === 0 || pauseMs >= PAUSE_MS)
     .map((it) => ({ ...it }));
-  counts.foundMs = nowMs;
+  counts.periods = periods.filter(({ sinceMs }) => sinceMs > period.lastMs);
+  delete counts.size; // The mass change may have made the bucket smaller.
 }
 
-/** Returns the problem for the hour after an unusual mass change. */
-export function findMassChange(
-  bucket: string,
-  counts: ChangeCounts | undefined,
-  nowMs: number,
-): Problem | undefined {
-  const [last, ...earlier] = counts?.found.toReversed() ?? [];
-  if (last === undefined || nowMs - Math.max(last.lastMs, counts?.foundMs ?? 0) >= HOUR_MS) {
-    return undefined;
-  }
-  if (isRoutine(last, earlier)) return undefined;
-  const moments = counts?.moments?.length ? counts.moments : [last];
+/** Describes the last mass change, unless it is routine or accepted. */
+export function findMassChange(bucket: string, counts: ChangeCounts): Hold | undefined {
+  const [last, ...earlier] = counts.found.toReversed();
+  if (last === undefined || last.isAccepted || isRoutine(last, earlier)) return undefined;
+  const moments = counts.moments?.length ? counts.moments : [last];
   const start = moments.findLast(({ sinceMs }) => sinceMs <= last.sinceMs) ?? last;
   // Nothing shows whether a neighboring burst is part of the mass change or the owner's own work.
   const isAlone = start === moments.at(-1) && (start.pauseMs ?? Infinity) >= HOUR_MS;
   const offers = chooseOffers(moments, start).filter((it) => !isAlone || it !== start)
     .map((it) => `${timeOf(it)} (${count(it.objects, "object")})`).join(", ");
   const command = `stop its cause and run: zs3 restore ${bucket} --at=`;
-  return {
+  const problem = {
     kind: "mass-change",
     subject: bucket,
     message: `${count(start.objects, "object")} in ${bucket} were overwritten or deleted since ` +
@@ -161,7 +139,8 @@ export function findMassChange(
         `If the mass change was not intended, ${command}${timeOf(start)}`
       : "The changes came in several bursts, and some may be your own work. You can return to " +
         `${offers}. If a burst was not intended, ${command}TIME`,
-  };
+  } as const;
+  return { sinceMs: last.sinceMs, untilMs: last.lastMs, problem };
 }
 
 /**
@@ -264,26 +243,10 @@ function thin(periods: Period[]): void {
   }
 }
 
-/** Ends an accepted mass change. Its bursts that began after the acceptance are judged again. */
-function forgetAccepted(counts: ChangeCounts, isAccepted: IsAccepted): void {
-  const isOpen = ({ sinceMs }: Period): boolean => !isAccepted(sinceMs);
-  const last = counts.found.at(-1);
-  counts.periods = counts.periods.filter(isOpen);
-  if (last === undefined || isOpen(last) || counts.moments === undefined) return;
-  const bursts = counts.moments.filter(isOpen);
-  delete counts.moments;
-  // The accepted change may have made the bucket smaller.
-  delete counts.size;
-  if (bursts[0] === undefined) return;
-  counts.periods = bursts;
-  last.lastMs = bursts[0].sinceMs - 1;
-}
-
 /** Removes the traces of a clock that was ahead, which would hide all changes until that time. */
 function forgetFuture(counts: ChangeCounts, nowMs: number): void {
   const isPast = ({ lastMs }: Period): boolean => lastMs < nowMs + HOUR_MS;
   counts.periods = counts.periods.filter(isPast);
   counts.found = counts.found.filter(isPast);
   if (!counts.moments?.every(isPast)) delete counts.moments;
-  if ((counts.foundMs ?? 0) >= nowMs + HOUR_MS) counts.foundMs = 0;
 }

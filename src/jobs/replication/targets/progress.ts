@@ -60,7 +60,8 @@ export interface Progress {
   copiedBytes: number;
   /** The time of the last manifest, if the target has them. */
   manifestMs?: number | undefined;
-  changes?: ChangeCounts | undefined;
+  /** The counts of releases up to 0.9.0, which the bucket inherits. */
+  readonly changes?: ChangeCounts | undefined;
   /** The other buckets that files were moved to. Erasing in one of them also searches this copy. */
   movedToBuckets?: readonly string[] | undefined;
   /** Present if the target has a `keepMs`. */

@@ -5,21 +5,18 @@
 
 import { DAY_MS } from "../../../base/quantities.ts";
 import { allVersions } from "../../../store/all_versions.ts";
-import { targetsOf } from "../../../store/rules/replication_targets.ts";
 import type { Store } from "../../../store/store.ts";
 import { contains, needsAttention, type RestoreJob } from "../../restore_job.ts";
-import type { BucketTarget, OpenTarget } from "../targets/destination.ts";
-import { findUnaccepted, type Hold, type Holds } from "../targets/holds.ts";
-import { detectMassChange } from "../targets/mass_change.ts";
-import type { Progress } from "../targets/progress.ts";
+import type { ChangeCounter } from "../sync/change_counter.ts";
+import type { OpenTarget } from "../targets/destination.ts";
+import { type Holds, LAPSE_MS } from "../targets/holds.ts";
 import { hasReappeared } from "../past/key_past.ts";
 import { findIntactPast } from "../past/past_storage.ts";
 
 export interface GuardedTarget extends OpenTarget {
   readonly holds: Holds;
   readonly listRestores: () => Promise<readonly RestoreJob[]>;
-  /** Returns the progress of a running replicator, which the stored one trails. */
-  readonly readProgress: (place: BucketTarget) => Promise<Readonly<Progress>>;
+  readonly counter: ChangeCounter;
 }
 
 /** A reason to keep a copy, with the operator's next step. */
@@ -29,44 +26,19 @@ export interface Objection {
   readonly isDoubt?: true;
 }
 
-/** The time for which a mass change protects copies, although status no longer reports it. */
-const MASS_CHANGE_MS = 7 * DAY_MS;
+const UNCOUNTED = { reason: "recent removals are still being counted: try again" };
 /** The time for which a restore protects copies after it has failed or was canceled. */
 const STOPPED_RESTORE_MS = DAY_MS;
 
-/**
- * Returns the objection that concerns a whole bucket. `holdsIt` also stores a hold for each mass
- * change that is found, because `accept` ends only the changes that are held.
- */
+/** Returns the objection that concerns a whole bucket, once its queued changes are counted. */
 export async function findUnanswered(
-  open: Omit<GuardedTarget, "destination" | "target">,
-  holdsIt: boolean,
+  { bucket, holds, counter }: Pick<GuardedTarget, "bucket" | "holds" | "counter">,
 ): Promise<Objection | undefined> {
-  const { store, bucket, holds } = open;
+  const isCounted = await counter.settle(bucket);
   await holds.update();
-  const changes: Hold[] = [];
-  for (const target of targetsOf((await store.findBucket(bucket))?.settings)) {
-    const progress = structuredClone(await open.readProgress({ bucket, target }));
-    // The replicator looks for a mass change only once a second.
-    await detectMassChange(
-      store,
-      bucket,
-      progress.changes,
-      Date.now(),
-      holds.acceptedChanges(bucket),
-    );
-    const lastMs = progress.changes?.found.at(-1)?.lastMs ?? -Infinity;
-    const change = findUnaccepted(holds, bucket, progress, lastMs);
-    if (change !== undefined && Date.now() - lastMs < MASS_CHANGE_MS) changes.push(change);
-  }
-  // A target that lags behind reports an earlier change than the others, or only a part of theirs.
-  changes.sort((a, b) => a.sinceMs - b.sinceMs || (b.untilMs ?? 0) - (a.untilMs ?? 0));
-  if (holdsIt) {
-    for (const change of changes) await holds.confirm(change);
-  }
-  const problem = changes[0]?.problem ??
-    holds.listProblems().find(({ subject }) => subject === bucket);
-  return problem && {
+  const problem = holds.listProblems(LAPSE_MS).find(({ subject }) => subject === bucket);
+  if (problem === undefined) return isCounted ? undefined : UNCOUNTED;
+  return {
     reason:
       `${problem.message}. Restore what you need, and then run zs3 replication accept ${bucket}`,
   };

@@ -98,7 +98,6 @@ const TARGET_POSITION = "../";
 const PAST_POSITION = "../../";
 /** The state of `verify --read`, which only increases. It is the first character of a position. */
 const [NOTHING_READ, PASSING, FAILED] = [0, 1, 2];
-const QUEUED_REMOVALS = { reason: "recent removals are still being counted: try again" };
 const EMPTY_BUCKET = { reason: "the bucket is empty on this server", isDoubt: true } as const;
 const FOREIGN = { reason: "another server or an earlier bucket copied it", isDoubt: true } as const;
 const REPAIRED = ". It was sent again, and is now intact";
@@ -239,7 +238,7 @@ async function inspectNext(
 async function awaitQueued(
   { store, bucket, target, timers }: VerifiedTarget,
   keys: readonly string[],
-): Promise<{ keys: ReadonlySet<string>; isStuck: boolean; isSlow?: boolean }> {
+): Promise<{ keys: ReadonlySet<string>; isStuck: boolean }> {
   if (keys.length === 0) return { keys: new Set(), isStuck: false };
   const first = await readQueue(store, bucket, target);
   const changed = new Set(keys.filter((key) => first.has(key)));
@@ -251,7 +250,7 @@ async function awaitQueued(
     const isWaiting = (key: string): boolean =>
       (queued.get(key)?.[0]?.timeMs ?? Infinity) <= (first.get(key)?.at(-1)?.timeMs ?? 0);
     if (isStuck || !changed.values().some(isWaiting)) return { keys: changed, isStuck };
-    if (timers.elapsed() > endMs) return { keys: changed, isStuck, isSlow: true };
+    if (timers.elapsed() > endMs) return { keys: changed, isStuck };
     await sleep(timers, REPLICATION_RETRY_MS);
   }
 }
@@ -311,8 +310,8 @@ async function settleExtras(
   const findings = before.filter(({ kind }) => kind !== "extra");
   const deleted: string[] = [];
   if (findings.length === before.length) return { findings, deleted };
-  const isSettled = !deletesExtra || await awaitRemovals(open);
-  const common = await findUnanswered(open, deletesExtra) ?? (isSettled ? [] : QUEUED_REMOVALS);
+  if (deletesExtra) await awaitRemovals(open);
+  const common = await findUnanswered(open) ?? [];
   const hasNothing = await isEmpty(store, bucket);
   const jobs = deletesExtra ? undefined : await open.listRestores();
   await eachLimited(before, INSPECT_CONCURRENCY, async (found) => {
@@ -349,11 +348,11 @@ function advise(bucket: string, objections: readonly Objection[], deletesExtra: 
   return `. It is kept, because ${reason}${firm ? "" : `: ${restore}${override}`}`;
 }
 
-/** Waits until the queued removals by hand have been counted, which may reveal a mass change. */
-async function awaitRemovals(open: VerifiedTarget): Promise<boolean> {
+/** Waits until the queued removals by hand have reached the copy, whose past dates them. */
+async function awaitRemovals(open: VerifiedTarget): Promise<void> {
   const queued = await readQueue(open.store, open.bucket, open.target);
   const keys = [...queued].filter(([, all]) => all.some(({ kind }) => kind === "missing"));
-  return !(await awaitQueued(open, keys.map(([key]) => key))).isSlow;
+  await awaitQueued(open, keys.map(([key]) => key));
 }
 
 /** Deletes the extra copies of a key. Returns the finding for whatever remains of the key. */
