@@ -148,12 +148,14 @@ export class DeletedBuckets implements AsyncDisposable {
     // A mirror without any object of the bucket has only its past, which always expires.
     const isDue = deletedMs <= horizonMs && (mayDelete || storage.holdsPaths);
     const key = isDue ? await storage.findUndeleted() : undefined;
+    // An object whose deletion was never seen may be the last copy, so the owner must accept that.
     if (isDue && (key === undefined || (mayDelete && await confirm(key)))) {
       // A concurrent verification would otherwise report the records as lost.
       await storage.delete(PAST_MANIFEST);
       await storage.remove(isReused);
     } else if (record !== undefined && !isUnknown && horizonMs > record.sinceMs) {
       const unlessFull = (error: unknown) => isTargetFull(error) || Promise.reject(error);
+      // A restore must learn of the new horizon first, but a full target needs the deletions more.
       if (horizonMs > (record.horizonMs ?? 0)) {
         const expired = { ...record, horizonMs, purgedMs: horizonMs };
         await storage.write(BUCKET_PAST, encodeDocument(expired)).catch(unlessFull);

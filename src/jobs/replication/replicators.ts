@@ -323,6 +323,7 @@ export class Replicators implements AsyncDisposable {
       if (replica.replicator !== undefined) awake.push(replica);
       else if (isBusy && replica.startError === undefined) waiting.push(replica);
     }
+    // An idle replicator lingers for the next change only while no other one needs its place.
     const idleMs = awake.length + waiting.length > AWAKE_MAX ? 0 : IDLE_MS;
     const idle = awake.filter(({ busyMs }) => elapsedMs - busyMs > idleMs);
     await allSettled(idle.map((replica) => this.#stop(replica)));
@@ -335,6 +336,7 @@ export class Replicators implements AsyncDisposable {
     }
     waiting.sort((a, b) => Number(isQueued(b)) - Number(isQueued(a)));
     for (const replica of waiting.slice(0, room)) {
+      // Moving it to the end of the map makes the buckets take turns.
       this.#replicas.delete(nameOf(replica));
       this.#replicas.set(nameOf(replica), replica);
       await this.#start(replica);

@@ -47,11 +47,14 @@ export function observeClock(clock: PastClock, readMs: number, ranMs: number): P
   if (byMs <= TOLERANCE_MS) {
     const skip = { fromMs: expectedMs, untilMs: readMs };
     const skips = -byMs > DAY_MS ? [...clock.skips, skip].slice(-SKIPS_MAX) : clock.skips;
+    // A clock that was behind has jumped past the sequence, so the positions in between are too
+    // early by an unknown amount.
     const doubt = old && -byMs > TOLERANCE_MS
       ? { ...skip, fromMs: old.fromMs + old.byMs }
       : clock.doubt;
     return { ...clock, nowMs: readMs, skips, doubt, isBehind: false };
   }
+  // Only the last step back can be the correction that the owner later accepts.
   const steadyMs = old && Math.abs(byMs - old.byMs) <= TOLERANCE_MS ? old.steadyMs : readMs;
   const fromMs = Math.min(readMs, old?.fromMs ?? readMs);
   const behind = { fromMs, untilMs: readMs, byMs, steadyMs };

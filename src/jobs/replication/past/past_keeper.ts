@@ -87,6 +87,8 @@ export async function keepPast(
 ): Promise<void> {
   const found = await findPast(storage, pastNameOf(key));
   const timesMs = timesOf(next, keeping);
+  // Several changes in one sync imply a state that was never copied. A record must show that gap,
+  // or a restore would take a neighboring state for it.
   const wasMissed = (next === undefined || keeping.wasDisplaced) && new Set(timesMs).size > 1;
   const movedTo = keeping.movedTo === undefined ? undefined : parseObjectPath(keeping.movedTo);
   const hasLeft = next === undefined && movedTo !== undefined;
@@ -103,6 +105,7 @@ export async function keepPast(
   if (mayLackRecord && !isUnlisted && (current?.id ?? id) === id) return;
   const { origin } = storage;
   const old: KeyPast | undefined = found === "damaged" ? { origin, key, states: [] } : found;
+  // A change without a queue entry may have happened at any time since the last state began.
   const unqueuedMs = keeping.unqueuedMs ?? (keeping.changesMs?.length ? undefined : 0);
   // A deleted key can return with an old object, whose own time would date the return too early.
   const hasReturned = next === "copied" && old !== undefined && old.states[0]?.id === undefined &&
@@ -127,6 +130,7 @@ export async function keepPast(
   states = states.filter((state, index) => index === 0 || isReadable(state, current));
   states = retain(states, AGELESS);
   if (saved !== undefined) states = withSaved(states, id, saved);
+  // The content is saved before the record names it, and before the caller overwrites it.
   if (isDestructive && current && current.id !== id) states = await secure(states, current);
   const past: KeyPast = {
     ...{ origin, key, copy: current?.id, isUnlisted: isUnlisted || undefined, states },

@@ -160,8 +160,8 @@ export class HistoryDestination implements Destination<Listing> {
     // A new ordinary copy has a new identity, which outdates any history.
     const isDone = writer === undefined && result.outcome === "copied" && !isResend &&
       await this.#isSufficient(await readRecorded(store, address, false));
-    // Without a copy to replace, nothing has recorded the return of a deleted key yet.
-    if (isDone && keeping && copiesDeletions) {
+    // Without a copy to replace, nothing has recorded a deleted key's return or a move yet.
+    if (isDone && keeping && (copiesDeletions || keeping.movedTo)) {
       await keepPast(storage, { key, next: "copied", isDestructive: false }, keeping);
     }
     if (isDone) return result;

@@ -116,6 +116,8 @@ export class FileScan {
     // The start of a watch counts as a known change, because one more search closes its gap.
     const isKnown = isAwaited || isLinkDue || progress.hasFoundFiles || lapse === "overflow" ||
       this.#gap === undefined;
+    // Only a search of all files closes a gap in the watch, or finds the other names of a hard
+    // link. Until that is due, the reported files are still searched.
     if ((lapse || isLinkDue) && startedMs >= this.#wholeEndedMs + this.#restMs(isKnown)) {
       const searched = moves?.lastSequence() ?? Infinity;
       await cursor.searchAll(() => this.#search(context, undefined, searched));

@@ -284,6 +284,7 @@ export class KeyCopier {
     // A removal by hand counts as a deletion if it was seen, and if the past keeps its content.
     const isFollowed = keeping?.expiresRemovals === true && Boolean(timing.changesMs?.length);
     const isGone = isFollowed && isLost === true && !await this.#exists(key);
+    // Any other missing file may have been lost, so its copy stays and only the absence is dated.
     if (kind === "missing" && !isGone) return keeping && await this.#recordMissing(key, keeping);
     if (keeping && !isGone) await this.#recordArrival(key, kind, keeping);
     const mayDelete = (kind === "delete" || isGone) && rule.copiesDeletions;
@@ -354,6 +355,7 @@ export class KeyCopier {
     }
     // So many temporary failures suggest a target that answers reads but refuses writes.
     if (!isPermanent) this.#pause(reason);
+    // A comparison finds an unsent write again, but not a deletion, which therefore stays queued.
     if (hasDeletion(dirty) && !isPermanent) return false;
     if (hasDeletion(dirty)) progress.lostDeletions++;
     if (kind !== "delete") progress.unlistedFailures++;

@@ -165,6 +165,7 @@ export class PastUpkeep {
     const nowMs = placeReading(clock, foldersChangedMs ?? clock.nowMs);
     const found = this.#record ?? await findBucketPast(storage);
     const old = typeof found === "object" ? placeTimes(found, clock) : undefined;
+    // The horizon never moves back, because a longer --keep cannot return what has expired.
     const knownMs = old && (old.horizonMs ?? timeAtAge(clock, old.keepMs));
     const horizonMs = Math.max(past.horizonMs ?? 0, knownMs ?? 0);
     const update = (hasTimes: boolean) => {
@@ -182,6 +183,7 @@ export class PastUpkeep {
     const servedFolder = storage.holdsPaths ? tree?.findServedFolder(bucket) : undefined;
     const kept = folders ?? old?.folders;
     const syncedMs = placeReading(clock, progress.syncedMs);
+    // A manifest from before this time may list objects that have expired, which are no loss.
     const purgedMs = target.expiresRemovals && horizonMs > 0
       ? Math.max(old?.purgedMs ?? 0, Math.min(horizonMs, syncedMs + 1))
       : old?.purgedMs;

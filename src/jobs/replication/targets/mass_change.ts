@@ -99,6 +99,7 @@ export async function detectMassChange(
   counts.periods = periods.filter(({ sinceMs }) => newestMs - sinceMs < DAY_MS);
   const [period] = periods.toSorted((a, b) => weightOf(b) - weightOf(a));
   if (period === undefined || weightOf(period) === 0) return;
+  // Listing the bucket is expensive, so a recent size rules out most periods without it.
   const isMeasured = known !== undefined && Math.abs(period.lastMs - known.measuredMs) < HOUR_MS;
   if (isMeasured && weightOf(period) < known.objects) return;
   const info = await store.findBucket(bucket);
@@ -219,6 +220,7 @@ function placeInPeriod(periods: Period[], timeMs: number, replacedMs: number): v
     if (replacedMs < last.sinceMs) last.endMs = Math.max(endMs, timeMs);
     return;
   }
+  // An entry that arrives late starts an earlier period, which includes the next one's counts.
   const later = next && next.lastMs - timeMs < HOUR_MS
     ? next
     : { lastMs: timeMs, objects: 0, deleted: 0 };
