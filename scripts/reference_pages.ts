@@ -1,10 +1,11 @@
 /**
- * Generates the manual's pages on metrics, limits and MinIO's settings:
+ * Generates the manual's pages on metrics, problems, limits and MinIO's settings:
  * `deno run -A scripts/reference_pages.ts`.
  */
 
 import { fileURLToPath } from "node:url";
 import { LIMITS } from "../src/base/limits.ts";
+import { PROBLEM_KINDS } from "../src/base/problem_kinds.ts";
 import { MINIO_SETTINGS } from "../src/server/config/minio/table.ts";
 import { METRIC_GROUPS, typeOf } from "../src/server/metrics/descriptions.ts";
 
@@ -94,6 +95,7 @@ descriptors run out, and zs3 then closes all connections.
 export function describeReferences(): Readonly<Record<string, string>> {
   return {
     "metrics.md": describeMetrics(),
+    "problems.md": describeProblems(),
     "limits.md": describeLimits(),
     "minio_settings.md": describeMinioSettings(),
   };
@@ -112,6 +114,22 @@ function describeMetrics(): string {
     "[`/_zs3/metrics`](monitoring.md#status-and-health-checks) reports the metrics that apply " +
       "to the server's deployment. Names that end in `_total` are counters, and the others are " +
       "gauges unless they are marked.",
+    sections,
+  );
+}
+
+function describeProblems(): string {
+  const sections = Object.entries(PROBLEM_KINDS).map(([heading, kinds]) => {
+    const rows = Object.entries<readonly string[]>(kinds).map((
+      [kind, texts],
+    ) => [`\`${kind}\``, ...texts]);
+    return section(heading, ["Kind", "Meaning", "Remedy"], rows);
+  });
+  return page(
+    "Kinds of problem",
+    "Each problem in [`zs3 status --json`](monitoring.md#the-status-in-scripts) has one of these " +
+      "kinds. Later releases may add kinds, but do not rename them. The problem's own `remedy` " +
+      "has the details for its case.",
     sections,
   );
 }

@@ -1,12 +1,13 @@
 /** Defines the conditions that `zs3 status` lists and that alerts announce. */
 
+import type { ProblemKind } from "./problem_kinds.ts";
+
 /**
  * A condition that needs the operator's attention. `kind` and `subject` identify it for as long as
  * it lasts, so they contain no counts or times. No field may contain a secret.
  */
 export interface Problem {
-  /** A fixed name in kebab case, such as `disk-space`. Scripts depend on the released kinds. */
-  readonly kind: string;
+  readonly kind: ProblemKind;
   /** The affected object, bucket, disk, node or target, or "" for the whole server or cluster. */
   readonly subject: string;
   /** A sentence that names the subject and says what is wrong, without a final period. */

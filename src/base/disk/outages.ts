@@ -26,7 +26,7 @@ export class Outages {
   /** Starts an outage, unless it is already active. */
   begin(subject: string, message: string, remedy: string): void {
     if (this.#problems.has(subject)) return;
-    const problem = { kind: "directory-outage", subject, message, remedy };
+    const problem: Problem = { kind: "directory-outage", subject, message, remedy };
     this.#problems.set(subject, problem);
     this.#log.onFault?.(describeProblem(problem));
   }

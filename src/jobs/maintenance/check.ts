@@ -18,7 +18,7 @@ import type { AccountItem } from "../account.ts";
  * - `unrecorded`: a noncurrent version has a file but no record.
  * - `skipped`: an entry of the data directory cannot be a bucket or an object.
  */
-export type ProblemKind =
+export type FindingKind =
   | "damaged"
   | "unreadable"
   | "missing"
@@ -29,7 +29,7 @@ export type ProblemKind =
   | "skipped";
 
 export interface CheckProblem {
-  readonly kind: ProblemKind;
+  readonly kind: FindingKind;
   /** The affected item, usually `bucket/key`. */
   readonly subject: string;
   /** The description, which is printed after the subject and a colon. */
@@ -48,7 +48,7 @@ export interface CheckPoint {
   readonly place: readonly string[];
   readonly counts: { readonly [name: string]: number };
   /** The problems, by subject, that will be reported once the affected objects are known. */
-  readonly untold?: { readonly [subject: string]: ProblemKind };
+  readonly untold?: { readonly [subject: string]: FindingKind };
 }
 
 export interface Checkable {

@@ -160,7 +160,7 @@ export class Repair {
         : `It cannot be repaired, because ${failure}. ${advice}`;
       const subject = describeObject(entry);
       const message = `${subject} is damaged: ${entry.reason}`;
-      return { kind: "object-damaged", subject, message, remedy };
+      return { kind: "object-damaged" as const, subject, message, remedy };
     });
     const others = damaged.size - named.length;
     if (others === 0) return named;

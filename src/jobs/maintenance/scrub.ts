@@ -133,7 +133,7 @@ export class Scrub {
     const { running, last } = this.#state;
     const pass = running?.unrepairable ? running : last;
     const failures = this.#failure === undefined ? [] : [{
-      kind: "scrub-interrupted",
+      kind: "scrub-interrupted" as const,
       subject: "",
       message: this.#failure,
       remedy: "Remove that cause, and the scrub resumes by itself",

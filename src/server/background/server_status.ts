@@ -97,7 +97,7 @@ function listOwnProblems(
     ...jobs.publicAcls.listProblems(),
     ...jobs.quotas.listProblems(),
     keyringProblem === undefined ? undefined : {
-      kind: "users-locked",
+      kind: "users-locked" as const,
       subject: "",
       message: keyringProblem,
       remedy: "See zs3 help access",

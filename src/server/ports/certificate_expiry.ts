@@ -37,7 +37,7 @@ export function findExpiryMs(chain: readonly Validity[]): number | undefined {
 export function listCertificateProblems(chain: readonly Validity[], nowMs: number): Problem[] {
   const renew = "Renew it, and then send SIGHUP or restart the server";
   return chain.flatMap(({ name, fromMs, untilMs }) => {
-    const problem = (kind: string, state: string, remedy = renew): Problem => ({
+    const problem = (kind: Problem["kind"], state: string, remedy = renew): Problem => ({
       kind,
       subject: name,
       message: `${name} ${state}`,

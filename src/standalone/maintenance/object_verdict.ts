@@ -1,7 +1,7 @@
 /** Compares the stored bytes of one object, version or upload with the recorded hash. */
 
 import { errorCodeOf, type Files, requireReadable } from "../../base/disk/files.ts";
-import type { ProblemKind } from "../../jobs/maintenance/check.ts";
+import type { FindingKind } from "../../jobs/maintenance/check.ts";
 import { EtagHash, findContentHash, hashStateOf, UNPROVEN } from "../../store/etag_hash.ts";
 import type { ObjectRow, PartRow, VersionRow } from "../../store/rows/catalog_rows.ts";
 import { describesFile, filePartSizes, objectInfo, partInfo } from "../../store/rows/object_row.ts";
@@ -16,7 +16,7 @@ import { look } from "../../base/disk/lookups.ts";
 
 export interface Verdict {
   /** "unhashed" means that the data exists, but was not read because it has no recorded hash. */
-  readonly kind: ProblemKind | "verified" | "unhashed";
+  readonly kind: FindingKind | "verified" | "unhashed";
   /** The description of a problem. */
   readonly what: string;
   readonly path?: string | undefined;

@@ -13,7 +13,7 @@ import type {
   CheckPoint,
   CheckSummary,
   CheckWatch,
-  ProblemKind,
+  FindingKind,
 } from "../../jobs/maintenance/check.ts";
 import type { ObjectIdentity } from "../../store/damaged_objects.ts";
 import { explainMissingHash, hashStateOf, NOT_HASHED } from "../../store/etag_hash.ts";
@@ -73,7 +73,7 @@ export interface StoreRepair {
   adopt(bucket: string): Promise<void>;
 }
 
-type Fault = Verdict & { readonly kind: ProblemKind };
+type Fault = Verdict & { readonly kind: FindingKind };
 
 type Counts = Record<"buckets" | "objects" | "bytes" | "unreadBytes" | "unrecorded", number>;
 

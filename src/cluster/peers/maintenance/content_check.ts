@@ -13,7 +13,7 @@ import type {
   CheckPoint,
   CheckSummary,
   CheckWatch,
-  ProblemKind,
+  FindingKind,
 } from "../../../jobs/maintenance/check.ts";
 import { checkRecordedObject } from "../../blocks/node/object_search.ts";
 import { objectInfo } from "../index/object_record.ts";
@@ -33,7 +33,7 @@ export interface ContentCheckOptions {
 
 /** The objects that refer to a damaged or missing block. */
 interface Users {
-  readonly kind: ProblemKind;
+  readonly kind: FindingKind;
   /** The words that name the block's disk. A checkpoint does not store them. */
   readonly onDisk: string;
   first: string | undefined;
@@ -155,7 +155,7 @@ export class ContentCheck {
    * replacing or removing the file.
    */
   async #verify(disk: DiskView, hash: string): Promise<void> {
-    let last: ProblemKind | undefined;
+    let last: FindingKind | undefined;
     for (;;) {
       const verdict = await disk.verify(hash);
       await this.#watch.pace(verdict?.bytes.length ?? 0);
@@ -168,7 +168,7 @@ export class ContentCheck {
     }
   }
 
-  async #noteUnsound(disk: DiskView, hash: string, kind: ProblemKind): Promise<void> {
+  async #noteUnsound(disk: DiskView, hash: string, kind: FindingKind): Promise<void> {
     const { refetch, isRepair } = this.#options;
     const onDisk = this.#onDisk(disk);
     if (refetch !== undefined) {
@@ -181,7 +181,7 @@ export class ContentCheck {
     else this.#reportBlock(hash, { kind, onDisk, first: undefined, count: 0 });
   }
 
-  #rememberUnsound(hash: string, kind: ProblemKind, onDisk = ""): void {
+  #rememberUnsound(hash: string, kind: FindingKind, onDisk = ""): void {
     this.#unsound.set(hash, { kind, onDisk, first: undefined, count: 0 });
     this.#untold = { ...this.#untold, [hash]: kind };
   }
@@ -273,7 +273,7 @@ function blockText(hash: string): string {
   return `block ${hash}`;
 }
 
-function faultText(kind: ProblemKind): string {
+function faultText(kind: FindingKind): string {
   return kind === "missing" ? "its file is missing" : "its bytes are damaged";
 }
 

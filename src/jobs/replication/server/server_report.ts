@@ -89,7 +89,7 @@ function summarize(url: string, name: string, buckets: readonly TargetReport[]):
     const message = `${name} needs attention for ${others}`;
     const remedy = "See zs3 replication status";
     const isExpected = group.flatMap((it) => it.problemDetails).every((it) => it.isExpected);
-    const kind = `more-buckets-${state}`;
+    const kind = `more-buckets-${state}` as const;
     return [...named, { kind, subject: url, message, remedy, ...(isExpected && { isExpected }) }];
   });
 }

@@ -182,7 +182,7 @@ function* problemsOf(
   const { bucket, url, state, reason, backlog, lagSeconds, failedObjects, failures } = report;
   const subject = `${bucket} to ${url}`;
   const name = `replication of ${subject}`;
-  const problem = (kind: string, text: string, remedy = RETRY_REMEDY): Problem => {
+  const problem = (kind: Problem["kind"], text: string, remedy = RETRY_REMEDY): Problem => {
     return { kind, subject, message: `${name} ${text}`, remedy };
   };
   const expected = isExpected && { isExpected };

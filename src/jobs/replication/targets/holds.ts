@@ -236,7 +236,7 @@ export function unexplainedRemoval(
 ): Hold {
   const name = origin === undefined ? bucket : `the deleted bucket ${bucket}`;
   const problem = {
-    kind: "unexplained-removal",
+    kind: "unexplained-removal" as const,
     subject: bucket,
     message: `only ${url} still has objects of ${name} whose deletion zs3 did not see, such as ` +
       JSON.stringify(key),

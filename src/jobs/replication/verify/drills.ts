@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { type Background, storeBackground } from "../../../base/async/background.ts";
-import { reportProblems } from "../../../base/problem.ts";
+import { type Problem, reportProblems } from "../../../base/problem.ts";
 import { count, formatDuration } from "../../../base/quantities.ts";
 import { admits, type DailyWindow, nextOpeningMs, windowFor } from "../../daily_window.ts";
 import type { BucketTarget } from "../targets/destination.ts";
@@ -84,7 +84,7 @@ export class Drills implements AsyncDisposable {
       }
       const overdue = isFirst ? this.#findOverdue(proof, target.addedMs) : undefined;
       const subject = `${bucket} at ${target.url}`;
-      const problemOf = (kind: string, text: string | undefined, remedy: string) =>
+      const problemOf = (kind: Problem["kind"], text: string | undefined, remedy: string) =>
         text === undefined
           ? []
           : [{ kind, subject, message: `the copy of ${subject} ${text}`, remedy }];
