@@ -1,0 +1,113 @@
+// Tags: soak
+
+/** Tests that `zs3 nodes remove` counts space and master keys, and asks on a terminal. */
+
+import { assertEquals, assertMatch, assertNotMatch } from "@std/assert";
+import { quoteForShell } from "../../../src/base/shell.ts";
+import { openTestDatabase } from "../../support/cluster/postgres.ts";
+import { StockedGroup } from "../../support/cluster/stocked_group.ts";
+import { mayMount, Mount } from "../../support/disks/mount.ts";
+import { IS_EXHAUSTIVE } from "../../support/exhaustive.ts";
+import { ChildOutput, scriptOptions } from "../../support/programs/child.ts";
+import { programCommand, spawnProgram } from "../../support/programs/program.ts";
+
+const MiB = 2 ** 20;
+const isMountable = await mayMount();
+const keyOf = (n) => `key-${n}:${new Uint8Array(32).fill(n).toBase64()}`;
+
+for (const kind of IS_EXHAUSTIVE ? ["peers", "PostgreSQL"] : ["peers"]) {
+  const urls = kind === "peers" ? [] : [await openTestDatabase(), await openTestDatabase()];
+  const ignore = urls.includes(undefined);
+
+  Deno.test(`${kind}: a removal without room is refused, and a drain leaves room for uploads`, {
+    ignore: ignore || !isMountable,
+  }, async () => {
+    await using group = await StockedGroup.create(urls[0]);
+    await using mounted = new AsyncDisposableStack();
+    const disks = [];
+    for (const index of [0, 1, 2, 3]) {
+      await Deno.mkdir(group.dataDir(index));
+      const words = ["-t", "tmpfs", "-o", "size=96m", "zs3-test"];
+      disks.push(mounted.use(await Mount.at(group.dataDir(index), words)));
+      await group.start(index);
+      mounted.defer(() => group.nodes[index] && group.stop(index, "SIGKILL"));
+    }
+    const resize = (size) => Promise.all(disks.map((disk) => disk.remount(`size=${size}`)));
+    await group.put(90, MiB);
+    const { stdout } = await group.run(0, "status");
+    assertEquals(stdout.match(/settled .* [5-8]\d\.\d MB used +\S+ MB left/g)?.length, 4, stdout);
+
+    const refusal = await group.run(0, "nodes", "remove", group.address(3), "--force");
+    assertEquals(refusal.code, 1);
+    assertMatch(refusal.stderr, /would have to take [5-8]\d\.\d MB, but have room for only \S+ MB/);
+    assertEquals((await group.status(0)).nodes.filter(({ state }) => state !== "settled"), []);
+
+    await resize("160m");
+    const command = spawnProgram(["nodes", "remove", group.address(3), `--port=${group.port}`]);
+    const output = new ChildOutput(command, /is handing its data over/);
+    await output.ready;
+    await resize("96m");
+    await group.untilProblem(0, /left to hand over(.*reserved for uploads){3}/);
+    for (const index of [0, 1, 2]) {
+      const health = await fetch(`http://${group.address(index)}/_zs3/health`);
+      assertEquals(health.status, 200, await health.text());
+    }
+    await group.put(2, MiB);
+
+    await resize("160m");
+    await Promise.all([command.status, output.ended]);
+    assertMatch(output.stdout, /can be switched off\n$/);
+    assertEquals([0, 1, 2].map((index) => group.blocks(index).length), [92, 92, 92]);
+  });
+
+  Deno.test(`${kind}: a node stays while it has the last copy of a needed master key`, {
+    ignore: ignore || Deno.build.os !== "linux",
+  }, async (test) => {
+    await using group = await StockedGroup.create(urls[1], () => ["--replicas=2"]);
+    const { environment } = group;
+    group.environment = { ...environment, ZS3_ENCRYPTION_KEYS: `${keyOf(1)},${keyOf(2)}` };
+    await group.start(0);
+    await group.put(3, 5_000, { ServerSideEncryption: "AES256" });
+    group.environment = environment;
+    for (const index of [1, 2]) await group.start(index);
+
+    await test.step("a terminal shows the node, and nothing changes without consent", async () => {
+      const { code, stdout } = await removeOnTerminal(group, 1, "n");
+      assertEquals(code, 1);
+      assertMatch(stdout, RegExp(`${group.address(1)} .* used[^]*running node[^]*nothing was`));
+      assertEquals((await group.status(1)).nodes.filter(({ state }) => state === "draining"), []);
+    });
+
+    const removal = removeOnTerminal(group, 0, "y");
+    const [problem] = await group.untilProblem(2, /cannot leave yet.*the master key key-1.*/);
+    // No object needs the second key, so it may leave with the node.
+    assertNotMatch(problem, /key-2/);
+    await group.stop(1);
+    group.environment = { ...environment, ZS3_ENCRYPTION_KEYS: keyOf(1) };
+    await group.start(1);
+    assertMatch((await removal).stdout, /can be switched off/);
+    await group.stop(0, "SIGKILL");
+    await group.assertReadable(1);
+
+    const unasked = await removeOnTerminal(group, 1, "n", "--yes");
+    assertMatch(unasked.stdout, /1 running node would remain/);
+  });
+}
+
+/** Runs the command on a pseudoterminal of script(1), and answers its question if it asks. */
+async function removeOnTerminal(group, index, answer, ...flags) {
+  const words = ["nodes", "remove", group.address(index), `--port=${group.port + 2}`, ...flags];
+  const line = [...programCommand(), ...words].map(quoteForShell).join(" ");
+  const options = {
+    ...scriptOptions("", [], {}),
+    args: ["-qec", line, "/dev/null"],
+    stdin: "piped",
+  };
+  const child = new Deno.Command("script", options).spawn();
+  const output = new ChildOutput(child, /\[y\/N\]/);
+  const input = child.stdin.getWriter();
+  await output.ready.then(() => input.write(new TextEncoder().encode(`${answer}\n`)), () => {});
+  const [{ code }] = await Promise.all([child.status, output.ended]);
+  await input.close();
+  return { code, stdout: output.stdout };
+}
