@@ -2,7 +2,7 @@
  * Bundles the program into one JavaScript file. Modules that every server needs are minified.
  * Modules that the entry point loads with `import()`, such as the cluster code and the commands
  * other than `serve`, are also compressed into a pack and import shared modules from the main file.
- * The workers of disks and mirrors are compressed bundles of their own.
+ * The workers of disks, mirrors and scrypt are compressed bundles of their own.
  */
 
 import { brotliCompressSync, constants } from "node:zlib";
@@ -24,6 +24,7 @@ const ENTRY = "main.js";
 const WORKERS = {
   "zs3 disk": "src/standalone/workers/disk_worker.ts",
   "zs3 mirror": "src/server/workers/mirror_program.ts",
+  "zs3 scrypt": "src/base/hashes/scrypt_program.ts",
 };
 
 /** Writes a self-contained bundle to `file`. */

@@ -45,3 +45,14 @@ Deno.test("scrypt leaves no memory behind with the V8 options of the shipped pro
   const growth = parseInt(new TextDecoder().decode(stdout));
   assert(growth < 40 * MiB, `the process grew by ${growth} bytes`);
 });
+
+Deno.test("a peer's derivation runs no WebAssembly on the calling thread", async () => {
+  const program = `
+    import * as scrypt from "${import.meta.resolve("../../../src/base/hashes/scrypt.ts")}";
+    delete globalThis.WebAssembly;
+    scrypt.keepScryptOffThread();
+    console.log((await scrypt.deriveScryptKey("pleaseletmein", "SodiumChloride", 32)).toHex());`;
+  const args = ["eval", HEAP_FLAG, program];
+  const { stdout } = await new Deno.Command(Deno.execPath(), { args, stderr: "inherit" }).output();
+  assertEquals(new TextDecoder().decode(stdout).trim(), RFC_KEY);
+});
