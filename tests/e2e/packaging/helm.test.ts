@@ -156,21 +156,27 @@ Deno.test("helm: the resources refer to each other", { ignore: helm === undefine
 });
 
 Deno.test(
-  "helm: incomplete or mistyped values are refused",
+  "helm: incomplete or mistyped values are refused until they are corrected",
   { ignore: helm === undefined },
   async () => {
     const secrets = CREDENTIALS;
     const cases = [
-      [{}, /Set secrets\.access-key/],
-      [{ mode: "postgres", secrets: { ...secrets, "cluster-secret": "x" } }, /Set secrets\.index/],
-      [{ secrets: { ...secrets, "encryption-keys": "x" } }, /encryption-keys would not be used/],
-      [{ mode: "peers", nodes: 2, existingSecret: "mine" }, /at least 3 nodes/],
-      [{ secrets, bucket: ["a"] }, /bucket/],
+      [{}, /Set secrets\.access-key/, { existingSecret: "mine" }],
+      [{ secrets, existingSecret: "mine" }, /not both/, { existingSecret: "" }],
+      [{ mode: "postgres", secrets: { ...secrets, "cluster-secret": "x" } }, /Set secrets\.index/, {
+        secrets: { ...secrets, "cluster-secret": "x", index: "postgres://db" },
+      }],
+      [{ secrets: { ...secrets, "encryption-keys": "x" } }, /encryption-keys would not be used/, {
+        secrets,
+      }],
+      [{ mode: "peers", nodes: 2, existingSecret: "mine" }, /at least 3 nodes/, { nodes: 3 }],
+      [{ secrets, bucket: ["a"] }, /bucket/, { bucket: undefined }],
     ] as const;
-    for (const [values, message] of cases) {
+    for (const [values, message, correction] of cases) {
       const { code, stderr } = await runHelm(values, "template", CHART);
       assertEquals(code, 1);
       assertMatch(stderr, message);
+      await render({ ...values, ...correction });
     }
   },
 );
@@ -181,7 +187,8 @@ Deno.test("helm: an upgrade drains pods, and stops none while another is down", 
   const values = { mode: "peers", nodes: 5, existingSecret: "mine" };
   const installed = (await render(values))("StatefulSet");
   const down = new Set();
-  await using api = serveKubernetes(installed, down);
+  const state = { statefulSet: installed, pods: 5, down };
+  await using api = serveKubernetes(state);
   await using temp = await TempDir.make();
   const config = `${temp.path}/config`;
   await Deno.writeTextFile(
@@ -229,9 +236,19 @@ Deno.test("helm: an upgrade drains pods, and stops none while another is down", 
   assertEquals(await listJobs({ image, allowDowntime: true }), []);
   assertEquals(await listJobs({ nodes: 6 }), []);
 
+  // The advice for a larger volume deletes the StatefulSet, which must disable no other check.
+  const larger = { persistence: { size: "999Gi" }, nodes: 4, image };
+  assertMatch((await upgrade(larger)).stderr, /delete statefulset store-zs3 --cascade=orphan/);
+  state.statefulSet = undefined;
+  assertMatch((await upgrade(larger)).stderr, /Repair store-zs3-1 first/);
   down.clear();
+  assertEquals((await listJobs(larger)).length, 1);
+
+  state.statefulSet = installed;
   delete installed.metadata.annotations["zs3/rollout"]; // The chart of 0.8.0 did not set it.
-  assertMatch((await upgrade({ nodes: 4 })).stderr, /Upgrade with nodes=5 first/);
+  assertMatch((await upgrade(larger)).stderr, /before 0\.9\.0.*=foreground.*Keep nodes=5/);
+  Object.assign(state, { statefulSet: undefined, pods: 0 });
+  assertEquals(await listJobs({ image }), []);
 });
 
 Deno.test("helm: the pods can listen on IPv6", { ignore: helm === undefined }, async () => {
@@ -240,7 +257,9 @@ Deno.test("helm: the pods can listen on IPv6", { ignore: helm === undefined }, a
 });
 
 /** Serves the part of the Kubernetes API that Helm and the chart read. */
-function serveKubernetes(statefulSet: Resource, down: ReadonlySet<string>): Deno.HttpServer {
+function serveKubernetes(
+  state: { statefulSet: Resource; pods: number; down: ReadonlySet<string> },
+): Deno.HttpServer {
   const discover = (groupVersion, ...kinds) => ({
     kind: "APIResourceList",
     groupVersion,
@@ -251,7 +270,12 @@ function serveKubernetes(statefulSet: Resource, down: ReadonlySet<string>): Deno
     versions: [{ groupVersion: `${name}/v1`, version: "v1" }],
   }));
   return Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, ({ url }) => {
+    const { statefulSet, pods, down } = state;
     const { pathname } = new URL(url);
+    const items = Array.from(
+      { length: pods },
+      (_, n) => ({ metadata: { name: `store-zs3-${n}` } }),
+    );
     const name = pathname.split("/").at(-1);
     const conditions = [{ type: "Ready", status: down.has(name) ? "False" : "True" }];
     const body = {
@@ -262,6 +286,7 @@ function serveKubernetes(statefulSet: Resource, down: ReadonlySet<string>): Deno
       "/apis/policy/v1": discover("policy/v1", "PodDisruptionBudget"),
       "/apis/apps/v1": discover("apps/v1", "StatefulSet"),
       "/apis/apps/v1/namespaces/space/statefulsets/store-zs3": statefulSet,
+      "/api/v1/namespaces/space/pods": { apiVersion: "v1", kind: "PodList", items },
       [`/api/v1/namespaces/space/pods/${name}`]: {
         apiVersion: "v1",
         kind: "Pod",

@@ -80,6 +80,31 @@ securityContext:
 {{- omit .Values "nodes" "allowDowntime" "service" | toJson | print .Chart.Version | sha256sum -}}
 {{- end -}}
 
+{{/* The number of installed pods. A change of the volume size leaves them without a StatefulSet. */}}
+{{- define "zs3.installedNodes" -}}
+{{- $name := include "zs3.name" . }}
+{{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- $count := dig "spec" "replicas" 0 $installed }}
+{{- if and .Release.IsUpgrade (not $installed) }}
+{{- range lookup "v1" "Pod" .Release.Namespace "" | dig "items" list }}
+{{- if regexMatch (printf "^%s-[0-9]+$" $name) .metadata.name }}
+{{- $count = splitList "-" .metadata.name | last | add1 | max $count }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- $count }}
+{{- end -}}
+
+{{/* Fails if a cluster is too old for a rollout. The charts before 0.9.0 set no `zs3/rollout`. */}}
+{{- define "zs3.requirePreviousRelease" -}}
+{{- $name := include "zs3.name" . }}
+{{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- $replicas := dig "spec" "replicas" 0 $installed | int }}
+{{- if and (gt $replicas 1) (not (dig "metadata" "annotations" "zs3/rollout" "" $installed)) }}
+{{- fail (printf "The pods run a release before 0.9.0, and a running cluster mixes only with the previous release. Upgrade to 0.9.0 first, or stop all pods with `kubectl delete statefulset %s --cascade=foreground -n %s`, which keeps their volumes, and upgrade again. Keep nodes=%d and persistence.size until that upgrade has finished." $name .Release.Namespace $replicas) }}
+{{- end }}
+{{- end -}}
+
 {{/*
 Fails if a rollout would stop a ready pod while another is down. With the policy Parallel,
 Kubernetes replaces the pods from the last to the first, and ignores those that it has not reached.
@@ -90,7 +115,7 @@ Kubernetes replaces the pods from the last to the first, and ignores those that 
 {{- $isChanged := ne (dig "metadata" "annotations" "zs3/rollout" "" $installed) (include "zs3.rolloutChecksum" .) }}
 {{- if and $isChanged (not .Values.allowDowntime) }}
 {{- $down := "" }}
-{{- range $ordinal := until (int (min .Values.nodes (dig "spec" "replicas" 0 $installed))) }}
+{{- range $ordinal := until (int (min .Values.nodes (include "zs3.installedNodes" .))) }}
 {{- $pod := printf "%s-%d" $name $ordinal }}
 {{- $isReady := false }}
 {{- range lookup "v1" "Pod" $.Release.Namespace $pod | dig "status" "conditions" list }}

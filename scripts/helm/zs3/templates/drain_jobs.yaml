@@ -1,12 +1,8 @@
 {{- /* Before an upgrade lowers `nodes`, one Job for each surplus pod moves its data to the others. */}}
 {{- $name := include "zs3.name" . }}
 {{- $suffix := include "zs3.nodeSuffix" . }}
-{{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
-{{- $replicas := dig "spec" "replicas" 0 $installed | int }}
+{{- $replicas := include "zs3.installedNodes" . | int }}
 {{- range $ordinal := untilStep (int .Values.nodes) $replicas 1 }}
-{{- if not (dig "metadata" "annotations" "zs3/rollout" "" $installed) }}
-{{- fail (printf "The pods run a release before 0.9.0, which cannot drain a node. Upgrade with nodes=%d first, and then lower it." $replicas) }}
-{{- end }}
 {{- with $ }}
 ---
 apiVersion: batch/v1
