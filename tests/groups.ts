@@ -37,11 +37,10 @@ export const GROUPS: Readonly<Record<string, readonly string[]>> = {
   releases: inFolder(
     "e2e/upgrades",
     "cache_upgrade",
-    "placement_upgrade",
     "released_lifecycle",
     "released_node",
     "replication_upgrade",
-    "upgrade_procedure",
+    "stopped_upgrade",
   ),
   // This group also runs the tier `node`, ARM and Wine.
   systems: ["e2e/http/", "e2e/threads/"],

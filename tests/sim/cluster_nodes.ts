@@ -30,9 +30,9 @@ export interface ClusterNodesOptions {
   /** The node of another release. */
   readonly Node?: typeof ClusterNode;
   readonly terms?: QuorumTerms;
-  /** Whether each machine places data as 0.3.0 does until its first restart. */
-  readonly startsLegacy?: boolean;
-  /** Whether the nodes refuse to forward calls, as releases before 0.5.0 do. */
+  /** Whether each machine has the same capacity and no zone until its first restart. */
+  readonly startsUniform?: boolean;
+  /** Whether the nodes refuse to forward calls. */
   readonly refusesRelay?: boolean;
   /** Returns the options that replace the usual ones of a starting node. */
   readonly settingsOf?: (parts: NodeParts) => Partial<ClusterNodeOptions>;
@@ -50,7 +50,7 @@ export function clusterNodes(
   {
     times,
     terms = SIM_TERMS,
-    startsLegacy,
+    startsUniform,
     rules,
     makeVersions,
     refusesRelay,
@@ -64,7 +64,7 @@ export function clusterNodes(
   const started = new Set<string>();
   return async (parts, fail) => {
     const { contact, content, transport, timers, random, bootstrap } = parts;
-    const isLegacy = startsLegacy === true && !started.has(contact.address);
+    const isUniform = startsUniform === true && !started.has(contact.address);
     started.add(contact.address);
     const node = await Node.open({
       ...SIM_TIMES,
@@ -80,13 +80,11 @@ export function clusterNodes(
       bootstrap,
       terms,
       describe: () => ({ totalBytes: 1e12, freeBytes: 1e12 }),
-      ...(!isLegacy &&
-        {
-          describeStorage: () => ({
-            ...storageOf(contact.id),
-            ...(zoneOf && { zone: zoneOf(contact.address) }),
-          }),
-        }),
+      describeStorage: () =>
+        isUniform ? { zone: "", totalBytes: 1e12 } : {
+          ...storageOf(contact.id),
+          ...(zoneOf && { zone: zoneOf(contact.address) }),
+        },
       rules: { ...CLUSTER_RULES, ...rules },
       onFault: (_what, error) => {
         if (!isOthersFault(error)) fail(error);

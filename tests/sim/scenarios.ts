@@ -20,7 +20,7 @@ import type { WorkloadOptions } from "./workload.ts";
 export interface Scenario
   extends
     Omit<SimulationOptions, "seed" | "openNode" | "replicas">,
-    Pick<ClusterNodesOptions, "times" | "terms" | "startsLegacy" | "zoneOf"> {
+    Pick<ClusterNodesOptions, "times" | "terms" | "startsUniform" | "zoneOf"> {
   /** The actions of an operator, which replace the random faults. */
   readonly actions?: readonly OperatorAction[];
 }
@@ -100,7 +100,7 @@ export const SCENARIOS = {
   "two replicas": { nodes: 3, terms: TWO_REPLICAS },
   upgrade: {
     nodes: 6,
-    startsLegacy: true,
+    startsUniform: true,
     workload: MANY_BLOCKS,
     ordeal: upgradeEach,
     aftermath: expectLayout(SIM_TERMS.replicas),
@@ -108,7 +108,7 @@ export const SCENARIOS = {
   "upgrade with two replicas": {
     nodes: 4,
     terms: TWO_REPLICAS,
-    startsLegacy: true,
+    startsUniform: true,
     workload: { ...MANY_BLOCKS, keys: ["a", "b", "c", "d"] },
     ordeal: upgradeEach,
     aftermath: expectLayout(TWO_REPLICAS.replicas),
@@ -203,16 +203,16 @@ export function runScenario(
   broken: ClusterNodesOptions = {},
 ): Promise<SimulationReport> {
   const scenario: Scenario = { ...SCENARIOS[name], ...changes };
-  const { times = {}, terms = SIM_TERMS, startsLegacy = false, zoneOf } = scenario;
+  const { times = {}, terms = SIM_TERMS, startsUniform = false, zoneOf } = scenario;
   // Forwarding would end the disagreement that the upgrade scenarios create with a broken link.
-  const refusesRelay = startsLegacy;
-  const openNode = clusterNodes({ ...broken, times, terms, startsLegacy, refusesRelay, zoneOf });
+  const refusesRelay = startsUniform;
+  const openNode = clusterNodes({ ...broken, times, terms, startsUniform, refusesRelay, zoneOf });
   const options = { ...scenario, seed, openNode, replicas: terms.replicas };
   return scenario.actions ? simulateOperator(options, scenario.actions) : simulate(options);
 }
 
 /**
- * Restarts each machine, which upgrades it. The last one cannot exchange views with one other
+ * Restarts each machine, with a larger disk. The last one cannot exchange views with one other
  * machine for a while, so that the nodes disagree about the placement while blocks move.
  */
 async function upgradeEach(cluster: SimCluster, random: SeededRandom): Promise<void> {

@@ -27,8 +27,7 @@ const GRACE_MS = 8_000;
 const HEARTBEAT_MS = 2_000;
 const GONE_AFTER_MS = 30_000;
 const WORK_MS = 90_000;
-/** The time at which the cluster switches from the weights of 0.3.0 to fair ones. */
-const SWITCH_MS = 45_000;
+const WARM_UP_MS = 45_000;
 const KEYS = 12;
 /** Few distinct contents, so that blocks are often referenced again while they are garbage. */
 const CONTENTS = 30;
@@ -84,7 +83,7 @@ export async function simulateSharedProgress(seed, nodes) {
     }
   };
   const live = async () => {
-    await cluster.loop.sleep(SWITCH_MS + 2 * GRACE_MS);
+    await cluster.loop.sleep(WARM_UP_MS + 2 * GRACE_MS);
     await putSome(0);
     await settle(() => findProblem(cluster, database));
     await injectFaults(cluster, truth, random, GONE_AFTER_MS);
@@ -205,7 +204,7 @@ function openSimNode(database, lag, { contact, content, transport, timers, rando
   database.nodes.set(contact.address, row);
   background.every("heartbeat", HEARTBEAT_MS, async () => {
     nodes = await query(() => [...database.nodes.values()]).catch(() => nodes);
-    const next = layoutOf(nodes, lag.nowMs() < SWITCH_MS ? "capacity" : "fair");
+    const next = layoutOf(nodes);
     if (next.key !== layout.key) layout = next;
   });
   core.startUpkeep(() => true);
@@ -258,6 +257,6 @@ function referencedHashes(database, untilMs = Infinity) {
   return new Set(visible.map(({ hash }) => hash));
 }
 
-function layoutOf(nodes, weighting = "fair") {
-  return new Layout(nodes, SIM_TERMS.replicas, weighting);
+function layoutOf(nodes) {
+  return new Layout(nodes, SIM_TERMS.replicas);
 }

@@ -7,6 +7,7 @@ import { ignoreCodes } from "../../src/base/errors.ts";
 import { infoOf } from "../../src/store/all_versions.ts";
 import { bodyOf, META, NodeBench } from "../cluster/peers/node_bench.ts";
 import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";
+import { LAST_RELEASE } from "../support/releases/last_release.ts";
 import { findRelease } from "../support/releases/releases.ts";
 import { SeededRandom } from "../support/seed.ts";
 import { loadReleasedNode } from "./released_node.ts";
@@ -37,10 +38,10 @@ for (let seed = 1; seed <= SEEDS; seed++) {
 Deno.test("of a legal hold and a deletion that race, exactly one succeeds", () =>
   raceOnNoncurrent(30 * SEEDS, holdOrDelete));
 
-const previous = await findRelease("dafe2c2a");
+const previous = await findRelease(LAST_RELEASE.commit);
 
 for (const [old, role] of [[0, "deletes"], [1, "holds"]]) {
-  Deno.test(`of a legal hold and a deletion, one succeeds if a node of 0.8.0 ${role}`, {
+  Deno.test(`of a legal hold and a deletion, one succeeds if the last release ${role}`, {
     ignore: previous === undefined,
   }, async () => {
     const classes = { [old]: await loadReleasedNode(previous) };

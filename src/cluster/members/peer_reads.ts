@@ -10,8 +10,8 @@ import type { MemberKey } from "./member.ts";
 import type { Peers } from "./peers.ts";
 
 export class PeerReads {
-  /** Returns this node's encoded last uses of the keys. Release 0.3.0 names no keys. */
-  own: (bucket: string, keys?: readonly string[]) => Uint8Array<ArrayBuffer> | undefined = () =>
+  /** Returns this node's encoded last uses of the keys. */
+  own: (bucket: string, keys: readonly string[]) => Uint8Array<ArrayBuffer> | undefined = () =>
     undefined;
   /** Receives the changes that another node has announced. */
   onChanges: (bucket: string, changes: readonly KeyChange[]) => void = () => {};
@@ -31,8 +31,8 @@ export class PeerReads {
   }
 
   /** Returns the record of each other node, or undefined for a node that does not provide one. */
-  async ask(bucket: string, keys?: readonly string[]): Promise<(Uint8Array | undefined)[]> {
-    const data = { bucket, ...(keys && { keys }) };
+  async ask(bucket: string, keys: readonly string[]): Promise<(Uint8Array | undefined)[]> {
+    const data = { bucket, keys };
     // Writers may be waiting, so a node that has just failed to answer is not asked.
     const asked = new Set(this.#others().filter((member) => !this.#peers.isSuspect(member)));
     const ask = async (one: MemberKey) =>
@@ -40,14 +40,14 @@ export class PeerReads {
     return await Promise.all([...asked.union(new Set(this.#allOthers()))].map(ask));
   }
 
-  /** Sends changes to the other nodes. Nodes of release 0.3.0 refuse the call. */
+  /** Sends changes to the other nodes. */
   async announce(bucket: string, changes: readonly KeyChange[]): Promise<void> {
     const data = { bucket, changes };
     await Promise.all(this.#others().map((one) => this.#peers.ask(one, "cache.changed", data)));
   }
 
   answer({ bucket, keys }: JsonObject): Reply {
-    const body = this.own(String(bucket), Array.isArray(keys) ? keys.map(String) : undefined);
+    const body = this.own(String(bucket), Array.isArray(keys) ? keys.map(String) : []);
     return { data: {}, ...(body && { body }) };
   }
 

@@ -28,7 +28,7 @@ interface ReportedState extends Partial<DiskSpace>, Partial<DrainProgress> {
   readonly isFull?: boolean;
   /** The addresses that the member reaches only through other nodes. */
   readonly brokenLinks?: readonly string[];
-  /** The obstacles to the member's repair, as noun phrases. Nodes before 0.5.0 omit them. */
+  /** The obstacles to the member's repair, as noun phrases. */
   readonly repairWaits?: readonly string[];
   /** The member's `--block-dirs`, if it has any. */
   readonly disks?: readonly DiskStatus[];
@@ -94,8 +94,8 @@ export function findObstacle(
     return `cannot join its cluster yet. ${[...new Set(rejections)].join(". ")}`;
   }
   if (hasNewQuorums) {
-    return "is waiting for every node, because --replicas or --write-quorum has changed. " +
-      "If a node will not return, restore the earlier values and remove that node first";
+    return "is waiting for every node, because --replicas or --write-quorum has changed, or the " +
+      "cluster was upgraded from a release before 0.6.0. If a node will not return, restore the earlier values and remove that node first";
   }
   const unreachable = others.filter(({ isSilent }) => isSilent).map(({ address }) => address);
   const [lost] = unreachable;
@@ -228,7 +228,7 @@ function explainSilence(
       remedy: "Check the versions and settings of both nodes, and the network between them",
     };
   }
-  const identity = { kind: "node-unreachable", subject: address };
+  const identity = { kind: "node-unreachable", subject: address } as const;
   if (hasHeartbeat) {
     return {
       ...identity,
@@ -397,10 +397,5 @@ function describeRepair(members: readonly MemberView[]): string {
   const reports = members.flatMap(({ report }) => report ?? []);
   const waits = new Set(reports.flatMap(({ repairWaits = [] }) => repairWaits));
   if (waits.size > 0) return `are waiting for ${[...waits].sort().join(", and for ")}`;
-  const mayBeBlocked = reports.some(({ repairWaits, isFull, outage }) =>
-    repairWaits === undefined && (isFull || outage !== undefined)
-  );
-  return mayBeBlocked
-    ? "can create them only on nodes that have room"
-    : "are creating them in the background";
+  return "are creating them in the background";
 }

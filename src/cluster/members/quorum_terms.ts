@@ -9,16 +9,6 @@ export interface QuorumTerms {
   readonly readQuorum: number;
 }
 
-const RECORD_REPLICAS_MIN = 3;
-
-/**
- * Returns the number of peers that form a record's quorums before 0.6.0. Two of two nodes would
- * allow no failure, so such a cluster uses two of three.
- */
-export function recordReplicas({ replicas, writeQuorum }: QuorumTerms): number {
-  return writeQuorum < 2 ? replicas : Math.max(replicas, RECORD_REPLICAS_MIN);
-}
-
 /**
  * Returns how many of `nodes` may fail at the same time while every request still succeeds. Only
  * `writeQuorum` copies of the latest writes are certain to exist.

@@ -5,7 +5,7 @@
  *
  * After a call has failed, the node looks for a member that can forward its calls. That member may
  * use a route of its own, so longer chains form without any routing messages. The failed call is
- * not repeated, because it may have been delivered. Nodes before 0.5.0 take no part.
+ * not repeated, because it may have been delivered.
  */
 
 import type { Background } from "../../base/async/background.ts";
@@ -239,7 +239,7 @@ export class Relay implements Transport {
   }
 }
 
-/** Treats a refusal as an answer, because earlier releases refuse the ping. */
+/** Treats a refusal as an answer, because it shows that the link works. */
 function isAnswered(ping: Promise<Reply>): Promise<boolean> {
   return ping.then(() => true, isRefusal);
 }

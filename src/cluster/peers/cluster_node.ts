@@ -155,8 +155,7 @@ export class ClusterNode implements AsyncDisposable {
 
   /** Returns a node's zone, or "" if it has none or has not reported one. */
   zoneOf(id: NodeId): string {
-    const reported = this.#parts.membership.storage.find(id);
-    return typeof reported === "object" ? reported.zone : "";
+    return this.#parts.membership.storage.find(id)?.zone ?? "";
   }
 
   /** See `Upkeep.knownMissing`. */
@@ -331,7 +330,6 @@ export class ClusterNode implements AsyncDisposable {
     if (!message.kind.startsWith("cluster.")) dht.seen(from);
     if (message.kind.startsWith("dht.")) return await dht.handle(from, message);
     const as = message.data["as"];
-    // Release 0.6.0 sends its view only after exactly this refusal of its `cluster.buckets`.
     if (!isMemberKey(as) || nodeOf(as) !== from.id) throw malformed("the member that sends it");
     // A lone node that is called as a member may have been rolled back to before the others joined.
     if (membership.hasOthers) membership.recordContact(from);

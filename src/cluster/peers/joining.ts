@@ -6,7 +6,7 @@ import type { Conflicts } from "./membership/conflicts.ts";
 import type { Discovery } from "./membership/discovery.ts";
 import type { Gossip } from "./membership/gossip.ts";
 import type { Membership } from "./membership/membership.ts";
-import type { QuorumUpgrade } from "./membership/quorum_upgrade.ts";
+import { MAJORITIES } from "./membership/saved_view.ts";
 import type { Standing } from "./membership/standing.ts";
 import { versionAt } from "./records/hybrid_clock.ts";
 import type { Quorum } from "./consensus/quorum.ts";
@@ -26,7 +26,6 @@ const ALONE = "this node has found no other node on the LAN, and serves alone. I
 
 export interface JoiningOptions {
   readonly membership: Membership;
-  readonly upgrade: QuorumUpgrade;
   readonly standing: Standing;
   readonly discovery: Discovery;
   readonly gossip: Gossip;
@@ -81,10 +80,13 @@ export class Joining {
     return removals.stepOf(contact.id) === "released" && (isEvicted || !isSettled);
   }
 
-  /** Whether the configured quorums differ from those with which this node last served. */
+  /** Whether the quorums differ from those with which this node last served. */
   get hasNewQuorums(): boolean {
-    const saved = this.#options.records.getValue(QUORUMS);
-    return saved !== undefined && saved !== describeQuorums(this.#options.terms);
+    const { records, terms, membership } = this.#options;
+    const isMinority = 2 * terms.writeQuorum < membership.others().length + 1;
+    if (isMinority && records.getValue(MAJORITIES) === false) return true;
+    const saved = records.getValue(QUORUMS);
+    return saved !== undefined && saved !== describeQuorums(terms);
   }
 
   /** Whether other nodes may rely on this node's records. */
@@ -196,16 +198,16 @@ export class Joining {
   }
 
   /**
-   * Returns whether this node may serve with the configured quorums. If an operator has changed
-   * them, they need not intersect those of earlier writes, so the node first pulls from every
-   * member. Each of its reads then finds those writes in the local copy.
+   * Returns whether this node may serve with the configured quorums. If an operator or an upgrade
+   * has changed them, they need not intersect those of earlier writes, so the node first pulls
+   * from every member. Each of its reads then finds those writes in the local copy.
    */
   async #adoptQuorums(): Promise<boolean> {
     const { records, terms, membership, sync } = this.#options;
     const quorums = describeQuorums(terms);
-    if (records.getValue(QUORUMS) === quorums) return true;
     if (this.hasNewQuorums && !await sync.pullAll(membership.others())) return false;
-    await records.setValue(QUORUMS, quorums);
+    if (records.getValue(QUORUMS) !== quorums) await records.setValue(QUORUMS, quorums);
+    if (records.getValue(MAJORITIES) === false) await records.setValue(MAJORITIES, true);
     return true;
   }
 
@@ -224,7 +226,6 @@ export class Joining {
       if (!this.isTrusted) continue;
       const pullAll = (members: readonly MemberKey[]): Promise<boolean> => sync.pullAll(members);
       const isChanged = await membership.transitions.advance(pullAll, () => !this.#hasMissedPurge);
-      if (this.#isReady) await this.#options.upgrade.advance(pullAll);
       if (!isChanged) continue;
       await gossip.round();
       this.#mustAdvanceAgain = true;

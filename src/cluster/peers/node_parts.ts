@@ -36,8 +36,6 @@ import { CloneDetector, type CloneDetectorOptions } from "./membership/clone_det
 import type { Origin } from "./membership/origin.ts";
 import { Gossip, type GossipOptions } from "./membership/gossip.ts";
 import { Placement } from "./placement.ts";
-import { QuorumUpgrade } from "./membership/quorum_upgrade.ts";
-import { ReleaseFloor } from "./membership/release_floor.ts";
 import { Reaper } from "./reaper.ts";
 import { type ContentStore, recordReferences } from "./records/content_store.ts";
 import { bucketName, type ClusterRecord, type RecordName } from "./records/record.ts";
@@ -89,7 +87,6 @@ export interface NodeParts {
   readonly copies: CloneDetector;
   readonly conflicts: Conflicts;
   readonly horizon: PurgeHorizon;
-  readonly floor: ReleaseFloor;
   readonly gossip: Gossip;
   readonly discovery: Discovery;
   readonly replica: Replica;
@@ -114,7 +111,6 @@ export function assembleNode(options: ClusterNodeOptions, onChange: () => void):
   const membership: Membership = new Membership({
     ...options,
     values: records,
-    isDeclared: (id) => floor.isDeclared(id),
     describeRecords: () => describeRecords(records),
     async discardRecords() {
       promises.clear();
@@ -132,8 +128,7 @@ export function assembleNode(options: ClusterNodeOptions, onChange: () => void):
       return outage === DISK_FULL ? undefined : outage;
     },
   });
-  const upgrade = new QuorumUpgrade(membership, records);
-  const placement = new Placement({ membership, upgrade, terms, rules });
+  const placement = new Placement({ membership, terms, rules });
   const relayed: Transport = {
     identify: (...query) => transport.identify(...query),
     call: (...call) => core.relay.call(...call),
@@ -174,8 +169,7 @@ export function assembleNode(options: ClusterNodeOptions, onChange: () => void):
       horizon.checkReply(reply);
     };
   };
-  const floor: ReleaseFloor = new ReleaseFloor(membership, records);
-  const checks = { membership, standing, copies, conflicts, horizon, upgrade, floor };
+  const checks = { membership, standing, copies, conflicts, horizon };
   const gossip = new Gossip({ ...options, ...checks, dht, onNotice, transport: core.relay });
   const discovery = new Discovery({ ...options, membership, gossip, transport: core.relay });
   // The change wakes the gossip, so that the other members stop being blank too.
@@ -208,7 +202,6 @@ export function assembleNode(options: ClusterNodeOptions, onChange: () => void):
   const joining = new Joining({
     ...common,
     standing,
-    upgrade,
     quorum,
     discovery,
     gossip,
@@ -229,7 +222,7 @@ export function assembleNode(options: ClusterNodeOptions, onChange: () => void):
   const reaper = new Reaper({ ...shared, buckets, horizon, tombstoneAgeMs });
   const interrupted = new InterruptedChanges({ ...shared, tombstoneAgeMs });
   const listings = { ...shared, registers, buckets, events, requireReady };
-  const index = new PeersIndex({ ...listings, blocks, intake, floor, isReady });
+  const index = new PeersIndex({ ...listings, blocks, intake, isReady });
   const { store, listening } = core.createStore(index, async ({ bucket }) => {
     requireReady();
     const name = bucketName(bucket);
@@ -248,7 +241,6 @@ export function assembleNode(options: ClusterNodeOptions, onChange: () => void):
     copies,
     conflicts,
     horizon,
-    floor,
     gossip,
     discovery,
     replica,

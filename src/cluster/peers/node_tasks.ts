@@ -1,6 +1,5 @@
 /** The background tasks of a peer node. */
 
-import { allSettled } from "../../base/async/concurrency.ts";
 import { UPLOAD_SWEEP_INTERVAL_MS } from "../../jobs/upload_expiry.ts";
 import { DRAIN_INTERVAL_MS } from "../blocks/node/drain.ts";
 import { VIEW_CALL_MS } from "../members/peers.ts";
@@ -62,7 +61,7 @@ async function gossipRound(parts: NodeParts): Promise<void> {
   await joining.advance();
   if (!joining.isReady) return;
   await sync.pullAll(membership.staying());
-  await allSettled([sync.save(), parts.floor.save()]);
+  await sync.save();
   await rangeSync.round();
 }
 
@@ -74,15 +73,13 @@ async function recallMembers({ detector, discovery, membership }: NodeParts): Pr
 
 /** Calls the evicted nodes, because a snapshot of one may not know that it ever had peers. */
 async function recallEvicted(parts: NodeParts): Promise<void> {
-  const { membership, standing: { marks }, options: { transport } } = parts;
+  const { membership, options: { transport } } = parts;
   const members = membership.list();
   const used = new Set(
     members.flatMap(({ stage, address }) => stage < STAGE.gone ? [address] : []),
   );
   const message = livenessProbe(membership.self);
   const evicted = members.filter(({ address }) => !used.has(address))
-    .flatMap(({ member }) => membership.contactOf(member) ?? [])
-    // A node before 0.6.0 has no mark, and would merge with its caller without comparing buckets.
-    .filter(({ id }) => marks.lastSeenMs(id) > 0).slice(-RECALLED_MAX);
+    .flatMap(({ member }) => membership.contactOf(member) ?? []).slice(-RECALLED_MAX);
   await Promise.all(evicted.map((node) => succeeds(transport.call(node, message, VIEW_CALL_MS))));
 }

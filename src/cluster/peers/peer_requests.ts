@@ -42,8 +42,6 @@ export function peerRequests(parts: NodeParts): PeerRequests {
     "node.report": orApplicants(({ data }) => reportSelf(parts, data["isProbe"] === true)),
     "node.usage": forMembers(({ data }) => usage.answer(data)),
     "node.keys": forMembers(({ data }) => parts.keys.answer(data)),
-    // A release before 0.9.0 sends this to a node that it has begun to evict.
-    "node.retire": forMembers(() => membership.remove(membership.contact.id, "released")),
     "node.drain": () => describeDrain(parts),
     "node.needed": ({ data }) => answerNeeded(parts, data),
     "record.read": forMembers(onceVoting(({ data }) => replica.answerRead(data))),

@@ -1,21 +1,17 @@
 /**
  * The quorums of records and the placement of blocks among peers. A write needs half of the members
  * and a read a majority. A member's stage determines whether it is eligible. stages.ts explains why
- * the quorums of any two nodes intersect.
- *
- * Blocks follow the `Layout`. While any member runs 0.3.0 or earlier, they go to the nearest
- * members instead, because that member looks for them there.
+ * the quorums of any two nodes intersect. Blocks follow the `Layout`.
  */
 
 import { Layout, type StorageNode } from "../blocks/placement/layout.ts";
 import type { BlockPlacement } from "../blocks/placement/placement.ts";
 import { keyOfHash, nearest } from "../dht/distance.ts";
 import { blake3Hex } from "../../base/hashes/blake3.ts";
-import { bucketName, type RecordName } from "./records/record.ts";
+import type { RecordName } from "./records/record.ts";
 import type { Membership } from "./membership/membership.ts";
-import type { QuorumUpgrade } from "./membership/quorum_upgrade.ts";
 import type { ClusterRules } from "./rules.ts";
-import { type QuorumTerms, recordReplicas } from "../members/quorum_terms.ts";
+import type { QuorumTerms } from "../members/quorum_terms.ts";
 import { isAsked, isStaying, isVoter, STAGE, type Stage } from "./membership/stages.ts";
 import { incarnationOf, type MemberKey, nodeOf } from "../members/member.ts";
 
@@ -35,7 +31,6 @@ export interface PlacementOptions {
     Membership,
     "self" | "stages" | "storage" | "removals" | "epoch" | "isSettled"
   >;
-  readonly upgrade: Pick<QuorumUpgrade, "isComplete">;
   readonly terms: QuorumTerms;
   readonly rules: Pick<ClusterRules, "readsNeeded" | "writesNeeded">;
 }
@@ -57,13 +52,10 @@ type StageTest = (stage: Stage) => boolean;
 interface Arrangement {
   /** The sum of the membership's epoch and revisions, all of which only increase. */
   readonly revision: number;
-  /** The layout, or undefined while a member has yet to be upgraded. */
-  readonly layout: Layout | undefined;
+  readonly layout: Layout;
   /** The members that take blocks. */
   readonly takers: readonly MemberKey[];
   readonly epoch: string;
-  /** The number of nearest voters whose acknowledgements count for a write before 0.6.0. */
-  readonly writers: number;
 }
 
 export class Placement implements BlockPlacement {
@@ -80,16 +72,14 @@ export class Placement implements BlockPlacement {
     this.#options = options;
   }
 
-  /** Returns the quorums that a write of the record needs. */
-  writeQuorums(name: RecordName): CountedMembers[] {
-    const nearest = this.#options.upgrade.isComplete ? [] : [this.#nearestWriters(placeOf(name))];
-    return [this.writers(), this.#half(), ...nearest];
+  /** Returns the quorums that a write of a record needs. */
+  writeQuorums(): CountedMembers[] {
+    return [this.writers(), this.#half()];
   }
 
-  /** Returns the quorums that a read of the record needs. */
-  readQuorums(name: RecordName): CountedMembers[] {
-    const nearest = this.#options.upgrade.isComplete ? [] : [this.#nearestReaders(placeOf(name))];
-    return [...nearest, this.#half(), this.#readers()];
+  /** Returns the quorums that a read of a record needs. */
+  readQuorums(): CountedMembers[] {
+    return [this.#half(), this.allReaders()];
   }
 
   /** Returns the voters, of which a write needs half, and at least the write quorum. */
@@ -104,18 +94,26 @@ export class Placement implements BlockPlacement {
     return this.#options.rules.writesNeeded(this.#options.terms, this.#members(isVoter).length);
   }
 
-  /** Returns a quorum that has every acknowledged record. */
+  /**
+   * Returns a quorum that intersects the writers of every view. Those include the settled members.
+   * A writer that also counts the members under eviction needs more votes, so a reader that ignores
+   * those members needs fewer. That keeps a majority serving while it evicts the rest.
+   */
   allReaders(): CountedMembers {
-    if (this.#options.upgrade.isComplete) return this.#readers();
-    const members = this.#members(isAsked);
-    return { members, needed: this.#readsNeeded(members.length) };
+    const [members, staying] = [this.#members(isAsked), this.#members(isStaying)];
+    const settled = this.#members(isSettled).length;
+    const needed = this.#readsNeeded(members.length, this.#termsAmong(settled));
+    const withEvicted = this.#termsAmong(settled + members.length - staying.length);
+    const fewer = this.#readsNeeded(members.length, withEvicted);
+    return fewer < needed && fewer <= staying.length
+      ? { members: staying, needed: fewer }
+      : { members, needed };
   }
 
   /** Returns the members, and the number that must be reachable for all reads or writes. */
   quorum(of: "reads" | "writes"): CountedMembers {
     const { members, needed } = this.allReaders();
-    const name = bucketName("");
-    const each = [...this.readQuorums(name), ...(of === "writes" ? this.writeQuorums(name) : [])];
+    const each = [...this.readQuorums(), ...(of === "writes" ? this.writeQuorums() : [])];
     const neededEach = each.filter((one) => one.needed > 0)
       .map((one) => one.needed + members.filter((member) => !one.members.includes(member)).length);
     return { members, needed: Math.max(needed, ...neededEach) };
@@ -123,7 +121,8 @@ export class Placement implements BlockPlacement {
 
   /** Returns the members that may run the jobs of the record at `place`, nearest first. */
   owners(place: string): MemberKey[] {
-    return this.#nearest(place, isHolder, Infinity);
+    const nodes = this.#members(isHolder).map((member) => ({ id: nodeOf(member), member }));
+    return nearest(place, nodes, Infinity).map(({ member }) => member);
   }
 
   holders(place: string): MemberKey[] {
@@ -148,9 +147,7 @@ export class Placement implements BlockPlacement {
 
   get isDraining(): boolean {
     const { self, removals } = this.#options.membership;
-    if (removals.stepOf(nodeOf(self)) === undefined) return false;
-    const { layout, takers } = this.#arrange();
-    return layout !== undefined && !takers.includes(self);
+    return removals.stepOf(nodeOf(self)) !== undefined && !this.#arrange().takers.includes(self);
   }
 
   get hasDrain(): boolean {
@@ -158,64 +155,37 @@ export class Placement implements BlockPlacement {
   }
 
   rank(place: string): MemberKey[] {
-    return this.#arrange().layout?.rank(place) ?? this.#nearest(place, isHolder, Infinity);
+    return this.#arrange().layout.rank(place);
   }
 
   #arrange(): Arrangement {
-    const { membership: { epoch, storage, removals, isSettled }, terms } = this.#options;
+    const { epoch, storage, removals, isSettled } = this.#options.membership;
     const revision = epoch + storage.revision + removals.revision;
     const previous = this.#arrangement;
     if (previous?.revision === revision) return previous;
     const takers = this.#findTakers();
     const next = this.#findLayout(takers);
-    const layout = next?.key === previous?.layout?.key ? previous?.layout : next;
-    const key = layout?.key ?? this.#members(isHolder).toSorted().join();
-    // A legacy node reads from the `replicas` nearest members only, so writes must stay among
-    // those. Such a write is also a quorum of the wider set, from which this node always reads.
-    const isUpgraded = this.#members(isVoter).every((member) =>
-      typeof storage.find(nodeOf(member)) === "object"
-    );
-    const writers = isUpgraded ? recordReplicas(terms) : terms.replicas;
-    return this.#arrangement = { revision, layout, takers, writers, epoch: `${isSettled} ${key}` };
+    const layout = next.key === previous?.layout.key ? previous.layout : next;
+    return this.#arrangement = { revision, layout, takers, epoch: `${isSettled} ${layout.key}` };
   }
 
   /** Leaves out the removed members, unless concurrent removals have left too few others. */
   #findTakers(): readonly MemberKey[] {
     const { removals } = this.#options.membership;
     const holders = this.#members(isHolder);
-    // The members before 0.9.0 place blocks on a returned member, and all must agree.
-    const remaining = holders.filter((member) =>
-      removals.stepOf(nodeOf(member)) === undefined || removals.hasReturned(member)
-    );
+    const remaining = holders.filter((member) => removals.stepOf(nodeOf(member)) === undefined);
     return remaining.length >= PEERS_MIN ? remaining : holders;
   }
 
   /** A joining member receives no blocks until its own view has arrived. */
-  #findLayout(takers: readonly MemberKey[]): Layout | undefined {
+  #findLayout(takers: readonly MemberKey[]): Layout {
     const { membership, terms } = this.#options;
     const nodes: StorageNode[] = [];
     for (const member of takers) {
       const reported = membership.storage.find(nodeOf(member));
-      if (reported === "legacy") return undefined;
       if (reported !== undefined) nodes.push({ ...reported, member });
     }
     return new Layout(nodes, terms.replicas);
-  }
-
-  /**
-   * Returns a quorum that intersects the writers of every view. Those include the settled members.
-   * A writer that also counts the members under eviction needs more votes, so a reader that ignores
-   * those members needs fewer. That keeps a majority serving while it evicts the rest.
-   */
-  #readers(): CountedMembers {
-    const [members, staying] = [this.#members(isAsked), this.#members(isStaying)];
-    const settled = this.#members(isSettled).length;
-    const needed = this.#readsNeeded(members.length, this.#termsAmong(settled));
-    const withEvicted = this.#termsAmong(settled + members.length - staying.length);
-    const fewer = this.#readsNeeded(members.length, withEvicted);
-    return fewer < needed && fewer <= staying.length
-      ? { members: staying, needed: fewer }
-      : { members, needed };
   }
 
   /**
@@ -231,44 +201,16 @@ export class Placement implements BlockPlacement {
       : { members: [], needed: 0 };
   }
 
-  #nearestWriters(place: string): CountedMembers {
-    const { terms, rules } = this.#options;
-    const members = this.#nearest(place, isVoter, this.#arrange().writers);
-    return { members, needed: rules.writesNeeded(terms, members.length) };
-  }
-
-  /** Returns the nearest members, which include the nearest writers of every node's view. */
-  #nearestReaders(place: string): CountedMembers {
-    const { membership, terms } = this.#options;
-    const members: MemberKey[] = [];
-    let settled = 0;
-    for (const member of this.#nearest(place, isAsked, Infinity)) {
-      if (settled === recordReplicas(terms)) break;
-      members.push(member);
-      if (membership.stages.get(member) === STAGE.settled) settled++;
-    }
-    return { members, needed: this.#readsNeeded(members.length) };
-  }
-
   /** Raises the write quorum to half of the voters. */
   #termsAmong(voters: number): QuorumTerms {
     const { terms } = this.#options;
     return { ...terms, writeQuorum: Math.max(terms.writeQuorum, Math.ceil(voters / 2)) };
   }
 
-  #readsNeeded(asked: number, terms = this.#options.terms): number {
+  #readsNeeded(asked: number, terms: QuorumTerms): number {
     const { rules } = this.#options;
     const settled = this.#members(isSettled).length;
     return Math.max(1, Math.min(asked, rules.readsNeeded(terms, asked, settled)));
-  }
-
-  /**
-   * Returns the matching members by the distance of their node ids. For one node, later
-   * incarnations come first.
-   */
-  #nearest(place: string, isWanted: StageTest, limit: number): MemberKey[] {
-    const nodes = this.#members(isWanted).map((member) => ({ id: nodeOf(member), member }));
-    return nearest(place, nodes, limit).map(({ member }) => member);
   }
 
   #members(isWanted: StageTest): readonly MemberKey[] {

@@ -19,8 +19,8 @@ export interface Side {
   /** Whether the node is a settled member, and has not halted. */
   readonly isServing: boolean;
   readonly isCopy: boolean;
-  /** The creation time of the node. It is undefined before 0.8.0, whose nodes never halt. */
-  readonly createdMs: number | undefined;
+  /** The creation time of the node, or 0 if that is unknown. */
+  readonly createdMs: number;
 }
 
 export interface ClusterRules {
@@ -92,6 +92,5 @@ export function mustHalt(own: Side, other: Side): boolean {
   // A trial with a backup must not stop a live store.
   if (own.isCopy !== other.isCopy) return own.isCopy;
   if (!other.isLone) return true;
-  const [ownMs, otherMs] = [own.createdMs ?? -1, other.createdMs ?? -1];
-  return ownMs === otherMs ? own.id > other.id : ownMs > otherMs;
+  return own.createdMs === other.createdMs ? own.id > other.id : own.createdMs > other.createdMs;
 }

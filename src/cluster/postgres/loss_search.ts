@@ -103,7 +103,7 @@ export class LossSearch {
     if (await this.#countUnlessClean(members)) this.#countedState = state;
   }
 
-  /** Returns false if a node is still starting. Nodes before 0.6.0 have no inventory id. */
+  /** Returns false if a node is still starting. */
   async #countUnlessClean(members: readonly MemberKey[]): Promise<boolean> {
     const { database, peers, registry, findInventory } = this.#options;
     const replies = await Promise.all(members.map((one) => peers.ask(one, "node.inventory")));
@@ -118,17 +118,13 @@ export class LossSearch {
     return true;
   }
 
-  /**
-   * Whether this is the first running node of its version. Nodes of other versions are not relied
-   * on, because they may not search for lost blocks.
-   */
+  /** Whether this is the first running node. */
   get #isResponsible(): boolean {
     const { nodes, self } = this.#options.registry;
-    const own = nodes.find(({ id }) => id === nodeOf(self));
-    const first = nodes.find(({ version, silentMs, isRemoved }) =>
-      version === own?.version && silentMs < LIMITS.nodeUnreachableMs && !isRemoved
+    const first = nodes.find(({ silentMs, isRemoved }) =>
+      silentMs < LIMITS.nodeUnreachableMs && !isRemoved
     );
-    return own !== undefined && first === own;
+    return first?.id === nodeOf(self);
   }
 
   /** A value that changes whenever blocks may have been lost in bulk. */

@@ -17,16 +17,11 @@ import { Layout, type NodeStorage, steadyCapacity } from "../blocks/placement/la
 export const HEARTBEAT_MS = 5_000;
 export const HEARTBEAT_MISSED_MS = 1.5 * HEARTBEAT_MS;
 const NODE_FULL_SHARE = 0.05; // a node is full when only this fraction of its disk is free
-/**
- * The suffix of `nodes.version` by which a node declares that it knows fair weights. A new column
- * would need a schema version that 0.2.0 cannot share.
- */
+/** The end of `nodes.version`, without which release 0.9.0 would compute another layout. */
 const FAIR_SUFFIX = " (layout 2)";
 
 export interface RegisteredNode extends NodeStorage, Contact {
   readonly version: string;
-  /** Whether the node runs 0.3.0 or an earlier release. */
-  readonly isLegacy: boolean;
   readonly freeBytes: number;
   /** The age of the node's heartbeat at the last refresh, by the database's clock. */
   readonly silentMs: number;
@@ -41,7 +36,7 @@ export interface RegistryOptions {
   readonly terms: QuorumTerms;
   readonly goneAfterMs: number;
   /** Returns the contents of this node's heartbeat. */
-  readonly describe: () => Omit<RegisteredNode, "id" | "silentMs" | "isRemoved" | "isLegacy">;
+  readonly describe: () => Omit<RegisteredNode, "id" | "silentMs" | "isRemoved">;
 }
 
 const NOW = "(extract(epoch FROM clock_timestamp()) * 1000)::bigint";
@@ -134,7 +129,6 @@ export class Registry implements Members, BlockPlacement {
     const layout = new Layout(
       staying.map((node) => ({ ...node, member: memberOf(node) })),
       terms.replicas,
-      staying.some(({ isLegacy }) => isLegacy) ? "capacity" : "fair",
     );
     if (layout.key !== this.#layout.key) this.#layout = layout;
     this.#writable = new Set(staying.filter(isWritable).map(memberOf));
@@ -255,7 +249,6 @@ function registeredNode(row: Row): RegisteredNode {
     address: String(row["address"]),
     zone: String(row["zone"]),
     version: version.replace(/ \(.*/, ""),
-    isLegacy: !version.endsWith(FAIR_SUFFIX),
     totalBytes: Number(row["total_bytes"]),
     freeBytes: Number(row["free_bytes"]),
     silentMs: Number(row["silent"]),

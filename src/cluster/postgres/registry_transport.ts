@@ -38,7 +38,7 @@ export function registryTransport(
     const request = (): Promise<Reply> =>
       inner.call(to, { kind: "node.moved", data: {} }, Math.max(POLL_MS, endMs - timers.elapsed()));
     if ((await request()).data["hasReported"] !== true) {
-      // A node before 0.6.0 writes only its regular heartbeats.
+      // The node is still starting, and is about to write its first heartbeat.
       const lateMs = timers.elapsed() + 2 * HEARTBEAT_MS;
       while (!await hasArrived(to) && timers.elapsed() < lateMs) await sleep(timers, POLL_MS);
     } else if (!await hasArrived(to)) {

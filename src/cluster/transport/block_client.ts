@@ -1,8 +1,7 @@
 /**
  * The HTTP client for calls that carry a block. `fetch` copies a byte array twice and leaves one
  * copy to the garbage collector, whereas `node:http` writes it from where it is: 0.7 ms instead of
- * 1.5 ms per MiB in Deno 2.9.6. A stream is no alternative, because `fetch` sends it in chunked
- * encoding, on which a node of release 0.3.0 hangs.
+ * 1.5 ms per MiB in Deno 2.9.6.
  */
 
 import http from "node:http";

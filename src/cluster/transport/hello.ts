@@ -31,6 +31,7 @@ export interface SelfNode {
 /** The caller's description of itself, from an authenticated but possibly replayed hello. */
 export interface Caller {
   readonly contact: Contact;
+  readonly protocols: Protocols;
   readonly bootId: string;
   readonly config: JsonObject;
 }
@@ -41,8 +42,11 @@ export interface Protocols {
   readonly newest: number;
 }
 
-/** The versions that this program supports. A node that declares no range counts as version 1. */
-export const PROTOCOLS: Protocols = { oldest: 2, newest: 2 };
+/**
+ * The versions that this program supports. A node that declares no range counts as version 1.
+ * Releases 0.2.0 to 0.9.0 all declare version 2. Version 3 only identifies a later release.
+ */
+export const PROTOCOLS: Protocols = { oldest: 2, newest: 3 };
 
 export interface Hello {
   readonly protocols: Protocols;

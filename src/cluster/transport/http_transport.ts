@@ -27,12 +27,13 @@ import {
   createHello,
   isWelcome,
   PEER_HELLO_BYTES_MAX,
+  PROTOCOLS,
   type SelfNode,
 } from "./hello.ts";
 import { decodeAnswer, encodeRequest, errorOfOutcome, readReply } from "./message_bytes.ts";
 import type { ProofKey } from "./proof_key.ts";
 import { findBytes } from "./receive.ts";
-import { incompatiblePeer, PROTOCOL_2_ROUTE } from "./rejection.ts";
+import { describeOlderNode, RELEASE_PROBE_ROUTE } from "./rejection.ts";
 import { findSeal, openSealed, seal, SEAL_HEADER } from "./seal.ts";
 import { SourceHints } from "./source_hints.ts";
 import {
@@ -134,6 +135,15 @@ export class HttpTransport implements Transport, AsyncDisposable {
     return await this.#within(address, timeoutMs, async (signal) => {
       const { id, bootId } = await abortable(this.#handshake(address), signal);
       return { id, bootId };
+    });
+  }
+
+  /** Returns whether the node is older than the previous release. Throws PeerError. */
+  isOlderNode(address: string, timeoutMs: number): Promise<boolean> {
+    return this.#within(address, timeoutMs, async (signal) => {
+      const { status, body } = await this.#fetch(address, RELEASE_PROBE_ROUTE, null, "", signal);
+      void body?.cancel().catch(() => {});
+      return status === 404;
     });
   }
 
@@ -270,6 +280,7 @@ export class HttpTransport implements Transport, AsyncDisposable {
     } catch (cause) {
       throw new PeerError("refused", `${address}: ${(cause as Error).message}`, "protocol");
     }
+    if (welcome.protocols.newest < PROTOCOLS.newest) await this.#rejectOlderNode(address);
     this.#observedAddress = welcome.seenAs;
     const { id, bootId, token, tokenMs } = welcome;
     return { id, bootId, token, endpoint: address, endsMs: startedMs + tokenMs * 3 / 4, calls: 0 };
@@ -292,9 +303,7 @@ export class HttpTransport implements Transport, AsyncDisposable {
     if (answer === undefined || answer.bodyBytes > answerBytesMax) {
       void response.body?.cancel().catch(() => {});
       const isHelloRefused = purpose === "hello" && response.status === 403;
-      if (isHelloRefused && await this.#speaksProtocol1(address, signal)) {
-        throw incompatiblePeer(address);
-      }
+      if (isHelloRefused) await this.#rejectOlderNode(address);
       throw new PeerError(
         "stranger",
         `${address} isn't a node of this cluster, or has another secret: all nodes need the same root credentials or the same ZS3_CLUSTER_SECRET`,
@@ -313,22 +322,15 @@ export class HttpTransport implements Transport, AsyncDisposable {
     return { bytes, bodyHash: opened.bodyHash };
   }
 
-  /**
-   * Probes for a node of protocol 1. The response is unauthenticated, and only selects an error
-   * text.
-   */
-  async #speaksProtocol1(address: string, signal: AbortSignal): Promise<boolean> {
-    const url = `${this.#options.scheme}://${address}${PROTOCOL_2_ROUTE}`;
-    const response = await fetch(url, { redirect: "manual", signal, client: this.#client })
-      .catch(() => undefined);
-    void response?.body?.cancel().catch(() => {});
-    return response?.status === 404;
+  async #rejectOlderNode(address: string): Promise<void> {
+    if (!await this.isOlderNode(address, PEER_HELLO_MS_MAX)) return;
+    throw new PeerError("stranger", describeOlderNode(address), "protocol");
   }
 
   async #fetch(
     address: string,
     path: string,
-    body: PostBody | ReadableStream,
+    body: PostBody | ReadableStream | null,
     head: string,
     signal: AbortSignal,
   ): Promise<Response> {
@@ -343,13 +345,13 @@ export class HttpTransport implements Transport, AsyncDisposable {
       "content-type": "application/octet-stream",
     };
     try {
-      if ("head" in body) {
+      if (body !== null && "head" in body) {
         this.#blockClient ??= new BlockClient(this.#options);
         return await this.#blockClient.post(url, headers, body, signal);
       }
       const client = this.#client;
       return await fetch(url, {
-        method: "POST",
+        method: body === null ? "GET" : "POST",
         headers,
         body,
         redirect: "manual",

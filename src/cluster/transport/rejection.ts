@@ -3,11 +3,10 @@
 import { PeerError, PeerFault } from "./transport.ts";
 
 /**
- * A route that identifies nodes of protocol 1, because only they answer a GET of it with 404. They
- * derive the cluster key differently, so they answer a hello exactly as a node with another secret
- * does. Sending a hello under their key instead would expose a MAC that is cheap to brute-force.
+ * A route that identifies the releases before 0.9.0, because only they answer a GET of it with 404.
+ * Their handshake does not differ from that of 0.9.0, or for 0.1.0 from that with another secret.
  */
-export const PROTOCOL_2_ROUTE = "/_zs3/nodes/remove";
+export const RELEASE_PROBE_ROUTE = "/_zs3/nodes/drain";
 
 const REJECTIONS: ReadonlySet<string | undefined> = new Set([
   "secret",
@@ -17,14 +16,10 @@ const REJECTIONS: ReadonlySet<string | undefined> = new Set([
   "diverged",
 ]);
 
-/** Returns the error for a node of protocol 1. */
-export function incompatiblePeer(address: string): PeerError {
-  return new PeerError(
-    "stranger",
-    `${address} runs an older version of zs3 that is incompatible with this one: ` +
-      "upgrade all remaining nodes and keep their data directories, and the cluster will resume",
-    "protocol",
-  );
+/** Describes a running node that is older than the previous release, and what to do about it. */
+export function describeOlderNode(address: string): string {
+  return `${address} runs a release before 0.9.0, and a running cluster mixes only with the ` +
+    "previous release. Upgrade all nodes to 0.9.0 first, or stop all nodes and upgrade them together";
 }
 
 /** Returns whether a call was answered by another node of the cluster than the intended one. */

@@ -7,13 +7,10 @@
 import type { RunInBackground } from "../../base/async/background.ts";
 import type { Timers } from "../../base/async/timers.ts";
 import type { KeyChange } from "../../store/quota.ts";
-import { ReadTimes } from "./read_times.ts";
 import type { UseTable } from "./use_table.ts";
 
 const ANNOUNCE_DELAY_MS = 50;
 const ANNOUNCED_MAX = 500; // the changes per announcement
-/** The most recently used keys that are reported to a node of release 0.3.0, in about 50 ms. */
-const REPORTED_KEYS_MAX = 50_000;
 
 export interface CachePeersOptions {
   readonly timers: Timers;
@@ -53,7 +50,9 @@ export class CachePeers implements Disposable {
 
   async findUses(bucket: string, keys: readonly string[]): Promise<PeerUses> {
     const answers = await this.#options.fetchPeerReads?.(bucket, keys) ?? [];
-    const times = answers.flatMap((answer) => answer ? [decodeUses(answer, keys)] : []);
+    const times = answers.flatMap((answer) =>
+      answer?.length === 8 * keys.length ? [decodeUses(answer, keys)] : []
+    );
     return {
       timesMs: keys.map((_, index) => Math.max(0, ...times.map((node) => node[index] || 0))),
       isComplete: times.length === answers.length,
@@ -74,27 +73,14 @@ export class CachePeers implements Disposable {
   }
 }
 
-/**
- * Encodes the last use of each key as a big-endian double. A node of release 0.3.0 names no keys,
- * and gets a table in its own format.
- */
-export function encodeUses(table: UseTable, keys?: readonly string[]): Uint8Array<ArrayBuffer> {
-  if (keys === undefined) {
-    const reads = new ReadTimes();
-    for (const { key, usedMs } of table.listNewest(REPORTED_KEYS_MAX)) reads.note(key, usedMs);
-    return reads.toBytes();
-  }
+/** Encodes the last use of each key as a big-endian double. */
+export function encodeUses(table: UseTable, keys: readonly string[]): Uint8Array<ArrayBuffer> {
   const view = new DataView(new ArrayBuffer(8 * keys.length));
   keys.forEach((key, index) => view.setFloat64(8 * index, table.find(key)?.usedMs ?? 0));
   return new Uint8Array(view.buffer);
 }
 
-/** Decodes the result of `encodeUses`, or the table with which a node of release 0.3.0 answers. */
 function decodeUses(bytes: Uint8Array, keys: readonly string[]): number[] {
-  if (bytes.length !== 8 * keys.length) {
-    const reads = new ReadTimes(bytes);
-    return keys.map((key) => reads.find(key));
-  }
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   return keys.map((_, index) => view.getFloat64(8 * index));
 }

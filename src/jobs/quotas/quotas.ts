@@ -177,7 +177,7 @@ export class Quotas implements QuotaTracker, AsyncDisposable {
   }
 
   /** Returns the last uses of the keys on this server, encoded for another node. */
-  readsOf(bucket: string, keys?: readonly string[]): Uint8Array<ArrayBuffer> | undefined {
+  readsOf(bucket: string, keys: readonly string[]): Uint8Array<ArrayBuffer> | undefined {
     const cache = this.#findCache(bucket);
     return cache && encodeUses(cache.table, keys);
   }

@@ -1,6 +1,6 @@
 /**
- * The format in which release 0.3.0 saves read times and exchanges them between nodes. It is a
- * fixed-size hash table, in which keys that collide share the later time.
+ * The format in which release 0.3.0 saved read times. It is a fixed-size hash table, in which keys
+ * that collide share the later time.
  */
 
 import { diskFiles } from "../../base/disk/files.ts";
@@ -13,22 +13,13 @@ export class ReadTimes {
   readonly #seconds = new Uint32Array(READ_TIME_SLOTS);
 
   /** A table of another size is ignored. */
-  constructor(bytes?: Uint8Array) {
-    if (bytes?.length === this.#seconds.byteLength) this.toBytes().set(bytes);
-  }
-
-  note(key: string, timeMs: number): void {
-    const slot = slotOf(key);
-    this.#seconds[slot] = Math.max(this.#seconds[slot] ?? 0, Math.floor(timeMs / 1000));
+  constructor(bytes: Uint8Array) {
+    if (bytes.length === this.#seconds.byteLength) new Uint8Array(this.#seconds.buffer).set(bytes);
   }
 
   /** Returns the time of the last read in milliseconds, or 0 if it is unknown. */
   find(key: string): number {
     return (this.#seconds[slotOf(key)] ?? 0) * 1000;
-  }
-
-  toBytes(): Uint8Array<ArrayBuffer> {
-    return new Uint8Array(this.#seconds.buffer);
   }
 }
 

@@ -88,10 +88,6 @@ export class UseFile implements Disposable {
     return this.#list(clause, usedMs, keyBound(key), limit);
   }
 
-  listNewest(limit: number): Use[] {
-    return this.#list("ORDER BY usedMs DESC LIMIT ?", limit);
-  }
-
   /** Lists the entries whose keys follow `after`, up to and including `last` if it is given. */
   listRange(after: string, last: string | undefined, limit: number): Use[] {
     const end = last === undefined ? Uint8Array.of(0xff) : Buffer.from(last);

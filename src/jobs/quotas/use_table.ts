@@ -43,11 +43,6 @@ export class UseTable implements Disposable {
     } while (after !== undefined);
   }
 
-  /** Lists about `limit` of the most recently used entries. A key may appear twice. */
-  listNewest(limit: number): Use[] {
-    return [...this.file.listNewest(limit), ...this.#buffer.values().filter((use) => !!use)];
-  }
-
   /** Records a use. `bytes` is the size of the key if it has no entry yet. */
   touch(key: string, bytes: number, usedMs: number): void {
     const old = this.find(key);

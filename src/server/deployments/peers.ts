@@ -4,6 +4,7 @@ import { systemClock } from "../../base/async/clock.ts";
 import { systemTimers } from "../../base/async/timers.ts";
 import { fingerprintDataDir, hasSameNodeId, openNodeId } from "../../base/disk/node_id.ts";
 import { Md5Thread } from "../../base/hashes/md5_thread.ts";
+import { keepScryptOffThread } from "../../base/hashes/scrypt.ts";
 import type { Log } from "../../base/log.ts";
 import type { Exposition } from "../../base/metrics/exposition.ts";
 import { quoteForShell } from "../../base/shell.ts";
@@ -44,6 +45,7 @@ import {
   removedNodeError,
   requireCluster,
 } from "./node_settings.ts";
+import { rejectOlderMembers } from "./older_members.ts";
 import { openContent, openListing, openOfflineNode } from "./peer_data_dir.ts";
 import { ownAddress, PeerPort, rejectRemoteBootstrap } from "./peer_port.ts";
 import {
@@ -71,6 +73,8 @@ async function open(config: Config, log: Log): Promise<Deployment> {
   const cluster = requireCluster(config);
   const dataDir = await prepareDataDir(config.dataDir);
   rejectRemoteBootstrap(config, cluster);
+  await rejectOlderMembers(config, dataDir, log);
+  keepScryptOffThread();
   await using opened = new AsyncDisposableStack();
   const content = opened.use(
     await openContent(config, log, ownAddress(config, cluster, config.port)),
@@ -376,10 +380,12 @@ async function describeNode(
 }
 
 function notReadyProblem(obstacle: string, removal?: RemovalProgress): Problem {
-  const remedy = removal?.isComplete
+  const fallback = removal?.isComplete
     ? "Switch it off"
     : "If this lasts, check that the other nodes are running and reachable";
-  return { kind: "not-ready", subject: "", message: `this node ${obstacle}`, remedy };
+  // Nothing may follow a command, or a copy of the line would not run.
+  const [, cause = obstacle, remedy = fallback] = /^(.*)\. (.*: zs3 .*)$/.exec(obstacle) ?? [];
+  return { kind: "not-ready", subject: "", message: `this node ${cause}`, remedy };
 }
 
 function exposeMembers(metrics: Exposition, node: ClusterNode, content: DiskContent): void {

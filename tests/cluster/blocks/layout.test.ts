@@ -95,16 +95,6 @@ Deno.test("layout: the key and the homes do not depend on the order of the nodes
   }
 });
 
-Deno.test("layout: capacity weights give the homes that 0.3.0 computes", () => {
-  const nodes = nodesOf("1a 2a 3b 4b 5");
-  const indexOf = (home) => nodes.findIndex(({ member }) => member === home);
-  const homes = homesOf(new Layout(nodes, 4, "capacity"), 4, HASHES.slice(0, 12));
-  assertEquals(
-    homes.map((each) => each.map(indexOf).join("")).join(" "),
-    "3402 3142 3402 3042 2403 3412 1342 2140 3402 4120 1243 3142",
-  );
-});
-
 Deno.test("layout: a capacity changes only by more than its noise", () => {
   assertEquals(steadyCapacity(undefined, 1000), 1000);
   assertEquals([990, 1015, 970, 2000, 0].map((n) => steadyCapacity(1000, n)), [

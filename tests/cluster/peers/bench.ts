@@ -222,7 +222,6 @@ export class BenchNode {
     });
     this.placement = new Placement({
       membership: this.membership,
-      upgrade: { isComplete: true },
       terms,
       rules: CLUSTER_RULES,
     });
@@ -370,7 +369,8 @@ function viewOf(index: number, stages: JsonObject): JsonObject {
     const { id, address } = contactOf(indexOf(member));
     return [id, address];
   });
-  return { self: keyOf(index), stages, addresses: Object.fromEntries(addresses) };
+  const storage = Object.fromEntries(addresses.map(([id]) => [id, { zone: "", totalBytes: 1e12 }]));
+  return { self: keyOf(index), stages, storage, addresses: Object.fromEntries(addresses) };
 }
 
 /** Copies a message as the network would. */

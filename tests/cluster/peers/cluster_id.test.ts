@@ -7,7 +7,6 @@ import { PROMISE_MS } from "../../../src/cluster/peers/consensus/promises.ts";
 import { STAGE } from "../../../src/cluster/peers/membership/stages.ts";
 import { objectName } from "../../../src/cluster/peers/records/record.ts";
 import { S3Error } from "../../../src/base/errors.ts";
-import { malformed } from "../../../src/cluster/transport/message_fields.ts";
 import { PeerError } from "../../../src/cluster/transport/transport.ts";
 import { firstSeeds, seedsToRun, USES_FIXED_SEEDS } from "../../support/random_work.ts";
 import { SeededRandom } from "../../support/seed.ts";
@@ -493,20 +492,15 @@ for (const id of ["its", "a new"]) {
   });
 }
 
-Deno.test("a used node sends no view to an unknown node of an earlier release", async () => {
+Deno.test("the view of a release before 0.9.0 is refused, and changes nothing", async () => {
   await using bench = await openClusters([1, 1]);
   await fill(bench, 0);
-  const kinds = new Set();
-  bench.gate = (_from, _to, { kind }) => {
-    kinds.add(kind);
-    throw malformed("the member that sends it");
-  };
-  bench.node(0).discovered(contactOf(1).address);
+  const saved = bench.content(0).records.getValue("cluster.view");
+  bench.gate = (from, _to, { data }) => void (from === 1 && delete data.schema);
+  bench.node(1).discovered(contactOf(0).address);
   await bench.sleep(30_000);
-  assertEquals([...kinds], ["cluster.probe"]);
-  assertEquals(bench.faults.map(({ message }) => /before 0\.7\.0.*Upgrade it/.test(message)), [
-    true,
-  ]);
+  assertEquals(bench.content(0).records.getValue("cluster.view"), saved);
+  assertEquals(bench.faults.map(({ message }) => message.includes("before 0.9.0")), [true]);
   bench.gate = () => undefined;
   await bench.sleep(15_000);
   assertOneCluster(bench, [0, 1]);

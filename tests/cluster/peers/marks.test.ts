@@ -36,7 +36,7 @@ Deno.test("marks: a rollback stays visible after the count has caught up, and re
   for (let start = 0; start < 2 * RUNS_REMEMBERED_MAX; start++) {
     assertEquals(findLoss(await run(disk)), undefined);
   }
-  assert(!witness.compare(keyOf(1), keyOf(0), {}).isOutdated, "a view of an earlier release");
+  assert(!witness.compare(keyOf(1), keyOf(0), {}).isOutdated, "a view without marks");
   for (const view of [{ marks: 1 }, { marks: [{ run: "x" }] }, { seenMark: null }]) {
     assertThrows(() => witness.compare(keyOf(1), keyOf(0), view), PeerFault);
   }

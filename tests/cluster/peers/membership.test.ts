@@ -67,7 +67,9 @@ function addresses(count: number): JsonObject {
 }
 
 function viewOf(index: number, stages: JsonObject, more: JsonObject = {}): JsonObject {
-  return { as: keyOf(index), stages, addresses: {}, ...more };
+  const cluster = { id: "cluster", phase: "used", earlierNodes: [] };
+  const storage = { zone: "", totalBytes: 1e12 };
+  return { as: keyOf(index), stages, cluster, storage, addresses: {}, ...more };
 }
 
 Deno.test("membership: a late rejection of the previous incarnation is ignored", async () => {
@@ -94,6 +96,7 @@ Deno.test("membership: a late rejection of the previous incarnation is ignored",
 
 Deno.test("membership: a late view that evicts the previous incarnation is ignored", async () => {
   const other = new World().with([STAGE.settled, STAGE.settled]);
+  other.measureStorage();
   await other.views.take(
     contactOf(1),
     viewOf(1, { [keyOf(0)]: STAGE.leaving, [keyOf(1)]: STAGE.settled }),
@@ -114,6 +117,8 @@ Deno.test("membership: a malformed view raises PeerFault and changes nothing", a
     { ...good, as: "x" },
     { ...good, as: keyOf(2) },
     { ...good, as: null },
+    { ...good, cluster: null },
+    { ...good, storage: null },
     { ...good, stages: [] },
     { ...good, stages: { x: 1 } },
     { ...good, stages: { [keyOf(1)]: 0 } },

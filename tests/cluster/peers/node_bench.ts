@@ -92,6 +92,7 @@ export class NodeBench implements AsyncDisposable {
       random: new SeededRandom(index),
       terms: { replicas: 3, writeQuorum: 2, readQuorum: 2 },
       bootstrap: index === 0 ? [] : [contactOf(0).address],
+      describeStorage: () => ({ zone: "", totalBytes: 1e12 }),
       discoveryMs: 0,
       gossipIntervalMs: 1_000,
       gcGraceMs: 600_000,

@@ -7,6 +7,7 @@ import { DISK_FULL } from "../../../src/base/disk/outages.ts";
 import { RELAY_KIND } from "../../../src/cluster/members/relay.ts";
 import { nearest } from "../../../src/cluster/dht/distance.ts";
 import { placeOf } from "../../../src/cluster/peers/placement.ts";
+import { objectName } from "../../../src/cluster/peers/records/record.ts";
 import { STAGE } from "../../../src/cluster/peers/membership/stages.ts";
 import { PeerError, PeerFault } from "../../../src/cluster/transport/transport.ts";
 import { livenessProbe } from "../../../src/cluster/peers/membership/failure_detector.ts";
@@ -216,23 +217,31 @@ for (
   });
 }
 
-Deno.test("upgrade: a majority suffices only after the last node has been upgraded", async () => {
-  await using bench = await NodeBench.open(5);
-  const spares = () => bench.nodes.slice(0, 4).map(({ spareVoters }) => spareVoters);
-  assertEquals(spares(), [2, 2, 2, 2]);
-  bench.gate = async (from, to, message) => {
-    if (from === 4) delete message.data.usesMajorities;
-    if (to !== 4 || message.kind !== "cluster.view") return;
-    const { data } = await bench.node(4).handle(contactOf(from), message);
-    return { data: { ...data, usesMajorities: undefined } };
+Deno.test("upgrade: a write that 0.5.0 left on two of five nodes is not lost", async () => {
+  await using bench = await NodeBench.open(5, { goneAfterMs: 900_000 });
+  const stop = async (...indexes) => {
+    for (const index of indexes) await bench.drive(bench.node(index)[Symbol.asyncDispose]());
   };
-  await bench.sleep(3_000);
-  assertEquals(spares(), [1, 1, 1, 1]);
-  // The writes of the earlier release may be on the last node and only one other.
-  dropCalls(bench, (_, to, kind) => to === 4 && kind === "record.changes");
-  await bench.sleep(3_000);
-  assertEquals(spares(), [1, 1, 1, 1]);
-  dropCalls(bench, () => false);
-  await bench.sleep(3_000);
-  assertEquals(spares(), [2, 2, 2, 2]);
+  const startMajority = async () => {
+    for (const index of [0, 1, 2]) await bench.start(index);
+    await bench.sleep(10_000);
+  };
+  await bench.createBucket(0);
+  await bench.put(0, "key", "value");
+  await stop(0, 1, 2, 3, 4);
+  const written = { ...bench.content(0).records.find(objectName("bucket", "key")), key: "rare" };
+  for (const [index, { records }] of bench.contents.entries()) {
+    const { cluster: _, ...released } = records.getValue("cluster.view");
+    await bench.drive(records.setValue("cluster.view", released));
+    if (index >= 3) await bench.drive(records.apply([written]));
+  }
+  await startMajority();
+  await stop(0, 1, 2);
+  await startMajority();
+  assertMatch(bench.node(0).obstacle, /is waiting for every node/);
+  for (const index of [3, 4]) await bench.start(index);
+  await bench.ready();
+  await stop(0, 1, 2, 3, 4);
+  await startMajority();
+  assertEquals(await bench.get(0, "rare"), "value");
 });

@@ -19,17 +19,15 @@ function placementOf(
   stages: readonly Stage[],
   terms = TERMS,
   storage = new MemberStorage(),
-  isComplete = false,
 ) {
   const byMember = new Map(stages.map((stage, index) => [keyOf(index), stage]));
-  return placementAmong(byMember, terms, storage, isComplete);
+  return placementAmong(byMember, terms, storage);
 }
 
 function placementAmong(
   stages: Map<MemberKey, Stage>,
   terms,
   storage: MemberStorage,
-  isComplete = false,
 ): Placement {
   const removals = new Removals(systemTimers);
   const membership = {
@@ -40,7 +38,7 @@ function placementAmong(
     epoch: 0,
     isSettled: true,
   };
-  return new Placement({ membership, upgrade: { isComplete }, terms, rules: CLUSTER_RULES });
+  return new Placement({ membership, terms, rules: CLUSTER_RULES });
 }
 
 function storageOf(members: readonly MemberKey[], report): MemberStorage {
@@ -79,19 +77,11 @@ Deno.test("placement: every read quorum intersects the write quorum of any compa
             : random.pick([STAGE.known, STAGE.unvoted, STAGE.cleared, STAGE.gone]),
         );
       }
-      const name = { bucket: "b", key: `${round}` };
-      const [readers] = placementOf(reader, terms).readQuorums(name);
-      const isUpgraded = random.oneIn(2);
-      const storage = storageOf(keysOf(count), () => isUpgraded ? DISK : "legacy");
-      const writers = placementOf(writer, terms, storage).writeQuorums(name).at(-1);
-      const what = JSON.stringify({ terms, reader, writer, readers, writers });
-      for (const member of writers.members) assert(readers.members.includes(member), what);
-      assert(writers.needed + readers.needed > readers.members.length, what);
-      assert(readers.needed <= readers.members.length, what);
-      assert(writers.needed <= writers.members.length, what);
+      const what = JSON.stringify({ terms, reader, writer });
       // The members that a majority misses are never enough for a write.
-      const majority = placementOf(reader, terms, storage, true).allReaders();
-      const half = placementOf(writer, terms, storage, true).writers();
+      const majority = placementOf(reader, terms).allReaders();
+      const half = placementOf(writer, terms).writers();
+      for (const { members, needed } of [majority, half]) assert(needed <= members.length, what);
       const shared = countIn(half, new Set(majority.members));
       const missed = Math.min(shared, majority.members.length - majority.needed);
       assert(half.members.length - shared + missed < half.needed, what);
@@ -100,7 +90,7 @@ Deno.test("placement: every read quorum intersects the write quorum of any compa
   });
 });
 
-Deno.test("placement: records and legacy blocks are on the nearest eligible members", async () => {
+Deno.test("placement: jobs belong to the nearest eligible members", async () => {
   await withSeed(import.meta.url, (random) => {
     for (let round = 0; round < 500; round++) {
       const members = membersOf(random, 1 + random.below(12));
@@ -111,27 +101,21 @@ Deno.test("placement: records and legacy blocks are on the nearest eligible memb
       const nearestIn = (...wanted: Stage[]) =>
         members.filter((key) => wanted.includes(stages.get(key)))
           .sort((a, b) => distanceOf(a) < distanceOf(b) ? -1 : 1);
-      const placement = placementAmong(stages, TERMS, storageOf(members, () => "legacy"));
+      const placement = placementAmong(stages, TERMS, new MemberStorage());
       const staying = [STAGE.voting, STAGE.synced, STAGE.settled];
-      assertEquals(placement.holders(place), nearestIn(...staying).slice(0, 3));
-      assertEquals(placement.spares(place), nearestIn(...staying).slice(3));
-      const voters = nearestIn(...staying, STAGE.leaving);
-      assertEquals(placement.writeQuorums(name).at(-1).members, voters.slice(0, 3));
+      assertEquals(placement.owners(place), nearestIn(...staying));
     }
     return Promise.resolve();
   });
 });
 
-Deno.test("placement: blocks follow the layout once the last member is upgraded", () => {
+Deno.test("placement: blocks follow the reported zones and capacities, and jobs do not", () => {
   const members = membersOf(new SeededRandom(1), 6);
-  const storage = storageOf(members, (index) => index === 5 ? "legacy" : DISK);
+  const storage = storageOf(members, () => DISK);
   const stages = new Map(members.map((key) => [key, STAGE.settled]));
   const placement = placementAmong(stages, TERMS, storage);
   const places = membersOf(new SeededRandom(2), 50).map(nodeOf);
-  const epochs = [placement.epoch];
-  for (const place of places) {
-    assertEquals(placement.homes(place), placement.owners(place).slice(0, 3));
-  }
+  const epochs = [];
   const owners = places.map((place) => placement.owners(place));
 
   for (const last of [DISK, { ...DISK, totalBytes: 2e12 }, { zone: "a", totalBytes: 2e12 }]) {
@@ -143,32 +127,17 @@ Deno.test("placement: blocks follow the layout once the last member is upgraded"
     }
     epochs.push(placement.epoch);
   }
-  assertEquals(new Set(epochs).size, 4);
+  assertEquals(new Set(epochs).size, 3);
   assertEquals(places.map((place) => placement.owners(place)), owners);
 });
 
-Deno.test("placement: a joining member that has not reported does not undo the switch", () => {
+Deno.test("placement: a joining member that has not reported moves no block", () => {
   const settled = Array(4).fill(STAGE.settled);
   const storage = storageOf(keysOf(4), () => DISK);
   assertEquals(
     placementOf([...settled, STAGE.voting], TERMS, storage).epoch,
     placementOf(settled, TERMS, storage).epoch,
   );
-});
-
-Deno.test("placement: two replicas use two of three nodes for records, after the upgrade", () => {
-  const terms = { replicas: 2, writeQuorum: 2, readQuorum: 1 };
-  const storage = storageOf(keysOf(4), (index) => index === 3 ? "legacy" : DISK);
-  const placement = placementOf(Array(4).fill(STAGE.settled), terms, storage);
-  const name = { bucket: "b", key: "k" };
-  const place = placeOf(name);
-  const nearest = placement.owners(place).slice(0, 3);
-  // A legacy node reads from either of the two nearest members.
-  assertEquals(placement.writeQuorums(name).at(-1), { members: nearest.slice(0, 2), needed: 2 });
-  assertEquals(placement.readQuorums(name)[0], { members: nearest, needed: 2 });
-  storage.set(nodeOf(keyOf(3)), DISK);
-  assertEquals(placement.writeQuorums(name).at(-1), { members: nearest, needed: 2 });
-  assertEquals([nearest.length, placement.homes(place).length], [3, 2]);
 });
 
 Deno.test("placement: the number of failures survived is what the quorums allow", () => {
@@ -178,7 +147,7 @@ Deno.test("placement: the number of failures survived is what the quorums allow"
       for (let writeQuorum = 1; writeQuorum <= replicas; writeQuorum++) {
         for (let readQuorum = replicas - writeQuorum + 1; readQuorum <= replicas; readQuorum++) {
           const terms = { replicas, writeQuorum, readQuorum };
-          const { needed } = placementOf(Array(nodes).fill(STAGE.settled), terms, storage, true)
+          const { needed } = placementOf(Array(nodes).fill(STAGE.settled), terms, storage)
             .quorum("writes");
           const what = JSON.stringify({ nodes, terms });
           assertEquals(

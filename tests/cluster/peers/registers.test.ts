@@ -173,7 +173,6 @@ Deno.test("registers: nodes that lack a bucket, or know an earlier deletion, acc
   await bench.drive(bench.node(1).records.apply([deletion]));
   await rewrite();
   for (const { records } of bench.nodes) assertEquals(records.find(held)?.isDeleted, false);
-  assertEquals(bench.received(1, "record.write").map(({ data }) => data.unchecked), [true]);
 });
 
 Deno.test("registers: an unconfirmed report of a deleted bucket deletes no object", async () => {

@@ -12,13 +12,14 @@ const IDS = ["a", "b"].map((digit) => digit.repeat(40));
 const [OTHER, SELF] = IDS.map((id) => memberKey(id, 1));
 const GONE_AFTER_MS = 1000;
 
-/** Returns the loss search of the second of two nodes. The first one holds all blocks. */
-function open(blocks, otherVersion = "0.4.0") {
+/** Returns the loss search of the first of two nodes. The other one holds all blocks. */
+function open(blocks) {
   const hashes = Array.from({ length: blocks }, (_, n) => n.toString(16).padStart(64, "0"));
   const world = { hashes, held: new Set(hashes), isUp: true, nowMs: 0, reads: 0 };
   const others = () => [OTHER];
-  const nodes = [otherVersion, "0.5.0"].map((version, n) => ({ id: IDS[n], version, silentMs: 0 }));
-  const liveOthers = () => nodes[0].silentMs === 0 ? [OTHER] : [];
+  const nodes = [IDS[1], IDS[0]].map((id) => ({ id, silentMs: 0 }));
+  const [, other] = nodes;
+  const liveOthers = () => other.silentMs === 0 ? [OTHER] : [];
   const lossSearch = new LossSearch({
     registry: { self: SELF, nodes, liveOthers, registeredOthers: others, homes: others },
     references: {
@@ -62,7 +63,7 @@ Deno.test("loss search: the blocks of an unreachable node are lost only after --
   const { lossSearch, world, nodes } = open(3);
   for (const [isUp, nowMs, lost] of [[false, 0, 0], [false, GONE_AFTER_MS, 3], [true, 2000, 0]]) {
     Object.assign(world, { isUp, nowMs });
-    nodes[0].silentMs = isUp ? 0 : Infinity;
+    nodes[1].silentMs = isUp ? 0 : Infinity;
     await lossSearch.round();
     assertEquals(lossSearch.lost.size, lost);
   }
@@ -75,13 +76,14 @@ Deno.test("loss search: the blocks of an unreachable node with a heartbeat are n
     await lossSearch.round();
     assertEquals(lossSearch.lost.size, 0);
   }
-  nodes[0].silentMs = Infinity;
+  nodes[1].silentMs = Infinity;
   await lossSearch.round();
   assertEquals(lossSearch.lost.size, 3);
 });
 
 Deno.test("loss search: the next node takes over when the first one stops", async () => {
-  const { lossSearch, world, nodes } = open(3, "0.5.0");
+  const { lossSearch, world, nodes } = open(3);
+  nodes.reverse();
   await lossSearch.round();
   assertEquals(world.reads, 0);
   nodes[0].silentMs = Infinity;

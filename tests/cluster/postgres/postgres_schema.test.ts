@@ -82,7 +82,7 @@ if (url !== undefined) {
       await assertRejects(
         () => prepareSchema(database, AFTER_NEXT),
         Error,
-        "the server at 127.0.0.1:9000 is more than one version older: upgrade it to the intermediate version",
+        "a running cluster mixes only with the previous release",
       );
     }
     await database.read(bindQuery(statement("DELETE FROM nodes")));

@@ -388,7 +388,12 @@ Deno.test("checkCaller receives the caller's description and can refuse it", asy
   );
   assertEquals(error.code, "duplicateId");
   const { contact, self: { bootId } } = a;
-  assertEquals(callers, [{ contact, bootId, config: { replicas: 3 } }]);
+  assertEquals(callers, [{
+    contact,
+    protocols: { oldest: 2, newest: 3 },
+    bootId,
+    config: { replicas: 3 },
+  }]);
 });
 
 Deno.test("disposal aborts the calls in flight and rejects later ones immediately", async () => {

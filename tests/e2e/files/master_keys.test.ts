@@ -8,6 +8,7 @@ import { overwriteKeepingTime } from "../../support/copies/mirrored_folder.ts";
 import { clientOf } from "../../support/copies/whole_server.ts";
 import { findFreePorts } from "../../support/programs/free_ports.ts";
 import { Program, runProgram } from "../../support/programs/program.ts";
+import { LAST_RELEASE } from "../../support/releases/last_release.ts";
 import { findRelease } from "../../support/releases/releases.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
@@ -16,7 +17,7 @@ const KEYS = { accessKeyId: "minioadmin", secretAccessKey: "minioadmin" };
 const SSE = "x-amz-server-side-encryption";
 const KEY_ID = `${SSE}-aws-kms-key-id`;
 const database = await openTestDatabase();
-const previous = await findRelease("dafe2c2a");
+const previous = await findRelease(LAST_RELEASE.commit);
 
 /** Opens up to three servers with fixed ports and directories. */
 async function openServers(flagsOf: (index: number, port: number, dir: string) => string[]) {
@@ -219,7 +220,7 @@ for (const kind of ["peers", "postgres"]) {
 }
 
 Deno.test(
-  "a key that nodes of 0.8.0 cannot confirm is not used",
+  "a key that a node of the last release lacks is not used",
   { ignore: !previous },
   async () => {
     await using cluster = await openCluster("peers");
@@ -228,7 +229,7 @@ Deno.test(
     await cluster.restart(0, ["new", "old", "older"]);
     assertEquals(await cluster.put(0, "b"), "old");
     const { code, output } = await cluster.run(0, "rekey", "old");
-    assert(code === 1 && output.includes("runs a release before 0.9.0"), output);
+    assert(code === 1 && output.includes("lacks it"), output);
     assertEquals((await cluster.client(1).must("GET", "/photos/b")).text, "b");
   },
 );

@@ -1,4 +1,4 @@
-/** Tests that a cache keeps its order of eviction while a cluster of 0.3.0 is upgraded. */
+/** Tests that a cache keeps its order of eviction when a cluster of 0.3.0 is upgraded. */
 
 import { assertEquals } from "@std/assert";
 import { findFreePorts } from "../../support/programs/free_ports.ts";
@@ -18,25 +18,23 @@ async function nextSecond() {
   await until(() => Math.floor(Date.now() / 1000) > second, "the next second");
 }
 
-Deno.test("reads on 0.3.0 and on this release protect an object on both", {
+Deno.test("the reads that 0.3.0 has saved protect an object after the upgrade", {
   ignore: released === undefined,
 }, async () => {
   await using temp = await TempDir.make();
-  const [port, environment] = [findFreePorts(2), { ZS3_CLUSTER_SECRET: crypto.randomUUID() }];
-  const start = (index: number, main?: string) =>
+  const [port, environment] = [findFreePorts(1), { ZS3_CLUSTER_SECRET: crypto.randomUUID() }];
+  const start = (main?: string) =>
     Program.start({
       main,
       environment,
-      dataDir: `${temp.path}/${index}`,
+      dataDir: temp.path,
       flags: [
         ...["--distributed", "--discovery=off", "--buckets=cache:size=1M:evict"],
-        ...[`--port=${port + index}`, ...index === 0 ? [] : [`--bootstrap=127.0.0.1:${port}`]],
+        `--port=${port}`,
       ],
     });
-  await using oldNode = await start(0, released);
-  await using newNode = await start(1);
+  await using oldNode = await start(released);
   using old = new ObjectClient(oldNode, { maxAttempts: 8 });
-  using current = new ObjectClient(newNode, { maxAttempts: 8 });
   const read = async (client, key) => {
     await nextSecond();
     assertEquals((await client.get("cache", key)).length, BODY.length);
@@ -44,16 +42,11 @@ Deno.test("reads on 0.3.0 and on this release protect an object on both", {
 
   assertEquals(await old.put("cache", "first", "x"), "ok"); // The old node now tracks reads.
   await old.delete("cache", "first");
-  for (const key of "abc") assertEquals(await current.put("cache", key, BODY), "ok");
-  await read(old, "a");
-  assertEquals(await current.put("cache", "d", BODY), "ok");
-  assertEquals(await current.list("cache"), ["a", "c", "d"]);
-
-  await read(current, "c");
+  for (const key of "acd") assertEquals(await old.put("cache", key, BODY), "ok");
   await read(old, "d");
   await read(old, "a");
   await oldNode.stop();
-  await using upgradedNode = await start(0);
+  await using upgradedNode = await start();
   using upgraded = new ObjectClient(upgradedNode, { maxAttempts: 8 });
   assertEquals(await upgraded.put("cache", "e", BODY), "ok");
   assertEquals(await upgraded.list("cache"), ["a", "d", "e"]);

@@ -13,26 +13,14 @@ import { AwsClient } from "../../support/clients/aws_client.ts";
 import { describeServer } from "../../support/releases/describe_server.ts";
 import { unpack } from "../../support/releases/fixtures.ts";
 import { findFreePorts } from "../../support/programs/free_ports.ts";
-import {
-  assertOldNodeHonorsMinioUsers,
-  assertOldNodeRefusesEncryptedPart,
-} from "../../support/releases/mixed_versions.ts";
 import { emptyDatabase, openTestDatabase, sql } from "../../support/cluster/postgres.ts";
 import { Program, runProgram } from "../../support/programs/program.ts";
-import { isTestedRelease } from "../../support/releases/last_release.ts";
+import { LAST_RELEASE } from "../../support/releases/last_release.ts";
 import { findRelease } from "../../support/releases/releases.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 
 const url = await openTestDatabase() ?? "";
-const releases = {
-  "f50f774": await findRelease("f50f774"),
-  "0.3.0": await findRelease("08be8c23"),
-  "0.4.0": await findRelease("323d37fe"),
-  "0.5.0": await findRelease("19cf3e73"),
-  "0.6.0": await findRelease("fa7876f3"),
-  "0.7.0": await findRelease("89bd82df"),
-  "0.8.0": await findRelease("dafe2c2a"),
-};
+const main = await findRelease(LAST_RELEASE.commit);
 const environment = {
   ZS3_INDEX: url,
   ZS3_ENCRYPTION_KEYS: `fixture:${new Uint8Array(32).fill(1).toBase64()}`,
@@ -63,14 +51,9 @@ Deno.test(
   },
 );
 
-for (const [release, main] of Object.entries(releases)) {
-  if (!isTestedRelease(release)) continue;
-  Deno.test(`${release} and this version serve one database side by side`, {
-    ignore: url === "" || main === undefined,
-  }, () => runSideBySide(release, main));
-}
-
-async function runSideBySide(release: string, main: string): Promise<void> {
+Deno.test("the last release and this one serve one database side by side", {
+  ignore: url === "" || main === undefined,
+}, async () => {
   await emptyDatabase(url);
   await using temp = await TempDir.make();
   const port = `--port=${findFreePorts(1)}`;
@@ -110,10 +93,6 @@ async function runSideBySide(release: string, main: string): Promise<void> {
   const described = await describeServer(newClient);
   assertEquals([described.shared.versions.length, described.shared.markers.length], [18, 2]);
   assertEquals(await describeServer(oldClient), described);
-  if (release === "f50f774") {
-    await assertOldNodeRefusesEncryptedPart(oldClient, newClient, Bucket);
-    await assertOldNodeHonorsMinioUsers(older, newer, Bucket);
-  }
 
   // The operator's shell still has the variables with which the nodes were started.
   const run = (...words: string[]) =>
@@ -124,4 +103,4 @@ async function runSideBySide(release: string, main: string): Promise<void> {
   assertEquals([removal.code, removal.stderr], [0, ""]);
   assertEquals((await sql(url, "SELECT 1 FROM nodes WHERE is_removed")).length, 1);
   for (const { stderr } of [newer, older]) assertEquals(/ fault: /.test(stderr), false, stderr);
-}
+});

@@ -117,18 +117,13 @@ async function auditNodes(check: Check): Promise<string[]> {
     members.map((member) => auditNode(check, member, members.filter((one) => one !== member))),
   );
   return others.flatMap(({ address }, index) => {
-    const faults = results[index];
-    if (faults === undefined) {
-      checked.push(
-        `${address} runs a release before 0.5.0, so its disks and links were not tested, ` +
-          "and only a sample of its files can be checked",
-      );
-    } else if (faults.length === 0) {
+    const faults = results[index] ?? [];
+    if (faults.length === 0) {
       checked.push(
         `${address} tested its disks, listed all its block files, and reached the remaining nodes`,
       );
     }
-    return (faults ?? []).map((fault) => `${address} ${fault}`);
+    return faults.map((fault) => `${address} ${fault}`);
   });
 }
 

@@ -6,7 +6,6 @@ import { S3Error } from "../../../base/errors.ts";
 import type { JsonObject } from "../../../base/json.ts";
 import type { MemberKey, Members } from "../../members/member.ts";
 import type { Peers } from "../../members/peers.ts";
-import { PeerError } from "../../transport/transport.ts";
 import type { BlockExchange } from "../exchange/block_exchange.ts";
 import { BLOCK_CALL_MS } from "../exchange/block_search.ts";
 
@@ -40,27 +39,22 @@ export class HashSample {
 }
 
 /**
- * Makes the member audit its disks and its links to `members`, and returns the faults. Returns
- * undefined for a node of 0.4.0 or earlier, which has no audit. Throws PeerError.
+ * Makes the member audit its disks and its links to `members`, and returns the faults. Throws
+ * PeerError.
  */
 export async function auditNode(
   options: EvidenceOptions,
   member: MemberKey,
   members: readonly MemberKey[],
-): Promise<string[] | undefined> {
+): Promise<string[]> {
   const { timers, random, signal } = options;
   const data = { id: random.bytes(16).toHex(), members: [...members] };
-  try {
-    for (const endMs = timers.elapsed() + AUDIT_MS_MAX; timers.elapsed() < endMs;) {
-      const { faults } = await call(options, member, "block.audit", data);
-      if (Array.isArray(faults)) return faults.map(String);
-      await sleep(timers, AUDIT_POLL_MS, signal);
-    }
-    return ["did not finish the check of its disks in time"];
-  } catch (error) {
-    if (error instanceof PeerError && error.code === "unknownKind") return undefined;
-    throw error;
+  for (const endMs = timers.elapsed() + AUDIT_MS_MAX; timers.elapsed() < endMs;) {
+    const { faults } = await call(options, member, "block.audit", data);
+    if (Array.isArray(faults)) return faults.map(String);
+    await sleep(timers, AUDIT_POLL_MS, signal);
   }
+  return ["did not finish the check of its disks in time"];
 }
 
 /**

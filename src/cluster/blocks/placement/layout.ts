@@ -19,12 +19,6 @@ export interface StorageNode extends NodeStorage {
   readonly member: MemberKey;
 }
 
-/**
- * The weights of the nodes. "fair" gives each node its share. "capacity" is what 0.3.0 and earlier
- * use with PostgreSQL.
- */
-export type Weighting = "fair" | "capacity";
-
 type RankedNode = WeightedNode & { readonly member: MemberKey };
 
 /** The assignment of all blocks to one set of nodes. */
@@ -33,16 +27,15 @@ export class Layout {
   readonly key: string;
   readonly #nodes: readonly StorageNode[];
   readonly #replicas: number;
-  readonly #weighting: Weighting;
   /** The weights are computed on first use, because most layouts are only compared by key. */
   #weighted: readonly RankedNode[] | undefined;
 
-  constructor(nodes: readonly StorageNode[], replicas: number, weighting: Weighting = "fair") {
+  constructor(nodes: readonly StorageNode[], replicas: number) {
     this.#nodes = nodes.toSorted((a, b) => a.member < b.member ? -1 : 1);
     this.#replicas = replicas;
-    this.#weighting = weighting;
     const described = this.#nodes.map(({ member, zone, totalBytes }) => [member, zone, totalBytes]);
-    this.key = JSON.stringify([weighting, replicas, described]);
+    // Nodes compare their keys, so the format is part of the peer protocol.
+    this.key = JSON.stringify(["fair", replicas, described]);
   }
 
   /**
@@ -62,7 +55,6 @@ export class Layout {
       zone: zone === "" ? member : zone,
       weight: Math.max(1, totalBytes),
     }));
-    if (this.#weighting === "capacity") return nodes;
     const weights = findFairWeights(nodes, this.#replicas);
     return nodes.map((node, index) => ({ ...node, weight: weights[index] ?? node.weight }));
   }

@@ -165,7 +165,7 @@ async function dropSurplus(
   epoch: BlockPlacement["epoch"],
 ): Promise<void> {
   const { placement, timers, gcGraceMs, changed } = visit;
-  // Nodes of 0.3.0 and earlier retain a surplus copy only for the duration of its lease.
+  // The deletions must end well before the leases of the homes do.
   const endMs = timers.elapsed() + gcGraceMs / 2;
   const unconfirmed = await probe(visit, redundant, "lease");
   for (const { hash } of redundant) {

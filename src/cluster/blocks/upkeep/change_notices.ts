@@ -8,9 +8,8 @@
 import type { JsonObject } from "../../../base/json.ts";
 import { isMemberKey, type MemberKey, type Members } from "../../members/member.ts";
 import { type Peers, WRITE_CALL_MS } from "../../members/peers.ts";
-import { ignoreUnavailable } from "../../members/unavailable.ts";
+import { succeeds } from "../../members/unavailable.ts";
 import { decodeHashes, malformed } from "../../transport/message_fields.ts";
-import { PeerError } from "../../transport/transport.ts";
 import type { BlockStore } from "../block.ts";
 import type { Upkeep } from "./upkeep.ts";
 
@@ -129,14 +128,8 @@ export class ChangeNotices {
     for (const hash of hashes) if (blocks.has(hash)) upkeep.noteChange(hash);
   }
 
-  async #send(member: MemberKey, data: JsonObject): Promise<boolean> {
-    try {
-      await this.#options.peers.call(member, { kind: "block.changed", data }, WRITE_CALL_MS);
-      return true;
-    } catch (error) {
-      ignoreUnavailable(error);
-      // Nodes of 0.3.0 and earlier need no notice, because they scan every minute.
-      return error instanceof PeerError && error.code === "unknownKind";
-    }
+  #send(member: MemberKey, data: JsonObject): Promise<boolean> {
+    const message = { kind: "block.changed", data };
+    return succeeds(this.#options.peers.call(member, message, WRITE_CALL_MS));
   }
 }

@@ -195,9 +195,9 @@ export class Quorum {
   }
 
   /** Counts the holders of the newest version in the first write quorum that may lack it. */
-  #confirm({ name, holders }: Answer): { confirmed: number; needed: number } {
+  #confirm({ holders }: Answer): { confirmed: number; needed: number } {
     const { placement } = this.#options;
-    const quorum = placement.writeQuorums(name).find((one) => countIn(one, holders) < one.needed) ??
+    const quorum = placement.writeQuorums().find((one) => countIn(one, holders) < one.needed) ??
       placement.writers();
     return { confirmed: countIn(quorum, holders), needed: quorum.needed };
   }
@@ -208,8 +208,7 @@ export class Quorum {
    */
   #write(write: QuorumWrite): Promise<MemberKey[]> {
     const { membership, placement, peers, replica, timers } = this.#options;
-    const [name] = write.records;
-    if (name === undefined) throw new RangeError("nothing to write");
+    if (write.records.length === 0) throw new RangeError("nothing to write");
     const message = writeMessage(write);
     const { self } = membership;
     // A request may outlast the blank cluster in which it began.
@@ -224,7 +223,7 @@ export class Quorum {
       // The quorum is recomputed after each response, because the membership may have changed.
       const checkQuorum = () => {
         const own = write.isForAll === true ? placement.allReaders() : placement.writers();
-        const unmet = [own, ...placement.writeQuorums(name)]
+        const unmet = [own, ...placement.writeQuorums()]
           .filter((one) => countIn(one, acked) < one.needed);
         // A full node may repair without its own copy, which only a future voter would pull.
         const isExcused = write.holders !== undefined && full.has(self) &&
@@ -271,8 +270,7 @@ export class Quorum {
 function writeMessage({ records, bucket }: ReplicaWrite): Message {
   const data = {
     records: records.map(encodeRecord),
-    // Without `unchecked`, releases before 0.6.0 take a bucket that they lack for a deleted one.
-    ...(bucket === undefined ? { unchecked: true } : { bucket: encodeRecord(bucket) }),
+    ...(bucket && { bucket: encodeRecord(bucket) }),
   };
   return { kind: "record.write", data };
 }

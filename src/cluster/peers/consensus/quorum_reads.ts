@@ -112,7 +112,7 @@ export class QuorumReads {
     return {
       name,
       ballot,
-      quorums: [...placement.readQuorums(name), ...writers],
+      quorums: [...placement.readQuorums(), ...writers],
       stamps: new Map(),
       calls: new Map(),
       newest: undefined,

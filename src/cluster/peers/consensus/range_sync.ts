@@ -226,7 +226,7 @@ export class RangeSync {
 
   async #push(member: MemberKey, records: readonly ClusterRecord[]): Promise<void> {
     for (const batch of batchRecords(records)) {
-      const data = { records: batch.map(encodeRecord), unchecked: true, copies: true };
+      const data = { records: batch.map(encodeRecord), copies: true };
       await this.#options.peers.call(member, { kind: "record.write", data }, SYNC_CALL_MS);
     }
   }

@@ -55,8 +55,6 @@ export interface Decision<Answer> {
   readonly bucket?: ClusterRecord;
   /** Whether to wait for enough members to intersect the quorum of every later write. */
   readonly isForAll?: boolean;
-  /** Whether to decide again after a preemption, even if this attempt was chosen. */
-  readonly mustRepeat?: boolean;
   readonly answer: Answer;
 }
 
@@ -85,8 +83,6 @@ export type Decide<Answer> = (
 
 export interface Change<Answer> {
   readonly answer: Answer;
-  /** The ballot of the last attempt. The answer may come from an earlier attempt. */
-  readonly ballot: Timestamp;
   /** The other members that accepted the change. */
   readonly holders: readonly MemberKey[];
 }
@@ -126,7 +122,7 @@ export class Registers {
       const endMs = timers.elapsed() + PROPOSAL_MS_MAX / 2;
       return propose(
         this.#options,
-        async (ballot) => ({ ...await this.#attempt(name, others, decide, ballot, sent), ballot }),
+        (ballot) => this.#attempt(name, others, decide, ballot, sent),
         // On a slow machine, a few attempts against ordinary contention use up the time.
         (retries) => retries < RETRIES_MIN || timers.elapsed() <= endMs,
       );
@@ -140,7 +136,7 @@ export class Registers {
     decide: Decide<Answer>,
     ballot: Timestamp,
     sent: Attempt<Answer>[],
-  ): Promise<Omit<Change<Answer>, "ballot">> {
+  ): Promise<Change<Answer>> {
     const { quorum, membership, membership: { epoch }, timers, random } = this.#options;
     const endMs = timers.elapsed() + PROPOSAL_MS_MAX;
     const facts = await quorum.prepare(name, ballot, others);
@@ -167,7 +163,7 @@ export class Registers {
       throw new Preempted(undefined);
     };
     await finish(); // `decide` may write, so it must not see an outdated state.
-    const done = sent.find(({ id, mustRepeat }) => !mustRepeat && hasChange(current, id));
+    const done = sent.find(({ id }) => hasChange(current, id));
     if (done !== undefined) {
       return {
         answer: done.answer,

@@ -8,7 +8,6 @@
 import { eachLimited } from "../../../base/async/concurrency.ts";
 import type { Change, RecordStore } from "../records/content_store.ts";
 import {
-  bucketName,
   type ClusterRecord,
   lacksStamp,
   nameKey,
@@ -186,7 +185,7 @@ export class Sync {
     const followed = membership.others()
       .map((member) => this.#followed.get(member) ?? this.#firstSeq)
       .sort((a, b) => a - b);
-    const quorums = placement.writeQuorums(bucketName("")).filter(({ needed }) => needed > 0);
+    const quorums = placement.writeQuorums().filter(({ needed }) => needed > 0);
     const spare = Math.min(...quorums.map(({ members, needed }) => members.length - needed));
     const shared = followed[spare] ?? records.lastSeq;
     const after = Math.max(shared, records.lastSeq - UNSHARED_MAX);

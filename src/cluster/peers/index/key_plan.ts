@@ -11,7 +11,6 @@ import { objectName } from "../records/record.ts";
 import { newStamp, NULL_VERSION } from "../../../store/version_id.ts";
 import type { BlockBlob } from "../../blocks/blobs/block_blobs.ts";
 import { Preempted, type Proposer } from "../consensus/contention.ts";
-import type { ReleaseFloor } from "../membership/release_floor.ts";
 import { planVersionSteps, type VersionStep } from "../../../store/rules/version_steps.ts";
 import { type KeyRecords, RecordChain } from "./record_chain.ts";
 import { eventsOf, newEvents, withEvents } from "./record_events.ts";
@@ -39,11 +38,6 @@ interface KeyPlanOptions extends Pick<Proposer, "timers" | "random"> {
   readonly ballot: Ballot;
   readonly bucket: ClusterRecord;
   readonly records: KeyRecords;
-  /**
-   * The releases of the members. One before 0.9.0 ignores pending updates, and could delete a
-   * version whose legal hold has been committed.
-   */
-  readonly floor: Pick<ReleaseFloor, "areAllDeclared">;
 }
 
 export class KeyPlan<Answer> {
@@ -55,8 +49,6 @@ export class KeyPlan<Answer> {
   readonly after: ClusterRecord[] = [];
   /** The content of the new object, if the change adds one. */
   blob: BlockBlob | undefined;
-  /** Whether `before` updates a noncurrent version, as releases before 0.9.0 expect. */
-  updatesEarly = false;
   readonly answer: Answer;
   readonly #options: KeyPlanOptions;
   readonly #chain: RecordChain;
@@ -127,9 +119,7 @@ export class KeyPlan<Answer> {
     if (change.endsUpload === true) {
       this.#note(this.record ? describeCompletion(uploadId, this.record) : { aborted: uploadId });
     }
-    const isChanged = this.record !== undefined || this.updatesEarly ||
-      Object.keys(this.#pending).length > 0;
-    if (!isChanged) return;
+    if (this.record === undefined && Object.keys(this.#pending).length === 0) return;
     const base = this.record ?? current ?? tombstone(objectName(bucket, key), ballot);
     const data = { ...withoutPendingWrites(base).data, ...this.#pending };
     const events = [...eventsOf(current), ...newEvents(change.events ?? [], ballot)];
@@ -190,12 +180,7 @@ export class KeyPlan<Answer> {
   }
 
   #updateEntry(updated: ClusterRecord, kind: VersionUpdate["kind"]): void {
-    const { ballot, floor } = this.#options;
-    if (!floor.areAllDeclared) {
-      this.updatesEarly = true;
-      this.before.push(updated);
-      return;
-    }
+    const { ballot } = this.#options;
     if (kind === "content") this.before.push({ ...updated, ...stagedName(updated, ballot) });
     this.#note(describeUpdate(updated, kind));
     this.after.push(updated);

@@ -33,9 +33,8 @@ import type { BlockStore } from "../../blocks/block.ts";
 import { type BlockBlob, renewLeases } from "../../blocks/blobs/block_blobs.ts";
 import type { BodyIntakeOptions } from "../../blocks/blobs/body_intake.ts";
 import { ignoreUnavailable } from "../../members/unavailable.ts";
-import type { ReleaseFloor } from "../membership/release_floor.ts";
 import { KeyPlan } from "./key_plan.ts";
-import { completeWrites, KeyRead, writeAll } from "./key_read.ts";
+import { KeyRead, writeAll } from "./key_read.ts";
 import type { KeyRecords } from "./record_chain.ts";
 import { listHereOrOnMember, type ListingsOptions, scanHereOrOnMember } from "./listings.ts";
 import {
@@ -54,7 +53,6 @@ import { withoutPendingWrites } from "./pending_writes.ts";
 export interface PeersIndexOptions extends ListingsOptions {
   readonly blocks: Pick<BlockStore, "findOutage" | "isFull">;
   readonly intake: BodyIntakeOptions;
-  readonly floor: Pick<ReleaseFloor, "areAllDeclared">;
   /** Returns whether this node has joined and caught up. */
   isReady(): boolean;
 }
@@ -139,7 +137,7 @@ export class PeersIndex implements KeyIndex<BlockBlob> {
     const wanted = [...namedVersion(target), ...namedUpload(target)];
     const read = new KeyRead(this.#options, target, wanted);
     const staged: ClusterRecord[] = [];
-    const { answer: { plan, home }, ballot: lastBallot } = await registers.change(
+    const { answer: { plan, home } } = await registers.change(
       objectName(target.bucket, target.key),
       [bucketName(target.bucket), ...read.names],
       async ({ current, others: [bucketRecord, ...others], confirm, renew }, ballot) => {
@@ -161,16 +159,10 @@ export class PeersIndex implements KeyIndex<BlockBlob> {
         if (plan.blob !== undefined) plan.blob = await renewLeases(plan.blob, 4, intake);
         staged.push(...plan.before.filter(({ kind }) => kind === "part"));
         await writeAll(quorum, plan.before, home);
-        // A competing change may overwrite an early update. Only another attempt can detect that.
-        const mustRepeat = plan.updatesEarly;
-        return { record: plan.record, bucket: home, mustRepeat, answer: { plan, home } };
+        return { record: plan.record, bucket: home, answer: { plan, home } };
       },
     );
     await writeAll(quorum, plan.after, home);
-    // The change was chosen under a later ballot. An early update may have a ballot in between.
-    if (plan.after.some(({ version }) => version !== lastBallot)) {
-      await completeWrites(this.#options, target);
-    }
     if (plan.blob !== undefined) await renewLeases(plan.blob, 2, intake);
     for (const record of staged) {
       await quorum.write([tombstone(record, await clock.next(record.version))])

@@ -8,7 +8,6 @@
  */
 
 import type { JsonObject } from "../../../base/json.ts";
-import { versionMs } from "../records/hybrid_clock.ts";
 import {
   type ClusterRecord,
   type RecordName,
@@ -37,12 +36,7 @@ export type VersionUpdate =
     | { readonly kind: "content" }
   );
 
-type Completions = Record<string, { readonly until: string; readonly object: JsonObject }>;
-
-/** The number of leading hex digits of a ballot that hold its time in milliseconds. */
-const TIME_DIGITS = 12;
-/** How long releases before 0.9.0 carry a completion from one change of the key to the next. */
-const COMPLETIONS_CARRIED_MS = 60_000;
+type Completions = Record<string, { readonly object: JsonObject }>;
 
 /** Returns the writes that a key's record describes, whether or not they have been made. */
 export function pendingWrites(key: ClusterRecord | undefined): PendingWrite[] {
@@ -86,7 +80,7 @@ export function isOutstanding(write: PendingWrite, found: ClusterRecord | undefi
 /**
  * Returns the name of the record that holds a version's new content until the change is complete.
  * As a part without an upload, it is invisible, keeps its blocks referenced, and is eventually
- * swept by every release.
+ * swept.
  */
 export function stagedName({ bucket, key }: RecordName, ballot: Timestamp): RecordName {
   return { kind: "part", bucket, key, sub: `${ballot}/00001` };
@@ -111,7 +105,5 @@ export function describeUpdate(updated: ClusterRecord, kind: VersionUpdate["kind
 
 /** Returns the field that describes a completion. `object` is the key's new record. */
 export function describeCompletion(uploadId: string, object: ClusterRecord): JsonObject {
-  const untilMs = versionMs(object.version) + COMPLETIONS_CARRIED_MS;
-  const until = untilMs.toString(16).padStart(TIME_DIGITS, "0");
-  return { done: { [uploadId]: { until, object: completionData(object) } } };
+  return { done: { [uploadId]: { object: completionData(object) } } };
 }

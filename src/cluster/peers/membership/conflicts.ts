@@ -115,7 +115,7 @@ export class Conflicts {
 
 /** Two clusters that keep serving both offer to yield, because neither knows which is wanted. */
 function findRemedy(own: Side, other: Side, handOver: string): string {
-  if (other.isLone && other.createdMs !== undefined && (!other.isServing || mustHalt(other, own))) {
+  if (other.isLone && (!other.isServing || mustHalt(other, own))) {
     return `${other.address} has stopped serving. Run zs3 status on it, which prints the command ` +
       "that copies its objects into this store";
   }

@@ -19,8 +19,6 @@ export interface EvictionSettings {
   readonly timers: Timers;
   /** The time after which a member that fails its probes is evicted. */
   readonly goneAfterMs: number;
-  /** Returns whether the node is known to run 0.9.0 or later. */
-  readonly isDeclared?: (id: NodeId) => boolean;
   readonly terms?: Pick<QuorumTerms, "replicas">;
   readonly rules?: Pick<ClusterRules, "isLossAgreed" | "restoresReplicas">;
 }
@@ -60,9 +58,9 @@ export class Evictions {
 
   /** Returns whether the member was released, has gone astray, or has a successor. */
   isObsolete(member: MemberKey): boolean {
-    const { roster } = this.#options;
+    const { roster, removals } = this.#options;
     const id = nodeOf(member);
-    return this.#isReleased(member) || this.strays.has(member) ||
+    return removals.stepOf(id) === "released" || this.strays.has(member) ||
       incarnationOf(member) < roster.lastIncarnation(id) ||
       (roster.displaced.has(id) && this.#isReplaced(member));
   }
@@ -92,16 +90,6 @@ export class Evictions {
     const nodes = [...establishedNodes(roster.stages)];
     const agreeing = nodes.filter((node) => node === self.id || liveness.isLostBy(node, id));
     return rules.isLossAgreed(agreeing.length, nodes.length);
-  }
-
-  /**
-   * A node before 0.9.0 does not learn of its removal, and a member of that release readmits it
-   * after every eviction. It cannot hand its blocks over either, so it stays until it is upgraded.
-   */
-  #isReleased(member: MemberKey): boolean {
-    const { removals, isDeclared = () => true } = this.#options;
-    const id = nodeOf(member);
-    return removals.stepOf(id) === "released" && (isDeclared(id) || !removals.hasReturned(member));
   }
 
   #isReplaced(member: MemberKey): boolean {

@@ -14,7 +14,7 @@ import { incarnationOf, type MemberKey, nodeOf } from "../../members/member.ts";
 import { VIEW_CALL_MS } from "../../members/peers.ts";
 import type { Relay } from "../../members/relay.ts";
 import { isCount, malformed } from "../../transport/message_fields.ts";
-import { findRejection, isOtherNode } from "../../transport/rejection.ts";
+import { describeOlderNode, findRejection, isOtherNode } from "../../transport/rejection.ts";
 import { type Contact, type NodeId, PeerError, PeerFault } from "../../transport/transport.ts";
 import type { PurgeHorizon } from "../records/purge_horizon.ts";
 import { hasReached, isSameCluster, yieldsTo } from "./cluster_id.ts";
@@ -24,15 +24,13 @@ import type { CloneDetector } from "./clone_detector.ts";
 import { isQuiet } from "./failure_detector.ts";
 import type { Membership } from "./membership.ts";
 import { findDoubtKind } from "./origin.ts";
-import type { QuorumUpgrade } from "./quorum_upgrade.ts";
-import { OWN_SCHEMA, type ReleaseFloor } from "./release_floor.ts";
 import { establishedNodes, isAsked, STAGE } from "./stages.ts";
 import type { Standing } from "./standing.ts";
 import { parseView, type View } from "./view.ts";
 
 const CALL_BACK_MS = VIEW_CALL_MS / 2; // leaves time to answer the caller
 
-/** The kind of an empty request. Only nodes that compare cluster ids answer it, with `isBlank`. */
+/** The kind of an empty request, which is answered with `isBlank`. */
 export const PROBE_KIND = "cluster.probe";
 
 /** The result of an exchange. "conflict" means that the node is in another used cluster. */
@@ -41,8 +39,6 @@ export type Outcome = "met" | "conflict" | PeerError | PeerFault;
 export interface GossipOptions {
   readonly transport: Pick<Relay, "call" | "reaches">;
   readonly membership: Membership;
-  readonly upgrade: QuorumUpgrade;
-  readonly floor: ReleaseFloor;
   readonly standing: Standing;
   readonly copies: CloneDetector;
   readonly conflicts: Conflicts;
@@ -114,9 +110,8 @@ export class Gossip {
     if (view.cluster.phase !== "used") await this.#options.copies.separateIfLone();
     if (this.#options.membership.includes(view)) await this.#callBack(from, view.as);
     if (await this.#take(from, view, data)) return this.#describeFor(from.id, view.as);
-    const refusal = this.#refuse(from, view, data);
-    // An earlier release would merge the reply. A later one needs it, and may adopt its cluster.
-    if (view.isEarlierRelease) throw refusal;
+    this.#refuse(from, view, data);
+    // The caller needs the view, because it may have to adopt this cluster.
     return this.#describeFor(from.id);
   }
 
@@ -136,30 +131,23 @@ export class Gossip {
       ...standing.describeFor(id),
       ...copies.describeFor(id),
       ...horizon.describe(),
-      ...OWN_SCHEMA,
       createdMs,
       ...(isHalted && { isHalted }),
     };
   }
 
-  /** Throws unless the node compares cluster ids. An earlier release would accept any view. */
+  /** Gives the copy of a lone node its own cluster id, before a blank node can adopt the old one. */
   async #probe(contact: Contact): Promise<void> {
     const { transport, copies } = this.#options;
-    try {
-      const { data } = await transport.call(contact, { kind: PROBE_KIND, data: {} }, VIEW_CALL_MS);
-      if (data["isBlank"] === true) await copies.separateIfLone();
-    } catch (error) {
-      if (!(error instanceof PeerError && error.code === "malformed")) throw error;
-      throw new PeerFault(
-        "diverged",
-        `${contact.address} runs a release before 0.7.0, and is not known as a member. Upgrade it`,
-      );
-    }
+    const { data } = await transport.call(contact, { kind: PROBE_KIND, data: {} }, VIEW_CALL_MS);
+    if (data["isBlank"] === true) await copies.separateIfLone();
   }
 
   /** Parses a view, and adopts its cluster if this node's own must yield. */
   async #receive(from: Contact, data: JsonObject): Promise<View> {
     const { membership, copies, onNotice } = this.#options;
+    // The handshake admits an older node that this one cannot call back.
+    if (!isCount(data["schema"])) throw new PeerFault("protocol", describeOlderNode(from.address));
     const view = parseView(data);
     if (nodeOf(view.as) !== from.id) throw malformed("its sender's own view");
     // A node that is still joining cannot show that its cluster has any member left.
@@ -193,11 +181,9 @@ export class Gossip {
 
   /** Merges a view unless it is outdated. Returns false if it is from another cluster. */
   async #take(from: Contact, view: View, data: JsonObject): Promise<boolean> {
-    const { membership, upgrade, standing, copies, conflicts, horizon, dht } = this.#options;
+    const { membership, standing, copies, conflicts, horizon, dht } = this.#options;
     if (!membership.includes(view)) return false;
-    this.#options.floor.admit(view.as, data);
     await copies.admit(from, view, data);
-    await upgrade.recordRelease(from.id, data);
     // This node may have adopted another cluster in the meantime.
     if (!membership.includes(view)) return false;
     const verdict = standing.check(from, view.as, data);
@@ -213,9 +199,7 @@ export class Gossip {
     if (verdict === "outdated") return true;
     const isNewRun = standing.remember(view.as, data);
     if (this.#isApplying(view) && !await this.#mayAdmit(from, view.as)) return true;
-    if (view.stages.get(view.as) === STAGE.settled) {
-      await horizon.take(data, standing.marks.lastSeenMs(from.id));
-    }
+    if (view.stages.get(view.as) === STAGE.settled) await horizon.take(data);
     if (!membership.includes(view)) return false;
     await allSettled([copies.noteOriginal(view, data), membership.views.take(from, data)]);
     if (isNewRun) void standing.advance();
@@ -289,7 +273,7 @@ export class Gossip {
       ...describeCluster(from, view),
       isServing: view.stages.get(view.as) === STAGE.settled && data["isHalted"] !== true,
       isCopy: findDoubtKind(data["doubt"]) !== undefined,
-      createdMs: isCount(data["createdMs"]) ? data["createdMs"] : undefined,
+      createdMs: isCount(data["createdMs"]) ? data["createdMs"] : 0,
     });
     return new PeerFault("diverged", describeProblem(problem));
   }

@@ -99,10 +99,7 @@ export class Liveness {
     return now - contactAt > this.#goneAfterMs && this.isLost(id);
   }
 
-  /**
-   * Returns whether `witness` has reported the node as lost. A node before 0.5.0 never does, but it
-   * starts the eviction itself.
-   */
+  /** Returns whether `witness` has reported the node as lost. */
   isLostBy(witness: NodeId, id: NodeId): boolean {
     return this.#nodes.get(witness)?.lost.includes(id) === true;
   }

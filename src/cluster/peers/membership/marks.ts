@@ -22,7 +22,7 @@ const MARKS = "cluster.marks";
 export const RUNS_REMEMBERED_MAX = 16;
 
 type Mark = { readonly run: string; readonly count: number; readonly atMs: number };
-/** Releases before 0.8.0 neither send nor remember `loneRuns`. */
+/** The marks that releases before 0.8.0 saved lack `loneRuns`. */
 export type SeenMark = Mark & {
   readonly incarnation: number;
   readonly loneRuns?: readonly string[];
@@ -128,7 +128,7 @@ export class RunMarks {
     return seen?.incarnation === incarnationOf(member) ? seen.count : 0;
   }
 
-  /** Compares the marks in a view, of which releases before 0.6.0 have none. Throws PeerFault. */
+  /** Compares the marks in a view. Throws PeerFault. */
   compare(self: MemberKey, sender: MemberKey, { marks, seenMark }: JsonObject): Comparison {
     const theirs = this.#seen.get(nodeOf(sender));
     const own = seenMark === undefined ? undefined : parseSeen(seenMark);

@@ -22,7 +22,7 @@ import type { MemberInfo, View } from "./view.ts";
 import { ViewExchange } from "./view_exchange.ts";
 
 export interface MembershipOptions extends EvictionSettings, FoundingSettings, SavedViewSettings {
-  /** Measures this node's storage. Without it, the node places data as 0.3.0 does. */
+  /** Measures this node's storage. An offline node has no need for it. */
   readonly describeStorage?: (() => NodeStorage) | undefined;
   /** Returns a failure of the data directory for which this node should be evicted. */
   readonly findDiskFailure?: () => string | undefined;
@@ -75,11 +75,9 @@ export class Membership implements Members {
   /** Updates the zone and capacity that this node gossips. */
   measureStorage(): void {
     const { self: { id }, describeStorage } = this.#options;
-    const measured = describeStorage?.();
-    if (measured === undefined) return void this.storage.set(id, "legacy");
     const known = this.storage.find(id);
-    const publishedBytes = typeof known === "object" ? known.totalBytes : undefined;
-    const totalBytes = steadyCapacity(publishedBytes, measured.totalBytes);
+    const measured = describeStorage?.() ?? known ?? { zone: "", totalBytes: 0 };
+    const totalBytes = steadyCapacity(known?.totalBytes, measured.totalBytes);
     this.storage.set(id, { zone: measured.zone, totalBytes });
   }
 
@@ -166,10 +164,9 @@ export class Membership implements Members {
     return this.#roster.lastIncarnation(id) > 0 || this.#roster.cluster.earlierNodes.includes(id);
   }
 
-  /** Returns whether a view is from this cluster, or from a new node that cannot adopt its id. */
-  includes({ cluster, stages, isEarlierRelease }: View): boolean {
-    const isNewNode = isEarlierRelease && cluster.phase === "forming" && stages.size === 1;
-    return isNewNode || isSameCluster(this.#roster.cluster, cluster);
+  /** Returns whether a view is from this cluster. */
+  includes({ cluster }: View): boolean {
+    return isSameCluster(this.#roster.cluster, cluster);
   }
 
   /** Returns the other members that may hold acknowledged writes. */
@@ -288,7 +285,6 @@ export class Membership implements Members {
   /** Advances a node's removal. Resolves when that is persisted. */
   remove(id: NodeId, step: RemovalStep): Promise<void> {
     this.removals.advance(id, step);
-    this.removals.forgetReturns(id);
     return this.#saved.save();
   }
 }

@@ -1,7 +1,6 @@
 /**
  * The nodes that an operator has removed, and the members that were evicted after a failure. Both
- * lists only grow, so views are merged without any agreement. They are not stages, because 0.8.0
- * rejects a view with a stage that it does not know.
+ * lists only grow, so views are merged without any agreement.
  */
 
 import type { Timers } from "../../../base/async/timers.ts";
@@ -15,7 +14,7 @@ const SOURCE_MS = 60_000; // how long a released node is asked for blocks after 
 
 /**
  * A "draining" node is a full member that takes no new blocks. A "released" node is evicted, and
- * never rejoins, unless it runs a release before 0.9.0.
+ * never rejoins.
  */
 export type RemovalStep = "draining" | "released";
 
@@ -25,8 +24,6 @@ export class Removals {
   readonly #failed = new Set<MemberKey>();
   /** The time of the last view from each released node. */
   readonly #sources = new Map<MemberKey, number>();
-  /** The members that were admitted after their node's release. The set is not persisted. */
-  readonly #returned = new Set<MemberKey>();
   #revision = 0;
 
   constructor(timers: Timers) {
@@ -60,21 +57,6 @@ export class Removals {
     if (this.#failed.has(member) || this.#failed.size >= LIMITS.membersEverMax) return;
     this.#failed.add(member);
     this.#revision++;
-  }
-
-  hasReturned(member: MemberKey): boolean {
-    return this.#returned.has(member);
-  }
-
-  recordAdmission(member: MemberKey): void {
-    if (this.stepOf(nodeOf(member)) === "released") this.#returned.add(member);
-  }
-
-  /** Makes the node's removal apply to its returned members too. */
-  forgetReturns(id: NodeId): void {
-    for (const member of this.#returned) {
-      if (nodeOf(member) === id && this.#returned.delete(member)) this.#revision++;
-    }
   }
 
   /** Records that a released node is running, so that it can supply blocks that members lack. */
@@ -111,7 +93,7 @@ export class Removals {
   }
 
   clear(): void {
-    for (const known of [this.#steps, this.#failed, this.#sources, this.#returned]) known.clear();
+    for (const known of [this.#steps, this.#failed, this.#sources]) known.clear();
     this.#revision++;
   }
 }

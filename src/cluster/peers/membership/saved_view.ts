@@ -1,21 +1,24 @@
 /** Persists this node's view of the membership, and loads it at startup. */
 
 import { isJsonObject, type JsonObject } from "../../../base/json.ts";
-import { incarnationOf, nodeOf } from "../../members/member.ts";
+import { LIMITS } from "../../../base/limits.ts";
+import { incarnationOf, type MemberKey, nodeOf } from "../../members/member.ts";
 import { isStorageFull } from "../../members/unavailable.ts";
-import { isCount } from "../../transport/message_fields.ts";
+import { isCount, list } from "../../transport/message_fields.ts";
 import type { RecordStore } from "../records/content_store.ts";
-import { raisePhase } from "./cluster_id.ts";
+import { type ClusterIdentity, deriveIdentity, parseIdentity, raisePhase } from "./cluster_id.ts";
 import type { Incarnation } from "./incarnation.ts";
 import type { MemberStorage } from "./member_storage.ts";
 import type { Removals } from "./removals.ts";
 import type { Roster } from "./roster.ts";
-import { STAGE } from "./stages.ts";
-import { parseView, type View } from "./view.ts";
+import { establishedNodes, STAGE, type Stages } from "./stages.ts";
+import { parseMembers, type View } from "./view.ts";
 
 const VIEW = "cluster.view";
 /** The value that a node sets when a release before 0.9.0 removes it. */
 const RETIRED = "cluster.retired";
+/** The value that is false while records may be on too few members, as they were before 0.6.0. */
+export const MAJORITIES = "cluster.majorities";
 
 export interface SavedViewSettings {
   readonly values: Pick<RecordStore, "getValue" | "setValue">;
@@ -39,6 +42,7 @@ export class SavedView {
   readonly #options: SavedViewOptions;
   #saving: Promise<void> = Promise.resolve();
   #gossiped: JsonObject = {};
+  #predatesClusterIds = false;
 
   constructor(options: SavedViewOptions) {
     this.#options = options;
@@ -55,7 +59,7 @@ export class SavedView {
     const records = describeRecords?.() ?? "none";
     // The records are durable before the phase is, and earlier releases saved no phase.
     const isUsed = records === "more" || view?.cluster.phase === "used" ||
-      (records === "declarable" && (!view || view.isEarlierRelease));
+      (records === "declarable" && view?.fields["cluster"] === undefined);
     if (view?.as === own.member) {
       this.#loadOwn(view);
     } else if (isUsed && view && (view.addresses.size > 0 || view.stages.size > 1)) {
@@ -86,6 +90,7 @@ export class SavedView {
   #loadOwn({ cluster, stages, addresses, fields }: StoredView): void {
     const { roster, own, removals, storage, values } = this.#options;
     roster.cluster = cluster;
+    this.#predatesClusterIds = fields["cluster"] === undefined;
     for (const [member, stage] of stages) roster.setStage(member, stage);
     for (const [id, address] of addresses) roster.addresses.set(id, address);
     storage.load(fields["storage"], stages.keys().map(nodeOf));
@@ -102,6 +107,10 @@ export class SavedView {
 
   async #write(): Promise<void> {
     const { roster, own, own: { member }, removals, storage, values } = this.#options;
+    // The view that is about to be replaced is the only evidence of such a release.
+    if (this.#predatesClusterIds && values.getValue(MAJORITIES) === undefined) {
+      await values.setValue(MAJORITIES, false);
+    }
     const shared = {
       stages: Object.fromEntries(roster.stages),
       cluster: roster.cluster,
@@ -123,5 +132,26 @@ export class SavedView {
 export function findSavedView(values: Pick<RecordStore, "getValue">): StoredView | undefined {
   const fields = values.getValue(VIEW);
   if (!isJsonObject(fields)) return undefined;
-  return { ...parseView({ ...fields, as: fields["self"] ?? null }), fields };
+  const view = parseMembers({ ...fields, as: fields["self"] ?? null });
+  const cluster = fields["cluster"] === undefined
+    ? identifyEarlier(view.as, view.stages, fields)
+    : parseIdentity(fields["cluster"]);
+  return { ...view, cluster, fields };
+}
+
+/** Identifies the cluster of a view from before 0.7.0 by its nodes. */
+function identifyEarlier(as: MemberKey, stages: Stages, data: JsonObject): ClusterIdentity {
+  // An evicted node may have been emptied, and a joining one may end up in another cluster.
+  if (stages.get(as) === STAGE.settled) {
+    return deriveIdentity([...establishedNodes(stages)], "used");
+  }
+  // For records under a new node id, 0.6.0 names their former cluster, and 0.5.0 its addresses.
+  const { lineage, isOfAnotherLife, addresses } = data;
+  const named = isOfAnotherLife === true && isJsonObject(addresses) ? Object.keys(addresses) : [];
+  const former = isJsonObject(lineage)
+    ? list(lineage["former"] ?? [], LIMITS.membersEverMax, "a lineage")
+    : named;
+  if (former.length > 0) return deriveIdentity(former.map((id) => String(id).slice(0, 40)), "used");
+  const nodes = [...stages].flatMap(([key, stage]) => stage < STAGE.gone ? [nodeOf(key)] : []);
+  return deriveIdentity([...new Set([nodeOf(as), ...nodes])], "forming");
 }

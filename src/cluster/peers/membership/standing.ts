@@ -139,9 +139,9 @@ export class Standing {
     const { records } = this.#options;
     const seq = this.marks.findRollbackSeq(lost);
     if (seq !== undefined && records.changesAfter(seq, 1).length > 0) return true;
-    // The runs miss a resumed memory snapshot that was restarted later, and earlier releases do not
-    // report them. A record that is newer than a lost mark is further evidence. A wrong clock can
-    // thus only keep a node apart, which loses nothing.
+    // The runs miss a resumed memory snapshot that was restarted later, and earlier releases did
+    // not save them. A record that is newer than a lost mark is further evidence. A wrong clock
+    // can thus only keep a node apart, which loses nothing.
     return hasRecordSince(records, lost.atMs);
   }
 

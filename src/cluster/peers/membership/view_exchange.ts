@@ -4,13 +4,14 @@ import type { JsonObject } from "../../../base/json.ts";
 import { type MemberKey, nodeOf } from "../../members/member.ts";
 import { malformed } from "../../transport/message_fields.ts";
 import type { Contact, NodeId } from "../../transport/transport.ts";
+import { RECORDS_MIGRATIONS } from "../records/records_schema.ts";
 import type { Applicants } from "./applicants.ts";
 import { mergeIdentity } from "./cluster_id.ts";
 import type { Evictions } from "./evictions.ts";
 import type { Founding } from "./founding.ts";
 import type { Incarnation } from "./incarnation.ts";
 import type { Liveness } from "./liveness.ts";
-import { encodeStorage, type MemberStorage, parseStorage } from "./member_storage.ts";
+import { type MemberStorage, parseStorage } from "./member_storage.ts";
 import type { Removals } from "./removals.ts";
 import type { Roster } from "./roster.ts";
 import type { SavedView } from "./saved_view.ts";
@@ -50,9 +51,11 @@ export class ViewExchange {
       roster.allViews.some((stages) => (stages.get(to) ?? 0) >= STAGE.leaving);
     return {
       ...saved.gossiped,
+      // Without these two fields, release 0.9.0 takes the sender for an older node.
       usesMajorities: true,
+      schema: RECORDS_MIGRATIONS.length,
       addresses: Object.fromEntries(roster.addresses),
-      storage: encodeStorage(storage.find(self.id) ?? "legacy"),
+      storage: { ...storage.find(self.id) },
       ...(members.diskFailure !== undefined && { hasFailedDisk: true }),
       ...(isEvicted && { expelled: to }),
       ...(to !== undefined && liveness.describeFor(nodeOf(to), members.staying().map(nodeOf))),
@@ -94,12 +97,11 @@ export class ViewExchange {
   }
 
   #admit(member: MemberKey, reported: Stage): boolean {
-    const { roster, liveness, applicants, removals } = this.#options;
+    const { roster, liveness, applicants } = this.#options;
     const stage = firstStage(reported);
     if (roster.stages.has(member) || !roster.hasRoomFor(stage)) return false;
     if (isStaying(stage)) liveness.recordJoin(nodeOf(member));
     applicants.delete(member);
-    removals.recordAdmission(member);
     roster.setStage(member, stage);
     return true;
   }

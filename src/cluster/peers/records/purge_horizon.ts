@@ -59,14 +59,13 @@ export class PurgeHorizon {
     throw new PeerError("refused", "the node must reconcile its records again", "returning");
   }
 
-  /** Merges the horizon in a member's view, which was current at `sentMs` by the member's clock. */
-  async take({ purgedMs }: JsonObject, sentMs: number): Promise<void> {
-    const ms = isCount(purgedMs) ? purgedMs : this.#estimate(sentMs);
+  /** Merges the horizon in a member's view. */
+  async take({ purgedMs }: JsonObject): Promise<void> {
     // Every view repeats the horizon, so a failed write is retried.
-    await this.raise(ms).catch(() => {});
+    if (isCount(purgedMs)) await this.raise(purgedMs).catch(() => {});
   }
 
-  /** Returns the horizon of a node that records none. Releases before 0.6.0 report no time. */
+  /** Returns the horizon of a node that recorded none. `atMs` is 0 if it saved no time either. */
   #estimate(atMs: number): number {
     const { timers, tombstoneAgeMs } = this.#options;
     // The node that purged a tombstone may have a clock that is ahead.

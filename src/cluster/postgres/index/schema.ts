@@ -9,7 +9,8 @@ import { type Database, retryConflicts } from "./database.ts";
 import { FIND_IDENTITY } from "./connector.ts";
 import { checkAfterMigration, checkBeforeMigration, type Tables } from "./database_check.ts";
 import { bindQuery, type Query, statement } from "./statement.ts";
-import { LIMITS } from "../../../base/limits.ts";
+import { sleep, systemTimers } from "../../../base/async/timers.ts";
+import { describeOlderNode } from "../../transport/rejection.ts";
 
 /** The statements of each migration, in order. */
 export type Migrations = readonly (readonly string[])[];
@@ -70,13 +71,19 @@ export const MIGRATIONS: Migrations = [
   [],
 ];
 
+/** The schema version of the previous release. Older servers may not run next to this one. */
+const PREVIOUS_VERSION = 3;
+/** The time without a heartbeat after which an older server counts as stopped. */
+const STOPPED_MS = 10_000;
+const STOPPED_POLL_MS = 250;
+
 /** The advisory lock id for migrations. It is arbitrary, but must never change. */
 const MIGRATION_LOCK = 7_301_990_001;
 
 /**
  * Creates or migrates the tables. If several servers start concurrently, only one migrates. Throws
- * if the schema is too new for this program, or if servers are running that are too old for the new
- * schema.
+ * if the schema is too new for this program, or if servers are running that are older than the
+ * previous release.
  */
 export async function prepareSchema(
   database: Database,
@@ -89,7 +96,8 @@ export async function prepareSchema(
   }
   const [found] = await database.read(FIND_VERSION);
   const version = Number(found?.["version"] ?? 0);
-  if (version > 0 && version < findOldestUsable(migrations)) await refuseIfOldServersRun(database);
+  const oldest = Math.max(PREVIOUS_VERSION, findOldestUsable(migrations));
+  if (version > 0) await refuseIfOldServersRun(database, oldest);
   await retryConflicts(() => migrate(database, migrations));
   await checkAfterMigration(database, TABLES);
 }
@@ -131,8 +139,10 @@ const SAVE_VERSION = statement(
     ON CONFLICT (id) DO UPDATE SET version = excluded.version,
       usable_since = greatest(schema_version.usable_since, excluded.usable_since)`,
 );
-const FIND_RUNNING = plain(
-  `SELECT address FROM nodes WHERE seen > extract(epoch FROM clock_timestamp()) * 1000 - ${LIMITS.nodeUnreachableMs} LIMIT 1`,
+const DECLARED_VERSION = "substring(version FROM '[(]schema ([0-9]+)[)]')::int";
+const LIST_RECENT_OLDER = statement(
+  `SELECT id, address, seen FROM nodes WHERE coalesce(${DECLARED_VERSION}, 0) < $1 AND
+    abs(extract(epoch FROM clock_timestamp()) * 1000 - seen) < ${STOPPED_MS}`,
 );
 
 /** The part of `nodes.version` by which a node declares its schema version, since 0.9.0. */
@@ -140,12 +150,12 @@ export const SCHEMA_SUFFIX = ` (schema ${MIGRATIONS.length})`;
 
 const RAISE_FLOOR = plain(
   `UPDATE schema_version SET usable_since = lowest
-    FROM (SELECT min(coalesce(substring(version FROM '[(]schema ([0-9]+)[)]')::int, 0)) AS lowest
+    FROM (SELECT min(greatest(${DECLARED_VERSION}, ${PREVIOUS_VERSION})) AS lowest
       FROM nodes WHERE NOT is_removed) AS registered
     WHERE usable_since < lowest`,
 );
 
-/** Makes the database refuse every release that is older than all of its registered nodes. */
+/** Makes the database refuse a release that is older than all nodes, or than the previous one. */
 export async function raiseFloor(database: Database): Promise<void> {
   await database.read(RAISE_FLOOR);
 }
@@ -155,15 +165,21 @@ function findOldestUsable(migrations: Migrations): number {
   return Math.max(1, migrations.findLastIndex((steps) => steps.length > 0));
 }
 
-/** Throws if any server is running, because it would keep writing in the old format. */
-async function refuseIfOldServersRun(database: Database): Promise<void> {
-  const [running] = await database.read(FIND_RUNNING);
-  if (running === undefined) return;
-  throw new Error(
-    `--index: the server at ${
-      running["address"]
-    } is more than one version older: upgrade it to the intermediate version first, or stop all old servers`,
-  );
+/**
+ * Throws if a server with a schema version below `oldest` is running. A recent heartbeat may be the
+ * last one of a server that was stopped for this upgrade, so only a further one counts.
+ */
+async function refuseIfOldServersRun(database: Database, oldest: number): Promise<void> {
+  const list = () => database.read(bindQuery(LIST_RECENT_OLDER, oldest));
+  let rows = await list();
+  const firstSeen = new Map(rows.map(({ id, seen }) => [id, seen]));
+  while (rows.length > 0) {
+    await sleep(systemTimers, STOPPED_POLL_MS);
+    rows = await list();
+    const running = rows.find(({ id, seen }) => firstSeen.get(id) !== seen);
+    if (running === undefined) continue;
+    throw new Error(`${describeOlderNode(String(running["address"]))}. Nothing was changed`);
+  }
 }
 
 async function migrate(database: Database, migrations: Migrations): Promise<void> {
