@@ -7,6 +7,7 @@ import {
 } from "@std/assert";
 import { describePages } from "../../scripts/settings_page.ts";
 import { renderHelp } from "../../src/cli/commands/help_command.ts";
+import { fitPage } from "../../src/cli/fit_page.ts";
 import { COMMANDS, parseArguments } from "../../src/server/config/arguments.ts";
 import { parseConfig } from "../../src/server/config/config.ts";
 import { COMMAND_TABLE, flagsOf, SETTINGS } from "../../src/server/config/commands.ts";
@@ -62,8 +63,25 @@ Deno.test("zs3 help lists every page in one of six parts, and prints it", async 
     const topic = name.replace(".md", "");
 
     const printed = (await help("help", topic)).split("\n");
-    assertEquals([printed[0], printed.at(-1)], [lines[0], lines.at(-1)]);
+    const lastWord = (line: string) => line.replace(/[ |]+$/, "").split(" ").at(-1);
+    assertEquals([printed[0], lastWord(printed.at(-1))], [lines[0], lastWord(lines.at(-1))]);
   }
+});
+
+Deno.test("zs3 help finds the pages that mention a word", async () => {
+  assertStringIncludes(await help("help", "docker"), "Docker");
+  assertStringIncludes(await help("help", "https"), "## TLS");
+  assert(/^ {2}access +Passwords/.test((await help("help", "password")).split("\n")[1]));
+});
+
+Deno.test("a table that is wider than the terminal becomes a list", () => {
+  const table =
+    "| Kind | Remedy |\n| - | - |\n| a \\| b | Free some space on the disk |\n| c | |\n";
+  assertEquals(fitPage(table, 80), table.trimEnd());
+  assertEquals(
+    fitPage(table, 30),
+    "- Kind: a | b\n  Remedy: Free some space on\n    the disk\n\n- Kind: c",
+  );
 });
 
 Deno.test("zs3 help prints a page for every topic of a release", async () => {

@@ -4,16 +4,23 @@ import { COMMANDS, type HelpRequest } from "../../server/config/arguments.ts";
 import { helpText, minioHelpText, overviewText } from "../../server/config/help.ts";
 import { findNearest } from "../../server/config/nearest.ts";
 import { UsageError } from "../../server/config/usage_error.ts";
+import { alignColumns } from "../../base/one_line.ts";
+import { fitPage } from "../fit_page.ts";
 import { manualPages } from "../manual_pages.ts";
 
-/** The topics of earlier releases, and the pages that now have their contents. */
+/** Synonyms and the topics of earlier releases, with the pages that have their contents. */
 const ALIASES: ReadonlyMap<string, readonly string[]> = new Map([
   ["completeness", ["replication_reference"]],
   ["copies", ["replication"]],
   ["deduplication", ["cluster_reference"]],
+  ["https", ["configuration"]],
   ["minio_data", ["import"]],
   ["operations", ["configuration", "monitoring"]],
 ]);
+
+/** The width of the manual's paragraphs, which also applies to a pipe. */
+const PAGE_COLUMNS = 100;
+const MATCHES_MAX = 8;
 
 /** Returns the requested help without a final line feed. Throws UsageError for an unknown topic. */
 export async function renderHelp(request: HelpRequest | undefined): Promise<string> {
@@ -27,13 +34,42 @@ export async function renderHelp(request: HelpRequest | undefined): Promise<stri
   // Links between pages name the file, so `s3_operations.md` must work as well as `s3-operations`.
   const topic = request.topic.toLowerCase().replace(/\.md$/, "").replaceAll("-", "_");
   const found = (ALIASES.get(topic) ?? [topic]).flatMap((name) => pages.get(name) ?? []);
-  if (found.length > 0) return found.join("\n").replace(/^<!--.*-->\n+/gm, "").trimEnd();
+  if (found.length > 0) return fitPage(found.join("\n"), terminalColumns());
   const command = COMMANDS.find((name) => name.replaceAll("-", "_") === topic);
   if (command !== undefined) return helpText(command);
+
+  const matches = searchPages(pages, topic);
+  if (matches.length > 0) {
+    const heading = `These topics mention ${
+      JSON.stringify(request.topic)
+    }. Read one with zs3 help TOPIC:`;
+    return [heading, ...alignColumns(matches).map((line) => `  ${line}`)].join("\n");
+  }
 
   const nearest = findNearest(topic, [...pages.keys()]);
   const advice = nearest === undefined ? "zs3 help lists the topics" : `did you mean ${nearest}?`;
   throw new UsageError(`unknown topic ${JSON.stringify(request.topic)}: ${advice}`);
+}
+
+function terminalColumns(): number {
+  return Deno.stdout.isTerminal() && Deno.consoleSize().columns || PAGE_COLUMNS;
+}
+
+/** Returns the topic and best heading of the pages that have the word, the most relevant first. */
+function searchPages(pages: ReadonlyMap<string, string>, word: string): string[][] {
+  // The scheme of a URL is not a mention of its protocol.
+  const pattern = new RegExp(
+    `\\b${word.split("_").filter(Boolean).map(RegExp.escape).join("[-_ ]")}(?!s?://)`,
+    "gi",
+  );
+  return [...pages].flatMap(([topic, page]) => {
+    const mentions = page.match(pattern)?.length ?? 0;
+    if (mentions === 0 || topic === "index") return [];
+    const headings = page.match(/(?<=^#+ ).*/gm) ?? [];
+    const heading = headings.find((text) => text.match(pattern));
+    return { row: [topic, heading ?? headings[0] ?? ""], inHeading: heading ? 1 : 0, mentions };
+  }).sort((a, b) => b.inHeading - a.inHeading || b.mentions - a.mentions)
+    .slice(0, MATCHES_MAX).map(({ row }) => row);
 }
 
 /** Converts the index page to plain text, with one line for each topic. */

@@ -135,7 +135,7 @@ function flagLines(name: FlagName, help: string, aliases?: readonly string[]): s
     .map((line, index) => (index === 0 ? left : "").padEnd(LEFT_COLUMNS) + line).join("\n");
 }
 
-function wrap(text: string, columns: number): string[] {
+export function wrap(text: string, columns: number): string[] {
   const lines: string[] = [];
   let line = "";
   for (const word of text.split(" ")) {
