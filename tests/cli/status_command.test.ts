@@ -7,7 +7,7 @@ for (
   const [node, shown] of [
     [
       { ...NODE, state: "settled", freeBytes: 5e9 },
-      "  a:1  01234567  settled  copies to make unknown  5.0 GB left",
+      "  a:1  01234567  active  copies to make unknown  5.0 GB left",
     ],
     [
       { ...NODE, state: "silent", freeBytes: 5e9 },
@@ -16,7 +16,7 @@ for (
     [{ ...NODE, state: "settled", freeBytes: null }, "  a:1  01234567  unreachable for 4 seconds"],
     [
       { ...NODE, state: "settled", missingCopies: 1, freeBytes: 5e9 },
-      "  a:1  01234567  settled  1 copy to make  5.0 GB left",
+      "  a:1  01234567  active  1 copy to make  5.0 GB left",
     ],
   ] as const
 ) {
@@ -81,17 +81,16 @@ Deno.test("zs3 status shows a node of 0.2.0, which reports no jobs", () => {
   assertEquals(lines, [
     "zs3 0.1.0, a cluster of 1 node",
     "  0 objects of 0 bytes in 0 buckets, counted at an unknown time",
-    "  127.0.0.1:34717  570c72f1  settled  0 copies to make  81.7 GB left",
+    "  127.0.0.1:34717  570c72f1  active  0 copies to make  81.7 GB left",
     `! ${status.problems[0]}`,
   ]);
 });
 
-Deno.test("zs3 status shows the objects, jobs and problems of a node of 0.3.0", () => {
+Deno.test("zs3 status shows the objects and problems of a node of 0.3.0", () => {
   const { status, lines, code } = showRelease("08be8c23", false);
   const text = lines.join("\n");
   assertEquals([code, lines[0]], [1, "zs3 0.3.0+dev, a cluster of 1 node"]);
-  const jobs = status.jobs.map(({ name }) => `job ${name}`);
-  const expected = ["0 objects", status.nodes[0].address, ...jobs, `! ${status.problems[0]}`];
+  const expected = ["0 objects", status.nodes[0].address, `! ${status.problems[0]}`];
   assertEquals(expected.filter((part) => !text.includes(part)), []);
   assertEquals(text.match(/undefined|NaN|null/), null);
 });
@@ -105,5 +104,21 @@ Deno.test("zs3 status invents no figures for an old scrub or a target in an unkn
   assertEquals(lines.slice(2, 4).map((line) => line.trim()), [
     "last scrub ended B: 5 bytes read, 0 problems found (the number of verified items is unknown)",
     "replication of b to u  unknown",
+  ]);
+});
+
+Deno.test("zs3 status omits idle jobs, and shows local times except in problems", () => {
+  const lastRun = new Date(2027, 0, 2, 15, 4, 5).toISOString();
+  const jobs = [["idle", 0], ["busy", 3]].map(([name, backlog]) => ({
+    name,
+    backlog,
+    lastRun,
+    lastError: null,
+  }));
+  const lines: string[] = [];
+  showStatus({ jobs, problems: [`since ${lastRun}`] }, false, (line) => lines.push(line.trim()));
+  assertEquals(lines.slice(2), [
+    "job busy  last run 2027-01-02 15:04  3 waiting",
+    `! since ${lastRun}`,
   ]);
 });

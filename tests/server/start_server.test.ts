@@ -100,15 +100,18 @@ Deno.test("the status reports each job's last run, backlog and last error", asyn
   assertEquals(await send(server, "PUT", "/bkt?notification", rule), [200, ""]);
   await send(server, "PUT", "/bkt/key", "text");
   let text = "";
+  let jobs = [];
   await until(async () => {
     const lines: string[] = [];
     const [, json] = await send(server, "GET", "/_zs3/status");
+    ({ jobs } = JSON.parse(String(json)));
     showStatus(JSON.parse(String(json)), false, (line) => lines.push(line));
-    return (text = lines.join("\n")).includes("last error") && !text.includes("no run");
+    return (text = lines.join("\n")).includes("last error") && jobs.every(({ lastRun }) => lastRun);
   }, () => `a job error in ${text}`);
-  assertMatch(text, /job events +last run \S+ +1 waiting +last error at .* answered 500\n/);
+  assertMatch(text, /job events +last run \S+ \S+ +1 waiting +last error at .* answered 500\n/);
   for (const name of ["lifecycle", "quotas", "access logs", "read events"]) {
-    assertMatch(text, new RegExp(`job ${name} +last run \\S+ +0 waiting *\n`));
+    const { backlog, lastError } = jobs.find((job) => job.name === name);
+    assertEquals([backlog, lastError], [0, null]);
   }
   assertMatch(text, /\n! events of bkt for \S+ cannot be delivered: .* answered 500/);
   assertEquals(text.includes("secret-path"), false);

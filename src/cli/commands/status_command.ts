@@ -46,7 +46,7 @@ function statusLines(status: Partial<Status>, problems: readonly string[]): stri
       `${address}  ${id.slice(0, 8)}  waits to join until every member is reachable or has left`
     ),
     ...alignColumns(nodes?.flatMap(diskRows) ?? []),
-    ...alignColumns(jobs.map(jobRow)),
+    ...alignColumns(jobs.filter((job) => job.backlog > 0 || job.lastError !== null).map(jobRow)),
     ...loopLines(status.loops ?? []),
     ...serverTargets.map(describeServerTarget),
     ...alignColumns(replication.filter(isNotable).map(targetRow)),
@@ -58,9 +58,18 @@ function statusLines(status: Partial<Status>, problems: readonly string[]): stri
   ];
   return [
     `zs3 ${version}${nodes === undefined ? "" : `, a cluster of ${count(nodes.length, "node")}`}`,
-    ...details.map((line) => `  ${line}`),
+    ...details.map((line) => `  ${withLocalTimes(line)}`),
     ...(problems.length === 0 ? ["nothing needs attention"] : problems.map((text) => `! ${text}`)),
   ];
+}
+
+/** Shows times to the minute, in this machine's zone. The commands in remedies need exact ones. */
+function withLocalTimes(line: string): string {
+  return line.replace(/(?<= )\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z/g, (text) => {
+    const time = new Date(text);
+    const local = new Date(time.getTime() - time.getTimezoneOffset() * 60_000);
+    return local.toJSON()?.slice(0, 16).replace("T", " ") ?? text;
+  });
 }
 
 function describeSurvival(failures: number): string {
@@ -143,7 +152,7 @@ export function nodeRow(node: NodeStatus): string[] {
   if (!isReachable) return [...name, `unreachable for ${formatDuration(silentSeconds * 1000)}`];
   return [
     ...name,
-    state,
+    state === "settled" ? "active" : state,
     missingCopies === null
       ? "copies to make unknown"
       : `${count(missingCopies, "copy", "copies")} to make`,

@@ -59,7 +59,10 @@ Deno.test("status reports missing copies after nodes remove, until they are made
 
   for (const path of obstacles) await Deno.remove(path);
   await until(async () => (status = await run("status")).code === 0, () => status.stdout);
-  assertMatch(status.stdout, /job block scan +last run .*\n +job block repair +last run/);
+  const { jobs } = JSON.parse((await run("status", "--json")).stdout);
+  for (const name of ["block scan", "block repair"]) {
+    assertMatch(jobs.find((job) => job.name === name).lastRun, /^20/);
+  }
   assertMatch(status.stdout, /this server does not count the objects/);
   await kept.stop("SIGKILL");
   // The node's last heartbeat is still fresh, which is no evidence that it is running.

@@ -111,7 +111,7 @@ Deno.test("the status follows the expiry of the whole chain through SIGHUP", asy
     );
   };
   await reload({ authorityDays: -1 }, /\n! certificate 2 of the TLS chain expired at /);
-  await reload({ days: 15 }, /certificate valid until \S+\n[^]*nothing needs attention/);
+  await reload({ days: 15 }, /certificate valid until \S+ \S+\n[^]*nothing needs attention/);
 });
 
 // A peer stops accepting blocks long before so small a disk is 90% full.
