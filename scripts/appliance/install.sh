@@ -38,7 +38,8 @@ With --systemd:
   --folder=BUCKET=DIR[:readonly]  Serve an existing folder of that user. Can be repeated.
   --mirror=DIR                    Keep a mirror of all buckets in DIR.
   --restore=SOURCE                Restore a lost server from its mirror or off-site copy first.
-                                  Export its ZS3_ACCESS_KEY and ZS3_SECRET_KEY.
+                                  Export its ZS3_ACCESS_KEY and ZS3_SECRET_KEY, or the
+                                  ZS3_RECOVERY_KEY of an encrypted copy.
 END
 }
 
@@ -343,7 +344,7 @@ offer_restore() {
   [ -e "$mirror/.index/mirror.json" ] && [ ! -e /var/lib/zs3-service/started ] || return 0
   [ ! -e /var/lib/zs3/.index ] || return 0
   found="$mirror holds the copy of an earlier server, with its users, settings and metadata."
-  if [ -t 0 ] && [ -n "${ZS3_ACCESS_KEY:-}" ] && [ -n "${ZS3_SECRET_KEY:-}" ]; then
+  if [ -t 0 ] && has_lost_credentials; then
     printf '%s Restore that server? [y/N] ' "$found"
     read -r answer || answer=''
     case $answer in [yY]*) restore=$mirror && return ;; esac
@@ -353,21 +354,32 @@ ZS3_SECRET_KEY, and run this command again with --restore=$mirror. To start a ne
 choose an empty directory for --mirror." 2
 }
 
+has_lost_credentials() { [ -n "${ZS3_ACCESS_KEY:-}" ] && [ -n "${ZS3_SECRET_KEY:-}" ]; }
+
+# A cluster on PostgreSQL is restored while its nodes run.
+uses_database() { [ -n "${ZS3_INDEX:-}" ]; }
+
 check_restore() {
-  if [ -e /var/lib/zs3-service/started ] || systemctl --quiet is-active zs3.service; then
+  if ! uses_database &&
+    { [ -e /var/lib/zs3-service/started ] || systemctl --quiet is-active zs3.service; }; then
     fail "the service has already run here. Omit --restore, or stop the service and move \
 $(realpath /var/lib/zs3) and $(realpath /var/lib/zs3-service) away." 2
   fi
-  if [ -z "${ZS3_ACCESS_KEY:-}" ] || [ -z "${ZS3_SECRET_KEY:-}" ]; then
-    [ -e "$settings" ] || fail "--restore needs the lost server's ZS3_ACCESS_KEY and ZS3_SECRET_KEY." 2
+  case $restore in *://*) recovery_key=${ZS3_RECOVERY_KEY:-} ;; *) recovery_key='' ;; esac
+  if ! has_lost_credentials && [ -z "$recovery_key" ] && [ ! -e "$settings" ]; then
+    fail "--restore needs the lost server's ZS3_ACCESS_KEY and ZS3_SECRET_KEY, or the \
+ZS3_RECOVERY_KEY of an encrypted copy." 2
   fi
-  case ${ZS3_ACCESS_KEY:-}${ZS3_SECRET_KEY:-}${ZS3_ENCRYPTION_KEYS:-} in *[\"\\]* | *"$newline"*)
+  secrets=${ZS3_ACCESS_KEY:-}${ZS3_SECRET_KEY:-}${ZS3_ENCRYPTION_KEYS:-}
+  case $secrets${ZS3_INDEX:-}${ZS3_CLUSTER_SECRET:-} in *[\"\\]* | *"$newline"*)
     fail "a key contains a line break, \" or \\. Put it into $settings instead of exporting it." 2 ;;
   esac
 }
 
 save_lost_keys() {
-  for variable in ZS3_ACCESS_KEY ZS3_SECRET_KEY ZS3_ENCRYPTION_KEYS; do
+  has_lost_credentials || create_credentials
+  for variable in ZS3_ACCESS_KEY ZS3_SECRET_KEY ZS3_ENCRYPTION_KEYS \
+    ZS3_DISTRIBUTED ZS3_INDEX ZS3_CLUSTER_SECRET; do
     value=$(printenv "$variable") || continue
     if [ -n "$value" ]; then write_setting "$variable" "$value"; fi
   done
@@ -375,11 +387,52 @@ save_lost_keys() {
 
 # Runs before the service is enabled, so that a reboot cannot start a partly restored server.
 restore_server() {
-  install -d -m 700 -o "${user:-root}" -g "$(id -g "${user:-root}")" "$(realpath -m /var/lib/zs3)"
+  if uses_database; then enable_service; fi
+  data=$(realpath -m /var/lib/zs3)
+  # The restore gives the files to the owner of this directory, or else to the user in the copy.
+  if [ -n "$user" ]; then install -d -m 700 -o "$user" -g "$(id -g "$user")" "$data"; fi
+  is_complete=true
   # A command that has credentials of its own would ignore the service's settings.
-  env -u ZS3_ACCESS_KEY -u ZS3_SECRET_KEY ${user:+ZS3_RUN_AS=owner} \
+  env -u ZS3_ACCESS_KEY -u ZS3_SECRET_KEY -u ZS3_INDEX \
     "$bin/zs3" restore --all --yes --from="$restore" --data-dir=/var/lib/zs3 </dev/null ||
+    is_complete=false
+  # These variables would override a configuration file.
+  if [ -z "$(read_setting ZS3_CONFIG)" ]; then
+    adopt_folders
+    adopt_master_keys
+  fi
+  $is_complete ||
     fail "the restore is incomplete. Run this again to resume, or without --restore to start anyway."
+}
+
+# Serves the folders that the restore has filled because the copy names them.
+adopt_folders() {
+  [ -e "$data/.index/folders.json" ] || return 0
+  grep -Eo '"[^"]+":\{"path":"([^"\\]|\\.)*","isReadOnly":[a-z]+' "$data/.index/folders.json" |
+    sed 's/^"//; s/":{"path":"/=/; s/","isReadOnly":true$/:readonly/; s/","isReadOnly":false$//' \
+      >"$work/restored"
+  folders=''
+  buckets=$(read_setting ZS3_BUCKETS | tr -d ' ')
+  while IFS= read -r folder; do
+    case ",$buckets" in *",${folder%%=*}:"*) ;; *) set_option --folder "$folder" ;; esac
+  done <"$work/restored"
+  [ -n "$folders" ] || return 0
+  if [ -z "$user" ]; then
+    user=$(stat -c %U "$data")
+    case $user in root | UNKNOWN)
+      fail "the restored folders need a user. Give them and $data to one with chown -R, and run \
+this again with --user." 2 ;;
+    esac
+  fi
+  plan_folders
+  install_folders
+}
+
+# Unlike a single server, a node does not read the key file in its data directory.
+adopt_master_keys() {
+  [ -e "$data/.encryption-keys" ] && [ -n "$(read_setting ZS3_DISTRIBUTED)" ] || return 0
+  [ -z "$(read_setting ZS3_ENCRYPTION_KEYS_FILE)" ] || return 0
+  write_setting ZS3_ENCRYPTION_KEYS "$(paste -sd, "$data/.encryption-keys")"
 }
 
 # Reverts install_folders, because a folder that the server refuses would keep all buckets down.

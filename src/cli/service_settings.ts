@@ -10,7 +10,7 @@ import { loadConfig, type Loaded } from "../server/config/load.ts";
 import { UsageError } from "../server/config/usage_error.ts";
 
 /** The paths in scripts/appliance/zs3.service. */
-const SETTINGS_PATH = "/etc/zs3/zs3.env";
+export const SETTINGS_PATH = "/etc/zs3/zs3.env";
 const DATA_DIR = "/var/lib/zs3";
 
 /** The link that systemd creates at each start of the service, and removes when it stops. */
@@ -45,6 +45,13 @@ export async function loadWithService(
   const hasOwnDir = isGiven("data-dir") || (dataDirUse !== undefined && command !== "doctor");
   if (hasOwnDir && resolve(dataDir) !== resolve(service.ZS3_DATA_DIR)) return own;
   return await loadConfig(words, { ...service, ...environment });
+}
+
+/** Returns whether this machine has the service, and the directory is its data directory. */
+export function isServiceDataDir(dataDir: string): boolean {
+  const variables = unlessThrown(UsageError, () => readServiceFile(SETTINGS_PATH));
+  if (variables === undefined) return false;
+  return resolve(dataDir) === resolve(variables["ZS3_DATA_DIR"] ?? DATA_DIR);
 }
 
 /**

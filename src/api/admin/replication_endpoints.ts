@@ -31,8 +31,9 @@ import {
   requireReplication,
 } from "../s3/replication/add_target.ts";
 import { findCopiesOfTarget } from "../../jobs/replication/copy_loops.ts";
-import { deriveTarget, type ServerTarget } from "../../jobs/replication/targets/server_target.ts";
+import { deriveTarget } from "../../jobs/replication/targets/server_target.ts";
 import { findRecoveryKey, MALFORMED_KEY } from "../../jobs/remote/seal/recovery_key.ts";
+import type { EncryptedCopy } from "../../jobs/replication/targets/server_target_store.ts";
 
 /** The query of a request. `bucket` is undefined for the whole server. */
 type Query = Readonly<Partial<Record<(typeof PARAMETERS)[number], string | undefined>>>;
@@ -110,9 +111,9 @@ export async function expire(request: AdminRequest): Promise<unknown> {
 /** Returns the sheet of each encrypted copy, with its recovery key. */
 export async function sheet(request: AdminRequest): Promise<unknown> {
   const replication = await requireReplication(request.services);
-  const describe = async (server: ServerTarget) => ({
-    url: server.url,
-    sheet: await replication.describeSheet(server),
+  const describe = async (copy: EncryptedCopy) => ({
+    url: copy.server.url,
+    sheet: await replication.describeSheet(copy),
   });
   return { sheets: await Array.fromAsync(await listEncrypted(request), describe) };
 }
@@ -124,9 +125,9 @@ export async function checkKey(request: AdminRequest): Promise<unknown> {
   const key = parseRecoveryKey(fields);
   fields.refuseOthers();
   if (key === undefined) throw invalidArgument("The request needs a recoveryKey.");
-  const check = async (server: ServerTarget) => ({
-    url: server.url,
-    isRight: await explainRemoteError(replication.isKeyOfCopy(server, key)),
+  const check = async (copy: EncryptedCopy) => ({
+    url: copy.server.url,
+    isRight: await explainRemoteError(replication.isKeyOfCopy(copy, key)),
   });
   return { copies: await Array.fromAsync(await listEncrypted(request), check) };
 }
@@ -214,6 +215,7 @@ async function addForAll(services: Services, fields: Fields): Promise<unknown> {
     const copies = await explainRemoteError(findCopiesOfTarget(services.store, spec));
     excluded.push(...copies.filter((name) => !included.includes(name)));
   }
+  const earlier = await replication.serverTargets.listEncrypted();
   const { id, capabilities } = await addServerTarget(services, spec, takesOver, encrypts);
   const { serverTargets, targets } = await replication.describe();
   const copied = new Set(targets.filter((it) => it.serverTargetId === id).map((it) => it.bucket));
@@ -226,21 +228,27 @@ async function addForAll(services: Services, fields: Fields): Promise<unknown> {
   const { usesDefaultKeys } = services;
   const sharing = targets.filter((it) => it.serverTargetId === id && it.sharesFileSystem)
     .map((it) => it.bucket);
-  const server = (await replication.serverTargets.list()).find((it) => it.id === id);
-  if (!server?.isEncrypted) {
+  const copy = (await replication.serverTargets.listEncrypted())
+    .find(({ server, isFormer }) => server.id === id && !isFormer);
+  if (copy === undefined) {
     return { target, capabilities, fallbacks, skipped, omissions, sharing, usesDefaultKeys };
   }
+  const sheet = await replication.describeSheet(copy);
+  const isKnown = earlier.some(({ key }) => key === copy.key);
+  const hasNewKey = recoveryKey === undefined && !isKnown;
+  // A key has no checksum, so only this comparison reveals a typing mistake.
+  const others = isKnown || hasNewKey ? [] : earlier.filter(({ key }) => key !== undefined);
+  const keyFields = { sheet, hasNewKey, keyDiffersFrom: others.map(({ server }) => server.url) };
   // An encrypted copy needs none of the capabilities.
-  const sheet = await replication.describeSheet(server);
-  const hasNewKey = recoveryKey === undefined && !known.some(({ url }) => url === server.url);
-  return { target, capabilities, fallbacks: [], skipped, omissions, sheet, hasNewKey };
+  return { target, capabilities, fallbacks: [], skipped, omissions, ...keyFields };
 }
 
-/** Returns the encrypted targets that the query selects. Throws if there is none. */
-async function listEncrypted(request: AdminRequest): Promise<ServerTarget[]> {
+/** Returns the encrypted copies that the query selects. Throws if there is none. */
+async function listEncrypted(request: AdminRequest): Promise<EncryptedCopy[]> {
   const { id } = parseQuery(request);
-  const all = await (await requireReplication(request.services)).serverTargets.list();
-  const chosen = all.filter((it) => it.isEncrypted && it.id === idOfName(id ?? it.id));
+  const all = await (await requireReplication(request.services)).serverTargets.listEncrypted();
+  const chosen = all.filter(({ server }) => server.id === idOfName(id ?? server.id))
+    .filter(({ key, isFormer }) => key !== undefined || !isFormer);
   if (chosen.length > 0) return chosen;
   throw invalidArgument("The server has no such encrypted copy. See zs3 replication list.");
 }

@@ -39,6 +39,7 @@ import {
 import { ProgressBar } from "../../base/progress_bar.ts";
 import type { DeletedBucket } from "../../jobs/replication/verify/verify_deleted.ts";
 import { checkKey, confirmSheet, printSheets } from "./recovery_sheet.ts";
+import { quoteForShell } from "../../base/shell.ts";
 
 /** The fields that the response of release 0.3.0 lacks. */
 type NewFields = "verified" | "unverified";
@@ -65,7 +66,6 @@ const KEEP_ELSEWHERE = [
   "  2. the administrator's access key and secret key, which encrypt the users and settings",
   "  3. if any object is encrypted, the master key: ZS3_ENCRYPTION_KEYS, or else the file " +
   ".encryption-keys in the data directory",
-  "  4. if the server has served folders, their dir= entries in --buckets",
 ];
 const DEFAULT_KEYS = "this server has the default credentials, so anyone who can read the target " +
   "can decrypt its users and settings: set ZS3_ACCESS_KEY and ZS3_SECRET_KEY";
@@ -91,6 +91,8 @@ interface AddedTarget {
   /** The lines with the recovery key, if the copy is encrypted. */
   readonly sheet?: readonly string[];
   readonly hasNewKey?: boolean;
+  /** The URLs of the other encrypted copies, if none of them has the supplied key. */
+  readonly keyDiffersFrom?: readonly string[];
 }
 
 interface Overview extends ReplicationOverview {
@@ -111,7 +113,7 @@ export async function runReplicationCommand(transfer: Transfer): Promise<number>
   const { operands: [action, bucket], remote } = config;
   const print: Print = (line) => transfer.print(config.check.isJson ? line : oneLine(line));
   if (remote !== undefined && action === "restore") {
-    return await (await import("../import/import_run.ts")).restoreInto(transfer, bucket);
+    return await (await import("../import/restore_into.ts")).restoreInto(transfer, bucket);
   }
   if (remote !== undefined) return await addOrReplace(config, remote, print);
   if (action === "erase") return await runEraseCommand(transfer);
@@ -292,6 +294,10 @@ function remoteLines(added: AddedTarget, remote: RemoteConfig): (string | false)
     UNSEEN_ATTRIBUTES,
     ...(isEncrypted ? [] : KEEP_ELSEWHERE),
     added.usesDefaultKeys === true && DEFAULT_KEYS,
+    ...(added.keyDiffersFrom ?? []).map((url) =>
+      `! this recovery key differs from that of ${url}, whose sheet does not open the new copy: ` +
+      `print its own with zs3 replication sheet --to=${quoteForShell(target.url)}`
+    ),
   ];
 }
 

@@ -96,7 +96,7 @@ export function describeRemoval(
   const unsent = own.reduce((sum, it) => sum + it.backlog + it.failedObjects, 0);
   const isBehind = own.some((it) => it.isBehind);
   return [
-    server?.isEncrypted ? "the server no longer has its recovery key, so keep the sheet" : [],
+    server?.isEncrypted ? "the server keeps its recovery key: zs3 replication sheet prints it" : [],
     past?.objects ? `its past stays too, and no longer expires: ${describeEarlier(past)}` : [],
     unsent > 0 || isBehind
       ? `the copy is incomplete: ${

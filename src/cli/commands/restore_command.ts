@@ -57,7 +57,7 @@ export async function runRestoreCommand(transfer: Transfer): Promise<number> {
           "is gone, or --detached for a trial",
       );
     }
-    return await (await import("../import/import_run.ts")).restoreInto(transfer, undefined);
+    return await (await import("../import/restore_into.ts")).restoreInto(transfer, undefined);
   }
   using view = new RestoreView(transfer, restore);
   if (restore.to === undefined && !restore.isDryRun && !restore.isConfirmed) {

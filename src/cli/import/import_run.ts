@@ -10,13 +10,13 @@ import {
   type ImportRun,
   type ImportTotals,
 } from "../../jobs/import/import_report.ts";
-import { recordDetachment } from "../../jobs/replication/targets/removed_targets.ts";
 import type { DeploymentKind, OfflineStore } from "../../server/deployments/deployment.ts";
 import { findDeploymentKind } from "../../server/deployments/deployment_kinds.ts";
 import {
   closeToOthers,
   destinationOf,
   isEmptyFolder,
+  recordReadOnly,
   refuseForeignFolders,
   withFillableFolders,
 } from "../../server/recovery/destination.ts";
@@ -25,37 +25,20 @@ import {
   type UnfinishedImports,
   unfinishedImportsOf,
 } from "../../server/deployments/unfinished_imports.ts";
-import { describeCompleteness } from "../../jobs/restore/plan/restore_contract.ts";
+import type { Files } from "../../base/disk/files.ts";
 import type { Transfer } from "../print.ts";
-import { withPatience } from "../../jobs/remote/patience.ts";
 import { ProgressView } from "../../base/progress_view.ts";
 
-/** Restores one bucket, or the whole server, from the copy that `--from` names. */
-export async function restoreInto(transfer: Transfer, bucket: string | undefined): Promise<number> {
-  const { config, config: { remote } } = transfer;
-  if (remote === undefined) throw new TypeError("the command names no copy");
-  const { kindOf } = await import("../../server/recovery/restore.ts");
-  return await importInto(transfer, async (open, run) => {
-    const copy = { config, target: withPatience(remote.target, run.print) };
-    let opened: ImportDestination | undefined;
-    const openAndKeep = async () => opened = await open();
-    const totals = await kindOf(copy.target).restore(copy, bucket, openAndKeep, run);
-    const isDetached = config.wholeServer?.isDetached || run.account.exitCode !== 0;
-    if (opened && bucket === undefined && isDetached) await recordDetachment(opened.store);
-    if (run.account.exitCode !== 0) totals.completeAsOf = undefined;
-    const atMs = config.wholeServer?.atMs;
-    for (const line of describeCompleteness(totals.completeAsOf, atMs)) run.print(line);
-    return totals;
-  });
-}
+/** Opens the destination, by default with the command's own settings. */
+type Open = (
+  config?: Config,
+  files?: Files,
+) => Promise<ImportDestination & { readonly isResumed: boolean }>;
 
 /** Runs an import or a restore into the store that the settings name. Returns the exit code. */
 export function importInto(
   transfer: Transfer,
-  work: (
-    open: () => Promise<ImportDestination & { readonly isResumed: boolean }>,
-    run: ImportRun,
-  ) => Promise<ImportTotals>,
+  work: (open: Open, run: ImportRun) => Promise<ImportTotals>,
   kind?: DeploymentKind,
 ): Promise<number> {
   const { config, log } = transfer;
@@ -65,10 +48,11 @@ export function importInto(
     isEmptyFolder(config.dataDir);
   const describe = (totals: ImportTotals) => describeImport(totals, config.command === "restore");
   return runImport(transfer, describe, async (run, begin) => {
-    return await work(async () => {
+    return await work(async (placed = config, files) => {
       const deployment = kind ?? await findDeploymentKind(config);
-      const offline = await deployment.openOffline(withFillableFolders(config), log);
+      const offline = await deployment.openOffline(withFillableFolders(placed), log, files);
       const isResumed = await begin(offline, config.dataDir);
+      await recordReadOnly(placed);
       if (isPrivate) closeToOthers(config.dataDir, log);
       return { ...destinationOf(offline.store, config.dataDir), isResumed };
     }, run);

@@ -9,7 +9,7 @@ import type { CopyCheck } from "../copy_check.ts";
 import type { Pass } from "../scheduler.ts";
 import type { Replication, ReplicationOptions, ReplicationStatus } from "./replication.ts";
 import { listProgress } from "./targets/progress.ts";
-import { listServerTargets } from "./targets/server_target.ts";
+import { listFormerTargets, listServerTargets } from "./targets/server_target.ts";
 import { isRebuilt } from "../../store/rules/rebuilt_buckets.ts";
 
 const NO_COPIES: CopyCheck = {
@@ -72,5 +72,6 @@ export class LazyReplication implements AsyncDisposable {
 async function mayHaveTargets({ store, declared, isAlone }: ReplicationOptions): Promise<boolean> {
   return !isAlone || declared.length > 0 ||
     (await store.listBuckets()).some((it) => targetsOf(it.settings).length > 0 || isRebuilt(it)) ||
-    (await listServerTargets(store)).length > 0 || (await listProgress(store)).length > 0;
+    (await listServerTargets(store)).length > 0 || (await listProgress(store)).length > 0 ||
+    (await listFormerTargets(store)).length > 0;
 }

@@ -26,7 +26,7 @@ import {
   reportTargets,
 } from "./reports.ts";
 import { ALL_BUCKETS, type ServerTarget } from "./targets/server_target.ts";
-import { ServerTargetStore } from "./targets/server_target_store.ts";
+import { type EncryptedCopy, ServerTargetStore } from "./targets/server_target_store.ts";
 import { Sites, type SitesOptions } from "./sites.ts";
 import { type TargetReport, unknownState } from "./sync/target_report.ts";
 import { TargetSettings } from "./target_settings.ts";
@@ -59,7 +59,8 @@ import type { GuardedTarget } from "./verify/extra_guard.ts";
 import { findRemovedPast, type KeptPast } from "./removed_past.ts";
 import type { Conflict } from "./targets/site.ts";
 import { clearRebuilt, isRebuilt } from "../../store/rules/rebuilt_buckets.ts";
-import { chooseRecoveryKey, describeSheet, isKeyOfCopy } from "./encrypted_copy.ts";
+import { chooseRecoveryKey, isKeyOfCopy } from "./encrypted_copy.ts";
+import { describeSheet, type SheetContext } from "./sheet.ts";
 
 /**
  * A cluster without targets looks for new ones one interval later for each this many buckets,
@@ -72,7 +73,9 @@ const RECORD_WAIT_MS_MAX = 10_000;
 const PREVIEW_MS_MAX = 15_000;
 
 export interface ReplicationOptions
-  extends Omit<SitesOptions, "targets" | "serverTargets" | "onChange" | "holds"> {
+  extends
+    Omit<SitesOptions, "targets" | "serverTargets" | "onChange" | "holds">,
+    Pick<SheetContext, "usesDatabase"> {
   /** The data directory, whose `.replaced` an erasure searches. */
   readonly dataDir?: string;
   readonly drill?: DrillSettings;
@@ -240,15 +243,16 @@ export class Replication implements AsyncDisposable {
 
   /** Returns the description of a server-wide target with the recovery key that it must use. */
   async withRecoveryKey<Spec extends TargetSpec>(spec: Spec, encrypts: boolean): Promise<Spec> {
-    return { ...spec, recoveryKey: await chooseRecoveryKey(this.#options, spec, encrypts) };
+    const context = { ...this.#options, serverTargets: this.serverTargets };
+    return { ...spec, recoveryKey: await chooseRecoveryKey(context, spec, encrypts) };
   }
 
-  describeSheet(server: ServerTarget): Promise<string[]> {
-    return describeSheet(this.#options, server);
+  describeSheet(copy: EncryptedCopy): Promise<string[]> {
+    return describeSheet(this.#options, copy);
   }
 
-  isKeyOfCopy(server: ServerTarget, key: string): Promise<boolean> {
-    return isKeyOfCopy(this.#options, server, key);
+  isKeyOfCopy(copy: EncryptedCopy, key: string): Promise<boolean> {
+    return isKeyOfCopy(this.#options, copy, key);
   }
 
   /** Returns the copy that `--take-over` would take from another server, if there is one. */

@@ -40,6 +40,7 @@ import {
   HELD,
 } from "./targets/lost_state.ts";
 import { isRebuilt } from "../../store/rules/rebuilt_buckets.ts";
+import { CHOOSE_ENCRYPTION } from "./target_settings.ts";
 
 const NOT_PROBED = "the target has not been probed recently";
 const NOT_SCANNED = "the bucket has not been searched for files that were changed by hand yet";
@@ -89,12 +90,10 @@ export async function describeReplication(sources: ReportSources): Promise<Repli
       ? servers.some((server) => server.url === url)
       : targets.some((target) => target.bucket === bucket && target.url === url);
   const unapplied = declared.filter((one) => !isApplied(one)).map((one) => ({
-    kind: "target-not-started",
+    kind: "target-not-started" as const,
     subject: `${one.bucket} to ${one.url}`,
     message: `replication of ${one.bucket} to ${one.url} is configured but has not started`,
-    remedy: sources.isUnattached?.()
-      ? "It starts when this node stores data, or when another node joins it"
-      : (one.bucket === ALL_BUCKETS ? UNKNOWN_REMEDY : "Check that the bucket exists"),
+    remedy: adviseStart(sources, one),
   }));
   const lostCatalog = await findLostCatalog(sources, buckets);
   // The lost catalog is the one problem of all the targets that it holds up.
@@ -221,4 +220,12 @@ function listExpectedTargets(
     );
     return [...kept, ...added].map((target) => ({ bucket: info.name, target }));
   });
+}
+
+function adviseStart(sources: ReportSources, { bucket, encryption }: DeclaredTarget): string {
+  if (encryption === "undecided" && bucket === ALL_BUCKETS) return CHOOSE_ENCRYPTION;
+  if (sources.isUnattached?.()) {
+    return "It starts when this node stores data, or when another node joins it";
+  }
+  return bucket === ALL_BUCKETS ? UNKNOWN_REMEDY : "Check that the bucket exists";
 }

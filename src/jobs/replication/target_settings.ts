@@ -5,11 +5,22 @@ import { S3Error } from "../../base/errors.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
 import { ownTargets, targetsOf } from "../../store/rules/replication_targets.ts";
-import { ALL_BUCKETS, isApplied, type ServerTarget } from "./targets/server_target.ts";
+import {
+  ALL_BUCKETS,
+  FORMER_TARGETS_KEY,
+  isApplied,
+  listFormerTargets,
+  type ServerTarget,
+} from "./targets/server_target.ts";
 import type { SitesOptions } from "./sites.ts";
 
 /** The buckets whose settings are changed concurrently, so that they share commits. */
 const APPLY_CONCURRENCY = 16;
+
+export const CHOOSE_ENCRYPTION = "The settings have a recovery key, so end the target's entry in " +
+  "--replicate with ;encrypt or ;encrypt=off, and restart";
+const NEVER_ENCRYPTED = "sends plaintext, because only a copy of all buckets can use the " +
+  "recovery key: confirm that with ;encrypt=off in --replicate";
 
 type TargetSettingsOptions = Pick<
   SitesOptions,
@@ -36,9 +47,12 @@ export class TargetSettings {
     }
   }
 
-  /** Applies the configuration to the server-wide targets once, and returns those targets. */
+  /**
+   * Applies the configuration to the server-wide targets once, and renews the encryption of their
+   * credentials. Returns those targets, including the former ones whose keys are retained.
+   */
   async maintainServerTargets(): Promise<readonly ServerTarget[]> {
-    const { serverTargets, declared, isOwn, log } = this.#options;
+    const { store, serverTargets, declared, isOwn, log } = this.#options;
     if (!this.#hasDeclaredAll) {
       const specs = declared.filter(({ bucket }) => bucket === ALL_BUCKETS);
       for (const url of isOwn(SYSTEM_BUCKET) ? await serverTargets.undeclare(specs) : []) {
@@ -46,12 +60,20 @@ export class TargetSettings {
       }
       await serverTargets.applyDeclared(specs);
       this.#hasDeclaredAll = true;
+      const started = new Set((await serverTargets.list()).map(({ url }) => url));
+      for (const { bucket, url } of declared.filter((it) => it.encryption === "undecided")) {
+        if (bucket !== ALL_BUCKETS) log.notice(`replication to ${url} ${NEVER_ENCRYPTED}`);
+        else if (!started.has(url)) {
+          log.notice(`replication to ${url} has not started. ${CHOOSE_ENCRYPTION}`);
+        }
+      }
     }
-    const servers = await serverTargets.list();
+    const [servers, former] = [await serverTargets.list(), await listFormerTargets(store)];
     if (isOwn(SYSTEM_BUCKET)) {
       for (const server of servers) await serverTargets.renewCredentials(server);
+      for (const server of former) await serverTargets.renewCredentials(server, FORMER_TARGETS_KEY);
     }
-    return servers;
+    return [...servers, ...former];
   }
 
   /** Gives this node's buckets the targets that the server-wide ones imply. */

@@ -77,6 +77,7 @@ export async function openJobs(
       window: config.maintenanceWindow,
       isOwn: ownsEvents,
       isAlone: !isCluster,
+      usesDatabase: config.cluster?.index !== undefined,
       isUnattached,
     }),
   );

@@ -18,6 +18,7 @@ import { parseHttp } from "./http.ts";
 import { REMOVED_FLAG_NAMES } from "./flags/flags.ts";
 import { parseOpenId } from "./openid.ts";
 import {
+  parseDeclaredTargets,
   parseKeepFlag,
   parseRecoveryKey,
   parseRemote,
@@ -111,7 +112,7 @@ function parseSettings(parsed: Arguments, settings: Settings, environment: Envir
     caches: isServer ? parseDeclaredCaches(settings, environment) : [],
     openId: isServer ? parseOpenId(settings) : undefined,
     buckets: parseAllBuckets(settings, environment),
-    replicate: settings.value("replicate") ?? [],
+    replicate: isServer ? parseDeclaredTargets(settings) : settings.value("replicate") ?? [],
     webhooks: parseWebhooks(settings, environment),
     durability: settings.value("durability"),
     region: settings.value("region"),

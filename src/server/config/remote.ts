@@ -10,6 +10,7 @@ import type { Settings } from "./settings.ts";
 import { parsePastTime } from "./past_time.ts";
 import { parseSetting, UsageError } from "./usage_error.ts";
 import { findRecoveryKey, MALFORMED_KEY } from "../../jobs/remote/seal/recovery_key.ts";
+import type { DeclaredTarget } from "../../jobs/replication/targets/target_store.ts";
 
 export interface RemoteConfig {
   /**
@@ -160,6 +161,22 @@ export function parseRecoveryKey(settings: Settings): string | undefined {
   const key = findRecoveryKey(typed ?? "");
   if (typed === undefined || key !== undefined) return key;
   throw new UsageError(`the recovery key is wrong, because ${MALFORMED_KEY}`);
+}
+
+/** Returns the server's declared targets, with the recovery key if they use it. Throws UsageError. */
+export function parseDeclaredTargets(settings: Settings): readonly DeclaredTarget[] {
+  const hasKey = settings.find("recovery-key") !== undefined;
+  return (settings.value("replicate") ?? []).map((target) => {
+    if (target.encryption === "on") {
+      if (hasKey) return { ...target, recoveryKey: parseRecoveryKey(settings) };
+      throw new UsageError(
+        `;encrypt in ${settings.findOrigin("replicate")} needs ZS3_RECOVERY_KEY: generate a key ` +
+          "with openssl rand -hex 20",
+      );
+    }
+    const isUndecided = hasKey && target.encryption === undefined && isUrl(target.url);
+    return isUndecided ? { ...target, encryption: "undecided" } : target;
+  });
 }
 
 export function parseKeepFlag(settings: Settings): Pick<RemoteConfig, "keepMs"> {

@@ -20,9 +20,10 @@ const ENTRY = /^([^=]+)=(https?:\/\/)([^:;]+):([^;]+)@([^;@]+)((?:;[^;]*)*)$/;
 /** A mirror, with the same groups as ENTRY. It always copies deletions. */
 const DIRECTORY_ENTRY = /^([^=]+)=()()()((?:\/|[a-z]:[/\\])[^;]*)((?:;[^;]*)*)$/i;
 const FORM = "must be BUCKET=https://ACCESS_KEY:SECRET_KEY@HOST/BUCKET or BUCKET=/DIRECTORY, " +
-  "optionally followed by ;prefix=PREFIX, ;deletions, ;keep=30d, ;bandwidth=10M, ;region=NAME and " +
-  ";token=SESSION_TOKEN";
+  "optionally followed by ;prefix=PREFIX, ;deletions, ;encrypt, ;keep=30d, ;bandwidth=10M, " +
+  ";region=NAME and ;token=SESSION_TOKEN";
 const OPTIONS = new Set(["prefix=", "deletions", "keep=", "bandwidth=", "region=", "token="]);
+const ENCRYPT = /^encrypt(?:=on|=off)?$/;
 
 export const parseReplicate: Parser<readonly DeclaredTarget[]> = list((text: string) => {
   const targets: DeclaredTarget[] = [];
@@ -70,7 +71,9 @@ function parseEntry(entry: string): DeclaredTarget {
     ENTRY.exec(entry) ?? DIRECTORY_ENTRY.exec(entry) ?? [];
   const all = rest.split(";").slice(1);
   const isAll = bucket === ALL_BUCKETS;
-  const words = all.filter((word) => !isAll || !/^(ex|in)clude=/.test(word));
+  const encrypt = all.find((word) => ENCRYPT.test(word));
+  const encryption = encrypt === "encrypt=off" ? "off" : encrypt && "on";
+  const words = all.filter((word) => word !== encrypt && !(isAll && /^(ex|in)clude=/.test(word)));
   const namesOf = (option: string): string[] =>
     all.filter((word) => word.startsWith(option)).map((word) => word.slice(option.length));
   const [excluded, included] = [namesOf("exclude="), namesOf("include=")];
@@ -86,6 +89,9 @@ function parseEntry(entry: string): DeclaredTarget {
   }
   if (excluded.some((name) => included.includes(name))) {
     throw new ValueError("both excludes and includes a bucket");
+  }
+  if (encryption === "on" && (!isAll || scheme === "")) {
+    throw new ValueError("has ;encrypt, so it must be for all buckets and on an S3 server");
   }
   const [region, bandwidth] = [options.get("region="), options.get("bandwidth=")];
   const token = options.get("token=");
@@ -108,6 +114,7 @@ function parseEntry(entry: string): DeclaredTarget {
       bytesPerSecond: bandwidth === undefined ? undefined : parseBandwidth(bandwidth),
       ...(keep !== undefined && { keepMs: parseKeep(keep) }),
       rules: [{ prefix, copiesDeletions: options.has("deletions") || scheme === "" }],
+      ...(encryption && { encryption }),
       ...(isAll && { excluded, included }),
     };
   } catch (error) {

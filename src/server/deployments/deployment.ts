@@ -23,6 +23,7 @@ import type { WorkerStore } from "../../store/worker_store.ts";
 import type { Config } from "../config/config.ts";
 import type { UnfinishedImports } from "./unfinished_imports.ts";
 import type { SharedStore } from "../../standalone/workers/shared_store.ts";
+import type { Files } from "../../base/disk/files.ts";
 
 /** The ways to open one kind of deployment. Each throws StartError for an unusable store. */
 export interface DeploymentKind {
@@ -40,8 +41,11 @@ export interface DeploymentKind {
     loops: LoopTracker,
     main: StoreWriter,
   ): Promise<WorkerStore>;
-  /** Opens the store for a command, without serving it or joining a cluster. */
-  openOffline(config: Config, log: Log): Promise<OfflineStore>;
+  /**
+   * Opens the store for a command, without serving it or joining a cluster. A single server writes
+   * its plain files through `files`.
+   */
+  openOffline(config: Config, log: Log, files?: Files): Promise<OfflineStore>;
   /** Opens the listing of `zs3 index`. Absent if the offline store provides it. */
   openListing?(config: Config, log: Log): Promise<Listing>;
   /** Opens `config.dataDir`, an absolute path, for `zs3 check`. */

@@ -46,8 +46,8 @@ export const STANDALONE: DeploymentKind = {
     if (files === undefined) throw new TypeError("the main thread did not share its files");
     return Promise.resolve(openWorkerStore(files, main));
   },
-  async openOffline(config, log) {
-    const store = await openStore(config, log);
+  async openOffline(config, log, files = diskFiles) {
+    const store = await openStore(config, log, { files });
     return { store, [Symbol.asyncDispose]: () => store[Symbol.asyncDispose]() };
   },
   async openListing(config) {
@@ -191,7 +191,7 @@ async function openStore(
   log: Log,
   options: Pick<
     FileStoreOptions,
-    "changes" | "objectClock" | "window" | "separatesDisks" | "usesFileThread"
+    "changes" | "objectClock" | "window" | "separatesDisks" | "usesFileThread" | "files"
   > = {},
 ): Promise<FileStore> {
   const dataDir = await prepareDataDir(config.dataDir);

@@ -23,6 +23,10 @@ import { findNeededKeys } from "../../store/needed_keys.ts";
 import { isDirectory, targetsOf } from "../../store/rules/replication_targets.ts";
 import type { Store } from "../../store/store.ts";
 import type { Config } from "../config/config.ts";
+import {
+  listFormerTargets,
+  listServerTargets,
+} from "../../jobs/replication/targets/server_target.ts";
 
 /** The time for which status waits for the search through all versions, which then continues. */
 const SEARCH_WAIT_MS = 2_000;
@@ -160,14 +164,19 @@ export class MissingKeys implements AsyncDisposable {
     const effect = doubt
       ? `and ${doubt}`
       : `so the objects that it encrypted cannot be read${when}`;
-    const identity = { kind: "master-key-lost", subject: entry.name === UNKNOWN ? "" : entry.name };
+    const identity = {
+      kind: "master-key-lost" as const,
+      subject: entry.name === UNKNOWN ? "" : entry.name,
+    };
+    const fromCopy = await this.#adviseCopy();
     if (!entry.flags.includes("generated")) {
       return {
         ...identity,
         message: `the master key ${entry.name} is missing or different, ${effect}`,
         remedy:
           "Add its line to ZS3_ENCRYPTION_KEYS or its file, and restart. To retire the key, " +
-          `then run \`zs3 rekey ${entry.name}\`. If it is gone for good, delete those objects`,
+          `then run \`zs3 rekey ${entry.name}\`. ` +
+          (fromCopy ?? "If it is gone for good, delete those objects"),
       };
     }
     const dataDir = resolveAbsolute(this.#config.dataDir);
@@ -178,14 +187,29 @@ export class MissingKeys implements AsyncDisposable {
     const returning = mirror !== undefined && diskFiles.stat(path) === undefined
       ? `Run \`cp -p ${quoteForShell(keyFilePath(mirror.url))} ${quoteForShell(path)}\``
       : `Add the key ${identity.subject}`.trim() + " to that file from a backup or a mirror";
+    const ifGone = isInMemory
+      ? "If the key has no copy, download those objects before you stop the server"
+      : `If the key is gone for good, delete ${keyRecordPath(dataDir)} before the restart`;
     return {
       ...identity,
       message: `the master key ${identity.subject}`.trim() + ` in ${path} was lost, ${effect}`,
-      remedy: isInMemory
-        ? `${returning}. If the key has no copy, download those objects before you stop the server`
-        : `${returning}, and restart the server. If the key is gone for good, delete ` +
-          `${keyRecordPath(dataDir)} before the restart`,
+      remedy: `${returning}${isInMemory ? "" : ", and restart the server"}. ${fromCopy ?? ifGone}`,
     };
+  }
+
+  /** Says how to get a key back from an encrypted copy, if the server has or had one. */
+  async #adviseCopy(): Promise<string | undefined> {
+    const lists = [listServerTargets, listFormerTargets].map((list) =>
+      list(this.#store).catch(() => [])
+    );
+    const copy = (await Promise.all(lists)).flat().find(({ isEncrypted }) => isEncrypted);
+    if (copy === undefined) return undefined;
+    const steps = this.#config.cluster === undefined
+      ? "stop the server, and run the sheet's zs3 restore with the server's credentials"
+      : "restore a small bucket with its recovery key and `zs3 replication restore BUCKET " +
+        `--from=${quoteForShell(copy.url)} --data-dir=NEW\`, and read ${keyFilePath("NEW")}`;
+    return `The encrypted copy at ${copy.url} has every key that the server had while it wrote ` +
+      `there. To get them back, run \`zs3 replication sheet\`, ${steps}`;
   }
 }
 

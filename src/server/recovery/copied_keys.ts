@@ -1,16 +1,15 @@
 /** Opens an encrypted copy for a restore, and recovers the master keys that it holds. */
 
 import { diskFiles } from "../../base/disk/files.ts";
-import { messageOf } from "../../base/errors.ts";
 import { StartError } from "../../base/start_error.ts";
-import type { ImportRun } from "../../jobs/import/import_report.ts";
 import type { RemoteBucket } from "../../jobs/remote/remote_bucket.ts";
 import { RemoteError } from "../../jobs/remote/remote_error.ts";
-import type { ServerState } from "../../jobs/replication/format/server_state.ts";
 import { requireRightKey } from "../../jobs/replication/targets/recovery_keys.ts";
-import { addToKeyFile, keyFilePath } from "../../store/encryption/key_file.ts";
-import { type MasterKey, parseMasterKeys } from "../../store/encryption/master_keys.ts";
+import { readKeyFile, writeKeyFile } from "../../store/encryption/key_file.ts";
+import type { MasterKey } from "../../store/encryption/master_keys.ts";
 import type { Config } from "../config/config.ts";
+import { mergeKeys } from "../../store/encryption/merge_keys.ts";
+import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
 
 /** Throws StartError if a recovery key was given that does not belong to the copy. */
 export async function refuseWrongKey(root: RemoteBucket): Promise<void> {
@@ -20,23 +19,19 @@ export async function refuseWrongKey(root: RemoteBucket): Promise<void> {
   });
 }
 
-/** Returns the keys of the states, by their first mention. Only an encrypted copy has any. */
-export function masterKeysOf(...states: readonly Pick<ServerState, "masterKeys">[]): MasterKey[] {
-  const keys = states.flatMap(({ masterKeys = [] }) => masterKeys.flatMap(parseMasterKeys));
-  return keys.filter((key, at) => keys.findIndex(({ name }) => name === key.name) === at);
-}
-
-/** Stores the keys that the settings lack in the data directory. Throws StartError. */
+/**
+ * Appends the keys that the server lacks to its key file. A cluster reads that file only in place of
+ * its configured keys, so the file gets those too.
+ */
 export async function restoreMasterKeys(
   { dataDir, encryptionKeys, cluster }: Config,
   keys: readonly MasterKey[],
-  { print }: Pick<ImportRun, "print">,
 ): Promise<void> {
-  const missing = keys.filter((key) => !encryptionKeys.some(({ name }) => name === key.name));
+  const stored = readKeyFile(dataDir, diskFiles);
+  const known = mergeKeys(encryptionKeys, stored);
+  const missing = mergeKeys(known, keys).slice(known.length);
   if (missing.length === 0) return;
-  await addToKeyFile(dataDir, missing, diskFiles).catch((error) => {
-    throw new StartError(`${messageOf(error)}: restore into a new data directory`);
-  });
-  if (cluster === undefined) return;
-  print(`start all nodes with a copy of ${keyFilePath(dataDir)} as ZS3_ENCRYPTION_KEYS_FILE`);
+  // A restore into PostgreSQL has not created the directory.
+  await Deno.mkdir(dataDir, { recursive: true, mode: PRIVATE_FOLDER });
+  await writeKeyFile(dataDir, [...cluster ? known : stored, ...missing], diskFiles);
 }

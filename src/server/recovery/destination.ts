@@ -17,17 +17,29 @@ import type { RemoteTarget } from "../../jobs/remote/remote_bucket.ts";
 import type { Replication } from "../../jobs/replication/replication.ts";
 import type { ServerSelection } from "../../jobs/restore/plan/restore_contract.ts";
 import { FileIndex } from "../../standalone/file_index.ts";
-import { BucketPlaces, type ServedFolder } from "../../standalone/files/bucket_places.ts";
+import {
+  BucketPlaces,
+  recordFolders,
+  type ServedFolders,
+} from "../../standalone/files/bucket_places.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
 import type { ReplicationTarget } from "../../store/rules/replication_targets.ts";
 import type { Store } from "../../store/store.ts";
 import type { Config } from "../config/config.ts";
 import type { Patience } from "../../jobs/remote/patience.ts";
+import type { ServerSetup } from "../../jobs/replication/format/server_setup.ts";
 
 /** The copy that `--from` names, and the settings of the command. */
 export interface NamedCopy {
   readonly config: Config;
   readonly target: RemoteTarget;
+  /** Returns the settings with which the whole server is restored. Call it before `open`. */
+  readonly adoptSetup?: (lost: LostServer) => Config;
+}
+
+/** The setup of a copy's server, as far as the copy has recorded it. */
+export interface LostServer extends Partial<ServerSetup> {
+  readonly folders: ServedFolders;
 }
 
 export interface RunningServer {
@@ -104,19 +116,6 @@ export function modeOf(config: Config): Pick<ServerSelection, "isSuccession" | "
   return { isSuccession: isSuccession(config), omitsRemoved };
 }
 
-/** Throws StartError if the bucket's served folder has survived, but the settings omit it. */
-export function requireServedAgain(config: Config, bucket: string, folder?: ServedFolder): void {
-  const isPlaced = config.buckets.some((spec) => spec.name === bucket && spec.folder);
-  if (folder === undefined || isPlaced || !isSuccession(config) || config.cluster) return;
-  if (folder.isReadOnly ? isEmptyFolder(folder.path) : !isMarked(folder.path, bucket)) return;
-  const path = folder.path.replace(/[,:%]/g, encodeURIComponent);
-  const entry = `${bucket}:dir=${path}${folder.isReadOnly ? ":readonly" : ""}`;
-  throw new StartError(
-    `${folder.path} is still the folder of ${bucket}: add ${entry} ` +
-      "to --buckets here and for the server, or use --detached for a trial",
-  );
-}
-
 /**
  * Lifts `:readonly` from the new, empty folders of a lost server, for its restore only. Throws
  * StartError if a running server may be serving one of them, which it would not have marked.
@@ -131,13 +130,26 @@ export function withFillableFolders(config: Config): Config {
   return { ...config, buckets };
 }
 
+/**
+ * Records `:readonly` again once the store has opened its folders for filling. A repeated restore
+ * and the install script take the folders from that record.
+ */
+export async function recordReadOnly({ dataDir, buckets }: Config): Promise<void> {
+  const folders = new Map(new BucketPlaces(diskFiles, dataDir).folders);
+  for (const { name, folder } of buckets) {
+    const path = folders.get(name)?.path;
+    if (path !== undefined && folder?.isReadOnly) folders.set(name, { path, isReadOnly: true });
+  }
+  await recordFolders(diskFiles, resolveAbsolute(dataDir), folders);
+}
+
 /** If the folder is not writable, the restore reports each file that it cannot write. */
 function mayFill(path: string): boolean {
   const isNew = unlessUnreadable(() => needsFilling(path)) === true;
   return isNew && findUnmountedReason(path) === undefined && isWritable(diskFiles, path);
 }
 
-function isMarked(path: string, bucket: string): boolean {
+export function isMarked(path: string, bucket: string): boolean {
   return diskFiles.stat(`${path}/${BUCKET_TEMP}/bucket-${bucket}`) !== undefined;
 }
 

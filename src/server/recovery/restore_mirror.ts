@@ -16,12 +16,7 @@ import {
 import { type Selection, timeOf } from "../../jobs/restore/plan/restore_contract.ts";
 import { findDataDir } from "../deployments/data_dir.ts";
 import type { FileStore } from "../../standalone/file_store.ts";
-import {
-  addToKeyFile,
-  createKeyCheck,
-  keyFilePath,
-  readKeyFile,
-} from "../../store/encryption/key_file.ts";
+import { addToKeyFile, createKeyCheck, readKeyFile } from "../../store/encryption/key_file.ts";
 import { findObject } from "../../store/find_object.ts";
 import { IDENTITIES_KEY, SYSTEM_BUCKET } from "../../store/names.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
@@ -42,13 +37,7 @@ import {
   reviveSystemBucket,
 } from "../../jobs/restore/served_folders.ts";
 import { continueCopies } from "./continue_copies.ts";
-import {
-  isSuccession,
-  modeOf,
-  type NamedCopy,
-  type OwnCopy,
-  requireServedAgain,
-} from "./destination.ts";
+import { isSuccession, modeOf, type NamedCopy, type OwnCopy } from "./destination.ts";
 import { openMirror } from "./open_mirror.ts";
 import { openStandaloneSource } from "./standalone_source.ts";
 import type { CopyReader } from "../../jobs/replication/past/copy_reader.ts";
@@ -61,12 +50,16 @@ import type { CheckedReader } from "../../jobs/restore/sources/source.ts";
 import { requireServerSpace } from "./server_space.ts";
 import { withReplication } from "./restore_server.ts";
 import { isRebuilt } from "../../store/rules/rebuilt_buckets.ts";
+import { type ServerSetup, SETUP_KEY } from "../../jobs/replication/format/server_setup.ts";
+import { findSystemRecord } from "../../jobs/replication/targets/system_record.ts";
+import type { ServedFolder } from "../../standalone/files/bucket_places.ts";
+import { restoreMasterKeys } from "./copied_keys.ts";
 
 const UNDATED = "the mirror has not recorded that it caught up, so completeness is not verified";
 
 /** Restores the mirror, or one of its buckets, without changing it. */
 export async function restoreMirror(
-  { config, target: { url: from } }: NamedCopy,
+  { config, target: { url: from }, adoptSetup }: NamedCopy,
   bucket: string | undefined,
   open: OpenDestination,
   run: ImportRun,
@@ -81,14 +74,22 @@ export async function restoreMirror(
   }
   const { atMs, isDetached = false, isDryRun } = config.wholeServer ?? {};
   const buckets: CopiedBucket[] = [];
-  const omitted = new Set([MIRROR_TARGETS_KEY, ...isDetached ? [SERVER_TARGETS_KEY] : []]);
+  const omitted = new Set([MIRROR_TARGETS_KEY, SETUP_KEY]);
+  if (isDetached) omitted.add(SERVER_TARGETS_KEY);
+  const folders = new Map<string, ServedFolder>();
   for (const info of await listBuckets(mirror.store, path, run.account, bucket, atMs)) {
     const open = async (): Promise<CheckedReader> => {
       const reader = await openBucket(mirror.store, path, info.name, info.createdMs);
       return info.name === SYSTEM_BUCKET ? withoutKeys(reader, omitted) : reader;
     };
-    requireServedAgain(config, info.name, (await open()).record?.servedFolder);
+    const folder = (await open()).record?.servedFolder;
+    if (folder !== undefined) folders.set(info.name, folder);
     buckets.push({ info: isDetached ? withReplication(info) : info, copy: { url: from, open } });
+  }
+  if (bucket === undefined) {
+    // The restore of the system bucket reports a mirror whose records cannot be read.
+    const setup = await findSystemRecord<ServerSetup>(mirror.store, SETUP_KEY).catch(() => {});
+    config = adoptSetup?.({ ...setup?.value, folders }) ?? config;
   }
   // This names the entries of the directory that are not objects.
   await openStandaloneSource(mirror.store, path, run.account, bucket);
@@ -105,9 +106,7 @@ export async function restoreMirror(
   const isStandalone = config.cluster === undefined;
   const keys = readKeyFile(path, diskFiles);
   if (isStandalone) await addToKeyFile(config.dataDir, keys, diskFiles);
-  else if (keys.length > 0) {
-    run.print(`start all nodes with a copy of ${keyFilePath(path)} as ZS3_ENCRYPTION_KEYS_FILE`);
-  }
+  else await restoreMasterKeys(config, keys);
   for (const { info } of bucket === undefined ? buckets : []) {
     await inheritBucket(destination, info, isSuccession(config));
   }

@@ -23,8 +23,9 @@ import { isOperatorBucketName } from "../../store/names.ts";
 import { requireServerSpace } from "./server_space.ts";
 import { openBucketCopy, openServerCopy } from "../../jobs/restore/sources/remote_copies.ts";
 import type { CheckedReader, Copy } from "../../jobs/restore/sources/source.ts";
-import { masterKeysOf, refuseWrongKey, restoreMasterKeys } from "./copied_keys.ts";
+import { refuseWrongKey, restoreMasterKeys } from "./copied_keys.ts";
 import type { MasterKey } from "../../store/encryption/master_keys.ts";
+import { readSavedKeys } from "../../jobs/replication/format/saved_keys.ts";
 
 export async function restoreRemote(
   copy: NamedCopy,
@@ -46,13 +47,13 @@ export async function restoreRemote(
   await requireServerSpace(config, request);
   const checkKey = createKeyCheck(dataDir, encryptionKeys, diskFiles);
   const destination = await open();
-  await restoreMasterKeys(config, await readCopiedKeys(copy), run);
+  await restoreMasterKeys(config, await readSavedKeys(root));
   return await restoreBuckets({ ...request, destination }, { ...run, checkKey });
 }
 
 /** Returns the master keys of an encrypted copy, including those that it had at `atMs`. */
 export async function readCopiedKeys(
-  { config: { keyPairs }, target }: NamedCopy,
+  { target }: NamedCopy,
   atMs = Infinity,
 ): Promise<MasterKey[]> {
   if (target.recoveryKey === undefined) return [];
@@ -60,13 +61,7 @@ export async function readCopiedKeys(
   await root.features();
   await readRetainedVersions(root, atMs);
   await refuseWrongKey(root);
-  const [oldest] = await listGenerations(root);
-  if (oldest === undefined) return [];
-  const secrets = new ConfiguredSecrets(keyPairs, undefined);
-  const quiet = { account: new Account(), print() {} };
-  const times = new Set([Infinity, Math.max(atMs, oldest.savedMs + 1)]);
-  const read = (ms: number) => findState(root, target.url, ms, secrets, quiet);
-  return masterKeysOf(...await Array.fromAsync(times, read));
+  return await readSavedKeys(root);
 }
 
 async function findInServerCopy(

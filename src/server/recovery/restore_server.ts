@@ -47,7 +47,7 @@ import { HiddenCopies } from "../../jobs/restore/sources/hidden_copies.ts";
 import { openServerCopy } from "../../jobs/restore/sources/remote_copies.ts";
 import type { Copy } from "../../jobs/restore/sources/source.ts";
 import { matchBucket } from "../../jobs/restore/writers/open_bucket.ts";
-import { modeOf, type NamedCopy, requireServedAgain } from "./destination.ts";
+import { modeOf, type NamedCopy } from "./destination.ts";
 import { ConfiguredSecrets } from "../../api/access/identities/configured_secrets.ts";
 import { SecretCipher } from "../../api/access/identities/secret_cipher.ts";
 import { requireServerSpace } from "./server_space.ts";
@@ -55,7 +55,8 @@ import { continueMirrors } from "./continue_copies.ts";
 import { createKeyCheck } from "../../store/encryption/key_file.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import { isRebuilt } from "../../store/rules/rebuilt_buckets.ts";
-import { masterKeysOf, refuseWrongKey, restoreMasterKeys } from "./copied_keys.ts";
+import { refuseWrongKey, restoreMasterKeys } from "./copied_keys.ts";
+import { readSavedKeys } from "../../jobs/replication/format/saved_keys.ts";
 
 interface Context extends ImportDestination {
   readonly state: ServerState;
@@ -65,7 +66,7 @@ interface Context extends ImportDestination {
 }
 
 export async function restoreServer(
-  { config, target: named }: NamedCopy,
+  { config, target: named, adoptSetup }: NamedCopy,
   open: OpenDestination,
   run: ImportRun,
 ): Promise<ImportTotals> {
@@ -85,7 +86,10 @@ export async function restoreServer(
   const state = atMs === undefined
     ? saved
     : await withLaterState(saved, root, target.url, secrets, run);
-  for (const { info, folder } of state.buckets) requireServedAgain(config, info.name, folder);
+  const folders = new Map(
+    state.buckets.flatMap(({ info, folder }) => folder ? [[info.name, folder]] : []),
+  );
+  config = adoptSetup?.({ ...state.setup, folders }) ?? config;
   const hidden = await HiddenCopies.open(root, [], beforeMs ?? Infinity, run.account);
   await hidden?.checkStates(saved.savedMs);
   const withCopy = (bucket: SavedBucket): CopiedBucket => {
@@ -104,7 +108,7 @@ export async function restoreServer(
   await requireServerSpace(config, plan);
   if (request.isDryRun) return await restoreBuckets(plan, run);
   const destination = await open();
-  await restoreMasterKeys(config, masterKeysOf(state), run);
+  await restoreMasterKeys(config, await readSavedKeys(root));
   await reviveSystemBucket(destination);
   const { store } = destination;
   const context = { ...destination, state, run, isRollback: beforeMs !== undefined };
@@ -190,8 +194,7 @@ async function withLaterState(
     const latest = await findState(root, url, Infinity, secrets, { account, print() {} });
     const buckets = withLaterBuckets(state.buckets, latest.buckets, account);
     const credentials = { ...latest.credentials, ...state.credentials };
-    const masterKeys = [...latest.masterKeys ?? [], ...state.masterKeys ?? []];
-    return { ...state, buckets, credentials, masterKeys };
+    return { ...state, buckets, credentials, setup: latest.setup };
   } catch (error) {
     if (!(error instanceof StartError)) throw error;
     account.add("leftOut", "any later buckets", error.message);

@@ -10,6 +10,7 @@ import { replaceFile } from "../../base/disk/small_files.ts";
 import { readOnlyFiles } from "../../base/disk/read_only_files.ts";
 import { isStoredBucketName } from "../../store/names.ts";
 import { callsFor } from "../../base/disk/disk.ts";
+import { unlessThrown } from "../../base/errors.ts";
 
 /** The directory of a bucket. */
 export interface BucketRoot {
@@ -71,8 +72,19 @@ export async function recordFolders(
   folders: ServedFolders,
 ): Promise<void> {
   const format = (all: ServedFolders): string => JSON.stringify(Object.fromEntries(all));
-  if (format(readFolders(dataDir)) === format(folders)) return;
+  const old = readFolders(dataDir);
+  if (format(old) === format(folders)) return;
+  const dropped = [...old].filter(([bucket]) => !folders.has(bucket));
+  if (dropped.length > 0) {
+    const former = new Map([...readFormerFolders(dataDir), ...dropped]);
+    await replaceFile(files, formerFoldersPath(dataDir), `${format(former)}\n`);
+  }
   await replaceFile(files, foldersPath(dataDir), `${format(folders)}\n`);
+}
+
+/** Returns the folders that the settings once named, which only messages need. */
+export function readFormerFolders(dataDir: string): ServedFolders {
+  return unlessThrown(Error, () => readFolders(dataDir, formerFoldersPath(dataDir))) ?? new Map();
 }
 
 /** Returns a view of the file system that refuses every change in the read-only folders. */
@@ -82,8 +94,7 @@ export function protectFolders(files: Files, folders: ServedFolders): Files {
   return roots.length === 0 ? files : readOnlyFiles(files, isProtected);
 }
 
-function readFolders(dataDir: string): ServedFolders {
-  const path = foldersPath(dataDir);
+function readFolders(dataDir: string, path = foldersPath(dataDir)): ServedFolders {
   try {
     return new Map(Object.entries(JSON.parse(callsFor(path).readTextFileSync(path))));
   } catch (cause) {
@@ -97,4 +108,8 @@ function readFolders(dataDir: string): ServedFolders {
 
 export function foldersPath(dataDir: string): string {
   return `${dataDir}/.index/folders.json`;
+}
+
+function formerFoldersPath(dataDir: string): string {
+  return `${dataDir}/.index/former_folders.json`;
 }

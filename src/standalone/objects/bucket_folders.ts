@@ -19,6 +19,8 @@ import type { Problem } from "../../base/problem.ts";
 import type { WriteFaults } from "../files/write_faults.ts";
 import type { FolderWatches } from "./folder_watches.ts";
 import { look, requireAnswers } from "../../base/disk/lookups.ts";
+import { formatFolderEntry } from "../../store/folder_entry.ts";
+import { readFormerFolders, type ServedFolder } from "../files/bucket_places.ts";
 
 export interface BucketFoldersOptions {
   readonly catalog: Catalog;
@@ -118,6 +120,14 @@ export class BucketFolders {
         (tree.places.isReadOnly(bucket) ? ` --to=${path} as the folder's owner` : ""),
       ];
     }
+    const former = this.#findFormerFolder(bucket);
+    if (former !== undefined) {
+      return [
+        `is missing: its requests get 503, because --buckets no longer names ${former.path}`,
+        `Add ${formatFolderEntry(bucket, former)} to --buckets, and restart. If you removed it ` +
+        "on purpose, see zs3 help files",
+      ];
+    }
     return this.isMountPoint(bucket) && unlessUnavailable(() => files.stat(path, true))
       ? [
         "isn't mounted: its requests get 503 until it is",
@@ -131,6 +141,14 @@ export class BucketFolders {
             "from a copy, or create the directory again to continue without them"
           : "If it is gone for good, delete the bucket",
       ];
+  }
+
+  /** Returns the folder that the settings have dropped, unless the bucket has another place now. */
+  #findFormerFolder(bucket: string): ServedFolder | undefined {
+    const { files, tree } = this.#options;
+    const isPlaced = tree.places.folders.has(bucket) ||
+      unlessUnavailable(() => files.stat(tree.bucketPath(bucket), true));
+    return isPlaced ? undefined : readFormerFolders(tree.dataDir).get(bucket);
   }
 
   /** Clears the state of a bucket that was deleted while its directory was missing. */
@@ -211,8 +229,11 @@ export class BucketFolders {
   findOutage(): string | undefined {
     const { faults, tree } = this.#options;
     if (tree.disks.listProblems().length > 0) return "the disk of a bucket does not respond";
-    if ([...tree.temps.mounts].some((bucket) => this.#isMissing(bucket))) {
-      return "the disk of a bucket isn't mounted";
+    const missing = [...tree.temps.mounts].find((bucket) => this.#isMissing(bucket));
+    if (missing !== undefined) {
+      return this.#findFormerFolder(missing) === undefined
+        ? "the disk of a bucket isn't mounted"
+        : "--buckets no longer names the folder of a bucket";
     }
     const isBlocked = faults.listBlocked().some((bucket) => {
       unlessUnavailable(() => this.exists(bucket) && faults.try(bucket));
@@ -228,7 +249,7 @@ export class BucketFolders {
     for (const { name } of this.#options.catalog.read.listBuckets()) this.#isMissing(name);
     this.findOutage(); // Ends the outages whose cause has disappeared.
     const full = this.#listFull().map((bucket) => ({
-      kind: "disk-full",
+      kind: "disk-full" as const,
       subject: bucket,
       message: `the disk of the bucket ${bucket} is full`,
       remedy: "Free some space",

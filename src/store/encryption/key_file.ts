@@ -8,10 +8,11 @@ import { isDeepStrictEqual } from "node:util";
 import type { Files } from "../../base/disk/files.ts";
 import { readSmallFile, replaceFile } from "../../base/disk/small_files.ts";
 import { changeKeyRecord, withKeys } from "./key_record.ts";
-import { type MasterKey, MasterKeys, parseMasterKeys } from "./master_keys.ts";
+import { formatMasterKey, type MasterKey, MasterKeys, parseMasterKeys } from "./master_keys.ts";
 import { decodeText } from "../../base/text.ts";
 import type { ObjectMeta } from "../object_store.ts";
 import { openObjectKey } from "./object_key.ts";
+import { mergeKeys } from "./merge_keys.ts";
 
 /** Returns the reason why no available master key decrypts an object, or undefined. */
 export type KeyCheck = (meta: ObjectMeta) => Promise<string | undefined>;
@@ -31,9 +32,7 @@ export function openMasterKeys(
   configured: readonly MasterKey[],
   files: Files,
 ): MasterKeys {
-  const names = configured.map(({ name }) => name);
-  const older = readKeyFile(dataDir, files);
-  const keys = [...configured, ...older.filter(({ name }) => !names.includes(name))];
+  const keys = mergeKeys(configured, readKeyFile(dataDir, files));
   return new MasterKeys(keys, () => makeKey(dataDir, files));
 }
 
@@ -102,11 +101,11 @@ async function makeKey(dataDir: string, files: Files): Promise<MasterKey> {
   return key;
 }
 
-async function writeKeyFile(
+export async function writeKeyFile(
   dataDir: string,
   keys: readonly MasterKey[],
   files: Files,
 ): Promise<void> {
-  const text = keys.map(({ name, bytes }) => `${name}:${bytes.toBase64()}\n`).join("");
+  const text = keys.map((key) => `${formatMasterKey(key)}\n`).join("");
   await replaceFile(files, keyFilePath(dataDir), text, { isPrivate: true });
 }

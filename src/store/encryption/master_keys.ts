@@ -98,6 +98,10 @@ export function parseMasterKeys(text: string): MasterKey[] {
   return keys;
 }
 
+export function formatMasterKey({ name, bytes }: MasterKey): string {
+  return `${name}:${bytes.toBase64()}`;
+}
+
 /** Decodes a 256-bit key, or returns undefined if the string is not one. */
 export function decodeKey(base64: string): MasterKey["bytes"] | undefined {
   const bytes = unlessThrown(SyntaxError, () => Uint8Array.fromBase64(base64));

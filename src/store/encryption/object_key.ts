@@ -4,6 +4,7 @@ import { invalidRequest, S3Error } from "../../base/errors.ts";
 import type { CustomerKey, Encryption, EncryptionRequest } from "./encryption.ts";
 import { decryptChunk, encryptChunk } from "./chunk_format.ts";
 import { keyNotFound, type MasterKey, type MasterKeys } from "./master_keys.ts";
+import { hasName } from "./merge_keys.ts";
 
 const KEY_BYTES = 32;
 /** The chunk position used for wrapping a key. No object has a part 0, so it cannot collide. */
@@ -61,12 +62,14 @@ export async function openObjectKey(
   masterKeys: MasterKeys,
 ): Promise<CryptoKey> {
   const { keyId } = encryption;
-  const wrapping = customerKey ?? masterKeys.all.find(({ name }) => name === keyId);
+  const keys = customerKey ? [customerKey] : masterKeys.all.filter((key) => hasName(key, keyId));
   const wrapped = Uint8Array.fromBase64(encryption.wrappedKey);
-  const bytes = wrapping && await decryptChunk(await importKey(wrapping.bytes), WRAPPED, wrapped);
-  if (bytes !== undefined) return await importKey(bytes);
+  for (const wrapping of keys) {
+    const bytes = await decryptChunk(await importKey(wrapping.bytes), WRAPPED, wrapped);
+    if (bytes !== undefined) return await importKey(bytes);
+  }
   if (usesMasterKey(encryption)) masterKeys.noteFailure(keyId);
-  if (wrapping === undefined) throw keyNotFound(keyId);
+  if (keys.length === 0) throw keyNotFound(keyId);
   throw new S3Error("KMS.NotFoundException", {
     message: `This server's encryption key '${encryption.keyId}' differs from the key ` +
       "with which the object was encrypted.",

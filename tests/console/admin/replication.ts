@@ -136,6 +136,13 @@ export async function testReplication(screens: AdminVisit): Promise<void> {
     await screens.seesDialogs(0);
     await press("Recovery sheet");
     await visit.sees("ZS3_RECOVERY_KEY=");
+    await page.emulateMediaType("print");
+    const [printed, sheet] = await page.$eval(
+      ".sheet",
+      (it) => [document.body.innerText, it.innerText],
+    );
+    assertEquals(printed.trim(), sheet);
+    await page.emulateMediaType();
     await page.keyboard.press("Escape");
     await screens.seesDialogs(0);
     await press(`Remove the target ${target.url}/sealed of the server`);

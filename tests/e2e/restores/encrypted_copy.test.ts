@@ -1,6 +1,6 @@
 /** The encrypted copy as its owner uses it. The contracts of targets and restores also cover it. */
 
-import { assert, assertEquals, assertMatch, assertNotMatch } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertNotMatch, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";
 import { patternBytes } from "../../support/bytes.ts";
 import { administrator, endpointOf, makeUserAs } from "../../support/clients/actions.ts";
@@ -111,6 +111,10 @@ Deno.test("the sheet alone restores the server", async ({ step }) => {
     await expect("replication list", 0, /encrypted/);
     const typed = key.toLowerCase().replaceAll("-", " ").replaceAll("0", "o");
     await expect("replication check-key", 0, /is right/, { ZS3_RECOVERY_KEY: typed });
+    for (const dash of ["\u2010", "\u2011", " \u2013\u00a0", "\u2014", "\u2212", "\u00ad"]) {
+      const variables = { ZS3_RECOVERY_KEY: key.replaceAll("-", dash) };
+      await expect("replication check-key", 0, /is right/, variables);
+    }
     await expect("replication check-key", 1, /is wrong/, WITH_KEY);
     await expect("replication check-key", 1, /is wrong, because/, { ZS3_RECOVERY_KEY: "short" });
     const member = { ZS3_ACCESS_KEY: keys.accessKeyId, ZS3_SECRET_KEY: keys.secretKey };
@@ -227,21 +231,34 @@ Deno.test("nothing turns an encrypted copy into a plain one", async ({ step }) =
     await change();
   });
 
-  await step("after a removal, and on another server, add needs the key", async () => {
-    await expect("replication remove --all", 0, /recovery key/);
-    await expect(add, 1, /set ZS3_RECOVERY_KEY/);
-    await expect(`${add}/inside`, 1, /holds an encrypted copy/);
-    await expect(add, 0, /is encrypted/, WITH_KEY);
-    await change();
-    await world.stop();
-    Deno.removeSync(`${dir}/family`, { recursive: true });
-    Deno.mkdirSync(`${dir}/family`);
-    await world.start("other");
-    await expect(`${add} --take-over`, 1, /set ZS3_RECOVERY_KEY/);
-    await expect(`${add} --take-over --encrypt`, 1, /set ZS3_RECOVERY_KEY/);
-    await expect(`${add} --take-over`, 0, /drop family\/holiday\//, WITH_KEY);
-    await change();
-  });
+  await step(
+    "the server keeps the key of a removed copy, and another server needs it",
+    async () => {
+      await expect("replication remove --all", 0, /recovery key/);
+      const previous = `--previous-secret=${world.secret}`;
+      world.secret = "a changed secret key";
+      await world.stop();
+      const readRecord = () => Deno.readTextFileSync(`${dir}/data/.zs3/former_targets.json`);
+      const before = readRecord();
+      await world.start("data", [previous]);
+      await until(() => readRecord() !== before, "the key's encryption with the new secret");
+      await world.stop();
+      await world.start();
+      await expect("replication sheet", 0, new RegExp(`${RECOVERY_KEY}.*no longer updates`, "s"));
+      await expect("replication check-key", 0, /is right/, WITH_KEY);
+      await expect(`${add}/inside`, 1, /holds an encrypted copy/);
+      assertNotMatch(await expect(add, 0, /is encrypted/), /ZS3TE/);
+      await change();
+      await world.stop();
+      Deno.removeSync(`${dir}/family`, { recursive: true });
+      Deno.mkdirSync(`${dir}/family`);
+      await world.start("other");
+      await expect(`${add} --take-over`, 1, /set ZS3_RECOVERY_KEY/);
+      await expect(`${add} --take-over --encrypt`, 1, /set ZS3_RECOVERY_KEY/);
+      await expect(`${add} --take-over`, 0, /drop family\/holiday\//, WITH_KEY);
+      await change();
+    },
+  );
 
   await step("the setting replicate keeps the key", async () => {
     await world.stop();
@@ -254,6 +271,96 @@ Deno.test("nothing turns an encrypted copy into a plain one", async ({ step }) =
     await change();
     await expect("replication verify --all --read", 0, /no problems/);
   });
+});
+
+Deno.test("add names a supplied key that no other copy has", async () => {
+  await using world = await openWorld();
+  const { add, expect } = world;
+  await world.start();
+  for (const line of [add, `${add}2`]) {
+    assertNotMatch(await expect(line, 0, /is encrypted/, WITH_KEY), /differs/);
+  }
+  await expect(`replication remove --all --to=${world.url}2`, 0, /keeps its recovery key/);
+  const warning = new RegExp(`^! this recovery key differs from that of ${world.url},`, "m");
+  const output = await expect(`${add}3`, 0, warning, { ZS3_RECOVERY_KEY: WRONG_KEY });
+  await expect(/own with zs3 (.*)/.exec(output)[1], 0, new RegExp(WRONG_KEY));
+});
+
+for (const kind of ["generated", "configured"]) {
+  Deno.test(`the copy keeps a ${kind} master key that a namesake has replaced`, async () => {
+    await using world = await openWorld();
+    const { dir, expect } = world;
+    const flagsOf = (letter: string) =>
+      kind === "generated" ? [] : [`--encryption-keys=key-1:${btoa(letter.repeat(32))}`];
+    const put = async (key: string) => {
+      await world.server.must("PUT", `/family/${key}`, key, {
+        "x-amz-server-side-encryption": "AES256",
+      });
+      await world.server.settle();
+    };
+    const restore = async (flags: string[]) => {
+      const line = `restore --all --yes --from=${world.url} --data-dir=${dir}/data`;
+      await expect([line, ...flags].join(" "), 0, /no problems/, WITH_KEY);
+      await world.start("data", flags);
+      for (const key of ["a", "b"]) {
+        assertEquals((await world.server.must("GET", `/family/${key}`)).text, key);
+      }
+      await world.server.settle();
+      assertEquals((await world.server.status()).problems, []);
+      await expect("replication verify --all --read", 0, /no problems/);
+      await world.stop();
+    };
+    await world.start("data", flagsOf("a"));
+    await expect(world.add, 0, /is encrypted/, WITH_KEY);
+    await put("a");
+    await world.stop();
+    if (kind === "generated") Deno.removeSync(`${dir}/data/.encryption-keys`);
+    await world.start("data", flagsOf("b"));
+    await put("b");
+    const advice = (await world.server.status()).problems.join();
+    assertMatch(advice, /master key.*The encrypted copy at .*zs3 replication sheet/);
+    assertNotMatch(advice, /delete/);
+    await world.stop();
+    await restore(flagsOf("b"));
+    for (const name of ["data", "family"]) Deno.removeSync(`${dir}/${name}`, { recursive: true });
+    Deno.mkdirSync(`${dir}/family`);
+    await restore([]);
+  });
+}
+
+Deno.test("a declared target beside a recovery key never gets plaintext unasked", async () => {
+  await using world = await openWorld();
+  const { dir, target, expect } = world;
+  const url = world.url.replace("//", `//${target.accessKey}:${target.secretKey}@`);
+  const restart = async (suffix: string, key = RECOVERY_KEY) => {
+    await world.stop();
+    await world.start("data", [
+      `--replicate=*=${url}${suffix}`,
+      ...key ? [`--recovery-key=${key}`] : [],
+    ]);
+  };
+  const awaitProblem = (pattern: RegExp) =>
+    until(async () => pattern.test((await world.server.status()).problems.join()), `${pattern}`);
+  Deno.writeTextFileSync(`${dir}/family/holiday/postcard`, "seashells");
+  await assertRejects(() => restart(";encrypt", ""), Error, "needs ZS3_RECOVERY_KEY");
+  await restart("");
+  await awaitProblem(/has not started.*;encrypt or ;encrypt=off/);
+  await world.provider.must("PUT", "/copy/home2/a", "a");
+  await restart("2;encrypt");
+  await awaitProblem(/needs an empty bucket or prefix/);
+  await restart(";encrypt");
+  await world.server.settle();
+  await restart(";encrypt", WRONG_KEY);
+  await awaitProblem(/recovery key is wrong/);
+  await expect("replication sheet", 0, new RegExp(RECOVERY_KEY));
+  await restart(";encrypt=off");
+  await awaitProblem(/nothing is written/);
+  for (const suffix of [";encrypt", ""]) {
+    await restart(suffix);
+    await world.server.settle();
+  }
+  await expect(`restore family --from=${world.url} --to=${dir}/out`, 0, /no problems/, WITH_KEY);
+  assertEquals(Deno.readTextFileSync(`${dir}/out/holiday/postcard`), "seashells");
 });
 
 Deno.test("a changed, swapped, truncated or replayed record is damage", async ({ step }) => {

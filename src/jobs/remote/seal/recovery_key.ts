@@ -26,9 +26,13 @@ export function findRecoveryKey(typed: string): string | undefined {
   return KEY.test(key) ? key : undefined;
 }
 
-/** Ignores case, hyphens and spaces, and reads O as 0, and I and L as 1. */
+/**
+ * Ignores case, spaces, and the dashes and invisible characters that a word processor inserts. Reads
+ * O as 0, and I and L as 1.
+ */
 export function normalizeTyped(typed: string): string {
-  return typed.toUpperCase().replace(/[\s-]/g, "").replaceAll("O", "0").replace(/[IL]/g, "1");
+  return typed.toUpperCase().replace(/[\s\p{Dash}\p{Cf}]/gu, "")
+    .replaceAll("O", "0").replace(/[IL]/g, "1");
 }
 
 export function formatRecoveryKey(key: string): string {

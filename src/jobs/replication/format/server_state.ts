@@ -21,6 +21,7 @@ import {
   putBytes,
   RESERVED,
 } from "./reserved_objects.ts";
+import type { ServerSetup } from "./server_setup.ts";
 
 export interface ServerState {
   /** The buckets, without the targets that are derived from server-wide ones. */
@@ -32,6 +33,10 @@ export interface ServerState {
   readonly mirrors?: readonly string[];
   /** The master keys as `name:base64`, newest first. Only an encrypted copy has them. */
   readonly masterKeys?: readonly string[] | undefined;
+  /** Whether `masterKeys` includes those of all earlier states. Release 0.9.0 dropped them. */
+  readonly hasEarlierKeys?: true;
+  /** The setup of a single server. Releases up to 0.9.0 saved none. */
+  readonly setup?: ServerSetup | undefined;
   /** The options of the server-wide target that holds this state. */
   readonly options: {
     readonly bytesPerSecond?: number | undefined;

@@ -195,15 +195,15 @@ export class MirrorContents {
   }
 
   /** Returns whether a record of the system bucket is intact. A missing one counts as empty. */
-  async hasRecord(key: string, list: readonly unknown[]): Promise<boolean> {
+  async hasRecord(key: string, value: unknown): Promise<boolean> {
     return !await this.#isDamaged(key) &&
-      isDeepStrictEqual(list, (await findSystemRecord(this.#store, key))?.value ?? []);
+      isDeepStrictEqual(value, (await findSystemRecord(this.#store, key))?.value ?? []);
   }
 
-  async writeRecord(key: string, list: readonly unknown[]): Promise<void> {
-    if (await this.hasRecord(key, list)) return;
+  async writeRecord(key: string, value: unknown): Promise<void> {
+    if (await this.hasRecord(key, value)) return;
     if (await this.#isDamaged(key)) await removeKey(this.#store, { bucket: SYSTEM_BUCKET, key });
-    await changeSystemRecord(this.#store, key, () => list);
+    await changeSystemRecord(this.#store, key, () => value);
   }
 
   async #isDamaged(key: string): Promise<boolean> {

@@ -15,6 +15,7 @@ import {
 import { findSystemRecord } from "../targets/system_record.ts";
 import { bodyOf, mirrorKey } from "./mirror_key.ts";
 import type { MirrorContents } from "./mirror_contents.ts";
+import { describeSetup, SETUP_KEY } from "../format/server_setup.ts";
 
 export const MIRROR_TARGETS_KEY = "mirror_targets.json";
 
@@ -72,17 +73,18 @@ function usersFile(source: Store<unknown>): ServerFile {
  * Describes the files of the system bucket. A server on the mirror gets only the `--all` targets on
  * S3 servers. The mirrors are stored apart, so that a restored server continues with their options.
  */
-export function systemFiles(source: Store<unknown>): ServerFile[] {
-  const remotes = targetsFile(source, SERVER_TARGETS_KEY, (server) => !isDirectory(server));
-  return [usersFile(source), remotes, targetsFile(source, MIRROR_TARGETS_KEY, isDirectory)];
+export function systemFiles(source: Store<unknown>, dataDir: string): ServerFile[] {
+  const listTargets = async (areMirrors: boolean) =>
+    (await listServerTargets(source)).filter((server) => isDirectory(server) === areMirrors);
+  return [
+    usersFile(source),
+    recordFile(SERVER_TARGETS_KEY, () => listTargets(false)),
+    recordFile(MIRROR_TARGETS_KEY, () => listTargets(true)),
+    recordFile(SETUP_KEY, () => Promise.resolve(describeSetup(dataDir))),
+  ];
 }
 
-function targetsFile(
-  source: Store<unknown>,
-  key: string,
-  isWanted: (server: ServerTarget) => boolean,
-): ServerFile {
-  const readState = async () => (await listServerTargets(source)).filter(isWanted);
+function recordFile(key: string, readState: ServerFile["readState"]): ServerFile {
   return {
     name: `${SYSTEM_BUCKET}/${key}`,
     readState,

@@ -16,6 +16,9 @@ import {
   type ServerTarget,
 } from "../targets/server_target.ts";
 import { findSystemRecord } from "../targets/system_record.ts";
+import { describeSetup } from "../format/server_setup.ts";
+import { fingerprintOf } from "../../../store/encryption/key_record.ts";
+import { formatMasterKey } from "../../../store/encryption/master_keys.ts";
 
 export interface CapturedState {
   /** A hash that changes with the state. It covers no plaintext secret. */
@@ -25,10 +28,12 @@ export interface CapturedState {
 }
 
 export async function captureState(
-  { store, cipher, secrets }: Pick<SiteContext, "store" | "cipher" | "secrets">,
+  context: Pick<SiteContext, "store" | "cipher" | "secrets" | "mirroring">,
   server: ServerTarget,
   all: readonly BucketInfo[],
 ): Promise<CapturedState> {
+  const { store, cipher, secrets, mirroring } = context;
+  const setup = mirroring && describeSetup(mirroring.dataDir);
   const { bytesPerSecond, keepMs, expiresRemovals, copiesDeletions, excluded, included } = server;
   const options = { bytesPerSecond, keepMs, expiresRemovals, copiesDeletions, excluded, included };
   const buckets = all.filter(({ name }) => name !== SYSTEM_BUCKET)
@@ -44,9 +49,11 @@ export async function captureState(
     etags.push((await findObject(store, { bucket: SYSTEM_BUCKET, key }))?.etag);
   }
   const masterKeys = server.isEncrypted ? store.masterKeys.list() : undefined;
-  etags.push(...masterKeys?.map(({ name }) => name) ?? []);
+  const keyIds = masterKeys?.map((key) => [key.name, fingerprintOf(key)]);
+  // The nodes of a cluster with a plain copy must agree on the hash during a rolling upgrade.
+  const extras = [keyIds, setup].filter((it) => it !== undefined);
   return {
-    hash: hash("sha256", JSON.stringify([options, buckets, etags, server.addedMs])),
+    hash: hash("sha256", JSON.stringify([options, buckets, etags, server.addedMs, ...extras])),
     async complete() {
       const record = await findSystemRecord(store, IDENTITIES_KEY);
       const identities = record && await secrets.exportIdentities(JSON.stringify(record.value));
@@ -61,7 +68,8 @@ export async function captureState(
         identities,
         credentials,
         mirrors: mirrorPathsOf([...await listServerTargets(store), ...own]),
-        masterKeys: masterKeys?.map(({ name, bytes }) => `${name}:${bytes.toBase64()}`),
+        masterKeys: masterKeys?.map(formatMasterKey),
+        setup,
         options,
       };
     },

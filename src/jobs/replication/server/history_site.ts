@@ -58,6 +58,8 @@ import { listGenerations, readState, saveState, type ServerState } from "../form
 import { bucketUrlOf, covers, type ServerTarget, targetIdOf } from "../targets/server_target.ts";
 import { findSystemRecord, syncSystemRecord } from "../targets/system_record.ts";
 import type { Capabilities } from "../../remote/capabilities.ts";
+import { withSavedKeys } from "../format/saved_keys.ts";
+import { requireEncryptable } from "../targets/recovery_keys.ts";
 
 /** The interval of the check, which makes 60 requests an hour. */
 export const OWNER_CHECK_MS = 60_000;
@@ -176,7 +178,9 @@ export class HistorySite implements ServerSite {
         await root.features();
         const newest = (await listGenerations(root)).at(-1);
         const saved = newest && await readState(root, newest, secrets);
-        if (isDeepStrictEqual(saved, JSON.parse(JSON.stringify(wanted)))) {
+        if (
+          isDeepStrictEqual(saved, JSON.parse(JSON.stringify(await withSavedKeys(root, wanted))))
+        ) {
           return VERIFIED;
         }
         throw new RemoteError("Outdated", "the target does not have the present ones yet");
@@ -346,7 +350,7 @@ export class HistorySite implements ServerSite {
         this.#hasChanged = true;
         const saving = saveState(
           root,
-          await state.complete(),
+          await withSavedKeys(root, await state.complete()),
           key,
           this.#context.holds.clock.nowMs,
         );
@@ -398,6 +402,9 @@ export class HistorySite implements ServerSite {
     if (!hasClaimed) await root.features();
     let owner = await findOwner(root);
     const wasClaimed = progress.value.claimedFor === server.addedMs;
+    // No command has checked a declared target. The server's own copy may have lost its records.
+    const isUnchecked = !wasClaimed && (owner !== undefined || !progress.value.claimedFor);
+    if (server.isDeclared && isUnchecked) await requireEncryptable(root);
     // Whatever its records say, a target without a key never owns an encrypted copy.
     const isOurs = (): boolean =>
       (root.isSealed || !isSealedOwner(owner)) &&

@@ -25,6 +25,7 @@ import {
   findSystemRecord,
   writeSystemRecord,
 } from "./system_record.ts";
+import { formatFolderEntry } from "../../../store/folder_entry.ts";
 
 export interface AdviceContext {
   readonly store: Store<unknown>;
@@ -204,11 +205,10 @@ async function adviseRestore({ store, mirroring }: AdviceContext, url: string): 
 }
 
 /** Returns the flag that serves the same folders again, after a space, or else "". */
-export function describeFolderFlag(store: Store<unknown>, buckets: readonly BucketInfo[]): string {
+function describeFolderFlag(store: Store<unknown>, buckets: readonly BucketInfo[]): string {
   const folders = buckets.flatMap(({ name }) => {
     const folder = store.index.tree?.findServedFolder(name);
-    const path = folder?.path.replace(/[,:%]/g, encodeURIComponent);
-    return folder ? `${name}:dir=${path}${folder.isReadOnly ? ":readonly" : ""}` : [];
+    return folder ? formatFolderEntry(name, folder) : [];
   });
   return folders.length > 0 ? ` --buckets=${quoteForShell(folders.join())}` : "";
 }

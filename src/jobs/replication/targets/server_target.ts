@@ -13,12 +13,15 @@ import {
   targetsOf,
   type TargetSummary,
 } from "../../../store/rules/replication_targets.ts";
-import { findSystemRecord } from "./system_record.ts";
+import { findRebuildable, findSystemRecord } from "./system_record.ts";
 
 /** The bucket name that stands for the whole server in the setting `replicate`. */
 export const ALL_BUCKETS = "*";
 /** The key of the list of server-wide targets in the system bucket. */
 export const SERVER_TARGETS_KEY = "server_targets.json";
+
+/** The key of the list of former encrypted targets, whose credentials are only a recovery key. */
+export const FORMER_TARGETS_KEY = "former_targets.json";
 
 /** The buckets for which a server-wide target departs from its default. */
 export interface BucketChoice {
@@ -41,6 +44,13 @@ export async function listServerTargets(
   store: Pick<ObjectStore, "open">,
 ): Promise<readonly ServerTarget[]> {
   return (await findSystemRecord<ServerTarget[]>(store, SERVER_TARGETS_KEY))?.value ?? [];
+}
+
+/** Returns the encrypted targets that were removed or have got another key, newest first. */
+export async function listFormerTargets(
+  store: Pick<ObjectStore, "open" | "head">,
+): Promise<readonly ServerTarget[]> {
+  return (await findRebuildable<ServerTarget[]>(store, FORMER_TARGETS_KEY))?.value ?? [];
 }
 
 export function covers({ excluded, included }: BucketChoice, bucket: BucketInfo): boolean {

@@ -17,17 +17,27 @@ import {
 import {
   type BucketChoice,
   bucketUrlOf,
+  FORMER_TARGETS_KEY,
+  listFormerTargets,
   listServerTargets,
   SERVER_TARGETS_KEY,
   type ServerTarget,
   targetIdOf,
 } from "./server_target.ts";
-import { changeSystemRecord } from "./system_record.ts";
+import { changeSystemRecord, findRebuildable } from "./system_record.ts";
 import { findRemoval } from "./removed_targets.ts";
 import { chooseKeepMs, type KeepSettings } from "../past/retention.ts";
 
 /** A server-wide target as an administrator describes it. Its one rule has no prefix. */
 export type ServerTargetSpec = TargetSpec & Partial<BucketChoice>;
+
+export interface EncryptedCopy {
+  readonly server: ServerTarget;
+  /** The recovery key, or undefined if no configured secret decrypts it. */
+  readonly key: string | undefined;
+  /** Whether the server no longer writes to the copy with this key. */
+  readonly isFormer: boolean;
+}
 
 type Targets = readonly ServerTarget[];
 
@@ -46,6 +56,18 @@ export class ServerTargetStore {
     return listServerTargets(this.#store);
   }
 
+  /** Returns the present encrypted copies, and then the former ones, newest first. */
+  async listEncrypted(): Promise<EncryptedCopy[]> {
+    const present = (await this.list()).filter(({ isEncrypted }) => isEncrypted);
+    const copies: EncryptedCopy[] = [];
+    for (const server of [...present, ...await listFormerTargets(this.#store)]) {
+      const key = await findStoredKey(this.#cipher, server);
+      if (copies.some((it) => it.server.id === server.id && it.key === (key ?? it.key))) continue;
+      copies.push({ server, key, isFormer: !present.includes(server) });
+    }
+    return copies;
+  }
+
   /**
    * Adds a target or replaces the one with the same URL, and returns its id. A command keeps the
    * earlier exclusions, so that the target never receives an excluded bucket by accident.
@@ -54,12 +76,13 @@ export class ServerTargetStore {
     const url = normalizeUrl(spec.url);
     const id = targetIdOf(url);
     const { recoveryKey } = await this.#withStoredKey(spec);
+    await this.#retainKeys(({ server, key }) => server.id === id && key !== recoveryKey);
     const sealed = await this.#cipher.encrypt(credentialsText({ ...spec, recoveryKey }));
     const longest = await this.#findLongestKeep(url);
     await this.#change((targets) => {
       const old = targets.find((target) => target.id === id);
       if (old?.isDeclared && !isDeclared) throw declaredError(old);
-      if (old?.isEncrypted && recoveryKey === undefined) throw invalidArgument(KEY_LOST);
+      if (old?.isEncrypted && lacksKey({ ...spec, recoveryKey })) throw invalidArgument(KEY_LOST);
       const others = targets.filter((target) => target !== old);
       requireRoom(others, url);
       const options = optionsOf(spec, isDeclared ? undefined : old);
@@ -74,6 +97,7 @@ export class ServerTargetStore {
 
   /** Removes the target with this id or URL, or all targets. Returns the URLs that it removed. */
   async remove(name: string | undefined): Promise<string[]> {
+    await this.#retainKeys(({ server: { id } }) => id === idOfName(name ?? id));
     let removed: Targets = [];
     await this.#change((targets) => {
       removed = targets.filter(({ id }) => name === undefined || id === idOfName(name));
@@ -92,13 +116,15 @@ export class ServerTargetStore {
   async applyDeclared(specs: readonly ServerTargetSpec[]): Promise<void> {
     for (const spec of specs) {
       const old = (await this.list()).find(({ url }) => url === normalizeUrl(spec.url));
-      const wanted = await this.#withStoredKey(spec);
+      // The status names a target that is not added.
+      if (old === undefined && spec.encryption === "undecided") continue;
+      const wanted = await this.#withStoredKey(spec, old === undefined);
       // The target reports that its credentials are unreadable.
-      if (old?.isEncrypted && wanted.recoveryKey === undefined) continue;
+      if (old?.isEncrypted && lacksKey(wanted)) continue;
       const isSame = old?.isDeclared && chooseKeepMs(spec, old) === old.keepMs &&
         isDeepStrictEqual(old, JSON.parse(JSON.stringify({ ...old, ...optionsOf(spec) }))) &&
         (await this.#cipher.decrypt(old.sealed))?.text === credentialsText(wanted);
-      if (!isSame) await this.add({ ...spec, expiresRemovals: true }, true);
+      if (!isSame) await this.add({ ...wanted, expiresRemovals: true }, true);
     }
   }
 
@@ -107,7 +133,9 @@ export class ServerTargetStore {
     const isWanted = ({ isDeclared, url }: ServerTarget): boolean =>
       !isDeclared || specs.some((spec) => normalizeUrl(spec.url) === url);
     const removed = (await this.list()).filter((target) => !isWanted(target));
-    if (removed.length > 0) await this.#change((targets) => targets.filter(isWanted));
+    if (removed.length === 0) return [];
+    await this.#retainKeys(({ server }) => !isWanted(server));
+    await this.#change((targets) => targets.filter(isWanted));
     return removed.map(({ url }) => url);
   }
 
@@ -139,20 +167,38 @@ export class ServerTargetStore {
   }
 
   /** Encrypts the credentials again if the server's secret has changed. */
-  async renewCredentials({ sealed: old }: ServerTarget): Promise<void> {
+  async renewCredentials({ sealed: old }: ServerTarget, list = SERVER_TARGETS_KEY): Promise<void> {
     const opened = await this.#cipher.decrypt(old);
     if (!opened?.isOutdated) return;
     const sealed = await this.#cipher.encrypt(opened.text);
-    await this.#change((all) =>
-      all.map((each) => each.sealed === old ? { ...each, sealed } : each)
-    );
+    const edit = (all: Targets = []) => all.map((it) => it.sealed === old ? { ...it, sealed } : it);
+    await changeSystemRecord(this.#store, list, edit);
   }
 
   /** Keeps an encrypted copy encrypted when its target is added again. */
-  async #withStoredKey(spec: ServerTargetSpec): Promise<ServerTargetSpec> {
-    const old = (await this.list()).find(({ url }) => url === normalizeUrl(spec.url));
-    const recoveryKey = spec.recoveryKey ?? (old && await findStoredKey(this.#cipher, old));
-    return { ...spec, recoveryKey };
+  async #withStoredKey(spec: ServerTargetSpec, usesFormer = false): Promise<ServerTargetSpec> {
+    if (!lacksKey(spec)) return spec;
+    const url = normalizeUrl(spec.url);
+    const old = (await this.listEncrypted()).find(({ server }) => server.url === url);
+    return old?.isFormer && !usesFormer ? spec : { ...spec, recoveryKey: old?.key };
+  }
+
+  /** Saves the recovery keys of the selected targets, before those are removed or replaced. */
+  async #retainKeys(isSelected: (copy: EncryptedCopy) => boolean): Promise<void> {
+    for (const { server, key, isFormer } of (await this.listEncrypted()).filter(isSelected)) {
+      if (isFormer) continue;
+      const text = credentialsText({ accessKeyId: "", secretKey: "", recoveryKey: key });
+      // An earlier secret may still open credentials that are unreadable now.
+      const sealed = key === undefined ? server.sealed : await this.#cipher.encrypt(text);
+      const repeated = new Set<string>();
+      for (const old of await listFormerTargets(this.#store)) {
+        const isSame = old.id === server.id && key === await findStoredKey(this.#cipher, old);
+        if (isSame && key !== undefined) repeated.add(old.sealed);
+      }
+      const edit = (all: Targets = []): Targets =>
+        [{ ...server, sealed }].concat(all.filter((it) => !repeated.has(it.sealed)));
+      await changeSystemRecord(this.#store, FORMER_TARGETS_KEY, edit, findRebuildable);
+    }
   }
 
   /**
@@ -173,6 +219,11 @@ export class ServerTargetStore {
   #change(edit: (targets: Targets) => Targets): Promise<void> {
     return changeSystemRecord<Targets>(this.#store, SERVER_TARGETS_KEY, (old) => edit(old ?? []));
   }
+}
+
+/** Returns whether the description neither has a recovery key nor asks for a plain copy. */
+function lacksKey({ recoveryKey, encryption }: ServerTargetSpec): boolean {
+  return recoveryKey === undefined && encryption !== "off";
 }
 
 function optionsOf(

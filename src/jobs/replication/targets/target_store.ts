@@ -46,6 +46,11 @@ export interface TargetSpec extends RemoteTarget {
   readonly keepMs?: number | undefined;
   /** The setting of a new target. A known one keeps its own. */
   readonly expiresRemovals?: boolean | undefined;
+  /**
+   * A declared target's `;encrypt`. It is "undecided" if the settings have a recovery key, but do
+   * not say whether this target uses it.
+   */
+  readonly encryption?: "on" | "off" | "undecided" | undefined;
   /** The rules to add. Each replaces any rule of the target that has the same prefix. */
   readonly rules: readonly Pick<ReplicationRule, "prefix" | "copiesDeletions">[];
 }

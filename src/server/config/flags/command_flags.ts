@@ -155,7 +155,7 @@ export const COMMAND_FLAGS = {
   "recovery-key": {
     group: "Replication",
     help:
-      "Key of an encrypted copy, for zs3 restore and zs3 replication. Prefer the environment variable, because other users can see a command line.",
+      "Key of an encrypted copy, for zs3 restore, zs3 replication and ;encrypt in --replicate. Prefer the environment variable, because other users can see a command line.",
     placeholder: "KEY",
     isSecret: true,
   },

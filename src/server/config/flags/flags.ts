@@ -240,7 +240,7 @@ const STORAGE_FLAGS = {
   },
   "replicate": {
     help:
-      "Buckets to copy continuously to other S3 servers or to a second disk, as a list of BUCKET=https://ACCESS_KEY:SECRET_KEY@HOST/BUCKET or BUCKET=/DIRECTORY. Each entry may end with ;prefix=PREFIX, ;deletions, ;keep=30d, ;bandwidth=10M, ;region=NAME and ;token=SESSION_TOKEN. The bucket * stands for the whole server, and takes ;exclude=BUCKET and ;include=BUCKET instead of a prefix.",
+      "Buckets to copy continuously to other S3 servers or to a second disk, as a list of BUCKET=https://ACCESS_KEY:SECRET_KEY@HOST/BUCKET or BUCKET=/DIRECTORY. Each entry may end with ;prefix=PREFIX, ;deletions, ;keep=30d, ;bandwidth=10M, ;region=NAME and ;token=SESSION_TOKEN. The bucket * stands for the whole server, and takes ;exclude=BUCKET and ;include=BUCKET instead of a prefix. With ;encrypt, its copy is encrypted with --recovery-key.",
     placeholder: "LIST",
     parse: parseReplicate,
     isSecret: true,

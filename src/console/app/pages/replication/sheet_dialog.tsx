@@ -2,6 +2,7 @@
 
 import { readSheet } from "../../api/replication.ts";
 import { messageOf } from "../../api/server_error.ts";
+import { Button } from "../../parts/button.tsx";
 import { Dialog } from "../../parts/dialog.tsx";
 import { useLoad } from "../../parts/use_load.ts";
 
@@ -9,14 +10,11 @@ export function SheetDialog(
   { id, onClose }: { readonly id: string; readonly onClose?: () => void },
 ) {
   const { value: sheet, error } = useLoad(() => readSheet(id), [id]);
+  const footer = sheet && <Button onPress={() => print()}>Print</Button>;
   return (
-    <Dialog title="Recovery sheet" isWide {...(onClose && { onClose })}>
+    <Dialog title="Recovery sheet" isWide footer={footer} {...(onClose && { onClose })}>
       {error !== undefined && <p class="fault" role="alert">{messageOf(error)}</p>}
-      {sheet?.filter(Boolean).map((line) => (
-        <p key={line}>
-          <code>{line}</code>
-        </p>
-      ))}
+      {sheet && <pre class="sheet">{sheet.join("\n")}</pre>}
     </Dialog>
   );
 }
