@@ -16,7 +16,6 @@ import {
   createUpload,
   md5Of,
   MiB,
-  PLAIN_META,
   put,
   putPart,
 } from "../../contract/object_store/support.ts";
@@ -83,9 +82,9 @@ Deno.test("a temporary file is durable before it becomes an object", async () =>
   const { disk, store } = world;
   await store.updateBucket(BUCKET, { versioning: "Enabled" });
   await put(store, "b", LARGE);
-  await put(store, "a", `${LARGE}a`);
-  const plan = () => ({ meta: PLAIN_META, checksum: "keep" });
-  const { versionId } = await store.copy({ from: at("a"), to: at("b"), plan });
+  const upload = await createUpload(store, "b");
+  const parts = [await putPart(store, upload, 1, `${LARGE}a`)];
+  const { versionId } = await store.completeUpload({ ...upload, parts });
   await store.delete({ ...at("b"), versionId });
   await store.index.tree.flush();
   assertEquals(hadNames, [true, true, true]);
@@ -122,7 +121,7 @@ Deno.test("a file that the journal cannot sync does not become a noncurrent vers
 
 Deno.test("a file that is copied across file systems is durable before its rename", async () => {
   const rename = (from: string, to: string) => {
-    if (from.includes("/.tmp/")) throw Object.assign(new Error("EXDEV"), { code: "EXDEV" });
+    if (from.includes("/.tmp/") && to.endsWith("/a")) throw Object.assign(new Error("EXDEV"), { code: "EXDEV" });
     diskFiles.rename(from, to);
   };
   await using world = await openStore({ files: { ...diskFiles, rename } });
