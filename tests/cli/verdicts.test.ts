@@ -26,7 +26,9 @@ Deno.test("a node is safe to stop only if the server says so", async () => {
 Deno.test("a node can be switched off only when its removal is complete", async () => {
   const answers = [
     { removed: "id", address: "node:9000", isRunning: true },
-    ...[false, true].map((isComplete) => ({ progress: { blocksLeft: 0, waitsFor: [], isComplete } })),
+    ...[false, true].map((isComplete) => ({
+      progress: { blocksLeft: 0, waitsFor: [], isComplete },
+    })),
   ];
   assertMatch((await runNodes("remove", answers)).lines.at(-1), /can be switched off/);
   assertEquals(answers, []);
@@ -45,7 +47,9 @@ Deno.test("the previous secret is not called needless while the users cannot be 
   const notices = [];
   for (const problem of [undefined, {}]) {
     const identities = { refresh() {}, findProblem: () => problem };
-    await renewSecrets(await openMemoryStore(), identities, {}, { notice: (it) => notices.push(it) });
+    await renewSecrets(await openMemoryStore(), identities, {}, {
+      notice: (it) => notices.push(it),
+    });
   }
   assertMatch(notices[0], /no longer needed/);
   assertNotMatch(notices[1], /no longer needed/);

@@ -3,11 +3,8 @@
 import { assertEquals } from "@std/assert";
 import { diskFiles } from "../../../src/base/disk/files.ts";
 import { blake3Hex } from "../../../src/base/hashes/blake3.ts";
-import { beginBackup, finishBackup } from "../../../src/cli/commands/backup_directory.ts";
 import { openDiskContent } from "../../../src/cluster/peers/records/disk_content.ts";
 import { BackupFiles } from "../../../src/jobs/maintenance/backup.ts";
-import * as node from "../../../src/server/deployments/node_maintenance.ts";
-import * as standalone from "../../../src/server/deployments/standalone_maintenance.ts";
 import { openFileStore } from "../../../src/standalone/file_store.ts";
 import {
   at,
@@ -18,22 +15,26 @@ import {
   putPart,
 } from "../../contract/object_store/support.ts";
 import { DurableView } from "../../support/disks/durable_view.ts";
+import { runInProcess } from "../../support/programs/run_in_process.ts";
 
 const BYTES = Uint8Array.of(1, 2, 3);
-const watch = { progress() {}, pace() {}, problem: (...words) => assertEquals(words, []) };
 
-/** Makes a backup as on another disk, and checks it before and after it gets its name. */
-async function backUp(disk: DurableView, { backup }, databaseName: string): Promise<void> {
-  const [source, files] = [`${disk.path}/data`, { ...diskFiles, link: () => false }];
-  using folder = await beginBackup(`${disk.path}/backup`, source);
-  await backup({ ...folder, source, files, watch, placing: new BackupFiles(files, watch) });
-  const { remove } = Deno;
+/** Makes a backup as on another disk. It must be durable before the earlier one is deleted. */
+async function backUp(disk: DurableView): Promise<void> {
+  const [to, { link }, { remove }] = [`${disk.path}/backup`, diskFiles, Deno];
+  diskFiles.link = () => false;
   Deno.remove = (path, options) => {
-    if (options?.recursive) disk.assertDurable(folder.path);
+    if (path.startsWith(`${to}.old`)) disk.assertDurable(to);
     return remove(path, options);
   };
-  await finishBackup(folder, source, databaseName).finally(() => Deno.remove = remove);
-  disk.assertDurable(folder.path);
+  try {
+    const flags = [`--data-dir=${disk.path}/data`, `--to=${to}`];
+    const { code, output } = await runInProcess(["backup", ...flags]);
+    assertEquals(code, 0, output);
+  } finally {
+    [diskFiles.link, Deno.remove] = [link, remove];
+  }
+  disk.assertDurable(to);
 }
 
 Deno.test("a single server's backup is durable", async () => {
@@ -46,10 +47,10 @@ Deno.test("a single server's backup is durable", async () => {
   await put(store, "secret", "text", { encryption: { kind: "AES256" } });
   await putPart(store, await createUpload(store, "b"), 1, "part");
   await store.index.tree.flush();
-  await backUp(disk, standalone, "catalog.db");
+  await backUp(disk);
   await store.delete({ ...at("deleted/a"), versionId: "null" });
   await store.index.tree.flush();
-  await backUp(disk, standalone, "catalog.db");
+  await backUp(disk);
 });
 
 Deno.test("a node's backup is durable", async () => {
@@ -58,12 +59,12 @@ Deno.test("a node's backup is durable", async () => {
   Deno.writeTextFileSync(`${dataDir}/.node_id`, `${"a".repeat(40)}\n`);
   await using content = await openDiskContent({ dataDir, durability: "relaxed" });
   await content.blocks.write(blake3Hex(BYTES), BYTES);
-  await backUp(disk, node, "cluster.db");
+  await backUp(disk);
 });
 
 Deno.test("an object that a backup takes from the journal is durable", async () => {
   await using disk = await DurableView.make();
-  await new BackupFiles(diskFiles, watch).write(BYTES, `${disk.path}/a`, 1000);
+  await new BackupFiles(diskFiles, {}).write(BYTES, `${disk.path}/a`, 1000);
   await diskFiles.sync(disk.path);
   disk.assertDurable();
 });

@@ -121,7 +121,9 @@ Deno.test("a file that the journal cannot sync does not become a noncurrent vers
 
 Deno.test("a file that is copied across file systems is durable before its rename", async () => {
   const rename = (from: string, to: string) => {
-    if (from.includes("/.tmp/") && to.endsWith("/a")) throw Object.assign(new Error("EXDEV"), { code: "EXDEV" });
+    if (from.includes("/.tmp/") && to.endsWith("/a")) {
+      throw Object.assign(new Error("EXDEV"), { code: "EXDEV" });
+    }
     diskFiles.rename(from, to);
   };
   await using world = await openStore({ files: { ...diskFiles, rename } });
