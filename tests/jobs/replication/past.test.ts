@@ -164,6 +164,24 @@ Deno.test("an object that was deleted before it could be copied is not kept", as
   }
 });
 
+Deno.test("a move is recorded although the copy sees only the next file at its key", async () => {
+  // A file arrives at 10 and leaves at 20, and another one takes its key at 30.
+  const next = { key, size: 1, etag: "another", modifiedMs: 30, meta: NO_META };
+  for (const changesMs of [[10, 20, 30], [10, 20], [20, 30], [20]]) {
+    const copy = memoryCopy(() => {});
+    if (changesMs[0] === 20) copy.info = next;
+    const keeping = { keepMs, nowMs: 40, usage: { objects: 0, bytes: 0 }, wasDisplaced: true };
+    await keepPast(copy, { key, next, isDestructive: true }, {
+      ...keeping,
+      changesMs,
+      movedTo: "own/last",
+    });
+    const { states } = await findPast(copy, pastNameOf(key));
+    const moves = states.flatMap(({ id, move }) => move ? [[id, move.key, move.atMs > 10]] : []);
+    assertEquals(moves, [[undefined, "last", true]], `${changesMs}`);
+  }
+});
+
 Deno.test("a deleted key that returns with an old object was absent until then", async () => {
   const copy = memoryCopy(() => {});
   const usage = { objects: 0, bytes: 0 };
