@@ -62,10 +62,11 @@ export class ArchiveClient {
     }
   }
 
-  async write(bucket = ARCHIVE): Promise<void> {
+  async write(bucket = ARCHIVE, contents = this.contents): Promise<boolean> {
     const target = { bucket, key: `key-${this.#writes++}` };
-    const isStored = await this.#try((store) => putContent(store, target, this.contents.make()));
+    const isStored = await this.#try((store) => putContent(store, target, contents.make()));
     if (isStored && bucket === ARCHIVE) this.#kept.add(target.key);
+    return isStored;
   }
 
   /** Deletes the oldest object, which every snapshot is likely to have. */

@@ -5,6 +5,7 @@ import { STAGE } from "../../src/cluster/peers/membership/stages.ts";
 import { ArchiveClient, listObjects } from "./archive_client.ts";
 import { SIM_TERMS, SIM_TIMES } from "./cluster_nodes.ts";
 import { simulate, type SimulationOptions, type SimulationReport } from "./cluster_sim.ts";
+import { Contents } from "./contents.ts";
 import { GuaranteeViolation } from "./history.ts";
 import { ConnectionLost } from "./node_connection.ts";
 import { addressOf, type SimCluster } from "./sim_cluster.ts";
@@ -17,7 +18,11 @@ const RESUME_MS_MAX = 30_000;
 const NODES_MAX = 5;
 const STEADY_MS_MAX = 240_000;
 
-export type OperatorAction = keyof typeof ACTIONS | keyof typeof RESTARTS | "any";
+export type OperatorAction =
+  | keyof typeof ACTIONS
+  | keyof typeof RESTARTS
+  | "removeWhenFull"
+  | "any";
 
 /** Runs a simulation in which the actions follow each other as soon as the cluster is healthy. */
 export async function simulateOperator(
@@ -50,7 +55,7 @@ export async function simulateOperator(
             await RESTARTS[name](client);
             recovery.resolve();
             await expectResumed(client, jobs);
-          } else await ACTIONS[name](client);
+          } else await { ...ACTIONS, removeWhenFull }[name](client);
           await untilSteady(cluster);
         }
       };
@@ -125,6 +130,39 @@ async function grow({ cluster, random }: ArchiveClient): Promise<void> {
 async function remove(client: ArchiveClient): Promise<void> {
   const { cluster, random } = client;
   if (cluster.names.length > SIM_TERMS.replicas) await retire(client, random.pick(cluster.names));
+}
+
+/**
+ * Removes the fullest node while the others lack the room, which must be refused. Then removes it
+ * just before they run short, which must not stop uploads, and adds a node so that it can leave.
+ */
+async function removeWhenFull(client: ArchiveClient): Promise<void> {
+  const { cluster, random } = client;
+  const contents = new Contents({ sizes: [30_000], variants: "unlimited" }, random);
+  for (let count = 0; count < 80; count++) await client.write(ARCHIVE, contents);
+  const blocksOf = (name: string) => cluster.disk(name).blocks;
+  const [leaving, ...others] = cluster.names
+    .toSorted((a, b) => blocksOf(b).stats().bytes - blocksOf(a).stats().bytes);
+  const leaveRoom = (bytes: number) => others.forEach((name) => blocksOf(name).leaveRoom(bytes));
+  const remove = () => cluster.node(random.pick(others)).peer.remove({ name: addressOf(leaving) });
+
+  leaveRoom(random.below(150_000));
+  if (!/have room for only/.test(await remove().then(() => "", String))) {
+    throw new GuaranteeViolation("a removal without room was not refused");
+  }
+  leaveRoom(Infinity);
+  await remove();
+  leaveRoom(random.below(150_000));
+  await cluster.loop.sleep(60_000);
+  if (!await client.write(ARCHIVE, contents)) {
+    throw new GuaranteeViolation("the drain has stopped the uploads");
+  }
+  if (!cluster.node(leaving).peer.removal.blocksLeft) {
+    throw new GuaranteeViolation(`${leaving} has left, although no node had room for its blocks`);
+  }
+  await grow(client);
+  await retire(client, leaving);
+  leaveRoom(Infinity);
 }
 
 /**

@@ -13,6 +13,8 @@ import {
 } from "../../../src/cluster/blocks/block.ts";
 import type { SyncDelayOptions } from "./sync_delay.ts";
 
+const HEADROOM_BYTES = 200_000;
+
 export class MemoryBlocks implements BlockStore {
   readonly #options: SyncDelayOptions;
   /** The durable block files. */
@@ -25,6 +27,7 @@ export class MemoryBlocks implements BlockStore {
   #sorted: readonly string[] | undefined;
   /** Set this to refuse new blocks. A crash resets it. */
   isFull = false;
+  #capacityBytes = Infinity;
   generation = 0;
   onLoss: BlockStore["onLoss"];
   #damaged = 0;
@@ -63,6 +66,19 @@ export class MemoryBlocks implements BlockStore {
     this.generation++;
   }
 
+  /** Resizes the disk, so that a drain may add `roomBytes`. A crash resets the size. */
+  leaveRoom(roomBytes: number): void {
+    this.#capacityBytes = this.stats().bytes + roomBytes + HEADROOM_BYTES;
+  }
+
+  get roomBytes(): number {
+    return Math.max(0, this.#freeBytes - HEADROOM_BYTES);
+  }
+
+  get #freeBytes(): number {
+    return this.#capacityBytes === Infinity ? 1e12 : this.#capacityBytes - this.stats().bytes;
+  }
+
   /** Silently flips one bit of a block. */
   damageBlock(hash: string): void {
     const bytes = this.#files.get(hash)?.slice();
@@ -93,7 +109,7 @@ export class MemoryBlocks implements BlockStore {
     if (writing !== undefined) return await writing;
     if (this.#readVerified(hash) !== undefined) return;
     if (this.#outage !== undefined) throw new S3Error("ServiceUnavailable");
-    if (this.isFull) throw new S3Error("StorageFull");
+    if (this.isFull || bytes.length > this.#freeBytes) throw new S3Error("StorageFull");
     await this.#place(hash, new Uint8Array(bytes));
   }
 

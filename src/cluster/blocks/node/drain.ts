@@ -217,8 +217,8 @@ export class Drain {
     if (this.store === undefined) return [];
     const names = await listLastKeys(this.store, peers, placement.rank(ANY_PLACE), signal);
     return names.map((name) =>
-      `a remaining node with the master key ${name}, which objects need (give all nodes the same ` +
-      "ZS3_ENCRYPTION_KEYS, and restart them one by one)"
+      `a remaining node with the master key ${name}, which objects need (add it to ` +
+      "ZS3_ENCRYPTION_KEYS on the other nodes, and restart those one by one)"
     );
   }
 
