@@ -226,7 +226,8 @@ function openReport(bar: ProgressBar | undefined, print: Print, stop: AbortSigna
     deleted: (subject) => account.add("notVerified", subject, DELETED),
     accessDiffers(subject, difference) {
       lostAccess.count++;
-      lostAccess.example ??= `${subject}: ${difference}`;
+      // The last is the better example, because zs3's own files come first.
+      lostAccess.example = `${subject}: ${difference}`;
     },
   };
   return { account, leftOut, lostAccess, watch };
