@@ -1,0 +1,66 @@
+// Tags: soak
+/** Runs the cron jobs of ordinary installations, with earlier releases as their controls. */
+
+import { assert, assertEquals } from "@std/assert";
+import { findTool } from "../../support/clients/tools.ts";
+import { isMountable } from "../../support/disks/small_disk.ts";
+import { IS_EXHAUSTIVE } from "../../support/exhaustive.ts";
+import { LAST_RELEASE } from "../../support/releases/last_release.ts";
+import { findRelease } from "../../support/releases/releases.ts";
+import { type Installation, INSTALLATIONS, REMARKS } from "./installations.ts";
+import type { Incident } from "./live_nights.ts";
+import { runNights } from "./run_nights.ts";
+import { NIGHTS } from "./workloads.ts";
+
+const CONTROLS = [LAST_RELEASE, { version: "0.8.0", commit: "dafe2c2a" }] as const;
+
+const ignore = !findTool("setpriv") || !await isMountable("tmpfs") || !await isMountable("exfat");
+const controls = await Array.fromAsync(
+  IS_EXHAUSTIVE && !ignore ? CONTROLS : [],
+  async ({ version, commit }) => ({ version, main: await findRelease(commit) }),
+);
+
+for (const row of INSTALLATIONS) {
+  const nights = IS_EXHAUSTIVE ? NIGHTS : row.nightsInCi;
+  if (nights === undefined) continue;
+  const user = row.isRoot ? "root" : "a user";
+  const name = `${nights} nights with ${row.percent}% of ${row.disk}, ${row.data}, as ${user}`;
+  Deno.test(name, { ignore }, async (t) => {
+    const current = await runNights(row, nights);
+    assertEquals(findUnexplained(row, current), []);
+    for (const { version, main } of controls) {
+      await t.step({
+        name: `compared with ${version}`,
+        ignore: main === undefined,
+        fn: async () => compare(row, current, version, await runNights(row, nights, main)),
+      });
+    }
+  });
+}
+
+function findUnexplained(row: Installation, incidents: readonly Incident[]): Incident[] {
+  const used = new Set<string>();
+  return incidents.filter(({ night, text }) => {
+    const remark = REMARKS.find((it) => it.appliesTo(row) && it.pattern.test(text));
+    const use = `${night} ${remark?.reason}`;
+    const isRepeated = used.has(use);
+    used.add(use);
+    return remark === undefined || isRepeated;
+  });
+}
+
+function compare(row: Installation, current: Incident[], version: string, released: Incident[]) {
+  const failure = released.find(({ isFailure }) => isFailure);
+  const known = row.failures?.[version];
+  if (known !== undefined) {
+    const isFound = failure && known.test(failure.text) &&
+      failure.night <= (row.nightsInCi ?? NIGHTS);
+    assert(isFound, `${version} should fail with ${known}: ${JSON.stringify(released)}`);
+  } else assertEquals(failure, undefined, `the table does not list this failure of ${version}`);
+  const added = current.filter(({ night, text }) => {
+    const { pattern, absentIn = [] } = REMARKS.find((it) => it.pattern.test(text));
+    if (absentIn.includes(version) || night >= (failure?.night ?? Infinity)) return false;
+    return !released.some((it) => it.night === night && pattern.test(it.text));
+  });
+  assertEquals(added, [], `${version} was quieter`);
+}

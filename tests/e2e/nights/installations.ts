@@ -1,0 +1,71 @@
+/** The table of ordinary installations, and of what they may print. */
+
+import type { WORKLOADS } from "./workloads.ts";
+
+export interface Installation {
+  /** The disk of the backup. The mirror and the off-site copy have ample space. */
+  readonly disk: "the server's disk" | "a second disk" | "exFAT";
+  /** The share of that disk which the data takes at most. */
+  readonly percent: 40 | 80;
+  readonly data: keyof typeof WORKLOADS;
+  readonly isRoot: boolean;
+  /** The number of nights that CI runs. */
+  readonly nightsInCi?: number;
+  /** The failure that an earlier release must show, also within `nightsInCi`, by its version. */
+  readonly failures?: Readonly<Record<string, RegExp>>;
+}
+
+/** A line or an alarm that may occur once a night, if it did in the earlier releases too. */
+export interface Remark {
+  readonly pattern: RegExp;
+  readonly reason: string;
+  readonly appliesTo: (row: Installation) => boolean;
+  /** The releases that did not make this remark. */
+  readonly absentIn?: readonly string[];
+}
+
+// exFAT has no hard links, so no release can repeat a backup that takes over half of it.
+export const INSTALLATIONS: readonly Installation[] = [
+  {
+    ...{ disk: "the server's disk", percent: 40, data: "rotating 1 of 4", isRoot: true },
+    nightsInCi: 7,
+    failures: { "0.9.0": /^the server refused dump\d: .*Storage/ },
+  },
+  {
+    ...{ disk: "exFAT", percent: 40, data: "replaced", isRoot: false },
+    nightsInCi: 3,
+    failures: { "0.9.0": /^backup failed: .*is full/s },
+  },
+  { disk: "the server's disk", percent: 40, data: "replaced", isRoot: true },
+  { disk: "the server's disk", percent: 80, data: "rotating 1 of 16", isRoot: false },
+  { disk: "the server's disk", percent: 80, data: "cleaned up", isRoot: true },
+  { disk: "a second disk", percent: 40, data: "replaced in many files", isRoot: true },
+  { disk: "a second disk", percent: 80, data: "growing", isRoot: false },
+  { disk: "a second disk", percent: 80, data: "rotating 1 of 16", isRoot: true },
+  { disk: "exFAT", percent: 40, data: "cleaned up", isRoot: true },
+];
+
+export const REMARKS: readonly Remark[] = [
+  {
+    pattern: /^backup printed: \S+\.missing has \d/,
+    reason: "The owner must know that deleted files still exist and take space.",
+    appliesTo: ({ data }) => data !== "growing",
+    absentIn: ["0.8.0"],
+  },
+  {
+    pattern: /^backup printed: .*the backup cannot keep (the|its) access/,
+    reason: "A restore would change who may read or write the files.",
+    appliesTo: ({ disk, isRoot }) => disk === "exFAT" || !isRoot,
+    absentIn: ["0.8.0"],
+  },
+  {
+    pattern: /^backup printed: .*other users can read the backup/,
+    reason: "With its default options, exFAT is open to all users.",
+    appliesTo: ({ disk }) => disk === "exFAT",
+  },
+  {
+    pattern: /^alarm mass-change/,
+    reason: "The first exports look like ransomware, and this owner never accepts them.",
+    appliesTo: ({ data }) => data === "replaced in many files",
+  },
+];

@@ -1,0 +1,165 @@
+/**
+ * A script that takes one installation through its nights, and prints each `Incident` as JSON. The
+ * server, its off-site target and the commands share this process and a simulated clock, so a night
+ * costs no start-up. The script is also copied into earlier releases, so it imports little.
+ */
+
+import { AwsClient } from "aws4fetch";
+import { readdirSync, readFileSync } from "node:fs";
+import { backup } from "../../../src/cli/commands/backup_command.ts";
+import { runReplicationCommand } from "../../../src/cli/commands/replication_command.ts";
+import { printOut } from "../../../src/cli/print.ts";
+import { Drills } from "../../../src/jobs/replication/verify/drills.ts";
+import { parseConfig } from "../../../src/server/config/config.ts";
+import { lineLog } from "../../../src/server/log/log.ts";
+import { createServerLog } from "../../../src/server/log/server_log.ts";
+import { startServer } from "../../../src/server/start_server.ts";
+import { simulateClock } from "../../support/simulated_clock.ts";
+import { until } from "../../support/until.ts";
+import { NIGHTS, WORKLOADS } from "./workloads.ts";
+
+export interface Plan {
+  readonly paths: Record<"data" | "photos" | "backup" | "mirror" | "offSite", string>;
+  readonly workload: keyof typeof WORKLOADS;
+  readonly dataBytes: number;
+  readonly nights: number;
+  /** The options of both copies. */
+  readonly copyFlags: readonly string[];
+}
+
+/** A failure, an alarm, or a printed line other than the summary of a flawless job. */
+export interface Incident {
+  readonly night: number;
+  readonly text: string;
+  /** Whether a job has failed, which ends the run. */
+  readonly isFailure: boolean;
+}
+
+const DAY_MS = 86_400_000;
+const CREDENTIALS = { accessKeyId: "the-owner", secretAccessKey: "the-owner-secret" };
+const SIGNER = new AwsClient({ ...CREDENTIALS, service: "s3" });
+const ENVIRONMENT = {
+  ZS3_ACCESS_KEY: CREDENTIALS.accessKeyId,
+  ZS3_SECRET_KEY: CREDENTIALS.secretAccessKey,
+  ZS3_REMOTE_ACCESS_KEY: CREDENTIALS.accessKeyId,
+  ZS3_REMOTE_SECRET_KEY: CREDENTIALS.secretAccessKey,
+};
+
+const { paths, workload, dataBytes, nights, copyFlags }: Plan = JSON.parse(Deno.args[0]);
+/** The acknowledged content of the bucket `jobs`. */
+const stored = new Map<string, Uint8Array>();
+let [night, uploads] = [0, 0];
+
+// The calendar ends before today, because a backup expires nothing after its catalog's real time.
+const clock = simulateClock();
+clock.wrongMs = -(NIGHTS + 1) * DAY_MS;
+const startMs = clock.now();
+const drills = countDrills();
+const offSite = await start(paths.offSite, "copy", () => {});
+const server = await start(paths.data, `jobs,photos:dir=${paths.photos}`, (line) => {
+  report(`the server logged: ${line}`);
+});
+const port = `--port=${new URL(server.url).port}`;
+for (const to of [paths.mirror, `${offSite.url}/copy`]) {
+  await run("replication", "add", "--all", `--to=${to}`, port, ...copyFlags);
+}
+await settle();
+while (night < nights) {
+  await until(() => drills.running === 0, "the restore drills");
+  clock.advance(startMs + ++night * DAY_MS - clock.now());
+  await changeData();
+  await settle();
+  await backUp();
+  const { problemDetails } = await readStatus();
+  for (const { kind, message } of problemDetails) report(`alarm ${kind}: ${message}`);
+}
+await run("replication", "verify", "--all", "--read", port);
+Deno.exit(0);
+
+function report(text: string, isFailure = false): void {
+  printOut(JSON.stringify({ night, text, isFailure } satisfies Incident));
+}
+
+function fail(text: string): never {
+  report(text, true);
+  Deno.exit(0);
+}
+
+/** Counts the drills in progress, whose signed requests would not survive a skipped day. */
+function countDrills(): { readonly running: number } {
+  const [{ update }, drills] = [Drills.prototype, { running: 0 }];
+  Drills.prototype.update = function (active) {
+    drills.running++;
+    return update.call(this, active).finally(() => drills.running--);
+  };
+  return drills;
+}
+
+function start(dataDir: string, buckets: string, onLine: (line: string) => void) {
+  const config = parseConfig([
+    ...["--host=127.0.0.1", "--port=0", "--console-port=off", "--threads=1", "--log-level=error"],
+    ...[`--data-dir=${dataDir}`, `--buckets=${buckets}`],
+  ], ENVIRONMENT);
+  return startServer(config, { log: createServerLog(config, onLine) });
+}
+
+async function send(method: string, path: string, body?: Uint8Array): Promise<Response> {
+  return await fetch(await SIGNER.sign(server.url + path, { method, body }));
+}
+
+async function readStatus() {
+  return await (await send("GET", "/_zs3/status")).json();
+}
+
+/** Runs a command that must succeed, and returns its lines. */
+async function run(...words: string[]): Promise<string[]> {
+  const lines: string[] = [];
+  const print = (line: string) => void lines.push(line);
+  const [config, log] = [parseConfig(words, ENVIRONMENT), lineLog("text", print)];
+  const running = words[0] === "backup"
+    ? backup(config, log, print)
+    : runReplicationCommand({ config, log, print });
+  if (await running.catch((error) => print(String(error))) === 0) return lines;
+  fail(`${words[0]} failed: ${lines.join("\n")}`);
+}
+
+async function changeData(): Promise<void> {
+  for (const [key, share] of WORKLOADS[workload](night)) {
+    const body = share ? new Uint8Array(Math.floor(share * dataBytes)).fill(++uploads) : undefined;
+    const response = await send(body ? "PUT" : "DELETE", `/jobs/${key}`, body);
+    const text = await response.text();
+    if (!response.ok) fail(`the server refused ${key}: ${/<Code>(\w+)/.exec(text)?.[1]}`);
+    if (body) stored.set(key, body);
+    else stored.delete(key);
+  }
+}
+
+async function backUp(): Promise<void> {
+  const lines = await run("backup", `--data-dir=${paths.data}`, `--to=${paths.backup}`);
+  for (const line of lines) if (!/: no problems \(/.test(line)) report(`backup printed: ${line}`);
+  if (!hasAllData(paths.backup)) fail("the backup differs from the server");
+}
+
+/** Waits until both copies are current, and have done their daily upkeep. */
+async function settle(): Promise<void> {
+  let status;
+  await until(async () => {
+    clock.advance(2000);
+    const { serverTargets = [], replication = [] } = status = await readStatus();
+    return serverTargets.filter(({ state }) => state === "current").length === 2 &&
+      !replication.some(clock.isUpkeepDue) && hasAllData(paths.mirror);
+  }, () => `the copies in night ${night}: ${JSON.stringify(status)}`);
+}
+
+function hasAllData(root: string): boolean {
+  // A served folder also has zs3's temporary directory.
+  const count = (folder: string) => readdirSync(folder).filter((it) => /^\w/.test(it)).length;
+  try {
+    return count(`${root}/photos`) === count(paths.photos) &&
+      count(`${root}/jobs`) === stored.size &&
+      stored.entries().every(([key, body]) => readFileSync(`${root}/jobs/${key}`).equals(body));
+  } catch (error) {
+    if (error.code === "ENOENT") return false;
+    throw error;
+  }
+}
