@@ -1,0 +1,90 @@
+/**
+ * Runs the `console` blocks of a page as one shell session, on a machine of its own: a network
+ * namespace, the empty working directory /srv, and the disks /mnt/disk1 and /mnt/disk2.
+ * tests/README.md describes the notation.
+ */
+
+import { assertEquals } from "@std/assert";
+import { runTool } from "./clients/tools.ts";
+import { programCommand } from "./programs/program.ts";
+import { TempDir } from "./temp_dir.ts";
+
+const BLOCK = /^<!-- run: ([^\n]*) -->$|(?<=^```console\n).*?(?=^```$)/gms;
+const COMMAND = /^\$ ((?:.*\\\n)*.*)\n((?:(?!\$ ).*\n)*)/gm;
+const READY = /^zs3 ready /m;
+
+/** The parts of an output that differ between runs. An MD5 is not among them. */
+const VARYING = [
+  /\d{4}-\d\d-\d\d[T ][\d:.]+(?:Z|\+00:00)?|\b20\d{6}(?:T\d{6}Z)?|\d{4}-\d\d-\d\d/,
+  /\w{3}, \d\d \w{3} \d{4} [\d:]+ GMT/,
+  /(?<=zs3 )\d+\.\d+\.\d+\S*/,
+  /(?<=Signature=|request-id: |secret key +|recovery key +)[\w-]+/,
+  /[\d.]+ (?:seconds?|s|ms|[kMG]B\/s)\b|[\d.]+ [kMG]B(?= (?:of \S+ \w+ )?left)/,
+].map(({ source }) => source).join("|");
+
+const PRELUDE = `
+ip link set lo up
+mount -t tmpfs -o size=64G,mode=755 disk /srv
+mount -t tmpfs disk /mnt
+for disk in /mnt/disk1 /mnt/disk2; do mkdir $disk && mount -t tmpfs -o size=2T,mode=755 disk $disk; done
+cd /srv
+retry() { for _ in $(seq 300); do "$@" && return; sleep 0.2; done; return 1; }
+stop() { kill $server && wait $server; }
+`;
+
+/** Runs the page, and returns it with the real output wherever the shown one does not match. */
+export async function replay(page: string): Promise<string> {
+  await using temp = await TempDir.make();
+  const steps = [...page.matchAll(BLOCK)].flatMap(({ 0: block, 1: hidden, index: start }) =>
+    hidden !== undefined ? [{ command: hidden }] : Array.from(block.matchAll(COMMAND), (match) => {
+      const [all, command, shown] = match;
+      return { command, shown, end: start + match.index + all.length };
+    })
+  );
+  const script = steps.map(({ command, shown = "" }, at) => {
+    const file = `${temp.path}/${at}`;
+    const run = READY.test(shown)
+      ? `${command} >${file}.log 2>&1 & server=$!
+         retry grep -qs '^zs3 ready' ${file}.log; code=$?; sed '/^zs3 ready/q' ${file}.log >${file}`
+      : `{ ${command}\n} >${file} 2>&1 </dev/null; code=$?`;
+    const expected = /# exits with (\d)$/.exec(command)?.[1] ?? 0;
+    return `${run}\n[ $code = ${expected} ] || { echo "${at} exited with $code"; cat ${file}; exit; }`;
+  });
+  const program = programCommand().map((word) => `"${word}"`).join(" ");
+  const shim = `#!/bin/sh\nHOME="${Deno.env.get("HOME")}" exec ${program} "$@"\n`;
+  Deno.writeTextFileSync(`${temp.path}/zs3`, shim, { mode: 0o755 });
+  // Leaving the namespaces ends the servers.
+  const namespaces = ["--net", "--pid", "--fork", "--kill-child", "--mount-proc"];
+  const { stdout } = await runTool(
+    { path: "unshare", version: "" },
+    [...namespaces, "bash", "-o", "pipefail", "-c", PRELUDE + script.join("\n")],
+    {
+      environment: {
+        PATH: `${temp.path}:${Deno.env.get("PATH")}`,
+        HOME: temp.path,
+        TZ: "UTC",
+        AWS_EC2_METADATA_DISABLED: "true",
+      },
+    },
+  );
+  assertEquals(stdout.replace(/^\d+/, (at) => steps[at].command), "");
+  return steps.reduceRight((text, { shown, end }, at) => {
+    const real = asOnTerminal(Deno.readTextFileSync(`${temp.path}/${at}`));
+    if (shown === undefined || matches(shown, real)) return text;
+    return text.slice(0, end - shown.length) + real + text.slice(end);
+  }, page);
+}
+
+/** Applies carriage returns, and removes trailing spaces and empty lines. */
+function asOnTerminal(output: string): string {
+  const text = output.replace(/[ \r]+\n/g, "\n").replace(/[^\n]*\r/g, "").trimEnd();
+  return text && `${text}\n`;
+}
+
+function matches(shown: string, real: string): boolean {
+  const normalize = (text: string) =>
+    text.replace(new RegExp(VARYING, "g"), "*").replace(/ +/g, " ");
+  const pattern = normalize(shown).split(/^ ?…\n/m)
+    .map((lines) => lines.split("…").map(RegExp.escape).join(".*")).join("(?:.*\n)*");
+  return new RegExp(`^${pattern}$`).test(normalize(real));
+}
