@@ -62,9 +62,9 @@ export class ArchiveClient {
     }
   }
 
-  async write(bucket = ARCHIVE, contents = this.contents): Promise<boolean> {
+  async write(bucket = ARCHIVE, make = () => this.contents.make()): Promise<boolean> {
     const target = { bucket, key: `key-${this.#writes++}` };
-    const isStored = await this.#try((store) => putContent(store, target, contents.make()));
+    const isStored = await this.#try((store) => putContent(store, target, make()));
     if (isStored && bucket === ARCHIVE) this.#kept.add(target.key);
     return isStored;
   }

@@ -138,8 +138,9 @@ async function remove(client: ArchiveClient): Promise<void> {
  */
 async function removeWhenFull(client: ArchiveClient): Promise<void> {
   const { cluster, random } = client;
-  const contents = new Contents({ sizes: [30_000], variants: "unlimited" }, random);
-  for (let count = 0; count < 80; count++) await client.write(ARCHIVE, contents);
+  const unique = new Contents({ sizes: [30_000], variants: "unlimited" }, random);
+  const write = () => client.write(ARCHIVE, () => client.contents.copyOf(unique.make()));
+  for (let count = 0; count < 80; count++) await write();
   const blocksOf = (name: string) => cluster.disk(name).blocks;
   const [leaving, ...others] = cluster.names
     .toSorted((a, b) => blocksOf(b).stats().bytes - blocksOf(a).stats().bytes);
@@ -154,7 +155,7 @@ async function removeWhenFull(client: ArchiveClient): Promise<void> {
   await remove();
   leaveRoom(random.below(150_000));
   await cluster.loop.sleep(60_000);
-  if (!await client.write(ARCHIVE, contents)) {
+  if (!await write()) {
     throw new GuaranteeViolation("the drain has stopped the uploads");
   }
   if (!cluster.node(leaving).peer.removal.blocksLeft) {

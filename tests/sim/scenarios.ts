@@ -173,6 +173,7 @@ export const SCENARIOS = {
   },
   "lost zone": { nodes: 6, zoneOf, workload: { thinkMsMax: 3_000 }, ordeal: loseZone },
   growth: { nodes: 1, actions: ["grow", "grow", "remove", "replace"] },
+  "nearly full": { nodes: 4, actions: ["removeWhenFull"] },
   move: { nodes: 3, actions: ["move", "move"] },
   "move with one replica": {
     nodes: 3,

@@ -10,6 +10,8 @@ import { mayMount, Mount } from "../../support/disks/mount.ts";
 import { IS_EXHAUSTIVE } from "../../support/exhaustive.ts";
 import { ChildOutput, scriptOptions } from "../../support/programs/child.ts";
 import { programCommand, spawnProgram } from "../../support/programs/program.ts";
+import { LAST_RELEASE } from "../../support/releases/last_release.ts";
+import { findRelease } from "../../support/releases/releases.ts";
 
 const MiB = 2 ** 20;
 const isMountable = await mayMount();
@@ -91,6 +93,27 @@ for (const kind of IS_EXHAUSTIVE ? ["peers", "PostgreSQL"] : ["peers"]) {
 
     const unasked = await removeOnTerminal(group, 1, "n", "--yes");
     assertMatch(unasked.stdout, /1 running node would remain/);
+  });
+}
+
+for (const kind of IS_EXHAUSTIVE ? ["peers", "PostgreSQL"] : []) {
+  const url = kind === "peers" ? null : await openTestDatabase();
+  const released = await findRelease(LAST_RELEASE.commit);
+
+  Deno.test(`${kind}: nodes of this release and the last one remove each other`, {
+    ignore: url === undefined || released === undefined,
+  }, async () => {
+    await using group = await StockedGroup.create(url, () => ["--replicas=2"]);
+    group.environment.ZS3_ENCRYPTION_KEYS = keyOf(1);
+    for (const index of [0, 1, 2, 3]) await group.start(index, index % 2 ? undefined : released);
+    await group.put(20, 5_000, { ServerSideEncryption: "AES256" });
+    for (const [asked, index] of [[1, 2], [0, 3]]) {
+      const { stdout, stderr } = await group.run(asked, "nodes", "remove", group.address(index));
+      assertMatch(stdout + stderr, /can be switched off/);
+      await group.stop(index, "SIGKILL");
+    }
+    assertEquals([0, 1].map((index) => group.blocks(index).length), [20, 20]);
+    await group.assertReadable(1);
   });
 }
 
