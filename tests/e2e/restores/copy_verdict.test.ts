@@ -1,6 +1,6 @@
 /** A restore, `verify` and the recovery script judge a copy whose parts are missing or outdated. */
 
-import { assert, assertEquals, assertMatch, assertNotMatch } from "@std/assert";
+import { assert, assertEquals, assertMatch } from "@std/assert";
 import { LIMITS } from "../../../src/base/limits.ts";
 import { findTool } from "../../support/clients/tools.ts";
 import { texts } from "../../support/clients/s3_client.ts";
@@ -47,7 +47,7 @@ async function openWorld(kind: "plain" | "encrypted") {
   await source.settle();
   let runs = 0;
   return {
-    ...{ path, source, provider, replication, list, remove },
+    ...{ path, url, source, provider, replication, list, remove },
     /** Returns a function that puts the present content of an object back. */
     async remember(pattern: RegExp) {
       const [key] = await list(pattern);
@@ -179,6 +179,12 @@ Deno.test("the history of an erased file is not accepted when it returns", async
   await world.remove(await world.list(/\/past\//));
   await world.expect(0, /photos\/a: not verified: .*manifest lacks it/, "abc", 1);
   await expectExtra();
+  // A comparison records such an object, as it does after a take-over, and that ends the report.
+  await world.replication("add", "--all", `--to=${world.url}`);
+  await until(async () => (await world.list(/\/past\//)).length > 0, "the record");
+  await world.source.settle();
+  assertMatch((await world.replication("verify", "--all")).output, /: no problems/);
+  await world.expect(0, /photos\/a: not verified: .* stays out/, "bc");
 });
 
 Deno.test("the download of a past file never returns the chunk of another file", async () => {
@@ -230,9 +236,8 @@ Deno.test("a server on an unfinished mirror reports that until it is accepted", 
   const restored = await runInProcess([...words, `--data-dir=${temp.path}/new`], environment);
   assertEquals(restored.code, 1, restored.output);
   await using server = await startSource({ dataDir: mirror });
-  const { output } = await run(server.url, "status");
-  assertNotMatch(output, /nothing needs attention/);
-  const [, remedy] = /photos.* first copy[^]*`zs3 (replication accept photos)`/.exec(output);
+  const [problem] = (await server.status()).problems;
+  const [, remedy] = /photos.* first copy[^]*`zs3 (replication accept photos)`/.exec(problem);
   assertMatch((await run(server.url, ...remedy.split(" "))).output, /^accepted: .*first copy/);
   assertEquals((await server.status()).problems, []);
 });

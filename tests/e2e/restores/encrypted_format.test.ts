@@ -33,6 +33,7 @@ import { TempDir } from "../../support/temp_dir.ts";
 
 const python = findTool("python3", ["-c", "import cryptography; print('found')"], /^found/);
 const release = await findRelease("dafe2c2a");
+const withoutDigests = await findRelease("6e57073f");
 
 Deno.test("a copy under a bucket lock is restored by zs3 and by the script", async () => {
   await using temp = await TempDir.make();
@@ -86,6 +87,22 @@ Deno.test("the frozen copy is restored by zs3 and by the script", async () => {
   assertEquals(damaged.code, 1);
   assertMatch(damaged.stderr, /family\/holiday\/medium: it is damaged/);
   assertEquals("family/holiday/medium" in readFiles(`${temp.path}/damaged`), false);
+});
+
+Deno.test("release 0.9.0 ignores the digests of chunks", { ignore: !withoutDigests }, async () => {
+  await using temp = await TempDir.make();
+  await using target = await startZs3({ buckets: ["copy"] });
+  await using source = await startSource({ dataDir: `${temp.path}/data` });
+  const url = `${target.url}/copy`;
+  const { key } = await writeSample(source, target, url);
+  const words = ["restore", "family", `--from=${url}`, `--to=${temp.path}/files/family`];
+  const { code, stderr } = await new Deno.Command(Deno.execPath(), {
+    args: ["run", "-A", "--no-check", withoutDigests, ...words],
+    env: { ...remoteCredentials(target), ZS3_RECOVERY_KEY: key },
+  }).output();
+  assertEquals(code, 0, new TextDecoder().decode(stderr));
+  const { "letters/versioned": _, ...family } = SAMPLE;
+  assertEquals(readFiles(`${temp.path}/files`), digestsOf(family));
 });
 
 Deno.test(

@@ -70,11 +70,13 @@ export async function isEmpty(store: Store<unknown>, bucket: string): Promise<bo
 export async function isRemovalRecorded(
   { destination }: OpenTarget,
   key: string,
+  acceptsUnexplained = false,
 ): Promise<boolean> {
   return await destination.usePast?.(async (storage) => {
     const past = await findIntactPast(storage, key);
     const last = past?.states[0];
-    if (!past || !last || last.id !== undefined || last.isUnexplained) return false;
+    if (!past || !last || last.id !== undefined) return false;
+    if (last.isUnexplained && !acceptsUnexplained) return false;
     return !destination.isSealed || !hasReappeared(past, (await storage.findKey(key)).current);
   }) ?? false;
 }

@@ -212,7 +212,7 @@ async function inspectNext(
   // A removal that the past has recorded is no difference, although its content is still in place.
   const candidates = target.keepMs && !takesAll ? page.keys : [];
   await eachLimited(candidates, INSPECT_CONCURRENCY, async (key) => {
-    if (await isRemovalRecorded(open, key)) extras.delete(key);
+    if (await isRemovalRecorded(open, key, !copiesDeletions(target))) extras.delete(key);
   });
   const queued = await awaitQueued(open, deletesExtra ? [] : [...extras]);
   // A change may have left the queue since the listing, so the other keys are listed again.
