@@ -1,6 +1,6 @@
 /** The endpoints under `/_zs3/replication`, for administrators. Replies and errors are JSON. */
 
-import { describeFallbacks } from "../../jobs/remote/capabilities.ts";
+import { describeFallbacks, describeLock } from "../../jobs/remote/capabilities.ts";
 import { invalidArgument, S3Error, unlessThrown } from "../../base/errors.ts";
 import { listDeleted, verifyDeleted } from "../../jobs/replication/verify/verify_deleted.ts";
 import { omitPlainFailures } from "../../jobs/replication/sync/plain_failures.ts";
@@ -240,7 +240,8 @@ async function addForAll(services: Services, fields: Fields): Promise<unknown> {
   const others = isKnown || hasNewKey ? [] : earlier.filter(({ key }) => key !== undefined);
   const keyFields = { sheet, hasNewKey, keyDiffersFrom: others.map(({ server }) => server.url) };
   // An encrypted copy needs none of the capabilities.
-  return { target, capabilities, fallbacks: [], skipped, omissions, ...keyFields };
+  const lock = capabilities.lockDays === undefined ? [] : [describeLock(capabilities.lockDays)];
+  return { target, capabilities, fallbacks: lock, skipped, omissions, ...keyFields };
 }
 
 /** Returns the encrypted copies that the query selects. Throws if there is none. */

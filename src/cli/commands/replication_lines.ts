@@ -10,6 +10,7 @@ import { describeProof, type TargetReport } from "../../jobs/replication/sync/ta
 import { FOREVER_MS } from "../../jobs/replication/past/retention.ts";
 import type { KeptPast } from "../../jobs/replication/removed_past.ts";
 import type { PastReport } from "../../jobs/replication/sync/past_report.ts";
+import { describeLock } from "../../jobs/remote/capabilities.ts";
 
 /** The number of buckets that one line names. `zs3 status --json` names all. */
 const NAMED_MAX = 50;
@@ -128,7 +129,7 @@ function describeEarlier({ objects, bytes }: Pick<PastReport, "objects" | "bytes
   return `${count(objects, "earlier object")} of ${formatBytes(bytes)}`;
 }
 
-/** Says for each copy how far back it reaches, and what that takes. */
+/** Says for each copy how far back it reaches, what that takes, and how long it is locked. */
 export function pastLines(
   targets: readonly TargetReport[],
   servers: readonly ServerTargetReport[],
@@ -136,15 +137,20 @@ export function pastLines(
   const own = targets.filter((it) => !servers.some(({ id }) => id === it.serverTargetId));
   return [...servers, ...own].flatMap((copy) => {
     const { url, keepMs, past } = copy;
+    const { lockDays } = "bucket" in copy
+      ? copy
+      : targets.find((it) => it.serverTargetId === copy.id) ?? {};
+    const lock = lockDays === undefined ? [] : [`  ${describeLock(lockDays)}`];
     const name = `the copy of ${"bucket" in copy ? copy.bucket : "the server"} in ${url}`;
     const left = past?.bytes ? `, but still has ${describeEarlier(past)}` : "";
-    if (!keepMs || past === undefined) return `${name} keeps no past${left}`;
+    if (!keepMs || past === undefined) return [`${name} keeps no past${left}`, ...lock];
     const reach = past.reachesBackTo === null ? "" : `, and reaches back to ${past.reachesBackTo}`;
     const { storedBytes, removedBytes, deletedBuckets = [], otherBytes = 0 } = past;
     const keptBytes = deletedBuckets.reduce((sum, { bytes }) => sum + bytes, removedBytes);
     const scope = "bucket" in copy ? copy.bucket : "--all";
     return [
       `${name} keeps the past ${formatKeep(keepMs)}${reach}: ${describeEarlier(past)}`,
+      ...lock,
       ...deletedBuckets.map((it) =>
         `  the deleted bucket ${it.name} takes ${formatBytes(it.bytes)}`
       ),

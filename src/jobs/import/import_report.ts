@@ -16,7 +16,7 @@ export interface ImportRun {
   readonly account: Account;
   readonly bar:
     & Pick<ProgressBar, "show" | "erase">
-    & Partial<Pick<ProgressBar, "isShown" | "showText">>;
+    & Partial<Pick<ProgressBar, "isShown">>;
   /** The display of a restore's progress, which draws on `bar`. */
   readonly view?: ProgressView;
   /** Prints a remark that concerns no item of the source. */

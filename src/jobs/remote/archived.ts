@@ -1,11 +1,16 @@
 /** Recognizes objects that a lifecycle rule of the other server has moved to an archive. */
 
 import type { RemoteBucket } from "./remote_bucket.ts";
-import { unlessStatus } from "./remote_error.ts";
+import { RemoteError, unlessStatus } from "./remote_error.ts";
 import type { RemoteObject } from "./remote_object.ts";
 
 export const ARCHIVED = "it is in an archive storage class such as Glacier, and cannot be read: " +
   "retrieve it with aws s3api restore-object, and run the command again when that has finished";
+
+/** Returns whether a read was refused because the object is archived. */
+export function isArchivedError(error: unknown): boolean {
+  return error instanceof RemoteError && error.code === "InvalidObjectState";
+}
 
 /**
  * Returns whether an object is archived and cannot be read. The headers do not decide that, because

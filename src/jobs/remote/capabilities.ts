@@ -38,20 +38,25 @@ const LOCK_DENIED = `the credentials lack the permission ${LOCK_PERMISSION}, so 
 export type Capability = keyof typeof FALLBACKS;
 
 /** The results of a target's probes. A capability that is absent has not been probed. */
-export type Capabilities = Readonly<Partial<Record<Capability | "isLockDenied", boolean>>>;
+export type Capabilities = Readonly<Partial<Record<Capability | "isLockDenied", boolean>>> & {
+  /** The default retention, which is 0 without one, and absent without Object Lock. */
+  readonly lockDays?: number;
+};
 
-/** Returns one sentence, in lowercase and without a period, for each missing capability. */
+/** Returns one sentence, in lowercase and without a period, for each limit of the target. */
 export function describeFallbacks(capabilities: Capabilities): string[] {
   const texts = { ...FALLBACKS, ...(capabilities.isLockDenied && { hasLock: LOCK_DENIED }) };
+  const lockDays = capabilities.lockDays;
   return Object.entries(texts)
-    .flatMap(([name, text]) => capabilities[name as Capability] === false ? text : []);
+    .flatMap(([name, text]) => capabilities[name as Capability] === false ? text : [])
+    .concat(lockDays === undefined ? [] : describeLock(lockDays));
 }
 
 /** Says for how long the default retention of a target with Object Lock protects the copy. */
-export function describeLock(lockDays: number, target = "the target"): string {
+export function describeLock(lockDays: number): string {
   return lockDays === 0
-    ? `${target} has Object Lock without a default retention, so an intruder can delete the copy`
-    : `${target} locks each file for ${count(lockDays, "day")} after it was sent. zs3 does not ` +
+    ? "the target has Object Lock without a default retention, so an intruder can delete the copy"
+    : `the target locks each file for ${count(lockDays, "day")} after it was sent. zs3 does not ` +
       "renew locks, so a file that stays unchanged for longer is unprotected";
 }
 

@@ -79,7 +79,7 @@ export class TargetKnowledge {
 
   /** Proves a round trip, and probes every capability that needs only small objects. */
   async check(prober: Prober): Promise<Capabilities> {
-    const { hasLock, isLockDenied } = await this.features(prober);
+    const { hasLock, lockDays, isLockDenied } = await this.features(prober);
     const hasEncryption = await this.hasEncryption(prober);
     // A server that reorders writes cannot enforce their conditions either.
     if (!await proveRoundTrip(prober.client, prober.root)) this.learn("hasConditions", false);
@@ -90,6 +90,7 @@ export class TargetKnowledge {
     return {
       ...Object.fromEntries(await Promise.all(probes)),
       hasLock,
+      ...(lockDays !== undefined && { lockDays }),
       isLockDenied,
       hasEncryption,
     };

@@ -7,7 +7,7 @@ import { count } from "../../base/quantities.ts";
 import { allVersions, infoOf } from "../../store/all_versions.ts";
 import { requireBucket } from "../../store/find_object.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
-import { targetsOf } from "../../store/rules/replication_targets.ts";
+import { isDirectory, targetsOf } from "../../store/rules/replication_targets.ts";
 import { listReplaced } from "../import/replaced_objects.ts";
 import { isSelected } from "../restore/plan/restore_contract.ts";
 import { overlaps } from "../restore_job.ts";
@@ -27,6 +27,7 @@ import {
   type EraseRequest,
 } from "./verify/erase_past.ts";
 import { findUnanswered, type GuardedTarget } from "./verify/extra_guard.ts";
+import { isFullReason } from "../remote/remote_error.ts";
 
 /** The response of `POST /_zs3/replication/erase`. Scripts depend on this type. */
 export interface EraseReport {
@@ -89,12 +90,14 @@ export async function eraseFromCopies(
     const result = emptyResult(target.url);
     copies.push(result);
     try {
-      // A copy that is down may belong to another server by now.
-      const { state, reason } = reports.find(({ id }) => id === target.id) ?? {};
-      if (state === "down") throw new Error(reason);
+      // A copy that is down may belong to another server by now, unless it is only full.
+      const { state, reason, failures = [] } = reports.find(({ id }) => id === target.id) ?? {};
+      const isFull = !isDirectory(target) &&
+        (state === "down" ? isFullReason(reason) : failures.some((it) => isFullReason(it.reason)));
+      if (state === "down" && !isFull) throw new Error(reason);
       using destination = await sites.open({ bucket, target });
       const wake = () => replicators.wake({ bucket, target });
-      await erasePast({ ...context, target, destination, wake }, request, result);
+      await erasePast({ ...context, target, destination, wake, isFull }, request, result);
     } catch (error) {
       result.problem = reasonOf(error);
     }

@@ -23,6 +23,7 @@ import { isUpkeepDue } from "./sync/past_upkeep.ts";
 import { openGap } from "./sync/queue_gaps.ts";
 import {
   deleteProgress,
+  listIdleUploads,
   listProgress,
   loadProgress,
   type Progress,
@@ -380,6 +381,6 @@ function hasWork(
   return isBehind || hasFoundFiles || hasBacklog === true || unlistedFailures > 0 ||
     comparison !== undefined || outage !== undefined || progress.hasGap === true ||
     isRoutineDue(progress, window, nowMs) || isManifestDue(progress, window, nowMs) ||
-    isUpkeepDue(progress, window, holds) ||
+    isUpkeepDue(progress, window, holds) || listIdleUploads(progress).length > 0 ||
     progress.failures.some((failure) => isRetryDue(failure, nowMs));
 }

@@ -30,6 +30,7 @@ import { Sources } from "./sources/sources.ts";
 import { VersionTasks } from "./version_tasks.ts";
 import { type MakeBucket, mergeBucket, openBucket } from "./writers/open_bucket.ts";
 import { isRebuilt } from "../../store/rules/rebuilt_buckets.ts";
+import { estimateBytes } from "./sources/estimate_bytes.ts";
 
 export interface CopiedBucket {
   readonly info: BucketInfo;
@@ -58,14 +59,18 @@ export async function restoreBuckets(
 ): Promise<ImportTotals> {
   const totals: ImportTotals = { ...NO_TOTALS, ...(!request.destination && { isDryRun: true }) };
   const times: (string | undefined)[] = [];
-  for (const bucket of request.buckets) {
+  const sizes = run.view && request.destination
+    ? await Array.fromAsync(request.buckets, estimateBucket)
+    : [];
+  for (const [index, bucket] of request.buckets.entries()) {
     const { name } = bucket.info;
     if (name === SYSTEM_BUCKET) {
       const latest = { ...request, atMs: undefined, beforeMs: undefined };
       await restoreOne({ ...latest, omitsRemoved: false }, bucket, run, { ...totals });
       continue;
     }
-    const time = await restoreOne(request, bucket, run, totals).catch(stopAtOutage);
+    const leftBytes = sizes.slice(index).reduce((sum, size) => sum + size, 0);
+    const time = await restoreOne(request, bucket, run, totals, leftBytes).catch(stopAtOutage);
     if (bucket.copy !== undefined) times.push(time);
   }
   run.bar.erase();
@@ -97,12 +102,22 @@ export function withLaterBuckets<Bucket extends Pick<CopiedBucket, "info">>(
   return [...buckets.values()];
 }
 
-/** Adds the bucket to the totals, and returns the time as of which it is complete. */
+async function estimateBucket({ info: { name }, copy }: CopiedBucket): Promise<number> {
+  if (copy === undefined || name === SYSTEM_BUCKET) return 0;
+  await using sources = new Sources([copy], { bucket: name, path: "" });
+  return await estimateBytes(sources, "all");
+}
+
+/**
+ * Adds the bucket to the totals, and returns the time as of which it is complete. `selectedBytes`
+ * covers this bucket and the later ones.
+ */
 async function restoreOne(
   request: BucketsRestore,
   { info, info: { name }, copy }: CopiedBucket,
   run: ImportRun,
   totals: ImportTotals,
+  selectedBytes?: number,
 ): Promise<string | undefined> {
   const { destination, atMs, beforeMs = Infinity } = request;
   const { account, print } = run;
@@ -125,9 +140,22 @@ async function restoreOne(
   }
   totals.buckets++;
   if (copy === undefined) return undefined;
-  const emit: Emit = () => Promise.resolve(run.bar.showText?.(`${name}: ${describeWork(restore)}`));
+  const emit: Emit = (event) => {
+    if (event.kind === "progress") {
+      const [{ bytes, keys = 0, totalBytes = Infinity }, before] = [event, totals.importedBytes];
+      run.view?.show(`${name}: ${count(keys, "key")} checked`, before + bytes, before + totalBytes);
+    }
+    return Promise.resolve();
+  };
   const isDryRun = destination === undefined;
-  const restore = new Restore({ bucket: name, account, emit, isDryRun, stopsOnError: true });
+  const restore = new Restore({
+    bucket: name,
+    account,
+    emit,
+    isDryRun,
+    selectedBytes,
+    stopsOnError: true,
+  });
   await using sources = new Sources([copy], { bucket: name, path: "", atMs });
   const planner = new VersionTasks({
     ...request,

@@ -40,6 +40,8 @@ export interface PathRestore {
   /** The store of a running server, whose other keys are visited too. */
   readonly store?: Store<unknown> | undefined;
   readonly emit?: Emit;
+  /** An estimate of the size of the selection, for the progress. */
+  readonly selectedBytes?: number | undefined;
   /** Returns the file name that a key gets while a directory has taken its own. */
   readonly findAlias?: ((key: string) => Promise<string | undefined>) | undefined;
   /** Selects the keys that the caller may read. The others are neither restored nor counted. */
@@ -50,10 +52,11 @@ export interface PathRestore {
 
 /** Runs the tasks of the selected keys, in the order folders, writes, removals and links. */
 export async function restorePath(
-  { request, sources, writer, store, emit, findAlias, admits, trustsVersions }: PathRestore,
+  { request, sources, writer, store, emit, findAlias, admits, trustsVersions, selectedBytes }:
+    PathRestore,
 ): Promise<RestoreReport> {
   const { bucket, path, atMs = Infinity, isDryRun, isDownload, removes = false } = request;
-  const restore = new Restore({ bucket, isDryRun, emit });
+  const restore = new Restore({ bucket, isDryRun, emit, selectedBytes });
   const policy = isDownload
     ? PLAIN_FILES
     : { existing: atMs === Infinity ? "keep" : "replace", atMs, removes } as const;

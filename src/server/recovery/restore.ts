@@ -23,6 +23,7 @@ import { fillFolders, makePlainEntries, measurePlainFile, placePlainFile } from 
 import { queryShortage } from "../../base/disk/disk_queries.ts";
 import { requireSpace } from "../../jobs/restore/writers/require_space.ts";
 import type { Writer } from "../../jobs/restore/plan/task.ts";
+import { estimateBytes } from "../../jobs/restore/sources/estimate_bytes.ts";
 
 /** The functions throw if the copy cannot be used. */
 interface CopyKind {
@@ -70,7 +71,8 @@ export async function restoreFiles(
   using _folders = fillFolders(to);
   const download = { ...request, isDownload: true };
   await using sources = new Sources([{ url, open: (it) => read(copy, download, it) }], request);
-  if (await queryShortage([[to, await sources.measure()]])) {
+  const bytesMax = await sources.measure();
+  if (await queryShortage([[to, bytesMax]])) {
     let bytes = 0;
     const inspect: Writer["inspect"] = (wanted) => {
       if (wanted.kind === "object") bytes += measurePlainFile(to, wanted.info);
@@ -80,5 +82,6 @@ export async function restoreFiles(
     await restorePath({ request: plan, sources, writer: { ...writer, inspect } });
     await requireSpace([[to, bytes]], "or use another --to");
   }
-  return await restorePath({ request: download, sources, writer, emit });
+  const selectedBytes = await estimateBytes(sources, "current", bytesMax);
+  return await restorePath({ request: download, sources, writer, emit, selectedBytes });
 }

@@ -116,7 +116,7 @@ export async function readRemote(
 }
 
 export async function readOwnRemote(
-  { server: { cipher, store, replication }, info, target, signal }: OwnCopy,
+  { server: { cipher, store, replication }, info, target, signal, patience }: OwnCopy,
   selection: Selection,
   cleanup: AsyncDisposableStack,
 ): Promise<CheckedReader> {
@@ -124,7 +124,7 @@ export async function readOwnRemote(
   const server = (await replication.serverTargets.list()).find(({ id }) => id === serverTargetId);
   // These clients share nothing with replication, which must not see retained versions.
   const clients = new SiteClients(server?.url ?? url, cipher);
-  const unthrottled = { ...target, bytesPerSecond: undefined };
+  const unthrottled = { ...target, bytesPerSecond: undefined, patience };
   const remote = cleanup.use(await clients.open(unthrottled, signal));
   if (server === undefined) return await openBucketCopy(remote, selection);
   const root = cleanup.use(await clients.open({ ...unthrottled, url: server.url }, signal));

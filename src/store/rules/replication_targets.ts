@@ -24,7 +24,9 @@ export interface ReplicationTarget {
   /** The credentials, as encrypted by a `CredentialCipher`. */
   readonly sealed: string;
   /** The results of the round trip when the target was added, by the name of the capability. */
-  readonly capabilities?: Readonly<Partial<Record<string, boolean>>> | undefined;
+  readonly capabilities?:
+    | Readonly<Partial<Record<`${"has" | "is"}${string}`, boolean>> & { lockDays?: number }>
+    | undefined;
   /** Whether the target comes from the server's configuration. */
   readonly isDeclared: boolean;
   /** The rules, by descending priority. A target without rules is unused. */

@@ -7,10 +7,7 @@ import { originOf } from "../../../src/jobs/remote/marker.ts";
 import { deriveKey, findRecoveryKey } from "../../../src/jobs/remote/seal/recovery_key.ts";
 import { Seal } from "../../../src/jobs/remote/seal/seal.ts";
 import { SealedNames } from "../../../src/jobs/remote/seal/sealed_names.ts";
-import {
-  chunkDigestOf,
-  HistoryFolder,
-} from "../../../src/jobs/replication/format/history_folder.ts";
+import { HistoryFolder } from "../../../src/jobs/replication/format/history_folder.ts";
 import { nextRevision } from "../../../src/jobs/replication/format/revisions.ts";
 import {
   decryptChunk,
@@ -18,6 +15,7 @@ import {
   piecesOf,
 } from "../../../src/store/encryption/chunk_format.ts";
 import { EtagHash } from "../../../src/store/etag_hash.ts";
+import { chunkDigestOf } from "../../../src/jobs/replication/format/send_chunks.ts";
 
 const page = Deno.readTextFileSync(new URL("../../../src/manual/formats.md", import.meta.url));
 const section = page.split("### Test vectors")[1].split("###")[0].replace(/\n {22}/g, "");

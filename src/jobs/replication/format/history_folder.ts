@@ -4,8 +4,6 @@
  * its ciphertext. They are saved in chunks, which need nothing but PUT and GET from a provider.
  */
 
-import { hash } from "node:crypto";
-import { freeBytes } from "../../../base/bytes.ts";
 import { MiB } from "../../../base/limits.ts";
 import { encryptedSize } from "../../../store/encryption/chunk_format.ts";
 import { EtagHash, findContentHash, storedBytesOf } from "../../../store/etag_hash.ts";
@@ -16,7 +14,7 @@ import type { RemoteBucket } from "../../remote/remote_bucket.ts";
 import { RemoteError } from "../../remote/remote_error.ts";
 import { COPY_SOURCE_HEADER } from "../../remote/seal/seal.ts";
 import { encodeComponent } from "../../remote/sign_request.ts";
-import { ENCRYPTION_HEADER } from "../../remote/remote_object.ts";
+import { ENCRYPTION_HEADER, type RemoteObject } from "../../remote/remote_object.ts";
 import { chunksOf, sourceDamaged } from "../../remote/source_bytes.ts";
 import {
   bucketFolderOf,
@@ -46,6 +44,17 @@ import {
   INLINE_BYTES_MAX,
   sealedNameOf,
 } from "./sealed_history.ts";
+import type { PartialUploads } from "../../remote/partial_uploads.ts";
+import { ARCHIVED, isArchivedError, isOffline } from "../../remote/archived.ts";
+import { overlapped } from "../../remote/overlapped.ts";
+import { Unsupported } from "../../import/import_contract.ts";
+import {
+  CHUNK_BYTES,
+  chunkDigestOf,
+  CHUNKS_IN_FLIGHT_MAX,
+  type ChunkTransfer,
+  sendChunks,
+} from "./send_chunks.ts";
 
 /** Has the target make a chunk from content that it has. Resolves to whether that succeeded. */
 export type CopyChunk = (to: KeyAddress, start: number, bytes: Uint8Array) => Promise<boolean>;
@@ -62,8 +71,6 @@ export type SavedContent = Pick<RecordedObject, "savedHash" | "chunkDigests">;
 
 type StoredHistory = KeyHistory & { readonly origin?: string };
 
-/** This size is part of the stored format. */
-const CHUNK_BYTES = 4 * MiB;
 /** Smaller versions do not wait for one of the target's few streams. */
 const SMALL_BYTES_MAX = 1 * MiB;
 /** A restore that looks up more keys lists the histories, and then skips the keys without one. */
@@ -166,52 +173,47 @@ export class HistoryFolder {
   /**
    * Saves the bytes of a version, and returns their hashes. `open` is called once a stream is free.
    * Throws SourceDamaged before the last chunk is sent, unless the bytes have the recorded hash.
+   * The caller removes the version from `uploads` once a history names its chunks.
    */
   async saveContent(
     version: RecordedObject,
     open: () => Body,
     copy?: CopyChunk,
+    uploads?: PartialUploads,
   ): Promise<SavedContent> {
     const { streams, signal } = this.#root;
     const { size } = storedBytesOf(version.info);
     using _stream = size > SMALL_BYTES_MAX ? await streams.acquire(1, signal) : undefined;
-    const hash = hashOf(version);
-    const keys = this.#chunksOf(version).map(({ key }) => key);
-    const buffer = new Uint8Array(Math.min(size, CHUNK_BYTES));
-    const chunkDigests: string[] | undefined = this.isSealed ? [] : undefined;
-    let [filled, total, sent] = [0, 0, 0];
+    const [id, { key, modifiedMs }] = [recordedIdOf(version), version.info];
+    const upload = uploads?.find(id) ?? uploads?.add({ kind: "chunks", id, key, modifiedMs, size });
+    const keys = this.listChunks(version);
     let mayCopy = copy !== undefined && (this.isSealed || !await refusesOverwrites(this.#root));
     // The plaintext of an encrypted version needs the same protection as its ordinary copy.
     const { encryption } = version.info.meta;
     const headers = encryption && !encryption.bytes ? { [ENCRYPTION_HEADER]: "AES256" } : {};
-    const send = async (chunk: Uint8Array): Promise<void> => {
-      const key = keys[sent] ?? "";
-      chunkDigests?.push(chunkDigestOf(chunk));
-      mayCopy &&= await copy?.(this.#root.locate(key), sent * CHUNK_BYTES, chunk) ?? false;
-      if (!mayCopy) await putBytes(this.#root, key, chunk, headers);
-      sent++;
+    const send: ChunkTransfer["send"] = async (index, chunk, wasSent) => {
+      const key = keys[index] ?? "";
+      if (wasSent && isIntact(await this.#root.head(key), chunk.length)) return;
+      if (mayCopy && await copy?.(this.#root.locate(key), index * CHUNK_BYTES, chunk)) return;
+      mayCopy = false;
+      await putBytes(this.#root, key, chunk, headers);
     };
-    for await (let bytes of open()) {
-      hash.update(bytes);
-      if ((total += bytes.length) > size) throw sourceDamaged();
-      while (bytes.length > 0) {
-        if (filled === buffer.length) {
-          await send(buffer);
-          filled = 0;
-        }
-        const piece = bytes.subarray(0, buffer.length - filled);
-        buffer.set(piece, filled);
-        filled += piece.length;
-        bytes = bytes.subarray(piece.length);
+    let savedHash = "";
+    async function* read(): Body {
+      const hash = hashOf(version);
+      for await (const bytes of open()) {
+        hash.update(bytes);
+        yield bytes;
       }
+      savedHash = hash.digest();
+      const expected = findContentHash(version.info) ?? version.savedHash ?? savedHash;
+      if (savedHash !== expected) throw sourceDamaged();
     }
-    const digest = hash.digest();
-    const expected = findContentHash(version.info) ?? version.savedHash ?? digest;
-    if (total < size || digest !== expected) throw sourceDamaged();
-    if (size > 0) await send(buffer.subarray(0, filled));
+    const partial = upload?.kind === "chunks" ? upload : {};
     // `holdContent` retains a small buffer, and only the seal is known to send a copy of it.
-    if (this.isSealed && size > INLINE_BYTES_MAX) freeBytes(buffer);
-    return { savedHash: digest, chunkDigests };
+    const freesChunks = this.isSealed && size > INLINE_BYTES_MAX;
+    const digests = await sendChunks(read(), { size, streams, partial, freesChunks, send });
+    return { savedHash, chunkDigests: this.isSealed ? digests : undefined };
   }
 
   /** Works like `saveContent`, but leaves the small content to the `put` of the history. */
@@ -254,25 +256,42 @@ export class HistoryFolder {
   async *readContent(version: RecordedObject): Body {
     const carried = this.#carried.get(version.info);
     const { chunkDigests } = version;
-    for (const [index, { key }] of this.#chunksOf(version).entries()) {
-      const bytes = carried ?? await findBytes(this.#root, key);
+    const { streams, signal, client: { throttle } } = this.#root;
+    const read = async ([index, key]: [number, string]): Promise<Uint8Array> => {
+      const bytes = carried ?? await findBytes(this.#root, key).catch((error) => {
+        throw isArchivedError(error) ? new Unsupported(ARCHIVED) : error;
+      });
       if (bytes === undefined || isUnauthentic(bytes)) throw damaged(key);
       if (chunkDigests && chunkDigests[index] !== chunkDigestOf(bytes)) throw damaged(key);
-      yield* this.#root.client.throttle?.pace([bytes], this.#root.signal) ?? [bytes];
+      return bytes;
+    };
+    const limits = { streams, callsMax: throttle ? 1 : CHUNKS_IN_FLIGHT_MAX };
+    for await (const bytes of overlapped(this.listChunks(version).entries(), limits, read)) {
+      yield* throttle?.pace([bytes], signal) ?? [bytes];
     }
   }
 
-  /** Returns whether every chunk exists, has the right size and can be read. */
+  /** Returns whether every chunk exists and has the right size, even if it is archived. */
   async hasContent(version: RecordedObject): Promise<boolean> {
+    return await this.inspectContent(version, false) === "present";
+  }
+
+  /** `findsArchived` costs a read if a chunk has the storage class of an archive. */
+  async inspectContent(
+    version: RecordedObject,
+    findsArchived: boolean,
+  ): Promise<"present" | "archived" | "lost"> {
     const { inline } = this.#lastRead ?? {};
     if (this.#carried.has(version.info) || (inline && inline.id === recordedIdOf(version))) {
-      return true;
+      return "present";
     }
+    let isArchived = findsArchived ? undefined : false;
     for (const { key, size } of this.#chunksOf(version)) {
       const chunk = await this.#root.head(key);
-      if (chunk?.size !== size || chunk.isArchived || chunk.isDamaged) return false;
+      if (!isIntact(chunk, size)) return "lost";
+      if (chunk?.isArchived) isArchived ??= await isOffline(this.#root, key, chunk);
     }
-    return true;
+    return isArchived ? "archived" : "present";
   }
 
   listChunks(version: RecordedObject): string[] {
@@ -290,7 +309,7 @@ export class HistoryFolder {
    */
   async deleteChunks(id: string, size: number): Promise<boolean> {
     this.#separatedId = undefined;
-    for (const { key } of this.#chunksById(id, size)) {
+    for (const { key } of this.chunksById(id, size)) {
       if (!await tryDeleteBytes(this.#root, key)) return false;
     }
     return true;
@@ -328,10 +347,10 @@ export class HistoryFolder {
   }
 
   #chunksOf(version: RecordedObject): { key: string; size: number }[] {
-    return this.#chunksById(recordedIdOf(version), storedBytesOf(version.info).size);
+    return this.chunksById(recordedIdOf(version), storedBytesOf(version.info).size);
   }
 
-  #chunksById(id: string, size: number): { key: string; size: number }[] {
+  chunksById(id: string, size: number): { key: string; size: number }[] {
     const name = `${this.#path}versions/${id}`;
     return Array.from({ length: Math.ceil(size / CHUNK_BYTES) }, (_, index) => ({
       key: `${name}.${index}`,
@@ -355,12 +374,8 @@ export async function hasSavedBytes(
   return hash.digest() === saved.savedHash;
 }
 
-/**
- * Binds a chunk to its version, which the seal does not do. 64 bits are enough, because the target
- * sees no digest and can substitute only authentic chunks, and they keep large histories small.
- */
-export function chunkDigestOf(chunk: Uint8Array): string {
-  return hash("sha256", chunk).slice(0, 16);
+function isIntact(chunk: RemoteObject | undefined, size: number): boolean {
+  return chunk?.size === size && !chunk.isDamaged;
 }
 
 function hashOf({ info, parts }: RecordedObject): EtagHash {

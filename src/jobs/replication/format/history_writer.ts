@@ -33,6 +33,7 @@ import { chunksOf } from "../../remote/source_bytes.ts";
 import { INLINE_BYTES_MAX } from "./sealed_history.ts";
 import { beginUpload, endUpload } from "./unfinished_uploads.ts";
 import { storedBytesOf } from "../../../store/etag_hash.ts";
+import type { PartialUploads } from "../../remote/partial_uploads.ts";
 
 export interface HistoryWriterOptions {
   readonly store: Store<unknown>;
@@ -49,6 +50,7 @@ export interface HistoryWriterOptions {
   /** Whether content that the history records as saved must be sent again. */
   readonly isResend: boolean;
   readonly past?: PastHooks | undefined;
+  readonly uploads?: PartialUploads | undefined;
 }
 
 /** Connects a history to the past of its key, with which it shares saved content. */
@@ -168,6 +170,7 @@ export class HistoryWriter {
     else if (isDeepStrictEqual(history, stored)) await this.#resendLost(existing);
     else if (isStored || isNeeded) await folder.put(history);
     for (const id of this.#unfinished) await endUpload(folder, id);
+    for (const id of this.#sent) this.#options.uploads?.remove(id);
     const kept = new Set(versions.map(recordedIdOf));
     const unused = [...this.#known.values()].filter((it) =>
       it.savedHash && !kept.has(recordedIdOf(it))
@@ -180,11 +183,12 @@ export class HistoryWriter {
 
   /** Checks the saved content. An update that changes nothing comes from a failed comparison. */
   async #resendLost(existing: readonly RecordedVersion[]): Promise<void> {
-    const { store, folder } = this.#options;
+    const { store, folder, uploads } = this.#options;
     for (const version of existing.filter(isSaved)) {
       if (await folder.hasContent(version)) continue;
-      await folder.saveContent(version, () => readStored(store, version))
+      await folder.saveContent(version, () => readStored(store, version), undefined, uploads)
         .catch((error) => isGone(error) || Promise.reject(error));
+      this.#sent.add(recordedIdOf(version));
       this.sentBytes += version.info.size;
       this.hasSaved = true;
     }
@@ -197,7 +201,7 @@ export class HistoryWriter {
     isFirst = false,
   ): Promise<RecordedVersion> {
     if (listed.kind === "marker") return listed;
-    const { store, folder, isResend } = this.#options;
+    const { store, folder, isResend, uploads } = this.#options;
     const id = recordedIdOf(listed);
     const { parts, savedHash, chunkDigests } = this.#known.get(id) ?? {};
     let version: RecordedObject = { ...listed, parts, savedHash, chunkDigests };
@@ -214,9 +218,7 @@ export class HistoryWriter {
       if (await beginUpload(folder, version)) this.#unfinished.push(id);
       const saved = await (isCarried
         ? folder.holdContent(version, open)
-        : folder.saveContent(version, open, copy).catch((error) =>
-          this.#abandon(version, error)
-        ));
+        : folder.saveContent(version, open, copy, uploads));
       version = { ...version, ...saved };
       this.#sent.add(id);
       this.sentBytes += listed.info.size;
@@ -224,17 +226,6 @@ export class HistoryWriter {
     }
     this.#known.set(id, version);
     return version;
-  }
-
-  /** Deletes the chunks of a file that changed while it was sent, and throws the error again. */
-  async #abandon(version: RecordedObject, error: unknown): Promise<never> {
-    const { folder, past } = this.#options;
-    const mayResume = error instanceof RemoteError && error.isRetryable;
-    if (!folder.isSealed || mayResume || version.savedHash !== undefined) throw error;
-    // A damaged history may have named the chunks.
-    const isUsed = this.#isDamaged || (await past?.listUsed())?.includes(recordedIdOf(version));
-    if (!isUsed) await folder.deleteContent(version);
-    throw error;
   }
 
   /** Returns a function that spares the upload of a version which the ordinary copy has. */

@@ -1,6 +1,6 @@
 /**
- * Records the large uploads to an encrypted copy until a history names their chunks. If an upload
- * is interrupted, and its version is replaced before the retry, only this record finds the chunks.
+ * Records the large uploads to an encrypted copy until a history names their chunks. Unlike the
+ * target's progress, which lists all uploads, such a record survives the loss of the server.
  */
 
 import { storedBytesOf } from "../../../store/etag_hash.ts";
@@ -27,16 +27,18 @@ export interface UnfinishedUpload {
   readonly size: number;
 }
 
-/**
- * Returns whether it has recorded the upload. The record costs two requests, so it starts at the
- * size at which a plain copy spends two on a multipart upload.
- */
+/** A record costs two requests, so it starts at the size at which a plain copy spends two too. */
+export function needsRecord({ isSealed }: HistoryFolder, size: number): boolean {
+  return isSealed && size > REMOTE_PART_BYTES;
+}
+
+/** Returns whether it has recorded the upload. */
 export async function beginUpload(
   folder: HistoryFolder,
   version: RecordedObject,
 ): Promise<boolean> {
   const [{ root, path }, { size }] = [folder.place, storedBytesOf(version.info)];
-  if (!folder.isSealed || size <= REMOTE_PART_BYTES) return false;
+  if (!needsRecord(folder, size)) return false;
   const upload: UnfinishedUpload = { id: recordedIdOf(version), key: version.info.key, size };
   await putBytes(root, path + UPLOADS + upload.id, encodeDocument(upload));
   return true;
@@ -48,6 +50,17 @@ export function endUpload(
   id: string,
 ): Promise<boolean> {
   return tryDeleteBytes(root, path + UPLOADS + id);
+}
+
+/** Yields the intact records. */
+export async function* listUploads(
+  { place: { root, path } }: Pick<HistoryFolder, "place">,
+): AsyncGenerator<UnfinishedUpload> {
+  for await (const { key } of root.list(path + UPLOADS)) {
+    const bytes = await findBytes(root, key);
+    const upload = bytes && decodeDocument<UnfinishedUpload>(bytes);
+    if (upload !== undefined) yield upload;
+  }
 }
 
 /**

@@ -41,6 +41,8 @@ export interface CopyReader {
   readonly record: BucketPast | undefined;
   /** Returns an upper bound for the size of a restore, without a request for each object. */
   measure(prefix: string): Promise<number>;
+  /** Returns the size of the selected versions in the manifest, which may be a day old. */
+  sumManifest?(isCurrentOnly: boolean): Promise<number>;
   /** Yields each key once, in any order. `onDamaged` receives the records that name no key. */
   listKeys(prefix: string, onDamaged: (name: string) => void): AsyncIterable<KeyReader>;
   openKey(key: string): Promise<KeyReader>;

@@ -16,6 +16,8 @@ import {
 import { versionIdOf } from "../../../store/version_id.ts";
 import { BUCKET_PAST, type BucketPast } from "./bucket_past.ts";
 import type { AccountItem } from "../../account.ts";
+import type { HistoryFolder } from "../format/history_folder.ts";
+import type { RecordedObject } from "../format/key_history.ts";
 
 /** The number of records that are read concurrently. */
 const RECORD_CONCURRENCY = 16;
@@ -30,10 +32,11 @@ export interface PastStorage {
   readonly holdsPaths?: boolean;
   /** Applies --bandwidth to the `bytes` that a verification reads. S3 clients pace themselves. */
   readonly pace?: ((bytes: number) => Promise<void> | undefined) | undefined;
-  /** The place of the ordinary copies. Only an S3 target has it, and the next two methods. */
+  /** The place of the ordinary copies. Only an S3 target has it, and the next three members. */
   readonly ordinary?: RemoteBucket;
+  readonly folder?: HistoryFolder;
   /** Returns the objects on the target that hold saved content. */
-  locateSaved?(saved: SavedObject): { readonly remote: RemoteBucket; readonly key: string }[];
+  locateSaved?(saved: RecordedObject): { readonly remote: RemoteBucket; readonly key: string }[];
   /** Returns the deleted versions whose content the key's history still has. */
   listRemoved?(key: string): Promise<SavedObject[]>;
   read(name: string): Promise<Uint8Array | undefined>;

@@ -50,6 +50,7 @@ import { readBackRemote } from "../../restore/read_back.ts";
 import type { CopyReader } from "../past/copy_reader.ts";
 import { findObject, requireBucket } from "../../../store/find_object.ts";
 import { parentsOf } from "../../../base/disk/paths.ts";
+import { ARCHIVED } from "../../remote/archived.ts";
 
 export interface HistoryDestinationOptions {
   readonly store: Store<unknown>;
@@ -80,7 +81,7 @@ const OBSTACLES = [
 const REFUSALS = ["LockDenied", "MetadataTooLarge", "UnsupportedKey"];
 /** The number of content types for which a destination remembers whether the target alters them. */
 const TYPES_MAX = 1000;
-export const CONTENT_LOST = "the saved content of one of its versions is damaged or missing";
+const CONTENT_LOST = "the saved content of one of its versions is damaged or missing";
 
 export class HistoryDestination implements Destination<Listing> {
   readonly #options: HistoryDestinationOptions;
@@ -138,6 +139,7 @@ export class HistoryDestination implements Destination<Listing> {
         describeCopy: () => describeCopy(storage, key),
         past: keeping && pastHooksOf(storage, key, keeping),
         isResend,
+        uploads: options.uploads,
       });
     let writer = bucket.versioning === undefined ? undefined : await openWriter();
     await writer?.prepare(mayDelete);
@@ -282,10 +284,12 @@ export class HistoryDestination implements Destination<Listing> {
     if (history === "damaged") {
       return { kind: "different", reason: "its history is damaged on the target" };
     }
-    const reason = await this.#findDifference(folder, history, versions);
+    const reason = await this.#findDifference(history, versions);
     if (reason !== undefined) return { kind: "different", reason };
-    const isCurrentSaved = history && hasVersions(history, versions) &&
-      history.versions.slice(0, 1).some(isSaved);
+    const isCurrent = history !== undefined && hasVersions(history, versions);
+    const content = isCurrent ? await inspectSaved(folder, history, depth) : VERIFIED;
+    if (content.kind !== "verified") return content;
+    const isCurrentSaved = isCurrent && history.versions.slice(0, 1).some(isSaved);
     return isFaulty || (mayBeSaved && isCurrentSaved) ? VERIFIED : ordinary;
   }
 
@@ -301,7 +305,6 @@ export class HistoryDestination implements Destination<Listing> {
   }
 
   async #findDifference(
-    folder: HistoryFolder,
     history: KeyHistory | undefined,
     versions: readonly RecordedVersion[],
   ): Promise<string | undefined> {
@@ -314,9 +317,6 @@ export class HistoryDestination implements Destination<Listing> {
     }
     if (versions[0]?.kind === "marker" && await this.#isOutdated(history)) {
       return "it is deleted, but the target has a later object";
-    }
-    for (const version of existingVersions(history).filter(isSaved)) {
-      if (!await folder.hasContent(version)) return CONTENT_LOST;
     }
     return undefined;
   }
@@ -367,6 +367,21 @@ export class HistoryDestination implements Destination<Listing> {
       if (isDue) await sync(key);
     }
   }
+}
+
+/** Checks the chunks of the existing versions. As with ordinary copies, "record" accepts archives. */
+export async function inspectSaved(
+  folder: HistoryFolder,
+  history: KeyHistory,
+  depth: Depth,
+): Promise<Finding> {
+  let finding: Finding = VERIFIED;
+  for (const version of existingVersions(history).filter(isSaved)) {
+    const content = await folder.inspectContent(version, depth !== "record");
+    if (content === "lost") return { kind: "different", reason: CONTENT_LOST };
+    if (content === "archived") finding = { kind: "archived", reason: ARCHIVED };
+  }
+  return finding;
 }
 
 /** Returns whether the target has refused an object for its key, its size or its metadata. */

@@ -160,7 +160,7 @@ export class RemotePast implements PastStorage {
     return this.#remote;
   }
 
-  locateSaved(saved: SavedObject): { remote: RemoteBucket; key: string }[] {
+  locateSaved(saved: RecordedObject): { remote: RemoteBucket; key: string }[] {
     const keys = saved.savedHash === undefined
       ? [this.#fileOf(saved)]
       : this.folder.listChunks(saved);
@@ -392,7 +392,7 @@ export class RemotePast implements PastStorage {
     return !this.#remote.forget(key) || await this.#deleteCopy(key, origin);
   }
 
-  #fileOf(saved: SavedObject): string {
+  #fileOf(saved: RecordedObject): string {
     return `${this.#path}versions/${recordedIdOf(saved)}`;
   }
 

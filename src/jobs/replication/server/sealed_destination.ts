@@ -6,7 +6,7 @@ import { findObject, requireBucket } from "../../../store/find_object.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import { copiesDeletions } from "../../../store/rules/replication_targets.ts";
 import type { Store } from "../../../store/store.ts";
-import { type Finding, VERIFIED } from "../../finding.ts";
+import type { Finding } from "../../finding.ts";
 import type { CopyResult } from "../../remote/copy_object.ts";
 import { originOf } from "../../remote/marker.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
@@ -25,10 +25,9 @@ import {
 import type { LocalKey } from "../format/local_keys.ts";
 import { type ManifestDraft, type ManifestName, Manifests } from "../format/manifest.ts";
 import { sealedNameOf, sealedPrefixOf } from "../format/sealed_history.ts";
-import { sweepUploads, type UnfinishedUpload } from "../format/unfinished_uploads.ts";
+import { sweepUploads } from "../format/unfinished_uploads.ts";
 import type { CopyReader } from "../past/copy_reader.ts";
-import { pastNameOf, pastPrefixOf, savedOf } from "../past/key_past.ts";
-import { findPast } from "../past/past_storage.ts";
+import { pastNameOf, pastPrefixOf } from "../past/key_past.ts";
 import {
   type BucketTarget,
   type CopyOptions,
@@ -41,8 +40,10 @@ import {
   listExtras,
   type PingOptions,
 } from "../targets/destination.ts";
-import { CONTENT_LOST, foldersOf } from "./history_destination.ts";
+import { foldersOf, inspectSaved } from "./history_destination.ts";
 import { openRemotePast, pastHooksOf, RemotePast } from "./remote_past.ts";
+import { ARCHIVED, isArchivedError } from "../../remote/archived.ts";
+import { discardChunks } from "../sync/abandoned_uploads.ts";
 
 export interface SealedDestinationOptions extends BucketTarget {
   readonly store: Store<unknown>;
@@ -130,8 +131,11 @@ export class SealedDestination implements Destination<Listing> {
     // The catch-up needs no lookup for an unlisted key, because the copy confirms its absence.
     if (depth === "record" && listing?.has(sealedNameOf(local.key)) === false) return MISSING;
     const storage = await this.#openPast();
-    const compared = await compare(storage, local);
-    if (depth !== "bytes" || compared.kind === "missing") return compared;
+    const compared = await compare(storage, local, depth).catch((error): Finding => {
+      if (!isArchivedError(error)) throw error;
+      return { kind: "archived", reason: ARCHIVED };
+    });
+    if (depth !== "bytes" || ["missing", "archived"].includes(compared.kind)) return compared;
     const read = await readBack(await (await storage.findKey(local.key)).listRestorable(Infinity));
     if (read?.kind !== "different") {
       return compared.kind === "verified" ? read ?? compared : compared;
@@ -183,7 +187,7 @@ export class SealedDestination implements Destination<Listing> {
       if ((await readRecorded(store, { bucket, key })).map(recordedIdOf).includes(id)) return false;
       let isReleased = false;
       await exclusively(key, async () => {
-        isReleased = await abandon(await this.#openPast(), upload);
+        isReleased = await discardChunks(await this.#openPast(), upload);
       });
       return isReleased;
     });
@@ -199,7 +203,7 @@ export class SealedDestination implements Destination<Listing> {
     const bucket = await this.#findBucket();
     const storage = new RemotePast(root, remote, bucket);
     const writer = await HistoryWriter.open({
-      ...{ store, remote, isDeleted, isResend, folder: storage.folder },
+      ...{ store, remote, isDeleted, isResend, folder: storage.folder, uploads: options.uploads },
       address: { bucket: bucket.name, key },
       copiesDeletions: mayDelete || copiesDeletions(target),
       isVersioned: bucket.versioning !== undefined,
@@ -219,18 +223,12 @@ export class SealedDestination implements Destination<Listing> {
   }
 }
 
-/** Deletes the chunks of an unfinished upload, and returns whether its record can be deleted. */
-async function abandon(storage: RemotePast, { id, key, size }: UnfinishedUpload): Promise<boolean> {
-  const { folder } = storage;
-  const [history, past] = [await folder.find(key), await findPast(storage, pastNameOf(key))];
-  if (history === "damaged" || past === "damaged") return false;
-  const isUsed = history?.versions.map(recordedIdOf).includes(id) ||
-    savedOf(past?.states ?? []).has(id);
-  return isUsed || await folder.deleteChunks(id, size);
-}
-
 /** Checks the history, which is authenticated, and that its chunks exist with their sizes. */
-async function compare({ folder }: RemotePast, { key, versions }: LocalKey): Promise<Finding> {
+async function compare(
+  { folder }: RemotePast,
+  { key, versions }: LocalKey,
+  depth: Depth,
+): Promise<Finding> {
   const differs = (reason: string): Finding => ({ kind: "different", reason });
   const history = await folder.find(key);
   if (history === undefined) return MISSING;
@@ -241,7 +239,6 @@ async function compare({ folder }: RemotePast, { key, versions }: LocalKey): Pro
   for (const version of existingVersions(history).filter(isSaved)) {
     const hash = findContentHash(version.info) ?? version.savedHash;
     if (hash !== version.savedHash) return differs("the content differs");
-    if (!await folder.hasContent(version)) return differs(CONTENT_LOST);
   }
-  return VERIFIED;
+  return await inspectSaved(folder, history, depth);
 }

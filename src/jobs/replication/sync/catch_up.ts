@@ -27,6 +27,7 @@ import {
 } from "../targets/progress.ts";
 import { isManifestDue, updateManifest } from "./update_manifest.ts";
 import { walk } from "./walk.ts";
+import { findRemote } from "../targets/destination.ts";
 
 const COMPARE_RETRY_MS_MAX = 86_400_000;
 /** The interval of routine comparisons. Each costs one request per object on the target. */
@@ -92,11 +93,17 @@ export class CatchUp {
     if (progress.isBehind || !isManifestDue(progress, window, timers.now())) return;
     await copier.ready();
     try {
+      await this.#readLock();
       await updateManifest(this.#options);
     } catch {
       // A comparison also ends with a manifest. It retries with backoff, and reports its error.
       if (!signal.aborted && !await copier.pauseIfDown()) progress.isBehind = true;
     }
+  }
+
+  async #readLock(): Promise<void> {
+    const remote = await findRemote(this.#options);
+    this.#options.progress.lockDays = (await remote?.features())?.lockDays;
   }
 
   #isComparisonDue(): boolean {
@@ -114,6 +121,7 @@ export class CatchUp {
     };
     await copier.loadCoverage();
     await this.#count(comparison);
+    await this.#readLock();
     await this.#copyKeys(comparison, sync);
     await destination.complete?.((key) => sync({ key, kind: "write" }), progress.hasGap === true);
     await closeGap(this.#options, comparison.startedMs, sync);

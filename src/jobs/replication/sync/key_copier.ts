@@ -17,12 +17,19 @@ import {
   type ChangeKind,
   matchRemovals,
   mergeKinds,
+  queueOf,
 } from "../../../store/rules/replication_queue.ts";
 import { parseObjectPath } from "../../../store/names.ts";
 import { findRule, holdsVersions } from "../../../store/rules/replication_targets.ts";
 import { isTargetFull, RemoteError } from "../../remote/remote_error.ts";
 import type { OpenTarget } from "../targets/destination.ts";
-import { type DirtyKey, type Failure, hasDeletion, type Progress } from "../targets/progress.ts";
+import {
+  type DirtyKey,
+  type Failure,
+  hasDeletion,
+  listIdleUploads,
+  type Progress,
+} from "../targets/progress.ts";
 import { PastManifest } from "../past/past_manifest.ts";
 import { earliest, type Timing } from "../past/key_past.ts";
 import { loadCoverage, openGap } from "./queue_gaps.ts";
@@ -30,6 +37,8 @@ import { keepArrival, type Keeping, keepPast, type PastUsage } from "../past/pas
 import type { Holds } from "../targets/holds.ts";
 import { isInDoubt, placeReading, placeTiming } from "../past/past_clock.ts";
 import type { DailyWindow } from "../../daily_window.ts";
+import { isInterruption, PartialUploads } from "../../remote/partial_uploads.ts";
+import { discardUpload, isResumable } from "./abandoned_uploads.ts";
 
 export const REPLICATION_CONCURRENCY = 32; // objects copied at the same time
 const REPLICATION_REASON_CHARS_MAX = 300;
@@ -62,6 +71,8 @@ interface Arrival {
   readonly outcome: Promise<Outcome>;
 }
 
+/** The number of listed uploads beyond which a failed one is deleted instead of kept. */
+const UPLOADS_MAX = 200;
 const ARRIVALS_MAX = 50_000;
 const NOT_OWN = "this node is no longer responsible for the bucket";
 const SUPERSEDED = "the target has another object that is not older, and it was left in place: " +
@@ -90,11 +101,13 @@ export class KeyCopier {
   /** The number of transfers that have ended. */
   transfers = 0;
   readonly manifest: PastManifest;
+  readonly uploads: PartialUploads;
 
   constructor(context: TargetContext, saveProgress: () => Promise<void>) {
     this.#context = context;
     this.#saveProgress = saveProgress;
     this.manifest = new PastManifest(context.progress.past, saveProgress);
+    this.uploads = new PartialUploads(context.progress, saveProgress);
   }
 
   /** Resolves when no outage is known. */
@@ -214,7 +227,7 @@ export class KeyCopier {
         work = { ...work, unqueuedMs };
         if (obstacle !== undefined) throw obstacle;
         if (work.movedTo !== undefined) await this.#noteMove(work.movedTo);
-        const transfer = this.exclusively(work.key, () => this.#transfer(work));
+        const transfer = this.exclusively(work.key, () => this.#resume(work));
         await transfer.finally(() => this.transfers++);
         // Damage that was reported during the transfer has replaced `failed`, and stays.
         if (failed !== undefined) {
@@ -254,6 +267,21 @@ export class KeyCopier {
     });
   }
 
+  /** Deletes what is left of the uploads that nothing continues, as after a deletion and a restart. */
+  async discardIdleUploads(): Promise<void> {
+    const { store, bucket, target, progress, timers, signal } = this.#context;
+    for (const upload of listIdleUploads(progress)) {
+      await this.exclusively(upload.key, async () => {
+        const queued = await store.index.listEvents(queueOf(bucket, target.id), 1);
+        if (queued.length > 0 || !listIdleUploads(progress).includes(upload)) return;
+        await discardUpload(this.#context, this.uploads, upload);
+      }).catch(async () => {
+        if (signal.aborted || await this.pauseIfDown()) return;
+        await sleep(timers, REPLICATION_OBJECT_RETRY_MS_MAX, signal);
+      });
+    }
+  }
+
   /** Probes both sides. If one is unavailable, pauses all work until it is back. */
   async pauseIfDown(): Promise<boolean> {
     const outage = await this.#probe();
@@ -268,6 +296,26 @@ export class KeyCopier {
     if (bucket === own || progress.movedToBuckets?.includes(bucket)) return;
     progress.movedToBuckets = [...progress.movedToBuckets ?? [], bucket];
     await this.#saveProgress();
+  }
+
+  /** Runs the transfer, and keeps only those uploads of the key that can be continued. */
+  async #resume(work: DirtyKey): Promise<void> {
+    const [{ store, bucket }, { uploads }] = [this.#context, this];
+    const discard = async (isAll: boolean): Promise<void> => {
+      for (const upload of uploads.all.filter(({ key }) => key === work.key)) {
+        if (!isAll && await isResumable(store, bucket, upload)) continue;
+        await discardUpload(this.#context, uploads, upload);
+      }
+    };
+    // A failure must not hold up the copy, and `discardIdleUploads` tries again.
+    if (uploads.all.length > 0) await discard(false).catch(() => {});
+    try {
+      await this.#transfer(work);
+    } catch (error) {
+      const isKept = isInterruption(error) && uploads.all.length <= UPLOADS_MAX;
+      if (!isKept) await discard(true).catch(() => {});
+      throw error;
+    }
   }
 
   async #transfer({ key, kind, isDamaged, removals = [], ...timing }: DirtyKey): Promise<void> {
@@ -294,7 +342,7 @@ export class KeyCopier {
     const isDeleted = namesVersions ? matchRemovals(removals, isFollowed) : () => mayDelete;
     const isUpdate = kind === "update";
     const options = { mayDelete, isDeleted, isResend: isDamaged === true, isUpdate, keeping };
-    const { outcome, bytes } = await destination.copy(key, options);
+    const { outcome, bytes } = await destination.copy(key, { ...options, uploads: this.uploads });
     if (outcome === "newer") throw new RemoteError("Superseded", SUPERSEDED);
     if (outcome === "copied") progress.copiedObjects++;
     progress.copiedBytes += bytes;

@@ -55,6 +55,7 @@ export class Replicator implements AsyncDisposable {
     options.progress.outage = undefined;
     background.every("replication queue", REPLICATION_POLL_MS, () => drain.run());
     background.every("replication retries", REPLICATION_POLL_MS, () => copier.retryFailures());
+    background.every("replication uploads", REPLICATION_SAVE_MS, () => copier.discardIdleUploads());
     background.every("replication catch-up", REPLICATION_POLL_MS, () => catchUp.compare());
     const { past } = options.progress;
     if (past !== undefined) {

@@ -11,6 +11,7 @@ import {
 import type { LostTarget } from "../targets/target_store.ts";
 import {
   isActive,
+  isDirectory,
   type ReplicationTarget,
   type TargetSummary,
 } from "../../../store/rules/replication_targets.ts";
@@ -18,6 +19,7 @@ import { ATTRIBUTES_MAX } from "../past/bucket_past.ts";
 import { type PastReport, reportPast } from "./past_report.ts";
 import { describeFirstCopy } from "./first_copy.ts";
 import { isRecordDue } from "./past_upkeep.ts";
+import { isFullReason } from "../../remote/remote_error.ts";
 
 /** Scripts depend on this type, so fields are added but never changed. */
 export interface TargetReport
@@ -66,6 +68,8 @@ export interface TargetReport
   readonly isWatched?: true;
   /** Whether the target is a mirror on the file system that holds the bucket's own files. */
   readonly sharesFileSystem?: true;
+  /** The default retention of a target with Object Lock, or 0 if it has none. */
+  readonly lockDays?: number;
 }
 
 export interface Backlog {
@@ -84,12 +88,14 @@ export function reportTarget(
   { waiting, lagMs, isOverdue, doubt }: Backlog,
 ): TargetReport {
   const { id, url, region, bytesPerSecond, isDeclared, rules } = target;
+  const lockDays = progress.lockDays ?? target.capabilities?.lockDays;
   const report = {
     ...{ bucket, id, url, region, bytesPerSecond, isDeclared, rules },
     ...(target.serverTargetId !== undefined && { serverTargetId: target.serverTargetId }),
     ...(target.keepMs !== undefined && { keepMs: target.keepMs }),
     ...(target.expiresRemovals && { expiresRemovals: true }),
     ...(progress.past?.keepMs || progress.past?.bytes ? { past: reportPast(progress.past) } : {}),
+    ...(lockDays !== undefined && { lockDays }),
     ...stateOf(target, progress, waiting, doubt),
     isBehind: isActive(target) && findBehindCause(target, progress) !== undefined,
     ...(progress.comparison?.firstCopy && { firstCopy: progress.comparison.firstCopy }),
@@ -116,8 +122,7 @@ const BEHIND_REASONS = {
   comparison: "existing objects are being compared and copied",
   files: "files were changed by hand, and are being copied",
 };
-const FULL_REMEDY =
-  "Add space, or run zs3 replication add again with a shorter --keep. After a mass change, " +
+const SHORTER_KEEP = "run zs3 replication add again with a shorter --keep. After a mass change, " +
   "that frees nothing until you run zs3 replication accept";
 
 export function unknownState(subject: string, name: string, reason: string | undefined): Problem {
@@ -125,10 +130,21 @@ export function unknownState(subject: string, name: string, reason: string | und
   return { kind: "target-unknown", subject, message, remedy: UNKNOWN_REMEDY };
 }
 
-export function outageRemedyOf({ keepMs }: TargetSummary, reason = ""): string {
-  return keepMs !== undefined && /disk is full|no space|StorageFull|quota|storage cap/i.test(reason)
-    ? FULL_REMEDY
-    : RETRY_REMEDY;
+export function outageRemedyOf(
+  target: TargetSummary & { readonly bucket?: string },
+  reason = "",
+): string {
+  return isFullReason(reason) ? fullRemedyOf(target) : RETRY_REMEDY;
+}
+
+function fullRemedyOf(target: TargetSummary & { readonly bucket?: string }): string {
+  const { keepMs, bucket = "BUCKET" } = target;
+  if (isDirectory(target)) {
+    return keepMs === undefined ? RETRY_REMEDY : `Add space, or ${SHORTER_KEEP}`;
+  }
+  return "Add space, or delete the files that need no copy and run " +
+    `zs3 replication erase ${bucket}/PATH for them` +
+    (keepMs ? `. To drop the oldest past instead, ${SHORTER_KEEP}` : "");
 }
 
 /** Reports a target whose rules and credentials were lost with the catalog. */
@@ -204,7 +220,7 @@ function* problemsOf(
   }
   if (past?.keepMs && progress.failures.some(({ isFull }) => isFull)) {
     const text = `has filled its target, where the past takes ${formatBytes(past.bytes)}`;
-    yield problem("target-full", text, FULL_REMEDY);
+    yield problem("target-full", text, fullRemedyOf(report));
   }
   if (past?.error !== undefined) {
     yield problem("past-upkeep", `cannot record folders or expire old content: ${past.error}`);

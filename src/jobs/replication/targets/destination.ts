@@ -8,6 +8,7 @@ import { isKey } from "../../../store/names.ts";
 import {
   commonPrefix,
   findRule,
+  isDirectory,
   type ReplicationTarget,
 } from "../../../store/rules/replication_targets.ts";
 import type { Store } from "../../../store/store.ts";
@@ -21,6 +22,7 @@ import type { RemoteRequest } from "../../remote/permissions.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
 import type { Horizon } from "../past/retention.ts";
 import type { CopyReader } from "../past/copy_reader.ts";
+import type { PartialUploads } from "../../remote/partial_uploads.ts";
 
 /** One target of one bucket. */
 export interface BucketTarget {
@@ -45,6 +47,7 @@ export interface CopyOptions {
   readonly isUpdate?: boolean;
   /** The settings with which the replaced state is kept in the copy's past. */
   readonly keeping?: Keeping | undefined;
+  readonly uploads?: PartialUploads | undefined;
 }
 
 /** Disposing of a destination aborts its operations. */
@@ -132,6 +135,14 @@ export interface ExtrasPage {
 }
 
 export const INSPECT_CONCURRENCY = 16;
+
+/** Returns the place of the ordinary copies, unless the target is a mirror. */
+export async function findRemote(
+  { target, destination }: OpenTarget,
+): Promise<RemoteBucket | undefined> {
+  if (isDirectory(target)) return undefined;
+  return destination.remote ?? await destination.usePast?.((it) => Promise.resolve(it.ordinary));
+}
 
 /** Yields the valid keys under the target's rules that only the target has, one page at a time. */
 export async function* listExtras(

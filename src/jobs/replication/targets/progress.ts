@@ -23,6 +23,7 @@ import type { Coverage } from "../past/bucket_past.ts";
 import type { ManifestState } from "../past/past_manifest.ts";
 import type { Timing } from "../past/key_past.ts";
 import type { PastUsage } from "../past/past_keeper.ts";
+import type { PartialUpload } from "../../remote/partial_uploads.ts";
 
 /** The components of one `Replicator` share and update a single instance. */
 export interface Progress {
@@ -58,6 +59,10 @@ export interface Progress {
   lostDeletions: number;
   copiedObjects: number;
   copiedBytes: number;
+  /** The uploads that are running or were interrupted. */
+  uploads?: readonly PartialUpload[] | undefined;
+  /** The default retention that the target had at the last comparison or manifest. */
+  lockDays?: number | undefined;
   /** The time of the last manifest, if the target has them. */
   manifestMs?: number | undefined;
   /** The counts of releases up to 0.9.0, which the bucket inherits. */
@@ -186,6 +191,7 @@ function resume(
     isBehind: true,
     ...(stored?.hasGap && { hasGap: true }),
     ...(stored?.movedToBuckets && { movedToBuckets: stored.movedToBuckets }),
+    ...(stored?.uploads && { uploads: stored.uploads }),
     hasFoundFiles: false,
     comparedMs: 0,
     syncedMs: 0,
@@ -319,6 +325,13 @@ function mergeKnown({ failures }: Progress, others: readonly Failure[]): Failure
 
 function keyOf(bucket: string, targetId: string): string {
   return `${FOLDER}${bucket}.${targetId}.json`;
+}
+
+/** Returns the uploads that no queued change, comparison or retry is known to continue. */
+export function listIdleUploads(progress: Readonly<Progress>): PartialUpload[] {
+  const { uploads = [], failures, isBehind, hasBacklog, comparison, outage } = progress;
+  if (isBehind || hasBacklog || comparison !== undefined || outage !== undefined) return [];
+  return uploads.filter(({ key }) => !failures.some((failure) => failure.key === key));
 }
 
 /** Returns whether every unsent change is either in the queue or among the listed failures. */

@@ -10,15 +10,14 @@ import type { ObjectInfo } from "../../../store/object_store.ts";
 import { findRule } from "../../../store/rules/replication_targets.ts";
 import { VersionEraser } from "../../remote/erase_versions.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
-import { unlessStatus } from "../../remote/remote_error.ts";
+import { isTargetFull, unlessStatus } from "../../remote/remote_error.ts";
 import { isSelected } from "../../restore/plan/restore_contract.ts";
-import { isInCopy } from "../format/key_history.ts";
+import { isInCopy, isSaved, type RecordedObject } from "../format/key_history.ts";
 import { readVersions } from "../format/local_keys.ts";
 import {
   type KeyPast,
   type KeyState,
   pastNameOf,
-  type SavedObject,
   savedOf,
   stateIdOf,
   statesOf,
@@ -33,6 +32,7 @@ import { loadProgress } from "../targets/progress.ts";
 import { RemotePast } from "../server/remote_past.ts";
 import { eraseEarlierHistories, listHiddenHistories } from "./erase_sealed.ts";
 import { etagOf, listRelatedKeys, type Place } from "./related_keys.ts";
+import { eraseUpload, isAbandoned, listPartial } from "./erase_uploads.ts";
 
 export interface EraseRequest {
   /** A key or a folder. */
@@ -62,6 +62,8 @@ export interface ErasedTarget extends OpenTarget {
   readonly timers: Timers;
   /** Returns the target's replicator, unless another node is responsible for the bucket. */
   readonly wake: () => Promise<Replicator | undefined>;
+  /** Whether the target refuses writes for lack of space, so that the queue cannot advance. */
+  readonly isFull?: boolean;
 }
 
 /** The copy of a deleted bucket, which has neither a destination nor a replicator. */
@@ -82,16 +84,18 @@ interface Erasure extends Omit<DeletedCopy, "isReused">, EraseRequest {
   readonly result: ErasedCopy;
   /** The ETags of the content that has been found at the path. */
   readonly etags: ScratchSet;
+  /** The keys whose records a full target has refused. Absent when they are tried again. */
+  readonly refused: ScratchSet | undefined;
 }
 
-type SearchedCopy = Omit<Erasure, keyof EraseRequest | "result" | "etags">;
+type SearchedCopy = Omit<Erasure, keyof EraseRequest | "result" | "etags" | "refused">;
 
 /** The content of one key in the copy that the server no longer has. */
 interface Leftovers {
   readonly past: KeyPast | undefined;
   /** The sizes by `KeyState.id`. */
   readonly sizes: ReadonlyMap<string, number>;
-  readonly saved: readonly SavedObject[];
+  readonly saved: readonly RecordedObject[];
   /** Whether some of it is still a copy or a version, rather than a saved state. */
   readonly isInPlace: boolean;
 }
@@ -115,7 +119,7 @@ export async function erasePast(
 ): Promise<void> {
   const { store, bucket, destination } = open;
   await destination.ping({ mayBeFull: true });
-  await awaitQueue(open, request.path);
+  await (open.isFull ? noteUnsent(open, request.path, result) : awaitQueue(open, request.path));
   const isVersioned = (await store.findBucket(bucket))?.versioning !== undefined;
   const run = (storage?: PastStorage): Promise<void> =>
     eraseKeys({ ...open, ...request, open, storage, isVersioned, sparesCopies: false, result });
@@ -165,30 +169,83 @@ async function openVersions(
   return remote && { remote, versions: await VersionEraser.open(remote) };
 }
 
-async function eraseKeys(given: Omit<Erasure, "s3" | "etags">): Promise<void> {
-  const { open, path, isDryRun, result } = given;
+async function eraseKeys(given: Omit<Erasure, "s3" | "etags" | "refused">): Promise<void> {
+  const { path, result } = given;
   const s3 = await openVersions(given);
   using etags = new ScratchSet();
-  const erasure = { ...given, s3, etags };
+  using refused = new ScratchSet();
+  const erasure = { ...given, s3, etags, refused };
+  await eraseUploads(erasure);
   // The keys are collected first, because erasing them changes the listings.
   using keys = new ScratchSet();
   for await (const key of listKeys(erasure)) {
     if (isKey(key) && isSelected(path, key)) keys.add(key);
   }
+  await eraseEach(erasure, keys, eraseKey);
+  await eraseEach({ ...erasure, refused: undefined }, refused, async (erasure, key, replicator) => {
+    const { live, found } = await inspectKey(erasure, key);
+    await deleteLeftovers(erasure, key, live, found, replicator);
+  });
+  await noteRelated(erasure, keys);
+  const doubt = s3?.versions.doubt;
+  result.problem ??= doubt && `the target may retain versions that cannot be listed: ${doubt}`;
+  result.keys.sort();
+}
+
+async function eraseEach(
+  erasure: Erasure,
+  keys: ScratchSet,
+  erase: typeof eraseKey,
+): Promise<void> {
+  const { open, isDryRun, result } = erasure;
   for await (const batch of inBatches(keys.values(), LIMITS.listKeysMax)) {
     await eachLimited(batch, INSPECT_CONCURRENCY, async (key) => {
       const replicator = isDryRun ? undefined : await open?.wake();
-      const work = () => eraseKey(erasure, key, replicator);
+      const work = () => erase(erasure, key, replicator);
       await (replicator?.copier.exclusively(key, work) ?? work()).catch(async (error) => {
         await open?.destination.ping({ mayBeFull: true });
         noteRemaining(result, key, reasonOf(error));
       });
     });
   }
-  await noteRelated(erasure, keys);
-  const doubt = s3?.versions.doubt;
-  result.problem ??= doubt && `the target may retain versions that cannot be listed: ${doubt}`;
-  result.keys.sort();
+}
+
+async function eraseUploads(erasure: Erasure): Promise<void> {
+  const { open, storage, s3, path, isDryRun, result } = erasure;
+  if (open === undefined || s3 === undefined) return;
+  const { uploads = [] } = (await open.wake())?.progress ??
+    await loadProgress(open.store, open.bucket, open.target);
+  const all = await listPartial(uploads, storage);
+  using keys = new ScratchSet();
+  // The first check avoids waiting for the running upload of an existing file.
+  for (const it of all) {
+    if (isSelected(path, it.key) && await isAbandoned(open, storage, it)) keys.add(it.key);
+  }
+  await eraseEach(erasure, keys, async (_erasure, key, replicator) => {
+    for (const upload of all.filter((it) => it.key === key)) {
+      if (!await isAbandoned(open, storage, upload)) continue;
+      const isErased = isDryRun ||
+        await eraseUpload({ ...open, ...s3, storage }, upload, replicator?.copier.uploads);
+      if (!isErased) throw new Error(PRESERVED);
+      noteErased(result, key, 1, upload.size);
+    }
+  });
+}
+
+/** Names the existing files whose changes will add to the past once the target has room. */
+async function noteUnsent(open: ErasedTarget, path: string, result: ErasedCopy): Promise<void> {
+  const { store, bucket, target, destination } = open;
+  const { failures } = await loadProgress(store, bucket, target);
+  const queued = (await readQueue(store, bucket, target)).keys();
+  for (const key of new Set([...queued, ...failures.map((it) => it.key)])) {
+    const present = isSelected(path, key) ? await store.index.find({ bucket, key }) : undefined;
+    if (present?.kind !== "object") continue;
+    // `isOutdated` covers only ordinary copies, which an encrypted copy does not have.
+    const copied = await destination.usePast?.(async (storage) =>
+      isSealed(storage) ? (await storage.findKey(key)).current : undefined
+    );
+    if (copied && copied.id !== stateIdOf(present.info)) noteRemaining(result, key, OUTDATED);
+  }
 }
 
 /** Waits for the queued changes, which would otherwise add to the past after it was erased. */
@@ -248,17 +305,24 @@ async function eraseKey(
   // All empty files have the same ETag.
   for (const [id, size] of found.sizes) if (size > 0) etags.add(etagOf(id));
   if (!isDryRun && found.sizes.size > 0) {
-    await deleteLeftovers(erasure, key, live, found, replicator);
+    await deleteLeftovers(erasure, key, live, found, replicator).catch((error) => {
+      if (!isTargetFull(error) || erasure.refused === undefined) throw error;
+      erasure.refused.add(key);
+    });
   }
-  if (objects === 0 && found.past === undefined) return;
+  if (objects === 0 && found.past === undefined && !erasure.open?.isFull) return;
   const isPreserved = !isDryRun &&
     (await eraseRetained(erasure, key, live, found.saved)).isPreserved;
   if (!(isDryRun && found.isInPlace) && await isOutdated(erasure, key, live)) {
     noteRemaining(result, key, OUTDATED);
   } else if (isPreserved) noteRemaining(result, key, PRESERVED);
-  if (objects === 0 || isPreserved) return;
+  if (objects > 0 && !isPreserved) noteErased(result, key, objects, bytes);
+}
+
+function noteErased(result: ErasedCopy, key: string, objects: number, bytes: number): void {
   result.objects += objects;
   result.bytes += bytes;
+  if (result.keys.includes(key)) return;
   if (++result.files <= LIMITS.unverifiedPrintedMax) result.keys.push(key);
 }
 
@@ -321,7 +385,7 @@ async function hasEarlierContent(copy: SearchedCopy, key: string): Promise<boole
 }
 
 async function findLeftovers(
-  { storage, s3, isVersioned, sparesCopies }: SearchedCopy,
+  { open, storage, s3, isVersioned, sparesCopies }: SearchedCopy,
   key: string,
   live: readonly ObjectInfo[],
 ): Promise<Leftovers> {
@@ -332,7 +396,7 @@ async function findLeftovers(
   const sizes = new Map(
     earlier.flatMap(({ id = "", saved }) => saved ? [[id, saved.info.size]] : []),
   );
-  const saved = [...savedOf(earlier).values()];
+  const saved: RecordedObject[] = [...savedOf(earlier).values()];
   // Without versions, the only other content of an existing key is its current copy.
   if (live.length > 0 && !isVersioned) return { past, sizes, saved, isInPlace: false };
   const copied = sparesCopies ? undefined : await (await storage?.findKey(key))?.listRestorable(0);
@@ -345,6 +409,8 @@ async function findLeftovers(
   const removed = await storage?.listRemoved?.(key) ?? [];
   if (sparesCopies) { for (const { info } of removed) sizes.set(stateIdOf(info), info.size); }
   saved.push(...removed);
+  // On a full target, the history has not recorded the deletion yet.
+  if (live.length === 0 && open?.isFull) saved.push(...await listSaved(storage, key));
   return { past, sizes, saved, isInPlace: extras.length > 0 || isExtra };
 }
 
@@ -358,7 +424,21 @@ async function deleteLeftovers(
 ): Promise<void> {
   const ids = new Set(live.map(stateIdOf));
   const isKept = ({ id }: KeyState): boolean => id !== undefined && ids.has(id);
-  if (isInPlace) await open?.destination.copy(key, { mayDelete: true, isDeleted: () => true });
+  // A full target refuses the history that records a deletion, so that history goes altogether.
+  const isDirect = open?.isFull === true && live.length === 0 && storage !== undefined;
+  if (isDirect) {
+    for (const version of await listSaved(storage, key)) {
+      await storage.folder?.deleteContent(version);
+    }
+    const purge = { deletesCopy: true, isExpired: () => true, used: new Map() };
+    if (!await storage.purge(key, purge).catch(ignoreFull)) throw new Error(PRESERVED);
+    await storage.folder?.delete(key);
+  } else if (isInPlace) {
+    await open?.destination.copy(key, {
+      mayDelete: true,
+      isDeleted: () => true,
+    });
+  }
   if (storage === undefined) return;
   const used = savedOf(past?.states.filter(isKept) ?? []);
   const deletesCopy = isInPlace && open === undefined;
@@ -391,7 +471,7 @@ async function eraseRetained(
   { s3, storage, isDryRun, sparesCopies }: SearchedCopy & Pick<Erasure, "isDryRun">,
   key: string,
   live: readonly ObjectInfo[],
-  saved: readonly SavedObject[],
+  saved: readonly RecordedObject[],
 ) {
   const nothing = { objects: 0, bytes: 0, isPreserved: false };
   if (s3 === undefined || (isDryRun && !s3.versions.isVersioned)) return nothing;
@@ -409,6 +489,16 @@ async function eraseRetained(
       isPreserved;
   }
   return { ...erased, isPreserved };
+}
+
+/** Returns the versions whose chunks the key's history names. */
+async function listSaved(storage: PastStorage | undefined, key: string): Promise<RecordedObject[]> {
+  const history = await storage?.folder?.find(key);
+  return typeof history === "object" ? history.versions.filter(isSaved) : [];
+}
+
+function ignoreFull(error: unknown): true | Promise<never> {
+  return isTargetFull(error) || Promise.reject(error);
 }
 
 function isSealed(storage: PastStorage | undefined): storage is RemotePast {

@@ -192,7 +192,8 @@ async function verifyKey(reading: PastReading, name: string): Promise<KeyFinding
       }
       await storage.pace?.(content.info.size);
       const read = await readBack({ versions: [{ kind: "object", ...content }] }) ?? VERIFIED;
-      if (read.kind !== "verified" && preventsRestore(read)) throw new Error(read.reason);
+      const isFault = read.kind !== "verified" && read.kind !== "archived";
+      if (isFault && preventsRestore(read)) throw new Error(read.reason);
       findings.push({ key, ...read });
     } catch (error) {
       if (error instanceof ImportStopped) throw error.cause;

@@ -8,10 +8,11 @@ import { startReadAhead } from "../../remote/read_ahead.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
 import { readRetainedVersions, type RetainedVersions } from "../../remote/retained_versions.ts";
 import { openRemotePast } from "../../replication/server/remote_past.ts";
-import type { FolderRequest, Selection } from "../plan/restore_contract.ts";
+import { type FolderRequest, isSelected, type Selection } from "../plan/restore_contract.ts";
 import type { CheckedReader } from "./source.ts";
 import { requireListedKeys, withTargetVersions } from "./target_versions.ts";
 import { ManifestExpectations } from "../../replication/format/manifest_expectations.ts";
+import { Manifests } from "../../replication/format/manifest.ts";
 
 /** The caller has redirected `root` to the versions that the target retains, if it has any. */
 export async function openServerCopy(
@@ -30,6 +31,18 @@ export async function openServerCopy(
     ...reader,
     check: (account, keys) => checkCompleteness({ ...expected, keys }, account),
     enterOmissions: (account) => expectations?.enterStrays(account, info.name),
+    async sumManifest(isCurrentOnly) {
+      if (manifest === undefined) return 0;
+      let bytes = 0;
+      for await (const entries of new Manifests(root, info).read(manifest, path)) {
+        for (const { versions } of entries.filter(({ key }) => isSelected(path, key))) {
+          for (const [, , size = 0] of isCurrentOnly ? versions.slice(0, 1) : versions) {
+            bytes += size;
+          }
+        }
+      }
+      return bytes;
+    },
   };
 }
 
