@@ -302,12 +302,13 @@ export class HttpTransport implements Transport, AsyncDisposable {
     const answer = findSeal(key, answerPurpose, [request.proof], head);
     if (answer === undefined || answer.bodyBytes > answerBytesMax) {
       void response.body?.cancel().catch(() => {});
-      const isHelloRefused = purpose === "hello" && response.status === 403;
-      if (isHelloRefused) await this.#rejectOlderNode(address);
+      // A node that has restarted with another secret also refuses the calls of an old session.
+      const isRefused = response.status === 403;
+      if (isRefused && purpose === "hello") await this.#rejectOlderNode(address);
       throw new PeerError(
         "stranger",
         `${address} isn't a node of this cluster, or has another secret: all nodes need the same root credentials or the same ZS3_CLUSTER_SECRET`,
-        isHelloRefused ? "secret" : undefined,
+        isRefused ? "secret" : undefined,
       );
     }
     const bytes = await findBytes(response, answer.bodyBytes, signal);

@@ -6,13 +6,14 @@ import { assertEquals, assertRejects } from "@std/assert";
 import { allSettled } from "../../../src/base/async/concurrency.ts";
 import { openTestDatabase } from "../../support/cluster/postgres.ts";
 import { IS_EXHAUSTIVE } from "../../support/exhaustive.ts";
+import { readManual } from "../../support/manual_text.ts";
 import { LAST_RELEASE } from "../../support/releases/last_release.ts";
 import { findRelease } from "../../support/releases/releases.ts";
 import { startOldCluster } from "../../support/releases/upgraded_cluster.ts";
 import { until } from "../../support/until.ts";
 
-const REFUSAL = "runs a release before 0.9.0, and a running cluster mixes only with the previous " +
-  "release. Upgrade all nodes to 0.9.0 first, or stop all nodes and upgrade them together";
+const [, REFUSAL] = /:9000 (runs a release .*?)\. Nothing was changed/
+  .exec(readManual("upgrades").replace(/\s+/g, " "));
 const RELEASES = Object.entries({
   "0.8.0": "dafe2c2a",
   "0.7.0": "89bd82df",
