@@ -39,13 +39,10 @@ for (const row of INSTALLATIONS) {
 }
 
 function findUnexplained(row: Installation, incidents: readonly Incident[]): Incident[] {
-  const used = new Set<string>();
   return incidents.filter(({ night, text }) => {
     const remark = REMARKS.find((it) => it.appliesTo(row) && it.pattern.test(text));
-    const use = `${night} ${remark?.reason}`;
-    const isRepeated = used.has(use);
-    used.add(use);
-    return remark === undefined || isRepeated;
+    const alike = incidents.filter((it) => it.night === night && remark?.pattern.test(it.text));
+    return remark === undefined || alike.length > (remark.timesMax ?? 1);
   });
 }
 

@@ -15,11 +15,13 @@ export interface Installation {
   readonly failures?: Readonly<Record<string, RegExp>>;
 }
 
-/** A line or an alarm that may occur once a night, if it did in the earlier releases too. */
+/** A line or an alarm that may occur in the nights in which it did with the earlier releases. */
 export interface Remark {
   readonly pattern: RegExp;
   readonly reason: string;
   readonly appliesTo: (row: Installation) => boolean;
+  /** The number of times in one night, by default 1. */
+  readonly timesMax?: number;
   /** The releases that did not make this remark. */
   readonly absentIn?: readonly string[];
 }
@@ -65,7 +67,8 @@ export const REMARKS: readonly Remark[] = [
   },
   {
     pattern: /^alarm mass-change/,
-    reason: "The first exports look like ransomware, and this owner never accepts them.",
+    reason: "The first three exports look like ransomware, and each is listed until accepted.",
+    timesMax: 3,
     appliesTo: ({ data }) => data === "replaced in many files",
   },
 ];

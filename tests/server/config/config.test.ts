@@ -91,6 +91,7 @@ const DEFAULTS: Config = {
   mayLoseData: false,
   ignoresUnknownNode: false,
   backupTo: undefined,
+  backupKeepMs: undefined,
   withoutEffect: [],
   warnings: [],
   help: undefined,
