@@ -114,3 +114,10 @@ Deno.test("lifecycle: the marker of a move stays until the objects below it are 
   await runAndList();
   assertEquals(await runAndList(), ["object"]);
 });
+
+Deno.test("lifecycle: an object that replaces an expired one during a run is kept", async () => {
+  const { store, runWith, isThere } = await setUp(AFTER_A_DAY);
+  await put(store, "k", "old");
+  await runWith(() => put(store, "k", "new"));
+  assertEquals(await isThere("k"), true);
+});

@@ -47,14 +47,20 @@ async function openWorld() {
       Deno.writeTextFileSync(path, text);
       Deno.utimeSync(path, new Date(mtimeMs), new Date(mtimeMs));
     },
-    async restore({ writer = inPlace, unsent, ...options } = {}) {
+    async restore({ writer = inPlace, unsent, store, absent, ...options } = {}) {
       const request = { bucket, path: "", isDryRun: false, ...options };
       await using sources = new Sources(
         ["near", "far"].map((url) => ({ url, open, unsent })),
         request,
       );
-      return await restorePath({ request, sources, writer }).finally(() =>
-        store.index.tree.flush()
+      // This copy has no past that could prove an absence.
+      const taskOf = sources.taskOf.bind(sources);
+      sources.taskOf = (listed, policy) =>
+        listed.key === absent
+          ? { key: absent, policy, offers: [{ kind: "absent" }] }
+          : taskOf(listed, policy);
+      return await restorePath({ request, sources, writer, store }).finally(() =>
+        local.store.index.tree.flush()
       );
     },
     [Symbol.asyncDispose]: () => stack.disposeAsync(),
@@ -169,4 +175,31 @@ Deno.test("the plan counts what it must save on the system disk", async () => {
   await it.put("a", BAD);
   const { space } = await it.restore({ atMs: it.atMs, isDryRun: true });
   assertEquals([it.read(), space], [BAD, { addedBytes: 0, savedBytes: 1e5, largestBytes: 1e5 }]);
+});
+
+Deno.test("a restore removes last, and spares what was written after its plan", async () => {
+  await using it = await openWorld();
+  await it.put("0", BAD);
+  const applied = [];
+  const inspect = async (wanted, task) => {
+    const place = await it.inPlace.inspect(wanted, task);
+    const apply = async (...change) => {
+      if (task.key === "0") {
+        applied.push("removal");
+        await it.put("0", "a later edit");
+      }
+      await place.apply(...change);
+      applied.push(task.key);
+    };
+    return { ...place, apply };
+  };
+  const { account } = await it.restore({
+    writer: { inspect },
+    store: it.store,
+    absent: "0",
+    atMs: it.atMs,
+    removes: true,
+  });
+  assertEquals(applied, ["a", "removal"], JSON.stringify(account));
+  assertEquals(Deno.readTextFileSync(`${it.dataDir}/${bucket}/0`), "a later edit");
 });

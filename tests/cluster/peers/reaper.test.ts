@@ -1,6 +1,7 @@
 /** Tests the evidence that the reaper needs before it removes an upload or a part. */
 
 import { assertEquals } from "@std/assert";
+import { CLUSTER_RULES } from "../../../src/cluster/peers/rules.ts";
 import { Reaper } from "../../../src/cluster/peers/reaper.ts";
 import {
   bucketName,
@@ -49,4 +50,17 @@ Deno.test("a part is swept only if its upload has ended, or it is old and a quor
   assertEquals(await sweep([live(PART, 2)]), ["part"]);
   assertEquals(await sweep([live(PART, 2)], [live(UPLOAD, 1)]), []);
   assertEquals(await sweep([live(PART, 90)]), []);
+});
+
+Deno.test("a tombstone is purged only when it is old and every member has pulled it", async () => {
+  const asked = [];
+  await new Reaper({
+    records: { lastSeq: 9, tombstones: (_, seq, before) => (asked.push(seq, before), []) },
+    sync: { followedUpTo: () => 7 },
+    buckets: { reopen() {} },
+    rules: CLUSTER_RULES,
+    timers: { now: () => 100, elapsed: () => 0 },
+    tombstoneAgeMs: 50,
+  }).round();
+  assertEquals(asked, [7, versionAt(50)]);
 });

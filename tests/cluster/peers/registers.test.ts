@@ -1,6 +1,7 @@
 /** Tests CASPaxos with clocks that run ahead. The simulator covers the rest of registers.ts. */
 
 import { assertEquals, assertRejects } from "@std/assert";
+import { S3Error } from "../../../src/base/errors.ts";
 import { systemRandom } from "../../../src/base/async/clock.ts";
 import { systemTimers } from "../../../src/base/async/timers.ts";
 import { Preempted } from "../../../src/cluster/peers/consensus/contention.ts";
@@ -195,3 +196,23 @@ for (const [nodes, stalls, attemptsExpected] of [[1, Infinity, 1], [3, 2, 3]]) {
     assertEquals([answer, attempts], ["done", attemptsExpected]);
   });
 }
+
+Deno.test("the rollback of a refused write spares another writer's record", async () => {
+  const other = { ...tombstone(NAME, versionAt(1)), isDeleted: false };
+  let current;
+  const registers = new Registers({
+    quorum: {
+      prepare: () => ({ current, isChosen: true, others: [] }),
+      accept(record) {
+        if (current !== undefined) return (current = record, []);
+        current = other;
+        throw new S3Error("NoSuchBucket");
+      },
+    },
+    clock: new HybridClock(systemTimers, "0".repeat(40), { getValue() {}, async setValue() {} }),
+    rules: { isBucketDeleted: () => false },
+    ...{ membership: { epoch: 0 }, timers: systemTimers, random: systemRandom },
+  });
+  await assertRejects(() => registers.change(NAME, [], () => ({ record: other })), S3Error);
+  assertEquals(current.isDeleted, false);
+});

@@ -51,6 +51,11 @@ Deno.test("a single server's backup is durable", async () => {
   await store.delete({ ...at("deleted/a"), versionId: "null" });
   await store.index.tree.flush();
   await backUp(disk);
+  const [{ name }] = Deno.readDirSync(`${disk.path}/backup/.missing`);
+  assertEquals(
+    Deno.readTextFileSync(`${disk.path}/backup/.missing/${name}/${BUCKET}/deleted/a`),
+    "deleted",
+  );
 });
 
 Deno.test("a node's backup is durable", async () => {

@@ -1,6 +1,8 @@
 /** Tests that the files of a cluster node are durable when their writers return. */
 
 import { assert, assertEquals } from "@std/assert";
+import { systemRandom } from "../../../src/base/async/clock.ts";
+import { RunMarks } from "../../../src/cluster/peers/membership/marks.ts";
 import { systemTimers } from "../../../src/base/async/timers.ts";
 import { openDatabase } from "../../../src/base/disk/database.ts";
 import { diskFiles } from "../../../src/base/disk/files.ts";
@@ -67,4 +69,25 @@ Deno.test("the ledger commits its mark of buffered leases with an fsync", async 
     BEGIN INSERT INTO levels SELECT synchronous FROM pragma_synchronous; END`);
   new Ledger(database, systemTimers);
   assertEquals(database.prepare("SELECT level FROM levels").get().level, FULL);
+});
+
+Deno.test("a damaged block is copied aside before it is dropped", async () => {
+  await using disk = await DurableView.make();
+  const [files, hash] = [{ ...diskFiles, link: () => false }, blake3Hex(BYTES)];
+  await using content = await openDiskContent({ dataDir: disk.path, durability: "strict", files });
+  await content.blocks.write(hash, BYTES);
+  Deno.writeTextFileSync(`${disk.path}/.cas/${hash.slice(0, 2)}/${hash}.blob`, "bad");
+  assertEquals(await content.blocks.read(hash), undefined);
+  const aside = `${disk.path}/.damaged/${hash}.blob`;
+  assertEquals([Deno.readTextFileSync(aside), disk.synced.includes(aside)], ["bad", true]);
+});
+
+Deno.test("a node shows its mark only when that is stored", async () => {
+  const stored = Promise.withResolvers();
+  const marks = new RunMarks({ getValue() {}, setValue: () => stored.promise }, systemRandom);
+  const [advancing, shown] = [marks.advance(), () => marks.countsFor("a".repeat(40))[0]];
+  assertEquals(shown(), 0);
+  stored.resolve();
+  await advancing;
+  assertEquals(shown(), 1);
 });

@@ -17,7 +17,7 @@ const MiB = 1024 * 1024;
 const HOUR_MS = 3_600_000;
 const TEN = "0123456789";
 
-async function openCache(quota: object, init = {}, timers = systemTimers) {
+async function openCache(quota: object, init = {}, timers = systemTimers, copies = undefined) {
   const stack = new AsyncDisposableStack();
   const local = stack.use(await openLocalBucket(init));
   const { store, bucket } = local;
@@ -26,7 +26,7 @@ async function openCache(quota: object, init = {}, timers = systemTimers) {
   const time = { nowMs: Date.now() + HOUR_MS };
   const room = { listCaches: () => [], findCapacity() {} };
   const clock = { now: () => time.nowMs };
-  const options = { store, folder, timers, log: silentLog, clock, room };
+  const options = { store, folder, timers, log: silentLog, clock, room, copies };
   const cache = {
     ...local,
     time,
@@ -279,3 +279,24 @@ for (const quota of [null, JSON.stringify({ bytes: 100, whenFull: "evict" })]) {
     assertEquals(await cache.keys(), ["a", "b"]);
   });
 }
+
+Deno.test("an eviction waits for the copies, and deletes the current version last", async () => {
+  let hold = "it is not copied yet";
+  const copies = { open: () => ({ findHold: () => hold, [Symbol.asyncDispose]() {} }) };
+  await using cache = await openCache({ bytes: 100 }, { versioning: "Enabled" }, undefined, copies);
+  const versions = [await cache.put("a", TEN), await cache.put("a", TEN)];
+  const [deleted, remove] = [[], cache.store.delete.bind(cache.store)];
+  cache.store.delete = (
+    target,
+    ...rest
+  ) => (deleted.push(target.versionId), remove(target, ...rest));
+  await cache.limit({ bytes: 5 });
+  await runJob(cache.quotas, cache.store);
+  await cache.maintain();
+  assertEquals(deleted, []);
+  hold = undefined;
+  await cache.restart();
+  await runJob(cache.quotas, cache.store);
+  await cache.maintain();
+  assertEquals(deleted, versions.map(({ versionId }) => versionId));
+});

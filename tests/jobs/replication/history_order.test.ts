@@ -1,6 +1,8 @@
 /** Fails single writes of a history's update, to test that each precedes the one that needs it. */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
+import { recordedIdOf } from "../../../src/jobs/replication/format/key_history.ts";
+import { discardChunks } from "../../../src/jobs/replication/sync/abandoned_uploads.ts";
 import { HistoryWriter } from "../../../src/jobs/replication/format/history_writer.ts";
 import { keepPast, replacePast } from "../../../src/jobs/replication/past/past_keeper.ts";
 import { findIntactPast } from "../../../src/jobs/replication/past/past_storage.ts";
@@ -92,4 +94,10 @@ Deno.test("a record of the past forgets content only after that is deleted", asy
   assertEquals(await findIntactPast(storage, "b"), past);
   // Content that the record still names is not discarded.
   await replacePast(storage, past, { ...past, isUnlisted: true }, keeping);
+});
+
+Deno.test("the chunks of an interrupted upload stay if a history names them", async () => {
+  await using key = await openKey();
+  await discardChunks(key.storage, { id: recordedIdOf(key.first), key: "a", size: 5 });
+  await key.assertKept();
 });

@@ -1,4 +1,5 @@
 import { assertEquals, assertRejects } from "@std/assert";
+import { nextTurn } from "../../../src/base/async/concurrency.ts";
 import { encodeDocument } from "../../../src/jobs/replication/format/reserved_objects.ts";
 import { pastNameOf } from "../../../src/jobs/replication/past/key_past.ts";
 import {
@@ -143,4 +144,11 @@ Deno.test("a restore fails for the selected folders that lacked records at its t
   assertEquals(await check("a/file"), "failed photos/a/");
   for (const path of ["b", "b/c/d/e"]) assertEquals(await check(path), "failed photos/b/c/");
   assertEquals([await check("a/x/"), await check("other"), await check("", 20)], ["", "", ""]);
+});
+
+Deno.test("a record is written only after the manifest has been stored as stale", async () => {
+  const order = [];
+  const save = () => nextTurn().then(() => order.push("state"));
+  await new PastManifest({ manifest: "current" }, save).add(["a"], () => order.push("record"));
+  assertEquals(order, ["state", "record"]);
 });

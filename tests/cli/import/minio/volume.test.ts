@@ -1,7 +1,8 @@
 /** Tests the automatic import's refusals. tests/clients/minio_volume.test.ts uses a real MinIO. */
 
 import { encode } from "@msgpack/msgpack";
-import { assertArrayIncludes, assertEquals, assertRejects } from "@std/assert";
+import { assertArrayIncludes, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { flipByte } from "../../../support/disks/flip_byte.ts";
 import { silentLog } from "../../../../src/base/log.ts";
 import { StartError } from "../../../../src/base/start_error.ts";
 import { removeMinioFiles } from "../../../../src/cli/import/minio/volume_removal.ts";
@@ -173,4 +174,26 @@ Deno.test("data files that have lost their xl.meta are left out", async () => {
   await writeFiles(temp.path, { [`bkt/video/${crypto.randomUUID()}/part.1`]: btoa("data") });
   const { code, lines } = await run(temp.path, "xl");
   assertEquals([code, lines[0]], [1, "bkt/video: it has data files, but no xl.meta"]);
+});
+
+Deno.test("rm-minio deletes nothing if the copy is damaged, even with --force", async () => {
+  await using temp = await TempDir.make();
+  await writeVolume(temp.path);
+  await flipByte(`${(await open(temp.path)).dataDir}/bkt/a`, 0);
+  await assertRejects(() => remove(temp.path, [], "--force"), StartError, "is damaged");
+  assertEquals(await exists(`${temp.path}/bkt/a`), true);
+});
+
+Deno.test("rm-minio records its verification before the first deletion", async () => {
+  await using temp = await TempDir.make();
+  await writeVolume(temp.path);
+  const [{ dataDir }, original] = [await open(temp.path), Deno.remove];
+  Deno.remove = (path, options) =>
+    path === `${temp.path}/bkt` ? Promise.reject(new Error("stopped")) : original(path, options);
+  await assertRejects(
+    () => remove(temp.path, []).finally(() => Deno.remove = original),
+    Error,
+    "stopped",
+  );
+  assertMatch(Deno.readTextFileSync(`${dataDir}/.minio-import`), /^removing/);
 });

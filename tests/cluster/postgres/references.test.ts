@@ -1,0 +1,23 @@
+import { assertEquals } from "@std/assert";
+import { prepareSchema } from "../../../src/cluster/postgres/index/schema.ts";
+import { PostgresReferences } from "../../../src/cluster/postgres/references.ts";
+import { openTestDatabase, sql } from "../../support/cluster/postgres.ts";
+import { connect } from "../../support/cluster/postgres_store.ts";
+
+const url = await openTestDatabase();
+
+Deno.test("forgetting a body releases only the blocks that no other body has", {
+  ignore: url === undefined,
+}, async () => {
+  await using database = connect(url);
+  await prepareSchema(database);
+  const [own, shared] = ["a", "b"].map((digit) => digit.repeat(64));
+  await sql(
+    url,
+    `INSERT INTO forgotten VALUES (1, '\\x${own}00000001${shared}00000001')`,
+    `INSERT INTO refs VALUES ('\\x${own}', 1), ('\\x${shared}', 1), ('\\x${shared}', 2)`,
+  );
+  const references = new PostgresReferences(database);
+  await references.forget();
+  assertEquals(await references.find([own, shared]), new Set([shared]));
+});
