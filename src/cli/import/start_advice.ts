@@ -25,8 +25,9 @@ export function describeStart(config: Config, owner: FileOwner | undefined): str
     folder ? formatFolderEntry(name, { ...folder, path: resolveAbsolute(folder.path) }) : []
   ).join();
   if (isServiceDataDir(config.dataDir)) {
-    const setting = folders ? `, with ${folders} in ZS3_BUCKETS in ${SETTINGS_PATH}` : "";
-    return [`start the service${setting}:`, "systemctl start zs3"];
+    const advice = `the service must serve ${folders}: if ${SETTINGS_PATH} lacks a folder, add ` +
+      "it with the install script's --folder";
+    return [...folders ? [advice] : [], "start the service:", "systemctl start zs3"];
   }
   const words = [
     describeProgram(owner, config),

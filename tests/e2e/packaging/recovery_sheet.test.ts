@@ -223,6 +223,8 @@ async function followSheet(world: World, sheet: string): Promise<string> {
 
 /** Signs in with the member's password, reads every file, and writes next to each. */
 async function expectMemberAccess({ url }: World): Promise<void> {
+  // A peer looks for other nodes before it serves.
+  await until(async () => (await fetch(`${url}/_zs3/health`, { method: "HEAD" })).ok, "health");
   const options = { region: "us-east-1", retries: 0 };
   const sts = new AwsClient({
     ...options,
