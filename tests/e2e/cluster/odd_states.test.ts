@@ -21,8 +21,10 @@ import { until } from "../../support/until.ts";
 const urls = [await openTestDatabase(), await openTestDatabase()];
 const ignore = urls.includes(undefined);
 const HEALTHY = /^$/;
+/** Registers a test only in the soak tier, because it starts too many nodes for CI. */
+const soakTest = IS_EXHAUSTIVE ? Deno.test : () => {};
 
-Deno.test("peers replace one lost node, and then lose two", async ({ step }) => {
+soakTest("peers replace one lost node, and then lose two", async ({ step }) => {
   await using group = await StockedGroup.create();
   for (const index of [0, 1, 2]) await group.start(index);
   await group.put(5);
@@ -62,8 +64,8 @@ Deno.test("peers replace one lost node, and then lose two", async ({ step }) => 
   });
 });
 
-Deno.test("a disk that left --block-dirs without a drain is listed again", async () => {
-  const indexes = IS_EXHAUSTIVE ? [0, 1, 2] : [0];
+soakTest("a disk that left --block-dirs without a drain is listed again", async () => {
+  const indexes = [0, 1, 2];
   let listed = ["a", "b"];
   const diskOf = (index, name) => `${group.dataDir(index)}-${name}`;
   await using group = await StockedGroup.create(
