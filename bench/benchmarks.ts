@@ -13,6 +13,7 @@ export const BENCHMARKS: Readonly<Record<string, () => Promise<{ benchmark: Benc
   replication: () => import("./replication.ts"),
   "first-copy": () => import("./first_copy.ts"),
   "encrypted-copy": () => import("./encrypted_copy.ts"),
+  "home-line": () => import("./home_line.ts"),
   changes: () => import("./changes/changes.ts"),
   mirror: () => import("./mirror.ts"),
   "build-cache": () => import("./build_cache.ts"),

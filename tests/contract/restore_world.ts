@@ -19,12 +19,14 @@ import { clientOf } from "../support/copies/whole_server.ts";
 import { openStoredName, RECOVERY_KEY, watchTraffic } from "../support/copies/sealed_copies.ts";
 import { startProviderMock } from "../support/copies/provider_mock.ts";
 import { pastNameOf } from "../../src/jobs/replication/past/key_past.ts";
+import { HomeLine, type LineConditions } from "../support/copies/home_line.ts";
 
 export interface CopyKind {
   readonly isMirror: boolean;
   readonly isWhole: boolean;
   readonly hasPast: boolean;
   readonly isSealed?: boolean;
+  readonly line?: Partial<LineConditions>;
   /** The `--keep` of a copy that this program writes. */
   readonly keep?: string;
   /** The release whose fixture is used. Only one test at a time can have it. */
@@ -68,7 +70,8 @@ export async function openRestoreWorld(kind: CopyKind) {
   const proxy = kind.isSealed ? stack.use(await startProviderMock([], direct)) : undefined;
   if (proxy) stack.use(watchTraffic(proxy, SECRET_WORDS));
   const environment = { ...ENVIRONMENT, ...(proxy && { ZS3_RECOVERY_KEY: RECOVERY_KEY }) };
-  const url = kind.isMirror ? `${root}/mirror` : `${(proxy ?? offsite).url}/copy`;
+  const line = kind.line && stack.use(new HomeLine((proxy ?? offsite).url, kind.line));
+  const url = kind.isMirror ? `${root}/mirror` : `${(line ?? proxy ?? offsite).url}/copy`;
   let server;
   stack.defer(() => server?.close());
   const world = {

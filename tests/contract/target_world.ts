@@ -13,6 +13,8 @@ import { TempDir } from "../support/temp_dir.ts";
 import { until } from "../support/until.ts";
 import { ADMIN, startSource } from "../support/copies/whole_server.ts";
 import { openFirstChunk, RECOVERY_KEY, watchTraffic } from "../support/copies/sealed_copies.ts";
+import { HomeLine, type LineConditions, POOR_LINE } from "../support/copies/home_line.ts";
+import { IS_EXHAUSTIVE } from "../support/exhaustive.ts";
 
 export const TARGET_KINDS = [
   { name: "one bucket on S3", isDirectory: false, isWhole: false, holdsVersions: false },
@@ -31,13 +33,24 @@ export const SEALED_KIND = {
   ...{ isDirectory: false, isWhole: true, holdsVersions: true, isSealed: true },
 };
 
-export type TargetKind = (typeof TARGET_KINDS)[number] & { readonly isSealed?: boolean };
+export type TargetKind = (typeof TARGET_KINDS)[number] & {
+  readonly isSealed?: boolean;
+  readonly line?: Partial<LineConditions>;
+};
+
+/** The kinds on S3 behind a poor line. CI runs one of them, with a shorter delay. */
+export const LINE_KINDS: TargetKind[] = [...IS_EXHAUSTIVE ? TARGET_KINDS : [], SEALED_KIND]
+  .filter(({ isDirectory }) => !isDirectory).map((kind) => ({
+    ...kind,
+    name: `${kind.name}, over a poor line`,
+    line: { ...POOR_LINE, ...(!IS_EXHAUSTIVE && { delayMs: 2 }) },
+  }));
 
 /** Parts of the names, content and metadata in targets.test.ts. */
 const SECRET_WORDS = ["photos", "described", "replaced", "by hand", "........", "public-read"];
 
 /** Starts a server with the bucket `photos`. Nothing is copied until `add` is called. */
-export async function openTargetWorld({ isDirectory, isWhole, isSealed }: TargetKind) {
+export async function openTargetWorld({ isDirectory, isWhole, isSealed, line }: TargetKind) {
   const stack = new AsyncDisposableStack();
   const root = stack.use(await TempDir.make()).path;
   const dataDir = `${root}/source`;
@@ -46,7 +59,8 @@ export async function openTargetWorld({ isDirectory, isWhole, isSealed }: Target
   if (remote !== undefined) await createRemoteBucket(remote.direct, "copy");
   if (isSealed) stack.use(watchTraffic(remote, SECRET_WORDS));
   const copyDir = remote?.direct.dataDir ?? `${root}/copy`;
-  const url = remote === undefined ? copyDir : `${remote.url}/copy`;
+  const front = line ? stack.use(new HomeLine(remote.url, line)) : remote;
+  const url = front === undefined ? copyDir : `${front.url}/copy`;
   const running = stack.use(new AsyncDisposableStack());
   const source = running.use(await startSource({ dataDir, buckets: ["photos"] }));
   const scope = isWhole ? "--all" : "photos";

@@ -1,3 +1,4 @@
+// Tags: soak
 /** The contract of replication targets, which all kinds pass. */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
@@ -11,6 +12,7 @@ import { until } from "../support/until.ts";
 import {
   describePhotos,
   findFile,
+  LINE_KINDS,
   openTargetWorld,
   SEALED_KIND,
   TARGET_KINDS,
@@ -57,7 +59,7 @@ async function writeObjects({ must }, prefix: string, settle = async () => {}): 
   );
 }
 
-for (const kind of [...TARGET_KINDS, SEALED_KIND]) {
+for (const kind of [...TARGET_KINDS, SEALED_KIND, ...LINE_KINDS]) {
   Deno.test(`the copy of ${kind.name}`, async ({ step }) => {
     await using world = await openTargetWorld(kind);
     const { source, dataDir, copyDir } = world;
@@ -185,6 +187,8 @@ for (const kind of [...TARGET_KINDS, SEALED_KIND]) {
       assertEquals(heldOf(await world.restore()), heldOf(expected));
     });
   });
+
+  if (kind.line) continue;
 
   Deno.test(`all buckets share the bandwidth limit of the copy of ${kind.name}`, async () => {
     await using world = await openTargetWorld(kind);

@@ -9,6 +9,7 @@ import { RemoteError, unlessStatus } from "./remote_error.ts";
 import { ENCRYPTION_HEADER, isFromMinio } from "./remote_object.ts";
 import { childrenOf, findRoot, textOf, type XmlElement } from "./response_xml.ts";
 import type { S3Client } from "./s3_client.ts";
+import { Multipart } from "./multipart.ts";
 
 export interface Features {
   readonly hasTags: boolean;
@@ -97,7 +98,6 @@ async function probeUpload(
     const part = await client.call({ method: "PUT", ...address, query, body: "probe" });
     return (headers[ENCRYPTION_HEADER] ?? part.headers[ENCRYPTION_HEADER]) !== undefined;
   } finally {
-    const abort = client.call({ method: "DELETE", ...address, query: { uploadId } });
-    await unlessStatus([403, 404], abort);
+    await new Multipart(client, address, uploadId).abort();
   }
 }
