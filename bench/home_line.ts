@@ -30,7 +30,7 @@ interface Places {
   /** The directory in which a restore must create the folder's files. */
   readonly restored: string;
   /** The target, with the URL of the line. */
-  readonly target: Subject;
+  readonly target: Pick<Subject, "url" | "credentials">;
 }
 
 /** Each step resolves to its peak memory in MB. */
@@ -45,7 +45,7 @@ export const benchmark: Benchmark = {
   flags: {
     ...{ ...BUILD_FLAGS, only: "", rounds: 1, photos: 500, mebibytes: 1024 },
     // `disconnect` is the interval in seconds, or 0 for a line that stays up.
-    ...{ megabits: 250, delay: 80, disconnect: 60 },
+    ...{ megabits: 300, delay: 80, disconnect: 60 },
   },
   pages: { "bench/README.md": [caption, comparisonTable] },
   async measure(run): Promise<string> {
@@ -95,7 +95,12 @@ async function measureCopier(
   for (const file of readdirSync(data.original)) {
     Deno.linkSync(`${data.original}/${file}`, `${folder}/${file}`);
   }
-  const copier = await open({ dir, folder, restored, target: { ...server, url: line.url } }, stack);
+  const copier = await open({
+    dir,
+    folder,
+    restored,
+    target: { credentials: server.credentials, url: line.url },
+  }, stack);
   for (const step of STEPS) {
     await syncDisks();
     using _disconnections = disconnectEvery(line, run.flags.nonNegative("disconnect") * 1000);

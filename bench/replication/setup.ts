@@ -59,7 +59,9 @@ export async function untilCurrent(
 }
 
 /** Returns rclone's name for the benchmark's bucket on a server. */
-export function rcloneRemote({ url, credentials: { accessKey, secretKey } }: Subject): string {
+export function rcloneRemote(
+  { url, credentials: { accessKey, secretKey } }: Pick<Subject, "url" | "credentials">,
+): string {
   const keys = `access_key_id=${accessKey},secret_access_key=${secretKey}`;
   return `:s3,provider=Other,${keys},endpoint='${url}':${BUCKET}`;
 }

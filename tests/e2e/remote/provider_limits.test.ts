@@ -28,7 +28,7 @@ for (const kind of ["plain", "encrypted"] as const) {
       await world.settle();
       line.conditions.capBytes = (files - 3) * PHOTO.length;
       for (let n = 0; n < files; n++) {
-        await world.write(`mistake/${n}`, PHOTO);
+        await world.write(`mistake/${n}`, PHOTO, new Date("2020-01-01"));
         if (n === files - 5) await world.settle();
       }
       const { problems } = await world.untilStatus(({ problems }) => /cap exceeded/.test(problems));
@@ -40,6 +40,7 @@ for (const kind of ["plain", "encrypted"] as const) {
       Deno.removeSync(`${world.folder}/mistake`, { recursive: true });
       const erase = () => world.zs3("replication erase photos/mistake --yes");
       if (files >= 20) {
+        await world.untilStatus(({ problems }) => /unusually large share/.test(problems));
         await assertRejects(erase, Error, "zs3 replication accept photos");
         await world.zs3("replication accept photos");
       }

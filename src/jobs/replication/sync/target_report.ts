@@ -198,7 +198,11 @@ function* problemsOf(
   const { bucket, url, state, reason, backlog, lagSeconds, failedObjects, failures } = report;
   const subject = `${bucket} to ${url}`;
   const name = `replication of ${subject}`;
-  const problem = (kind: Problem["kind"], text: string, remedy = RETRY_REMEDY): Problem => {
+  const problem = (
+    kind: Problem["kind"],
+    text: string,
+    remedy = outageRemedyOf(report, text),
+  ): Problem => {
     return { kind, subject, message: `${name} ${text}`, remedy };
   };
   const expected = isExpected && { isExpected };
@@ -233,7 +237,11 @@ function* problemsOf(
   if (failedObjects > 0) {
     const [first] = failures;
     const example = first ? `, such as ${JSON.stringify(first.key)}: ${first.reason}` : "";
-    yield problem("copy-failed", `could not copy ${count(failedObjects, "object")}${example}`);
+    yield problem(
+      "copy-failed",
+      `could not copy ${count(failedObjects, "object")}${example}`,
+      outageRemedyOf(report, first?.reason),
+    );
   }
   if (lostDeletions > 0) {
     const remedy =

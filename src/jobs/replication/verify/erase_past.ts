@@ -7,12 +7,12 @@ import { LIMITS } from "../../../base/limits.ts";
 import { allObjects } from "../../../store/all_versions.ts";
 import { isKey } from "../../../store/names.ts";
 import type { ObjectInfo } from "../../../store/object_store.ts";
-import { findRule } from "../../../store/rules/replication_targets.ts";
+import { findRule, isDirectory } from "../../../store/rules/replication_targets.ts";
 import { VersionEraser } from "../../remote/erase_versions.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
-import { isTargetFull, unlessStatus } from "../../remote/remote_error.ts";
+import { isFullReason, isTargetFull, unlessStatus } from "../../remote/remote_error.ts";
 import { isSelected } from "../../restore/plan/restore_contract.ts";
-import { isInCopy, isSaved, type RecordedObject } from "../format/key_history.ts";
+import { isInCopy, type RecordedObject } from "../format/key_history.ts";
 import { readVersions } from "../format/local_keys.ts";
 import {
   type KeyPast,
@@ -33,6 +33,7 @@ import { RemotePast } from "../server/remote_past.ts";
 import { eraseEarlierHistories, listHiddenHistories } from "./erase_sealed.ts";
 import { etagOf, listRelatedKeys, type Place } from "./related_keys.ts";
 import { eraseUpload, isAbandoned, listPartial } from "./erase_uploads.ts";
+import { deleteUnrecorded, listSaved, listUnsent } from "./erase_full.ts";
 
 export interface EraseRequest {
   /** A key or a folder. */
@@ -63,7 +64,7 @@ export interface ErasedTarget extends OpenTarget {
   /** Returns the target's replicator, unless another node is responsible for the bucket. */
   readonly wake: () => Promise<Replicator | undefined>;
   /** Whether the target refuses writes for lack of space, so that the queue cannot advance. */
-  readonly isFull?: boolean;
+  readonly isFull?: boolean | undefined;
 }
 
 /** The copy of a deleted bucket, which has neither a destination nor a replicator. */
@@ -113,13 +114,21 @@ export function emptyResult(url: string): ErasedCopy {
 
 /** Adds to `result` as it goes, and throws if the copy cannot be searched. */
 export async function erasePast(
-  open: ErasedTarget,
+  given: ErasedTarget,
   request: EraseRequest,
   result: ErasedCopy,
 ): Promise<void> {
-  const { store, bucket, destination } = open;
+  const { store, bucket, target, destination } = given;
   await destination.ping({ mayBeFull: true });
-  await (open.isFull ? noteUnsent(open, request.path, result) : awaitQueue(open, request.path));
+  // The record of a queued deletion may be the first write that the target refuses.
+  const isFull = given.isFull || await awaitQueue(given, request.path).then(
+    () => false,
+    (error) => (!isDirectory(target) && isFullReason(reasonOf(error))) || Promise.reject(error),
+  );
+  const open = { ...given, isFull };
+  for await (const key of isFull ? listUnsent(open, request.path) : []) {
+    noteRemaining(result, key, OUTDATED);
+  }
   const isVersioned = (await store.findBucket(bucket))?.versioning !== undefined;
   const run = (storage?: PastStorage): Promise<void> =>
     eraseKeys({ ...open, ...request, open, storage, isVersioned, sparesCopies: false, result });
@@ -230,22 +239,6 @@ async function eraseUploads(erasure: Erasure): Promise<void> {
       noteErased(result, key, 1, upload.size);
     }
   });
-}
-
-/** Names the existing files whose changes will add to the past once the target has room. */
-async function noteUnsent(open: ErasedTarget, path: string, result: ErasedCopy): Promise<void> {
-  const { store, bucket, target, destination } = open;
-  const { failures } = await loadProgress(store, bucket, target);
-  const queued = (await readQueue(store, bucket, target)).keys();
-  for (const key of new Set([...queued, ...failures.map((it) => it.key)])) {
-    const present = isSelected(path, key) ? await store.index.find({ bucket, key }) : undefined;
-    if (present?.kind !== "object") continue;
-    // `isOutdated` covers only ordinary copies, which an encrypted copy does not have.
-    const copied = await destination.usePast?.(async (storage) =>
-      isSealed(storage) ? (await storage.findKey(key)).current : undefined
-    );
-    if (copied && copied.id !== stateIdOf(present.info)) noteRemaining(result, key, OUTDATED);
-  }
 }
 
 /** Waits for the queued changes, which would otherwise add to the past after it was erased. */
@@ -424,16 +417,9 @@ async function deleteLeftovers(
 ): Promise<void> {
   const ids = new Set(live.map(stateIdOf));
   const isKept = ({ id }: KeyState): boolean => id !== undefined && ids.has(id);
-  // A full target refuses the history that records a deletion, so that history goes altogether.
-  const isDirect = open?.isFull === true && live.length === 0 && storage !== undefined;
-  if (isDirect) {
-    for (const version of await listSaved(storage, key)) {
-      await storage.folder?.deleteContent(version);
-    }
-    const purge = { deletesCopy: true, isExpired: () => true, used: new Map() };
-    if (!await storage.purge(key, purge).catch(ignoreFull)) throw new Error(PRESERVED);
-    await storage.folder?.delete(key);
-  } else if (isInPlace) {
+  const isGone = open?.isFull && live.length === 0 && storage &&
+    await deleteUnrecorded(open, storage, key);
+  if (isInPlace && !isGone) {
     await open?.destination.copy(key, {
       mayDelete: true,
       isDeleted: () => true,
@@ -489,16 +475,6 @@ async function eraseRetained(
       isPreserved;
   }
   return { ...erased, isPreserved };
-}
-
-/** Returns the versions whose chunks the key's history names. */
-async function listSaved(storage: PastStorage | undefined, key: string): Promise<RecordedObject[]> {
-  const history = await storage?.folder?.find(key);
-  return typeof history === "object" ? history.versions.filter(isSaved) : [];
-}
-
-function ignoreFull(error: unknown): true | Promise<never> {
-  return isTargetFull(error) || Promise.reject(error);
 }
 
 function isSealed(storage: PastStorage | undefined): storage is RemotePast {
