@@ -1,4 +1,5 @@
 import { assertEquals, assertRejects } from "@std/assert";
+import { keyToAliasPath } from "../../src/standalone/files/key_path.ts";
 import { diskFiles } from "../../src/base/disk/files.ts";
 import { MirrorPast } from "../../src/jobs/replication/mirror/mirror_past.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
@@ -61,4 +62,21 @@ Deno.test("a mirror keeps a bucket's past and record until the bucket is deleted
   store.deleteBucket = () => Promise.reject(new Error("interrupted"));
   await assertRejects(() => past.remove(), Error, "interrupted");
   assertEquals((await past.read("record"))?.length, 1);
+});
+
+Deno.test("a key's other files are removed before its new file is placed", async () => {
+  await using temp = await TempDir.make();
+  const [path, alias] = ["a", keyToAliasPath("a")].map((name) => `${temp.path}/${BUCKET}/${name}`);
+  const others = [];
+  const rename = (from: string, to: string) => {
+    if (to === path || to === alias) others.push(diskFiles.stat(to === path ? alias : path));
+    diskFiles.rename(from, to);
+  };
+  const files = { ...diskFiles, rename };
+  await using store = await openFileStore({ dataDir: temp.path, durability: "relaxed", files });
+  await createBucket(store, BUCKET);
+  for (const file of [path, alias]) Deno.writeTextFileSync(file, "old");
+  await put(store, "a", "new");
+  await store.index.tree.flush();
+  assertEquals(others, [undefined]);
 });

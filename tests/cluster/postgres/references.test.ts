@@ -1,8 +1,16 @@
 import { assertEquals } from "@std/assert";
+import {
+  assertCode,
+  at,
+  BUCKET,
+  createBucket,
+  put,
+  readText,
+} from "../../contract/object_store/support.ts";
 import { prepareSchema } from "../../../src/cluster/postgres/index/schema.ts";
 import { PostgresReferences } from "../../../src/cluster/postgres/references.ts";
 import { openTestDatabase, sql } from "../../support/cluster/postgres.ts";
-import { connect } from "../../support/cluster/postgres_store.ts";
+import { connect, openStoresOn } from "../../support/cluster/postgres_store.ts";
 
 const url = await openTestDatabase();
 
@@ -20,4 +28,22 @@ Deno.test("forgetting a body releases only the blocks that no other body has", {
   const references = new PostgresReferences(database);
   await references.forget();
   assertEquals(await references.find([own, shared]), new Set([shared]));
+});
+
+Deno.test("a deletion spares a row that another node has replaced since its rule ran", {
+  ignore: url === undefined,
+}, async () => {
+  await using own = connect(url);
+  await using other = connect(url);
+  await using opened = await openStoresOn(url, [own, other]);
+  const [deleter, writer] = opened.stores;
+  await createBucket(deleter, BUCKET);
+  const { etag } = await put(deleter, "a", "old");
+  let replacing;
+  for (const name of ["write", "commit"]) {
+    const send = own[name].bind(own);
+    own[name] = (...orders) => (replacing ??= put(writer, "a", "new")).then(() => send(...orders));
+  }
+  await assertCode(deleter.delete(at("a"), { ifMatch: etag }), "PreconditionFailed");
+  assertEquals(await readText(writer, "a"), "new");
 });

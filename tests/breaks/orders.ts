@@ -1,0 +1,378 @@
+/** Breaks that each let a write go ahead without the one that must precede it. */
+
+import type { Break } from "./breaks.ts";
+
+export const ORDERS: readonly Break[] = [
+  {
+    name: "a journal entry is dropped before its file is synced",
+    file: "standalone/journal/settler.ts",
+    change: [
+      "await this.syncWritten(materialized.entry).catch((error) => failed.set(materialized, error));",
+      "",
+    ],
+    caughtBy: [
+      "faults/failed_syncs.test.ts",
+      "a file whose fsync failed is rewritten from the journal",
+    ],
+  },
+  {
+    name: "a journal entry is dropped before its folders are synced",
+    file: "standalone/journal/settler.ts",
+    change: ["batch.flatMap(({ touched }) => touched)", "[]"],
+    caughtBy: [
+      "standalone/journal_replay.test.ts",
+      "a replay keeps the files that the owner has written",
+    ],
+  },
+  {
+    name: "a file whose sync has failed is not written again",
+    file: "standalone/journal/settler.ts",
+    change: [
+      "if (entries.isCurrent(entry)) {\n        entries.markPending",
+      "if (false) {\n        entries.markPending",
+    ],
+    caughtBy: [
+      "faults/failed_syncs.test.ts",
+      "a file whose fsync failed is rewritten from the journal",
+    ],
+  },
+  {
+    name: "a failed copy leaves the queue before the failure is stored",
+    file: "jobs/replication/sync/queue_drain.ts",
+    change: ["if (hasFailures) await save();", ""],
+    caughtBy: [
+      "jobs/replication/queue_drain.test.ts",
+      "a failure is stored before its entry leaves the queue",
+    ],
+  },
+  {
+    name: "clearing a cache deletes the current version first",
+    file: "api/admin/caches/clear_cache.ts",
+    change: ["versions.toReversed()", "versions"],
+    caughtBy: [
+      "api/cache/deletions.test.ts",
+      "only a cache is cleared, and an interruption revives no noncurrent version",
+    ],
+  },
+  {
+    name: "a failure is reported before the concurrent work has ended",
+    file: "base/async/concurrency.ts",
+    change: ["errors.push(error);", "throw error;"],
+    caughtBy: [
+      "base/async/concurrency.test.ts",
+      "after a failure, eachLimited waits for the calls in flight and starts no more",
+    ],
+  },
+  {
+    name: "a failed fsync of a folder is simply repeated",
+    file: "base/disk/folder_syncs.ts",
+    change: ["if (this.#failed.has(path)) await this.#modify(path);", ""],
+    caughtBy: [
+      "faults/failed_syncs.test.ts",
+      "a directory whose fsync failed is modified before the next fsync",
+    ],
+  },
+  {
+    name: "a commit is acknowledged before its fsync has ended",
+    file: "base/disk/group_commit.ts",
+    change: ["await this.#syncLog();", "this.#syncLog().catch(() => {});"],
+    caughtBy: [
+      "faults/failed_syncs.test.ts",
+      "a failed fsync of the catalog is an outage of writes until a restart",
+    ],
+  },
+  {
+    name: "new commits follow log frames that may not be durable",
+    file: "base/disk/group_commit.ts",
+    change: ['if (isStrict) database.exec("PRAGMA wal_checkpoint(RESTART)");', ""],
+    caughtBy: [
+      "faults/failed_syncs.test.ts",
+      "a start does not rely on the log frames that the previous process wrote",
+    ],
+  },
+  {
+    name: "a state file is renamed before it is synced",
+    file: "base/disk/small_files.ts",
+    change: ["await file.sync()", "file.sync()"],
+    caughtBy: ["faults/durability/state_files.test.ts", "a small state file is durable"],
+  },
+  {
+    name: "an earlier backup is deleted before its kept files have moved",
+    file: "cli/commands/backup_directory.ts",
+    change: ["await moveKept(diskFiles, oldOf(path), path);", ""],
+    caughtBy: ["faults/durability/backup.test.ts", "a single server's backup is durable"],
+  },
+  {
+    name: "MinIO's files are deleted before their verification is recorded",
+    file: "cli/import/minio/volume_removal.ts",
+    change: ['await saveState(folder, { phase: "removing", minioStart });', ""],
+    caughtBy: [
+      "cli/import/minio/volume.test.ts",
+      "rm-minio records its verification before the first deletion",
+    ],
+  },
+  {
+    name: "a block counts as synced while it is replaced",
+    file: "cluster/blocks/disks/disk_blocks.ts",
+    change: ["if (known?.isSynced) this", "if (false) this"],
+    caughtBy: [
+      "faults/failed_syncs.test.ts",
+      "a block that replaced a damaged one is written again after a failed fsync",
+    ],
+  },
+  {
+    name: "a node shows its mark before that is stored",
+    file: "cluster/peers/membership/marks.ts",
+    change: [
+      "await this.#values.setValue(MARKS, { history,",
+      "this.#values.setValue(MARKS, { history,",
+    ],
+    caughtBy: ["faults/durability/node.test.ts", "a node shows its mark only when that is stored"],
+  },
+  {
+    name: "tombstones are purged before the horizon is raised",
+    file: "cluster/peers/reaper.ts",
+    change: ["await horizon.raise(Math.max(0, ...times));", ""],
+    caughtBy: [
+      "cluster/peers/cluster_id.test.ts",
+      "an evicted node revives nothing after all nodes that knew it were replaced",
+    ],
+  },
+  {
+    name: "a lifecycle rule deletes the current version first",
+    file: "jobs/lifecycle.ts",
+    change: ["...removal.noncurrent].reverse()", "...removal.noncurrent]"],
+    caughtBy: [
+      "api/s3/buckets/bucket_lifecycle.test.ts",
+      "ExpiredObjectAllVersions removes a key once its current object is old",
+    ],
+  },
+  {
+    name: "an eviction deletes the current version first",
+    file: "jobs/quotas/eviction.ts",
+    change: ["versions.toReversed()", "versions"],
+    caughtBy: [
+      "jobs/quotas/cache.test.ts",
+      "an eviction waits for the copies, and deletes the current version last",
+    ],
+  },
+  {
+    name: "a history is replaced before its old content is saved",
+    file: "jobs/replication/format/history_writer.ts",
+    change: [
+      "await past?.record(existing, copy, removed);",
+      "await using late = { [Symbol.asyncDispose]: () => past?.record(existing, copy, removed) };",
+    ],
+    caughtBy: [
+      "jobs/replication/history_order.test.ts",
+      "a history is replaced only after the past has saved its old content",
+    ],
+  },
+  {
+    name: "a history's old content is deleted before the new history is stored",
+    file: "jobs/replication/format/history_writer.ts",
+    change: ["await folder.put(history)", "folder.put(history).catch(() => {})"],
+    caughtBy: [
+      "jobs/replication/history_order.test.ts",
+      "a history follows its new content, and precedes the deletion of its old content",
+    ],
+  },
+  {
+    name: "a history names content that could not be saved",
+    file: "jobs/replication/format/history_writer.ts",
+    change: ["copy, uploads));", 'copy, uploads).catch(() => ({ savedHash: "" })));'],
+    caughtBy: [
+      "jobs/replication/history_order.test.ts",
+      "a history follows its new content, and precedes the deletion of its old content",
+    ],
+  },
+  {
+    name: "an encrypted upload begins before it is recorded",
+    file: "jobs/replication/format/unfinished_uploads.ts",
+    change: ["await putBytes(root, path + UPLOADS + upload.id, encodeDocument(upload));", ""],
+    caughtBy: [
+      "e2e/restores/encrypted_past.test.ts",
+      "the expiry deletes the chunks of interrupted uploads, and no others",
+    ],
+  },
+  {
+    name: "a mirror's serial advances before the grant announces that",
+    file: "jobs/replication/mirror/mirror_identity.ts",
+    change: ["serial, isAdvancing: true }", "serial }"],
+    caughtBy: [
+      "jobs/replication/mirror_directory.test.ts",
+      "a crash between the writes of a serial raises no alarm, but a rollback does",
+    ],
+  },
+  {
+    name: "a mirror is changed before its past",
+    file: "jobs/replication/mirror/mirror_key.ts",
+    change: ["await options.keep?.({", "void ({"],
+    caughtBy: [
+      "jobs/replication/mirror_order.test.ts",
+      "a mirror writes its past first, then adds versions, and deletes last",
+    ],
+  },
+  {
+    name: "a mirror deletes versions although an addition has failed",
+    file: "jobs/replication/mirror/mirror_key.ts",
+    change: ["if (failures.length > 0) throw failures[0];", ""],
+    caughtBy: [
+      "jobs/replication/mirror_order.test.ts",
+      "a mirror writes its past first, then adds versions, and deletes last",
+    ],
+  },
+  {
+    name: "a mirror deletes a bucket's past before the bucket",
+    file: "jobs/replication/mirror/mirror_past.ts",
+    change: [
+      "await this.#store.deleteBucket(bucket);",
+      "await this.#removeFolder(this.path).then(() => this.#store.deleteBucket(bucket));",
+    ],
+    caughtBy: [
+      "standalone/deletion_evidence.test.ts",
+      "a mirror keeps a bucket's past and record until the bucket is deleted",
+    ],
+  },
+  {
+    name: "a current copy is replaced before the past has its content",
+    file: "jobs/replication/past/past_keeper.ts",
+    change: ["states = await secure(states, current)", ""],
+    caughtBy: [
+      "jobs/restore/changing_target.test.ts",
+      "a key that moves into the past on S3 after its lookup is still restored",
+    ],
+  },
+  {
+    name: "a record of the past forgets content before that is deleted",
+    file: "jobs/replication/past/past_keeper.ts",
+    change: ["await storage.discard(saved);", "storage.discard(saved).catch(() => {});"],
+    caughtBy: [
+      "jobs/replication/history_order.test.ts",
+      "a record of the past forgets content only after that is deleted",
+    ],
+  },
+  {
+    name: "a record of the past is written before the manifest is marked as stale",
+    file: "jobs/replication/past/past_manifest.ts",
+    change: ["await this.#savingState;", ""],
+    caughtBy: [
+      "jobs/replication/past_manifest.test.ts",
+      "a record is written only after the manifest has been stored as stale",
+    ],
+  },
+  {
+    name: "a copy gets a token before the server has made it durable",
+    file: "jobs/replication/server/history_site.ts",
+    change: ["await this.#syncProgress(server);\n      // A full", "// A full"],
+    caughtBy: [
+      "faults/durability/owner_token.test.ts",
+      "a token is durable on the server before its copy gets it",
+    ],
+  },
+  {
+    name: "a history is purged before its content",
+    file: "jobs/replication/server/remote_past.ts",
+    change: [
+      "await this.folder.deleteContent(version);",
+      "this.folder.deleteContent(version).catch(() => {});",
+    ],
+    caughtBy: [
+      "jobs/replication/history_order.test.ts",
+      "a history is purged only after its content",
+    ],
+  },
+  {
+    name: "a moved file loses its old copy before it has a new one",
+    file: "jobs/replication/sync/key_copier.ts",
+    change: [
+      'if (outcome === "synced") {\n        const { movedTo',
+      "if (true) {\n        const { movedTo",
+    ],
+    caughtBy: [
+      "faults/replication_expiry.test.ts",
+      "a moved file keeps its old name in a copy until the new one has arrived",
+    ],
+  },
+  {
+    name: "a restore removes files before it has written the others",
+    file: "jobs/restore/restore_path.ts",
+    change: ["removes && !isDryRun ? new", "false ? new"],
+    caughtBy: [
+      "server/restore_writers.test.ts",
+      "a restore removes last, and spares what was written after its plan",
+    ],
+  },
+  {
+    name: "an import replaces an object before saving it",
+    file: "jobs/restore/writers/store_writer.ts",
+    change: ["preserve(info, { info, hasContentOf })", "{}"],
+    caughtBy: [
+      "e2e/restores/replication_restore.test.ts",
+      "no restore or import destroys content that exists nowhere else",
+    ],
+  },
+  {
+    name: "a restore replaces an object before saving it",
+    file: "jobs/restore/writers/store_writer.ts",
+    change: ["if (saves || mayHideOne)", "if (false)"],
+    caughtBy: [
+      "server/restore_writers.test.ts",
+      "only a restore with a time replaces a file, and it revives no revoked ACL",
+    ],
+  },
+  {
+    name: "a restored folder gets its name before its access",
+    file: "standalone/files/restored_folders.ts",
+    change: ["if (mode === undefined) return void files.make", "if (true) return void files.make"],
+    caughtBy: [
+      "standalone/restored_folders.test.ts",
+      "a folder never has its name without its access",
+    ],
+  },
+  {
+    name: "the row of a missing bucket is deleted before its other rows",
+    file: "standalone/objects/file_buckets.ts",
+    change: ["while (await transact(deleteBatch));", ""],
+    caughtBy: [
+      "standalone/missing_files.test.ts",
+      "missing: deleting a missing bucket destroys no link and no noncurrent version",
+    ],
+  },
+  {
+    name: "a rename moves files before it has recorded their metadata",
+    file: "standalone/objects/file_renames.ts",
+    change: ["this.#expect(change, rename, item))", "{})"],
+    caughtBy: [
+      "standalone/file_renames.test.ts",
+      "a rename sends a copy and a deletion, even if a reader notices it first",
+    ],
+  },
+  {
+    name: "a file in a served folder gets its name before its content is durable",
+    file: "standalone/objects/key_changes.ts",
+    change: ['=== "object" && isServed)', '=== "object" && false)'],
+    caughtBy: [
+      "standalone/journal_replay.test.ts",
+      "a served folder has a synced file and nothing to replay at the response",
+    ],
+  },
+  {
+    name: "a version is replaced before its file is kept",
+    file: "standalone/objects/key_changes.ts",
+    change: ["await versions.keep(bucket, key, id, isNewest);", ""],
+    caughtBy: [
+      "faults/durability/file_store.test.ts",
+      "a temporary file is durable before it becomes an object",
+    ],
+  },
+  {
+    name: "the system bucket loses its mark of a rebuilt catalog first",
+    file: "store/rules/rebuilt_buckets.ts",
+    change: [".reverse()", ""],
+    caughtBy: [
+      "standalone/deletion_evidence.test.ts",
+      "the system bucket is the last to lose its mark of a rebuilt catalog",
+    ],
+  },
+];

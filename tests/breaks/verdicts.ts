@@ -1,0 +1,207 @@
+/** Breaks that each make zs3 call something safe, complete or verified without evidence. */
+
+import type { Break } from "./breaks.ts";
+
+export const VERDICTS: readonly Break[] = [
+  {
+    name: "a node is safe to stop despite obstacles",
+    file: "api/admin/node_endpoints.ts",
+    change: ["isSafe: obstacles.length === 0", "isSafe: true"],
+    caughtBy: [
+      "api/admin/node_endpoints.test.ts",
+      "safe-to-stop answers an administrator, once the node has joined",
+    ],
+  },
+  {
+    name: "a backup that left objects out succeeds",
+    file: "cli/commands/backup_command.ts",
+    change: ["return account.exitCode", "return 0"],
+    caughtBy: [
+      "e2e/restores/backup.test.ts",
+      "a node's backup keeps the blocks that the node has lost",
+    ],
+  },
+  {
+    name: "a node is called safe to stop without an answer to that question",
+    file: "cli/commands/nodes_command.ts",
+    change: ['isSafe === true ? "safe"', 'isSafe !== false ? "safe"'],
+    caughtBy: ["cli/verdicts.test.ts", "a node is safe to stop only if the server says so"],
+  },
+  {
+    name: "safe-to-stop succeeds for a node that must keep running",
+    file: "cli/commands/nodes_command.ts",
+    change: ["isSafe === true ? 0 : 1", "0"],
+    caughtBy: ["cli/verdicts.test.ts", "a node is safe to stop only if the server says so"],
+  },
+  {
+    name: "a node can be switched off before its cluster has released it",
+    file: "cli/commands/remove_node.ts",
+    change: ["if (progress.isComplete)", "if (progress.blocksLeft === 0)"],
+    caughtBy: [
+      "cli/verdicts.test.ts",
+      "a node can be switched off only when its removal is complete",
+    ],
+  },
+  {
+    name: "a drain ends one copy short",
+    file: "cluster/blocks/node/drain.ts",
+    change: ["size < needed", "size < needed - 1"],
+    caughtBy: [
+      "cluster/blocks/drain_count.test.ts",
+      "a drain ends only when every copy is on another node's disk",
+    ],
+  },
+  {
+    name: "a drain trusts the indexes of the other nodes",
+    file: "cluster/blocks/node/drain.ts",
+    change: ["if (mayFinish)", "if (false)"],
+    caughtBy: [
+      "cluster/blocks/drain_count.test.ts",
+      "a drain ends only when every copy is on another node's disk",
+    ],
+  },
+  {
+    name: "a drain ends although a disk cannot be read",
+    file: "cluster/blocks/node/drain.ts",
+    change: ["blocksLeft === 0 && disks.length > 0", "false"],
+    caughtBy: [
+      "cluster/blocks/drain_count.test.ts",
+      "an unreadable disk or a new placement makes the count unknown",
+    ],
+  },
+  {
+    name: "a drain stays complete under a new placement",
+    file: "cluster/blocks/node/drain.ts",
+    change: ["isMember && placement.epoch, ", ""],
+    caughtBy: [
+      "cluster/blocks/drain_count.test.ts",
+      "an unreadable disk or a new placement makes the count unknown",
+    ],
+  },
+  {
+    name: "a node is safe to stop without a test of the other disks",
+    file: "cluster/blocks/node/stop_check.ts",
+    change: ["    auditNodes,", ""],
+    caughtBy: [
+      "cluster/blocks/stop_check.test.ts",
+      "each step of the check can find that a node is not safe to stop",
+    ],
+  },
+  {
+    name: "a node is safe to stop with one copy too few",
+    file: "cluster/blocks/node/stop_check.ts",
+    change: [".length < needed);", ".length < needed - 1);"],
+    caughtBy: [
+      "cluster/blocks/stop_check.test.ts",
+      "each step of the check can find that a node is not safe to stop",
+    ],
+  },
+  {
+    name: "a node is safe to stop although the other copies are damaged",
+    file: "cluster/blocks/node/stop_check.ts",
+    change: ["bad: unsound.size", "bad: 0"],
+    caughtBy: [
+      "cluster/blocks/stop_check.test.ts",
+      "each step of the check can find that a node is not safe to stop",
+    ],
+  },
+  {
+    name: "a node is safe to stop although another has failed during the check",
+    file: "cluster/blocks/node/stop_check.ts",
+    change: ["readSamples,\n    findNodeObstacles,", "readSamples,"],
+    caughtBy: [
+      "cluster/blocks/stop_check.test.ts",
+      "each step of the check can find that a node is not safe to stop",
+    ],
+  },
+  {
+    name: "a peer is released before it has drained",
+    file: "cluster/peers/node_drain.ts",
+    change: ['report?.["blocksLeft"] === 0 && report[', "report?.["],
+    caughtBy: [
+      "cluster/peers/removal.test.ts",
+      "removal: three nodes serve until three new ones have all the data",
+    ],
+  },
+  {
+    name: "a released peer with last copies can be switched off",
+    file: "cluster/peers/node_drain.ts",
+    change: ["isComplete: progress.blocksLeft === 0", "isComplete: true"],
+    caughtBy: [
+      "cluster/peers/removal.test.ts",
+      "removal: last copies need a flag, and are handed over at the next start",
+    ],
+  },
+  {
+    name: "a PostgreSQL node with blocks left can be switched off",
+    file: "cluster/postgres/node_removal.ts",
+    change: [" && progress.blocksLeft === 0", ""],
+    caughtBy: [
+      "cli/verdicts.test.ts",
+      "the removal of a restarted PostgreSQL node is complete only without blocks",
+    ],
+  },
+  {
+    name: "a job that could not verify an item has no problems",
+    file: "jobs/account.ts",
+    change: ['notVerified === 0 ? "no', 'true ? "no'],
+    caughtBy: [
+      "jobs/account.test.ts",
+      "an account says 'no problems' only if every item is verified",
+    ],
+  },
+  {
+    name: "a job that left an item out succeeds",
+    file: "jobs/account.ts",
+    change: ["this.#counts.leftOut + this.#counts.failed === 0", "this.#counts.failed === 0"],
+    caughtBy: [
+      "jobs/account.test.ts",
+      "an account says 'no problems' only if every item is verified",
+    ],
+  },
+  {
+    name: "a master key can be removed although an upload needs it",
+    file: "jobs/maintenance/retire_key.ts",
+    change: ["if (!mayUseKey) continue", "continue"],
+    caughtBy: [
+      "jobs/maintenance/retire_key.test.ts",
+      "a master key stays in use while anything that may need it is left",
+    ],
+  },
+  {
+    name: "a master key can be removed although a version was not moved",
+    file: "jobs/maintenance/retire_key.ts",
+    change: ["leave(report, describeObject(version.object), error)", "{}"],
+    caughtBy: [
+      "jobs/maintenance/retire_key.test.ts",
+      "a master key stays in use while anything that may need it is left",
+    ],
+  },
+  {
+    name: "a master key can be removed although a disk is missing",
+    file: "jobs/maintenance/retire_key.ts",
+    change: ['leave(report, name, "its directory is missing")', ""],
+    caughtBy: [
+      "jobs/maintenance/retire_key.test.ts",
+      "a master key stays in use while anything that may need it is left",
+    ],
+  },
+  {
+    name: "a master key can be removed although a node may still use it",
+    file: "jobs/maintenance/retire_key.ts",
+    change: ["leave(report, address, reason)", ""],
+    caughtBy: [
+      "jobs/maintenance/retire_key.test.ts",
+      "a master key stays in use while anything that may need it is left",
+    ],
+  },
+  {
+    name: "the previous secret is called needless too early",
+    file: "server/renew_secrets.ts",
+    change: ["remaining.length === 0", "true"],
+    caughtBy: [
+      "cli/verdicts.test.ts",
+      "the previous secret is not called needless while the users cannot be decrypted",
+    ],
+  },
+];
