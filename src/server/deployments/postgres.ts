@@ -287,7 +287,10 @@ async function open(config: Config, log: Log): Promise<Deployment> {
         })),
         problems: [
           ...(outage === undefined || node.awaitsImport ? [] : [
-            outageProblem("", left ? `this node ${describeRemoved(left)}` : outage),
+            {
+              ...outageProblem("", left ? `this node ${describeRemoved(left)}` : outage),
+              ...(left && left.isComplete && { remedy: "Switch it off" }),
+            },
           ]),
           ...(node.isReady ? node.marks.holds.map((hold) => holdProblem(hold, port.address)) : []),
           ...findProblems(views, { ...terms, dataDir, removed }),

@@ -513,3 +513,17 @@ Deno.test("a new node waits for a call only if others can know its address", asy
   await bench.sleep(1_000);
   assertEquals(bench.nodes.map(({ isReady }) => isReady), [false, true]);
 });
+
+Deno.test("a member whose id is put back, as its status advises, completes a majority", async () => {
+  await using bench = await openClusters([3]);
+  await fill(bench, 0);
+  await stop(bench, 0, 1, 2);
+  bench.contents[3] = bench.content(0);
+  await bench.start(3, { bootstrap: [] });
+  await bench.sleep(5_000);
+  assertMatch(bench.node(3).obstacle, /Put that node's \.node_id file back/);
+  await stop(bench, 3);
+  for (const index of [0, 1]) await bench.start(index, { random: new SeededRandom(10 + index) });
+  await bench.sleep(5_000);
+  assertEquals(await bench.get(1, "key"), "from 0");
+});

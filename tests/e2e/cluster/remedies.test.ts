@@ -75,7 +75,8 @@ Deno.test("one peer loses its id, and another its records", async () => {
   await Deno.rename(`${cluster.temp.path}/id`, idFile);
   await assertRejects(() => cluster.start(2), Error, `move ${damaged} away and start again`);
   await Deno.rename(damaged, `${damaged}-away`);
-  for (const index of [0, 1, 2]) cluster.start(index);
+  await Promise.all([0, 1, 2].map((index) => cluster.start(index)));
+  await cluster.follow(await cluster.untilAdvised(0, /: (zs3 nodes confirm .*)/));
   await cluster.untilHealthy();
 });
 

@@ -116,14 +116,17 @@ export class SavedView {
       cluster: roster.cluster,
       ...removals.encode(),
     };
-    await values.setValue(VIEW, {
+    // Until a member has been met, the other node's view stays, so that its id can be put back.
+    const isUnattached = own.hasForeignRecords && roster.stages.size === 1;
+    const view = {
       self: member,
       ...shared,
       addresses: Object.fromEntries(roster.addresses),
       storage: storage.encode(),
       ...(own.hasForeignRecords && { isOfAnotherLife: true }),
       reconciledHorizonMs: own.reconciledHorizonMs ?? null,
-    });
+    };
+    if (!isUnattached) await values.setValue(VIEW, view);
     this.#gossiped = { as: member, ...shared };
   }
 }
