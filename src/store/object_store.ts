@@ -177,8 +177,8 @@ export interface ObjectInfo extends KeyAddress {
   /** The time of the write. S3 responses show whole seconds. */
   readonly modifiedMs: number;
   /**
-   * The time at which an object with an earlier date was moved, restored or imported to this key.
-   * Only lifecycle rules read it.
+   * The time at which an object with an earlier date was uploaded, moved, restored or imported to
+   * this key.
    */
   readonly arrivedMs?: number | undefined;
   readonly meta: ObjectMeta;

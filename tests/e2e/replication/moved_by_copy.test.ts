@@ -18,7 +18,9 @@ Deno.test("a move that is a copy and a deletion takes the past along", async (t)
   await using target = await startProviderMock();
   await createRemoteBucket(target.direct, "copy");
   const flags = [`--replicate=${bothCopies(target, `${temp.path}/mirror`)}`];
-  await using server = await startSource({ dataDir: `${temp.path}/data`, buckets: BUCKETS, flags });
+  await Deno.mkdir(`${temp.path}/served`);
+  const buckets = BUCKETS.with(1, `other:dir=${temp.path}/served`);
+  await using server = await startSource({ dataDir: `${temp.path}/data`, buckets, flags });
   await server.must("PUT", "/versioned?versioning", VERSIONING);
   const endpoint = endpointOf(server);
   const root = new TestUser(endpoint, { ...ADMIN, secretKey: ADMIN.secretAccessKey });
@@ -85,8 +87,10 @@ Deno.test("a move that is a copy and a deletion takes the past along", async (t)
   });
 
   await t.step("another file at the middle key does not end the chain", async () => {
-    await ann.must("PUT", "/other/trip/a", "another file");
-    assertEquals(await view(bob, "plain/trip/a"), [[], [404, 404]]);
+    for (const headers of [{ "x-zs3-file-time": "1563099630" }, {}]) {
+      await bob.must("PUT", "/other/trip/a", "another file", headers);
+      assertEquals(await view(bob, "plain/trip/a"), [[], [404, 404]]);
+    }
   });
 
   await t.step("within a bucket, before and after a copy has recorded the move", async () => {

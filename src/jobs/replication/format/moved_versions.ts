@@ -7,6 +7,7 @@ import { ignoreCodes } from "../../../base/errors.ts";
 import type { Version } from "../../../store/model.ts";
 import { parseObjectPath } from "../../../store/names.ts";
 import type { KeyAddress, ObjectStore } from "../../../store/object_store.ts";
+import { isMadeAfter, NULL_VERSION, versionIdOf } from "../../../store/version_id.ts";
 import { readAllVersions, type Versions } from "./local_keys.ts";
 
 export interface VersionMove extends KeyAddress {
@@ -76,8 +77,16 @@ async function listMoves(
   const found = await readAllVersions(store, arrival).catch(ignoreCodes("NoSuchBucket"));
   const versions = [...found?.values() ?? []].reverse();
   // Without the version that arrived, the file may have left unrecorded, and another taken its key.
-  const isTracked = versions.some(({ info }) => info.modifiedMs <= atMs);
+  const isTracked = versions.some((version) => hadArrived(version, atMs));
   return [...versions.map(findMove), isTracked ? undefined : { key: UNKNOWN_KEY, atMs }];
+}
+
+/** Returns whether a version was at its key by then. An uploaded or renamed file keeps its date. */
+function hadArrived({ kind, info }: Version, atMs: number): boolean {
+  if (kind === "marker" || info.arrivedMs === undefined) return info.modifiedMs <= atMs;
+  // A restore renews the time of arrival, but preserves the time in a version id.
+  const id = versionIdOf(info);
+  return id === NULL_VERSION ? info.arrivedMs <= atMs : !isMadeAfter(id, atMs);
 }
 
 function findMove({ kind, info }: Version): VersionMove | undefined {

@@ -359,8 +359,10 @@ export class KeyCopier {
     const found = await store.index.find({ bucket, key });
     if (found?.kind !== "object") return;
     const { clock } = holds;
-    const { modifiedMs } = found.info;
-    const isDated = modifiedMs <= firstMs && placeReading(clock, modifiedMs) === modifiedMs &&
+    const { modifiedMs, arrivedMs } = found.info;
+    // An upload can keep the date of its file.
+    const isDated = arrivedMs !== firstMs && modifiedMs <= firstMs &&
+      placeReading(clock, modifiedMs) === modifiedMs &&
       !isInDoubt(clock);
     if (kind !== "found" && unqueuedMs === undefined && isDated) return;
     await destination.usePast?.((storage) => keepArrival(storage, found.info, keeping));
