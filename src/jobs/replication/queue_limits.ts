@@ -2,7 +2,7 @@
 
 import { LIMITS } from "../../base/limits.ts";
 import type { EventQueue } from "../../store/model.ts";
-import { COUNTED_QUEUE, isReplicationQueue, queueOf } from "../../store/rules/replication_queue.ts";
+import { COUNTED_TARGET, isReplicationQueue } from "../../store/rules/replication_queue.ts";
 import { isActive, targetsOf } from "../../store/rules/replication_targets.ts";
 import type { BucketTarget } from "./targets/destination.ts";
 import { REPLICATION_BATCH_MAX } from "./sync/queue_drain.ts";
@@ -33,7 +33,7 @@ export async function limitQueues(
   const { store: { index }, isOwn, queueMax = LIMITS.replicationQueueMax } = options;
   const all = (await index.listEventQueues())
     .filter((queue) => isReplicationQueue(queue) && isOwn(queue.bucket));
-  const isCounted = (it: EventQueue) => it.target === queueOf(it.bucket, COUNTED_QUEUE.id).target;
+  const isCounted = (it: EventQueue) => it.target === COUNTED_TARGET;
   for (const { bucket } of all.filter(isCounted)) options.replicators.counter.wake(bucket);
   const queues = all.filter((queue) => !isCounted(queue));
   const unused = new Map(queues.map((queue) => [nameOfQueue(queue), queue]));

@@ -55,6 +55,7 @@ export const REUSED_BYTES_MIN = 64 * KiB;
 const QUEUE_PREFIX = "replication:";
 /** The stand-in for a target that names a bucket's queue for the detection of mass changes. */
 export const COUNTED_QUEUE = { id: "counted-changes" } as const;
+export const COUNTED_TARGET = QUEUE_PREFIX + COUNTED_QUEUE.id;
 
 export function queueOf(bucket: string, targetId: string): EventQueue {
   return { bucket, target: QUEUE_PREFIX + targetId, waiting: 0 };
@@ -113,12 +114,16 @@ export function newEntries(
   { mayPromote = false, isNoncurrent = false, removesVersion = false } = {},
 ): NewEvent[] {
   const events: NewEvent[] = [];
-  let counted: string | undefined;
   for (const target of targetsOf(settings)) {
     const rule = findRule(target, key);
     const hasHistory = holdsVersions(target);
     if (rule === undefined || (isNoncurrent && !hasHistory)) continue;
     if (kind === "missing" && !hasHistory) continue;
+    // A change counts once for its bucket, even if the target's queue is full.
+    if (hasHistory && replacedMs !== undefined && events[0]?.target !== COUNTED_TARGET) {
+      const text = [kind, timeMs, size, replacedMs, unseenMs].join(" ").trimEnd();
+      events.unshift({ target: COUNTED_TARGET, text });
+    }
     const takesDeletions = rule.copiesDeletions || hasHistory;
     const own = removesVersion && needsEveryDeletion(target) ? "delete" : kind;
     const queued = own === "delete" && mayPromote && !takesDeletions ? "update" : own;
@@ -128,9 +133,7 @@ export function newEntries(
     // An undefined element becomes an empty field.
     const text = [queued, timeMs, size, ...hasHistory ? details : []].join(" ").trimEnd();
     events.push({ target: QUEUE_PREFIX + target.id, text });
-    if (hasHistory && replacedMs !== undefined) counted = text;
   }
-  if (counted) events.unshift({ target: QUEUE_PREFIX + COUNTED_QUEUE.id, text: counted });
   return events;
 }
 

@@ -3,8 +3,9 @@
 import { assertEquals } from "@std/assert";
 import { systemTimers } from "../../../src/base/async/timers.ts";
 import { PeerEvents } from "../../../src/cluster/peers/index/peer_events.ts";
-import { withEvents } from "../../../src/cluster/peers/index/record_events.ts";
+import { eventsOf, withEvents } from "../../../src/cluster/peers/index/record_events.ts";
 import { objectName } from "../../../src/cluster/peers/records/record.ts";
+import { COUNTED_TARGET } from "../../../src/store/rules/replication_queue.ts";
 
 const KEYS = 100;
 const EVENT = { sequencer: "1", target: "copy", text: "" };
@@ -25,3 +26,9 @@ for (const delivered of [0, 1, 70, KEYS]) {
     assertEquals(listed.map(({ key }) => Number(key)), delivered < KEYS ? [delivered] : []);
   });
 }
+
+Deno.test("counting the overwrites of a busy key does not displace its other events", () => {
+  const others = Array.from({ length: 99 }, (_, at) => ({ ...EVENT, sequencer: `${at}` }));
+  const all = others.flatMap((event) => [{ ...event, target: COUNTED_TARGET }, event]);
+  assertEquals(eventsOf(withEvents({ data: {} }, all)), [all[0], ...others]);
+});

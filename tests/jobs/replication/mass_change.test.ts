@@ -91,6 +91,14 @@ Deno.test("lifecycle rules, a busy key and temporary objects are no mass change"
   assertEquals(await world.check(), undefined);
 });
 
+Deno.test("overwrites are counted while the target's queue is full", async () => {
+  await using world = await openBucket(30);
+  const replication = JSON.stringify([{ ...world.target, isOverflowed: true }]);
+  await world.store.index.changeBucket(bucket, (old) => ({ ...old, settings: { replication } }));
+  for (let key = 0; key < 30; key++) await world.put(key);
+  assertMatch((await world.check()).message, /^30 objects in photos/);
+});
+
 Deno.test("a restore is no mass change", async () => {
   await using world = await openBucket(30);
   using object = await world.store.open({ bucket, key: "0" });

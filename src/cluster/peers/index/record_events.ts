@@ -5,6 +5,7 @@
 
 import { LIMITS } from "../../../base/limits.ts";
 import type { NewEvent, QueuedEvent } from "../../../store/model.ts";
+import { COUNTED_TARGET } from "../../../store/rules/replication_queue.ts";
 import type { ClusterRecord, Timestamp } from "../records/record.ts";
 import type { Json } from "../../../base/json.ts";
 
@@ -41,7 +42,10 @@ export function newEvents(events: readonly NewEvent[], ballot: Timestamp): Recor
 export function withEvents(record: ClusterRecord, events: readonly RecordEvent[]): ClusterRecord {
   if (events.length === 0 && !hasEvents(record)) return record;
   const { events: _, ...data } = record.data;
-  const kept = events.slice(-LIMITS.eventsOfKeyMax)
+  // A key counts once toward a mass change, so further entries would only displace other events.
+  const counted = events.find(({ target }) => target === COUNTED_TARGET);
+  const kept = events.filter((event) => event.target !== COUNTED_TARGET || event === counted)
+    .slice(-LIMITS.eventsOfKeyMax)
     .map(({ sequencer, target, text }) => [sequencer, target, text]);
   return { ...record, data: { ...data, ...(kept.length > 0 && { events: kept }) } };
 }
