@@ -177,6 +177,26 @@ export const DELETIONS: readonly Break[] = [
     ],
   },
   {
+    row: "A version, an upload or a part",
+    name: "PostgreSQL changes a row that the rule has not seen",
+    file: "cluster/postgres/index/key_writes.ts",
+    change: ["AND revision = $4 AND", "AND $4::bigint IS NOT NULL AND"],
+    caughtBy: [
+      "cluster/postgres/references.test.ts",
+      "a deletion spares a row that another node has replaced since its rule ran",
+    ],
+  },
+  {
+    row: "A bucket's row",
+    name: "PostgreSQL deletes a bucket that has versions",
+    file: "cluster/postgres/index/postgres_buckets.ts",
+    change: ['keys?.["found"] === true', "false"],
+    caughtBy: [
+      "contract/postgres_store.test.ts",
+      "PostgreSQL: a bucket with objects cannot be deleted",
+    ],
+  },
+  {
     row: "Block references",
     name: "forgetting a version removes other versions' references",
     file: "cluster/postgres/references.ts",
@@ -417,6 +437,26 @@ export const DELETIONS: readonly Break[] = [
     ],
   },
   {
+    row: "A bucket during an import",
+    name: "the last pass deletes a bucket that the source still has",
+    file: "cli/import/server_import.ts",
+    change: [" || copy.createdMs === original?.createdMs", ""],
+    caughtBy: [
+      "e2e/remote/running_import.test.ts",
+      "a running server is imported, and the last pass copies what has changed",
+    ],
+  },
+  {
+    row: "An object on a target",
+    name: "a lost file is deleted from its copies",
+    file: "jobs/replication/sync/key_copier.ts",
+    change: ["isGone = isFollowed && isLost", "isGone = isLost"],
+    caughtBy: [
+      "jobs/replication/key_copier.test.ts",
+      "a target without a past follows a deletion, but not the loss of a file",
+    ],
+  },
+  {
     row: "A version on a target that copies deletions",
     name: "a mirror drops a version that no deletion names",
     file: "jobs/replication/mirror/mirror_key.ts",
@@ -437,6 +477,36 @@ export const DELETIONS: readonly Break[] = [
     ],
   },
   {
+    row: "An extra copy",
+    name: "an extra copy is deleted despite objections",
+    file: "jobs/replication/verify/verify_batch.ts",
+    change: [" && objections.every(({ isDoubt }) => isDoubt && isConfirmed)", ""],
+    caughtBy: [
+      "e2e/replication/replication_impatience.test.ts",
+      "--delete-extra waits for the answer to a mass change",
+    ],
+  },
+  {
+    row: "An erased state",
+    name: "an erasure includes content that the server still has",
+    file: "jobs/replication/verify/erase_past.ts",
+    change: [".filter((info) => !ids.has(stateIdOf(info)))", ""],
+    caughtBy: [
+      "e2e/replication/erase_past.test.ts",
+      "erase empties the past of a folder, with versions",
+    ],
+  },
+  {
+    row: "A version that a target retains",
+    name: "an erasure deletes the current version on a versioned target",
+    file: "jobs/remote/erase_versions.ts",
+    change: ["!isMarker && !isLatest", "!isMarker"],
+    caughtBy: [
+      "e2e/replication/erase_past.test.ts",
+      "erase empties the past of a folder, with versions",
+    ],
+  },
+  {
     row: "An interrupted upload to a target",
     name: "chunks that are in use are deleted as abandoned",
     file: "jobs/replication/sync/abandoned_uploads.ts",
@@ -447,6 +517,29 @@ export const DELETIONS: readonly Break[] = [
     ],
   },
   {
+    row: "A marker or a later version in a mirror",
+    name: "a mirror replaces a later version with a damaged one",
+    file: "jobs/replication/mirror/mirror_key.ts",
+    change: ["!await areIntact(source, [gap, ...following])", "false"],
+    caughtBy: [
+      "jobs/replication/mirror_order.test.ts",
+      "a mirror keeps its copy of a later version whose original is damaged",
+    ],
+  },
+  {
+    row: "A bucket in a mirror",
+    name: "the deletion of a bucket removes lost files from its mirror",
+    file: "jobs/replication/mirror/mirror.ts",
+    change: [
+      "return await mirror.deleteBucket(found,",
+      "return await past.remove() ?? await mirror.deleteBucket(found,",
+    ],
+    caughtBy: [
+      "e2e/replication/replication_mirror.test.ts",
+      "a deleted bucket leaves the mirror, unless the mirror has its only copy",
+    ],
+  },
+  {
     row: "A state in a copy's past",
     name: "the past discards content that a kept state needs",
     file: "jobs/replication/past/past_keeper.ts",
@@ -454,6 +547,16 @@ export const DELETIONS: readonly Break[] = [
     caughtBy: [
       "jobs/replication/history_order.test.ts",
       "a record of the past forgets content only after that is deleted",
+    ],
+  },
+  {
+    row: "A deleted bucket's copy",
+    name: "a deleted bucket's only copy expires without an answer",
+    file: "jobs/replication/deleted_buckets.ts",
+    change: ["mayDelete && await confirm(key)", "mayDelete"],
+    caughtBy: [
+      "faults/replication_expiry.test.ts",
+      "a bucket that was deleted while its copy kept no past expires after an answer",
     ],
   },
 ];

@@ -103,6 +103,18 @@ export const ORDERS: readonly Break[] = [
     caughtBy: ["faults/durability/backup.test.ts", "a single server's backup is durable"],
   },
   {
+    name: "an interrupted backup deletes its predecessor before the kept files have moved",
+    file: "cli/commands/backup_directory.ts",
+    change: [
+      "if (await exists(path)) await removeReplaced(path);",
+      "if (await exists(path)) await Deno.remove(old, { recursive: true });",
+    ],
+    caughtBy: [
+      "e2e/restores/kept_files.test.ts",
+      "the next backup finishes an interrupted move of kept files",
+    ],
+  },
+  {
     name: "MinIO's files are deleted before their verification is recorded",
     file: "cli/import/minio/volume_removal.ts",
     change: ['await saveState(folder, { phase: "removing", minioStart });', ""],
@@ -262,6 +274,24 @@ export const ORDERS: readonly Break[] = [
     ],
   },
   {
+    name: "an ordinary copy is replaced before its version is saved",
+    file: "jobs/replication/server/history_destination.ts",
+    change: ["await writer?.prepare(mayDelete);", ""],
+    caughtBy: [
+      "e2e/replication/replication_past.test.ts",
+      "the target copies a version that becomes noncurrent, unless the result differs",
+    ],
+  },
+  {
+    name: "an ordinary copy is deleted before the past has its content",
+    file: "jobs/replication/server/history_destination.ts",
+    change: ["if (deletesCopy) await keep();", ""],
+    caughtBy: [
+      "e2e/replication/replication_past.test.ts",
+      "a moved file has only its old name in the past, also after --delete-extra",
+    ],
+  },
+  {
     name: "a copy gets a token before the server has made it durable",
     file: "jobs/replication/server/history_site.ts",
     change: ["await this.#syncProgress(server);\n      // A full", "// A full"],
@@ -292,6 +322,15 @@ export const ORDERS: readonly Break[] = [
     caughtBy: [
       "faults/replication_expiry.test.ts",
       "a moved file keeps its old name in a copy until the new one has arrived",
+    ],
+  },
+  {
+    name: "a drill starts before its start is stored",
+    file: "jobs/replication/verify/drills.ts",
+    change: ["await changeProof(store, name, () => ({ startedMs: timers.now() }));", ""],
+    caughtBy: [
+      "jobs/replication/drills.test.ts",
+      "a drill that does not finish has stored its start, so that a restart waits",
     ],
   },
   {
@@ -328,6 +367,18 @@ export const ORDERS: readonly Break[] = [
     caughtBy: [
       "standalone/restored_folders.test.ts",
       "a folder never has its name without its access",
+    ],
+  },
+  {
+    name: "a key's new file is placed while its other files remain",
+    file: "standalone/files/tree_writer.ts",
+    change: [
+      "this.#removeOthers(bucket, path, others, change);\n      this.#makeParents",
+      "this.#makeParents",
+    ],
+    caughtBy: [
+      "standalone/deletion_evidence.test.ts",
+      "a key's other files are removed before its new file is placed",
     ],
   },
   {

@@ -22,6 +22,12 @@ export const VERDICTS: readonly Break[] = [
     ],
   },
   {
+    name: "doctor finds no problems despite a bad finding",
+    file: "cli/commands/doctor_command.ts",
+    change: ['state === "bad").length', "false).length"],
+    caughtBy: ["cli/verdicts.test.ts", "doctor fails if one of its findings is bad"],
+  },
+  {
     name: "a node is called safe to stop without an answer to that question",
     file: "cli/commands/nodes_command.ts",
     change: ['isSafe === true ? "safe"', 'isSafe !== false ? "safe"'],
@@ -193,6 +199,36 @@ export const VERDICTS: readonly Break[] = [
     caughtBy: [
       "jobs/maintenance/retire_key.test.ts",
       "a master key stays in use while anything that may need it is left",
+    ],
+  },
+  {
+    name: "a mirror is complete before its first copy has finished",
+    file: "jobs/replication/mirror/mirror_past.ts",
+    change: ["!listIncomplete(path).includes(name)", "true"],
+    caughtBy: [
+      "e2e/replication/replication_mirror.test.ts",
+      "a restore fails if the first copy to the mirror has not finished",
+    ],
+  },
+  {
+    name: "a restore is complete without a check of the manifest",
+    file: "jobs/restore/sources/completeness.ts",
+    change: ["await checkManifest(request, copy, chosen, account);", ""],
+    caughtBy: [
+      "e2e/replication/replication_manifest.test.ts",
+      "a history of release 0.4.0 must agree with the manifest",
+    ],
+  },
+  {
+    name: "an unfinished import is served as complete",
+    file: "server/deployments/unfinished_imports.ts",
+    change: [
+      "!config.acceptsIncompleteImport) {\n    throw new StartError(\n      `${state}: run",
+      "false) {\n    throw new StartError(\n      `${state}: run",
+    ],
+    caughtBy: [
+      "e2e/remote/unfinished_import.test.ts",
+      "a server starts after its interrupted restore has been accepted once",
     ],
   },
   {

@@ -1,6 +1,9 @@
 /** Tests that nothing is reported as safe, finished or sound without its evidence. */
 
 import { assertEquals, assertMatch, assertNotMatch } from "@std/assert";
+import { examine } from "../../src/cli/commands/doctor_command.ts";
+import { loadConfig } from "../../src/server/config/load.ts";
+import { TempDir } from "../support/temp_dir.ts";
 import { runNodesCommand } from "../../src/cli/commands/nodes_command.ts";
 import { NodeRemoval } from "../../src/cluster/postgres/node_removal.ts";
 import { parseConfig } from "../../src/server/config/config.ts";
@@ -53,4 +56,19 @@ Deno.test("the previous secret is not called needless while the users cannot be 
   }
   assertMatch(notices[0], /no longer needed/);
   assertNotMatch(notices[1], /no longer needed/);
+});
+
+Deno.test("doctor fails if one of its findings is bad", async () => {
+  await using temp = await TempDir.make();
+  Deno.writeTextFileSync(`${temp.path}/file`, "");
+  const flags = [
+    `--data-dir=${temp.path}/file`,
+    "--host=127.0.0.1",
+    "--port=0",
+    "--console-port=off",
+  ];
+  const lines = [];
+  const code = await examine(await loadConfig(["doctor", ...flags], {}), (it) => lines.push(it));
+  assertMatch(lines.at(-1), /^\d+ problems? found/);
+  assertEquals(code, 1);
 });
