@@ -74,7 +74,7 @@ async function loadObjects(): Promise<Objects> {
   const read = (path: string) => Deno.readFile(new URL(`../../${path}`, import.meta.url));
   return {
     "README.md": await read("README.md"),
-    "Zo%C3%AB/screen%20shot.png": await read(".github/console.png"),
+    "Zo%C3%AB/screen%20shot.png": await read("src/manual/console.png"),
     "empty": new Uint8Array(),
     "folder/large.bin": new Uint8Array(randomBytes(6_000_000)), // It is hashed by a worker.
   };

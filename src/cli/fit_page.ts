@@ -2,9 +2,9 @@
 
 import { wrap } from "../server/config/help.ts";
 
-/** Removes the comments, and turns each table that is too wide into a list of its rows. */
+/** Removes comments and images, and turns each table that is too wide into a list of its rows. */
 export function fitPage(page: string, columns: number): string {
-  return page.replace(/^<!--.*-->\n+/gm, "").replace(/(?:^\|.*\n)+/gm, (table) => {
+  return page.replace(/^(?:<!--.*-->|!\[.*\))\n+/gm, "").replace(/(?:^\|.*\n)+/gm, (table) => {
     const lines = table.trimEnd().split("\n");
     if (lines.every(({ length }) => length <= columns)) return table;
     const [headings = [], _rule, ...rows] = lines.map(splitCells);

@@ -181,3 +181,11 @@ Deno.test("zs3 minio server --help shows the flags of MinIO that take effect", a
   }
   assertEquals(["--ftp", "--memlimit"].filter((flag) => text.includes(flag)), []);
 });
+
+Deno.test("zs3 help backup first points to the continuous copy", async () => {
+  assertEquals(/zs3 \w+/.exec(await help("help", "backup"))[0], "zs3 replication");
+});
+
+Deno.test("zs3 help prints neither images nor the hidden steps of examples", () => {
+  assertEquals(fitPage("a\n\n![b](b.png)\n\n<!-- run: c -->\n\nd\n", 80), "a\n\nd");
+});

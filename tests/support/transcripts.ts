@@ -1,6 +1,6 @@
 /**
  * Runs the `console` blocks of a page as one shell session, on a machine of its own: a network
- * namespace, the empty working directory /srv, and the disks /mnt/disk1 and /mnt/disk2.
+ * namespace, the empty working directory /srv, and the disks /mnt/disk1 to /mnt/disk3.
  * tests/README.md describes the notation.
  */
 
@@ -17,23 +17,16 @@ const READY = /^zs3 ready /m;
 const VARYING = [
   /\d{4}-\d\d-\d\d[T ][\d:.]+(?:Z|\+00:00)?|\b20\d{6}(?:T\d{6}Z)?|\d{4}-\d\d-\d\d/,
   /\w{3}, \d\d \w{3} \d{4} [\d:]+ GMT/,
+  /10\.0\.0\.\d:9000 +[\da-f]{8}\b/,
   /(?<=zs3 )\d+\.\d+\.\d+\S*/,
   /(?<=Signature=|request-id: |secret key +|recovery key +)[\w-]+/,
   /[\d.]+ (?:seconds?|s|ms|[kMG]B\/s)\b|[\d.]+ [kMG]B(?= (?:of \S+ \w+ )?left)/,
 ].map(({ source }) => source).join("|");
 
-const PRELUDE = `
-ip link set lo up
-mount -t tmpfs -o size=64G,mode=755 disk /srv
-mount -t tmpfs disk /mnt
-for disk in /mnt/disk1 /mnt/disk2; do mkdir $disk && mount -t tmpfs -o size=2T,mode=755 disk $disk; done
-cd /srv
-retry() { for _ in $(seq 300); do "$@" && return; sleep 0.2; done; return 1; }
-stop() { kill $server && wait $server; }
-`;
+const PRELUDE = Deno.readTextFileSync(new URL("transcripts.sh", import.meta.url));
 
 /** Runs the page, and returns it with the real output wherever the shown one does not match. */
-export async function replay(page: string): Promise<string> {
+export async function replay(page: string, environment = {}): Promise<string> {
   await using temp = await TempDir.make();
   const steps = [...page.matchAll(BLOCK)].flatMap(({ 0: block, 1: hidden, index: start }) =>
     hidden !== undefined ? [{ command: hidden }] : Array.from(block.matchAll(COMMAND), (match) => {
@@ -54,7 +47,7 @@ export async function replay(page: string): Promise<string> {
   const shim = `#!/bin/sh\nHOME="${Deno.env.get("HOME")}" exec ${program} "$@"\n`;
   Deno.writeTextFileSync(`${temp.path}/zs3`, shim, { mode: 0o755 });
   // Leaving the namespaces ends the servers.
-  const namespaces = ["--net", "--pid", "--fork", "--kill-child", "--mount-proc"];
+  const namespaces = ["--net", "--ipc", "--pid", "--fork", "--kill-child", "--mount-proc"];
   const { stdout } = await runTool(
     { path: "unshare", version: "" },
     [...namespaces, "bash", "-o", "pipefail", "-c", PRELUDE + script.join("\n")],
@@ -63,6 +56,8 @@ export async function replay(page: string): Promise<string> {
         PATH: `${temp.path}:${Deno.env.get("PATH")}`,
         HOME: temp.path,
         TZ: "UTC",
+        ...environment,
+        REPOSITORY: `${import.meta.dirname}/../..`,
         AWS_EC2_METADATA_DISABLED: "true",
       },
     },
@@ -81,7 +76,8 @@ function asOnTerminal(output: string): string {
   return text && `${text}\n`;
 }
 
-function matches(shown: string, real: string): boolean {
+/** Returns whether the output that a page shows stands for the real one. */
+export function matches(shown: string, real: string): boolean {
   const normalize = (text: string) =>
     text.replace(new RegExp(VARYING, "g"), "*").replace(/ +/g, " ");
   const pattern = normalize(shown).split(/^ ?…\n/m)

@@ -3,12 +3,14 @@
 
 /** Runs the image with the manual's commands, in Docker and with Compose. */
 
-import { assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { openProject, type Project } from "../../support/docker/compose.ts";
 import { type Container, runContainer, type RunOptions } from "../../support/docker/container.ts";
 import { Engine } from "../../support/docker/engine.ts";
 import { buildImage } from "../../support/docker/image.ts";
 import { anonymous, ROOT, s3 } from "../../support/docker/s3.ts";
+import { readManual } from "../../support/manual_text.ts";
+import { matches } from "../../support/transcripts.ts";
 import { until } from "../../support/until.ts";
 
 const readShipped = (name: string) =>
@@ -211,4 +213,37 @@ Deno.test("the image in Docker and Compose", async (t) => {
       await assertHolds(await project.urlOf("n1", 9000));
     });
   }
+});
+
+Deno.test("docker.md serves and mirrors a user's own folder", async () => {
+  await using engine = await Engine.open();
+  if (!engine) return;
+  const image = await buildImage(engine);
+  const page = readManual("docker");
+  const [command, shown] = page.match(/(?<=^```\w+\n).*?(?=^```$)/gms);
+  const { dir } = engine;
+  for (const folder of ["Pictures", "mirror"]) Deno.mkdirSync(`${dir}/${folder}`, { mode: 0o700 });
+  Deno.writeFileSync(`${dir}/Pictures/a.jpg`, new Uint8Array(2_400_000), { mode: 0o600 });
+  for (const path of ["Pictures", "Pictures/a.jpg", "mirror"]) {
+    Deno.chownSync(`${dir}/${path}`, 1000, 1000);
+  }
+  // The daemon may be shared, so the container gets free local ports and an anonymous volume.
+  const flags = /--name zs3 (.*) zs3\n/s.exec(command)[1].replace(/["\\]|zs3-data:/g, "")
+    .replace(/-p \d+/g, "-p 127.0.0.1:").replace(/\$\(id -.\)/g, "1000").replace("$HOME", dir)
+    .split(/\s+/);
+  const volumes = { "/mirror": `${dir}/mirror` };
+  const environment = { ZS3_DISK_ALERT: "100" };
+  await using container = await runContainer(engine, image, { flags, volumes, environment });
+  const status = async () => (await container.exec("zs3", "status")).stdout;
+  await until(async () => /^ +1 object/m.test(await status()), "the indexed folder");
+  const printed = await status();
+  assert(matches(shown, printed), printed);
+
+  const url = `http://${await engine.docker("port", container.name, "9000")}/photos/b.txt`;
+  assertEquals((await s3(engine, "PUT", url, "-d", "b", "-u", "admin:a-long-secret")).status, 200);
+  assertEquals(Deno.statSync(`${dir}/Pictures/b.txt`).uid, 1000);
+  const added = await container.exec(.../^ {4}docker exec zs3 (.*)/m.exec(page)[1].split(" "));
+  assertEquals(added.code, 0, added.stderr);
+  await until(async () => (await status()).includes(": current"), "the mirror");
+  assertEquals(Deno.statSync(`${dir}/mirror/photos/a.jpg`).size, 2_400_000);
 });

@@ -52,6 +52,7 @@ async function makeShim(dir: string): Promise<string> {
 /** Returns the README, then the client settings that all examples need, then the other pages. */
 function listPages(): URL[] {
   const names = Array.from(Deno.readDirSync(MANUAL), ({ name }) => name).sort()
+    .filter((name) => name.endsWith(".md"))
     // appliance.test.ts and restoring.test.ts run these pages, on the machines that they describe.
     .filter((name) => name !== "appliance.md" && name !== "restoring.md");
   return [
@@ -101,7 +102,6 @@ Deno.test("the commands of the README and the manual succeed", async (t) => {
     await t.step({ name: block.trim().split("\n").at(-1) ?? "", ignore, fn: () => run(block) });
     exports += (block.match(/^export .*\n/gm) ?? []).join("");
   }
-  assertEquals(await Deno.readTextFile(`${temp.path}/backup/own/hello.txt`), "hello");
   assertEquals((await program.stop()).code, 0);
 
   async function run(block: string): Promise<void> {

@@ -1,22 +1,53 @@
+// Tags: soak
+
 /** Checks that the commands of the documentation print what their pages show. */
 
 import { readdirSync } from "node:fs";
 import { assertEquals } from "@std/assert";
-import { findTool } from "../../support/clients/tools.ts";
+import { findPostgres, POSTGRES_MISSING } from "../../../scripts/local_postgres.ts";
+import { findTool, skipUnlessRequired } from "../../support/clients/tools.ts";
 import { mayMount } from "../../support/disks/mount.ts";
+import { IS_EXHAUSTIVE } from "../../support/exhaustive.ts";
 import { replay } from "../../support/transcripts.ts";
 
 const SOURCE = new URL("../../../src/", import.meta.url);
-const TOOLS = { aws: "--version", curl: "--version", ip: "-V", openssl: "version" };
+const TOOLS = {
+  aws: "--version",
+  curl: "--version",
+  ip: "-V",
+  mc: "--version",
+  openssl: "version",
+};
+/** Matches the pages that start several servers or mount with FUSE, for which CI has no time. */
+const SLOW = /^<!-- run: .*\b(?:provider|cluster|minio|mountpoint) /m;
+const IS_REWRITING = Deno.env.has("ZS3_TEST_REWRITE");
 const ignore = !await mayMount() ||
   !Object.entries(TOOLS).every(([name, word]) => findTool(name, [word], /./));
 
 for (const path of readdirSync(SOURCE, { recursive: true }).filter((it) => it.endsWith(".md"))) {
   const page = Deno.readTextFileSync(new URL(path, SOURCE));
   if (!page.includes("```console\n")) continue;
-  Deno.test(`src/${path} shows the real output`, { ignore }, async () => {
-    const replayed = await replay(page);
-    if (Deno.env.has("ZS3_TEST_REWRITE")) Deno.writeTextFileSync(new URL(path, SOURCE), replayed);
+  if (SLOW.test(page) && !IS_EXHAUSTIVE && !IS_REWRITING) continue;
+  const programs = findPrograms(page);
+  const options = { ignore: ignore || Object.values(programs).includes(undefined) };
+  Deno.test(`src/${path} shows the real output`, options, async () => {
+    const replayed = await replay(page, programs);
+    if (IS_REWRITING) Deno.writeTextFileSync(new URL(path, SOURCE), replayed);
     else assertEquals(replayed, page, "ZS3_TEST_REWRITE=1 updates the page");
   });
+}
+
+/** Returns the paths of the further programs that the page's commands need, as variables. */
+function findPrograms(page: string): Record<string, string | undefined> {
+  const uses = (word: string) => new RegExp(`^(?:\\$|<!-- run:).* ${word} `, "m").test(page);
+  return {
+    ...uses("rclone") && { RCLONE: findTool("rclone", ["version"])?.path },
+    ...uses("fusermount") && { FUSERMOUNT: findTool("fusermount")?.path },
+    ...uses("minio") && { MINIO: findTool("minio")?.path },
+    ...uses("database") && { POSTGRES: findPostgres() ?? skipUnlessRequired(POSTGRES_MISSING) },
+    ...uses("python3") &&
+      {
+        PYTHON: findTool("python3", ["-c", "import cryptography; print('found')"], /^found/)?.path,
+      },
+  };
 }
