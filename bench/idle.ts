@@ -15,7 +15,7 @@ const MEASUREMENT = "empty server";
 
 export const benchmark: Benchmark = {
   flags: { ...BUILD_FLAGS, servers: ["bare", "zs3", ...PEERS].join(), rounds: 5, idle: 2 },
-  pages: { "README.md": [idleTable] },
+  pages: { "bench/README.md": [idleTable] },
   async measure(run): Promise<void> {
     const idleMs = run.flags.nonNegative("idle") * 1000;
     const servers = await findServers(run);

@@ -10,14 +10,17 @@ import { BUCKET, type Subject } from "./harness/subject.ts";
 import { caption } from "./harness/tables.ts";
 import { takeTurns } from "./harness/turns.ts";
 import { type Load, LOADS } from "./sdk/loads.ts";
-import { floorTable, ratesTable } from "./sdk/tables.ts";
+import { floorTable, headlineTable, ratesTable } from "./sdk/tables.ts";
 
 /** The servers that sync come first. This is also the order of the README's columns. */
 const SERVERS = "zs3,floor,minio,relaxed,versitygw";
 
 export const benchmark: Benchmark = {
   flags: { ...BUILD_FLAGS, only: "", servers: SERVERS, rounds: 5, scale: 1 },
-  pages: { "README.md": [caption, ratesTable], "bench/README.md": [floorTable] },
+  pages: {
+    "README.md": [caption, headlineTable],
+    "bench/README.md": [caption, ratesTable, floorTable],
+  },
   async measure(run): Promise<void> {
     const loads = run.flags.select(LOADS);
     const client = await buildClient(run.dir);

@@ -13,11 +13,11 @@ import { LOADS } from "./loads.ts";
 /**
  * Shows each product's rates and highest peak of memory, and the speed of zs3 relative to MinIO.
  */
-export function ratesTable(results: Results): string {
+export function ratesTable(results: Results, loads = LOADS): string {
   const servers = Object.keys(results.rounds).filter((it) => it !== "floor");
   return markdownTable([
     ["Operations per second", ...servers.map((it) => titleOf(results, it)), "zs3 / MinIO (range)"],
-    ...LOADS.map(({ name, title }) => [
+    ...loads.map(({ name, title }) => [
       title,
       ...servers.map((server) => formatNumber(medianOf(results, server, name, "perSecond"))),
       compareSpeeds(results, name, "zs3", "minio"),
@@ -28,6 +28,11 @@ export function ratesTable(results: Results): string {
       "",
     ],
   ]);
+}
+
+/** Shows only the mixed loads, for the README. */
+export function headlineTable(results: Results): string {
+  return ratesTable(results, LOADS.filter(({ title }) => title.startsWith("Mixed")));
 }
 
 /** Shows which part of the distance to MinIO is the runtime's. */
