@@ -4,6 +4,7 @@ import { assertEquals, assertRejects } from "@std/assert";
 import { ConfiguredSecrets } from "../../../src/api/access/identities/configured_secrets.ts";
 import { SecretCipher } from "../../../src/api/access/identities/secret_cipher.ts";
 import { systemTimers } from "../../../src/base/async/timers.ts";
+import { S3Error } from "../../../src/base/errors.ts";
 import { silentLog } from "../../../src/base/log.ts";
 import { DAY_MS } from "../../../src/base/quantities.ts";
 import { NO_META } from "../../../src/jobs/import/remote_source.ts";
@@ -52,7 +53,7 @@ async function openWorld(settings: object = { keepMs: DAY_MS }) {
       return current.length === 2 && (await store.index.listEventQueues()).length === 0;
     }, "current copies");
   return {
-    ...{ dataDir, mirrors, clock, settle },
+    ...{ store, dataDir, mirrors, clock, settle },
     async fill(length: number) {
       const keys = Array.from({ length }, (_, at) => `trip/${at}`);
       for (const key of keys) {
@@ -136,4 +137,16 @@ Deno.test("a move by hand is no mass change while all mirrors are away", async (
   await world.restart(() => world.mirrors.forEach((it) => Deno.renameSync(it, `${it}-away`)));
   Deno.renameSync(`${world.dataDir}/${bucket}/trip`, `${world.dataDir}/${bucket}/journey`);
   assertEquals([(await world.erase("trip")).refusal, await world.accept(bucket)], [undefined, []]);
+});
+
+Deno.test("a full data disk neither blocks erase nor hides a mass change", async () => {
+  await using world = await openWorld();
+  const keys = await world.fill(30);
+  world.store.put = () => Promise.reject(new S3Error("StorageFull"));
+  await world.remove(keys.slice(0, 15));
+  assertEquals((await world.erase(keys[0])).refusal, undefined);
+  await world.remove(keys.slice(15));
+  await until(async () => (await world.listReported()).includes(30), "the report");
+  delete world.store.put;
+  assertEquals([await world.accept(bucket), await world.listReported()], [[30], []]);
 });

@@ -6,6 +6,7 @@
 import { crc32 } from "node:zlib";
 import type { Background } from "../../../base/async/background.ts";
 import { sleep } from "../../../base/async/timers.ts";
+import { ignoreCodes } from "../../../base/errors.ts";
 import type { QueuedEvent } from "../../../store/model.ts";
 import { COUNTED_QUEUE, parseEntry, queueOf } from "../../../store/rules/replication_queue.ts";
 import { type ReplicationTarget, targetsOf } from "../../../store/rules/replication_targets.ts";
@@ -34,6 +35,8 @@ const SETTLE_MS_MAX = 20_000;
 export class ChangeCounter {
   readonly #options: CounterOptions;
   readonly #counting = new Set<string>();
+  /** The counts that could not be stored, with the ETag of the record that they continue. */
+  readonly #unstored = new Map<string, { counts: ChangeCounts; etag: string | undefined }>();
 
   constructor(options: CounterOptions) {
     this.#options = options;
@@ -101,29 +104,33 @@ export class ChangeCounter {
     if (isMissing) return false;
     const targets = targetsOf(settings);
     if (targets.length === 0) return true;
-    const stored = await findRebuildable<ChangeCounts>(store, COUNTS_PREFIX + bucket);
-    const counts = stored?.value ?? await this.#inherit(bucket, targets);
+    const { value, etag } = await findRebuildable<ChangeCounts>(store, COUNTS_PREFIX + bucket) ??
+      {};
+    const unstored = this.#unstored.get(bucket);
+    const latest = unstored && unstored.etag === etag ? unstored.counts : value;
+    const counts = latest ?? await this.#inherit(bucket, targets);
+    this.#unstored.set(bucket, { counts, etag });
     await holds.read();
     for (const it of counts.found) {
       it.isAccepted ||= !!it.isListed && !holds.has(bucket, it.sinceMs);
     }
-    let known = findMassChange(bucket, counts);
+    let known = unstored ? undefined : findMassChange(bucket, counts);
     const report = async (): Promise<void> => {
       const [hold, last] = [findMassChange(bucket, counts), counts.found.at(-1)];
       if (!hold || !last || hold.problem.message === known?.problem.message) return;
       await holds.report(known = hold, targets.some(({ keepMs }) => keepMs));
       last.isListed = true;
     };
-    const [ids, repeated] = [
-      events.map((it) => crc32(it.sequencer + it.text)),
-      new Set(counts.batch),
-    ];
+    const repeated = new Set(counts.batch);
+    const ids = counts.batch = events.map((it) => crc32(it.sequencer + it.text));
     countChanges(counts, events.filter((_, at) => !repeated.has(ids[at] ?? 0)).map(parseEntry));
     // One batch can extend a mass change and begin the next one.
     await report();
     await detectMassChange(store, bucket, counts, timers.now());
     await report();
-    await writeSystemRecord(store, COUNTS_PREFIX + bucket, { ...counts, batch: ids }, stored?.etag);
+    // A full disk must not block `erase`. Only a failed report leaves the entries in the queue.
+    await writeSystemRecord(store, COUNTS_PREFIX + bucket, counts, etag)
+      .then(() => this.#unstored.delete(bucket), ignoreCodes("StorageFull"));
     return true;
   }
 

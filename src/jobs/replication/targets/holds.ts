@@ -70,6 +70,8 @@ export class Holds {
   readonly #options: HoldsOptions;
   /** Serializes reads and new holds, so that no read drops a hold that is still being stored. */
   readonly #steps = new KeyedQueue();
+  /** The last mass change of each bucket, if it could not be stored. The counter retries it. */
+  readonly #unstored = new Map<string, Hold>();
   #record = NONE;
   #clock: PastClock | undefined;
   #clockAnswer: number | undefined;
@@ -153,8 +155,12 @@ export class Holds {
       const displaced = (old?.displaced ?? 0) + Number(old !== same);
       const reportedMs = holdsPast ? undefined : this.clock.nowMs;
       return { held: [...held.filter((it) => it !== old), { ...change, displaced, reportedMs }] };
+    }).catch((error) => {
+      this.#unstored.set(change.problem.subject, change);
+      throw error;
     });
     await this.read();
+    this.#unstored.delete(change.problem.subject);
   }
 
   /** Returns whether the owner has accepted a removal. If not, holds the problem's bucket. */
@@ -190,12 +196,19 @@ export class Holds {
         accepted: [...accepted],
       };
     });
+    for (const name of this.#unstored.keys()) this.#unstored.delete(bucket ?? name);
     await this.update();
     return [...ended.map(describeHold), ...clock].map(({ message }) => message);
   }
 
   listProblems(lapseMs = HOUR_MS): Problem[] {
-    return [...this.#list(lapseMs).map(describeHold), ...this.#listClockProblems()];
+    const unstored = this.#unstored.values().filter((it) =>
+      !this.has(it.problem.subject, it.sinceMs)
+    );
+    return [
+      ...[...this.#list(lapseMs), ...unstored].map(describeHold),
+      ...this.#listClockProblems(),
+    ];
   }
 
   #listClockProblems(): Problem[] {
