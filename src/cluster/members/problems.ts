@@ -94,8 +94,8 @@ export function findObstacle(
     return `cannot join its cluster yet. ${[...new Set(rejections)].join(". ")}`;
   }
   if (hasNewQuorums) {
-    return "is waiting for every node, because --replicas or --write-quorum has changed, or the " +
-      "cluster was upgraded from a release before 0.6.0. If a node will not return, restore the earlier values and remove that node first";
+    return "is waiting for every node, because --replicas or --write-quorum has changed. " +
+      "If a node will not return, restore the earlier values and remove that node first";
   }
   const unreachable = others.filter(({ isSilent }) => isSilent).map(({ address }) => address);
   const [lost] = unreachable;

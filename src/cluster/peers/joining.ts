@@ -80,11 +80,9 @@ export class Joining {
     return removals.stepOf(contact.id) === "released" && (isEvicted || !isSettled);
   }
 
-  /** Whether the quorums differ from those with which this node last served. */
+  /** Whether the configured quorums differ from those with which this node last served. */
   get hasNewQuorums(): boolean {
-    const { records, terms, membership } = this.#options;
-    const isMinority = 2 * terms.writeQuorum < membership.others().length + 1;
-    if (isMinority && records.getValue(MAJORITIES) === false) return true;
+    const { records, terms } = this.#options;
     const saved = records.getValue(QUORUMS);
     return saved !== undefined && saved !== describeQuorums(terms);
   }
@@ -205,7 +203,9 @@ export class Joining {
   async #adoptQuorums(): Promise<boolean> {
     const { records, terms, membership, sync } = this.#options;
     const quorums = describeQuorums(terms);
-    if (this.hasNewQuorums && !await sync.pullAll(membership.others())) return false;
+    const isMinority = 2 * terms.writeQuorum < membership.others().length + 1;
+    const mustPull = this.hasNewQuorums || (isMinority && records.getValue(MAJORITIES) === false);
+    if (mustPull && !await sync.pullAll(membership.others())) return false;
     if (records.getValue(QUORUMS) !== quorums) await records.setValue(QUORUMS, quorums);
     if (records.getValue(MAJORITIES) === false) await records.setValue(MAJORITIES, true);
     return true;

@@ -104,7 +104,7 @@ export async function reportSelf(parts: NodeParts, isProbe: boolean): Promise<Js
     ...report,
     isScanning,
     placement: blake3Hex(placement.epoch),
-    canDrain: true,
+    canDrain: true, // Release 0.9.0 starts no drain unless all members report this.
     isUnlisted: core.drain.isUnlisted,
     ...describeDrain(parts),
     ...disk,

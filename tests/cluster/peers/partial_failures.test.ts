@@ -238,10 +238,29 @@ Deno.test("upgrade: a write that 0.5.0 left on two of five nodes is not lost", a
   await startMajority();
   await stop(0, 1, 2);
   await startMajority();
-  assertMatch(bench.node(0).obstacle, /is waiting for every node/);
+  assertMatch(bench.node(0).obstacle, /is reachable again or evicted/);
   for (const index of [3, 4]) await bench.start(index);
   await bench.ready();
   await stop(0, 1, 2, 3, 4);
   await startMajority();
   assertEquals(await bench.get(0, "rare"), "value");
 });
+
+for (const remedy of ["removed", "evicted"]) {
+  Deno.test(`upgrade: five peers of 0.5.0 serve once a lost one is ${remedy}`, async () => {
+    await using bench = await NodeBench.open(5, { goneAfterMs: 60_000 });
+    await bench.createBucket(0);
+    await bench.put(0, "key", "value");
+    for (const node of bench.nodes) await bench.drive(node[Symbol.asyncDispose]());
+    for (const { records } of bench.contents) {
+      const { cluster: _, ...released } = records.getValue("cluster.view");
+      await bench.drive(records.setValue("cluster.view", released));
+    }
+    for (const index of [0, 1, 2, 3]) await bench.start(index);
+    await bench.sleep(10_000);
+    const [, name] = /evicted .* run: zs3 nodes remove (\S+)/.exec(bench.node(0).obstacle);
+    if (remedy === "removed") await bench.drive(bench.node(0).remove({ name }));
+    await bench.sleep(remedy === "removed" ? 10_000 : 90_000);
+    assertEquals(await bench.get(0, "key"), "value");
+  });
+}
