@@ -73,21 +73,32 @@ async function requestRemoval<Answer = Removal>(
   }
 }
 
-/** Prints the progress. Returns true when the removal is complete, and false if the node stops. */
-async function awaitDrain(config: Config, { removed }: Removal, print: Print): Promise<boolean> {
+/**
+ * Prints the progress. Returns true when the removal is complete, and false if the node stops.
+ * Throws StartError if it stops while it waits, because a stopped node is removed without waiting
+ * for room or master keys.
+ */
+async function awaitDrain(config: Config, removal: Removal, print: Print): Promise<boolean> {
+  let waitsFor: readonly string[] = [];
   let answeredMs = systemTimers.elapsed();
   let last = { line: "", atMs: -Infinity };
   for (; systemTimers.elapsed() - answeredMs < SILENCE_MS_MAX; await sleep(systemTimers, POLL_MS)) {
-    const progress = await fetchProgress(config, removed);
+    const progress = await fetchProgress(config, removal.removed);
     if (progress === null) continue;
     if (progress.isComplete) return true;
     answeredMs = systemTimers.elapsed();
+    waitsFor = progress.waitsFor;
     const line = describeProgress(progress);
     if (line === undefined || line === last.line || answeredMs - last.atMs < REPORT_MS) continue;
     last = { line, atMs: answeredMs };
     print(oneLine(line));
   }
-  return false;
+  if (waitsFor.length === 0) return false;
+  throw new StartError(
+    `${describeNode(removal)} stopped while it was waiting for ` +
+      `${oneLine(waitsFor.join(", and for "))}. Start it again, unless it is lost for good, and ` +
+      "repeat this command",
+  );
 }
 
 async function fetchProgress(config: Config, id: string): Promise<RemovalProgress | null> {

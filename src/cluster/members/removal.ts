@@ -51,7 +51,7 @@ export interface LossCount {
   readonly isPartial: boolean;
 }
 
-interface NodeSpace {
+export interface NodeSpace {
   readonly isLeaving: boolean;
   readonly usedBytes: number;
   readonly roomBytes: number;
@@ -82,23 +82,36 @@ export function requireRemainingNodes(
   );
 }
 
-/**
- * Throws InvalidRequest if the remaining nodes lack the room for their new copies. Each block has
- * at most one copy on a node, so the room of one large node cannot make up for the others.
- */
+/** Throws InvalidRequest if the remaining nodes lack the room for their new copies. */
 export function requireRoom(nodes: readonly NodeSpace[], replicas: number): void {
+  const shortage = findShortage(nodes, replicas);
+  if (shortage === undefined) return;
+  throw refusal(
+    `${shortage} Keep the node running, and add a node or free some space first. Deleted ` +
+      "objects free their space after --gc-grace.",
+  );
+}
+
+/**
+ * Describes the lack of room on the remaining nodes, if there is one. Each block has at most one
+ * copy on a node, so the room of one large node cannot make up for the others. `dataBytes` is the
+ * size of one copy of all blocks, which `nodes` understate if a stopped node is not among them.
+ */
+export function findShortage(
+  nodes: readonly NodeSpace[],
+  replicas: number,
+  dataBytes = 0,
+): string | undefined {
   const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0);
   const used = nodes.map(({ usedBytes }) => usedBytes);
-  const distinctBytes = Math.max(Math.floor(sum(used) / replicas), ...used);
+  const distinctBytes = Math.max(Math.floor(sum(used) / replicas), dataBytes, ...used);
   const remaining = nodes.filter(({ isLeaving }) => !isLeaving);
   const needed = distinctBytes * Math.min(replicas, remaining.length) -
     sum(remaining.map(({ usedBytes }) => usedBytes));
   const room = sum(remaining.map((it) => Math.min(it.roomBytes, distinctBytes - it.usedBytes)));
-  if (needed <= room) return;
-  throw refusal(
-    `The remaining nodes would have to take ${formatBytes(needed)}, but have room for only ` +
-      `${formatBytes(room)} of it. Add a node or free some space first.`,
-  );
+  if (needed <= room) return undefined;
+  return `The remaining nodes would have to take ${formatBytes(needed)}, but have room for only ` +
+    `${formatBytes(room)} of it.`;
 }
 
 /**
@@ -123,15 +136,15 @@ export function checkLastCopies(
 
 /** Returns the warning of a removal, which also says if another node now has the address. */
 export function joinWarnings(
-  loss: string | undefined,
+  warnings: readonly (string | undefined)[],
   { address }: Contact,
   others: readonly NamedNode[],
 ): string | undefined {
   const successor = others.find((other) => other.address === address && !other.isSilent);
-  if (successor === undefined) return loss;
-  const notice = `This was the earlier node at ${address}. The one that runs there now stays a ` +
-    `member. To remove that one, name its id, ${successor.id.slice(0, 8)}.`;
-  return loss === undefined ? notice : `${loss} ${notice}`;
+  const notice = successor &&
+    `This was the earlier node at ${address}. The one that runs there now stays a ` +
+      `member. To remove that one, name its id, ${successor.id.slice(0, 8)}.`;
+  return [...warnings, notice].filter(Boolean).join(" ") || undefined;
 }
 
 export function drainProblem(address: string, { blocksLeft, waitsFor }: DrainProgress): Problem {

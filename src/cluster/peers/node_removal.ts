@@ -57,10 +57,10 @@ export async function removeNode(
   if (isRepeated && isRunning) return { removed: id, address, isRunning };
   requireMajority(parts, isMember ? [node, ...others] : others);
   if (isMember) await requireDrainable(parts, node, others, request);
-  const loss = isRunning ? undefined : await checkLoss(parts, others, request.mayLoseData);
+  const warnings = isRunning ? [] : await checkLoss(parts, others, request.mayLoseData);
   await membership.remove(id, isMember ? "draining" : "released");
   await Promise.all([gossip.round(), joining.advance()]);
-  const warning = joinWarnings(loss, node, others);
+  const warning = joinWarnings(warnings, node, others);
   return { removed: id, address, isRunning, warning };
 }
 
@@ -133,11 +133,12 @@ async function requireDrainable(
   await core.drain.requireRoom([node, ...running], remaining);
 }
 
+/** Returns the warnings for the removal of a stopped node. Throws InvalidRequest. */
 async function checkLoss(
-  { core, sync, options: { content: { records }, timers } }: NodeParts,
+  { membership, core, sync, options: { content: { records }, timers } }: NodeParts,
   others: readonly Surveyed[],
   mayLoseData: boolean | undefined,
-): Promise<string | undefined> {
+): Promise<(string | undefined)[]> {
   const running = others.filter(({ isSilent }) => !isSilent).map(({ member }) => member);
   // A member that is rejoining serves no records, and has none that the others lack.
   await Promise.all(running.map((member) => succeeds(sync.pullAll([member]))));
@@ -147,7 +148,13 @@ async function checkLoss(
     () => listVersions(records, timers),
   );
   const unreachable = others.filter(({ isSilent }) => isSilent).map(({ address }) => address);
-  return checkLastCopies(counted, unreachable, mayLoseData);
+  const remaining = others.filter(({ id, isSilent }) =>
+    !isSilent && membership.removals.stepOf(id) === undefined
+  );
+  return [
+    checkLastCopies(counted, unreachable, mayLoseData),
+    await core.drain.findRoomWarning(remaining, counted.total),
+  ];
 }
 
 /** Yields the local records of all object versions in batches, without blocking the event loop. */

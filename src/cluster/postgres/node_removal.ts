@@ -86,18 +86,18 @@ export class NodeRemoval {
     const node = findNamed(all, request.name);
     const others = all.filter((other) => other !== node);
     const members = others.filter(({ isRemoved }) => !isRemoved);
+    const remaining = members.filter(({ isSilent }) => !isSilent);
     if (!node.isSilent && !node.isRemoved) {
-      const remaining = members.filter(({ isSilent }) => !isSilent);
       requireRemainingNodes(remaining.length, { replicas, nodesMin: 1 }, request);
       await core.drain.requireRoom(all.filter(({ isSilent }) => !isSilent), remaining);
     }
     const unreachable = members.filter(({ isSilent }) => isSilent).map(({ address }) => address);
-    const loss = node.isSilent
-      ? checkLastCopies(await this.#countLoss(others), unreachable, request.mayLoseData)
-      : undefined;
+    const counted = node.isSilent ? await this.#countLoss(others) : undefined;
+    const loss = counted && checkLastCopies(counted, unreachable, request.mayLoseData);
+    const shortage = counted && await core.drain.findRoomWarning(remaining, counted.total);
     await registry.remove(node.id);
     await notifyNodes();
-    const warning = joinWarnings(loss, node, members);
+    const warning = joinWarnings([loss, shortage], node, members);
     return { removed: node.id, address: node.address, isRunning: !node.isSilent, warning };
   }
 

@@ -12,55 +12,32 @@ import { ChildOutput, scriptOptions } from "../../support/programs/child.ts";
 import { programCommand, spawnProgram } from "../../support/programs/program.ts";
 import { LAST_RELEASE } from "../../support/releases/last_release.ts";
 import { findRelease } from "../../support/releases/releases.ts";
+import { until } from "../../support/until.ts";
 
 const MiB = 2 ** 20;
 const isMountable = await mayMount();
 const keyOf = (n) => `key-${n}:${new Uint8Array(32).fill(n).toBase64()}`;
 
 for (const kind of IS_EXHAUSTIVE ? ["peers", "PostgreSQL"] : ["peers"]) {
-  const urls = kind === "peers" ? [] : [await openTestDatabase(), await openTestDatabase()];
+  const urls = kind === "peers"
+    ? []
+    : [await openTestDatabase(), await openTestDatabase(), await openTestDatabase()];
   const ignore = urls.includes(undefined);
+  const mounts = { ignore: ignore || !isMountable };
 
-  Deno.test(`${kind}: a removal without room is refused, and a drain leaves room for uploads`, {
-    ignore: ignore || !isMountable,
-  }, async () => {
-    await using group = await StockedGroup.create(urls[0]);
-    await using mounted = new AsyncDisposableStack();
-    const disks = [];
-    for (const index of [0, 1, 2, 3]) {
-      await Deno.mkdir(group.dataDir(index));
-      const words = ["-t", "tmpfs", "-o", "size=96m", "zs3-test"];
-      disks.push(mounted.use(await Mount.at(group.dataDir(index), words)));
-      await group.start(index);
-      mounted.defer(() => group.nodes[index] && group.stop(index, "SIGKILL"));
-    }
-    const resize = (size) => Promise.all(disks.map((disk) => disk.remount(`size=${size}`)));
-    await group.put(90, MiB);
-    const { stdout } = await group.run(0, "status");
-    assertEquals(stdout.match(/settled .* [5-8]\d\.\d MB used +\S+ MB left/g)?.length, 4, stdout);
+  Deno.test(
+    `${kind}: a removal without room is refused, and a drain leaves room for uploads`,
+    mounts,
+    () => drainWithoutRoom(urls[0], false),
+  );
 
-    const refusal = await group.run(0, "nodes", "remove", group.address(3), "--force");
-    assertEquals(refusal.code, 1);
-    assertMatch(refusal.stderr, /would have to take [5-8]\d\.\d MB, but have room for only \S+ MB/);
-    assertEquals((await group.status(0)).nodes.filter(({ state }) => state !== "settled"), []);
-
-    await resize("160m");
-    const command = spawnProgram(["nodes", "remove", group.address(3), `--port=${group.port}`]);
-    const output = new ChildOutput(command, /is handing its data over/);
-    await output.ready;
-    await resize("96m");
-    await group.untilProblem(0, /left to hand over(.*reserved for uploads){3}/);
-    for (const index of [0, 1, 2]) {
-      const health = await fetch(`http://${group.address(index)}/_zs3/health`);
-      assertEquals(health.status, 200, await health.text());
-    }
-    await group.put(2, MiB);
-
-    await resize("160m");
-    await Promise.all([command.status, output.ended]);
-    assertMatch(output.stdout, /can be switched off\n$/);
-    assertEquals([0, 1, 2].map((index) => group.blocks(index).length), [92, 92, 92]);
-  });
+  if (IS_EXHAUSTIVE) {
+    Deno.test(
+      `${kind}: a node stops during a paused drain`,
+      mounts,
+      () => drainWithoutRoom(urls[2], true),
+    );
+  }
 
   Deno.test(`${kind}: a node stays while it has the last copy of a needed master key`, {
     ignore: ignore || Deno.build.os !== "linux",
@@ -133,4 +110,56 @@ async function removeOnTerminal(group, index, answer, ...flags) {
   const [{ code }] = await Promise.all([child.status, output.ended]);
   await input.close();
   return { code, stdout: output.stdout };
+}
+
+async function drainWithoutRoom(url, isInterrupted) {
+  await using group = await StockedGroup.create(url);
+  await using mounted = new AsyncDisposableStack();
+  const disks = [];
+  for (const index of [0, 1, 2, 3]) {
+    await Deno.mkdir(group.dataDir(index));
+    const words = ["-t", "tmpfs", "-o", "size=96m", "zs3-test"];
+    disks.push(mounted.use(await Mount.at(group.dataDir(index), words)));
+    await group.start(index);
+    mounted.defer(() => group.nodes[index] && group.stop(index, "SIGKILL"));
+  }
+  const resize = (size) => Promise.all(disks.map((disk) => disk.remount(`size=${size}`)));
+  await group.put(90, MiB);
+  const { stdout } = await group.run(0, "status");
+  assertEquals(stdout.match(/active .* [5-8]\d\.\d MB used +\S+ MB left/g)?.length, 4, stdout);
+
+  const refusal = await group.run(0, "nodes", "remove", group.address(3), "--force");
+  assertEquals(refusal.code, 1);
+  assertMatch(refusal.stderr, /would have to take [5-8]\d\.\d MB, but have room for only \S+ MB/);
+  assertEquals((await group.status(0)).nodes.filter(({ state }) => state !== "settled"), []);
+
+  await resize("160m");
+  const command = spawnProgram(["nodes", "remove", group.address(3), `--port=${group.port}`]);
+  const output = new ChildOutput(command, /is handing its data over/);
+  await output.ready;
+  await resize("96m");
+  await group.untilProblem(0, /left to hand over(.*reserved for uploads){3}/);
+  for (const index of [0, 1, 2]) {
+    const health = await fetch(`http://${group.address(index)}/_zs3/health`);
+    assertEquals(health.status, 200, await health.text());
+  }
+  await group.put(2, MiB);
+
+  if (isInterrupted) {
+    // A stopped node can be removed without room, but only on request and with a warning.
+    await until(() => /reserved for uploads/.test(output.stdout), () => output.stdout);
+    await group.stop(3, "SIGKILL");
+    const [{ code }] = await Promise.all([command.status, output.ended]);
+    assertEquals(code, 1);
+    assertMatch(output.stderr, /stopped while it was waiting for .*reserved for uploads/);
+    const remove = () => group.run(0, "nodes", "remove", group.address(3));
+    assertMatch((await remove()).stdout, /was removed.*\n! .*room for only .* Uploads stop/);
+    await resize("160m");
+    assertMatch((await remove()).stdout, /has been re-replicated\n$/);
+    return;
+  }
+  await resize("160m");
+  await Promise.all([command.status, output.ended]);
+  assertMatch(output.stdout, /can be switched off\n$/);
+  assertEquals([0, 1, 2].map((index) => group.blocks(index).length), [92, 92, 92]);
 }

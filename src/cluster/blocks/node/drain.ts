@@ -14,7 +14,12 @@ import type { MemberKey } from "../../members/member.ts";
 import type { Peers } from "../../members/peers.ts";
 import { listLastKeys } from "../../members/peer_keys.ts";
 import type { QuorumTerms } from "../../members/quorum_terms.ts";
-import { type DrainProgress, requireRoom } from "../../members/removal.ts";
+import {
+  type DrainProgress,
+  findShortage,
+  type NodeSpace,
+  requireRoom,
+} from "../../members/removal.ts";
 import { ignoreUnavailable, succeeds } from "../../members/unavailable.ts";
 import type { BlockStore } from "../block.ts";
 import type { BlockExchange } from "../exchange/block_exchange.ts";
@@ -40,6 +45,8 @@ export interface DrainOptions {
 
 /** Returns how many of the blocks the cluster still needs from this node. */
 export type CountNeeded = (hashes: readonly string[]) => Promise<number>;
+
+type MemberList = readonly { readonly member: MemberKey }[];
 
 /** The state of one pass over this node's blocks. */
 interface Pass {
@@ -112,18 +119,23 @@ export class Drain {
     this.#nextPassMs = 2 * timers.elapsed() - startMs;
   }
 
-  /** See `requireRoom`. Checks nothing if a node does not report its space, as in 0.9.0. */
-  async requireRoom<Node extends { readonly member: MemberKey }>(
-    running: readonly Node[],
-    remaining: readonly Node[],
-  ): Promise<void> {
-    const { exchange, terms } = this.#options;
-    const spaces = await Promise.all(running.map(async (node) => {
-      const { usedBytes, roomBytes } = (await exchange.probe(node.member))?.data ?? {};
-      if (typeof usedBytes !== "number" || typeof roomBytes !== "number") return undefined;
-      return { usedBytes, roomBytes, isLeaving: !remaining.includes(node) };
-    }));
-    if (spaces.every((space) => space !== undefined)) requireRoom(spaces, terms.replicas);
+  /** Throws InvalidRequest if the `remaining` members lack the room for the data of the others. */
+  async requireRoom(running: MemberList, remaining: MemberList): Promise<void> {
+    requireRoom(await this.#fetchSpaces(running, remaining), this.#options.terms.replicas);
+  }
+
+  /**
+   * Returns a warning if the repair after the loss of a node will fill the `remaining` members. The
+   * size of the cluster's `blockCount` blocks is estimated from this node's blocks.
+   */
+  async findRoomWarning(remaining: MemberList, blockCount: number): Promise<string | undefined> {
+    const { blocks, terms } = this.#options;
+    const stats = blocks.stats();
+    const dataBytes = Math.floor(blockCount * stats.bytes / Math.max(1, stats.blocks));
+    const spaces = await this.#fetchSpaces(remaining, remaining);
+    const shortage = findShortage(spaces, terms.replicas, dataBytes);
+    return shortage &&
+      `${shortage} Uploads stop when they are full, so add a node or free some space now.`;
   }
 
   /** Implements `CountNeeded` for a former member. Throws ServiceUnavailable. */
@@ -133,6 +145,17 @@ export class Drain {
     const referenced = [...await references.find(hashes)];
     const pass: Pass = { left: 0, isFinal: true, unreachable: new Set() };
     return (await this.#findShort(referenced, pass)).size;
+  }
+
+  /** Returns an empty list if any node does not report its space, as in 0.9.0. */
+  async #fetchSpaces(running: MemberList, remaining: MemberList): Promise<NodeSpace[]> {
+    const { exchange } = this.#options;
+    const spaces = await Promise.all(running.map(async (node) => {
+      const { usedBytes, roomBytes } = (await exchange.probe(node.member))?.data ?? {};
+      if (typeof usedBytes !== "number" || typeof roomBytes !== "number") return undefined;
+      return { usedBytes, roomBytes, isLeaving: !remaining.includes(node) };
+    }));
+    return spaces.every((space) => space !== undefined) ? spaces : [];
   }
 
   /** Returns the number of blocks that are left, or undefined if the node is stopping. */
