@@ -23,6 +23,9 @@ const VARYING = [
   /[\d.]+ (?:seconds?|s|ms|[kMG]B\/s)\b|[\d.]+ [kMG]B(?= (?:of \S+ \w+ )?left)/,
 ].map(({ source }) => source).join("|");
 
+/** The remark that `zs3 status` adds when its totals come from its cache. */
+const COUNT_AGE = /, counted \d+ \w+ ago/g;
+
 const PRELUDE = Deno.readTextFileSync(new URL("transcripts.sh", import.meta.url));
 
 /** Runs the page, and returns it with the real output wherever the shown one does not match. */
@@ -79,7 +82,7 @@ function asOnTerminal(output: string): string {
 /** Returns whether the output that a page shows stands for the real one. */
 export function matches(shown: string, real: string): boolean {
   const normalize = (text: string) =>
-    text.replace(new RegExp(VARYING, "g"), "*").replace(/ +/g, " ");
+    text.replace(COUNT_AGE, "").replace(new RegExp(VARYING, "g"), "*").replace(/ +/g, " ");
   const pattern = normalize(shown).split(/^ ?…\n/m)
     .map((lines) => lines.split("…").map(RegExp.escape).join(".*")).join("(?:.*\n)*");
   return new RegExp(`^${pattern}$`).test(normalize(real));
