@@ -416,12 +416,13 @@ export class FileReconciler implements Disposable {
     const isReturned = change.isReturned(bucket, key, stat);
     // This lookup must precede the first write.
     const isDisguised = !isReturned && this.#isDisguised(change, bucket, key, stat.size);
-    const version = this.#applyRule(change, { bucket, key }, stat, facts?.modified);
     const old = change.findObject(bucket, key);
     // A file that is only being hashed has arrived when it was discovered.
     const arrivedMs = old?.etag === null && describesFile(old, stat)
       ? findArrival(old.meta)
       : this.#context.objectClock.now();
+    // The queue entry must not be older than the arrival, or the object would never count as sent.
+    const version = this.#applyRule(change, { bucket, key }, stat, facts?.modified);
     if (isReturned) {
       change.restoreObject(bucket, key, version);
       const row = change.findObject(bucket, key);

@@ -58,7 +58,7 @@ export class ObjectStatuses {
 }
 
 function statusOf(
-  { key, meta, modifiedMs }: ObjectInfo,
+  { key, meta, modifiedMs, arrivedMs = modifiedMs }: ObjectInfo,
   target: ReplicationTarget,
   progress: Progress | undefined,
 ): ObjectStatus {
@@ -66,6 +66,6 @@ function statusOf(
   if (meta.encryption?.kind === "customer" && !holdsVersions(target)) return "FAILED";
   if (progress === undefined) return "PENDING";
   if (progress.failures.some((failure) => failure.key === key)) return "FAILED";
-  const isSent = isProgressComplete(target, progress) && modifiedMs <= progress.syncedMs;
+  const isSent = isProgressComplete(target, progress) && arrivedMs <= progress.syncedMs;
   return isSent ? "COMPLETED" : "PENDING";
 }
