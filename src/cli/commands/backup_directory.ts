@@ -92,7 +92,7 @@ export async function finishBackup(
 
 async function removeReplaced(path: string): Promise<void> {
   await moveKept(diskFiles, oldOf(path), path);
-  await Deno.remove(oldOf(path), { recursive: true });
+  await removeUnfinished(oldOf(path));
 }
 
 /**
@@ -126,8 +126,9 @@ async function absolute(to: string): Promise<string> {
 /** Recovers from a run that was interrupted while it replaced the previous backup. */
 async function finishReplacing(path: string): Promise<void> {
   const old = oldOf(path);
-  if (readMark(old) === undefined) return;
-  if (await exists(path)) await removeReplaced(path);
+  if (readMark(old) === undefined) {
+    if (readMark(path) !== undefined) await removeUnfinished(old);
+  } else if (await exists(path)) await removeReplaced(path);
   else await Deno.rename(old, path);
 }
 
@@ -160,13 +161,19 @@ export async function isUnusedBackup(path: string): Promise<boolean> {
   return now?.size === size && isSameTime && !await exists(`${path}/.index/${name}-wal`);
 }
 
-/** Removes the staging directory of a failed backup. */
+/** Removes a failed or replaced backup. Its marker goes last, so that the next run can continue. */
 export async function removeUnfinished(partial: string): Promise<void> {
   if (!await exists(partial)) return;
   const isMarked = await exists(`${partial}/${UNFINISHED}`) || readMark(partial) !== undefined;
   // A full disk may have had room for the directory, but not for its marker.
   if (!isMarked && !await isEmpty(partial).catch(() => false)) {
     throw new StartError(`${partial} exists and is not an unfinished backup: move it away`);
+  }
+  // The target of a symbolic link is not zs3's to delete.
+  if ((await Deno.lstat(partial)).isSymlink) return await Deno.remove(partial);
+  if (readMark(partial)) await Deno.rename(`${partial}/${MARK}`, `${partial}/${UNFINISHED}`);
+  for (const { name } of await Array.fromAsync(Deno.readDir(partial))) {
+    if (name !== UNFINISHED) await Deno.remove(`${partial}/${name}`, { recursive: true });
   }
   await Deno.remove(partial, { recursive: true });
 }

@@ -131,6 +131,25 @@ Deno.test("the next backup finishes an interrupted move of kept files", async ()
   assertEquals([world.kept(), existsSync(`${world.to}.old`)], [["a", "b", "c"], false]);
 });
 
+Deno.test("the next backup finishes an interrupted removal of the earlier one", async () => {
+  await using world = await open();
+  await world.put("b");
+  await keepOne(world);
+  const [{ remove }, old] = [Deno, `${world.to}.old`];
+  Deno.remove = async (path, options) => {
+    if (!String(path).startsWith(old)) return await remove(path, options);
+    await remove(`${old}/.index`, { recursive: true });
+    throw new Error("interrupted");
+  };
+  await assertRejects(world.backUp, Error, "interrupted").finally(() => Deno.remove = remove);
+  await world.backUp();
+  assertEquals([world.kept(), existsSync(old)], [["a"], false]);
+
+  Deno.mkdirSync(`${old}/foreign`, { recursive: true });
+  await assertRejects(world.backUp, Error, "backup.old exists and is not an unfinished backup");
+  assert(existsSync(`${old}/foreign`));
+});
+
 Deno.test("kept files are synced in their new place before the old backup goes", async () => {
   await using world = await open();
   const [{ sync }, synced] = [diskFiles, [] as string[]];
