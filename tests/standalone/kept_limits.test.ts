@@ -54,6 +54,8 @@ Deno.test("nightly dumps do not displace the rest of an unfinished copy", () => 
 
 Deno.test("garbage in place of all files leaves the good ones on another disk", () => {
   assertEquals(remaining(100, "another", (night) => night ? { bad: 30 } : { good: 30 }), ["good"]);
+  const files = (night: number) => ({ [night ? "bad" : "good"]: 45, [`dump${night}`]: 0.1 });
+  assertEquals(remaining(100, "another", files)[0], "good", "more than half of the free space");
 });
 
 Deno.test("a clean-up of the server's disk makes room for uploads", () => {
