@@ -253,7 +253,11 @@ plan_folder() {
   dir=${value%:readonly}
   option=${value#"$dir"}
   if [ -n "$option" ]; then access=-r; else access=-w; fi
-  check_access "$dir" "$access"
+  if is_given_by_restore "$dir"; then
+    check_mounted "$(realpath "$dir")"
+  else
+    check_access "$dir" "$access"
+  fi
   expose "$dir" "$access"
   entry="$bucket:dir=$(printf %s "$dir" | sed 's/%/%25/g; s/,/%2C/g; s/:/%3A/g; s/ $/%20/')$option"
   case ",$buckets," in
@@ -261,6 +265,12 @@ plan_folder() {
     *",$bucket"[:,]*) fail "the bucket $bucket already has other settings. Edit $settings." 2 ;;
     *) buckets="${buckets:+$buckets,}$entry" ;;
   esac
+}
+
+# A restore gives root's empty folders to the user.
+is_given_by_restore() {
+  [ -n "$restore" ] && [ -d "$1" ] && [ "$(stat -Lc %u "$1")" = 0 ] &&
+    [ -z "$(find "$1/." -mindepth 1 -maxdepth 1 ! -name lost+found)" ]
 }
 
 plan_mirror() {
@@ -396,36 +406,10 @@ restore_server() {
   env -u ZS3_ACCESS_KEY -u ZS3_SECRET_KEY -u ZS3_INDEX \
     "$bin/zs3" restore --all --yes --from="$restore" --data-dir=/var/lib/zs3 </dev/null ||
     is_complete=false
-  # These variables would override a configuration file.
-  if [ -z "$(read_setting ZS3_CONFIG)" ]; then
-    adopt_folders
-    adopt_master_keys
-  fi
+  # The variable would override a configuration file.
+  if [ -z "$(read_setting ZS3_CONFIG)" ]; then adopt_master_keys; fi
   $is_complete ||
     fail "the restore is incomplete. Run this again to resume, or without --restore to start anyway."
-}
-
-# Serves the folders that the restore has filled because the copy names them.
-adopt_folders() {
-  [ -e "$data/.index/folders.json" ] || return 0
-  grep -Eo '"[^"]+":\{"path":"([^"\\]|\\.)*","isReadOnly":[a-z]+' "$data/.index/folders.json" |
-    sed 's/^"//; s/":{"path":"/=/; s/","isReadOnly":true$/:readonly/; s/","isReadOnly":false$//' \
-      >"$work/restored"
-  folders=''
-  buckets=$(read_setting ZS3_BUCKETS | tr -d ' ')
-  while IFS= read -r folder; do
-    case ",$buckets" in *",${folder%%=*}:"*) ;; *) set_option --folder "$folder" ;; esac
-  done <"$work/restored"
-  [ -n "$folders" ] || return 0
-  if [ -z "$user" ]; then
-    user=$(stat -c %U "$data")
-    case $user in root | UNKNOWN)
-      fail "the restored folders need a user. Give them and $data to one with chown -R, and run \
-this again with --user." 2 ;;
-    esac
-  fi
-  plan_folders
-  install_folders
 }
 
 # Unlike a single server, a node does not read the key file in its data directory.

@@ -62,17 +62,27 @@ export async function restoreInto(transfer: Transfer, bucket: string | undefined
   return code;
 }
 
-/** Prints the plan, and asks on a terminal before a folder goes into the data directory. */
+/**
+ * Prints the plan, and asks unless the settings place every folder. `--yes` does not confirm a path
+ * that only the copy names: a compromised server could have named any directory of this machine.
+ */
 function planSuccessor(given: Config, lost: LostServer, { print }: ImportRun): Successor {
-  const { config, lines, isDisplaced } = placeFolders(given, lost);
+  const { config, lines, isDisplaced, proposed } = placeFolders(given, lost);
   const owner = chooseOwner(config, lost.user);
   for (const line of lines) print(oneLine(line));
   if (Deno.uid() === 0 && (owner !== undefined || lost.user?.uid !== 0) && !config.cluster) {
     const former = lost.user ? `ran as ${nameOf(lost.user)}` : "did not record its user";
     print(oneLine(`the server ${former}, and the files will belong to ${nameOf(owner)}`));
   }
-  const asks = isDisplaced && !config.isConfirmed && !config.isDryRun;
-  if (asks && !confirm("Restore into the data directory?")) {
+  if (config.isDryRun) return { config, owner };
+  if (config.isConfirmed && proposed.length > 0) {
+    throw new StartError(oneLine(
+      "nothing was changed, because --yes does not confirm a path that only the copy names: " +
+        `add ${proposed.join()} to --buckets, or pass --folder=BUCKET=DIR to the install script`,
+    ));
+  }
+  const asks = !config.isConfirmed && (isDisplaced || proposed.length > 0);
+  if (asks && !confirm("Restore into these directories?")) {
     throw new StartError("nothing was changed");
   }
   return { config, owner };

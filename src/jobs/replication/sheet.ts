@@ -1,6 +1,6 @@
 /**
  * Writes the recovery sheet of an encrypted copy. The sheet may be years old when it is used, so the
- * restore takes the folders and their owner from the copy.
+ * restore learns of later folders from the copy.
  */
 
 import { invalidArgument } from "../../base/errors.ts";
@@ -8,6 +8,7 @@ import { quoteForShell } from "../../base/shell.ts";
 import { VERSION } from "../../base/version.ts";
 import { formatRecoveryKey } from "../remote/seal/recovery_key.ts";
 import { describeSetup } from "./format/server_setup.ts";
+import { describeFolderFlag } from "./targets/lost_state.ts";
 import type { EncryptedCopy } from "./targets/server_target_store.ts";
 import type { SiteContext } from "./targets/site.ts";
 
@@ -34,8 +35,14 @@ export async function describeSheet(context: SheetContext, copy: EncryptedCopy):
   const { url, region } = copy.server;
   const [key, source] = [formatRecoveryKey(copy.key), quoteForShell(url)];
   const setup = mirroring && describeSetup(mirroring.dataDir);
-  const folders = (await store.listBuckets())
-    .flatMap(({ name }) => store.index.tree?.findServedFolder(name)?.path ?? []);
+  const buckets = await store.listBuckets();
+  const folders = buckets.flatMap(({ name }) => {
+    const folder = store.index.tree?.findServedFolder(name);
+    return folder === undefined ? [] : { ...folder, name };
+  });
+  const folderOptions = folders.map(({ name, path, isReadOnly }) =>
+    ` --folder=${quoteForShell(`${name}=${path}${isReadOnly ? ":readonly" : ""}`)}`
+  ).join("");
   const place = setup ? `--data-dir=${quoteForShell(setup.dataDir)}` : "--distributed";
   const flags = region === undefined ? place : `${place} --remote-region=${quoteForShell(region)}`;
   const user = setup?.user?.name;
@@ -56,19 +63,19 @@ export async function describeSheet(context: SheetContext, copy: EncryptedCopy):
     ),
     ...folders.length === 0 ? [] : step(
       "Create the server's user, mount the new disks, and create the served folders:",
-      `mkdir -p ${folders.map(quoteForShell).join(" ")}`,
+      `mkdir -p ${folders.map(({ path }) => quoteForShell(path)).join(" ")}`,
     ),
     ...usesDatabase ? START_NODES : [],
     ...step(
       "Restore the server. The output ends with the command that starts it:",
-      withKey(`zs3 restore --all --from=${source} ${flags}`),
+      withKey(`zs3 restore --all --from=${source} ${flags}${describeFolderFlag(store, buckets)}`),
     ),
     ...Deno.build.os !== "linux" ? [] : step(
       "For a systemd service, run zs3's install script as root instead. It also starts the server:",
       withKey(
         `${setup ? "" : "ZS3_DISTRIBUTED=true "}sh install.sh --systemd --restore=${source}`,
       ) +
-        (user === undefined ? "" : ` --user=${quoteForShell(user)}`),
+        (user === undefined ? "" : ` --user=${quoteForShell(user)}`) + folderOptions,
     ),
     "To recover the files without zs3, download the copy into the directory COPY with any S3 client,",
     "and run this script from zs3's source code. src/manual/formats.md specifies the format.",

@@ -132,7 +132,7 @@ export function withFillableFolders(config: Config): Config {
 
 /**
  * Records `:readonly` again once the store has opened its folders for filling. A repeated restore
- * and the install script take the folders from that record.
+ * takes the folders from that record.
  */
 export async function recordReadOnly({ dataDir, buckets }: Config): Promise<void> {
   const folders = new Map(new BucketPlaces(diskFiles, dataDir).folders);

@@ -18,6 +18,8 @@ export interface Placement {
   readonly lines: readonly string[];
   /** Whether a folder goes into the data directory, although the operator has not asked for that. */
   readonly isDisplaced: boolean;
+  /** The folders that only the copy names, as entries of `--buckets`. They need confirmation. */
+  readonly proposed: readonly string[];
 }
 
 const ADVICE = "to restore a folder onto its own disk, first create it there, or name another " +
@@ -37,12 +39,16 @@ export function placeFolders(config: Config, lost: LostServer): Placement {
     if (specs.get(name)?.folder === undefined) place(name, folder);
   }
   const lines: string[] = [];
+  const proposed: string[] = [];
   let isDisplaced = false;
   for (const [name, former] of lost.folders) {
     const inside = `${dataDir}/${name}`;
     const isOpen = mayPlace && !specs.has(name) && diskFiles.stat(inside) === undefined;
     const obstacle = isOpen ? findObstacle(name, former, dataDir === lost.dataDir) : undefined;
-    if (isOpen && obstacle === undefined) place(name, former);
+    if (isOpen && obstacle === undefined) {
+      place(name, former);
+      proposed.push(formatFolderEntry(name, former));
+    }
     const path = config.cluster ? "the cluster" : specs.get(name)?.folder?.path ?? inside;
     const where = path === former.path ? "there" : `into ${path}`;
     const reason = obstacle === undefined ? "" : `, because that folder ${obstacle}`;
@@ -50,7 +56,7 @@ export function placeFolders(config: Config, lost: LostServer): Placement {
     isDisplaced ||= obstacle !== undefined;
   }
   if (isDisplaced) lines.push(ADVICE);
-  return { config: { ...config, buckets: [...specs.values()] }, lines, isDisplaced };
+  return { config: { ...config, buckets: [...specs.values()] }, lines, isDisplaced, proposed };
 }
 
 /**

@@ -205,7 +205,14 @@ async function followSheet(world: World, sheet: string): Promise<string> {
     (world.createsLateFolder ? `mkdir -p ${MUSIC}\n` : "");
   const commandOf = (name: string) =>
     lines.find((it) => new RegExp(`^(ZS3_\\S+ )*${name} `).test(it));
-  if (by === "script") return await world.shell(setUp + commandOf("sh install.sh"));
+  if (by === "script") {
+    const install = setUp + commandOf("sh install.sh");
+    if (kind !== "single" || !world.createsLateFolder) return await world.shell(install);
+    // A directory that only the copy names is neither filled nor given away.
+    await assertRejects(() => world.shell(install), Error, `add music:dir=${MUSIC}:readonly to`);
+    assertEquals(await world.shell(`find ${MUSIC} -printf %u`), "root");
+    return await world.shell(`${install} --folder=music=${MUSIC}:readonly`);
+  }
 
   const restore = `set -e; ${setUp}${commandOf("zs3 restore")}`;
   if (kind === "postgres") await world.start(by, setUp + /zs3 --distributed/.exec(sheet)[0]);

@@ -175,6 +175,9 @@ Deno.test("the sheet alone restores the server", async ({ step }) => {
     for (const name of ["data", "family"]) Deno.removeSync(`${dir}/${name}`, { recursive: true });
     Deno.mkdirSync(`${dir}/family`);
     world.secret = "another secret key";
+    const unnamed = `${command.replaceAll("'", "").replace(/ --buckets.*/, "")} --yes`;
+    await expect(unnamed, 1, /only the copy names: add family:dir=/, { ZS3_RECOVERY_KEY: key });
+    assertEquals([...Deno.readDirSync(`${dir}/family`)], []);
     await expect(`${command.replaceAll("'", "")} --yes`, 0, /no problems/, {
       ZS3_RECOVERY_KEY: key,
     });

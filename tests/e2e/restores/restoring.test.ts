@@ -155,7 +155,7 @@ Deno.test("each kind of loss is restored as the manual says", {
       await server.stop("SIGKILL");
       replaceDisk(dataDir);
       if (isFirst) {
-        const refusal = await zs3(`restore --all --yes --from=${from} --data-dir=${dataDir}2`, 1);
+        const refusal = await zs3(`restore --all --yes --from=${from} --data-dir=${dataDir}`, 1);
         assertStringIncludes(refusal, `add photos:dir=${photos} to --buckets`);
       }
       assertMatch(await zs3(command), /4 objects already present: no problems/);

@@ -205,7 +205,7 @@ async function adviseRestore({ store, mirroring }: AdviceContext, url: string): 
 }
 
 /** Returns the flag that serves the same folders again, after a space, or else "". */
-function describeFolderFlag(store: Store<unknown>, buckets: readonly BucketInfo[]): string {
+export function describeFolderFlag(store: Store<unknown>, buckets: readonly BucketInfo[]): string {
   const folders = buckets.flatMap(({ name }) => {
     const folder = store.index.tree?.findServedFolder(name);
     return folder ? formatFolderEntry(name, folder) : [];
