@@ -11,7 +11,7 @@ import { withPatience } from "../../jobs/remote/patience.ts";
 import { recordDetachment } from "../../jobs/replication/targets/removed_targets.ts";
 import { describeCompleteness } from "../../jobs/restore/plan/restore_contract.ts";
 import type { Config } from "../../server/config/config.ts";
-import type { LostServer } from "../../server/recovery/destination.ts";
+import { isSuccession, type LostServer } from "../../server/recovery/destination.ts";
 import { placeFolders } from "../../server/recovery/place_folders.ts";
 import { kindOf } from "../../server/recovery/restore.ts";
 import { chooseOwner, giveDirectories, giveRecords } from "../../server/recovery/restored_owner.ts";
@@ -54,7 +54,8 @@ export async function restoreInto(transfer: Transfer, bucket: string | undefined
     if (opened) describeKeyFile(config).forEach((line) => run.print(line));
     return totals;
   });
-  if (opened === undefined || config.command !== "restore") return code;
+  // A trial ends with its verdict, which scheduled jobs read from the last line.
+  if (opened === undefined || !isSuccession(config)) return code;
   for (const line of describeStart(successor.config, successor.owner)) {
     if (config.check.isJson) log.notice(oneLine(line));
     else transfer.print(oneLine(line));

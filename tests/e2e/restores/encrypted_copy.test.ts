@@ -165,6 +165,11 @@ Deno.test("the sheet alone restores the server", async ({ step }) => {
     }
   });
 
+  await step("a trial ends with its verdict", async () => {
+    const line = `restore --all --detached --from=${world.url} --data-dir=${dir}/trial`;
+    await expect(line, 0, /no problems.*\n?$/, { ZS3_RECOVERY_KEY: key });
+  });
+
   await step("plain files are restored without the server's master key", async () => {
     const line = `restore family/secret --from=${world.url} --to=${dir}/files`;
     await expect(line, 0, /no problems/, { ZS3_RECOVERY_KEY: key });
