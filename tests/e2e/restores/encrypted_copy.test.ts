@@ -307,7 +307,8 @@ for (const kind of ["generated", "configured"]) {
       await world.server.settle();
     };
     const restore = async (flags: string[]) => {
-      const line = `restore --all --yes --from=${world.url} --data-dir=${dir}/data`;
+      const line = `restore --all --yes --from=${world.url} --data-dir=${dir}/data ` +
+        `--buckets=family:dir=${dir}/family`;
       await expect([line, ...flags].join(" "), 0, /no problems/, WITH_KEY);
       await world.start("data", flags);
       for (const key of ["a", "b"]) {
