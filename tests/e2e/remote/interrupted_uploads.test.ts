@@ -13,8 +13,8 @@ const VIDEO = patternBytes(34 * MiB);
 const KINDS: LineCopy[] = ["plain", "encrypted", ...IS_EXHAUSTIVE ? ["single-bucket"] : []];
 
 /** Refuses the last part or chunk, which has 2 MiB, and then takes the line down. */
-async function interrupt(kind: LineCopy, bytes = VIDEO) {
-  const world = await openLineWorld(kind);
+async function interrupt(kind: LineCopy, bytes = VIDEO, hasVersions = false) {
+  const world = await openLineWorld(kind, hasVersions);
   const { line } = world;
   line.conditions.faultOf = ({ size }) => Math.round(size / MiB) === 2 ? "SlowDown" : undefined;
   await world.write("video", bytes);
@@ -97,3 +97,17 @@ for (const kind of KINDS) {
     }
   });
 }
+
+Deno.test("erase deletes the discarded chunks that a versioned target retains", async () => {
+  await using world = await interrupt("encrypted", VIDEO.subarray(0, 18 * MiB), true);
+  const has = async (listing: string, name: RegExp) =>
+    name.test((await world.direct.must("GET", `/copy?${listing}`)).text);
+  await world.stop();
+  Deno.removeSync(`${world.folder}/video`);
+  await finish(world);
+  await until(async () => !await has("list-type=2", /\/(versions|uploads)\//), "the deletion");
+  await world.zs3("replication erase photos/vid --yes");
+  assert(await has("versions", /\/versions\//));
+  await world.zs3("replication erase photos/video --yes");
+  assert(!await has("versions", /\/versions\//));
+});

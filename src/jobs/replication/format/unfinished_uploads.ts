@@ -15,7 +15,7 @@ import {
   tryDeleteBytes,
 } from "./reserved_objects.ts";
 
-const UPLOADS = "uploads/";
+export const UPLOADS = "uploads/";
 /** The number of records that one sweep may read without being able to delete them. */
 const REMAINING_MAX = 8;
 

@@ -224,7 +224,7 @@ async function eraseUploads(erasure: Erasure): Promise<void> {
   if (open === undefined || s3 === undefined) return;
   const { uploads = [] } = (await open.wake())?.progress ??
     await loadProgress(open.store, open.bucket, open.target);
-  const all = await listPartial(uploads, storage);
+  const all = isSealed(storage) ? await listPartial(uploads, storage, s3.versions, path) : uploads;
   using keys = new ScratchSet();
   // The first check avoids waiting for the running upload of an existing file.
   for (const it of all) {

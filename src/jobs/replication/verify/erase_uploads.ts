@@ -6,16 +6,22 @@ import { readRecorded } from "../format/history_writer.ts";
 import { recordedIdOf } from "../format/key_history.ts";
 import { listUploads } from "../format/unfinished_uploads.ts";
 import type { PastStorage } from "../past/past_storage.ts";
+import type { RemotePast } from "../server/remote_past.ts";
 import { discardUpload, findUse, isResumable } from "../sync/abandoned_uploads.ts";
 import type { OpenTarget } from "../targets/destination.ts";
+import { listHiddenUploads } from "./erase_sealed.ts";
 
-/** Adds the uploads that only the target has recorded, such as those of a lost server. */
+/** Adds the uploads that only an encrypted copy has recorded, such as those of a lost server. */
 export async function listPartial(
   known: readonly PartialUpload[],
-  storage: PastStorage | undefined,
+  storage: RemotePast,
+  versions: VersionEraser,
+  prefix: string,
 ): Promise<PartialUpload[]> {
   const all = new Map(known.map((upload) => [upload.id, upload]));
-  for await (const upload of storage?.folder?.isSealed ? listUploads(storage.folder) : []) {
+  const recorded = await Array.fromAsync(listUploads(storage.folder));
+  const hidden = await Array.fromAsync(listHiddenUploads(storage, versions, prefix));
+  for (const upload of [...recorded, ...hidden]) {
     all.getOrInsert(upload.id, { ...upload, kind: "chunks", modifiedMs: 0 });
   }
   return [...all.values()];
