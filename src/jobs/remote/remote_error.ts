@@ -76,9 +76,9 @@ export function isTargetFull(error: unknown): boolean {
 
 /** Works like `isTargetFull`, for the message of an error that a progress has stored. */
 export function isFullReason(reason = ""): boolean {
-  return /disk is full|no space|StorageFull|InsufficientStorage|status 507|quota|storage cap/i.test(
-    reason,
-  );
+  // The message may contain a key or a URL, so the word "quota" alone proves nothing.
+  return /disk is full|no space|StorageFull|InsufficientStorage|status 507/i.test(reason) ||
+    /responded with \w*Quota|quota ?exceeded/i.test(reason) || FULL_MESSAGE.test(reason);
 }
 
 export function isBucketLocked(error: unknown): boolean {

@@ -248,7 +248,7 @@ async function findAlias(folder: string, key: string): Promise<string | undefine
 
 /**
  * Returns the copies in the order of their use, with those last that lack unknown changes. Only the
- * last copy on S3 gets `patience`, because the next copy takes over from any other.
+ * last working copy on S3 gets `patience`, because the next copy takes over from any other.
  */
 export async function listCopies(
   server: RunningServer,
@@ -261,11 +261,14 @@ export async function listCopies(
   const reports = await server.replication.report(bucket);
   const [current, behind]: [Copy[], Copy[]] = [[], []];
   const targets = chooseTargets(info, targetId);
+  const reportOf = (target: ReplicationTarget) => reports.find(({ id }) => id === target.id);
+  const awaited = targets.findLast((it) => !kindOf(it).isLocal && reportOf(it)?.state !== "down") ??
+    targets.at(-1);
   for (const target of targets) {
-    const report = reports.find(({ id }) => id === target.id);
+    const report = reportOf(target);
     const unsent = await findUnsentChanges(server.store, { bucket, target, report }, path, atMs);
     const sentMs = unsent.keys.values().reduce((ms, it) => Math.min(ms, it.firstMs - 1), askedMs);
-    const waiting = target === targets.at(-1) && { patience };
+    const waiting = target === awaited && { patience };
     const copy = copyOf({ server, info, target, sentMs, ...waiting }, request);
     (unsent.hasOthers ? behind : current).push({ ...copy, unsent });
   }

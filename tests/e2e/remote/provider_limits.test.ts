@@ -3,9 +3,11 @@
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { KiB } from "../../../src/base/limits.ts";
+import { isFullReason } from "../../../src/jobs/remote/remote_error.ts";
 import { parseConfig } from "../../../src/server/config/config.ts";
 import { restoreFiles } from "../../../src/server/recovery/restore.ts";
 import { patternBytes } from "../../support/bytes.ts";
+import { HomeLine } from "../../support/copies/home_line.ts";
 import { openLineWorld } from "../../support/copies/line_world.ts";
 import { errorReply } from "../../support/copies/provider_quirks.ts";
 import { IS_EXHAUSTIVE } from "../../support/exhaustive.ts";
@@ -167,4 +169,31 @@ Deno.test("the archived chunks of an encrypted copy are named, and not sent agai
   }
   await world.settle();
   assertEquals(uploads, 0);
+});
+
+Deno.test("a restore waits for a busy copy if the other one is down", async () => {
+  await using world = await openLineWorld("single-bucket");
+  await using second = new HomeLine(world.provider.url);
+  await world.direct.must("PUT", "/second");
+  await world.write("photo", PHOTO);
+  await world.add();
+  await world.zs3(`replication add photos --to=${second.url}/second`);
+  await world.settle();
+  second.conditions.isDown = true;
+  second.disconnect();
+  await world.write("later", PHOTO);
+  await world.untilStatus(({ replication }) => replication.some(({ state }) => state === "down"));
+  Deno.removeSync(`${world.folder}/photo`);
+  let refusals = 5;
+  world.line.conditions.faultOf = ({ method, url: { pathname, search } }) =>
+    method === "GET" && pathname + search === "/copy/photo" && refusals-- > 0
+      ? "SlowDown"
+      : undefined;
+  assertMatch(await world.zs3("restore photos/photo --yes"), WAITING);
+  assertEquals(Deno.readFileSync(`${world.folder}/photo`), PHOTO);
+});
+
+Deno.test("a name in an error message does not make the target count as full", () => {
+  assert(!isFullReason("quotations/1.pdf has not been copied: AccessDenied"));
+  assert(isFullReason("https://s3.example.com responded with XMinioAdminBucketQuotaExceeded"));
 });
