@@ -25,6 +25,7 @@ import { admits, type DailyWindow } from "./daily_window.ts";
 
 const LIFECYCLE_BATCH = 32; // the deletions between two checks that the rules are unchanged
 const LIFECYCLE_CONCURRENCY = 4;
+const FAILURES_MAX = 32; // the failed removals that end a run, as they must during an outage
 /** The longest time for which an unchanged bucket is skipped because nothing in it can be due. */
 const LOOKAHEAD_DAYS = 7;
 const SHARED_RUN_KEYS_MIN = 10_000; // A run over fewer keys is cheap enough to repeat.
@@ -57,6 +58,8 @@ interface BucketRun {
   readonly count: (rule: string) => void;
   /** The number of expired objects that were kept until they are replicated. */
   held: number;
+  /** The errors of failed removals. The run continues, and throws the first one at its end. */
+  readonly errors: unknown[];
   listedKeys: number;
   /** Whether anything will be due within `LOOKAHEAD_DAYS`. */
   isDueSoon: boolean;
@@ -103,13 +106,15 @@ export class Lifecycle {
     const counts = new Map<string, number>();
     const count = (rule: string) => counts.set(rule, (counts.get(rule) ?? 0) + 1);
     const totals = { held: 0, listedKeys: 0, isDueSoon: false };
-    const run = { bucket: name, rules, text, signal, count, ...totals };
+    const run: BucketRun = { bucket: name, rules, text, signal, count, errors: [], ...totals };
     try {
       for (const prefix of isDue ? listRulePrefixes(rules) : []) {
         if (!signal.aborted) await this.#removeVersions(run, prefix);
       }
-      if (isDue && run.held === 0 && !signal.aborted) await this.#saveRun(run, start);
+      const isComplete = run.held === 0 && run.errors.length === 0 && !signal.aborted;
+      if (isDue && isComplete) await this.#saveRun(run, start);
       await this.#abortUploads(run);
+      if (run.errors.length > 0) throw run.errors[0];
     } finally {
       if (run.held > 0) log.notice(`lifecycle: ${run.held} kept in ${name} until replicated`);
       for (const [rule, number] of counts) {
@@ -165,7 +170,11 @@ export class Lifecycle {
       while (hashed.length > 0 && !run.signal.aborted) {
         await this.#requireUnchangedRules(run);
         await eachLimited(hashed.splice(0, LIFECYCLE_BATCH), LIFECYCLE_CONCURRENCY, async (one) => {
-          if (await this.#remove(run, one, check)) run.count(one.rule);
+          try {
+            if (await this.#remove(run, one, check)) run.count(one.rule);
+          } catch (error) {
+            if (run.errors.push(error) >= FAILURES_MAX || run.signal.aborted) throw error;
+          }
         });
       }
     };

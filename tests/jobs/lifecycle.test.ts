@@ -1,6 +1,6 @@
 /** Tests lifecycle rules against clients that make changes between evaluation and removal. */
 
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals, assertRejects } from "@std/assert";
 import { S3Error } from "../../src/base/errors.ts";
 import { Lifecycle } from "../../src/jobs/lifecycle.ts";
 import type { LifecycleRule } from "../../src/store/rules/lifecycle.ts";
@@ -120,4 +120,18 @@ Deno.test("lifecycle: an object that replaces an expired one during a run is kep
   await put(store, "k", "old");
   await runWith(() => put(store, "k", "new"));
   assertEquals(await isThere("k"), true);
+});
+
+Deno.test("lifecycle: a failed deletion blocks no other key, but an outage ends the run", async () => {
+  const { store, run, isThere } = await setUp(AFTER_A_DAY);
+  const keys = Array.from({ length: 50 }, (_, index) => `${index}`);
+  for (const key of keys) await put(store, key, "x");
+  let failures = 0;
+  const refuse = () => (failures++, Promise.reject(new Error("refused")));
+  await assertRejects(() => run(() => ({ delete: refuse })), Error, "refused");
+  assert(failures < keys.length);
+  const refuseFirst = (target, ...rest) =>
+    target.key === "0" ? refuse() : store.delete(target, ...rest);
+  await assertRejects(() => run(() => ({ delete: refuseFirst })), Error, "refused");
+  for (const key of keys) assertEquals(await isThere(key), key === "0");
 });
