@@ -720,4 +720,16 @@ export const FSYNCS: readonly Break[] = [
       "a part that a worker receives is durable too",
     ],
   },
+  {
+    name: "the inline bytes that a node sets aside are not synced",
+    file: "cluster/blocks/blobs/write_aside.ts",
+    change: ["await diskFiles.sync(each)", ""],
+    caughtBy: ["faults/durability/node.test.ts", "damaged inline bytes are durable"],
+  },
+  {
+    name: "the name of a block that is set aside is not synced",
+    file: "cluster/blocks/disks/block_files.ts",
+    change: ["await this.#files.sync(each)", ""],
+    caughtBy: ["faults/durability/node.test.ts", "a damaged block is copied aside"],
+  },
 ];

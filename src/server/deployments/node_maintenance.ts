@@ -13,6 +13,7 @@ import type { Config } from "../config/config.ts";
 import { hasOnlyBlocks } from "./data_dir.ts";
 import { StartError } from "../../base/start_error.ts";
 import type { BlockBlob } from "../../cluster/blocks/blobs/block_blobs.ts";
+import { writeAside } from "../../cluster/blocks/blobs/write_aside.ts";
 import type { BlockExchange } from "../../cluster/blocks/exchange/block_exchange.ts";
 import { createLostBlockTracer } from "../../cluster/blocks/node/object_search.ts";
 import { succeeds } from "../../cluster/members/unavailable.ts";
@@ -79,7 +80,7 @@ export function nodeIntegrity(
     },
     traceLostBlocks: createLostBlockTracer(store, exchange.lost, damaged),
     async keepAside({ blob: { inline } }, aside) {
-      if (inline !== undefined) await Deno.writeFile(aside(), inline);
+      if (inline !== undefined) await writeAside(aside(), inline);
     },
   };
 }

@@ -1,6 +1,8 @@
 /** Tests that the files of a cluster node are durable when their writers return. */
 
 import { assert, assertEquals } from "@std/assert";
+import { repairInline } from "../../../src/cluster/peers/maintenance/inline_repair.ts";
+import { nodeIntegrity } from "../../../src/server/deployments/node_maintenance.ts";
 import { systemRandom } from "../../../src/base/async/clock.ts";
 import { RunMarks } from "../../../src/cluster/peers/membership/marks.ts";
 import { systemTimers } from "../../../src/base/async/timers.ts";
@@ -80,6 +82,7 @@ Deno.test("a damaged block is copied aside before it is dropped", async () => {
   assertEquals(await content.blocks.read(hash), undefined);
   const aside = `${disk.path}/.damaged/${hash}.blob`;
   assertEquals([Deno.readTextFileSync(aside), disk.synced.includes(aside)], ["bad", true]);
+  assert(disk.hasDurableName(aside));
 });
 
 Deno.test("a node shows its mark only when that is stored", async () => {
@@ -90,4 +93,31 @@ Deno.test("a node shows its mark only when that is stored", async () => {
   stored.resolve();
   await advancing;
   assertEquals(shown(), 1);
+});
+
+Deno.test("damaged inline bytes are durable before a repair replaces them", async () => {
+  await using disk = await DurableView.make();
+  const folder = `${disk.path}/.damaged/bucket`;
+  Deno.mkdirSync(folder, { recursive: true });
+  const data = {
+    size: 3,
+    etag: "5289df737df57326fcdd22597afb1fac",
+    time: 1,
+    meta: "{}",
+  };
+  const own = {
+    kind: "object",
+    bucket: "bucket",
+    key: "a",
+    data,
+    patches: {},
+    inline: BYTES.toReversed(),
+  };
+  const records = { find: () => own, scan: () => [], rewriteInline: () => disk.assertDurable() };
+  const copies = { records, fetchCopies: () => [{ inline: BYTES }] };
+  assert(await repairInline(copies, { ...own, modifiedMs: 1 }, () => `${folder}/a`));
+  const integrity = nodeIntegrity({ node: { exchange: {} }, dataDir: disk.path });
+  await integrity.keepAside({ blob: own }, () => `${folder}/b`);
+  disk.assertDurable();
+  for (const name of "ab") assertEquals(Deno.readFileSync(`${folder}/${name}`), own.inline);
 });

@@ -168,6 +168,9 @@ export class BlockFiles {
       const path = `${folder}/${hash}.blob`;
       await this.#files.discard(path);
       await this.#queued.linkOrCopy(this.#path(hash), path);
+      if (this.#isStrict) {
+        for (const each of [folder, this.#dataDir]) await this.#files.sync(each);
+      }
     } catch {
       // Replacing the block matters more than preserving its damaged bytes.
     }

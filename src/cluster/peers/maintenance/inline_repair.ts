@@ -2,6 +2,7 @@
 
 import type { KeyAddress, ObjectInfo } from "../../../store/object_store.ts";
 import { isInlineDamaged } from "../../blocks/blobs/inline_hash.ts";
+import { writeAside } from "../../blocks/blobs/write_aside.ts";
 import { objectInfo } from "../index/object_record.ts";
 import type { RecordStore } from "../records/content_store.ts";
 import type { DiskRecords } from "../records/disk_records.ts";
@@ -75,7 +76,7 @@ export async function repairInline(
     }
     for await (const { inline } of fetchCopies(own)) {
       if (inline === undefined || findInlineDamage({ ...own, inline }) !== undefined) continue;
-      await Deno.writeFile(aside(), own.inline);
+      await writeAside(aside(), own.inline);
       await records.rewriteInline(own, inline);
       usedPeer = true;
       break;
