@@ -426,4 +426,178 @@ export const ORDERS: readonly Break[] = [
       "the system bucket is the last to lose its mark of a rebuilt catalog",
     ],
   },
+  {
+    name: "inline bytes are repaired before they are set aside",
+    file: "cluster/peers/maintenance/inline_repair.ts",
+    change: ["await writeAside(", "await records.rewriteInline(own, inline); await writeAside("],
+    caughtBy: ["faults/durability/node.test.ts", "damaged inline bytes are durable"],
+  },
+  {
+    name: "the file of a superseded write is deleted before its successor is durable",
+    file: "standalone/journal/journal.ts",
+    change: [
+      "this.#entries.add(entry);\n    });",
+      "this.#entries.add(entry); this.#options.tree.temps.discardInBackground(entry.obsoleteTemps); });",
+    ],
+    caughtBy: ["faults/durability/file_store.test.ts", "the file of a superseded write stays"],
+  },
+  {
+    name: "a directory changes its owner before its entries",
+    file: "cli/run_as.ts",
+    change: [
+      "for (const { name } of",
+      "lchownSync(folder, user.uid, user.gid); for (const { name } of",
+    ],
+    caughtBy: ["cli/run_as.test.ts", "an interrupted change of owner"],
+  },
+  {
+    name: "changes leave their queue before they are counted",
+    file: "jobs/replication/sync/change_counter.ts",
+    change: [
+      "if (losses.length > 0 &&",
+      "await store.index.removeEvents(handled); if (losses.length > 0 &&",
+    ],
+    caughtBy: ["jobs/replication/mass_change.test.ts", "changes leave their queue only after"],
+  },
+  {
+    name: "changes leave their queue although their hold was not stored",
+    file: "jobs/replication/sync/change_counter.ts",
+    change: ["({ keepMs }) => keepMs));", "({ keepMs }) => keepMs)).catch(() => {});"],
+    caughtBy: ["jobs/replication/mass_change.test.ts", "changes leave their queue only after"],
+  },
+  {
+    name: "changes leave their queue although their counts were not stored",
+    file: "jobs/replication/sync/change_counter.ts",
+    change: ['ignoreCodes("StorageFull")', "() => {}"],
+    caughtBy: ["jobs/replication/mass_change.test.ts", "changes leave their queue only after"],
+  },
+  {
+    name: "the last chunk is sent before the content is verified",
+    file: "jobs/replication/format/send_chunks.ts",
+    change: [
+      "filled += piece.length;",
+      "filled += piece.length; if (total === size) yield [index, buffer];",
+    ],
+    caughtBy: ["jobs/replication/send_chunks.test.ts", "the last chunk waits"],
+  },
+  {
+    name: "a chunk is recorded although it has not arrived",
+    file: "jobs/replication/format/send_chunks.ts",
+    change: ["index < earlier.count);", "index < earlier.count).catch(() => {});"],
+    caughtBy: ["jobs/replication/send_chunks.test.ts", "chunks are resumed only if"],
+  },
+  {
+    name: "a failed upload is cleaned up while its requests still run",
+    file: "jobs/remote/overlapped.ts",
+    change: ["await Promise.allSettled(running);", ""],
+    caughtBy: ["jobs/replication/send_chunks.test.ts", "a failed upload waits"],
+  },
+  {
+    name: "earlier histories are erased although their chunks remain",
+    file: "jobs/replication/verify/erase_sealed.ts",
+    change: ["isPreserved ||= (await", "isPreserved = (await"],
+    caughtBy: ["jobs/replication/history_order.test.ts", "an erasure keeps the earlier histories"],
+  },
+  {
+    name: "earlier histories are erased before their chunks",
+    file: "jobs/replication/verify/erase_sealed.ts",
+    change: [
+      "for (const chunk of",
+      "await versions.erase(root, name, { isNeeded: !!present }); for (const chunk of",
+    ],
+    caughtBy: ["jobs/replication/history_order.test.ts", "an erasure keeps the earlier histories"],
+  },
+  {
+    name: "a full target loses a history before its content",
+    file: "jobs/replication/verify/erase_full.ts",
+    change: [
+      "await listSaved(storage, key))",
+      "await listSaved(storage, key).finally(() => storage.folder?.delete(key)))",
+    ],
+    caughtBy: ["jobs/replication/history_order.test.ts", "a full target loses a history only"],
+  },
+  {
+    name: "parts are sent before their upload is stored",
+    file: "jobs/remote/upload_parts.ts",
+    change: ["await uploads?.save();", ""],
+    caughtBy: [
+      "jobs/replication/upload_order.test.ts",
+      "an upload is stored before its first part",
+    ],
+  },
+  {
+    name: "a part is recorded before it has arrived",
+    file: "jobs/remote/upload_parts.ts",
+    change: ["const etag = copied", 'partial.etags[index] = ""; const etag = copied'],
+    caughtBy: [
+      "jobs/replication/upload_order.test.ts",
+      "an upload is stored before its first part",
+    ],
+  },
+  {
+    name: "an upload is forgotten before it is completed",
+    file: "jobs/remote/upload_parts.ts",
+    change: ["await upload.complete(", "uploads?.remove(partial.id); await upload.complete("],
+    caughtBy: ["jobs/replication/upload_order.test.ts", "an upload is forgotten only after"],
+  },
+  {
+    name: "a failed upload is forgotten before it is aborted",
+    file: "jobs/remote/upload_parts.ts",
+    change: ["await upload.abort(", "uploads?.remove(partial.id); await upload.abort("],
+    caughtBy: ["jobs/replication/upload_order.test.ts", "an upload is forgotten only after"],
+  },
+  {
+    name: "an abandoned upload is forgotten before it is deleted",
+    file: "jobs/replication/sync/abandoned_uploads.ts",
+    change: ["const isDeleted =", "uploads.remove(upload.id); const isDeleted ="],
+    caughtBy: ["jobs/replication/upload_order.test.ts", "an upload is forgotten only after"],
+  },
+  {
+    name: "a deleted bucket's records are removed before their manifest",
+    file: "jobs/replication/deleted_buckets.ts",
+    change: ["await storage.delete(PAST_MANIFEST);", ""],
+    caughtBy: ["jobs/replication/expiry_order.test.ts", "a deleted bucket's horizon and manifest"],
+  },
+  {
+    name: "a deleted bucket's states expire before its horizon is stored",
+    file: "jobs/replication/deleted_buckets.ts",
+    change: ["horizonMs > (record.horizonMs ?? 0)", "false"],
+    caughtBy: ["jobs/replication/expiry_order.test.ts", "a deleted bucket's horizon and manifest"],
+  },
+  {
+    name: "a target is replaced before its recovery key is retained",
+    file: "jobs/replication/targets/server_target_store.ts",
+    change: ["server.id === id && key !== recoveryKey", "false"],
+    caughtBy: ["jobs/replication/former_keys.test.ts", "a target changes only after"],
+  },
+  {
+    name: "a target is removed before its recovery key is retained",
+    file: "jobs/replication/targets/server_target_store.ts",
+    change: ["id === idOfName(name ?? id)", "false"],
+    caughtBy: ["jobs/replication/former_keys.test.ts", "a target changes only after"],
+  },
+  {
+    name: "a declared target is dropped before its recovery key is retained",
+    file: "jobs/replication/targets/server_target_store.ts",
+    change: ["!isWanted(server)", "false"],
+    caughtBy: ["jobs/replication/former_keys.test.ts", "a target changes only after"],
+  },
+  {
+    name: "an erasure starts before the queued changes are counted",
+    file: "jobs/replication/verify/extra_guard.ts",
+    change: ["await counter.settle(bucket)", "true"],
+    caughtBy: ["e2e/replication/mass_changes.test.ts", "erasing trip/29 waits until"],
+  },
+  {
+    name: "states expire before the horizon is stored",
+    file: "jobs/replication/sync/past_upkeep.ts",
+    change: ["await this.#writeRecord(storage).catch(() => past.hasNewCoverage = true);", ""],
+    caughtBy: ["jobs/replication/expiry_order.test.ts", "an expiry first stores its horizon"],
+  },
+  {
+    name: "states expire before their changes are counted",
+    file: "jobs/replication/sync/past_upkeep.ts",
+    change: ["[target, COUNTED_QUEUE]", "[target]"],
+    caughtBy: ["jobs/replication/expiry_order.test.ts", "an expiry first stores its horizon"],
+  },
 ];

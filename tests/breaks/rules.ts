@@ -234,4 +234,10 @@ export const RULES: readonly Break[] = [
     change: ["!isEnabled || expiration === undefined || !m", "expiration === undefined || !m"],
     caughtBy: ["store/rules/lifecycle.test.ts", "no action of a disabled rule is ever due"],
   },
+  {
+    name: "one failed deletion ends a lifecycle run",
+    file: "jobs/lifecycle.ts",
+    change: [">= FAILURES_MAX", ">= 1"],
+    caughtBy: ["jobs/lifecycle.test.ts", "a failed deletion blocks no other key"],
+  },
 ];

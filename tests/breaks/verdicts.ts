@@ -240,4 +240,136 @@ export const VERDICTS: readonly Break[] = [
       "the previous secret is not called needless while the users cannot be decrypted",
     ],
   },
+  {
+    name: "a lifecycle run succeeds despite a failed deletion",
+    file: "jobs/lifecycle.ts",
+    change: ["throw run.errors[0]", ""],
+    caughtBy: ["jobs/lifecycle.test.ts", "a failed deletion blocks no other key"],
+  },
+  {
+    name: "a drain ends although the node has the last copy of a master key",
+    file: "cluster/blocks/node/drain.ts",
+    change: ["left === 0 && waitsFor.length > 0", "false"],
+    caughtBy: ["cluster/blocks/drain_count.test.ts", "a drain does not end while an object needs"],
+  },
+  {
+    name: "an upload counts as erased although its deletion was refused",
+    file: "jobs/replication/verify/erase_uploads.ts",
+    change: ["upload)) return false;", "upload)) return true;"],
+    caughtBy: ["jobs/replication/history_order.test.ts", "an interrupted upload is erased only"],
+  },
+  {
+    name: "an upload counts as erased although the target retains its versions",
+    file: "jobs/replication/verify/erase_uploads.ts",
+    change: [".isPreserved) return false;", ".isPreserved) continue;"],
+    caughtBy: ["jobs/replication/history_order.test.ts", "an interrupted upload is erased only"],
+  },
+  {
+    name: "a removal succeeds although the node stopped while it waited",
+    file: "cli/commands/remove_node.ts",
+    change: ["waitsFor = progress.waitsFor;", ""],
+    caughtBy: ["cli/verdicts.test.ts", "a removal fails if the node stops"],
+  },
+  {
+    name: "an erasure succeeds although a full target keeps replaced content",
+    file: "jobs/replication/verify/erase_full.ts",
+    change: ["copied && copied.id !== stateIdOf(present.info)", "false"],
+    caughtBy: ["e2e/remote/full_erase.test.ts", "erase fails while a full encrypted copy"],
+  },
+  {
+    name: "a resumed upload accepts chunks of other content",
+    file: "jobs/replication/format/send_chunks.ts",
+    change: ["count === earlier.count && digest !== earlier.digest", "false"],
+    caughtBy: ["jobs/replication/send_chunks.test.ts", "chunks are resumed only if"],
+  },
+  {
+    name: "a restore succeeds although its manifest is gone",
+    file: "jobs/restore/sources/completeness.ts",
+    change: ["mayHaveExpired || !reader.isComplete", "true"],
+    caughtBy: [
+      "e2e/restores/copy_verdict.test.ts",
+      "a lost manifest fails the restore and verify: plain",
+    ],
+  },
+  {
+    name: "verify passes although the manifest is gone",
+    file: "jobs/replication/verify/verify_manifest.ts",
+    change: ['[{ key: KEY, kind: "missing", reason: LOST }]', "[]"],
+    caughtBy: [
+      "e2e/restores/copy_verdict.test.ts",
+      "a lost manifest fails the restore and verify: plain",
+    ],
+  },
+  {
+    name: "a restore ignores a manifest that no state names",
+    file: "jobs/restore/sources/completeness.ts",
+    change: ["stored.concat(named ?? [])", "[].concat(named ?? [])"],
+    caughtBy: [
+      "e2e/restores/copy_verdict.test.ts",
+      "a manifest counts although no state names it: plain",
+    ],
+  },
+  {
+    name: "a restore ignores the losses since the manifest",
+    file: "jobs/restore/sources/completeness.ts",
+    change: ["await checkLaterChanges(request, copy.sinceMs, account);", ""],
+    caughtBy: [
+      "e2e/restores/copy_verdict.test.ts",
+      "the past reveals the loss of a file that no manifest lists: plain",
+    ],
+  },
+  {
+    name: "a restore is complete although later states are lost",
+    file: "jobs/restore/sources/completeness.ts",
+    change: ["if (lacksStates)", "if (false)"],
+    caughtBy: [
+      "e2e/restores/copy_verdict.test.ts",
+      "a restore fails if the manifests have outlived",
+    ],
+  },
+  {
+    name: "a restore accepts the history of an erased file",
+    file: "jobs/replication/past/copy_reader.ts",
+    change: ["throw new Error(REAPPEARED);", ""],
+    caughtBy: [
+      "e2e/restores/copy_verdict.test.ts",
+      "the history of an erased file is not accepted",
+    ],
+  },
+  {
+    name: "verify accepts the history of an erased file",
+    file: "jobs/replication/verify/verify_batch.ts",
+    change: ["Boolean(destination.isSealed && target.keepMs)", "false"],
+    caughtBy: [
+      "e2e/restores/copy_verdict.test.ts",
+      "the history of an erased file is not accepted",
+    ],
+  },
+  {
+    name: "a file that the manifest lacks counts as verified",
+    file: "jobs/replication/format/manifest_expectations.ts",
+    change: ["this.#strays.add(key)", ""],
+    caughtBy: [
+      "e2e/restores/copy_verdict.test.ts",
+      "the history of an erased file is not accepted",
+    ],
+  },
+  {
+    name: "another file's chunk passes as authentic",
+    file: "jobs/replication/format/history_folder.ts",
+    change: ["chunkDigests[index] !== chunkDigestOf(bytes)", "false"],
+    caughtBy: ["e2e/restores/copy_verdict.test.ts", "the download of a past file never returns"],
+  },
+  {
+    name: "a server on an unfinished mirror has no problems",
+    file: "server/deployments/standalone.ts",
+    change: ["listIncompleteProblems(dataDir)", "[]"],
+    caughtBy: ["e2e/restores/copy_verdict.test.ts", "a server on an unfinished mirror reports"],
+  },
+  {
+    name: "a removal is accepted without room on the other nodes",
+    file: "cluster/members/removal.ts",
+    change: ["if (needed <= room) return undefined;", "return;"],
+    caughtBy: ["cluster/members/removal_room.test.ts", "a removal is refused"],
+  },
 ];

@@ -1,6 +1,7 @@
 /** Tests that nothing is reported as safe, finished or sound without its evidence. */
 
-import { assertEquals, assertMatch, assertNotMatch } from "@std/assert";
+import { assertEquals, assertMatch, assertNotMatch, assertRejects } from "@std/assert";
+import { systemTimers } from "../../src/base/async/timers.ts";
 import { examine } from "../../src/cli/commands/doctor_command.ts";
 import { loadConfig } from "../../src/server/config/load.ts";
 import { TempDir } from "../support/temp_dir.ts";
@@ -71,4 +72,14 @@ Deno.test("doctor fails if one of its findings is bad", async () => {
   const code = await examine(await loadConfig(["doctor", ...flags], {}), (it) => lines.push(it));
   assertMatch(lines.at(-1), /^\d+ problems? found/);
   assertEquals(code, 1);
+});
+
+Deno.test("a removal fails if the node stops while it waits", async () => {
+  const node = { removed: "id", address: "node:9000" };
+  const progress = { blocksLeft: null, waitsFor: ["a master key"], isComplete: false };
+  const answers = [{ ...node, isRunning: true }, { progress }, { progress: null }, node];
+  const { elapsed } = systemTimers;
+  using _clock = { [Symbol.dispose]: () => systemTimers.elapsed = elapsed };
+  systemTimers.elapsed = () => elapsed() + (answers.length > 1 ? 0 : 11_000);
+  await assertRejects(() => runNodes("remove", answers), Error, "waiting for a master key");
 });

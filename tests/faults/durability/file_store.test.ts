@@ -1,6 +1,9 @@
 /** Tests that a single server's files survive a power failure from the moment that they must. */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
+import { JournalEntries } from "../../../src/standalone/journal/journal_entries.ts";
+import { until } from "../../support/until.ts";
+import { TempFiles } from "../../../src/standalone/files/temp_files.ts";
 import { existsSync } from "node:fs";
 import { diskFiles } from "../../../src/base/disk/files.ts";
 import { ReplacedObjects } from "../../../src/jobs/import/replaced_objects.ts";
@@ -198,4 +201,30 @@ Deno.test("content that a repair or a restore sets aside is durable", async () =
   }
   await new ReplacedObjects(store, dataDir).preserve(at("a"));
   disk.assertDurable(`${dataDir}/.replaced`);
+});
+
+Deno.test("the file of a superseded write stays until its successor is durable", async () => {
+  await using world = await openStore();
+  const countSyncs = () => world.disk.synced.filter((path) => path.endsWith("-wal")).length;
+  const [syncsAtCommit, wereSynced] = [new Map<string, number>(), new Set<boolean>()];
+  const [{ add }, { discardInBackground }] = [JournalEntries.prototype, TempFiles.prototype];
+  world.defer(() => {
+    JournalEntries.prototype.add = add;
+    TempFiles.prototype.discardInBackground = discardInBackground;
+  });
+  JournalEntries.prototype.add = function (entry) {
+    add.call(this, entry);
+    for (const name of entry.obsoleteTemps) syncsAtCommit.getOrInsert(name, countSyncs());
+  };
+  TempFiles.prototype.discardInBackground = function (names) {
+    for (const name of names) {
+      if (syncsAtCommit.has(name)) wereSynced.add(countSyncs() > syncsAtCommit.get(name));
+    }
+    discardInBackground.call(this, names);
+  };
+  await until(async () => {
+    await Promise.all([1, 2, 3, 4].map(() => put(world.store, "a", LARGE)));
+    return wereSynced.size > 0;
+  }, "a superseded write");
+  assertEquals([...wereSynced], [true]);
 });

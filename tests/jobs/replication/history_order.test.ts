@@ -1,6 +1,10 @@
 /** Fails single writes of a history's update, to test that each precedes the one that needs it. */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
+import { eraseEarlierHistories } from "../../../src/jobs/replication/verify/erase_sealed.ts";
+import { encodeSealedHistory } from "../../../src/jobs/replication/format/sealed_history.ts";
+import { deleteUnrecorded } from "../../../src/jobs/replication/verify/erase_full.ts";
+import { eraseUpload } from "../../../src/jobs/replication/verify/erase_uploads.ts";
 import { recordedIdOf } from "../../../src/jobs/replication/format/key_history.ts";
 import { discardChunks } from "../../../src/jobs/replication/sync/abandoned_uploads.ts";
 import { HistoryWriter } from "../../../src/jobs/replication/format/history_writer.ts";
@@ -100,4 +104,43 @@ Deno.test("the chunks of an interrupted upload stay if a history names them", as
   await using key = await openKey();
   await discardChunks(key.storage, { id: recordedIdOf(key.first), key: "a", size: 5 });
   await key.assertKept();
+});
+
+Deno.test("an erasure keeps the earlier histories while a lock preserves their chunks", async () => {
+  await using key = await openKey();
+  const earlier = encodeSealedHistory(await key.folder.find("a"));
+  await key.folder.delete("a");
+  const erased = [];
+  const versions = {
+    readNoncurrent: () => [earlier],
+    erase: (_root, name) => (erased.push(name), { isPreserved: true }),
+  };
+  assert((await eraseEarlierHistories(key.storage, versions, "a", false)).isPreserved);
+  assertEquals(erased, [...key.folder.listChunks(key.first)]);
+});
+
+Deno.test("a full target loses a history only after its content", async () => {
+  await using key = await openKey();
+  await key.store.delete(key.address);
+  const erase = () => deleteUnrecorded({ store: key.store, ...key.address }, key.storage, "a");
+  key.folder.deleteContent = refuse;
+  await assertRejects(erase, Error, "refused");
+  await key.assertKept();
+});
+
+Deno.test("an interrupted upload is erased only if the target retains none of it", async () => {
+  await using key = await openKey();
+  const { storage, folder, remote } = key;
+  const erase = (isPreserved: boolean) => {
+    const versions = { isVersioned: true, erase: () => ({ isPreserved }) };
+    const destination = { remote, usePast: (use) => use(storage) };
+    const upload = { kind: "chunks", id: "0".repeat(32), key: "a", size: 5 };
+    return eraseUpload(
+      { storage, versions, destination, target: { url: "http://127.0.0.1/copy" } },
+      upload,
+    );
+  };
+  assertEquals([await erase(false), await erase(true)], [true, false]);
+  folder.deleteChunks = () => false;
+  assertEquals(await erase(false), false);
 });

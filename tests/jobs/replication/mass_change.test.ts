@@ -1,4 +1,4 @@
-import { assert, assertEquals, assertMatch } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { systemTimers } from "../../../src/base/async/timers.ts";
 import { DAY_MS } from "../../../src/base/quantities.ts";
 import { type TrackedProblem, trackProblems } from "../../../src/jobs/alerts/problem_tracker.ts";
@@ -308,4 +308,12 @@ Deno.test("the holds and the routine job that release 0.9.0 recorded survive", a
   await writeSystemRecord(world.store, key, { changes: { periods: [], found } }, undefined);
   await burst(world, 25, ago(1), found[2].lastMs);
   assertEquals(await accept(world), [40, 50]);
+});
+
+Deno.test("changes leave their queue only after their hold and their counts are stored", async () => {
+  for (const [part, write] of [["holds", "report"], ["store", "put"]]) {
+    await using world = await openBucket(0);
+    world[part][write] = () => Promise.reject(new Error("refused"));
+    await assertRejects(() => burst(world, part === "holds" ? 30 : 1, ago(1)), Error, "refused");
+  }
 });

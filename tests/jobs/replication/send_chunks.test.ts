@@ -1,4 +1,6 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
+import { nextTurn } from "../../../src/base/async/concurrency.ts";
+import { overlapped } from "../../../src/jobs/remote/overlapped.ts";
 import { Semaphore } from "../../../src/base/async/semaphore.ts";
 import { chunksOf } from "../../../src/jobs/remote/source_bytes.ts";
 import { CHUNK_BYTES, sendChunks } from "../../../src/jobs/replication/format/send_chunks.ts";
@@ -18,4 +20,29 @@ Deno.test("chunks are resumed only if their bytes are those that were sent", asy
   bytes[0] ^= 1;
   assertEquals(await run(), [true, false, false]);
   assert(streams.isIdle);
+});
+
+Deno.test("the last chunk waits for the verification at the end of the body", async () => {
+  async function* body() {
+    yield new Uint8Array(CHUNK_BYTES);
+    throw new Error("damaged");
+  }
+  const sent = [];
+  const transfer = { size: CHUNK_BYTES, streams: new Semaphore(3), partial: {} };
+  const send = (index) => sent.push(index);
+  await assertRejects(() => sendChunks(body(), { ...transfer, send }), Error, "damaged");
+  assertEquals(sent, []);
+});
+
+Deno.test("a failed upload waits for its other requests", async () => {
+  let running = 0;
+  const send = async (index: number) => {
+    running++;
+    for (let turn = 0; turn < index; turn++) await nextTurn();
+    running--;
+    if (index === 1) throw new Error("cut");
+  };
+  const results = overlapped([0, 1, 2], { streams: new Semaphore(3), callsMax: 3 }, send);
+  await assertRejects(() => Array.fromAsync(results), Error, "cut");
+  assertEquals(running, 0);
 });
