@@ -323,12 +323,15 @@ test("an object with an old date counts as sent only after its arrival", async (
   await using local = await openLocalBucket();
   await using source = openJob(local.store);
   await source.add({});
+  await source.awaitCurrent();
   await put(local.store, "photo");
   const info = await local.store.head({ bucket, key: "photo" });
   const statusOf = (object) => new ObjectStatuses(local.store).find(object);
   await until(async () => await statusOf(info) === "COMPLETED", "the copy");
   const later = { ...info, meta: info.meta, modifiedMs: 1000, arrivedMs: Date.now() + 60_000 };
   assertEquals(await statusOf(later), "PENDING");
+  const withNewMetadata = { ...later, modifiedMs: later.arrivedMs, arrivedMs: 1000 };
+  assertEquals(await statusOf(withNewMetadata), "PENDING");
 });
 
 test("an idle target that stops answering is down, and is unknown without a probe", async () => {

@@ -66,6 +66,8 @@ function statusOf(
   if (meta.encryption?.kind === "customer" && !holdsVersions(target)) return "FAILED";
   if (progress === undefined) return "PENDING";
   if (progress.failures.some((failure) => failure.key === key)) return "FAILED";
-  const isSent = isProgressComplete(target, progress) && arrivedMs <= progress.syncedMs;
+  // A copy onto the same key renews the date, but not the time of arrival.
+  const changedMs = Math.max(modifiedMs, arrivedMs);
+  const isSent = isProgressComplete(target, progress) && changedMs <= progress.syncedMs;
   return isSent ? "COMPLETED" : "PENDING";
 }
