@@ -70,15 +70,19 @@ export const FULL_MESSAGE = /quota is reached|storage cap exceeded/i;
 /** Recognizes a full disk or an exceeded quota. */
 export function isTargetFull(error: unknown): boolean {
   if (!(error instanceof RemoteError || error instanceof S3Error)) return false;
-  return error.status === 507 || /StorageFull|Quota/.test(error.code) ||
-    FULL_MESSAGE.test(error.message);
+  return error.status === 507 || isFullResponse(error.code, error.message);
 }
 
-/** Works like `isTargetFull`, for the message of an error that a progress has stored. */
+/** Works like `isTargetFull` for a stored error message, which may also be that of a local disk. */
 export function isFullReason(reason = ""): boolean {
   // The message may contain a key or a URL, so the word "quota" alone proves nothing.
-  return /disk is full|no space|StorageFull|InsufficientStorage|status 507/i.test(reason) ||
-    /responded with \w*Quota|quota ?exceeded/i.test(reason) || FULL_MESSAGE.test(reason);
+  const [, code = ""] = /responded with (status \d+|\S+)/.exec(reason) ?? [];
+  return isFullResponse(code, reason) || /disk is full|no space|quota exceeded/i.test(reason);
+}
+
+function isFullResponse(code: string, message: string): boolean {
+  return /StorageFull|InsufficientStorage|Quota|status 507/.test(code) ||
+    FULL_MESSAGE.test(message);
 }
 
 export function isBucketLocked(error: unknown): boolean {
