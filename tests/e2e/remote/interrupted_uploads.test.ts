@@ -98,16 +98,18 @@ for (const kind of KINDS) {
   });
 }
 
-Deno.test("erase deletes the discarded chunks that a versioned target retains", async () => {
-  await using world = await interrupt("encrypted", VIDEO.subarray(0, 18 * MiB), true);
-  const has = async (listing: string, name: RegExp) =>
-    name.test((await world.direct.must("GET", `/copy?${listing}`)).text);
-  await world.stop();
-  Deno.removeSync(`${world.folder}/video`);
-  await finish(world);
-  await until(async () => !await has("list-type=2", /\/(versions|uploads)\//), "the deletion");
-  await world.zs3("replication erase photos/vid --yes");
-  assert(await has("versions", /\/versions\//));
-  await world.zs3("replication erase photos/video --yes");
-  assert(!await has("versions", /\/versions\//));
-});
+for (const sizeMiB of [6, 18]) {
+  Deno.test(`erase deletes the discarded chunks that a versioned target retains of ${sizeMiB} MiB`, async () => {
+    await using world = await interrupt("encrypted", VIDEO.subarray(0, sizeMiB * MiB), true);
+    const has = async (listing: string, name: RegExp) =>
+      name.test((await world.direct.must("GET", `/copy?${listing}`)).text);
+    await world.stop();
+    Deno.removeSync(`${world.folder}/video`);
+    await finish(world);
+    await until(async () => !await has("list-type=2", /\/(versions|uploads)\//), "the deletion");
+    await world.zs3("replication erase photos/vid --yes");
+    assert(await has("versions", /\/versions\//));
+    await world.zs3("replication erase photos/video --yes");
+    assert(!await has("versions", /\/versions\//));
+  });
+}

@@ -37,11 +37,17 @@ export async function beginUpload(
   folder: HistoryFolder,
   version: RecordedObject,
 ): Promise<boolean> {
-  const [{ root, path }, { size }] = [folder.place, storedBytesOf(version.info)];
+  const { size } = storedBytesOf(version.info);
   if (!needsRecord(folder, size)) return false;
-  const upload: UnfinishedUpload = { id: recordedIdOf(version), key: version.info.key, size };
-  await putBytes(root, path + UPLOADS + upload.id, encodeDocument(upload));
+  await recordUpload(folder, { id: recordedIdOf(version), key: version.info.key, size });
   return true;
+}
+
+export async function recordUpload(
+  { place: { root, path } }: Pick<HistoryFolder, "place">,
+  upload: UnfinishedUpload,
+): Promise<void> {
+  await putBytes(root, path + UPLOADS + upload.id, encodeDocument(upload));
 }
 
 /** Returns whether the target has allowed the deletion of the record. */

@@ -4,11 +4,18 @@
  */
 
 import type { Store } from "../../../store/store.ts";
-import type { PartialUpload, PartialUploads } from "../../remote/partial_uploads.ts";
+import type { PartialChunks, PartialUpload, PartialUploads } from "../../remote/partial_uploads.ts";
 import { multipartOf } from "../../remote/upload_parts.ts";
+import type { HistoryFolder } from "../format/history_folder.ts";
 import { recordedIdOf } from "../format/key_history.ts";
 import { readAllVersions } from "../format/local_keys.ts";
-import { endUpload, needsRecord, type UnfinishedUpload } from "../format/unfinished_uploads.ts";
+import { CHUNK_BYTES } from "../format/send_chunks.ts";
+import {
+  endUpload,
+  needsRecord,
+  recordUpload,
+  type UnfinishedUpload,
+} from "../format/unfinished_uploads.ts";
 import { pastNameOf, savedOf } from "../past/key_past.ts";
 import { findPast, type PastStorage } from "../past/past_storage.ts";
 import { findRemote, type OpenTarget } from "../targets/destination.ts";
@@ -35,11 +42,25 @@ export async function discardUpload(
     : await open.destination.usePast?.(async (storage) => {
       const { folder } = storage;
       if (!await discardChunks(storage, upload)) return false;
-      if (folder && needsRecord(folder, upload.size)) await endUpload(folder, upload.id);
+      if (folder?.isSealed) await hideRecord(folder, upload);
       return true;
     });
   uploads.remove(upload.id);
   return isDeleted === true;
+}
+
+/**
+ * Deletes the upload's record. A versioned target retains it together with the deleted chunks, and
+ * `erase` has no other way to find their key. A small upload therefore gets its record now.
+ */
+async function hideRecord(folder: HistoryFolder, upload: PartialChunks): Promise<void> {
+  const { id, key, size, sent } = upload;
+  if (!needsRecord(folder, size)) {
+    if (sent === undefined && size <= CHUNK_BYTES) return;
+    // A target that refuses writes must not make the list of uploads grow without bound.
+    await recordUpload(folder, { id, key, size }).catch(() => {});
+  }
+  await endUpload(folder, id);
 }
 
 /** Spares the chunks that are in use. Returns false if unused ones may remain. */
