@@ -35,6 +35,7 @@ import {
 import { unfinishedImportsOf } from "../../server/deployments/unfinished_imports.ts";
 import { BucketPlaces, protectFolders } from "../../standalone/files/bucket_places.ts";
 import { KeptSpace } from "../../standalone/maintenance/kept_space.ts";
+import { withoutDropped } from "../../standalone/maintenance/kept_folder.ts";
 import { DamagedObjects, describeObject } from "../../store/damaged_objects.ts";
 import { createKeyCheck, keyFilePath, readKeyFile } from "../../store/encryption/key_file.ts";
 import { exportStore } from "../import/transfer.ts";
@@ -178,10 +179,11 @@ async function backUpOnce(attempt: Attempt): Promise<number> {
   }
   if (hasBlocks) carryDamage(knownDamage, damaged, account);
   stop.throwIfAborted();
-  await finishBackup(folder, source, hasBlocks ? "cluster.db" : "catalog.db");
-  const kept = hasBlocks ? undefined : summary.kept;
+  const dropped = await finishBackup(folder, source, hasBlocks ? "cluster.db" : "catalog.db");
+  const kept = hasBlocks ? undefined : summary.kept && withoutDropped(summary.kept, dropped);
   if (isJson) {
-    print(JSON.stringify({ to, summary, account, ...(lostAccess.count > 0 && { lostAccess }) }));
+    const result = { to, summary: { ...summary, kept }, account };
+    print(JSON.stringify({ ...result, ...(lostAccess.count > 0 && { lostAccess }) }));
   } else {
     bar.erase();
     if (hasBlocks) describeDiskTotals(summary.disks).forEach((line) => print(line));

@@ -6,13 +6,13 @@
 
 import { basename, dirname } from "node:path";
 import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
-import { diskFiles } from "../../base/disk/files.ts";
+import { diskFiles, isDiskFull } from "../../base/disk/files.ts";
 import { realPath, resolveAbsolute } from "../../base/disk/system_paths.ts";
 import { refuseOverlap } from "../../base/disk/data_dir.ts";
 import { exists } from "../../server/deployments/data_dir.ts";
 import { StartError, systemReason } from "../../base/start_error.ts";
 import { BucketPlaces } from "../../standalone/files/bucket_places.ts";
-import { moveKept } from "../../standalone/maintenance/kept_folder.ts";
+import { type DroppedFile, moveKept } from "../../standalone/maintenance/kept_folder.ts";
 import { findUnmountedReason } from "../../base/disk/fstab.ts";
 import { readJsonFile } from "../../base/disk/small_files.ts";
 
@@ -78,7 +78,7 @@ export async function finishBackup(
   { path, target, previous }: BackupDirectory,
   dataDir: string,
   databaseName: string,
-): Promise<void> {
+): Promise<DroppedFile[]> {
   const database = await stateOf(target, databaseName);
   const mark: Mark = { format: 1, of: dataDir, made: new Date().toISOString(), database };
   await Deno.writeTextFile(`${target}/${MARK}`, `${JSON.stringify(mark, undefined, 2)}\n`);
@@ -87,12 +87,13 @@ export async function finishBackup(
   if (previous !== undefined) await Deno.rename(path, oldOf(path));
   await Deno.rename(target, path);
   await diskFiles.sync(dirname(path));
-  if (previous !== undefined) await removeReplaced(path);
+  return previous === undefined ? [] : await removeReplaced(path);
 }
 
-async function removeReplaced(path: string): Promise<void> {
-  await moveKept(diskFiles, oldOf(path), path);
+async function removeReplaced(path: string): Promise<DroppedFile[]> {
+  const dropped = await moveKept(diskFiles, oldOf(path), path);
   await removeUnfinished(oldOf(path));
+  return dropped;
 }
 
 /**
@@ -171,7 +172,11 @@ export async function removeUnfinished(partial: string): Promise<void> {
   }
   // The target of a symbolic link is not zs3's to delete.
   if ((await Deno.lstat(partial)).isSymlink) return await Deno.remove(partial);
-  if (readMark(partial)) await Deno.rename(`${partial}/${MARK}`, `${partial}/${UNFINISHED}`);
+  if (readMark(partial)) {
+    // A full disk may refuse even a rename, and only this removal makes room.
+    await Deno.rename(`${partial}/${MARK}`, `${partial}/${UNFINISHED}`)
+      .catch((error) => isDiskFull(error) || Promise.reject(error));
+  }
   for (const { name } of await Array.fromAsync(Deno.readDir(partial))) {
     if (name !== UNFINISHED) await Deno.remove(`${partial}/${name}`, { recursive: true });
   }

@@ -18,7 +18,7 @@ import {
 } from "../../base/disk/files.ts";
 import { parentOf } from "../../base/disk/paths.ts";
 import { readJsonFile } from "../../base/disk/small_files.ts";
-import { KEPT_FOLDER } from "../../jobs/maintenance/backup.ts";
+import { KEPT_FOLDER, type KeptTotals } from "../../jobs/maintenance/backup.ts";
 import type { CheckWatch } from "../../jobs/maintenance/check.ts";
 import { hashFile } from "../files/file_hash.ts";
 
@@ -53,6 +53,13 @@ export interface KeptFile {
 export interface KeptTime extends Pick<KeptRecord, "backupBytes"> {
   readonly stamp: string;
   readonly files: readonly KeptFile[];
+}
+
+/** A file that was to be kept, but that a full disk has refused to move. */
+export interface DroppedFile extends Pick<KeptRecord, "isNew"> {
+  /** The name as `TIME/BUCKET/PATH`. */
+  readonly name: string;
+  readonly size: number;
 }
 
 /** Returns the times under which a backup keeps files, oldest first. */
@@ -93,7 +100,12 @@ async function readKeptTime(files: Files, backup: string, stamp: string): Promis
  * Moves the files that the records of `backup` name out of the backup that it has `replaced`. A
  * move needs no space, even on a disk without hard links. This is idempotent.
  */
-export async function moveKept(files: Files, replaced: string, backup: string): Promise<void> {
+export async function moveKept(
+  files: Files,
+  replaced: string,
+  backup: string,
+): Promise<DroppedFile[]> {
+  const dropped: DroppedFile[] = [];
   const folders = new Set<string>();
   for (const stamp of listStamps(files, backup).current) {
     const root = `${backup}/${KEPT_FOLDER}/${stamp}`;
@@ -106,10 +118,22 @@ export async function moveKept(files: Files, replaced: string, backup: string): 
       } catch (error) {
         // The user may delete kept files at any time, and they never make a backup fail.
         if (!isMissing(error) && !isDiskFull(error)) throw error;
+        const size = files.stat(origin + path)?.size;
+        if (size !== undefined) dropped.push({ name: stamp + path, size, isNew: !!record?.isNew });
       }
     }
   }
   await eachLimited([...folders], FSYNC_CONCURRENCY, (path) => files.sync(path));
+  return dropped;
+}
+
+export function withoutDropped(totals: KeptTotals, dropped: readonly DroppedFile[]): KeptTotals {
+  return {
+    files: totals.files - dropped.length,
+    bytes: dropped.reduce((left, { size }) => left - size, totals.bytes),
+    added: totals.added - dropped.filter(({ isNew }) => isNew).length,
+    evicted: [...totals.evicted, ...dropped.map(({ name }) => name)],
+  };
 }
 
 /** Compares the kept files of a backup with their recorded hashes. */

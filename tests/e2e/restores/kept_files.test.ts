@@ -150,6 +150,25 @@ Deno.test("the next backup finishes an interrupted removal of the earlier one", 
   assert(existsSync(`${old}/foreign`));
 });
 
+Deno.test("a backup ends, and names the dropped file, if a full disk refuses renames", async () => {
+  await using world = await open();
+  for (const key of "ab") await world.put(key);
+  await world.backUp();
+  await world.remove("a", "b");
+  const full = Object.assign(new Error("No space left on device"), { code: "ENOSPC" });
+  using stubs = new DisposableStack();
+  for (const owner of [diskFiles, Deno]) {
+    const rename = stubs.adopt(owner.rename, (original) => owner.rename = original);
+    owner.rename = (from, to) => {
+      if (!/\.old\/(photos\/a|\.index\/backup\.json)$/.test(from)) return rename(from, to);
+      if (owner === Deno) return Promise.reject(full);
+      throw full;
+    };
+  }
+  assertMatch(await world.backUp(), /has 1 file of .*\(1 new\).*1 file early: \S+\/photos\/a\n/);
+  assertEquals([world.kept(), existsSync(`${world.to}.old`)], [["b"], false]);
+});
+
 Deno.test("kept files are synced in their new place before the old backup goes", async () => {
   await using world = await open();
   const [{ sync }, synced] = [diskFiles, [] as string[]];
