@@ -91,6 +91,9 @@ const COPY_ORDER = [
   "jobs/restore/writers",
   "jobs/restore", // The other presets.
   "jobs/replication/verify",
+  "jobs/replication/setup",
+  "jobs/replication/upkeep",
+  "jobs/replication/erase",
   "jobs/replication", // The job itself.
 ];
 

@@ -10,7 +10,7 @@
  *   concurrent writers with `If-None-Match: *` succeeds.
  * - MUST fail a condition only on state that readers can see: a client that learns that the key
  *   exists can open it.
- * - MUST NOT store any part of a body that throws or that `seal` rejects. The existing object stays
+ * - MUST NOT store any part of a body that throws or that `finalize` rejects. The existing object stays
  *   unchanged.
  * - MUST make a change durable, as configured, before its promise resolves.
  * - MUST list keys in the order of their UTF-8 bytes.
@@ -308,7 +308,7 @@ export interface PutRequest extends KeyAddress {
    * Returns the metadata to store, or throws to reject the body. It is called once, after the last
    * byte.
    */
-  readonly seal: (digest: BodyDigest) => ObjectMeta;
+  readonly finalize: (digest: BodyDigest) => ObjectMeta;
   readonly condition?: WriteCondition;
   /** The requested encryption. The bucket's default applies if it is omitted. */
   readonly encryption?: EncryptionRequest;
@@ -477,7 +477,7 @@ export interface PutPartRequest extends UploadAddress {
    * Returns the part's checksum, if any, or throws to reject the part. It is called once, after the
    * last byte.
    */
-  readonly seal: (digest: BodyDigest) => PartInfo["checksum"];
+  readonly finalize: (digest: BodyDigest) => PartInfo["checksum"];
   /** The SSE-C key, which must be the one that the upload was created with. */
   readonly customerKey?: CustomerKey;
   /**
@@ -594,7 +594,7 @@ export interface ObjectStore extends IndexQueries, AsyncDisposable {
   /** Returns the parts of a multipart object in order, or undefined for any other object. */
   findParts(target: VersionAddress): Promise<readonly ObjectPart[] | undefined>;
   /**
-   * Stores an object. Throws NoSuchBucket, StorageFull, the errors of the body and of `seal`, and
+   * Stores an object. Throws NoSuchBucket, StorageFull, the errors of the body and of `finalize`, and
    * PreconditionFailed or NoSuchKey if the condition fails.
    */
   put(request: PutRequest): Promise<ObjectInfo>;
@@ -628,7 +628,7 @@ export interface ObjectStore extends IndexQueries, AsyncDisposable {
   findUpload(target: UploadAddress): Promise<UploadInfo>;
   /**
    * Stores a part, replacing any part with the same number. Throws NoSuchUpload, StorageFull and
-   * the errors of the body and of `seal`.
+   * the errors of the body and of `finalize`.
    */
   putPart(request: PutPartRequest): Promise<PartInfo>;
   /** Lists the parts with numbers greater than `after`, in ascending order. Throws NoSuchUpload. */

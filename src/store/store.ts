@@ -187,7 +187,7 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
   }
 
   async put(request: api.PutRequest): Promise<api.ObjectInfo> {
-    const { bucket, key, body, sizeHint, seal, condition, cause } = request;
+    const { bucket, key, body, sizeHint, finalize, condition, cause } = request;
     await this.#core.checkEarly(request, condition);
     const settings = this.index.knownSettings(bucket);
     const quota = this.#core.quotaOf(settings);
@@ -200,7 +200,7 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
     );
     const { blob } = written;
     return await this.#core.orDiscard(blob, async () => {
-      const info = objectOf(request, written, seal(written.digest));
+      const info = objectOf(request, written, finalize(written.digest));
       if (reservation !== undefined) await reservation.fill(written.digest.size);
       const event = cause?.by === "form" ? "ObjectCreated:Post" : "ObjectCreated:Put";
       return await this.#core.put({ info, parts: undefined, blob }, condition, event, cause);

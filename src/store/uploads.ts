@@ -39,7 +39,7 @@ export async function putPart<Blob>(
   core: StoreCore<Blob>,
   request: api.PutPartRequest,
 ): Promise<api.PartInfo> {
-  const { bucket, key, uploadId, number, sizeHint, body, seal, access } = request;
+  const { bucket, key, uploadId, number, sizeHint, body, finalize, access } = request;
   const { meta: { encryption } } = await findUpload(core, request);
   const quota = core.quotaOf(core.index.knownSettings(bucket));
   using reservation = quota && await core.reserveForBody(bucket, quota, sizeHint);
@@ -47,7 +47,7 @@ export async function putPart<Blob>(
   const written = await core.encryptedBlobs.writePart(target, body, encryption, request);
   const { blob, digest } = written;
   return await core.orDiscard(blob, async () => {
-    const checksum = seal(digest);
+    const checksum = finalize(digest);
     if (reservation !== undefined) await reservation.fill(digest.size);
     const stored = written.encryption?.bytes.stored;
     const facts = {

@@ -489,7 +489,7 @@ export const DELETIONS: readonly Break[] = [
   {
     row: "An erased state",
     name: "an erasure includes content that the server still has",
-    file: "jobs/replication/verify/erase_past.ts",
+    file: "jobs/replication/erase/erase_past.ts",
     change: [".filter((info) => !ids.has(stateIdOf(info)))", ""],
     caughtBy: [
       "e2e/replication/erase_past.test.ts",
@@ -552,7 +552,7 @@ export const DELETIONS: readonly Break[] = [
   {
     row: "A deleted bucket's copy",
     name: "a deleted bucket's only copy expires without an answer",
-    file: "jobs/replication/deleted_buckets.ts",
+    file: "jobs/replication/upkeep/deleted_buckets.ts",
     change: ["mayDelete && await confirm(key)", "mayDelete"],
     caughtBy: [
       "faults/replication_expiry.test.ts",

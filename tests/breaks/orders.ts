@@ -494,13 +494,13 @@ export const ORDERS: readonly Break[] = [
   },
   {
     name: "earlier histories are erased although their chunks remain",
-    file: "jobs/replication/verify/erase_sealed.ts",
+    file: "jobs/replication/erase/erase_sealed.ts",
     change: ["isPreserved ||= (await", "isPreserved = (await"],
     caughtBy: ["jobs/replication/history_order.test.ts", "an erasure keeps the earlier histories"],
   },
   {
     name: "earlier histories are erased before their chunks",
-    file: "jobs/replication/verify/erase_sealed.ts",
+    file: "jobs/replication/erase/erase_sealed.ts",
     change: [
       "for (const chunk of",
       "await versions.erase(root, name, { isNeeded: !!present }); for (const chunk of",
@@ -554,13 +554,13 @@ export const ORDERS: readonly Break[] = [
   },
   {
     name: "a deleted bucket's records are removed before their manifest",
-    file: "jobs/replication/deleted_buckets.ts",
+    file: "jobs/replication/upkeep/deleted_buckets.ts",
     change: ["await storage.delete(PAST_MANIFEST);", ""],
     caughtBy: ["jobs/replication/expiry_order.test.ts", "a deleted bucket's horizon and manifest"],
   },
   {
     name: "a deleted bucket's states expire before its horizon is stored",
-    file: "jobs/replication/deleted_buckets.ts",
+    file: "jobs/replication/upkeep/deleted_buckets.ts",
     change: ["horizonMs > (record.horizonMs ?? 0)", "false"],
     caughtBy: ["jobs/replication/expiry_order.test.ts", "a deleted bucket's horizon and manifest"],
   },

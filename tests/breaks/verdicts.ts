@@ -254,13 +254,13 @@ export const VERDICTS: readonly Break[] = [
   },
   {
     name: "an upload counts as erased although its deletion was refused",
-    file: "jobs/replication/verify/erase_uploads.ts",
+    file: "jobs/replication/erase/erase_uploads.ts",
     change: ["upload)) return false;", "upload)) return true;"],
     caughtBy: ["jobs/replication/history_order.test.ts", "an interrupted upload is erased only"],
   },
   {
     name: "an upload counts as erased although the target retains its versions",
-    file: "jobs/replication/verify/erase_uploads.ts",
+    file: "jobs/replication/erase/erase_uploads.ts",
     change: [".isPreserved) return false;", ".isPreserved) continue;"],
     caughtBy: ["jobs/replication/history_order.test.ts", "an interrupted upload is erased only"],
   },

@@ -280,8 +280,15 @@ Deno.test("index lists every object of every bucket in byte order, across list p
     yield await Promise.resolve(new TextEncoder().encode("hello"));
   };
   const keys = Array.from({ length: 1001 }, (_, i) => `k${String(i).padStart(5, "0")}`);
-  for (const key of keys) await store.put({ bucket: "abc", key, body: body(), seal: () => META });
-  await store.put({ bucket: "zoo", key: "ä", body: body(), seal: () => META });
+  for (const key of keys) {
+    await store.put({
+      bucket: "abc",
+      key,
+      body: body(),
+      finalize: () => META,
+    });
+  }
+  await store.put({ bucket: "zoo", key: "ä", body: body(), finalize: () => META });
   const lines: string[] = [];
   await printIndex(store, (line) => lines.push(line));
   const md5 = "5d41402abc4b2a76b9719d911017c592";
@@ -295,7 +302,7 @@ Deno.test("index prints hashes where they are known", async () => {
     yield await Promise.resolve(new TextEncoder().encode("hello"));
   };
   for (const key of ["a", "b"]) {
-    await store.put({ bucket: "abc", key, body: body(), seal: () => META });
+    await store.put({ bucket: "abc", key, body: body(), finalize: () => META });
   }
   const lines: string[] = [];
   const findHash = ({ bucket, key, size }: ObjectInfo) =>

@@ -62,7 +62,7 @@ function put(store: ObjectStore, key: string, bytes = 10) {
     key,
     sizeHint: bytes,
     body: ReadableStream.from([new Uint8Array(bytes)]),
-    seal: () => ({ headers: {}, user: {}, tags: {}, acl: "private" }),
+    finalize: () => ({ headers: {}, user: {}, tags: {}, acl: "private" }),
   });
 }
 

@@ -50,7 +50,7 @@ function put(store: AnyStore, key: string, text = key) {
     bucket: "bkt",
     key,
     body: ReadableStream.from([new TextEncoder().encode(text)]),
-    seal: () => META,
+    finalize: () => META,
   });
 }
 

@@ -309,7 +309,7 @@ function metaOf(bytes: Uint8Array): ObjectMeta {
 }
 
 async function putObject(store: ObjectStore, key: string, bytes: Uint8Array): Promise<void> {
-  await store.put({ bucket: BUCKET, key, body: bodyOf(bytes), seal: () => metaOf(bytes) });
+  await store.put({ bucket: BUCKET, key, body: bodyOf(bytes), finalize: () => metaOf(bytes) });
 }
 
 async function copy(
@@ -340,7 +340,7 @@ async function upload(store: ObjectStore, key: string, bytes: Uint8Array): Promi
       ...target,
       number: 1,
       body: bodyOf(bytes),
-      seal: () => undefined,
+      finalize: () => undefined,
     });
     await store.completeUpload({ ...target, parts: [{ number: 1, etag: part.etag }] });
   } catch (error) {

@@ -194,7 +194,7 @@ test("does not send a deferred write to the mount point", async ({ store, mount,
     await mount.unmount();
     yield new Uint8Array(1);
   }
-  await store.put({ ...at("b"), body: body(), sizeHint: 1, seal: () => PLAIN_META });
+  await store.put({ ...at("b"), body: body(), sizeHint: 1, finalize: () => PLAIN_META });
   while (reports.length === 0) await pause();
   await assertCode(listNames(store), "ServiceUnavailable");
   assertEquals([...Deno.readDirSync(folder)], []);
@@ -292,10 +292,10 @@ async function upload(store: ObjectStore, key: string): Promise<void> {
   const { uploadId } = await store.createUpload(init);
   const parts = [];
   for (const number of [1, 2]) {
-    const seal = () => undefined;
+    const finalize = () => undefined;
     const sizeHint = PART.length;
     const body = bodyOf(PART);
-    parts.push(await store.putPart({ ...target, uploadId, number, body, seal, sizeHint }));
+    parts.push(await store.putPart({ ...target, uploadId, number, body, finalize, sizeHint }));
   }
   await store.completeUpload({ ...target, uploadId, parts });
 }

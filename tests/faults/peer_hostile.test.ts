@@ -7,7 +7,7 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { encodeFrame, FRAME_BYTES_MAX } from "../../src/cluster/transport/frame.ts";
 import { PEER_HELLO_BYTES_MAX, PROTOCOLS } from "../../src/cluster/transport/hello.ts";
 import { CALL_PATH, HELLO_PATH } from "../../src/cluster/transport/address.ts";
-import { seal, SEAL_HEADER } from "../../src/cluster/transport/seal.ts";
+import { sign, SIGNATURE_HEADER } from "../../src/cluster/transport/signature.ts";
 import type { JsonObject } from "../../src/base/json.ts";
 import { LONG_TIMEOUT_MS, PeerNode, testKey, TestTimers } from "../support/cluster/peer_node.ts";
 import { exchange } from "../support/clients/raw_http.ts";
@@ -34,7 +34,7 @@ function rawPost(path: string, head: string, bodyBytes: number, body = ""): stri
   return [
     `POST ${path} HTTP/1.1`,
     "Host: b",
-    `${SEAL_HEADER}: ${head}`,
+    `${SIGNATURE_HEADER}: ${head}`,
     `Content-Length: ${bodyBytes}`,
     "",
     body,
@@ -54,7 +54,7 @@ const HELLO = {
 /** Obtains a session token from the node with a manually built hello. */
 async function askToken(node: PeerNode): Promise<string> {
   const body = new TextEncoder().encode(JSON.stringify(HELLO));
-  const { text } = seal(testKey(), "hello", [HELLO_PATH], [], body);
+  const { text } = sign(testKey(), "hello", [HELLO_PATH], [], body);
   const response = await post(node, HELLO_PATH, text, body);
   return (await response.json()).token;
 }
@@ -65,7 +65,7 @@ function post(
   head: string | null,
   body: BodyInit | null,
 ): Promise<Response> {
-  const headers = head === null ? {} : { [SEAL_HEADER]: head };
+  const headers = head === null ? {} : { [SIGNATURE_HEADER]: head };
   return fetch(`http://${node.address}${path}`, { method: "POST", headers, body });
 }
 
@@ -175,7 +175,7 @@ Deno.test("malformed requests with a valid proof are refused and not logged as f
     const response = await post(
       node,
       CALL_PATH,
-      seal(testKey(), "call", [CALL_PATH], words, body).text,
+      sign(testKey(), "call", [CALL_PATH], words, body).text,
       body,
     );
     const answer = await response.text();
@@ -190,7 +190,7 @@ Deno.test("malformed requests with a valid proof are refused and not logged as f
     const response = await post(
       node,
       HELLO_PATH,
-      seal(testKey(), "hello", [HELLO_PATH], [], body).text,
+      sign(testKey(), "hello", [HELLO_PATH], [], body).text,
       body,
     );
     assertEquals((await response.json()).code, "malformed", hello);
@@ -201,7 +201,7 @@ Deno.test("malformed requests with a valid proof are refused and not logged as f
     const response = await post(
       node,
       CALL_PATH,
-      seal(testKey(), "call", [CALL_PATH], words, body).text,
+      sign(testKey(), "call", [CALL_PATH], words, body).text,
       body,
     );
     assert((await response.text()).includes('"outcome":"replayed"'), wrong);

@@ -5,7 +5,7 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { decodeFrame } from "../../src/cluster/transport/frame.ts";
 import { CALL_PATH, HELLO_PATH } from "../../src/cluster/transport/address.ts";
-import { seal, SEAL_HEADER } from "../../src/cluster/transport/seal.ts";
+import { sign, SIGNATURE_HEADER } from "../../src/cluster/transport/signature.ts";
 import {
   type Message,
   PeerError,
@@ -81,17 +81,17 @@ Deno.test("a replayed call is not delivered after thousands of later calls", asy
   await call();
   const copy = captured(meddler, CALL_PATH);
   // Continues the session that was established through the meddler, but calls b directly.
-  const [to = "", token = ""] = copy.seal?.split(" ") ?? [];
+  const [to = "", token = ""] = copy.signature?.split(" ") ?? [];
   const counters = Array.from({ length: PEER_REPLAY_WINDOW * 2 }, (_, at) => at + 2);
   await eachLimited(counters, 32, async (counter) => {
     const words = [to, token, String(counter)];
-    const { text } = seal(testKey(), "call", [CALL_PATH], words, copy.body);
+    const { text } = sign(testKey(), "call", [CALL_PATH], words, copy.body);
     const remote = { transport: "tcp", hostname: "127.0.0.1", port: 1 } as const;
     const { path, method, body } = copy;
     const request = new Request(`http://b${path}`, {
       method,
       body,
-      headers: { [SEAL_HEADER]: text },
+      headers: { [SIGNATURE_HEADER]: text },
     });
     const response = await b.endpoint.handle(request, remote);
     await response.body?.cancel();
@@ -137,19 +137,22 @@ Deno.test("replaying a hello yields no usable session", async () => {
   assertEquals([answer.status, b.endpoint.sessionCount], [200, sessionCount]);
   const { token } = JSON.parse(new TextDecoder().decode(answer.body));
   const { body } = captured(meddler, CALL_PATH);
-  const { text } = seal(testKey("wrong"), "call", [CALL_PATH], [b.self.id, token, "1"], body);
-  const call2 = { path: CALL_PATH, method: "POST", seal: text, body };
+  const { text } = sign(testKey("wrong"), "call", [CALL_PATH], [b.self.id, token, "1"], body);
+  const call2 = { path: CALL_PATH, method: "POST", signature: text, body };
   assertEquals(outcomeOf(await send(b.address, call2)), 403);
   // Substitutes the new token into the captured call.
-  const words = captured(meddler, CALL_PATH).seal?.split(" ") ?? [];
-  const patched = { ...call2, seal: words.with(1, token).join(" ") };
+  const words = captured(meddler, CALL_PATH).signature?.split(" ") ?? [];
+  const patched = { ...call2, signature: words.with(1, token).join(" ") };
   assertEquals(outcomeOf(await send(b.address, patched)), 403);
   assertEquals([b.received.length, b.endpoint.sessionCount], [1, sessionCount]);
 });
 
 const word = (at: number, change: (word: string) => string) => (request: Passed): Passed => {
-  const words = request.seal?.split(" ") ?? [];
-  return { ...request, seal: words.map((text, i) => i === at ? change(text) : text).join(" ") };
+  const words = request.signature?.split(" ") ?? [];
+  return {
+    ...request,
+    signature: words.map((text, i) => i === at ? change(text) : text).join(" "),
+  };
 };
 const otherHex = (text: string) => (text.startsWith("0") ? "1" : "0") + text.slice(1);
 
@@ -162,9 +165,12 @@ const ALTERATIONS: Readonly<Record<string, (request: Passed) => Passed>> = {
   "the hash": word(4, otherHex),
   "the proof": word(5, otherHex),
   "the case of the proof": word(5, (proof) => proof.toUpperCase()),
-  "a word more": (request) => ({ ...request, seal: `x ${request.seal}` }),
-  "a word less": (request) => ({ ...request, seal: request.seal?.replace(/^\S+ /, "") ?? null }),
-  "the head gone": (request) => ({ ...request, seal: null }),
+  "a word more": (request) => ({ ...request, signature: `x ${request.signature}` }),
+  "a word less": (request) => ({
+    ...request,
+    signature: request.signature?.replace(/^\S+ /, "") ?? null,
+  }),
+  "the head gone": (request) => ({ ...request, signature: null }),
   "the path": (request) => ({ ...request, path: HELLO_PATH }),
   "a query": (request) => ({ ...request, path: `${request.path}?` }),
   "the method": (request) => ({ ...request, method: "PUT" }),
@@ -197,13 +203,13 @@ const FALSE_ANSWERS: Readonly<Record<string, Meddling["answer"]>> = {
   "a byte less": (answer) => ({ ...answer, body: answer.body.slice(0, -1) }),
   "a byte more": (answer) => ({ ...answer, body: Uint8Array.of(...answer.body, 0) }),
   "endless bytes": (answer) => ({ ...answer, body: endless() }),
-  "the head": (answer) => ({ ...answer, seal: otherHex(answer.seal ?? "") }),
-  "the head gone": (answer) => ({ ...answer, seal: null }),
+  "the head": (answer) => ({ ...answer, signature: otherHex(answer.signature ?? "") }),
+  "the head gone": (answer) => ({ ...answer, signature: null }),
   "the status": (answer) => ({ ...answer, status: 500 }),
-  "junk": () => ({ status: 200, seal: null, body: "<html>" }),
-  "a huge head": (answer) => ({ ...answer, seal: "x ".repeat(3000) }),
-  "the request's own head": (answer, request) => ({ ...answer, seal: request.seal }),
-  "the request itself": (_answer, { seal, body }) => ({ status: 200, seal, body }),
+  "junk": () => ({ status: 200, signature: null, body: "<html>" }),
+  "a huge head": (answer) => ({ ...answer, signature: "x ".repeat(3000) }),
+  "the request's own head": (answer, request) => ({ ...answer, signature: request.signature }),
+  "the request itself": (_answer, { signature, body }) => ({ status: 200, signature, body }),
 };
 
 function endless(): ReadableStream<Uint8Array> {
@@ -273,8 +279,8 @@ Deno.test("two swapped responses are both rejected", async () => {
   const options = { hostname: "127.0.0.1", port: 0, onListen: () => {} };
   await using swapper = Deno.serve(options, async (request) => {
     const { pathname } = new URL(request.url);
-    const seal = request.headers.get(SEAL_HEADER);
-    const passed = { path: pathname, method: "POST", seal, body: await request.bytes() };
+    const signature = request.headers.get(SIGNATURE_HEADER);
+    const passed = { path: pathname, method: "POST", signature, body: await request.bytes() };
     const answer = await send(b.address, passed);
     if (pathname === HELLO_PATH) return respond(answer);
     const { promise, resolve } = Promise.withResolvers<Answer>();
@@ -294,8 +300,8 @@ Deno.test("two swapped responses are both rejected", async () => {
   assertEquals(b.received.length, 2);
 });
 
-function respond({ seal, body }: Answer): Response {
-  return new Response(body, { headers: { [SEAL_HEADER]: seal ?? "" } });
+function respond({ signature, body }: Answer): Response {
+  return new Response(body, { headers: { [SIGNATURE_HEADER]: signature ?? "" } });
 }
 
 Deno.test("a peer that stalls mid-response causes a timeout", async () => {
@@ -323,10 +329,15 @@ Deno.test("an unknown-session response must be authenticated, and the call is se
   await using between = Deno.serve(options, async (request) => {
     const { pathname } = new URL(request.url);
     paths.push(pathname);
-    const seal = request.headers.get(SEAL_HEADER);
+    const signature = request.headers.get(SIGNATURE_HEADER);
     const to = pathname === HELLO_PATH ? b : twin;
     return respond(
-      await send(to.address, { path: pathname, method: "POST", seal, body: await request.bytes() }),
+      await send(to.address, {
+        path: pathname,
+        method: "POST",
+        signature,
+        body: await request.bytes(),
+      }),
     );
   });
   const to = { id: b.self.id, address: `127.0.0.1:${between.addr.port}` };

@@ -70,7 +70,7 @@ async function writeVersions(dataDir: string, bytes: Uint8Array) {
   const addresses = [];
   for (const content of [bytes, pattern(7)]) {
     const encryption = { kind: "AES256" };
-    await store.put({ ...KEY, body: bodyOf(content), encryption, seal: () => PLAIN_META });
+    await store.put({ ...KEY, body: bodyOf(content), encryption, finalize: () => PLAIN_META });
     addresses.push({ ...KEY, versionId: (await store.head(KEY)).versionId });
   }
   return addresses;

@@ -329,7 +329,7 @@ export class KeyClient {
       const answer = await ask(
         this.#door() ?? door,
         this.#world,
-        (store) => store.putPart({ ...request, body: bodyOf(bytes), seal: () => undefined }),
+        (store) => store.putPart({ ...request, body: bodyOf(bytes), finalize: () => undefined }),
       );
       if (answer.kind === "refused") throw unexpected("putPart", key, answer.code);
       if (answer.kind !== "ok") return undefined;

@@ -46,8 +46,8 @@ export async function putContent(
   condition: WriteCondition = {},
 ): Promise<ObjectInfo> {
   const { bytes } = content;
-  const seal = () => metaOf(content);
-  const request = { ...target, body: bodyOf(bytes), sizeHint: bytes.length, seal, condition };
+  const finalize = () => metaOf(content);
+  const request = { ...target, body: bodyOf(bytes), sizeHint: bytes.length, finalize, condition };
   return await store.put(request);
 }
 

@@ -152,7 +152,7 @@ class World {
         await store.createBucket(bucket, { owner: undefined, acl: "private" });
       }
       const body = bodyOf(new TextEncoder().encode(key));
-      await store.put({ bucket, key, body, sizeHint: key.length, seal: () => META });
+      await store.put({ bucket, key, body, sizeHint: key.length, finalize: () => META });
       this.written.set(key, this.peer(name).status().clusterId);
     });
   }

@@ -83,7 +83,7 @@ export function uploadSlowly(seed: number, broken: ClusterNodesOptions = {}): Pr
       ...TARGET,
       body,
       sizeHint: content.bytes.length,
-      seal: () => metaOf(content),
+      finalize: () => metaOf(content),
     };
     await ask("n1", (store) => store.put(request));
     await cluster.loop.sleep(3 * GRACE_MS);

@@ -127,7 +127,7 @@ Deno.test("of an abort and a completion that race, exactly one succeeds", () =>
     const { uploadId } = await first.createUpload({ bucket, key, meta: META });
     const upload = { bucket, key, uploadId };
     const body = bodyOf(new Uint8Array(3));
-    const part = await first.putPart({ ...upload, number: 1, sizeHint: 3, body, seal() {} });
+    const part = await first.putPart({ ...upload, number: 1, sizeHint: 3, body, finalize() {} });
     const complete = () => first.completeUpload({ ...upload, parts: [part] });
     const [isAborted, isCompleted] = await Promise.all([
       succeeds(() => pause().then(pause), () => second.abortUpload(upload), "NoSuchUpload"),
@@ -140,7 +140,7 @@ Deno.test("of an abort and a completion that race, exactly one succeeds", () =>
 Deno.test("a rekeying, an update and a promotion of one version all take effect", () =>
   raceOnNoncurrent(4 * SEEDS, async ([first, second, third], { bucket, key }, pause) => {
     const put = async (store, bytes) => {
-      const content = { body: bodyOf(bytes), encryption: { kind: "AES256" }, seal: () => META };
+      const content = { body: bodyOf(bytes), encryption: { kind: "AES256" }, finalize: () => META };
       await store.put({ bucket, key, ...content });
       return { bucket, key, versionId: (await store.head({ bucket, key })).versionId };
     };

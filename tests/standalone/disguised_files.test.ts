@@ -39,7 +39,7 @@ async function putInParts(store: FileStore, key: string, bodies: Uint8Array[]): 
   const target = targetOf(await store.createUpload(init));
   const parts = [];
   for (const [index, bytes] of bodies.entries()) {
-    const part = { number: index + 1, body: bodyOf(bytes), seal: () => undefined };
+    const part = { number: index + 1, body: bodyOf(bytes), finalize: () => undefined };
     parts.push(await store.putPart({ ...target, ...part, sizeHint: bytes.length }));
   }
   await store.completeUpload({ ...target, parts });
@@ -104,11 +104,11 @@ Deno.test("an encrypted file that an earlier release stored as plain data stays 
     file = await encryptedFile(store, 40);
     // Earlier releases did not make this check.
     store.blobs.looksEncrypted = () => false;
-    const seal = () => ({
+    const finalize = () => ({
       ...PLAIN_META,
       checksum: { algorithm: "CRC32", value: "AAAAAA==", type: "FULL_OBJECT" } as const,
     });
-    await store.put({ ...at("planted"), body: bodyOf(file), seal });
+    await store.put({ ...at("planted"), body: bodyOf(file), finalize });
   }
   assertBytes(await Deno.readFile(path), file);
   {

@@ -58,7 +58,7 @@ async function fill(store: FileStore): Promise<void> {
   const parts = [];
   for (const [index, bytes] of PARTS.entries()) {
     const number = index + 1;
-    const body = { body: bodyOf(bytes), sizeHint: bytes.length, seal: () => undefined };
+    const body = { body: bodyOf(bytes), sizeHint: bytes.length, finalize: () => undefined };
     const { etag } = await store.putPart({ ...targetOf(upload), number, ...body });
     parts.push({ number, etag });
   }

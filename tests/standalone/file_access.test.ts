@@ -55,7 +55,12 @@ async function uploadPart(
 ): Promise<void> {
   const init = { ...at(key), initiator: undefined, meta: PLAIN_META, checksum: undefined };
   const target = { ...at(key), uploadId: (await store.createUpload(init)).uploadId };
-  const request = { number, body: bodyOf(LARGE), seal: () => undefined, sizeHint: LARGE.length };
+  const request = {
+    number,
+    body: bodyOf(LARGE),
+    finalize: () => undefined,
+    sizeHint: LARGE.length,
+  };
   using source = from ? await store.open({ ...at(from), copiedTo: target }) : undefined;
   await meanwhile?.();
   await store.completeUpload({

@@ -22,7 +22,7 @@ async function openStore(dataDir: string, settings?: object, files = diskFiles) 
   const store = await openFileStore({ dataDir, durability: "strict", files });
   await store.createBucket(bucket, { owner: "ann", acl: "private", settings });
   const body = ReadableStream.from([new Uint8Array(3)]);
-  await store.put({ bucket, key: "old/a", body, seal: () => META });
+  await store.put({ bucket, key: "old/a", body, finalize: () => META });
   return store;
 }
 
@@ -150,7 +150,7 @@ Deno.test("the versions of an earlier time include a renamed object once", async
   await using store = await openStore(temp.path);
   await store.updateBucket(bucket, { versioning: "Enabled" });
   const body = ReadableStream.from([new Uint8Array(5)]);
-  const { versionId } = await store.put({ bucket, key: "old/a", body, seal: () => META });
+  const { versionId } = await store.put({ bucket, key: "old/a", body, finalize: () => META });
   const atMs = readTime(versionId);
   await until(() => Date.now() > atMs + 3, "a later time");
   for (const [from, to] of [["old/", "new/"], ["new/", "old/"], ["old/", "last/"]]) {
@@ -175,7 +175,7 @@ Deno.test("the old key retains a version that the new key's history cannot show"
         bucket,
         key,
         body: ReadableStream.from([new Uint8Array(size)]),
-        seal: () => META,
+        finalize: () => META,
       });
     const { versionId, size } = isNull
       ? await store.head({ bucket, key: "old/a" })

@@ -181,11 +181,11 @@ test("removing the only file under a common prefix removes the prefix", async ({
 });
 
 test("a file that is edited in place gets a new ETag and loses its metadata", async ({ store, path }) => {
-  const seal = () => ({ ...PLAIN_META, user: { colour: "red" } });
+  const finalize = () => ({ ...PLAIN_META, user: { colour: "red" } });
   const body = async function* () {
     yield await Promise.resolve(new TextEncoder().encode("before"));
   };
-  await store.put({ ...at("a.txt"), body: body(), seal });
+  await store.put({ ...at("a.txt"), body: body(), finalize });
   Deno.writeTextFileSync(path("a.txt"), "after!");
   const info = await store.head(at("a.txt"));
   assertEquals([info.etag, info.meta.user], [md5Of("after!"), {}]);

@@ -113,7 +113,7 @@ class World {
   }
 
   #put(number: number, sizeHint: number, body: () => AsyncIterable<Uint8Array>): Promise<PartInfo> {
-    const request = { ...targetOf(this.upload), number, sizeHint, seal: () => undefined };
+    const request = { ...targetOf(this.upload), number, sizeHint, finalize: () => undefined };
     return this.store.putPart({ ...request, body: body() });
   }
 
@@ -246,7 +246,7 @@ test("a part that exceeds its declared size does not overwrite another", async (
   const body = (async function* () {
     yield await Promise.resolve(pattern(PART + 1, 99));
   })();
-  const putting = world.store.putPart({ ...upload, body, seal: () => undefined });
+  const putting = world.store.putPart({ ...upload, body, finalize: () => undefined });
   await assertCode(putting, "IncompleteBody");
   await world.part(1, PART);
   await world.completesTo([1, 2], { linked: true });

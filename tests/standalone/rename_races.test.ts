@@ -21,7 +21,7 @@ async function openStore(root: string, files) {
 
 function put(store, key: string): Promise<unknown> {
   const body = ReadableStream.from([new TextEncoder().encode("text")]);
-  return store.put({ bucket, key, body, seal: () => META });
+  return store.put({ bucket, key, body, finalize: () => META });
 }
 
 Deno.test("a rename makes the new folder again if a deletion removes it while it is empty", async () => {

@@ -53,8 +53,8 @@ async function withThreads(use: (threads: Threads) => Promise<void>): Promise<vo
 }
 
 function putRequest(key: string, body: api.Body): api.PutRequest {
-  const seal = () => ({ headers: {}, user: {}, tags: {}, acl: "private" } as const);
-  return { bucket: BUCKET, key, sizeHint: SIZE, body, seal };
+  const finalize = () => ({ headers: {}, user: {}, tags: {}, acl: "private" } as const);
+  return { bucket: BUCKET, key, sizeHint: SIZE, body, finalize };
 }
 
 async function* bytes(meanwhile?: () => Promise<void>) {
@@ -124,9 +124,9 @@ Deno.test("the location of a refused part is released only once", async () => {
       meta: { headers: {}, user: {}, tags: {}, acl: "private" },
     });
     const upload = { bucket: BUCKET, key: "key", uploadId };
-    const seal = () => undefined;
+    const finalize = () => undefined;
     // Another part keeps the upload's shared file alive.
-    await main.putPart({ ...upload, number: 2, sizeHint: SIZE, body: bytes(), seal });
+    await main.putPart({ ...upload, number: 2, sizeHint: SIZE, body: bytes(), finalize });
     const target = { ...upload, sizeHint: SIZE, part: { uploadId, number: 1 } };
     const places: string[] = [];
     const take = async () => {
@@ -147,7 +147,7 @@ Deno.test("the location of a refused part is released only once", async () => {
     const body = await writer.openPlace(target);
     const digest = { md5: "", size: SIZE };
     await assertRejects(
-      () => writer.putPart({ ...upload, number: 1, body, digest, sealed: undefined }),
+      () => writer.putPart({ ...upload, number: 1, body, digest, finalized: undefined }),
       S3Error,
     );
     await take();

@@ -30,7 +30,7 @@ import {
   previewServerTarget,
   requireReplication,
 } from "../s3/replication/add_target.ts";
-import { findCopiesOfTarget } from "../../jobs/replication/copy_loops.ts";
+import { findCopiesOfTarget } from "../../jobs/replication/setup/copy_loops.ts";
 import { deriveTarget } from "../../jobs/replication/targets/server_target.ts";
 import { findRecoveryKey, MALFORMED_KEY } from "../../jobs/remote/seal/recovery_key.ts";
 import type { EncryptedCopy } from "../../jobs/replication/targets/server_target_store.ts";

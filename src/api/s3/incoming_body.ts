@@ -19,7 +19,7 @@ import { isTolerant, type ToleranceContext } from "../protocol/tolerance.ts";
 export interface IncomingBody {
   readonly body: Body;
   /**
-   * Called from `seal` after the body ends. Throws BadDigest if Content-MD5 does not match, and
+   * Called from `finalize` after the body ends. Throws BadDigest if Content-MD5 does not match, and
    * otherwise returns the client's checksum or the computed one.
    */
   readonly check: (digest: BodyDigest) => ChecksumValue;
@@ -65,9 +65,9 @@ export function computeChecksum(body: Body, algorithm: ChecksumAlgorithm) {
 export function withDefaultChecksum(
   file: Body,
   meta: Omit<ObjectMeta, "checksum">,
-): Pick<PutRequest, "body" | "seal"> {
+): Pick<PutRequest, "body" | "finalize"> {
   const { body, checksum } = computeChecksum(file, DEFAULT_ALGORITHM);
-  return { body, seal: () => ({ ...meta, checksum: { ...checksum(), type: "FULL_OBJECT" } }) };
+  return { body, finalize: () => ({ ...meta, checksum: { ...checksum(), type: "FULL_OBJECT" } }) };
 }
 
 /** Yields the body's chunks, but throws EntityTooLarge at the chunk that exceeds `bytesMax`. */

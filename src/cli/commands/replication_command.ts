@@ -18,7 +18,7 @@ import {
 import type { ReplicationOverview } from "../../jobs/replication/reports.ts";
 import type { ServerTargetReport } from "../../jobs/replication/server/server_report.ts";
 import type { TargetReport } from "../../jobs/replication/sync/target_report.ts";
-import type { KeptPast } from "../../jobs/replication/removed_past.ts";
+import type { KeptPast } from "../../jobs/replication/setup/removed_past.ts";
 import { sumPasts } from "../../jobs/replication/sync/past_report.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import { type Omission, UNSEEN_ATTRIBUTES } from "../../store/folder_tree.ts";

@@ -8,7 +8,7 @@ import type { ReplicationOverview } from "../../jobs/replication/reports.ts";
 import type { ServerTargetReport } from "../../jobs/replication/server/server_report.ts";
 import { describeProof, type TargetReport } from "../../jobs/replication/sync/target_report.ts";
 import { FOREVER_MS } from "../../jobs/replication/past/retention.ts";
-import type { KeptPast } from "../../jobs/replication/removed_past.ts";
+import type { KeptPast } from "../../jobs/replication/setup/removed_past.ts";
 import type { PastReport } from "../../jobs/replication/sync/past_report.ts";
 import { describeLock } from "../../jobs/remote/capabilities.ts";
 

@@ -34,7 +34,7 @@ import { decodeAnswer, encodeRequest, errorOfOutcome, readReply } from "./messag
 import type { ProofKey } from "./proof_key.ts";
 import { findBytes } from "./receive.ts";
 import { describeOlderNode, RELEASE_PROBE_ROUTE } from "./rejection.ts";
-import { findSeal, openSealed, seal, SEAL_HEADER } from "./seal.ts";
+import { findSignature, sign, SIGNATURE_HEADER, verifyBody } from "./signature.ts";
 import { SourceHints } from "./source_hints.ts";
 import {
   type Contact,
@@ -83,7 +83,7 @@ interface Answer {
 
 const TRIES = 2;
 
-/** The two kinds of request, by the purpose of their seal. */
+/** The two kinds of request, by the purpose of their signature. */
 const POSTS = {
   hello: { path: HELLO_PATH, answerPurpose: "welcome", answerBytesMax: PEER_HELLO_BYTES_MAX },
   call: { path: CALL_PATH, answerPurpose: "reply", answerBytesMax: FRAME_BYTES_MAX },
@@ -296,10 +296,10 @@ export class HttpTransport implements Transport, AsyncDisposable {
   ): Promise<Answer> {
     const { key } = this.#options;
     const { path, answerPurpose, answerBytesMax } = POSTS[purpose];
-    const request = seal(key, purpose, [path], words, body);
+    const request = sign(key, purpose, [path], words, body);
     const response = await this.#fetch(address, path, body, request.text, signal);
-    const head = response.status === 200 ? response.headers.get(SEAL_HEADER) : null;
-    const answer = findSeal(key, answerPurpose, [request.proof], head);
+    const head = response.status === 200 ? response.headers.get(SIGNATURE_HEADER) : null;
+    const answer = findSignature(key, answerPurpose, [request.proof], head);
     if (answer === undefined || answer.bodyBytes > answerBytesMax) {
       void response.body?.cancel().catch(() => {});
       // A node that has restarted with another secret also refuses the calls of an old session.
@@ -316,7 +316,7 @@ export class HttpTransport implements Transport, AsyncDisposable {
     if (bytes === undefined) {
       throw new PeerError("unreachable", `${address} sent an incomplete response`);
     }
-    const opened = openSealed(bytes, answer);
+    const opened = verifyBody(bytes, answer);
     if (opened === undefined) {
       throw new PeerError("stranger", `the response from ${address} was altered in transit`);
     }
@@ -341,7 +341,7 @@ export class HttpTransport implements Transport, AsyncDisposable {
     this.#options.checkAddress?.(address);
     const url = `${this.#options.scheme}://${address}${path}`;
     const headers = {
-      [SEAL_HEADER]: head,
+      [SIGNATURE_HEADER]: head,
       "accept-encoding": "identity",
       "content-type": "application/octet-stream",
     };

@@ -30,7 +30,7 @@ import type { HttpTransportOptions } from "./http_transport.ts";
 import type { ProofKey } from "./proof_key.ts";
 import { findBytes, type Incoming, PEER_READ_WHOLE_BYTES_MAX } from "./receive.ts";
 import { ReceiveMemory } from "./receive_memory.ts";
-import { findSeal, openSealed, type Seal, seal, SEAL_HEADER } from "./seal.ts";
+import { findSignature, sign, type Signature, SIGNATURE_HEADER, verifyBody } from "./signature.ts";
 import { PEER_SESSION_MS_MAX, SessionTable } from "./link/session_table.ts";
 import { type Contact, PeerFault } from "./transport.ts";
 
@@ -88,18 +88,18 @@ export class PeerEndpoint {
 
   async #answerHello(request: PeerRequest, remote: Deno.NetAddr): Promise<Response> {
     const { key, timers } = this.#options;
-    const head = findSeal(key, "hello", [HELLO_PATH], request.headers.get(SEAL_HEADER));
+    const head = findSignature(key, "hello", [HELLO_PATH], request.headers.get(SIGNATURE_HEADER));
     if (head === undefined || head.bodyBytes > PEER_HELLO_BYTES_MAX) {
       return emptyResponse(403);
     }
     using deadline = receiveDeadline(timers, head.bodyBytes);
     const bytes = await findBytes(request, head.bodyBytes, deadline.signal);
     if (bytes === undefined) return emptyResponse(408);
-    if (openSealed(bytes, head) === undefined) return emptyResponse(403);
+    if (verifyBody(bytes, head) === undefined) return emptyResponse(403);
     const answer = await this.#welcome(bytes, remote)
       .catch((error) => outcomeOfError(error, this.#options.onFault));
     const text = new TextEncoder().encode(JSON.stringify(answer));
-    return sealedResponse(key, "welcome", head, text);
+    return signedResponse(key, "welcome", head, text);
   }
 
   async #welcome(bytes: Uint8Array, remote: Deno.NetAddr): Promise<Welcome> {
@@ -127,15 +127,15 @@ export class PeerEndpoint {
 
   async #answerCall(request: PeerRequest, remote: Deno.NetAddr): Promise<Response> {
     const { key } = this.#options;
-    const head = findSeal(key, "call", [CALL_PATH], request.headers.get(SEAL_HEADER));
+    const head = findSignature(key, "call", [CALL_PATH], request.headers.get(SIGNATURE_HEADER));
     if (head === undefined) return emptyResponse(403);
-    return sealedResponse(key, "reply", head, await this.#admit(head, request, remote));
+    return signedResponse(key, "reply", head, await this.#admit(head, request, remote));
   }
 
   /**
    * Checks the recipient, session and sequence number of an authenticated call, then delivers it.
    */
-  async #admit(head: Seal, request: PeerRequest, remote: Deno.NetAddr): Promise<Answer> {
+  async #admit(head: Signature, request: PeerRequest, remote: Deno.NetAddr): Promise<Answer> {
     const [to = "", token = "", counter = ""] = head.words;
     const { id } = this.#options.self;
     if (to !== id) return encodeOutcome({ outcome: "otherNode", id });
@@ -145,7 +145,7 @@ export class PeerEndpoint {
     return await this.#receive(head, request, admission.from);
   }
 
-  async #receive(head: Seal, request: PeerRequest, from: Contact): Promise<Answer> {
+  async #receive(head: Signature, request: PeerRequest, from: Contact): Promise<Answer> {
     if (head.bodyBytes > FRAME_BYTES_MAX) return encodeOutcome({ outcome: "broken" });
     using deadline = receiveDeadline(this.#options.timers, head.bodyBytes);
     const reservation = await this.#reserveMemory(from, head.bodyBytes, deadline.signal).catch(() =>
@@ -157,7 +157,7 @@ export class PeerEndpoint {
     }
     using _reservation = reservation;
     const bytes = await findBytes(request, head.bodyBytes, deadline.signal);
-    const opened = bytes && openSealed(bytes, head);
+    const opened = bytes && verifyBody(bytes, head);
     if (bytes === undefined || opened === undefined) return encodeOutcome({ outcome: "broken" });
     const answer = await deliver(this.#options, from, bytes, opened.bodyHash);
     if (bytes.length > PEER_READ_WHOLE_BYTES_MAX) freeBytes(bytes);
@@ -189,13 +189,13 @@ function emptyResponse(status: number): Response {
 }
 
 /** Returns a response whose MAC covers the request's MAC, so it is valid only for that request. */
-function sealedResponse(
+function signedResponse(
   key: ProofKey,
   purpose: "welcome" | "reply",
-  request: Seal,
+  request: Signature,
   body: Uint8Array<ArrayBuffer>,
 ): Response {
-  const { text } = seal(key, purpose, [request.proof], [], body);
-  const headers = { "content-type": "application/octet-stream", [SEAL_HEADER]: text };
+  const { text } = sign(key, purpose, [request.proof], [], body);
+  const headers = { "content-type": "application/octet-stream", [SIGNATURE_HEADER]: text };
   return new Response(body, { headers });
 }

@@ -17,8 +17,8 @@ import { Drills, type DrillSettings } from "./verify/drills.ts";
 import { reasonOf } from "./sync/key_copier.ts";
 import { listProgress } from "./targets/progress.ts";
 import { acceptIncomplete } from "./mirror/incomplete_buckets.ts";
-import { limitQueues } from "./queue_limits.ts";
-import { Replicators } from "./replicators.ts";
+import { limitQueues } from "./upkeep/queue_limits.ts";
+import { Replicators } from "./upkeep/replicators.ts";
 import {
   describeReplication,
   type ReplicationOverview,
@@ -29,7 +29,7 @@ import { ALL_BUCKETS, type ServerTarget } from "./targets/server_target.ts";
 import { type EncryptedCopy, ServerTargetStore } from "./targets/server_target_store.ts";
 import { Sites, type SitesOptions } from "./sites.ts";
 import { type TargetReport, unknownState } from "./sync/target_report.ts";
-import { TargetSettings } from "./target_settings.ts";
+import { TargetSettings } from "./setup/target_settings.ts";
 import { normalizeUrl, type TargetSpec, TargetStore } from "./targets/target_store.ts";
 import type { Omission } from "../../store/folder_tree.ts";
 import { hasLink } from "./past/bucket_past.ts";
@@ -37,10 +37,10 @@ import { findIntactBucketPast } from "./past/past_storage.ts";
 import { listOmissions, UNFINISHED } from "./verify/omissions.ts";
 import { type VerifiedBatch, verifyBatch, type VerifyQuery } from "./verify/verify_batch.ts";
 import { Holds } from "./targets/holds.ts";
-import { DeletedBuckets } from "./deleted_buckets.ts";
+import { DeletedBuckets } from "./upkeep/deleted_buckets.ts";
 import { requireBucket } from "../../store/find_object.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
-import { findForeignCopy, type ForeignCopy, previewTakeOver } from "./take_over.ts";
+import { findForeignCopy, type ForeignCopy, previewTakeOver } from "./setup/take_over.ts";
 import {
   adviseChoice,
   awaitsChoice,
@@ -53,14 +53,14 @@ import {
   inheritPolicies,
   recordOutdated,
 } from "./targets/lost_state.ts";
-import { eraseFromCopies, type EraseReport } from "./erase.ts";
-import type { EraseRequest } from "./verify/erase_past.ts";
+import { eraseFromCopies, type EraseReport } from "./erase/erase.ts";
+import type { EraseRequest } from "./erase/erase_past.ts";
 import type { GuardedTarget } from "./verify/extra_guard.ts";
-import { findRemovedPast, type KeptPast } from "./removed_past.ts";
+import { findRemovedPast, type KeptPast } from "./setup/removed_past.ts";
 import type { Conflict } from "./targets/site.ts";
 import { clearRebuilt, isRebuilt } from "../../store/rules/rebuilt_buckets.ts";
-import { chooseRecoveryKey, isKeyOfCopy } from "./encrypted_copy.ts";
-import { describeSheet, type SheetContext } from "./sheet.ts";
+import { chooseRecoveryKey, isKeyOfCopy } from "./setup/encrypted_copy.ts";
+import { describeSheet, type SheetContext } from "./setup/sheet.ts";
 
 /**
  * A cluster without targets looks for new ones one interval later for each this many buckets,

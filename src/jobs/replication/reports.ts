@@ -10,7 +10,7 @@ import { targetsOf } from "../../store/rules/replication_targets.ts";
 import type { BucketTarget } from "./targets/destination.ts";
 import type { Drills } from "./verify/drills.ts";
 import { loadProgress } from "./targets/progress.ts";
-import { nameOf, nameOfQueue, queueNameOf, type Replicators } from "./replicators.ts";
+import { nameOf, nameOfQueue, queueNameOf, type Replicators } from "./upkeep/replicators.ts";
 import { reportServerTarget, type ServerTargetReport } from "./server/server_report.ts";
 import {
   ALL_BUCKETS,
@@ -40,7 +40,7 @@ import {
   HELD,
 } from "./targets/lost_state.ts";
 import { isRebuilt } from "../../store/rules/rebuilt_buckets.ts";
-import { CHOOSE_ENCRYPTION } from "./target_settings.ts";
+import { CHOOSE_ENCRYPTION } from "./setup/target_settings.ts";
 
 const NOT_PROBED = "the target has not been probed recently";
 const NOT_SCANNED = "the bucket has not been searched for files that were changed by hand yet";

@@ -4,7 +4,7 @@ import type { ObjectInfo } from "../../store/object_store.ts";
 import { NULL_VERSION, readTime } from "../../store/version_id.ts";
 import type { Versions } from "../replication/format/local_keys.ts";
 import type { ListedState } from "../replication/past/copy_reader.ts";
-import { type Move, stateIdOf } from "../replication/past/key_past.ts";
+import { type FileMove, stateIdOf } from "../replication/past/key_past.ts";
 import { movesOfVersions } from "../replication/format/moved_versions.ts";
 import type { PastAccess } from "./past_access.ts";
 import type { PastState } from "./plan/restore_contract.ts";
@@ -24,7 +24,7 @@ export async function mergeStates(
     writtenMs: modifiedMs,
     type: meta.headers["content-type"] ?? "",
   });
-  const moveOf = (info: ObjectInfo | undefined, move: Move | undefined) => {
+  const moveOf = (info: ObjectInfo | undefined, move: FileMove | undefined) => {
     if (info === undefined || move === undefined) return undefined;
     const { bucket = info.bucket, key } = move;
     return { movedTo: bucket === info.bucket ? key : `${bucket}/${key}` };

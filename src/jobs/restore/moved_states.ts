@@ -8,7 +8,7 @@ import type { Store } from "../../store/store.ts";
 import { versionIdOf } from "../../store/version_id.ts";
 import { readVersions, type Versions } from "../replication/format/local_keys.ts";
 import type { CopyReader, KeyReader, ListedState } from "../replication/past/copy_reader.ts";
-import { type Move, stateIdOf, withMove } from "../replication/past/key_past.ts";
+import { type FileMove, stateIdOf, withMove } from "../replication/past/key_past.ts";
 import {
   followMoves,
   movesOfVersions,
@@ -61,7 +61,7 @@ function limitKey(found: KeyReader, reader: CopyReader, viewer: Viewer): KeyRead
   const list = async () => {
     const all = await listWithMoves(found, reader, viewer);
     const decisions = new Map<string, Promise<boolean>>();
-    const decide = (move: Move): Promise<boolean> =>
+    const decide = (move: FileMove): Promise<boolean> =>
       decisions.getOrInsertComputed(JSON.stringify(move), () => mayFollow(move, viewer, reader));
     const shown: ListedState[] = [];
     for (const state of all) {
@@ -91,7 +91,7 @@ function limitKey(found: KeyReader, reader: CopyReader, viewer: Viewer): KeyRead
   };
 }
 
-async function mayFollow(move: Move, viewer: Viewer, reader?: CopyReader): Promise<boolean> {
+async function mayFollow(move: FileMove, viewer: Viewer, reader?: CopyReader): Promise<boolean> {
   const { store, bucket, access } = viewer;
   const first = { ...move, bucket: move.bucket ?? bucket };
   // The administrator's restore of a whole bucket must not read another record for each move.

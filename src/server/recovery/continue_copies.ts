@@ -5,7 +5,7 @@ import { SecretCipher } from "../../api/access/identities/secret_cipher.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { ImportRun } from "../../jobs/import/import_report.ts";
 import { SiteClients } from "../../jobs/replication/bucket/site_clients.ts";
-import { findLaterWork } from "../../jobs/replication/later_work.ts";
+import { findLaterWork } from "../../jobs/replication/setup/later_work.ts";
 import { inheritMirror, statMark } from "../../jobs/replication/mirror/mirror_identity.ts";
 import { listMirrorTargets, mirrorPathsOf } from "../../jobs/replication/mirror/server_files.ts";
 import { allowOwner, findOwner } from "../../jobs/replication/targets/ownership.ts";

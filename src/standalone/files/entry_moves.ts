@@ -15,13 +15,13 @@ import type { FileTree } from "./file_tree.ts";
 import { hasOwnAccess } from "./folder_access.ts";
 
 /** Two paths that are relative to the bucket's directory. */
-export interface Move {
+export interface EntryMove {
   readonly from: string;
   readonly to: string;
 }
 
 export interface MovePlan {
-  readonly moves: Move[];
+  readonly moves: EntryMove[];
   /** The folders that are merged into existing ones, innermost first. */
   readonly merged: string[];
   /** Whether an entry stays, because its new name is taken. */
@@ -41,7 +41,7 @@ export class EntryMoves {
 
   /** Replaces nothing. With `mayMerge`, the entries of a folder move into an existing one. */
   async plan(
-    { from, to }: Move,
+    { from, to }: EntryMove,
     mayMerge: boolean,
     plan: MovePlan = { moves: [], merged: [], hasCollision: false },
   ): Promise<MovePlan> {
@@ -71,7 +71,7 @@ export class EntryMoves {
   }
 
   /** Returns whether the move would break a link that is an object, or lead it to another file. */
-  async misleadsLink(move: Move, link: string, isObject: boolean): Promise<boolean> {
+  async misleadsLink(move: EntryMove, link: string, isObject: boolean): Promise<boolean> {
     const { files } = this.#tree;
     const [from, to] = [this.#absolute(move.from), this.#absolute(move.to)];
     const moved = (path: string): string =>
@@ -91,7 +91,7 @@ export class EntryMoves {
    * Returns whether both paths are regular files, and different ones. A link could lead to the file
    * that it replaces, and rename(2) does nothing with two names of one file.
    */
-  async areTwoFiles({ from, to }: Move): Promise<boolean> {
+  async areTwoFiles({ from, to }: EntryMove): Promise<boolean> {
     const [one, other] = [await this.#stat(from), await this.#stat(to)];
     return one?.kind === "file" && other?.kind === "file" && one.ino !== other.ino;
   }
@@ -115,7 +115,7 @@ export class EntryMoves {
   }
 
   /** Renames an entry, after taking from it the rights that only its old folders have withheld. */
-  async move(move: Move, mayReplace: boolean): Promise<void> {
+  async move(move: EntryMove, mayReplace: boolean): Promise<void> {
     const [from, to] = [this.#absolute(move.from), this.#absolute(move.to)];
     const isLink = (await this.#stat(move.from))?.kind === "symlink";
     const passed = isLink ? [] : parentsOf(move.from).filter((path) => !isWithin(path, move.to));

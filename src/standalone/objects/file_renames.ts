@@ -31,7 +31,7 @@ import { isMadeAfter, newVersionId, placeOfNull, readTime } from "../../store/ve
 import type { CatalogChange } from "../catalog/catalog.ts";
 import { RESCAN_BATCH } from "../catalog/catalog_session.ts";
 import { followTarget } from "../catalog/moved_links.ts";
-import { EntryMoves, type Move } from "../files/entry_moves.ts";
+import { type EntryMove, EntryMoves } from "../files/entry_moves.ts";
 import { keyToPath, pathToKey } from "../files/key_path.ts";
 import { versionPlace } from "../files/version_files.ts";
 import type { JournalEntry } from "../journal/journal_entry.ts";
@@ -41,7 +41,7 @@ import { askEach, look } from "../../base/disk/lookups.ts";
 
 /** An object that one of the moves takes along. */
 interface Item {
-  readonly move: Move;
+  readonly move: EntryMove;
   readonly row: ObjectRow;
   readonly parts: string | null;
   readonly newKey: string;
@@ -168,7 +168,7 @@ export class FileRenames {
   }
 
   /** Returns undefined for a folder whose objects all have fallback paths. Throws NoSuchKey. */
-  async #findPaths({ bucket, from, to }: Rename): Promise<Move | undefined> {
+  async #findPaths({ bucket, from, to }: Rename): Promise<EntryMove | undefined> {
     const { catalog, tree } = this.#context;
     if (from.endsWith("/")) {
       const folderOf = (prefix: string): string => parentOf(keyToPath(`${prefix}x`));
@@ -202,14 +202,14 @@ export class FileRenames {
   async #listItems(
     rename: Rename,
     entries: EntryMoves,
-    whole: Move,
-    moves: readonly Move[],
-  ): Promise<{ items: Item[]; blocked: Set<Move>; obstacle: S3Error | undefined }> {
+    whole: EntryMove,
+    moves: readonly EntryMove[],
+  ): Promise<{ items: Item[]; blocked: Set<EntryMove>; obstacle: S3Error | undefined }> {
     const { read } = this.#context.catalog;
     const { bucket } = rename;
     const isVersioned = Boolean(read.findBucket(bucket)?.versioning);
     const items = new Map<string, Item>();
-    const blocked = new Set<Move>();
+    const blocked = new Set<EntryMove>();
     let obstacle: S3Error | undefined;
     for (const move of moves) {
       for await (const { path, isLink } of entries.walk(move.from)) {
@@ -272,14 +272,14 @@ export class FileRenames {
   async #move(
     rename: Rename,
     entries: EntryMoves,
-    whole: Move,
-    moves: readonly Move[],
+    whole: EntryMove,
+    moves: readonly EntryMove[],
     items: readonly Item[],
   ): Promise<void> {
     const { bucket } = rename;
     const made = await entries.makeParents(whole.to);
-    const done = new Set<Move>();
-    let uncertain: Move | undefined;
+    const done = new Set<EntryMove>();
+    let uncertain: EntryMove | undefined;
     try {
       await this.#inBatches(bucket, items, (change, item) => this.#expect(change, rename, item));
       for (const move of moves) {
@@ -443,7 +443,7 @@ export class FileRenames {
  */
 async function moveEntry(
   entries: EntryMoves,
-  move: Move,
+  move: EntryMove,
   mayReplace: boolean,
   made: string[],
 ): Promise<void> {
@@ -460,7 +460,7 @@ async function moveEntry(
 /** After a crash, only the time of the file shows which of two different objects it holds. */
 async function canReplace(
   entries: EntryMoves,
-  move: Move,
+  move: EntryMove,
   row: ObjectRow,
   replaced: ObjectRow,
 ): Promise<boolean> {

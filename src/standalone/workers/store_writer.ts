@@ -23,11 +23,11 @@ export interface StoreWriter {
 
 /** A request whose body has been received completely. */
 type Whole<Request extends api.PutRequest | api.PutPartRequest> =
-  & Omit<Request, "body" | "seal" | "sizeHint">
+  & Omit<Request, "body" | "finalize" | "sizeHint">
   & {
     readonly digest: api.BodyDigest;
     readonly body: Uint8Array<ArrayBuffer> | BodyPlace;
-    readonly sealed: ReturnType<Request["seal"]>;
+    readonly finalized: ReturnType<Request["finalize"]>;
   };
 
 let lastMd5Owner = PARENT_OWNER;
@@ -43,12 +43,15 @@ export function storeWriter(store: api.ObjectStore, blobs: FileBlobs): StoreWrit
     const { blob } = receivedBlob(target, new ReceivedFile(place, mtime, { md5: "", size: 0 }));
     await blobs.discard(blob);
   };
-  const write = async <Sealed, T>(
+  const write = async <Finalized, T>(
     target: BlobTarget,
-    { body, digest, sealed }: Pick<Whole<api.PutRequest>, "body" | "digest"> & { sealed: Sealed },
-    commit: (fields: { body: api.Body; sizeHint: number; seal: () => Sealed }) => Promise<T>,
+    { body, digest, finalized }: Pick<Whole<api.PutRequest>, "body" | "digest"> & {
+      finalized: Finalized;
+    },
+    commit: (fields: { body: api.Body; sizeHint: number; finalize: () => Finalized }) => Promise<T>,
   ) => {
-    const use = (body: api.Body) => commit({ body, sizeHint: digest.size, seal: () => sealed });
+    const use = (body: api.Body) =>
+      commit({ body, sizeHint: digest.size, finalize: () => finalized });
     if (body instanceof Uint8Array) return await use(new HashedBody(body, digest));
     const received = new ReceivedFile(body.place, body.mtime, digest, body.lastByte);
     try {
@@ -77,7 +80,7 @@ export function storeWriter(store: api.ObjectStore, blobs: FileBlobs): StoreWrit
 }
 
 export function partTarget(
-  { bucket, key, uploadId, number }: Omit<api.PutPartRequest, "body" | "seal">,
+  { bucket, key, uploadId, number }: Omit<api.PutPartRequest, "body" | "finalize">,
 ) {
   return { bucket, key, part: { uploadId, number } };
 }

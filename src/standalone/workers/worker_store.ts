@@ -40,23 +40,27 @@ export function openWorkerStore(shared: SharedStore, writer: StoreWriter): Worke
   const store = new Store(index, blobs);
   const receive = createReceiver(context, writer);
   return workerStore(store, {
-    async put({ body, seal, sizeHint, ...request }) {
+    async put({ body, finalize, sizeHint, ...request }) {
       const { bucket, key, encryption, condition } = request;
       if (sizeHint !== undefined && sizeHint <= INLINE_BODY_BYTES_MAX) {
         const { bytes, digest } = await hashBody(body);
-        return await writer.put({ ...request, body: bytes, digest, sealed: seal(digest) });
+        return await writer.put({ ...request, body: bytes, digest, finalized: finalize(digest) });
       }
       if (encryptionOfNew(index.knownSettings(bucket), encryption) !== undefined) needMainThread();
       await store.checkEarly(request, condition);
       const received = await receive({ bucket, key, sizeHint }, body);
-      return await writer.put({ ...request, ...received, sealed: seal(received.digest) });
+      return await writer.put({ ...request, ...received, finalized: finalize(received.digest) });
     },
     delete: ({ bucket, key, versionId }, condition, cause) =>
       writer.delete({ bucket, key, versionId }, condition, cause),
-    async putPart({ body, seal, sizeHint, ...request }) {
+    async putPart({ body, finalize, sizeHint, ...request }) {
       if ((await store.findUpload(request)).meta.encryption !== undefined) needMainThread();
       const received = await receive({ ...partTarget(request), sizeHint }, body);
-      return await writer.putPart({ ...request, ...received, sealed: seal(received.digest) });
+      return await writer.putPart({
+        ...request,
+        ...received,
+        finalized: finalize(received.digest),
+      });
     },
   });
 }

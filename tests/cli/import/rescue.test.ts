@@ -18,8 +18,8 @@ Deno.test("damaged inline bytes fail, unless another node has them intact", asyn
     const config = parseConfig(["--distributed", `--data-dir=${intact}`], {});
     await using node = await openOfflineNode(config, lineLog("off", () => {}));
     await node.store.createBucket("bkt", { owner: undefined, acl: "private" });
-    const seal = () => ({ headers: {}, user: {}, tags: {}, acl: "private" });
-    await node.store.put({ bucket: "bkt", key: "k", body: bodyOf(Uint8Array.of(1)), seal });
+    const finalize = () => ({ headers: {}, user: {}, tags: {}, acl: "private" });
+    await node.store.put({ bucket: "bkt", key: "k", body: bodyOf(Uint8Array.of(1)), finalize });
   }
   await rescue(intact, "damaged");
   const database = new DatabaseSync(`${damaged}/.index/cluster.db`);

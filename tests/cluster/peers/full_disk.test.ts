@@ -148,7 +148,7 @@ Deno.test("full disks: a node that cannot store records finds parts and noncurre
   await bench.put(0, "key", "current");
   const { uploadId } = await bench.drive(store.createUpload({ ...object, meta: META }));
   for (const number of [1, 2, 3]) {
-    const part = { number, body: bodyOf(new Uint8Array(number)), sizeHint: number, seal() {} };
+    const part = { number, body: bodyOf(new Uint8Array(number)), sizeHint: number, finalize() {} };
     await bench.drive(store.putPart({ ...object, uploadId, ...part }));
   }
   const { parts, isTruncated } = await bench.drive(full.listParts({ ...object, uploadId }, 1, 1));

@@ -162,7 +162,7 @@ export class NodeBench implements AsyncDisposable {
       key,
       body: bodyOf(bytes),
       sizeHint: bytes.length,
-      seal: () => META,
+      finalize: () => META,
     });
   }
 

@@ -36,8 +36,8 @@ Deno.test("lost blocks: a copy needs one replica of each block of its source", a
   const { store } = bench.node(0);
   // A source with a checksum is copied by reference, without reading its blocks.
   const checksum = { algorithm: "CRC32", type: "FULL_OBJECT", value: "AAAAAA==" };
-  const seal = () => ({ ...META, checksum });
-  await bench.drive(store.put({ bucket: "bucket", key: "source", body: bodyOf(BYTES), seal }));
+  const finalize = () => ({ ...META, checksum });
+  await bench.drive(store.put({ bucket: "bucket", key: "source", body: bodyOf(BYTES), finalize }));
   for (const index of [0, 1]) bench.content(index).loseBlock(HASH);
   assertEquals((await copy(bench)).size, BYTES.length);
   await bench.put(0, "target", "good");
@@ -52,7 +52,7 @@ Deno.test("lost blocks: an upload cannot be completed until its lost part is sen
   const { uploadId } = await bench.drive(store.createUpload({ ...TARGET, meta: META }));
   const upload = { ...TARGET, uploadId };
   const putPart = () =>
-    bench.drive(store.putPart({ ...upload, number: 1, body: bodyOf(BYTES), seal: () => {} }));
+    bench.drive(store.putPart({ ...upload, number: 1, body: bodyOf(BYTES), finalize: () => {} }));
   const parts = [await putPart()];
   const complete = () => bench.drive(store.completeUpload({ ...upload, parts }));
   for (const content of bench.contents) content.loseBlock(HASH);

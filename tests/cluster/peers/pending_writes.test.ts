@@ -20,7 +20,9 @@ async function openBench(options = {}) {
     store.updateBucket("bucket", { versioning: "Enabled", settings: { lock: "{}" } }),
   );
   const body = bodyOf(new TextEncoder().encode(TEXT));
-  await bench.drive(store.put({ ...KEY, body, encryption: { kind: "AES256" }, seal: () => META }));
+  await bench.drive(
+    store.put({ ...KEY, body, encryption: { kind: "AES256" }, finalize: () => META }),
+  );
   const target = { ...KEY, versionId: (await bench.drive(store.head(KEY))).versionId };
   await bench.put(0, "key", "current");
   return Object.assign(bench, { target });
@@ -58,7 +60,7 @@ async function listIds(bench: NodeBench): Promise<string[]> {
 async function beginUpload(bench: NodeBench) {
   const { store } = bench.node(0);
   const { uploadId } = await bench.drive(store.createUpload({ ...KEY, meta: META }));
-  const part = { number: 1, sizeHint: 3, body: bodyOf(new Uint8Array(3)), seal() {} };
+  const part = { number: 1, sizeHint: 3, body: bodyOf(new Uint8Array(3)), finalize() {} };
   const parts = [await bench.drive(store.putPart({ ...KEY, uploadId, ...part }))];
   return { ...KEY, uploadId, parts };
 }
@@ -145,7 +147,7 @@ Deno.test("a null version that was promoted and rekeyed survives the next write"
   await using bench = await NodeBench.open(3, { encryptionKeys: [OLD, NEW] });
   await bench.createBucket(0);
   const content = { body: bodyOf(new TextEncoder().encode(TEXT)), encryption: { kind: "AES256" } };
-  await bench.drive(bench.node(0).store.put({ ...KEY, ...content, seal: () => META }));
+  await bench.drive(bench.node(0).store.put({ ...KEY, ...content, finalize: () => META }));
   await bench.drive(bench.node(0).store.updateBucket("bucket", { versioning: "Enabled" }));
   await restart(bench, { encryptionKeys: [NEW, OLD] });
   const { store } = bench.node(0);

@@ -17,7 +17,7 @@ const put = (store, key) =>
     bucket,
     key,
     body: ReadableStream.from([new TextEncoder().encode(key.padEnd(5000))]),
-    seal: () => ({ headers: {}, user: {}, tags: {}, acl: "private" }),
+    finalize: () => ({ headers: {}, user: {}, tags: {}, acl: "private" }),
   });
 
 Deno.test(

@@ -25,7 +25,7 @@ import {
   type LinkTransportOptions,
 } from "../../../src/cluster/transport/link/link_transport.ts";
 import { LINK_PATH } from "../../../src/cluster/transport/address.ts";
-import { SEAL_HEADER } from "../../../src/cluster/transport/seal.ts";
+import { SIGNATURE_HEADER } from "../../../src/cluster/transport/signature.ts";
 import {
   type Contact,
   type Message,
@@ -102,7 +102,7 @@ class Pair implements AsyncDisposable {
   async post(path: string, head: string, body: BodyInit, signal?: AbortSignal) {
     const response = await fetch(`http://${this.b.address}${path}`, {
       method: "POST",
-      headers: { [SEAL_HEADER]: head },
+      headers: { [SIGNATURE_HEADER]: head },
       body,
       client: this.#client,
       ...(signal && { signal }),

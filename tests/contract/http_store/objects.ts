@@ -1,6 +1,6 @@
 /**
  * Implements the object methods of HttpStore. Bodies are buffered before they are sent, because the
- * result of `seal` goes into the headers.
+ * result of `finalize` goes into the headers.
  */
 
 import { createHash } from "node:crypto";
@@ -96,19 +96,19 @@ export class HttpObjects implements ObjectHalf {
     return parts;
   }
 
-  async put({ bucket, key, body, seal, condition }: PutRequest): Promise<ObjectInfo> {
+  async put({ bucket, key, body, finalize, condition }: PutRequest): Promise<ObjectInfo> {
     const headers = conditionHeaders(condition);
     const request = { method: "PUT", bucket, key, headers } as const;
-    const { bytes, sealed } = await receiveToSend(this.#connection, request, body, seal);
+    const { bytes, finalized } = await receiveToSend(this.#connection, request, body, finalize);
     const reply = await this.#connection.send({
       ...request,
-      headers: { ...headers, ...metaHeaders(sealed) },
+      headers: { ...headers, ...metaHeaders(finalized) },
       body: bytes,
     });
     const etag = reply.etag();
     const versionId = reply.headers.get("x-amz-version-id");
     reply.cancel();
-    const written = { size: bytes.length, meta: sealed, versionId };
+    const written = { size: bytes.length, meta: finalized, versionId };
     return await this.infoOf({ bucket, key }, etag, written);
   }
 
@@ -282,15 +282,15 @@ function versionQuery({ versionId }: VersionAddress): Record<string, string> {
 }
 
 /**
- * Buffers the body and calls `seal`. If either fails, the server is still sent a truncated or
+ * Buffers the body and calls `finalize`. If either fails, the server is still sent a truncated or
  * wrongly hashed body, so that its own rejection is tested. The original error is then rethrown.
  */
-export async function receiveToSend<Sealed>(
+export async function receiveToSend<Finalized>(
   connection: S3Connection,
   request: S3Request,
   body: Body,
-  seal: (digest: BodyDigest) => Sealed,
-): Promise<{ bytes: Uint8Array; sealed: Sealed }> {
+  finalize: (digest: BodyDigest) => Finalized,
+): Promise<{ bytes: Uint8Array; finalized: Finalized }> {
   const chunks: Uint8Array[] = [];
   try {
     for await (const chunk of body) chunks.push(chunk);
@@ -301,7 +301,7 @@ export async function receiveToSend<Sealed>(
   const bytes = joined(chunks);
   try {
     const md5 = createHash("md5").update(bytes).digest("hex");
-    return { bytes, sealed: seal({ md5, size: bytes.length }) };
+    return { bytes, finalized: finalize({ md5, size: bytes.length }) };
   } catch (error) {
     await connection.sendForged({ ...request, body: bytes });
     throw error;

@@ -73,11 +73,11 @@ export class HttpUploads implements UploadHalf {
   }
 
   async putPart(request: PutPartRequest): Promise<PartInfo> {
-    const { bucket, key, uploadId, number, body, seal } = request;
+    const { bucket, key, uploadId, number, body, finalize } = request;
     const query = { partNumber: String(number), uploadId };
     const outgoing = { method: "PUT", bucket, key, query } as const;
-    const { bytes, sealed } = await receiveToSend(this.#connection, outgoing, body, seal);
-    const headers = checksumHeader(sealed);
+    const { bytes, finalized } = await receiveToSend(this.#connection, outgoing, body, finalize);
+    const headers = checksumHeader(finalized);
     const reply = await this.#connection.send({ ...outgoing, headers, body: bytes });
     const checksum = findChecksum(reply);
     reply.cancel();

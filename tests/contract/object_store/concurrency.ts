@@ -31,7 +31,7 @@ export function concurrencyTests(suite: Suite): void {
       const bucket = `bucket-${round}`;
       await createBucket(store, bucket);
       const [, deletion] = await Promise.allSettled([
-        store.put({ ...at("k", bucket), body: bodyOf("x"), seal: () => PLAIN_META }),
+        store.put({ ...at("k", bucket), body: bodyOf("x"), finalize: () => PLAIN_META }),
         store.deleteBucket(bucket),
       ]);
       if (deletion.status === "rejected") continue;

@@ -36,7 +36,7 @@ export function encryptionTests(suite: Suite): void {
     const init = { ...at("mixed"), initiator: undefined, meta: PLAIN_META, checksum: undefined };
     const target = targetOf(await store.createUpload(init));
     for (const [index, bytes] of bodies.entries()) {
-      const part = { number: index + 1, body: bodyOf(bytes), seal: () => undefined };
+      const part = { number: index + 1, body: bodyOf(bytes), finalize: () => undefined };
       const mustEncrypt = index > 0;
       const info = await store.putPart({ ...target, ...part, sizeHint: bytes.length, mustEncrypt });
       assertEquals([info.etag, info.stored !== undefined], [md5Of(bytes), mustEncrypt]);
@@ -58,7 +58,12 @@ export function encryptionTests(suite: Suite): void {
         yield bytes;
         await setDefault(JSON.stringify({ standard: AES }));
       })();
-      const info = await store.put({ ...at("k"), body, sizeHint: size, seal: () => PLAIN_META });
+      const info = await store.put({
+        ...at("k"),
+        body,
+        sizeHint: size,
+        finalize: () => PLAIN_META,
+      });
       assertEquals([info.meta.encryption?.kind, info.etag], ["AES256", md5Of(bytes)]);
       assertBytes(await read(store, at("k"), AES), bytes);
     }
@@ -102,7 +107,7 @@ export function encryptionTests(suite: Suite): void {
           number,
           body: bodyOf(body),
           sizeHint: body.length,
-          seal: () => undefined,
+          finalize: () => undefined,
           ...customerKeyOf(encryption),
         });
       await putPart(2, pattern(6 * MiB, 9));

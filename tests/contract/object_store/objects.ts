@@ -123,14 +123,14 @@ export function objectTests(suite: Suite): void {
     }
   });
 
-  suite.testInBucket("seal is called once, with the body's digest", async (store) => {
+  suite.testInBucket("finalize is called once, with the body's digest", async (store) => {
     const body = pattern(100_000);
     const digests: BodyDigest[] = [];
-    const seal = (digest: BodyDigest) => {
+    const finalize = (digest: BodyDigest) => {
       digests.push(digest);
       return { ...PLAIN_META, user: { md5: digest.md5 } };
     };
-    const info = await store.put({ ...at("a"), body: bodyOf(body), seal });
+    const info = await store.put({ ...at("a"), body: bodyOf(body), finalize });
     assertEquals(digests, [{ md5: md5Of(body), size: body.length }]);
     assertEquals(info.meta.user, { md5: md5Of(body) });
   });
@@ -162,13 +162,13 @@ export function objectTests(suite: Suite): void {
     );
 
     suite.testInBucket(
-      `a body of ${sent} bytes that seal rejects leaves nothing behind`,
+      `a body of ${sent} bytes that finalize rejects leaves nothing behind`,
       async (store) => {
         const fault = new Error("another checksum");
-        const seal = () => {
+        const finalize = () => {
           throw fault;
         };
-        const refused = (key: string) => store.put({ ...at(key), body: bodyOf(chunks), seal });
+        const refused = (key: string) => store.put({ ...at(key), body: bodyOf(chunks), finalize });
         await assertNothingStays(store, fault, refused);
       },
     );

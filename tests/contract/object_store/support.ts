@@ -152,7 +152,7 @@ export async function* breakingBody(error: Error, chunks: readonly Uint8Array[])
   throw error;
 }
 
-export interface PutOptions extends Partial<Omit<PutRequest, "body" | "seal" | "key">> {
+export interface PutOptions extends Partial<Omit<PutRequest, "body" | "finalize" | "key">> {
   readonly meta?: Partial<ObjectMeta>;
 }
 
@@ -162,8 +162,8 @@ export function put(
   content: BodyLike,
   { meta = {}, ...options }: PutOptions = {},
 ): Promise<ObjectInfo> {
-  const seal = () => ({ ...PLAIN_META, ...meta });
-  return store.put({ bucket: BUCKET, key, body: bodyOf(content), seal, ...options });
+  const finalize = () => ({ ...PLAIN_META, ...meta });
+  return store.put({ bucket: BUCKET, key, body: bodyOf(content), finalize, ...options });
 }
 
 export async function readBytes(
@@ -313,10 +313,18 @@ export function putPart(
   checksum?: PartInfo["checksum"],
 ): Promise<PartInfo> {
   const { bucket, key, uploadId } = upload;
-  const seal = () => checksum;
+  const finalize = () => checksum;
   const bytes = typeof content === "string" ? new TextEncoder().encode(content) : content;
   const sizeHint = bytes instanceof Uint8Array ? { sizeHint: bytes.length } : {};
-  return store.putPart({ bucket, key, uploadId, number, body: bodyOf(content), seal, ...sizeHint });
+  return store.putPart({
+    bucket,
+    key,
+    uploadId,
+    number,
+    body: bodyOf(content),
+    finalize,
+    ...sizeHint,
+  });
 }
 
 export function targetOf({ bucket, key, uploadId }: UploadAddress): UploadAddress {

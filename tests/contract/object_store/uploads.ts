@@ -134,7 +134,7 @@ export function uploadTests(suite: Suite): void {
     const upload = targetOf(await createUpload(store, "a"));
     const kept = await putPart(store, upload, 2, "kept");
     const fault = new Error("the client went away");
-    const seal = () => {
+    const finalize = () => {
       throw fault;
     };
     for (const number of [1, 2]) {
@@ -142,7 +142,7 @@ export function uploadTests(suite: Suite): void {
         const broken = putPart(store, upload, number, breakingBody(fault, chunks));
         assertStrictEquals(await assertRejects(() => broken), fault);
         const body = ReadableStream.from(chunks);
-        const refused = store.putPart({ ...upload, number, body, seal });
+        const refused = store.putPart({ ...upload, number, body, finalize });
         assertStrictEquals(await assertRejects(() => refused), fault);
       }
     }

@@ -58,7 +58,12 @@ Deno.test({
   const from = `--from=${cluster.programs.map(({ dataDir }) => dataDir).join()}`;
   assertMatch(await runWith(scale, ["import", from]), /^imported 4 objects /m);
   assertEquals(await contentAt(scale.programs[0]), before);
-  await store.put({ bucket: "kept", key: "late", body: ReadableStream.from([]), seal: () => META });
+  await store.put({
+    bucket: "kept",
+    key: "late",
+    body: ReadableStream.from([]),
+    finalize: () => META,
+  });
   assertMatch(
     await runWith(scale, ["import", from]),
     /^imported 1 object .*4 objects already present/m,
@@ -129,7 +134,7 @@ async function fill(store: HttpStore): Promise<unknown> {
   await store.updateBucket("kept", { versioning: "Enabled", tags: { team: "a" } });
   for (const [key, size] of [["a", 10], ["a", 3_000_000], ["b/c", 0], ["gone", 5]] as const) {
     const body = ReadableStream.from([new Uint8Array(size).fill(size)]);
-    await store.put({ bucket: "kept", key, body, seal: () => META });
+    await store.put({ bucket: "kept", key, body, finalize: () => META });
   }
   await store.delete({ bucket: "kept", key: "gone" });
   return await contentOf(store);

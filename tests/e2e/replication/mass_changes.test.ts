@@ -57,7 +57,7 @@ async function openWorld(settings: object = { keepMs: DAY_MS }) {
     async fill(length: number) {
       const keys = Array.from({ length }, (_, at) => `trip/${at}`);
       for (const key of keys) {
-        await store.put({ bucket, key, body: new Blob([key]).stream(), seal: () => NO_META });
+        await store.put({ bucket, key, body: new Blob([key]).stream(), finalize: () => NO_META });
       }
       await settle();
       return keys;

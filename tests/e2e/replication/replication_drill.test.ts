@@ -39,7 +39,7 @@ Deno.test("the schedule and the budget of drills", async ({ step }) => {
     using remote = openRemote(server, `copy/${bucket}`);
     for (let index = 0; index < 10; index++) {
       const [key, body] = [`k${index}`, ReadableStream.from([patternBytes(1000)])];
-      await store.put({ bucket, key, body, seal: () => META });
+      await store.put({ bucket, key, body, finalize: () => META });
       await copyObject(store, { bucket, key }, remote);
     }
     const progress = await loadProgress(store, bucket, target);
@@ -93,7 +93,7 @@ Deno.test("the schedule and the budget of drills", async ({ step }) => {
   await step("a drill keeps the failure of a copy that it has not read again", async () => {
     const failures = [{ bucket: "photos", key: "large", reason: "it is damaged" }];
     const body = ReadableStream.from([patternBytes(5000)]);
-    await store.put({ ...failures[0], body, seal: () => META });
+    await store.put({ ...failures[0], body, finalize: () => META });
     await changeProof(store, "all", () => ({ failures }));
     const { provedMs } = await loadProof(store, "all");
     const { hasFailedDrill, provedAt } = await restartAfter(WEEK_MS, 3500);

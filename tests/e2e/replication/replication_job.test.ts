@@ -14,7 +14,7 @@ import {
   ProgressWriter,
 } from "../../../src/jobs/replication/targets/progress.ts";
 import { Replication, type ReplicationOptions } from "../../../src/jobs/replication/replication.ts";
-import { REPLICATION_QUEUE_STRETCH } from "../../../src/jobs/replication/queue_limits.ts";
+import { REPLICATION_QUEUE_STRETCH } from "../../../src/jobs/replication/upkeep/queue_limits.ts";
 import {
   PROBE_INTERVAL_MS,
   PROBE_STALE_MS,
@@ -100,13 +100,13 @@ function specOf(rule = {}) {
 
 function put(store: Store<unknown>, key: string, text = key) {
   const body = ReadableStream.from([new TextEncoder().encode(text)]);
-  return store.put({ bucket, key, body, seal: () => META });
+  return store.put({ bucket, key, body, finalize: () => META });
 }
 
 async function putInParts(store: Store<unknown>, key: string) {
   const { uploadId } = await store.createUpload({ bucket, key, meta: META });
   const body = ReadableStream.from([new TextEncoder().encode(key)]);
-  const part = await store.putPart({ bucket, key, uploadId, number: 1, body, seal: () => {} });
+  const part = await store.putPart({ bucket, key, uploadId, number: 1, body, finalize: () => {} });
   await store.completeUpload({ bucket, key, uploadId, parts: [part] });
 }
 
@@ -232,7 +232,7 @@ test("a deletion leaves the copy of another bucket with the same target", async 
   await until(() => Date.now() > modifiedMs, "a later time");
   await local.store.createBucket("other", { owner: undefined, acl: "private" });
   const body = ReadableStream.from([new TextEncoder().encode("theirs")]);
-  await local.store.put({ bucket: "other", key: "k", body, seal: () => META });
+  await local.store.put({ bucket: "other", key: "k", body, finalize: () => META });
   await source.job.targets.add("other", specOf());
   await source.job.refresh();
   await until(async () => (await readTarget())["k"] === "theirs", "the other copy");

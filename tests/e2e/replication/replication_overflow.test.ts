@@ -6,8 +6,8 @@ import { SecretCipher } from "../../../src/api/access/identities/secret_cipher.t
 import { systemTimers, type Timers } from "../../../src/base/async/timers.ts";
 import { silentLog } from "../../../src/base/log.ts";
 import { verifyPastPage } from "../../../src/jobs/replication/verify/verify_past.ts";
-import { limitQueues } from "../../../src/jobs/replication/queue_limits.ts";
-import { Replicators } from "../../../src/jobs/replication/replicators.ts";
+import { limitQueues } from "../../../src/jobs/replication/upkeep/queue_limits.ts";
+import { Replicators } from "../../../src/jobs/replication/upkeep/replicators.ts";
 import { ConfiguredSecrets } from "../../../src/api/access/identities/configured_secrets.ts";
 import { NO_META } from "../../../src/jobs/import/remote_source.ts";
 import { ContentCheck } from "../../../src/jobs/import/source_content.ts";
@@ -112,7 +112,7 @@ Deno.test("moves, overflows and a removed target never make the past wrong", () 
       const body = ReadableStream.from([
         new TextEncoder().encode(model[key] = `${moments.length}`),
       ]);
-      return store.put({ bucket, key, body, seal: () => NO_META });
+      return store.put({ bucket, key, body, finalize: () => NO_META });
     };
     const remove = (key: string) => delete model[key] && store.delete({ bucket, key });
     const move = (key: string) => {
@@ -244,7 +244,7 @@ Deno.test("a copy without a past drops only the versions whose deletion was reco
   const { store } = world;
   const put = (key: string, size: number) =>
     store.put({
-      ...{ bucket, key, body: new Blob(["x".repeat(size)]).stream(), seal: () => NO_META },
+      ...{ bucket, key, body: new Blob(["x".repeat(size)]).stream(), finalize: () => NO_META },
       ...(key === "encrypted" && { encryption: { kind: "aws:kms" } }),
     });
   // The fates of the versions of sizes 1 and 2, and the sizes that the copies must then have.
@@ -302,7 +302,7 @@ Deno.test("a write ends a queued deletion, so the copies outlive the loss of its
   await using world = await openWorld(0);
   const { store } = world;
   const put = () =>
-    store.put({ bucket, key: "a", body: new Blob(["a"]).stream(), seal: () => NO_META });
+    store.put({ bucket, key: "a", body: new Blob(["a"]).stream(), finalize: () => NO_META });
   await put();
   {
     await using job = world.openJob();
@@ -324,7 +324,7 @@ for (const kind of ["mirror", "S3"]) {
     const { store } = world;
     await store.updateBucket(bucket, { versioning: "Enabled" });
     const put = (text: string) =>
-      store.put({ bucket, key: "a", body: new Blob([text]).stream(), seal: () => NO_META });
+      store.put({ bucket, key: "a", body: new Blob([text]).stream(), finalize: () => NO_META });
     const [deleted, lost] = [await put("1"), await put("22")];
     {
       await using job = world.openJob();
@@ -357,7 +357,7 @@ Deno.test("accept ends a mass change that erase has found before the replicator"
   const { store } = world;
   const keys = Array.from({ length: 20 }, (_, at) => `trip/${at}`);
   for (const key of keys) {
-    await store.put({ bucket, key, body: new Blob([key]).stream(), seal: () => NO_META });
+    await store.put({ bucket, key, body: new Blob([key]).stream(), finalize: () => NO_META });
   }
   // The replicators look for a mass change on a timer, which stops before the deletions.
   let isStopped = false;

@@ -84,7 +84,7 @@ async function openJobs(store: Store<unknown>, options = {}) {
     },
     put(key: string, request = {}) {
       const body = ReadableStream.from([new TextEncoder().encode(key.padEnd(10))]);
-      return store.put({ bucket, key, body, seal: () => META, ...request });
+      return store.put({ bucket, key, body, finalize: () => META, ...request });
     },
     limit: (bytes: number) =>
       store.updateBucket(bucket, {
@@ -384,7 +384,7 @@ for (const versioning of [undefined, "Enabled", "Suspended"] as const) {
             const hold = await check.findHold(info);
             await until(() => Date.now() > info.modifiedMs, "a later time");
             // The content, and usually the second of the write, are the same.
-            await jobs.put("k", { seal: () => ({ ...META, user: { second: "write" } }) });
+            await jobs.put("k", { finalize: () => ({ ...META, user: { second: "write" } }) });
             return hold;
           },
         };

@@ -103,7 +103,7 @@ Deno.test("a wrong noncurrent copy fails, and does not hide the current version"
   const versionId = "1970-01-01T000001.000Z-000000000000";
   const store = await openStore("Enabled");
   await store.restore({ ...INFO, versionId }, PARTS, bodyOf(WRONG));
-  await store.put({ ...TARGET, body: bodyOf(encode("newer")), seal: () => META });
+  await store.put({ ...TARGET, body: bodyOf(encode("newer")), finalize: () => META });
   const source = await sourceOf({ kind: "self" }, RIGHT, versionId);
   const { code, lines } = await importAll(source, store);
   assertEquals([code, await read(store)], [1, encode("newer")]);

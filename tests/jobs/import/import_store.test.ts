@@ -58,7 +58,7 @@ async function listNames(store: ObjectStore): Promise<string[]> {
 }
 
 async function put(store: ObjectStore, target: KeyAddress, bytes: Uint8Array): Promise<ObjectInfo> {
-  return await store.put({ ...target, body: bodyOf(bytes), seal: () => META });
+  return await store.put({ ...target, body: bodyOf(bytes), finalize: () => META });
 }
 
 async function putInParts(store: ObjectStore, target: KeyAddress): Promise<Uint8Array> {
@@ -78,7 +78,7 @@ async function putInParts(store: ObjectStore, target: KeyAddress): Promise<Uint8
       uploadId: upload.uploadId,
       number,
       body: bodyOf(bytes),
-      seal: () => undefined,
+      finalize: () => undefined,
     });
     parts.push({ number, etag });
   }

@@ -185,7 +185,7 @@ Deno.test("the parts of an upload count until it ends", async () => {
   const meta = { headers: {}, user: {}, tags: {}, acl: "private" };
   const upload = await store.createUpload({ bucket, key: "u", meta });
   const body = ReadableStream.from([new Uint8Array(25)]);
-  await store.putPart({ ...upload, number: 1, body, seal() {} });
+  await store.putPart({ ...upload, number: 1, body, finalize() {} });
   await assertRejects(() => cache.put("a", TEN), Error, "quota exceeded");
   await store.abortUpload(upload);
   await cache.putParts("a", [new Uint8Array(25)], "CRC32");

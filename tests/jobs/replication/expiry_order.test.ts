@@ -5,7 +5,7 @@ import { PastUpkeep } from "../../../src/jobs/replication/sync/past_upkeep.ts";
 import { COUNTED_QUEUE } from "../../../src/store/rules/replication_queue.ts";
 import { queueOf } from "../../../src/store/rules/replication_queue.ts";
 import { openMemoryStore } from "../../support/stores/memory_store.ts";
-import { DeletedBuckets } from "../../../src/jobs/replication/deleted_buckets.ts";
+import { DeletedBuckets } from "../../../src/jobs/replication/upkeep/deleted_buckets.ts";
 import {
   decodeDocument,
   encodeDocument,

@@ -1,10 +1,10 @@
 /** Fails single writes of a history's update, to test that each precedes the one that needs it. */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { eraseEarlierHistories } from "../../../src/jobs/replication/verify/erase_sealed.ts";
+import { eraseEarlierHistories } from "../../../src/jobs/replication/erase/erase_sealed.ts";
 import { encodeSealedHistory } from "../../../src/jobs/replication/format/sealed_history.ts";
 import { deleteUnrecorded } from "../../../src/jobs/replication/verify/erase_full.ts";
-import { eraseUpload } from "../../../src/jobs/replication/verify/erase_uploads.ts";
+import { eraseUpload } from "../../../src/jobs/replication/erase/erase_uploads.ts";
 import { recordedIdOf } from "../../../src/jobs/replication/format/key_history.ts";
 import { discardChunks } from "../../../src/jobs/replication/sync/abandoned_uploads.ts";
 import { HistoryWriter } from "../../../src/jobs/replication/format/history_writer.ts";

@@ -24,7 +24,12 @@ Deno.test("a damaged record holds every bucket until the owner accepts that", as
   await restart();
   for (const text of ["{", "{}"]) {
     const body = new Blob([text]).stream();
-    await store.put({ bucket: SYSTEM_BUCKET, key: "replication/holds", body, seal: () => NO_META });
+    await store.put({
+      bucket: SYSTEM_BUCKET,
+      key: "replication/holds",
+      body,
+      finalize: () => NO_META,
+    });
     await (await restart("holds-lost")).accept("photos");
     await (await restart("holds-lost")).accept(undefined);
     await restart();
@@ -87,7 +92,12 @@ Deno.test("an answer that release 0.6.0 dated too late covers no later change", 
   const accepted = [["unexplained-removal photos", ahead.untilMs]];
   const record = { clock: { nowMs, skips: [], ahead }, answers: 2, held: [], accepted };
   const body = new Blob([JSON.stringify(record)]).stream();
-  await store.put({ bucket: SYSTEM_BUCKET, key: "replication/holds", body, seal: () => NO_META });
+  await store.put({
+    bucket: SYSTEM_BUCKET,
+    key: "replication/holds",
+    body,
+    finalize: () => NO_META,
+  });
   const holds = openHolds();
   await holds.update();
   const problem = { kind: "unexplained-removal", subject: "photos", message: "", remedy: "" };

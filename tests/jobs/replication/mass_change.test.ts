@@ -31,7 +31,7 @@ async function openBucket(objects: number, settings = {}) {
   await store.createBucket(bucket, { owner: undefined, acl: "private" });
   const put = (key: number | string) => {
     const body = ReadableStream.from([crypto.getRandomValues(new Uint8Array(8))]);
-    return store.put({ bucket, key: `${key}`, body, sizeHint: 8, seal: () => NO_META });
+    return store.put({ bucket, key: `${key}`, body, sizeHint: 8, finalize: () => NO_META });
   };
   await Promise.all(Array.from({ length: objects }, (_, key) => put(key)));
   const server = {

@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { systemTimers } from "../../../src/base/async/timers.ts";
 import { S3Error } from "../../../src/base/errors.ts";
 import { loadProgress, ProgressWriter } from "../../../src/jobs/replication/targets/progress.ts";
-import { Replicators } from "../../../src/jobs/replication/replicators.ts";
+import { Replicators } from "../../../src/jobs/replication/upkeep/replicators.ts";
 import { deriveTarget } from "../../../src/jobs/replication/targets/server_target.ts";
 import { openFileStore } from "../../../src/standalone/file_store.ts";
 import { TempDir } from "../../support/temp_dir.ts";

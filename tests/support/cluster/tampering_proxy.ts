@@ -3,18 +3,18 @@
  * modify both.
  */
 
-import { SEAL_HEADER } from "../../../src/cluster/transport/seal.ts";
+import { SIGNATURE_HEADER } from "../../../src/cluster/transport/signature.ts";
 
 export interface Passed {
   /** The path and query string. */
   readonly path: string;
   readonly method: string;
   /** The value of the signature header. */
-  readonly seal: string | null;
+  readonly signature: string | null;
   readonly body: Uint8Array<ArrayBuffer>;
 }
 
-export interface Answer extends Pick<Passed, "seal"> {
+export interface Answer extends Pick<Passed, "signature"> {
   readonly status: number;
   readonly body: BodyInit;
   readonly location?: string;
@@ -56,17 +56,17 @@ export class TamperingProxy implements AsyncDisposable {
 /** Replays a captured request to a peer. */
 export async function send(
   address: string,
-  { path, method, seal, body }: Passed,
+  { path, method, signature, body }: Passed,
 ): Promise<Answer & Pick<Passed, "body">> {
   const response = await fetch(`http://${address}${path}`, {
     method,
-    headers: seal === null ? {} : { [SEAL_HEADER]: seal },
+    headers: signature === null ? {} : { [SIGNATURE_HEADER]: signature },
     ...(method === "GET" ? {} : { body }),
     redirect: "manual",
   });
   return {
     status: response.status,
-    seal: response.headers.get(SEAL_HEADER),
+    signature: response.headers.get(SIGNATURE_HEADER),
     body: await response.bytes(),
   };
 }
@@ -76,14 +76,14 @@ async function readRequest(request: Request): Promise<Passed> {
   return {
     path: pathname + search,
     method: request.method,
-    seal: request.headers.get(SEAL_HEADER),
+    signature: request.headers.get(SIGNATURE_HEADER),
     body: await request.bytes(),
   };
 }
 
-function toResponse({ status, seal, body, location }: Answer): Response {
+function toResponse({ status, signature, body, location }: Answer): Response {
   const headers = {
-    ...(seal === null ? {} : { [SEAL_HEADER]: seal }),
+    ...(signature === null ? {} : { [SIGNATURE_HEADER]: signature }),
     ...(location === undefined ? {} : { location }),
   };
   return new Response(body, { status, headers });

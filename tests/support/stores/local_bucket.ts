@@ -35,8 +35,8 @@ export async function openLocalBucket(init: Partial<BucketInit> = {}, directory?
       const body = ReadableStream.from([
         typeof content === "string" ? Buffer.from(content) : content,
       ]);
-      const seal = () => ({ ...PLAIN, ...meta });
-      return store.put({ bucket, key, body, seal, ...(encryption && { encryption }) });
+      const finalize = () => ({ ...PLAIN, ...meta });
+      return store.put({ bucket, key, body, finalize, ...(encryption && { encryption }) });
     },
     /** Stores a multipart object with a composite checksum. */
     async putParts(key: string, contents: readonly Uint8Array[], algorithm: ChecksumAlgorithm) {
@@ -49,9 +49,9 @@ export async function openLocalBucket(init: Partial<BucketInit> = {}, directory?
       });
       const parts = [];
       for (const [index, bytes] of contents.entries()) {
-        const seal = () => ({ algorithm, value: checksumOf(algorithm, bytes) });
+        const finalize = () => ({ algorithm, value: checksumOf(algorithm, bytes) });
         const body = ReadableStream.from([bytes]);
-        parts.push(await store.putPart({ ...upload, number: index + 1, body, seal }));
+        parts.push(await store.putPart({ ...upload, number: index + 1, body, finalize }));
       }
       return await store.completeUpload({ bucket, key, uploadId: upload.uploadId, parts });
     },

@@ -301,7 +301,7 @@ export class IdentityStore {
       ...TARGET,
       body: new HashedChunks(json, this.#md5.digest(json)),
       sizeHint: sizeBytes,
-      seal: () => ({
+      finalize: () => ({
         headers: { "content-type": "application/json" },
         user: {},
         tags: {},

@@ -130,13 +130,13 @@ function receive(
   file: Body,
   upload: FormUpload,
   bounds: FileSizeBounds,
-): Pick<PutRequest, "body" | "seal"> {
+): Pick<PutRequest, "body" | "finalize"> {
   const bytesMax = Math.min(bounds.max, LIMITS.putBytesMax);
   const algorithm = upload.checksum?.algorithm ?? DEFAULT_ALGORITHM;
   const { body, checksum } = computeChecksum(limitBody(file, bytesMax), algorithm);
   return {
     body,
-    seal: ({ md5, size }) => {
+    finalize: ({ md5, size }) => {
       const actual = checksum();
       if (size < bounds.min) throw tooSmall(size, bounds.min);
       checkMd5(upload.md5, md5);

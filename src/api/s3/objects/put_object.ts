@@ -35,7 +35,7 @@ export const putObject: ObjectHandler = async (call) => {
     ...(payload.length !== undefined && { sizeHint: payload.length }),
     ...(condition !== undefined && { condition }),
     ...(encryption !== undefined && { encryption }),
-    seal: (digest) => ({
+    finalize: (digest) => ({
       ...meta,
       checksum: { ...incoming.check(digest), type: "FULL_OBJECT" },
     }),

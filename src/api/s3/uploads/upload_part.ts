@@ -63,7 +63,7 @@ export const uploadPart: ObjectHandler = async (call) => {
     body: computed?.body ?? incoming.body,
     ...(payload.length !== undefined && { sizeHint: payload.length }),
     ...(customerKey !== undefined && { customerKey }),
-    seal: (digest) => {
+    finalize: (digest) => {
       const checksum = incoming.check(digest);
       if (computed === undefined) return checksum;
       return { ...computed.checksum(), ...(isTolerant(call.services) && { sent: checksum }) };
@@ -136,7 +136,7 @@ async function copyPart(
     number,
     body,
     sizeHint,
-    seal: checksum,
+    finalize: checksum,
     access: object.accessOfCopy,
     mustEncrypt: usesMasterKey(object.info.meta.encryption),
     ...(customerKey !== undefined && { customerKey }),

@@ -84,7 +84,7 @@ export interface StageFacts {
 }
 
 /** A member's next stage transition. */
-export interface Move {
+export interface Transition {
   readonly member: MemberKey;
   readonly to: Stage;
   /** The members from which this node must catch up before the transition. */
@@ -92,8 +92,8 @@ export interface Move {
 }
 
 /** Returns all transitions that are due. Performing one may enable others. */
-export function dueMoves(facts: StageFacts): Move[] {
-  const moves: Move[] = [];
+export function dueMoves(facts: StageFacts): Transition[] {
+  const moves: Transition[] = [];
   const mayEvict = mayInitiateEviction(facts) && isMajorityLeft(facts);
   const areLeaversAgreed = areLeaversUnanimous(facts);
   for (const [member, stage] of facts.stages) {
@@ -124,7 +124,7 @@ function dueMove(
   stage: Stage,
   mayEvict: boolean,
   areLeaversAgreed: boolean,
-): Move | undefined {
+): Transition | undefined {
   const { self, stages, peerViews } = facts;
   const others = witnesses(facts, member);
   const to = (next: Stage, syncWith: readonly MemberKey[] = []) => ({ member, to: next, syncWith });

@@ -7,7 +7,7 @@ import type { Incarnation } from "./incarnation.ts";
 import type { Removals } from "./removals.ts";
 import type { Roster } from "./roster.ts";
 import type { SavedView } from "./saved_view.ts";
-import { dueMoves, isStaying, type Move, STAGE } from "./stages.ts";
+import { dueMoves, isStaying, STAGE, type Transition } from "./stages.ts";
 
 interface TransitionsOptions {
   readonly roster: Roster;
@@ -75,7 +75,7 @@ export class Transitions {
     if (!this.#listDue().some((move) => move.member === member)) strays.delete(member);
   }
 
-  #listDue(): Move[] {
+  #listDue(): Transition[] {
     const { roster: { stages, peerViews }, own, evictions } = this.#options;
     return dueMoves({
       self: own.member,
@@ -87,14 +87,14 @@ export class Transitions {
   }
 
   /** Checks a move again, because new views may have arrived during its catch-up. */
-  #isStillDue(move: Move): boolean {
+  #isStillDue(move: Transition): boolean {
     return this.#listDue().some((due) =>
       due.member === move.member && due.to === move.to &&
       due.syncWith.every((member) => move.syncWith.includes(member))
     );
   }
 
-  #perform({ member, to }: Move): void {
+  #perform({ member, to }: Transition): void {
     const { roster, evictions, removals } = this.#options;
     // The status names a member that is evicted for its own failure, and has no successor.
     if (to === STAGE.leaving && !evictions.isObsolete(member) && evictions.hasFailed(member)) {

@@ -9,7 +9,7 @@ import type { LinkMessage } from "./link_codec.ts";
 import { LinkEnd } from "./link_end.ts";
 import { findTicket, LINK_KIND, linkKey, LinkTickets } from "./link_ticket.ts";
 import type { ProofKey } from "../proof_key.ts";
-import { SEAL_HEADER } from "../seal.ts";
+import { SIGNATURE_HEADER } from "../signature.ts";
 import type { Contact, MessageHandler } from "../transport.ts";
 import { type HttpTransportOptions, PEER_CALLS_IN_FLIGHT_MAX } from "../http_transport.ts";
 
@@ -47,7 +47,7 @@ export class LinkEndpoint {
   handle(request: Pick<Request, "headers" | "body" | "method">): Response {
     if (request.method !== "POST") return new Response(null, { status: 405 });
     const { key } = this.#options;
-    const ticket = findTicket(key, request.headers.get(SEAL_HEADER));
+    const ticket = findTicket(key, request.headers.get(SIGNATURE_HEADER));
     const from = ticket === undefined ? undefined : this.#tickets.take(ticket);
     if (ticket === undefined || from === undefined || request.body === null) {
       return new Response(null, { status: 403 });

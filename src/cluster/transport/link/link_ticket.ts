@@ -9,7 +9,7 @@ import type { Timers } from "../../../base/async/timers.ts";
 import { LINK_PATH } from "../address.ts";
 import type { ProofKey } from "../proof_key.ts";
 import type { Contact } from "../transport.ts";
-import { PEER_HEAD_CHARS_MAX } from "../seal.ts";
+import { PEER_HEAD_CHARS_MAX } from "../signature.ts";
 
 export const LINK_TICKET_MS_MAX = 10_000;
 export const LINK_TICKETS_MAX = 1024;

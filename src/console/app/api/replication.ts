@@ -1,6 +1,6 @@
 /** Manages replication targets and their rules. No response contains a target's credentials. */
 
-import type { EraseReport } from "../../../jobs/replication/erase.ts";
+import type { EraseReport } from "../../../jobs/replication/erase/erase.ts";
 import type { ReplicationOverview } from "../../../jobs/replication/reports.ts";
 import type { ReplicationRule } from "../../../store/rules/replication_targets.ts";
 import { readSetting, writeSetting } from "./bucket_settings.ts";

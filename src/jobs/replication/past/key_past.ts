@@ -64,11 +64,11 @@ export interface KeyState extends Period, Removal, Dating {
   /** The saved object. Without it, only the copy's current object can have the content. */
   readonly saved?: SavedObject | undefined;
   /** The move that took the file away after this state, or that caused this absence. */
-  readonly move?: Move | undefined;
+  readonly move?: FileMove | undefined;
 }
 
 /** The departure of a file to another key. Releases up to 0.8.0 recorded only `isMoved`. */
-export interface Move {
+export interface FileMove {
   /** The bucket of the new key. It is the file's own if it is omitted. */
   readonly bucket?: string | undefined;
   readonly key: string;
@@ -245,7 +245,7 @@ export function withState(
  */
 export function withMove<State extends Pick<KeyState, "id" | "untilMs" | "move" | "isMoved">>(
   states: readonly State[],
-  destination: Omit<Move, "atMs">,
+  destination: Omit<FileMove, "atMs">,
 ): readonly State[] {
   const [last, previous] = states;
   if (last === undefined || previous === undefined) return states;

@@ -73,7 +73,7 @@ export async function writeSystemRecord<Value>(
     key,
     body: ReadableStream.from([bytes]),
     sizeHint: bytes.length,
-    seal: () => ({ headers, user: { [STAMP]: "1" }, tags: {}, acl: "private" }),
+    finalize: () => ({ headers, user: { [STAMP]: "1" }, tags: {}, acl: "private" }),
     condition: etag === undefined ? { ifAbsent: true } : { ifMatch: etag },
   });
   return { value, etag: written.etag, isStamped: true };

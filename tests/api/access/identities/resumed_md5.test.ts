@@ -15,7 +15,7 @@ Deno.test("every version of a document is stored whole, with its MD5 as the ETag
     const texts = Array.from(version, (letter) => letter.repeat(100_001));
     const chunks = texts.map((text) => new TextEncoder().encode(text));
     const body = new HashedChunks(chunks, md5.digest(chunks));
-    const { etag } = await store.put({ ...at("k"), body, seal: () => PLAIN_META });
+    const { etag } = await store.put({ ...at("k"), body, finalize: () => PLAIN_META });
     assertEquals(etag, hash("md5", texts.join("")));
     using object = await store.open(at("k"));
     assertEquals(hash("md5", await new Response(object.body()).text()), etag);

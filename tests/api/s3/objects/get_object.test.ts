@@ -214,8 +214,8 @@ Deno.test("each part of an object with a composite checksum has its own checksum
   async function* chunks() {
     yield await Promise.resolve(body);
   }
-  const seal = () => ({ algorithm: "SHA256" as const, value });
-  const part = await store.putPart({ ...target, number: 1, body: chunks(), seal });
+  const finalize = () => ({ algorithm: "SHA256" as const, value });
+  const part = await store.putPart({ ...target, number: 1, body: chunks(), finalize });
   const checksum = { algorithm: "SHA256", value } as const;
   await store.completeUpload({ ...target, parts: [{ number: 1, etag: part.etag, checksum }] });
   const reply = await send("GET", `${PATH}?partNumber=1`, { headers: ENABLED });
@@ -237,7 +237,7 @@ Deno.test("stored metadata that is invalid in a header is omitted and counted", 
   async function* chunks() {
     yield await Promise.resolve(body);
   }
-  const put = await store.put({ bucket: BUCKET, key: "key", body: chunks(), seal: () => meta });
+  const put = await store.put({ bucket: BUCKET, key: "key", body: chunks(), finalize: () => meta });
   for (const method of ["GET", "HEAD"]) {
     const { status, headers } = await send(method, PATH);
     assertEquals([status, headers.get("x-amz-missing-meta")], [200, "3"]);

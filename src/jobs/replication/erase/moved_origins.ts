@@ -1,18 +1,18 @@
 /** Finds the earlier names that the files of an erased path have had in other buckets. */
 
-import { eachLimited } from "../../base/async/concurrency.ts";
-import { LIMITS } from "../../base/limits.ts";
-import { count } from "../../base/quantities.ts";
-import { parseObjectPath } from "../../store/names.ts";
-import { targetsOf } from "../../store/rules/replication_targets.ts";
-import { isSelected } from "../restore/plan/restore_contract.ts";
-import type { Sites } from "./sites.ts";
-import { reasonOf } from "./sync/key_copier.ts";
-import { readQueue } from "./sync/lost_copies.ts";
-import { type BucketTarget, INSPECT_CONCURRENCY } from "./targets/destination.ts";
-import { loadProgress } from "./targets/progress.ts";
-import { emptyResult, type ErasedTarget, noteMovedAway } from "./verify/erase_past.ts";
-import type { Place } from "./verify/related_keys.ts";
+import { eachLimited } from "../../../base/async/concurrency.ts";
+import { LIMITS } from "../../../base/limits.ts";
+import { count } from "../../../base/quantities.ts";
+import { parseObjectPath } from "../../../store/names.ts";
+import { targetsOf } from "../../../store/rules/replication_targets.ts";
+import { isSelected } from "../../restore/plan/restore_contract.ts";
+import type { Sites } from "../sites.ts";
+import { reasonOf } from "../sync/key_copier.ts";
+import { readQueue } from "../sync/lost_copies.ts";
+import { type BucketTarget, INSPECT_CONCURRENCY } from "../targets/destination.ts";
+import { loadProgress } from "../targets/progress.ts";
+import { emptyResult, type ErasedTarget, noteMovedAway } from "./erase_past.ts";
+import type { Place } from "./related_keys.ts";
 
 interface SearchContext extends Pick<ErasedTarget, "store" | "timers"> {
   readonly sites: Sites;

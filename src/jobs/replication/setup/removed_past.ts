@@ -1,11 +1,11 @@
 /** Describes the past that stays in a copy after its target was removed. */
 
-import { isDirectory } from "../../store/rules/replication_targets.ts";
-import type { Store } from "../../store/store.ts";
-import type { PastReport } from "./sync/past_report.ts";
-import { listDeletedEntries } from "./targets/deleted_entries.ts";
-import { findRemoval, type RemovedTarget } from "./targets/removed_targets.ts";
-import { bucketUrlOf, targetIdOf } from "./targets/server_target.ts";
+import { isDirectory } from "../../../store/rules/replication_targets.ts";
+import type { Store } from "../../../store/store.ts";
+import type { PastReport } from "../sync/past_report.ts";
+import { listDeletedEntries } from "../targets/deleted_entries.ts";
+import { findRemoval, type RemovedTarget } from "../targets/removed_targets.ts";
+import { bucketUrlOf, targetIdOf } from "../targets/server_target.ts";
 
 /** The past that a shorter `--keep` would delete from. Its size may be unknown. */
 export interface KeptPast

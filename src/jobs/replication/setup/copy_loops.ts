@@ -1,10 +1,10 @@
 /** Keeps two servers that copy themselves to each other from copying those copies without end. */
 
-import { allVersions, infoOf } from "../../store/all_versions.ts";
-import { isOperatorBucketName } from "../../store/names.ts";
-import type { ObjectStore } from "../../store/object_store.ts";
-import { RemoteBucket, type RemoteTarget } from "../remote/remote_bucket.ts";
-import { bucketFolderOf } from "./format/key_history.ts";
+import { allVersions, infoOf } from "../../../store/all_versions.ts";
+import { isOperatorBucketName } from "../../../store/names.ts";
+import type { ObjectStore } from "../../../store/object_store.ts";
+import { RemoteBucket, type RemoteTarget } from "../../remote/remote_bucket.ts";
+import { bucketFolderOf } from "../format/key_history.ts";
 
 /** Captures the prefix of a whole-server copy. Its reserved objects sort before its buckets. */
 const RESERVED_KEY = /^((?:.*?\/)??)\.zs3\//;

@@ -33,7 +33,7 @@ import { RemotePast } from "../server/remote_past.ts";
 import { eraseEarlierHistories, listHiddenHistories } from "./erase_sealed.ts";
 import { etagOf, listRelatedKeys, type Place } from "./related_keys.ts";
 import { eraseUpload, isAbandoned, listPartial } from "./erase_uploads.ts";
-import { deleteUnrecorded, listSaved, listUnsent } from "./erase_full.ts";
+import { deleteUnrecorded, listSaved, listUnsent } from "../verify/erase_full.ts";
 
 export interface EraseRequest {
   /** A key or a folder. */

@@ -1,18 +1,18 @@
 /** Writes the configured and the server-wide targets into the stored settings. */
 
-import { eachLimited } from "../../base/async/concurrency.ts";
-import { S3Error } from "../../base/errors.ts";
-import { SYSTEM_BUCKET } from "../../store/names.ts";
-import type { BucketInfo } from "../../store/object_store.ts";
-import { ownTargets, targetsOf } from "../../store/rules/replication_targets.ts";
+import { eachLimited } from "../../../base/async/concurrency.ts";
+import { S3Error } from "../../../base/errors.ts";
+import { SYSTEM_BUCKET } from "../../../store/names.ts";
+import type { BucketInfo } from "../../../store/object_store.ts";
+import { ownTargets, targetsOf } from "../../../store/rules/replication_targets.ts";
 import {
   ALL_BUCKETS,
   FORMER_TARGETS_KEY,
   isApplied,
   listFormerTargets,
   type ServerTarget,
-} from "./targets/server_target.ts";
-import type { SitesOptions } from "./sites.ts";
+} from "../targets/server_target.ts";
+import type { SitesOptions } from "../sites.ts";
 
 /** The buckets whose settings are changed concurrently, so that they share commits. */
 const APPLY_CONCURRENCY = 16;

@@ -1,5 +1,5 @@
 /**
- * The authentication header (seal) of a peer request or response. It holds space-separated fields,
+ * The authentication header of a peer request or response. It holds space-separated fields,
  * the length and digest of the body, and a MAC over all of them. It is verified before the body is
  * read, so an unauthenticated client cannot make a node buffer data.
  */
@@ -10,12 +10,12 @@ import { bodyStart, type SplitFrame } from "./frame.ts";
 import type { ProofKey, ProofPurpose } from "./proof_key.ts";
 import { PEER_READ_WHOLE_BYTES_MAX } from "./receive.ts";
 
-export const PEER_HEAD_CHARS_MAX = 2048; // the value of SEAL_HEADER
+export const PEER_HEAD_CHARS_MAX = 2048; // the value of SIGNATURE_HEADER
 
-/** The name of the HTTP header that carries the seal. */
-export const SEAL_HEADER = "x-zs3-peer";
+/** The name of the HTTP header that carries the signature. */
+export const SIGNATURE_HEADER = "x-zs3-peer";
 
-export interface Seal {
+export interface Signature {
   /** The fields, which are non-empty and contain no spaces. */
   readonly words: readonly string[];
   readonly bodyBytes: number;
@@ -31,7 +31,7 @@ const BODY_BYTES = /^(?:0|[1-9]\d{0,9})$/;
  * Returns the header value and its MAC. `context` is authenticated but not transmitted, because
  * both sides know it.
  */
-export function seal(
+export function sign(
   key: ProofKey,
   purpose: ProofPurpose,
   context: readonly string[],
@@ -41,37 +41,37 @@ export function seal(
   const [length, digest] = body instanceof Uint8Array
     ? [body.length, digestOf(body).digest]
     : [body.head.length + body.body.length, digestOfLong(body.head, body.bodyHash)];
-  const sealed = [...words, String(length), digest];
-  const proof = key.prove(purpose, [...context, ...sealed]);
-  return { text: [...sealed, proof].join(" "), proof };
+  const signed = [...words, String(length), digest];
+  const proof = key.prove(purpose, [...context, ...signed]);
+  return { text: [...signed, proof].join(" "), proof };
 }
 
 /**
  * Parses a header value. Returns undefined unless its MAC is valid for this purpose and context.
  */
-export function findSeal(
+export function findSignature(
   key: ProofKey,
   purpose: ProofPurpose,
   context: readonly string[],
   text: string | null,
-): Seal | undefined {
+): Signature | undefined {
   if (text === null || text.length > PEER_HEAD_CHARS_MAX) return undefined;
-  const sealed = text.split(" ");
-  const proof = sealed.pop() ?? "";
-  if (!key.isProof(proof, purpose, [...context, ...sealed])) return undefined;
-  const [bodyBytes, bodyDigest] = sealed.splice(-2);
+  const signed = text.split(" ");
+  const proof = signed.pop() ?? "";
+  if (!key.isProof(proof, purpose, [...context, ...signed])) return undefined;
+  const [bodyBytes, bodyDigest] = signed.splice(-2);
   if (bodyBytes === undefined || bodyDigest === undefined) return undefined;
   if (!BODY_BYTES.test(bodyBytes)) return undefined;
-  return { words: sealed, bodyBytes: Number(bodyBytes), bodyDigest, proof };
+  return { words: signed, bodyBytes: Number(bodyBytes), bodyDigest, proof };
 }
 
 /**
- * Verifies the body against the seal, and returns undefined on a mismatch. For a long frame, the
+ * Verifies the body against the signature, and returns undefined on a mismatch. For a long frame, the
  * result includes the BLAKE3 hash of the frame's body.
  */
-export function openSealed(
+export function verifyBody(
   body: Uint8Array,
-  { bodyBytes, bodyDigest }: Seal,
+  { bodyBytes, bodyDigest }: Signature,
 ): { readonly bodyHash: string | undefined } | undefined {
   if (body.length !== bodyBytes) return undefined;
   const { digest, bodyHash } = digestOf(body);

@@ -1,33 +1,33 @@
 /** Erases a file or a folder from the past of all copies of its bucket. */
 
-import { invalidRequest } from "../../base/errors.ts";
-import type { Timers } from "../../base/async/timers.ts";
-import { LIMITS } from "../../base/limits.ts";
-import { count } from "../../base/quantities.ts";
-import { allVersions, infoOf } from "../../store/all_versions.ts";
-import { requireBucket } from "../../store/find_object.ts";
-import type { BucketInfo } from "../../store/object_store.ts";
-import { isDirectory, targetsOf } from "../../store/rules/replication_targets.ts";
-import { listReplaced } from "../import/replaced_objects.ts";
-import { isSelected } from "../restore/plan/restore_contract.ts";
-import { overlaps } from "../restore_job.ts";
+import { invalidRequest } from "../../../base/errors.ts";
+import type { Timers } from "../../../base/async/timers.ts";
+import { LIMITS } from "../../../base/limits.ts";
+import { count } from "../../../base/quantities.ts";
+import { allVersions, infoOf } from "../../../store/all_versions.ts";
+import { requireBucket } from "../../../store/find_object.ts";
+import type { BucketInfo } from "../../../store/object_store.ts";
+import { isDirectory, targetsOf } from "../../../store/rules/replication_targets.ts";
+import { listReplaced } from "../../import/replaced_objects.ts";
+import { isSelected } from "../../restore/plan/restore_contract.ts";
+import { overlaps } from "../../restore_job.ts";
 import { findOrigins } from "./moved_origins.ts";
-import type { PastStorage } from "./past/past_storage.ts";
-import type { Replicators } from "./replicators.ts";
-import type { Sites } from "./sites.ts";
-import { reasonOf } from "./sync/key_copier.ts";
-import type { TargetReport } from "./sync/target_report.ts";
-import { listDeletedEntries } from "./targets/deleted_entries.ts";
-import { listRemovals } from "./targets/removed_targets.ts";
+import type { PastStorage } from "../past/past_storage.ts";
+import type { Replicators } from "../upkeep/replicators.ts";
+import type { Sites } from "../sites.ts";
+import { reasonOf } from "../sync/key_copier.ts";
+import type { TargetReport } from "../sync/target_report.ts";
+import { listDeletedEntries } from "../targets/deleted_entries.ts";
+import { listRemovals } from "../targets/removed_targets.ts";
 import {
   emptyResult,
   type ErasedCopy,
   eraseDeletedPast,
   erasePast,
   type EraseRequest,
-} from "./verify/erase_past.ts";
-import { findUnanswered, type GuardedTarget } from "./verify/extra_guard.ts";
-import { isFullReason } from "../remote/remote_error.ts";
+} from "./erase_past.ts";
+import { findUnanswered, type GuardedTarget } from "../verify/extra_guard.ts";
+import { isFullReason } from "../../remote/remote_error.ts";
 
 /** The response of `POST /_zs3/replication/erase`. Scripts depend on this type. */
 export interface EraseReport {

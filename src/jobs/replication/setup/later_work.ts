@@ -1,13 +1,13 @@
 /** Finds out whether a copy on S3 is ahead of the mirror from which a server was restored. */
 
-import { findObject } from "../../store/find_object.ts";
-import { IDENTITIES_KEY, SYSTEM_BUCKET } from "../../store/names.ts";
-import type { Store } from "../../store/store.ts";
-import type { RemoteBucket } from "../remote/remote_bucket.ts";
-import type { StateSecrets } from "./format/server_state.ts";
-import { findCompleteMs } from "./mirror/complete_times.ts";
+import { findObject } from "../../../store/find_object.ts";
+import { IDENTITIES_KEY, SYSTEM_BUCKET } from "../../../store/names.ts";
+import type { Store } from "../../../store/store.ts";
+import type { RemoteBucket } from "../../remote/remote_bucket.ts";
+import type { StateSecrets } from "../format/server_state.ts";
+import { findCompleteMs } from "../mirror/complete_times.ts";
 import { compareUsers, findNewestState } from "./take_over.ts";
-import { listRemoteDifferences } from "./server/remote_differences.ts";
+import { listRemoteDifferences } from "../server/remote_differences.ts";
 
 export interface Comparison {
   /** The restored server. */

@@ -3,14 +3,14 @@
  * restore learns of later folders from the copy.
  */
 
-import { invalidArgument } from "../../base/errors.ts";
-import { quoteForShell } from "../../base/shell.ts";
-import { VERSION } from "../../base/version.ts";
-import { formatRecoveryKey } from "../remote/seal/recovery_key.ts";
-import { describeSetup } from "./format/server_setup.ts";
-import { describeFolderFlag } from "./targets/lost_state.ts";
-import type { EncryptedCopy } from "./targets/server_target_store.ts";
-import type { SiteContext } from "./targets/site.ts";
+import { invalidArgument } from "../../../base/errors.ts";
+import { quoteForShell } from "../../../base/shell.ts";
+import { VERSION } from "../../../base/version.ts";
+import { formatRecoveryKey } from "../../remote/seal/recovery_key.ts";
+import { describeSetup } from "../format/server_setup.ts";
+import { describeFolderFlag } from "../targets/lost_state.ts";
+import type { EncryptedCopy } from "../targets/server_target_store.ts";
+import type { SiteContext } from "../targets/site.ts";
 
 export interface SheetContext extends Pick<SiteContext, "store" | "mirroring" | "timers"> {
   /** Whether the server is a cluster on PostgreSQL. */

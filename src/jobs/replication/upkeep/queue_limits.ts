@@ -1,14 +1,14 @@
 /** Keeps the replication queues bounded, and empties those that no target reads. */
 
-import { LIMITS } from "../../base/limits.ts";
-import type { EventQueue } from "../../store/model.ts";
-import { COUNTED_TARGET, isReplicationQueue } from "../../store/rules/replication_queue.ts";
-import { isActive, targetsOf } from "../../store/rules/replication_targets.ts";
-import type { BucketTarget } from "./targets/destination.ts";
-import { REPLICATION_BATCH_MAX } from "./sync/queue_drain.ts";
-import type { ReplicatorOptions } from "./sync/replicator.ts";
+import { LIMITS } from "../../../base/limits.ts";
+import type { EventQueue } from "../../../store/model.ts";
+import { COUNTED_TARGET, isReplicationQueue } from "../../../store/rules/replication_queue.ts";
+import { isActive, targetsOf } from "../../../store/rules/replication_targets.ts";
+import type { BucketTarget } from "../targets/destination.ts";
+import { REPLICATION_BATCH_MAX } from "../sync/queue_drain.ts";
+import type { ReplicatorOptions } from "../sync/replicator.ts";
 import { nameOfQueue, queueNameOf, type Replicators } from "./replicators.ts";
-import { markChanged, type TargetStore } from "./targets/target_store.ts";
+import { markChanged, type TargetStore } from "../targets/target_store.ts";
 
 /** The multiple of `LIMITS.replicationQueueMax` beyond which entries are dropped. */
 export const REPLICATION_QUEUE_STRETCH = 5;

@@ -4,23 +4,23 @@
  * watches all the others, so that a thousand idle buckets cost about as much as one.
  */
 
-import { allSettled } from "../../base/async/concurrency.ts";
-import { type Background, storeBackground } from "../../base/async/background.ts";
-import { KeyedQueue } from "../../base/async/keyed_queue.ts";
-import { sleep } from "../../base/async/timers.ts";
-import { S3Error } from "../../base/errors.ts";
-import type { EventQueue, QueuedEvent } from "../../store/model.ts";
-import { parseEntry, queueOf } from "../../store/rules/replication_queue.ts";
-import type { FolderScope } from "../../store/folder_tree.ts";
-import { holdsVersions, type ReplicationTarget } from "../../store/rules/replication_targets.ts";
-import { isRoutineDue } from "./sync/catch_up.ts";
-import type { BucketTarget } from "./targets/destination.ts";
-import { ChangeCounter, COUNTS_PREFIX } from "./sync/change_counter.ts";
-import { deleteSystemRecord } from "./targets/system_record.ts";
-import { FileScan } from "./sync/file_scan.ts";
-import { isRetryDue, reasonOf } from "./sync/key_copier.ts";
-import { isUpkeepDue } from "./sync/past_upkeep.ts";
-import { openGap } from "./sync/queue_gaps.ts";
+import { allSettled } from "../../../base/async/concurrency.ts";
+import { type Background, storeBackground } from "../../../base/async/background.ts";
+import { KeyedQueue } from "../../../base/async/keyed_queue.ts";
+import { sleep } from "../../../base/async/timers.ts";
+import { S3Error } from "../../../base/errors.ts";
+import type { EventQueue, QueuedEvent } from "../../../store/model.ts";
+import { parseEntry, queueOf } from "../../../store/rules/replication_queue.ts";
+import type { FolderScope } from "../../../store/folder_tree.ts";
+import { holdsVersions, type ReplicationTarget } from "../../../store/rules/replication_targets.ts";
+import { isRoutineDue } from "../sync/catch_up.ts";
+import type { BucketTarget } from "../targets/destination.ts";
+import { ChangeCounter, COUNTS_PREFIX } from "../sync/change_counter.ts";
+import { deleteSystemRecord } from "../targets/system_record.ts";
+import { FileScan } from "../sync/file_scan.ts";
+import { isRetryDue, reasonOf } from "../sync/key_copier.ts";
+import { isUpkeepDue } from "../sync/past_upkeep.ts";
+import { openGap } from "../sync/queue_gaps.ts";
 import {
   deleteProgress,
   listIdleUploads,
@@ -28,11 +28,11 @@ import {
   loadProgress,
   type Progress,
   ProgressWriter,
-} from "./targets/progress.ts";
-import { REPLICATION_BATCH_MAX } from "./sync/queue_drain.ts";
-import { REPLICATION_POLL_MS, Replicator, type ReplicatorOptions } from "./sync/replicator.ts";
-import type { Sites } from "./sites.ts";
-import { isManifestDue } from "./sync/update_manifest.ts";
+} from "../targets/progress.ts";
+import { REPLICATION_BATCH_MAX } from "../sync/queue_drain.ts";
+import { REPLICATION_POLL_MS, Replicator, type ReplicatorOptions } from "../sync/replicator.ts";
+import type { Sites } from "../sites.ts";
+import { isManifestDue } from "../sync/update_manifest.ts";
 
 /** The number of derived targets that run at a time. One more starts each second if others wait. */
 const AWAKE_MAX = 16;

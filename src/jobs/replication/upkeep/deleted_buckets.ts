@@ -1,26 +1,26 @@
 /** Counts and expires the copies of deleted buckets, and counts all others that nothing updates. */
 
-import { type Background, storeBackground } from "../../base/async/background.ts";
-import { DAY_MS } from "../../base/quantities.ts";
-import { SYSTEM_BUCKET } from "../../store/names.ts";
-import { type BucketId, originOf } from "../remote/marker.ts";
-import { isTargetFull, RemoteError } from "../remote/remote_error.ts";
-import { encodeDocument } from "./format/reserved_objects.ts";
-import { BUCKET_PAST, type BucketPast } from "./past/bucket_past.ts";
-import { expireKeys } from "./past/expiry.ts";
-import { PAST_MANIFEST } from "./past/past_manifest.ts";
-import { placeRecorded } from "./past/past_clock.ts";
-import { findBucketPast, type PastStorage } from "./past/past_storage.ts";
-import type { KeepSettings } from "./past/retention.ts";
-import type { Sites, SitesOptions } from "./sites.ts";
-import { type Holds, unexplainedRemoval } from "./targets/holds.ts";
-import { covers, type ServerTarget } from "./targets/server_target.ts";
+import { type Background, storeBackground } from "../../../base/async/background.ts";
+import { DAY_MS } from "../../../base/quantities.ts";
+import { SYSTEM_BUCKET } from "../../../store/names.ts";
+import { type BucketId, originOf } from "../../remote/marker.ts";
+import { isTargetFull, RemoteError } from "../../remote/remote_error.ts";
+import { encodeDocument } from "../format/reserved_objects.ts";
+import { BUCKET_PAST, type BucketPast } from "../past/bucket_past.ts";
+import { expireKeys } from "../past/expiry.ts";
+import { PAST_MANIFEST } from "../past/past_manifest.ts";
+import { placeRecorded } from "../past/past_clock.ts";
+import { findBucketPast, type PastStorage } from "../past/past_storage.ts";
+import type { KeepSettings } from "../past/retention.ts";
+import type { Sites, SitesOptions } from "../sites.ts";
+import { type Holds, unexplainedRemoval } from "../targets/holds.ts";
+import { covers, type ServerTarget } from "../targets/server_target.ts";
 import {
   changeDeletedEntries,
   type DeletedEntry,
   hasKeptPast,
   listDeletedEntries,
-} from "./targets/deleted_entries.ts";
+} from "../targets/deleted_entries.ts";
 
 interface DeletedBucketsOptions extends Pick<SitesOptions, "store" | "timers" | "log" | "isOwn"> {
   readonly sites: Sites;

@@ -1,28 +1,28 @@
 /** Inspects the copy of another server on S3, before `--take-over` makes this server its owner. */
 
-import { IDENTITIES_KEY, isOperatorBucketName } from "../../store/names.ts";
-import type { BucketInfo } from "../../store/object_store.ts";
-import type { Store } from "../../store/store.ts";
-import { settingsOf } from "../import/import_report.ts";
-import { type BucketId, originOf } from "../remote/marker.ts";
-import { RemoteBucket } from "../remote/remote_bucket.ts";
-import { RemoteError } from "../remote/remote_error.ts";
-import { openNewTarget } from "./bucket/site_clients.ts";
-import { RESERVED } from "./format/reserved_objects.ts";
+import { IDENTITIES_KEY, isOperatorBucketName } from "../../../store/names.ts";
+import type { BucketInfo } from "../../../store/object_store.ts";
+import type { Store } from "../../../store/store.ts";
+import { settingsOf } from "../../import/import_report.ts";
+import { type BucketId, originOf } from "../../remote/marker.ts";
+import { RemoteBucket } from "../../remote/remote_bucket.ts";
+import { RemoteError } from "../../remote/remote_error.ts";
+import { openNewTarget } from "../bucket/site_clients.ts";
+import { RESERVED } from "../format/reserved_objects.ts";
 import {
   listGenerations,
   readState,
   type ServerState,
   type StateSecrets,
-} from "./format/server_state.ts";
-import { openRemotePast } from "./server/remote_past.ts";
-import { withInheritedPolicy } from "./targets/lost_state.ts";
-import { findOwner, judgeOwner, ProgressRecord } from "./targets/ownership.ts";
-import { bucketUrlOf, targetIdOf } from "./targets/server_target.ts";
-import { findSystemRecord } from "./targets/system_record.ts";
-import { normalizeUrl, type TargetSpec } from "./targets/target_store.ts";
-import { listRemoteDifferences } from "./server/remote_differences.ts";
-import { describeDifferences } from "./sync/compare_copy.ts";
+} from "../format/server_state.ts";
+import { openRemotePast } from "../server/remote_past.ts";
+import { withInheritedPolicy } from "../targets/lost_state.ts";
+import { findOwner, judgeOwner, ProgressRecord } from "../targets/ownership.ts";
+import { bucketUrlOf, targetIdOf } from "../targets/server_target.ts";
+import { findSystemRecord } from "../targets/system_record.ts";
+import { normalizeUrl, type TargetSpec } from "../targets/target_store.ts";
+import { listRemoteDifferences } from "../server/remote_differences.ts";
+import { describeDifferences } from "../sync/compare_copy.ts";
 
 export interface ForeignCopy {
   /** The newest state, or undefined if it is damaged or encrypted for another administrator. */

@@ -1,20 +1,20 @@
 /** Chooses the recovery key of a server-wide target, and checks a typed one. */
 
-import { invalidArgument } from "../../base/errors.ts";
-import { isDirectory } from "../../store/rules/replication_targets.ts";
-import { generateRecoveryKey, keyIdOf } from "../remote/seal/recovery_key.ts";
-import { openNewTarget, SiteClients } from "./bucket/site_clients.ts";
-import { KEY_NEEDED } from "./format/server_state.ts";
+import { invalidArgument } from "../../../base/errors.ts";
+import { isDirectory } from "../../../store/rules/replication_targets.ts";
+import { generateRecoveryKey, keyIdOf } from "../../remote/seal/recovery_key.ts";
+import { openNewTarget, SiteClients } from "../bucket/site_clients.ts";
+import { KEY_NEEDED } from "../format/server_state.ts";
 import {
   hasLongPrefix,
   isEmpty,
   listKeyIds,
   PREFIX_LIMIT,
   WRONG_KEY,
-} from "./targets/recovery_keys.ts";
-import type { EncryptedCopy } from "./targets/server_target_store.ts";
-import type { SiteContext } from "./targets/site.ts";
-import { findStoredKey, normalizeUrl, type TargetSpec } from "./targets/target_store.ts";
+} from "../targets/recovery_keys.ts";
+import type { EncryptedCopy } from "../targets/server_target_store.ts";
+import type { SiteContext } from "../targets/site.ts";
+import { findStoredKey, normalizeUrl, type TargetSpec } from "../targets/target_store.ts";
 
 /**
  * Returns the recovery key with which the target must be added, or undefined for a plain copy. An
