@@ -3,7 +3,7 @@
  * replaced disk, or the catalog rows of a served folder.
  */
 
-import { SYSTEM_FOLDERS } from "../../base/disk/disk_names.ts";
+import { FILLING, SYSTEM_FOLDERS } from "../../base/disk/disk_names.ts";
 import { findUnmountedReason } from "../../base/disk/fstab.ts";
 import { parentOf } from "../../base/disk/paths.ts";
 import { StartError } from "../../base/start_error.ts";
@@ -231,7 +231,7 @@ export class DiskRecovery implements BucketFiles<FileBlob> {
 
   #isBlank(path: string): boolean {
     return this.#context.files.readDirectorySync(path)
-      .every(({ name }) => SYSTEM_FOLDERS.has(name) || name === BUCKET_TEMP);
+      .every(({ name }) => SYSTEM_FOLDERS.has(name) || name === BUCKET_TEMP || name === FILLING);
   }
 
   *#listRows(bucket: string): Generator<ObjectRow | VersionRow> {

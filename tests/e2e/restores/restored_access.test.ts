@@ -53,6 +53,7 @@ for (const isMirror of [true, false]) {
     const { root, zs3, from } = world;
     const share = `${root}/folder/share`;
     Deno.chmodSync(root, 0o755);
+    Deno.chmodSync(`${root}/folder`, 0o711);
     fill(share);
     await world.start();
     /** Waits until the copy has recorded the changes by hand. */
@@ -100,6 +101,7 @@ for (const isMirror of [true, false]) {
         zs3(`restore --all --yes ${from} --data-dir=${root}/new --buckets=folder:dir=${to}`)
       );
       assertEquals(describe(`${to}/share`), describe(share));
+      assertEquals(Deno.statSync(to).mode & 0o777, 0o711);
     });
 
     if (!isMirror) return;
