@@ -127,7 +127,7 @@ export async function testRestores(kind: CopyKind, step): Promise<void> {
     Deno.mkdirSync(folder);
     const preview = await zs3(`restore folder --dry-run ${from}`);
     if (kind.hasPast) {
-      assertEquals(preview.match(/folder\/.*(?=: not verified: .*stays out)/g), [
+      assertEquals(preview.match(/folder\/.*(?=: it was .*stays out)/g), [
         "folder/removed by hand",
       ]);
     }

@@ -18,6 +18,7 @@ import { explainRemoved, type PathRestore } from "../../jobs/restore/restore_pat
 import type { Sources } from "../../jobs/restore/sources/sources.ts";
 import type { ObjectInfo } from "../../store/object_store.ts";
 import { withRemovedFolders } from "../../jobs/restore/removed_folders.ts";
+import { RemovedFiles } from "../../jobs/restore/removed_files.ts";
 import { UNSEEN_ATTRIBUTES } from "../../store/folder_tree.ts";
 
 const PREVIOUS = "its last change had not been copied, so it has its previous content";
@@ -75,7 +76,7 @@ export async function refill(
     restore.account.add("failed", bucket, reason);
   } else {
     await restore.makeEntries(disk, extrasAt(folders, "", LATEST_MS));
-    const removed = await listRemoved(recovery, bucket, sources, restore);
+    const { removed, unexplained } = await listRemoved(recovery, bucket, sources, restore);
     if (!isDryRun) await recovery.endRefill(bucket);
     await restore.run(
       isDryRun ? EMPTY_DESTINATION : withRemovedFolders(writer, restore, () => folders),
@@ -83,28 +84,35 @@ export async function refill(
       (it) => [{ key: it.key, policy, offers: offerLatest(sources, it) }],
     );
     // These come last, because only the first items are printed, and lost changes matter more.
-    for (const name of removed) restore.account.add("notVerified", name, explainRemoved(name));
+    for (const name of unexplained) restore.account.add("notVerified", name, explainRemoved(name));
+    for (const message of removed.describe(bucket)) await emit?.({ kind: "remark", message });
   }
   return restore.report(sources.finish(restore.account, true));
 }
 
-/** Returns the files that the nearest copy still offers, but the catalog no longer expects. */
+/**
+ * Returns the files that the nearest copy still offers, but the catalog no longer expects. A file
+ * is unexplained unless the copy has recorded that the server saw its removal.
+ */
 async function listRemoved(
   recovery: DiskRecovery,
   bucket: string,
   { all }: Sources,
   { account }: Restore,
-): Promise<string[]> {
-  const removed: string[] = [];
+): Promise<{ removed: RemovedFiles; unexplained: string[] }> {
+  const removed = new RemovedFiles();
+  const unexplained: string[] = [];
   const reader = all.find((it) => it.reader && it.outage === undefined)?.reader;
   const onError = (error: unknown): void =>
     account.add("notVerified", bucket, `removed files may be unreported: ${systemReason(error)}`);
   const keys = reader?.listKeys("", (name) => onError(new Error(`${name} is damaged`)));
-  await visitKeys(keys ?? [], async ({ key, at }) => {
+  await visitKeys(keys ?? [], async ({ key, at, listVersions }) => {
     if (recovery.isInCatalog(bucket, key) || (await at(Infinity)).kind !== "object") return;
-    removed.push(`${bucket}/${key}`);
+    const { isRemoved, isUnexplained } = await listVersions(Infinity);
+    if (isRemoved && !isUnexplained) removed.add(key);
+    else unexplained.push(`${bucket}/${key}`);
   }).catch(onError);
-  return removed;
+  return { removed, unexplained };
 }
 
 async function findFolders({ all }: Sources): Promise<Folders> {
