@@ -54,8 +54,8 @@ export async function restoreInto(transfer: Transfer, bucket: string | undefined
     if (opened) describeKeyFile(config).forEach((line) => run.print(line));
     return totals;
   });
-  // A trial ends with its verdict, which scheduled jobs read from the last line.
-  if (opened === undefined || !isSuccession(config)) return code;
+  // A trial or a failure ends with its verdict, which scheduled jobs read from the last line.
+  if (opened === undefined || code !== 0 || !isSuccession(config)) return code;
   for (const line of describeStart(successor.config, successor.owner)) {
     if (config.check.isJson) log.notice(oneLine(line));
     else transfer.print(oneLine(line));
@@ -63,26 +63,16 @@ export async function restoreInto(transfer: Transfer, bucket: string | undefined
   return code;
 }
 
-/**
- * Prints the plan, and asks unless the settings place every folder. `--yes` does not confirm a path
- * that only the copy names: a compromised server could have named any directory of this machine.
- */
+/** Prints the plan. Without `--yes`, asks unless the settings place every folder. */
 function planSuccessor(given: Config, lost: LostServer, { print }: ImportRun): Successor {
-  const { config, lines, isDisplaced, proposed } = placeFolders(given, lost);
+  const { config, lines, needsConsent } = placeFolders(given, lost);
   const owner = chooseOwner(config, lost.user);
   for (const line of lines) print(oneLine(line));
   if (Deno.uid() === 0 && (owner !== undefined || lost.user?.uid !== 0) && !config.cluster) {
     const former = lost.user ? `ran as ${nameOf(lost.user)}` : "did not record its user";
     print(oneLine(`the server ${former}, and the files will belong to ${nameOf(owner)}`));
   }
-  if (config.isDryRun) return { config, owner };
-  if (config.isConfirmed && proposed.length > 0) {
-    throw new StartError(oneLine(
-      "nothing was changed, because --yes does not confirm a path that only the copy names: " +
-        `add ${proposed.join()} to --buckets, or pass --folder=BUCKET=DIR to the install script`,
-    ));
-  }
-  const asks = !config.isConfirmed && (isDisplaced || proposed.length > 0);
+  const asks = needsConsent && !config.isConfirmed && !config.isDryRun;
   if (asks && !confirm("Restore into these directories?")) {
     throw new StartError("nothing was changed");
   }

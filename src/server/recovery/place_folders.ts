@@ -16,18 +16,18 @@ export interface Placement {
   readonly config: Config;
   /** One line for each former folder, and any advice. */
   readonly lines: readonly string[];
-  /** Whether a folder goes into the data directory, although the operator has not asked for that. */
-  readonly isDisplaced: boolean;
-  /** The folders that only the copy names, as entries of `--buckets`. They need confirmation. */
-  readonly proposed: readonly string[];
+  /** Whether a folder is restored into a place that the operator has not named. */
+  readonly needsConsent: boolean;
 }
 
-const ADVICE = "to restore a folder onto its own disk, first create it there, or name another " +
-  "one with --buckets=NAME:dir=PATH";
+const ADVICE = "to restore a folder onto its own disk, create it there, and restore into an " +
+  "empty data directory with --buckets=NAME:dir=PATH, or with the install script's --folder";
 
 /**
  * The settings come first, and then the choice of an earlier run. Otherwise a successor uses the
- * former path. It never creates that path, whose disk may not be mounted. Throws StartError.
+ * former path. It never creates that path, whose disk may not be mounted. With `--yes`, it does
+ * not use the path either, because a compromised server could have named any directory of this
+ * machine. Throws StartError.
  */
 export function placeFolders(config: Config, lost: LostServer): Placement {
   const dataDir = resolveAbsolute(config.dataDir);
@@ -38,17 +38,17 @@ export function placeFolders(config: Config, lost: LostServer): Placement {
   for (const [name, folder] of new BucketPlaces(diskFiles, dataDir).folders) {
     if (specs.get(name)?.folder === undefined) place(name, folder);
   }
+  const mayInherit = dataDir === lost.dataDir && !config.isConfirmed;
+  const unconfirmed = config.isConfirmed ? "is not in --buckets" : undefined;
   const lines: string[] = [];
-  const proposed: string[] = [];
+  let needsConsent = false;
   let isDisplaced = false;
   for (const [name, former] of lost.folders) {
     const inside = `${dataDir}/${name}`;
     const isOpen = mayPlace && !specs.has(name) && diskFiles.stat(inside) === undefined;
-    const obstacle = isOpen ? findObstacle(name, former, dataDir === lost.dataDir) : undefined;
-    if (isOpen && obstacle === undefined) {
-      place(name, former);
-      proposed.push(formatFolderEntry(name, former));
-    }
+    const obstacle = isOpen ? findObstacle(name, former, mayInherit) ?? unconfirmed : undefined;
+    if (isOpen && obstacle === undefined) place(name, former);
+    needsConsent ||= isOpen;
     const path = config.cluster ? "the cluster" : specs.get(name)?.folder?.path ?? inside;
     const where = path === former.path ? "there" : `into ${path}`;
     const reason = obstacle === undefined ? "" : `, because that folder ${obstacle}`;
@@ -56,17 +56,17 @@ export function placeFolders(config: Config, lost: LostServer): Placement {
     isDisplaced ||= obstacle !== undefined;
   }
   if (isDisplaced) lines.push(ADVICE);
-  return { config: { ...config, buckets: [...specs.values()] }, lines, isDisplaced, proposed };
+  return { config: { ...config, buckets: [...specs.values()] }, lines, needsConsent };
 }
 
 /**
- * Returns why the former path cannot be used. Throws StartError for a surviving folder whose server
- * may still be running, because that server has another data directory.
+ * Returns why the former path cannot be used. Throws StartError for a surviving folder unless
+ * `mayInherit` is set: its server may still be running, and its files may be newer than the copy.
  */
 function findObstacle(
   name: string,
   folder: ServedFolder,
-  isSameDataDir: boolean,
+  mayInherit: boolean,
 ): string | undefined {
   const { path, isReadOnly } = folder;
   if (findUnmountedReason(path) !== undefined) return "is on a disk that is not mounted";
@@ -74,7 +74,7 @@ function findObstacle(
   const isEmpty = unlessUnreadable(() => needsFilling(path));
   if (isEmpty === undefined) return "cannot be read";
   if (isReadOnly ? !isEmpty : isMarked(path, name)) {
-    if (isSameDataDir) return undefined;
+    if (mayInherit) return undefined;
     throw new StartError(
       `${path} is still the folder of ${name}: add ${formatFolderEntry(name, folder)} ` +
         "to --buckets here and for the server, or use --detached for a trial",

@@ -208,9 +208,6 @@ async function followSheet(world: World, sheet: string): Promise<string> {
   if (by === "script") {
     const install = setUp + commandOf("sh install.sh");
     if (kind !== "single" || !world.createsLateFolder) return await world.shell(install);
-    // A directory that only the copy names is neither filled nor given away.
-    await assertRejects(() => world.shell(install), Error, `add music:dir=${MUSIC}:readonly to`);
-    assertEquals(await world.shell(`find ${MUSIC} -printf %u`), "root");
     return await world.shell(`${install} --folder=music=${MUSIC}:readonly`);
   }
 

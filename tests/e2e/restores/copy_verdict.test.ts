@@ -232,9 +232,10 @@ Deno.test("a server on an unfinished mirror reports that until it is accepted", 
     await until(() => Deno.stat(`${mirror}/photos`).then(Boolean, () => false), "the bucket");
   }
   await (await startSource({ dataDir: mirror })).close();
-  const words = ["restore", "--all", "--detached", `--from=${mirror}`];
+  const words = ["restore", "--all", "--yes", `--from=${mirror}`];
   const restored = await runInProcess([...words, `--data-dir=${temp.path}/new`], environment);
   assertEquals(restored.code, 1, restored.output);
+  assertMatch(restored.output.trim(), /\d+ failed\)$/);
   await using server = await startSource({ dataDir: mirror });
   const [problem] = (await server.status()).problems;
   const [, remedy] = /photos.* first copy[^]*`zs3 (replication accept photos)`/.exec(problem);

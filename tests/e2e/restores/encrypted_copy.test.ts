@@ -180,8 +180,14 @@ Deno.test("the sheet alone restores the server", async ({ step }) => {
     for (const name of ["data", "family"]) Deno.removeSync(`${dir}/${name}`, { recursive: true });
     Deno.mkdirSync(`${dir}/family`);
     world.secret = "another secret key";
-    const unnamed = `${command.replaceAll("'", "").replace(/ --buckets.*/, "")} --yes`;
-    await expect(unnamed, 1, /only the copy names: add family:dir=/, { ZS3_RECOVERY_KEY: key });
+    // A directory that only the copy names is neither filled nor given to the new server's user.
+    Deno.mkdirSync(`${dir}/unnamed`);
+    if (Deno.uid() === 0) Deno.chownSync(`${dir}/unnamed`, 4242, 4242);
+    const unnamed = `restore --all --yes --from=${world.url} --data-dir=${dir}/unnamed`;
+    const plan = /was the folder \S+\/family, and is restored into \S+\/unnamed\/family/;
+    await expect(unnamed, 0, plan, { ZS3_RECOVERY_KEY: key });
+    assert(Buffer.from(MOVIE).equals(Deno.readFileSync(`${dir}/unnamed/family/holiday 2/movie`)));
+    assertEquals(Deno.statSync(`${dir}/family`).uid, Deno.uid());
     assertEquals([...Deno.readDirSync(`${dir}/family`)], []);
     await expect(`${command.replaceAll("'", "")} --yes`, 0, /no problems/, {
       ZS3_RECOVERY_KEY: key,
