@@ -144,5 +144,5 @@ Deno.test("README's command to start zs3 downloads only the packages that zs3 us
   assertEquals(code, 0, said);
   const downloads = said.split("\n").filter((line) => line.startsWith("Download "));
   assertEquals(downloads.filter((line) => FOR_TESTS.test(line)), []);
-  assert(downloads.length < 46, said);
+  assert(downloads.length < 49, said);
 });

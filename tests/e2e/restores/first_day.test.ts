@@ -30,7 +30,7 @@ Deno.test("a restore to the time before a folder was first served", async (t) =>
   {
     await using server = await startSource({ ...options, buckets: ["other"] });
     const { output } = await server.replication(target, "add", "--all", `--to=${remote}`);
-    assertMatch(output, /a restore needs the following.*served folders/s);
+    assertMatch(output, /a restore needs the following.*the master key/s);
     await server.settle();
   }
   const beforeMs = Date.now() + 1;
