@@ -151,6 +151,11 @@ const SAMPLES: Record<string, readonly [value: string | number | true, context?:
   "tool": ["gradle", "cache create builds"],
   "cancel": [true, "restore photos"],
   "previous-secret": ["formersecret"],
+  "encrypt": [true, ADD_ALL],
+  "recovery-key": ["GCBPY-PGNTP-X31WB-4GVS0-5AFNE-NKXJM-9WZV2-E13JW", RESTORE_ALL],
+  "accept-losses": [true, "replication verify photos"],
+  "lose-data": [true, "nodes remove a:1"],
+  "ignore-unknown": [true, "nodes remove a:1"],
 };
 
 /**
