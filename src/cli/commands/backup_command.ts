@@ -7,7 +7,7 @@ import { isDeepStrictEqual } from "node:util";
 import { catalogPath, removeStaleLogs } from "../../base/disk/data_dir.ts";
 import { findSpace, findSpaceProblem } from "../../base/disk/disk_usage.ts";
 import { makePrivate } from "../../base/disk/file_access.ts";
-import { diskFiles, errorCodeOf, isDiskFull } from "../../base/disk/files.ts";
+import { diskFiles, type DiskSpace, errorCodeOf, isDiskFull } from "../../base/disk/files.ts";
 import type { Log } from "../../base/log.ts";
 import { oneLine } from "../../base/one_line.ts";
 import { describeProblem } from "../../base/problem.ts";
@@ -193,8 +193,7 @@ async function backUpOnce(attempt: Attempt): Promise<number> {
     print(account.summarize(`${to} has ${summaryText(summary)}`));
   }
   const space = findSpace(to);
-  // Kept files give way to the next backup, so their space counts as free.
-  const available = space && { ...space, freeBytes: space.freeBytes + (kept?.bytes ?? 0) };
+  const available = space && kept ? spaceWithout(space, kept) : space;
   const full = findSpaceProblem("the disk of the backup", available, config.diskAlertPercent);
   if (full !== undefined) log.notice(describeProblem(full));
   if (!makePrivate(diskFiles, to)) {
@@ -204,6 +203,13 @@ async function backUpOnce(attempt: Attempt): Promise<number> {
     );
   }
   return account.exitCode;
+}
+
+/** Counts the space of kept files as free, because they give way to the next backup. */
+function spaceWithout(space: DiskSpace, kept: KeptTotals): DiskSpace {
+  // exfat-fuse reports its clusters as inodes.
+  const inodes = Math.max(kept.files, Math.ceil(space.totalFiles * kept.bytes / space.totalBytes));
+  return { ...space, freeBytes: space.freeBytes + kept.bytes, freeFiles: space.freeFiles + inodes };
 }
 
 /** Returns the account, and the watch that fills it. Without a `bar`, nothing is printed. */
