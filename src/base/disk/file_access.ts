@@ -21,6 +21,7 @@ export interface RecordedAccess extends Pick<FileAccess, "acl" | "defaultAcl"> {
   readonly gid?: number | undefined;
 }
 
+const aclCalls = createAclCalls();
 let umask: number | undefined;
 
 /**
@@ -33,7 +34,7 @@ export function loadUmask(known?: number): number {
 
 /** Explains that this process cannot read ACLs, or returns undefined if it can. */
 export function describeUnreadAcls(): string | undefined {
-  const obstacle = createAclCalls().findObstacle();
+  const obstacle = aclCalls.findObstacle();
   return obstacle &&
     `not read, because ${obstacle}. zs3 goes by modes alone, so a file with an ACL ` +
       "can gain readers when it is overwritten, moved or restored";
