@@ -219,7 +219,7 @@ export class Simulation {
     sample.recall.push(truth.filter(({ id }) => ids.has(id)).length / truth.length);
   }
 
-  /** Yields the other nodes that were live throughout the lookup. Only these count toward recall. */
+  /** Yields the other nodes that were live throughout the lookup, which count toward recall. */
   *#steadyContacts(origin: Node, startedAt: number): Iterable<Contact> {
     for (const node of this.#live) {
       if (node.joinedAtMs < startedAt && node !== origin) yield node.contact;

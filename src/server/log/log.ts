@@ -56,8 +56,8 @@ export function outageLog(log: Log): OutageLog & Pick<Log, "loops"> {
 /**
  * Formats a request. The fields are time, request id, access key, operation, bucket and key,
  * status, error code, bytes received, bytes sent, duration and client address. A missing field is
- * "-". The reason for an error follows if its code does not explain it, and then the name of
- * a user with another access key, and the keys that DeleteObjects deleted.
+ * "-". The reason for an error follows if its code does not explain it. The line ends with the
+ * user's name, unless it equals the access key, and with the keys that DeleteObjects deleted.
  */
 function requestText(record: RequestRecord): string {
   const target = record.bucket === undefined

@@ -20,8 +20,8 @@ export async function refuseWrongKey(root: RemoteBucket): Promise<void> {
 }
 
 /**
- * Appends the keys that the server lacks to its key file. A cluster reads that file only in place of
- * its configured keys, so the file gets those too.
+ * Appends the keys that the server lacks to its key file. A cluster reads that file only in place
+ * of its configured keys, so the file gets those too.
  */
 export async function restoreMasterKeys(
   { dataDir, encryptionKeys, cluster }: Config,

@@ -23,7 +23,7 @@ export async function* listUnrecordedVersions(
       view.inSnapshot(() => {
         const newest = read.findObject(bucket, key);
         const file = versions.find(bucket, key, id);
-        // The current version can also have a file here, before it is replaced or after a promotion.
+        // The current version can have a file here, before it is replaced or after a promotion.
         return file === undefined || newest?.version === id ||
           (newest?.version === null && describesFile(newest, file.stat)) ||
           read.findVersionAt(bucket, key, id) !== undefined ||

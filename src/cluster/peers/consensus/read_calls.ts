@@ -1,7 +1,7 @@
 /**
  * Batches record reads per member, because a call costs several times as much as a read in it. The
- * reads of one turn of the event loop share a call. Reads that arrive while a call is in flight wait
- * for it to finish, for at most READ_GATHER_MS, and are then sent together.
+ * reads of one turn of the event loop share a call. Reads that arrive while a call is in flight
+ * wait for it to finish, for at most READ_GATHER_MS, and are then sent together.
  */
 
 import type { Json } from "../../../base/json.ts";

@@ -61,7 +61,7 @@ export async function followMoves(
   return { keys };
 }
 
-/** Returns the moves away from a key at which a file arrived. Those with a time are oldest first. */
+/** Returns the moves away from a key at which a file arrived. Dated ones are oldest first. */
 async function listMoves(
   { store, copy }: MoveRecords,
   arrival: VersionMove,

@@ -16,7 +16,7 @@ declare const trustedTypes: undefined | {
 const PICTURE = /\.(?:avif|bmp|gif|hei[cf]|jpe?g|png|webp)$/i;
 const CONCURRENCY = 3;
 const CACHED_MAX = 1000;
-/** The time for which a tile must be shown before it loads, so that fast scrolling loads nothing. */
+/** How long a tile must be shown before it loads, so that fast scrolling loads nothing. */
 const SETTLE_MS = 100;
 const SCALE_MS_MAX = 60_000;
 
