@@ -25,7 +25,11 @@ import { admits, type DailyWindow } from "./daily_window.ts";
 
 const LIFECYCLE_BATCH = 32; // the deletions between two checks that the rules are unchanged
 const LIFECYCLE_CONCURRENCY = 4;
-const FAILURES_MAX = 32; // the failed removals that end a run, as they must during an outage
+/**
+ * The failed removals that end a run, as they must during an outage. Undeletable objects cause the
+ * same errors, so a run also tolerates twice the failures of the last one, and soon gets past them.
+ */
+const FAILURES_MAX = 32;
 /** The longest time for which an unchanged bucket is skipped because nothing in it can be due. */
 const LOOKAHEAD_DAYS = 7;
 const SHARED_RUN_KEYS_MIN = 10_000; // A run over fewer keys is cheap enough to repeat.
@@ -58,8 +62,9 @@ interface BucketRun {
   readonly count: (rule: string) => void;
   /** The number of expired objects that were kept until they are replicated. */
   held: number;
-  /** The errors of failed removals. The run continues, and throws the first one at its end. */
-  readonly errors: unknown[];
+  /** The number of failed removals. The run continues, and throws `firstError` at its end. */
+  failures: number;
+  firstError?: unknown;
   listedKeys: number;
   /** Whether anything will be due within `LOOKAHEAD_DAYS`. */
   isDueSoon: boolean;
@@ -76,6 +81,8 @@ export class Lifecycle {
   readonly #options: LifecycleOptions;
   readonly #removed = new Map<string, number>();
   readonly #lastRuns = new Map<string, LastRun>();
+  /** The number of failed removals in the last run, by bucket. */
+  readonly #lastFailures = new Map<string, number>();
 
   constructor(options: LifecycleOptions) {
     this.#options = options;
@@ -106,16 +113,17 @@ export class Lifecycle {
     const counts = new Map<string, number>();
     const count = (rule: string) => counts.set(rule, (counts.get(rule) ?? 0) + 1);
     const totals = { held: 0, listedKeys: 0, isDueSoon: false };
-    const run: BucketRun = { bucket: name, rules, text, signal, count, errors: [], ...totals };
+    const run: BucketRun = { bucket: name, rules, text, signal, count, failures: 0, ...totals };
     try {
       for (const prefix of isDue ? listRulePrefixes(rules) : []) {
         if (!signal.aborted) await this.#removeVersions(run, prefix);
       }
-      const isComplete = run.held === 0 && run.errors.length === 0 && !signal.aborted;
+      const isComplete = run.held === 0 && run.failures === 0 && !signal.aborted;
       if (isDue && isComplete) await this.#saveRun(run, start);
       await this.#abortUploads(run);
-      if (run.errors.length > 0) throw run.errors[0];
+      if (run.failures > 0) throw run.firstError;
     } finally {
+      if (isDue) this.#lastFailures.set(name, run.failures);
       if (run.held > 0) log.notice(`lifecycle: ${run.held} kept in ${name} until replicated`);
       for (const [rule, number] of counts) {
         this.#removed.set(name, (this.#removed.get(name) ?? 0) + number);
@@ -157,24 +165,25 @@ export class Lifecycle {
     const { bucket, rules } = run;
     const due: Removal[] = [];
     const turn = new TimeSlice();
+    const failuresMax = FAILURES_MAX + 2 * (this.#lastFailures.get(bucket) ?? 0);
+    const noteFailure = (error: unknown): undefined => {
+      run.firstError ??= error;
+      if (++run.failures >= failuresMax || run.signal.aborted) throw error;
+    };
     const removeDue = async () => {
       if (due.length === 0) return;
       // Hashing a file that was added by hand can queue it, so it must precede the check.
       const hashed: Removal[] = [];
       for (const removal of due.splice(0)) {
         if (run.signal.aborted) return;
-        const version = await this.#findHashed(bucket, removal.version);
+        const version = await this.#findHashed(bucket, removal.version).catch(noteFailure);
         if (version !== undefined) hashed.push({ ...removal, version });
       }
       await using check = await copies?.open(bucket);
       while (hashed.length > 0 && !run.signal.aborted) {
         await this.#requireUnchangedRules(run);
         await eachLimited(hashed.splice(0, LIFECYCLE_BATCH), LIFECYCLE_CONCURRENCY, async (one) => {
-          try {
-            if (await this.#remove(run, one, check)) run.count(one.rule);
-          } catch (error) {
-            if (run.errors.push(error) >= FAILURES_MAX || run.signal.aborted) throw error;
-          }
+          if (await this.#remove(run, one, check).catch(noteFailure)) run.count(one.rule);
         });
       }
     };

@@ -237,7 +237,13 @@ export const RULES: readonly Break[] = [
   {
     name: "one failed deletion ends a lifecycle run",
     file: "jobs/lifecycle.ts",
-    change: [">= FAILURES_MAX", ">= 1"],
+    change: [">= failuresMax", ">= 1"],
     caughtBy: ["jobs/lifecycle.test.ts", "a failed deletion blocks no other key"],
+  },
+  {
+    name: "undeletable objects block the expiry of later keys",
+    file: "jobs/lifecycle.ts",
+    change: ["set(name, run.failures)", "set(name, 0)"],
+    caughtBy: ["jobs/lifecycle.test.ts", "later runs get past"],
   },
 ];

@@ -243,7 +243,7 @@ export const VERDICTS: readonly Break[] = [
   {
     name: "a lifecycle run succeeds despite a failed deletion",
     file: "jobs/lifecycle.ts",
-    change: ["throw run.errors[0]", ""],
+    change: ["throw run.firstError", ""],
     caughtBy: ["jobs/lifecycle.test.ts", "a failed deletion blocks no other key"],
   },
   {

@@ -25,11 +25,13 @@ async function setUp(rule: LifecycleRule) {
    * Runs the rules three days later. `changes` overrides store methods to inject concurrent
    * changes.
    */
-  const run = async (changes: (store: ObjectStore) => Partial<ObjectStore>) => {
+  const run = (changes: (store: ObjectStore) => Partial<ObjectStore>) => openJob(changes)();
+  const openJob = (changes: (store: ObjectStore) => Partial<ObjectStore>) => {
     clock.nowMs += 3 * DAY_MS;
     const log = { notice: () => {}, request: () => {}, fault: () => {} };
     const changed = changedStore(store, changes(store));
-    await runJob(new Lifecycle({ clock, log, dayMs: DAY_MS, store: changed }), changed);
+    const job = new Lifecycle({ clock, log, dayMs: DAY_MS, store: changed });
+    return () => runJob(job, changed);
   };
   const runWith = (between: () => Promise<unknown>) =>
     run((store) => ({
@@ -40,7 +42,7 @@ async function setUp(rule: LifecycleRule) {
       },
     }));
   const isThere = async (key: string) => await findObject(store, at(key)) !== undefined;
-  return { store, run, runWith, isThere, setRules };
+  return { store, run, openJob, runWith, isThere, setRules };
 }
 
 Deno.test("lifecycle: an object that replaces a delete marker is not removed", async () => {
@@ -134,4 +136,30 @@ Deno.test("lifecycle: a failed deletion blocks no other key, but an outage ends 
     target.key === "0" ? refuse() : store.delete(target, ...rest);
   await assertRejects(() => run(() => ({ delete: refuseFirst })), Error, "refused");
   for (const key of keys) assertEquals(await isThere(key), key === "0");
+});
+
+Deno.test("lifecycle: later runs get past many undeletable objects", async () => {
+  const { store, openJob, isThere } = await setUp(AFTER_A_DAY);
+  for (let index = 0; index < 200; index++) await put(store, `${index}`, "x");
+  await put(store, "later", "x");
+  const run = openJob(() => ({
+    delete: (target, ...rest) =>
+      target.key === "later" ? store.delete(target, ...rest) : Promise.reject(new Error("refused")),
+  }));
+  for (let runs = 0; runs < 3; runs++) await assertRejects(run, Error, "refused");
+  assertEquals(await isThere("later"), false);
+});
+
+Deno.test("lifecycle: a file that cannot be hashed blocks no other key", async () => {
+  const { store, run, isThere } = await setUp(AFTER_A_DAY);
+  for (const key of "ab") await put(store, key, "x");
+  const changes = () => ({
+    async listVersions(bucket, query) {
+      const { entries: [a, b], ...page } = await store.listVersions(bucket, query);
+      return { ...page, entries: [{ ...a, object: { ...a.object, etag: "" } }, b] };
+    },
+    head: () => Promise.reject(new Error("unreadable")),
+  });
+  await assertRejects(() => run(changes), Error, "unreadable");
+  assertEquals([await isThere("a"), await isThere("b")], [true, false]);
 });
