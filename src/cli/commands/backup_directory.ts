@@ -1,7 +1,8 @@
 /**
- * Manages the target directory of a backup. A backup is written to `PATH.partial` and renamed when
- * it is complete. Only a backup that zs3 created, and that no server has used since, is ever
- * replaced or removed.
+ * Manages the target directory of a backup. A backup is written to `PATH.zs3-partial` and renamed
+ * when it is complete. Only a backup that zs3 created, and that no server has used since, is ever
+ * replaced or removed. All temporary names start with `PATH.zs3-`, because the contents of a
+ * directory do not distinguish a leftover from a backup that the user has set aside.
  */
 
 import { basename, dirname } from "node:path";
@@ -57,7 +58,10 @@ export async function beginBackup(to: string, dataDir: string): Promise<BackupDi
   held.use(lockBackup(path));
   await finishReplacing(path);
   const previous = await findReplaceable(path) ? path : undefined;
-  const target = `${path}.partial`;
+  // Releases up to 0.9.0 staged a backup here.
+  const marker = await Deno.lstat(`${path}.partial/${UNFINISHED}`).catch(() => undefined);
+  if (marker !== undefined) await removeUnfinished(`${path}.partial`);
+  const target = `${path}.zs3-partial`;
   const lock = held.move();
   return { path, target, previous, [Symbol.dispose]: () => lock.dispose() };
 }
@@ -199,5 +203,5 @@ async function isEmpty(path: string): Promise<boolean> {
 }
 
 function oldOf(path: string): string {
-  return `${path}.old`;
+  return `${path}.zs3-replaced`;
 }

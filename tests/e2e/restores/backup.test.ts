@@ -50,10 +50,12 @@ Deno.test("backup replaces an unused backup, but not a used backup or other file
       /today has 1 object of 3 bytes in 1 bucket \(.*\): no problems \(.*\)\n$/,
     );
     await put(client, "b", "two");
-    // Simulates the leftovers of a killed backup.
-    await Deno.mkdir(`${to}.partial`);
-    await Deno.writeTextFile(`${to}.partial/.zs3-unfinished-backup`, "");
-    await Deno.rename(to, `${to}.old`);
+    // Simulates the leftovers of a killed backup, and of one by 0.9.0.
+    for (const staging of [`${to}.zs3-partial`, `${to}.partial`]) {
+      await Deno.mkdir(staging);
+      await Deno.writeTextFile(`${staging}/.zs3-unfinished-backup`, "");
+    }
+    await Deno.rename(to, `${to}.zs3-replaced`);
     const second = await backUp(dataDir, to);
     assertEquals([second.code, second.stderr], [0, ""]);
     assertMatch(second.stdout, /today has 2 objects/);

@@ -2,7 +2,7 @@
 
 import { assert, assertEquals, assertMatch, assertNotMatch, assertRejects } from "@std/assert";
 import { execFileSync } from "node:child_process";
-import { existsSync, globSync } from "node:fs";
+import { existsSync, globSync, readdirSync } from "node:fs";
 import { basename } from "node:path";
 import { diskFiles } from "../../../src/base/disk/files.ts";
 import { MiB } from "../../../src/base/limits.ts";
@@ -19,12 +19,12 @@ const NEEDS = {
   exfat: { ignore: !await isMountable("exfat") },
 };
 
-/** Starts a server, whose backup goes to a disk of 16 MiB if its kind is given. */
-async function open(kind?: DiskKind, flags: string[] = []) {
+/** Starts a server, whose backup goes to a small disk if its kind is given. */
+async function open(kind?: DiskKind, flags: string[] = [], isServerDisk = false) {
   await using stack = new AsyncDisposableStack();
   const { path: root } = stack.use(await TempDir.make());
-  const disk = kind ? stack.use(await SmallDisk.mount(kind, 16)).path : root;
-  const [dataDir, to] = [`${root}/data`, `${disk}/backup`];
+  const disk = kind ? stack.use(await SmallDisk.mount(kind, isServerDisk ? 64 : 16)).path : root;
+  const [dataDir, to] = [`${isServerDisk ? disk : root}/data`, `${disk}/backup`];
   const { must } = stack.use(await startSource({ dataDir, buckets: ["photos"], flags }));
   const held = stack.move();
   let uploads = 0;
@@ -87,6 +87,19 @@ Deno.test("an unfinished copy loses nothing on a nearly full disk", NEEDS.tmpfs,
   }
 });
 
+Deno.test("a large deletion on the server's disk makes room for uploads", NEEDS.tmpfs, async () => {
+  await using world = await open("tmpfs", [], true);
+  const keys = [..."abcdefghij"];
+  for (const key of keys) await world.put(key, 4.7);
+  await world.backUp();
+  await world.remove(...keys);
+  const { evicted } = JSON.parse(await world.backUp("--json")).summary.kept;
+  assertEquals(world.kept().length, 6);
+  assertEquals([...world.kept(), ...evicted.map((path) => basename(path))].sort(), keys);
+  // This would not fit beside all of the deleted files.
+  await world.put("new", 20);
+});
+
 Deno.test("a backup that fills the disk starts again, and is whole", NEEDS.tmpfs, async () => {
   await using world = await open("tmpfs");
   await keepOne(world, 10);
@@ -128,14 +141,14 @@ Deno.test("the next backup finishes an interrupted move of kept files", async ()
     await assertRejects(world.backUp, Error, "EIO");
   }
   await world.backUp();
-  assertEquals([world.kept(), existsSync(`${world.to}.old`)], [["a", "b", "c"], false]);
+  assertEquals([world.kept(), existsSync(`${world.to}.zs3-replaced`)], [["a", "b", "c"], false]);
 });
 
 Deno.test("the next backup finishes an interrupted removal of the earlier one", async () => {
   await using world = await open();
   await world.put("b");
   await keepOne(world);
-  const [{ remove }, old] = [Deno, `${world.to}.old`];
+  const [{ remove }, old] = [Deno, `${world.to}.zs3-replaced`];
   Deno.remove = async (path, options) => {
     if (!String(path).startsWith(old)) return await remove(path, options);
     await remove(`${old}/.index`, { recursive: true });
@@ -146,8 +159,31 @@ Deno.test("the next backup finishes an interrupted removal of the earlier one", 
   assertEquals([world.kept(), existsSync(old)], [["a"], false]);
 
   Deno.mkdirSync(`${old}/foreign`, { recursive: true });
-  await assertRejects(world.backUp, Error, "backup.old exists and is not an unfinished backup");
+  await assertRejects(world.backUp, Error, ".zs3-replaced exists and is not an unfinished backup");
   assert(existsSync(`${old}/foreign`));
+});
+
+Deno.test("a backup leaves the user's own backups and folders beside it", async () => {
+  await using world = await open();
+  const { to, backUp } = world;
+  await world.put("a");
+  await backUp();
+  const setUps = [
+    (own: string) => execFileSync("cp", ["-a", to, own]),
+    (own: string) => Deno.renameSync(to, own),
+    (own: string) => Deno.mkdirSync(own),
+    (own: string) => Deno.mkdirSync(`${own}/letters`, { recursive: true }),
+  ];
+  for (const own of [`${to}.old`, `${to}.partial`]) {
+    for (const setUp of setUps) {
+      setUp(own);
+      const list = () => readdirSync(own, { recursive: true }).sort();
+      const before = list();
+      await backUp();
+      assertEquals(list(), before);
+      Deno.removeSync(own, { recursive: true });
+    }
+  }
 });
 
 Deno.test("a backup ends, and names the dropped file, if a full disk refuses renames", async () => {
@@ -160,20 +196,20 @@ Deno.test("a backup ends, and names the dropped file, if a full disk refuses ren
   for (const owner of [diskFiles, Deno]) {
     const rename = stubs.adopt(owner.rename, (original) => owner.rename = original);
     owner.rename = (from, to) => {
-      if (!/\.old\/(photos\/a|\.index\/backup\.json)$/.test(from)) return rename(from, to);
+      if (!/\.zs3-replaced\/(photos\/a|\.index\/backup\.json)$/.test(from)) return rename(from, to);
       if (owner === Deno) return Promise.reject(full);
       throw full;
     };
   }
   assertMatch(await world.backUp(), /has 1 file of .*\(1 new\).*1 file early: \S+\/photos\/a\n/);
-  assertEquals([world.kept(), existsSync(`${world.to}.old`)], [["b"], false]);
+  assertEquals([world.kept(), existsSync(`${world.to}.zs3-replaced`)], [["b"], false]);
 });
 
 Deno.test("kept files are synced in their new place before the old backup goes", async () => {
   await using world = await open();
   const [{ sync }, synced] = [diskFiles, [] as string[]];
   diskFiles.sync = (path) => {
-    if (existsSync(`${world.to}.old`) && existsSync(`${path}/a`)) synced.push(path);
+    if (existsSync(`${world.to}.zs3-replaced`) && existsSync(`${path}/a`)) synced.push(path);
     return sync(path);
   };
   await keepOne(world).finally(() => diskFiles.sync = sync);

@@ -24,7 +24,7 @@ async function backUp(disk: DurableView): Promise<void> {
   const [to, { link }, { remove }] = [`${disk.path}/backup`, diskFiles, Deno];
   diskFiles.link = () => false;
   Deno.remove = (path, options) => {
-    if (path.startsWith(`${to}.old`)) disk.assertDurable(to);
+    if (path.startsWith(`${to}.zs3-replaced`)) disk.assertDurable(to);
     return remove(path, options);
   };
   try {
