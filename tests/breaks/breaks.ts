@@ -5,7 +5,9 @@
 
 import { DELETIONS } from "./deletions.ts";
 import { FSYNCS } from "./fsyncs.ts";
+import { GUARDS } from "./guards.ts";
 import { ORDERS } from "./orders.ts";
+import { RECOVERY } from "./recovery.ts";
 import { RULES } from "./rules.ts";
 import { VERDICTS } from "./verdicts.ts";
 
@@ -13,7 +15,7 @@ export interface Break {
   /** The first cell of the row in src/DELETIONS.md whose evidence the break ignores. */
   readonly row?: string;
   readonly name: string;
-  /** The path below `src`. */
+  /** The path relative to `src`. */
   readonly file: string;
   /** The text to replace, which occurs once in the file, and its replacement. */
   readonly change: readonly [from: string, to: string];
@@ -21,4 +23,12 @@ export interface Break {
   readonly caughtBy: readonly [file: string, test: string];
 }
 
-export const BREAKS: readonly Break[] = [...RULES, ...FSYNCS, ...ORDERS, ...DELETIONS, ...VERDICTS];
+export const BREAKS: readonly Break[] = [
+  ...RULES,
+  ...FSYNCS,
+  ...ORDERS,
+  ...DELETIONS,
+  ...VERDICTS,
+  ...GUARDS,
+  ...RECOVERY,
+];

@@ -2,6 +2,7 @@
 
 import { assertEquals, assertRejects } from "@std/assert";
 import { openLocalBucket } from "../../support/stores/local_bucket.ts";
+import { FORMER_TARGETS_KEY } from "../../../src/jobs/replication/targets/server_target.ts";
 import { ServerTargetStore } from "../../../src/jobs/replication/targets/server_target_store.ts";
 
 const SPEC = { url: "http://127.0.0.1/copy", rules: [], recoveryKey: "first" };
@@ -26,4 +27,22 @@ Deno.test("a target changes only after its recovery key is retained", async () =
     await change(targets);
     assertEquals((await findFirst())?.isFormer, true, name);
   }
+});
+
+Deno.test("a retained recovery key is encrypted again for a new secret", async () => {
+  await using local = await openLocalBucket();
+  /** Each letter is a secret, and the first is the current one. */
+  const open = (secrets: string) =>
+    new ServerTargetStore(local.store, {
+      encrypt: (text) => secrets[0] + text,
+      decrypt: (sealed) =>
+        secrets.includes(sealed[0])
+          ? { text: sealed.slice(1), isOutdated: sealed[0] !== secrets[0] }
+          : undefined,
+    });
+  await open("a").add(SPEC);
+  await open("a").remove(undefined);
+  const [{ server }] = await open("a").listEncrypted();
+  await open("ba").renewCredentials(server, FORMER_TARGETS_KEY);
+  assertEquals((await open("b").listEncrypted()).map(({ key }) => key), ["first"]);
 });

@@ -1,0 +1,78 @@
+/** Breaks of the checks that pause a drain, stop a node's start, or restrain a backup. */
+
+import type { Break } from "./breaks.ts";
+
+export const GUARDS: readonly Break[] = [
+  {
+    name: "a drain does not pause on a nearly full node",
+    file: "cluster/blocks/exchange/local_blocks.ts",
+    change: ['if (isShort) throw new S3Error("StorageFull");', ""],
+    caughtBy: ["sim/scenarios.test.ts", "nearly full"],
+  },
+  {
+    name: "peers do not notice a drain",
+    file: "cluster/peers/placement.ts",
+    change: ["this.#arrange().takers.length < this.#members(isHolder).length", "false"],
+    caughtBy: ["sim/scenarios.test.ts", "nearly full"],
+  },
+  {
+    name: "nodes on PostgreSQL do not notice a drain",
+    file: "cluster/postgres/registry.ts",
+    change: ["node.isRemoved && node.silentMs < LIMITS.nodeUnreachableMs", "false"],
+    caughtBy: ["cluster/blocks/drain_room.test.ts", "a running removed node"],
+  },
+  {
+    name: "a drain leaves no headroom for uploads",
+    file: "base/disk/disk_reserve.ts",
+    change: [" + this.#headroomBytes", ""],
+    caughtBy: ["cluster/blocks/drain_room.test.ts", "a twentieth of the disk"],
+  },
+  {
+    name: "a peer migrates beside an older member",
+    file: "server/deployments/peers.ts",
+    change: ["await rejectOlderMembers(config, dataDir, log);", ""],
+    caughtBy: ["server/start_checks.test.ts", "beside an older member"],
+  },
+  {
+    name: "the handshake accepts an older member",
+    file: "cluster/transport/http_transport.ts",
+    change: ["welcome.protocols.newest < PROTOCOLS.newest", "false"],
+    caughtBy: ["server/start_checks.test.ts", "beside an older member"],
+  },
+  {
+    name: "a peer accepts the view of an older member",
+    file: "cluster/peers/membership/gossip.ts",
+    change: ['!isCount(data["schema"])', "false"],
+    caughtBy: ["cluster/peers/cluster_id.test.ts", "the view of a release before 0.9.0"],
+  },
+  {
+    name: "a node migrates PostgreSQL beside an older one",
+    file: "cluster/postgres/index/schema.ts",
+    change: ["if (version > 0) await refuseIfOldServersRun(database, oldest);", ""],
+    caughtBy: ["cluster/postgres/postgres_schema.test.ts", "non-adjacent versions"],
+  },
+  {
+    name: "a node starts beside one with another secret",
+    file: "server/deployments/secret_check.ts",
+    change: ["refusing.length === 0", "true"],
+    caughtBy: ["server/start_checks.test.ts", "another secret"],
+  },
+  {
+    name: "a backup deletes the user's BACKUP.old",
+    file: "cli/commands/backup_directory.ts",
+    change: [".zs3-replaced", ".old"],
+    caughtBy: ["e2e/restores/kept_files.test.ts", "the user's own backups"],
+  },
+  {
+    name: "a backup deletes the user's BACKUP.partial",
+    file: "cli/commands/backup_directory.ts",
+    change: ["marker !== undefined", "true"],
+    caughtBy: ["e2e/restores/kept_files.test.ts", "the user's own backups"],
+  },
+  {
+    name: "kept files take all the room that a clean-up has made",
+    file: "standalone/maintenance/kept_limits.ts",
+    change: ["freeBytes / 2", "Infinity"],
+    caughtBy: ["standalone/kept_limits.test.ts", "a clean-up of the server's disk"],
+  },
+];
