@@ -6,7 +6,7 @@
 
 import { createHash, hash } from "node:crypto";
 import { ByteReader } from "../../base/bytes.ts";
-import { isChecksumTypeAllowed, openDigest } from "../../base/hashes/checksum.ts";
+import { openDigest } from "../../base/hashes/checksum.ts";
 import { MiB } from "../../base/limits.ts";
 import { EtagHash, findContentHash } from "../../store/etag_hash.ts";
 import type { FileMoves } from "../../store/key_index.ts";
@@ -81,7 +81,7 @@ export async function readSource(
   // Garage refuses an empty part, and MinIO any part of a key that ends with a slash.
   const isKept = ownSizes !== undefined && !ownSizes.includes(0) && !info.key.endsWith("/") &&
     await accepts(ownSizes);
-  const sizes = isKept ? ownSizes : ownSizes ? evenSizes(info.size) : splitSizes(info);
+  const sizes = isKept ? ownSizes : evenSizes(info.size);
   const isMultipart = isKept || sizes.length > 1;
   const partSizes = ownSizes !== undefined && canRecordParts(ownSizes) ? ownSizes : undefined;
   const hasParts = isMultipart || ownSizes !== undefined;
@@ -133,14 +133,6 @@ async function readBuffered(object: OpenObject): Promise<SourceBytes> {
 /** Returns the hash that the bytes must have. Decryption authenticates an encrypted object. */
 export function findPlainHash(info: ObjectInfo): string | undefined {
   return info.meta.encryption === undefined ? findContentHash(info) : undefined;
-}
-
-/** Returns the part sizes for an object that was stored with a single PUT. */
-function splitSizes({ size, meta: { checksum } }: ObjectInfo): number[] {
-  // Only a CRC of the whole object survives a multipart upload.
-  const needsOnePart = checksum !== undefined && size <= REMOTE_PUT_BYTES_MAX &&
-    !isChecksumTypeAllowed(checksum.algorithm, "FULL_OBJECT");
-  return needsOnePart ? [size] : evenSizes(size);
 }
 
 /** Returns part sizes that every target accepts. */

@@ -1,5 +1,6 @@
 /** Uploads a verified object to a target, with one PUT or in parts. */
 
+import { isChecksumTypeAllowed } from "../../base/hashes/checksum.ts";
 import { mapValues } from "../../base/json.ts";
 import { formatMarker, type Marker, MARKER_NAME } from "./marker.ts";
 import { copyMovedObject } from "./moved_copy.ts";
@@ -73,9 +74,10 @@ async function adapt(remote: RemoteBucket, upload: Upload): Promise<AdaptedUploa
   const underscored = entries.filter(([name]) => name.includes("_"));
   const savesNames = underscored.length > 0 && !await remote.can("hasExactNames");
   const savesTags = Object.keys(tags).length > 0 && !await remote.can("hasTags");
-  // CopyObject cannot be given a checksum.
+  // CopyObject cannot be given a checksum, nor a multipart upload the SHA of the whole object.
   const savesChecksum = checksum !== undefined &&
     (upload.moved !== undefined || (bytes.isRedivided && checksum.type === "COMPOSITE") ||
+      (bytes.isMultipart && !isChecksumTypeAllowed(checksum.algorithm, checksum.type)) ||
       !await remote.can("hasChecksums"));
   const kept = {
     headers,

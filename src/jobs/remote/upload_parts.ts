@@ -1,7 +1,7 @@
 /** Uploads an object in parts, and continues with the parts that an earlier attempt has sent. */
 
 import { hash } from "node:crypto";
-import { checksumHeaderName, isChecksumTypeAllowed } from "../../base/hashes/checksum.ts";
+import { checksumHeaderName } from "../../base/hashes/checksum.ts";
 import type { Checksum, ObjectInfo } from "../../store/object_store.ts";
 import { copyMovedPart, type MovedCopy } from "./moved_copy.ts";
 import { Multipart } from "./multipart.ts";
@@ -35,7 +35,7 @@ export async function uploadParts(
   condition: Headers,
 ): Promise<number> {
   const { info, bytes, uploads } = content;
-  const checksum = findChecksum(info);
+  const { checksum } = info.meta;
   const type = checksum && { "x-amz-checksum-type": checksum.type };
   const algorithm = checksum && { "x-amz-checksum-algorithm": checksum.algorithm };
   const whole = checksum?.type === "FULL_OBJECT" &&
@@ -109,7 +109,7 @@ async function sendMissing(
     const copied = moved && await copyMovedPart(moved, request, part);
     const put = {
       ...request,
-      headers: integrityHeaders(part, findChecksum(info)),
+      headers: integrityHeaders(part, info.meta.checksum),
       body: part.body,
     };
     const etag = copied || (await remote.call(info.key, put)).headers.etag;
@@ -121,13 +121,6 @@ async function sendMissing(
   let copiedBytes = 0;
   for await (const size of overlapped(missing, limits, send)) copiedBytes += size;
   return copiedBytes;
-}
-
-/** Returns the object's checksum, if a multipart upload can have it. */
-function findChecksum({ meta: { checksum } }: ObjectInfo): Checksum | undefined {
-  return checksum && isChecksumTypeAllowed(checksum.algorithm, checksum.type)
-    ? checksum
-    : undefined;
 }
 
 function quotedMd5Of({ md5 }: SourcePart): string {
