@@ -27,7 +27,10 @@ export interface PartialMultipart extends UploadedVersion {
 
 export interface PartialChunks extends UploadedVersion {
   readonly kind: "chunks";
-  /** The number of leading chunks that have arrived, and one digest of their content. */
+  /**
+   * The number of leading chunks that have arrived, and one digest of their content. A count of 0
+   * means that chunks had arrived and are being discarded.
+   */
   sent?: { readonly count: number; readonly digest: string };
 }
 

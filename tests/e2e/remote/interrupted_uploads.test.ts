@@ -2,6 +2,7 @@
 /** Interrupts the upload of a large file after 32 of its 34 MiB. */
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
+import { checksumOf } from "../../../src/base/hashes/checksum.ts";
 import { MiB } from "../../../src/base/limits.ts";
 import { patternBytes } from "../../support/bytes.ts";
 import { type LineCopy, openLineWorld } from "../../support/copies/line_world.ts";
@@ -16,14 +17,24 @@ const KINDS: LineCopy[] = ["plain", "encrypted", ...IS_EXHAUSTIVE ? ["single-buc
 async function interrupt(kind: LineCopy, bytes = VIDEO, hasVersions = false) {
   const world = await openLineWorld(kind, hasVersions);
   const { line } = world;
-  line.conditions.faultOf = ({ size }) => Math.round(size / MiB) === 2 ? "SlowDown" : undefined;
   await world.write("video", bytes);
-  await world.add();
+  await Promise.all([refuseLast(world), world.add()]);
   await world.untilStatus(({ replication }) => replication[0].failedObjects > 0);
   Object.assign(line.conditions, { isDown: true, faultOf() {} });
   line.disconnect();
   assertEquals(Math.round(line.storedBytes / MiB), bytes.length / MiB - 2);
   return world;
+}
+
+/** Refuses each part or chunk of 2 MiB. Resolves after the first refusal. */
+function refuseLast({ line }): Promise<void> {
+  line.conditions.faultOf = ({ size }) => Math.round(size / MiB) === 2 ? "SlowDown" : undefined;
+  return until(() => line.counts.refusals > 0, "the refusal");
+}
+
+/** Returns whether a listing of the target has the name, by default that of a chunk. */
+async function lists(world, listing: string, name = /\/versions\//): Promise<boolean> {
+  return name.test((await world.direct.must("GET", `/copy?${listing}`)).text);
 }
 
 /** Returns the number of MiB that are sent until the copy is current. */
@@ -54,7 +65,24 @@ for (const kind of KINDS) {
     await until(() => world.line.storedBytes < MiB, "the deletion");
   });
 
+  Deno.test(`removing the ${kind} target deletes its unfinished upload`, async () => {
+    await using world = await openLineWorld(kind);
+    const refusal = refuseLast(world);
+    await world.write("video", VIDEO.subarray(0, (kind === "encrypted" ? 6 : 18) * MiB));
+    await world.add();
+    await refusal;
+    assert(world.line.storedBytes > 4 * MiB - 1);
+    await world.zs3(`replication remove ${world.scope}`);
+    assert(!await lists(world, "uploads", /<Upload>/) && !await lists(world, "list-type=2"));
+  });
+
   if (!IS_EXHAUSTIVE) continue;
+
+  Deno.test(`the ${kind} target can be removed while its upload is unreachable`, async () => {
+    await using world = await interrupt(kind);
+    await world.zs3(`replication remove ${world.scope}`);
+    assertEquals((await world.server.status()).replication ?? [], []);
+  });
 
   Deno.test(`the ${kind} upload continues after an outage`, async () => {
     await using world = await interrupt(kind);
@@ -98,18 +126,100 @@ for (const kind of KINDS) {
   });
 }
 
+Deno.test("a single PUT with a SHA checksum continues, and is restored with that checksum", async () => {
+  await using world = await openLineWorld("plain");
+  const bytes = VIDEO.subarray(0, 18 * MiB);
+  const [name, checksum] = ["x-amz-checksum-sha256", checksumOf("SHA256", bytes)];
+  const put = await world.server.must("PUT", "/photos/video", bytes, { [name]: checksum });
+  await Promise.all([refuseLast(world), world.add()]);
+  await world.stop();
+  world.line.disconnect();
+  world.line.conditions.faultOf = () => {};
+  assertEquals(await finish(world), 2);
+  await world.verify();
+  await world.server.must("DELETE", "/photos/video");
+  await world.settle();
+  await world.zs3("restore photos/video --yes");
+  const mode = { "x-amz-checksum-mode": "ENABLED" };
+  const { headers } = await world.server.must("HEAD", "/photos/video", undefined, mode);
+  assertEquals([headers.get(name), headers.get("etag")], [checksum, put.headers.get("etag")]);
+  // The marker's MD5 spares the restore a round trip for each part.
+  assert(!world.provider.requests.some((it) => it.method === "HEAD" && it.query.partNumber));
+});
+
+/** Deletes the file while the server is stopped, and waits until its chunks are hidden. */
+async function discard(world): Promise<void> {
+  await world.stop();
+  Deno.removeSync(`${world.folder}/video`);
+  world.line.disconnect();
+  world.line.conditions.faultOf = () => {};
+  await finish(world);
+  await until(
+    async () => !await lists(world, "list-type=2", /\/(versions|uploads)\//),
+    "the deletion",
+  );
+}
+
+async function assertErases(world): Promise<void> {
+  await world.zs3("replication erase photos/vid --yes");
+  assert(await lists(world, "versions"));
+  await world.zs3("replication erase photos/video --yes");
+  assert(!await lists(world, "versions"));
+}
+
 for (const sizeMiB of [6, 18]) {
   Deno.test(`erase deletes the discarded chunks that a versioned target retains of ${sizeMiB} MiB`, async () => {
     await using world = await interrupt("encrypted", VIDEO.subarray(0, sizeMiB * MiB), true);
-    const has = async (listing: string, name: RegExp) =>
-      name.test((await world.direct.must("GET", `/copy?${listing}`)).text);
+    await discard(world);
+    await assertErases(world);
+  });
+}
+
+Deno.test("erase deletes a discarded single chunk whose response was lost", async () => {
+  await using world = await openLineWorld("encrypted", true);
+  world.line.conditions.faultOf = ({ size }) => size > MiB ? "lose" : undefined;
+  await world.write("video", VIDEO.subarray(0, 2 * MiB));
+  await world.add();
+  await until(() => lists(world, "list-type=2"), "the chunk");
+  await discard(world);
+  await assertErases(world);
+});
+
+Deno.test("erase deletes discarded chunks whose record the target has refused", async () => {
+  await using world = await openLineWorld("encrypted", true);
+  await world.write("video", VIDEO.subarray(0, 6 * MiB));
+  await Promise.all([refuseLast(world), world.add()]);
+  world.provider.faults.add((request, next) =>
+    request.method === "PUT" && request.key.includes("/uploads/")
+      ? errorReply(403, "QuotaExceeded")
+      : next(request)
+  );
+  await discard(world);
+  await world.stop();
+  await finish(world);
+  await assertErases(world);
+});
+
+for (const wasCopied of [false, true]) {
+  const which = wasCopied ? "that its history names" : "that it never had";
+  Deno.test(`erase deletes a plain copy's chunks of a noncurrent version ${which}`, async () => {
+    await using world = await openLineWorld("plain", true);
+    const { must } = world.server;
+    const versioning =
+      "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
+    await must("PUT", "/photos?versioning", versioning);
+    const { headers } = await must("PUT", "/photos/video", VIDEO.subarray(0, 6 * MiB));
+    if (wasCopied) await world.add().then(world.settle);
+    world.line.conditions.faultOf = ({ method, url }) =>
+      method === "PUT" && url.pathname.endsWith(".1") ? "SlowDown" : undefined;
+    await must("PUT", "/photos/video", "current");
+    if (!wasCopied) await world.add();
+    await until(() => world.line.counts.refusals > 0, "the refusal");
+    await must("DELETE", `/photos/video?versionId=${headers.get("x-amz-version-id")}`);
     await world.stop();
-    Deno.removeSync(`${world.folder}/video`);
+    world.line.conditions.faultOf = () => {};
     await finish(world);
-    await until(async () => !await has("list-type=2", /\/(versions|uploads)\//), "the deletion");
-    await world.zs3("replication erase photos/vid --yes");
-    assert(await has("versions", /\/versions\//));
-    await world.zs3("replication erase photos/video --yes");
-    assert(!await has("versions", /\/versions\//));
+    await assertErases(world);
+    await world.verify();
   });
 }

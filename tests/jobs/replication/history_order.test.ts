@@ -130,15 +130,11 @@ Deno.test("a full target loses a history only after its content", async () => {
 
 Deno.test("an interrupted upload is erased only if the target retains none of it", async () => {
   await using key = await openKey();
-  const { storage, folder, remote } = key;
+  const { storage, folder } = key;
   const erase = (isPreserved: boolean) => {
     const versions = { isVersioned: true, erase: () => ({ isPreserved }) };
-    const destination = { remote, usePast: (use) => use(storage) };
     const upload = { kind: "chunks", id: "0".repeat(32), key: "a", size: 5 };
-    return eraseUpload(
-      { storage, versions, destination, target: { url: "http://127.0.0.1/copy" } },
-      upload,
-    );
+    return eraseUpload({ storage }, versions, upload);
   };
   assertEquals([await erase(false), await erase(true)], [true, false]);
   folder.deleteChunks = () => false;

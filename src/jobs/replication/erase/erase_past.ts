@@ -221,21 +221,23 @@ async function eraseEach(
 
 async function eraseUploads(erasure: Erasure): Promise<void> {
   const { open, storage, s3, path, isDryRun, result } = erasure;
-  if (open === undefined || s3 === undefined) return;
-  const { uploads = [] } = (await open.wake())?.progress ??
-    await loadProgress(open.store, open.bucket, open.target);
-  const all = isSealed(storage) ? await listPartial(uploads, storage, s3.versions, path) : uploads;
+  if (s3 === undefined) return;
+  const progress = open &&
+    ((await open.wake())?.progress ?? await loadProgress(open.store, open.bucket, open.target));
+  const uploads = progress?.uploads ?? [];
+  const all = storage instanceof RemotePast
+    ? await listPartial(uploads, storage, s3.versions, path)
+    : uploads;
   using keys = new ScratchSet();
   // The first check avoids waiting for the running upload of an existing file.
   for (const it of all) {
-    if (isSelected(path, it.key) && await isAbandoned(open, storage, it)) keys.add(it.key);
+    if (isSelected(path, it.key) && await isAbandoned(erasure, it)) keys.add(it.key);
   }
   await eraseEach(erasure, keys, async (_erasure, key, replicator) => {
     for (const upload of all.filter((it) => it.key === key)) {
-      if (!await isAbandoned(open, storage, upload)) continue;
-      const isErased = isDryRun ||
-        await eraseUpload({ ...open, ...s3, storage }, upload, replicator?.copier.uploads);
-      if (!isErased) throw new Error(PRESERVED);
+      if (!await isAbandoned(erasure, upload)) continue;
+      if (!isDryRun && !await eraseUpload(erasure, s3.versions, upload)) throw new Error(PRESERVED);
+      replicator?.copier.uploads.remove(upload.id);
       noteErased(result, key, 1, upload.size);
     }
   });

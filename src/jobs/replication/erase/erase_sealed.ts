@@ -5,10 +5,8 @@
 
 import type { ErasedVersions, VersionEraser } from "../../remote/erase_versions.ts";
 import { isSaved, type KeyHistory, recordedIdOf } from "../format/key_history.ts";
-import { decodeDocument } from "../format/reserved_objects.ts";
 import { listRevisions } from "../format/revisions.ts";
 import { decodeSealedHistory, findNamedKey, sealedPrefixOf } from "../format/sealed_history.ts";
-import { type UnfinishedUpload, UPLOADS } from "../format/unfinished_uploads.ts";
 import { savedOf } from "../past/key_past.ts";
 import { findIntactPast } from "../past/past_storage.ts";
 import type { RemotePast } from "../server/remote_past.ts";
@@ -24,27 +22,6 @@ export async function* listHiddenHistories(
     const key = findNamedKey(name.slice(path.length)) ??
       (await readEarlier(storage, versions, name))[0]?.key;
     if (key !== undefined) yield key;
-  }
-}
-
-/** Yields the recorded uploads that never finished, and whose chunks delete markers only hide. */
-export async function* listHiddenUploads(
-  storage: RemotePast,
-  versions: VersionEraser,
-  prefix: string,
-): AsyncGenerator<UnfinishedUpload> {
-  const { folder, folder: { place: { root, path } } } = storage;
-  const records = new Set(await Array.fromAsync(versions.listHidden(root, path + UPLOADS)));
-  if (records.size === 0) return;
-  // Every finished upload has a hidden record too, so only those with hidden chunks are read.
-  for await (const chunk of versions.listHidden(root, `${path}versions/`)) {
-    const name = path + UPLOADS + /(\w+)\.\d+$/.exec(chunk)?.[1];
-    if (!records.delete(name)) continue;
-    const [bytes] = await Array.fromAsync(versions.readNoncurrent(root, name));
-    const upload = bytes && decodeDocument<UnfinishedUpload>(bytes);
-    if (!upload?.key.startsWith(prefix)) continue;
-    const earlier = await readEarlier(storage, versions, path + folder.nameOf(upload.key));
-    if (!earlier.some((it) => it.versions.map(recordedIdOf).includes(upload.id))) yield upload;
   }
 }
 
@@ -79,7 +56,7 @@ export async function eraseEarlierHistories(
   return { ...size, isPreserved };
 }
 
-async function readEarlier(
+export async function readEarlier(
   { folder }: RemotePast,
   versions: VersionEraser,
   name: string,

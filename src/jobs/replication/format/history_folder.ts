@@ -4,6 +4,7 @@
  * its ciphertext. They are saved in chunks, which need nothing but PUT and GET from a provider.
  */
 
+import { eachLimited } from "../../../base/async/concurrency.ts";
 import { MiB } from "../../../base/limits.ts";
 import { encryptedSize } from "../../../store/encryption/chunk_format.ts";
 import { EtagHash, findContentHash, storedBytesOf } from "../../../store/etag_hash.ts";
@@ -46,7 +47,7 @@ import {
 } from "./sealed_history.ts";
 import type { PartialUploads } from "../../remote/partial_uploads.ts";
 import { ARCHIVED, isArchivedError, isOffline } from "../../remote/archived.ts";
-import { overlapped } from "../../remote/overlapped.ts";
+import { overlapped, streamUnitsOf } from "../../remote/overlapped.ts";
 import { Unsupported } from "../../import/import_contract.ts";
 import {
   CHUNK_BYTES,
@@ -75,6 +76,7 @@ type StoredHistory = KeyHistory & { readonly origin?: string };
 const SMALL_BYTES_MAX = 1 * MiB;
 /** A restore that looks up more keys lists the histories, and then skips the keys without one. */
 const LOOKUPS_BEFORE_LISTING = 16;
+const DELETE_CONCURRENCY = 16;
 
 /** Every method throws RemoteError. */
 export class HistoryFolder {
@@ -183,7 +185,9 @@ export class HistoryFolder {
   ): Promise<SavedContent> {
     const { streams, signal } = this.#root;
     const { size } = storedBytesOf(version.info);
-    using _stream = size > SMALL_BYTES_MAX ? await streams.acquire(1, signal) : undefined;
+    using _stream = size > SMALL_BYTES_MAX
+      ? await streams.acquire(streamUnitsOf(size), signal)
+      : undefined;
     const [id, { key, modifiedMs }] = [recordedIdOf(version), version.info];
     const upload = uploads?.find(id) ?? uploads?.add({ kind: "chunks", id, key, modifiedMs, size });
     const keys = this.listChunks(version);
@@ -307,12 +311,13 @@ export class HistoryFolder {
    * Deletes the chunks of the version that has this `recordedIdOf` and `size` stored bytes. Stops
    * and returns false at the target's first refusal.
    */
-  async deleteChunks(id: string, size: number): Promise<boolean> {
+  async deleteChunks({ id, size }: { id: string; size: number }): Promise<boolean> {
     this.#separatedId = undefined;
-    for (const { key } of this.chunksById(id, size)) {
-      if (!await tryDeleteBytes(this.#root, key)) return false;
-    }
-    return true;
+    let isAllowed = true;
+    await eachLimited(this.chunksById(id, size), DELETE_CONCURRENCY, async ({ key }) => {
+      if (isAllowed && !await tryDeleteBytes(this.#root, key)) isAllowed = false;
+    });
+    return isAllowed;
   }
 
   /** Returns the names of all histories if they fit into one page, as they do for most buckets. */

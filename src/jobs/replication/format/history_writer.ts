@@ -262,7 +262,7 @@ export class HistoryWriter {
    * current version first, and the version that then becomes current would overwrite that copy.
    */
   async #saveRemoved(existing: readonly RecordedVersion[]): Promise<void> {
-    const { address: { key }, remote, folder, copiesDeletions, isDeleted } = this.#options;
+    const { address: { key }, remote, folder, copiesDeletions, isDeleted, uploads } = this.#options;
     const ids = new Set(existing.map(({ info }) => versionIdOf(info)));
     const version =
       this.#known.values().find(({ info, savedHash }) =>
@@ -274,7 +274,8 @@ export class HistoryWriter {
     const open = () => download({ remote, key, versionId: undefined }, copy);
     try {
       const plain = asPlaintext(version, copy);
-      const saved = await folder.saveContent(plain, open, await this.#findCopier(version));
+      const saved = await folder.saveContent(plain, open, await this.#findCopier(version), uploads);
+      this.#sent.add(recordedIdOf(plain));
       if (!this.#known.has(recordedIdOf(version))) this.#recorded.push(version);
       this.#known.set(recordedIdOf(version), { ...plain, ...saved });
     } catch (error) {

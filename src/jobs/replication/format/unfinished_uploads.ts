@@ -1,6 +1,7 @@
 /**
  * Records the large uploads to an encrypted copy until a history names their chunks. Unlike the
- * target's progress, which lists all uploads, such a record survives the loss of the server.
+ * target's progress, which lists all uploads, such a record survives the loss of the server. Any
+ * other upload of chunks gets its record when it is discarded.
  */
 
 import { storedBytesOf } from "../../../store/etag_hash.ts";

@@ -4,12 +4,15 @@
  */
 
 import type { Store } from "../../../store/store.ts";
-import type { PartialChunks, PartialUpload, PartialUploads } from "../../remote/partial_uploads.ts";
+import type {
+  PartialChunks,
+  PartialMultipart,
+  PartialUpload,
+  PartialUploads,
+} from "../../remote/partial_uploads.ts";
 import { multipartOf } from "../../remote/upload_parts.ts";
-import type { HistoryFolder } from "../format/history_folder.ts";
-import { recordedIdOf } from "../format/key_history.ts";
+import { isSaved, recordedIdOf } from "../format/key_history.ts";
 import { readAllVersions } from "../format/local_keys.ts";
-import { CHUNK_BYTES } from "../format/send_chunks.ts";
 import {
   endUpload,
   needsRecord,
@@ -30,37 +33,52 @@ export async function isResumable(
     .some(({ kind, info }) => kind === "object" && info.modifiedMs === modifiedMs);
 }
 
-/** Forgets the upload, unless the target is down. Returns false if its content remains there. */
+/** Forgets the upload, unless it throws. Returns false if the content could not be deleted. */
 export async function discardUpload(
   open: OpenTarget,
   uploads: PartialUploads,
   upload: PartialUpload,
 ): Promise<boolean> {
-  const remote = await findRemote(open);
   const isDeleted = upload.kind === "parts"
-    ? remote && await multipartOf(remote, upload).abort()
-    : await open.destination.usePast?.(async (storage) => {
-      const { folder } = storage;
-      if (!await discardChunks(storage, upload)) return false;
-      if (folder?.isSealed) await hideRecord(folder, upload);
-      return true;
-    });
+    ? await abortParts(open, upload)
+    : await open.destination.usePast?.((storage) => discardWithRecord(storage, uploads, upload));
   uploads.remove(upload.id);
   return isDeleted === true;
 }
 
+/** Returns false if the target refuses. */
+export async function abortParts(open: OpenTarget, upload: PartialMultipart): Promise<boolean> {
+  const remote = await findRemote(open);
+  return remote !== undefined && await multipartOf(remote, upload).abort();
+}
+
 /**
- * Deletes the upload's record. A versioned target retains it together with the deleted chunks, and
- * `erase` has no other way to find their key. A small upload therefore gets its record now.
+ * Deletes the chunks, and leaves a record of their key for `erase` wherever they may remain. The
+ * record is deleted only if they were, and a versioned target then retains both. Throws if the
+ * target refuses the record.
  */
-async function hideRecord(folder: HistoryFolder, upload: PartialChunks): Promise<void> {
-  const { id, key, size, sent } = upload;
-  if (!needsRecord(folder, size)) {
-    if (sent === undefined && size <= CHUNK_BYTES) return;
-    // A target that refuses writes must not make the list of uploads grow without bound.
-    await recordUpload(folder, { id, key, size }).catch(() => {});
+async function discardWithRecord(
+  storage: PastStorage,
+  uploads: PartialUploads,
+  upload: PartialChunks,
+): Promise<boolean> {
+  const [{ folder }, { id, key, size }] = [storage, upload];
+  if (folder === undefined) return false;
+  // The first chunk is sent alone, and may have arrived although its response did not.
+  const [first] = folder.chunksById(id, size);
+  if (upload.sent !== undefined || (first && await folder.place.root.head(first.key))) {
+    // After the deletion, only this field shows a retry that a record is due.
+    upload.sent = { count: 0, digest: "" };
+    await uploads.save();
   }
-  await endUpload(folder, id);
+  // The deletion comes first, because it may make room for the record.
+  const areDeleted = await discardChunks(storage, upload);
+  if (!needsRecord(folder, size)) {
+    if (upload.sent === undefined) return true;
+    await recordUpload(folder, { id, key, size });
+  }
+  if (areDeleted) await endUpload(folder, id);
+  return areDeleted;
 }
 
 /** Spares the chunks that are in use. Returns false if unused ones may remain. */
@@ -70,18 +88,22 @@ export async function discardChunks(
 ): Promise<boolean> {
   const use = await findUse(storage, upload);
   if (use !== "unused") return use === "used";
-  return await storage.folder?.deleteChunks(upload.id, upload.size) === true;
+  return await storage.folder?.deleteChunks(upload) === true;
 }
 
-/** Returns whether the key's history or its past names the chunks. */
+/**
+ * Returns whether the key's history or its past names the chunks. "unsaved" means that they name
+ * the version without chunks, which a restore still tries if the ordinary copy was replaced.
+ */
 export async function findUse(
   storage: PastStorage,
   { id, key }: UnfinishedUpload,
-): Promise<"used" | "unused" | "unknown"> {
+): Promise<"used" | "unsaved" | "unused" | "unknown"> {
   const history = await storage.folder?.find(key);
   const past = await findPast(storage, pastNameOf(key));
   if (history === "damaged" || past === "damaged") return "unknown";
-  const isUsed = history?.versions.map(recordedIdOf).includes(id) ||
-    savedOf(past?.states ?? []).has(id);
-  return isUsed ? "used" : "unused";
+  const named = [...history?.versions ?? [], ...savedOf(past?.states ?? []).values()]
+    .filter((version) => recordedIdOf(version) === id);
+  if (named.length === 0) return "unused";
+  return named.some(isSaved) ? "used" : "unsaved";
 }

@@ -33,6 +33,7 @@ import { REPLICATION_BATCH_MAX } from "../sync/queue_drain.ts";
 import { REPLICATION_POLL_MS, Replicator, type ReplicatorOptions } from "../sync/replicator.ts";
 import type { Sites } from "../sites.ts";
 import { isManifestDue } from "../sync/update_manifest.ts";
+import { discardEndedUploads } from "./ended_uploads.ts";
 
 /** The number of derived targets that run at a time. One more starts each second if others wait. */
 const AWAKE_MAX = 16;
@@ -104,9 +105,10 @@ export class Replicators implements AsyncDisposable {
   ): Promise<void> {
     return this.#updates.run("", async () => {
       if (this.#background.isStopping) return;
+      const owned = this.#writable;
       this.#writable = new Set(writable.map(({ id }) => id));
       const wanted = new Map(own.map((each) => [nameOf(each), each]));
-      await this.#dropOutdated(wanted, active);
+      await this.#dropOutdated(wanted, active, owned);
       for (const [name, { bucket, target }] of wanted) {
         const replica = this.#replicas.get(name) ??
           { bucket, target, scan: new FileScan(), busyMs: -Infinity };
@@ -215,13 +217,17 @@ export class Replicators implements AsyncDisposable {
     });
   }
 
+  /** `owned` has the ids of the server-wide targets that were writable before this update. */
   async #dropOutdated(
     wanted: ReadonlyMap<string, BucketTarget>,
     active: readonly BucketTarget[],
+    owned: ReadonlySet<string>,
   ): Promise<void> {
     const { store, log } = this.#options;
+    // The deletions run concurrently, and end before a target that is added again can start.
+    await using deletions = new AsyncDisposableStack();
     let remaining: ReadonlySet<string> | undefined;
-    for (const [name, { bucket, target, replicator }] of this.#replicas) {
+    for (const [name, { bucket, target, replicator, progress }] of this.#replicas) {
       if (wanted.get(name)?.target.changedMs === target.changedMs) continue;
       await replicator?.[Symbol.asyncDispose]();
       this.#replicas.delete(name);
@@ -229,6 +235,10 @@ export class Replicators implements AsyncDisposable {
       else if (!(remaining ??= new Set(active.map(nameOf))).has(name)) {
         const isOwn = target.serverTargetId === undefined;
         if (isOwn) log.notice(`replication of ${bucket} to ${target.url} has ended`);
+        const { uploads = [] } = progress ?? await loadProgress(store, bucket, target);
+        const wasWritable = owned.has(target.serverTargetId ?? "");
+        const ended = { ...this.#options, bucket, target, wasWritable };
+        deletions.adopt(discardEndedUploads(ended, uploads), (deletion) => deletion);
         await deleteProgress(store, bucket, target.id);
         const isLast = active.every((it) => it.bucket !== bucket);
         if (isLast) await deleteSystemRecord(store, COUNTS_PREFIX + bucket);
