@@ -5,7 +5,7 @@ import { checksumHeaderName, compositeChecksum } from "../../base/hashes/checksu
 import { LIMITS } from "../../base/limits.ts";
 import { NOT_HASHED, UNPROVEN } from "../../store/etag_hash.ts";
 import type { Body, ObjectPart } from "../../store/object_store.ts";
-import { HASH_HEADER } from "../remote/marker.ts";
+import { HASH_HEADER, type Marker } from "../remote/marker.ts";
 import { unlessStatus } from "../remote/remote_error.ts";
 import { isFromMinio, type RemoteObject } from "../remote/remote_object.ts";
 import type { ResponseHeaders } from "../remote/s3_client.ts";
@@ -26,9 +26,7 @@ const RANDOM_UUID = /^.{12}4.{3}[89ab]/;
 export function evidenceOf(place: RemotePlace, described: Described): Evidence {
   const { object, parts } = described;
   const { marker, meta: { checksum } } = object;
-  // Replication records the original's hash. Release 0.3.0 recorded only the ETag, which is not a
-  // hash for every encrypted original.
-  const original = marker?.hash ?? (marker?.isEncrypted ? undefined : marker?.etag);
+  const original = marker && findOriginalHash(marker);
   if (original !== undefined && partCountOf(original) === undefined) {
     // An MD5 covers the whole object, whichever parts the copy has.
     return { kind: "hash", hash: original, partSizes: [] };
@@ -90,7 +88,9 @@ export async function readParts(
   { etag, size, marker, meta: { checksum: whole } }: RemoteObject,
   head: (partNumber: string) => Promise<ResponseHeaders>,
 ): Promise<ObjectPart[] | undefined> {
-  if (marker?.partSizes !== undefined && whole?.type !== "COMPOSITE") return undefined;
+  const isDescribed = marker?.partSizes !== undefined ||
+    (marker !== undefined && hadNoParts(marker, etag));
+  if (isDescribed && whole?.type !== "COMPOSITE") return undefined;
   const count = partCountOf(etag) ?? 0;
   if (!(count >= 1 && count <= LIMITS.partNumberMax)) return undefined;
   const parts: ObjectPart[] = [];
@@ -110,6 +110,18 @@ export async function readParts(
   const areProven = whole !== undefined &&
     compositeChecksum(whole.algorithm, checksums) === whole.value;
   return areProven ? parts : parts.map(({ number, size }) => ({ number, size }));
+}
+
+/** Returns whether the marker has the whole MD5 of an original that lacked the copy's parts. */
+function hadNoParts(marker: Marker, copyEtag: string): boolean {
+  const original = findOriginalHash(marker);
+  return original !== undefined && partCountOf(original) === undefined &&
+    partCountOf(marker.etag) !== partCountOf(copyEtag);
+}
+
+/** Falls back on the ETag, which is not a hash for every encrypted original of release 0.3.0. */
+function findOriginalHash({ hash, etag, isEncrypted }: Marker): string | undefined {
+  return hash ?? (isEncrypted ? undefined : etag);
 }
 
 /** Returns the value that is most likely to be a hash, where none is known to be one. */

@@ -4,6 +4,7 @@ import { EtagHash, explainMissingHash, hashStateOf, UNPROVEN } from "../../store
 import type { ObjectInfo } from "../../store/object_store.ts";
 import { type Finding, VERIFIED } from "../finding.ts";
 import { download } from "../import/remote_read.ts";
+import { STREAM_UNITS } from "./overlapped.ts";
 import type { RemoteBucket } from "./remote_bucket.ts";
 import { RemoteError } from "./remote_error.ts";
 import type { RemoteObject } from "./remote_object.ts";
@@ -30,7 +31,7 @@ export async function compareContent(
   if (copy.hasOpaqueEtag) {
     return { kind: "unverified", reason: "the target's ETag is not a hash of the content" };
   }
-  using _stream = await remote.streams.acquire(1, remote.signal);
+  using _stream = await remote.streams.acquire(STREAM_UNITS, remote.signal);
   using object = await store.open({ bucket, key, isBackground: true });
   if (object.info.etag !== info.etag) throw sourceChanged();
   try {

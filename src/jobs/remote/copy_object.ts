@@ -20,6 +20,7 @@ import { findChange, findNewRetention, type Updatable } from "./find_change.ts";
 import { findMarker, isReplica, type Marker, originalOf, originOf } from "./marker.ts";
 import { findMovedCopy } from "./moved_copy.ts";
 import { needsOf } from "./object_names.ts";
+import { streamUnitsOf } from "./overlapped.ts";
 import { BYPASS_HEADER, LOCK_PERMISSION } from "./permissions.ts";
 import { findTransportError, RemoteError, unlessStatus } from "./remote_error.ts";
 import type { RemoteBucket } from "./remote_bucket.ts";
@@ -159,7 +160,9 @@ async function attemptCopy(
   const obstacle = await findObstacle(first, remote);
   if (obstacle !== undefined) throw obstacle;
   await remote.place(address.key);
-  using _stream = isBuffered(first) ? undefined : await remote.streams.acquire(1, remote.signal);
+  using _stream = isBuffered(first)
+    ? undefined
+    : await remote.streams.acquire(streamUnitsOf(first.size), remote.signal);
   // Most small objects are new, so a conditional PUT without a HEAD halves the requests.
   const isEnforced = await remote.can("hasConditions");
   // Not every server that enforces the condition of a PUT enforces that of CopyObject.

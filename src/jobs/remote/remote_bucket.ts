@@ -22,8 +22,9 @@ import { TargetKnowledge } from "./target_knowledge.ts";
 import { parseTargetUrl } from "./target_url.ts";
 import { Throttle } from "./throttle.ts";
 import type { Patience } from "./patience.ts";
+import { STREAM_UNITS } from "./overlapped.ts";
 
-const REMOTE_STREAM_CONCURRENCY = 4; // objects per target that are too large to buffer
+const REMOTE_STREAM_CONCURRENCY = 4; // objects of at least 4 MiB per target
 
 export interface RemoteTarget extends Credentials {
   /** `https://host/bucket`, optionally followed by `/prefix`. */
@@ -90,7 +91,7 @@ export class RemoteBucket implements Disposable {
     if (target.recoveryKey !== undefined) dialect.seal ??= new Seal(target.recoveryKey, prefix);
     // Probes are not encrypted, so their prefix must not have the name of a copied bucket.
     this.root = { bucket, key: dialect.seal?.prefix ?? prefix };
-    this.streams = other?.streams ?? new Semaphore(REMOTE_STREAM_CONCURRENCY);
+    this.streams = other?.streams ?? new Semaphore(REMOTE_STREAM_CONCURRENCY * STREAM_UNITS);
     this.knowledge = other?.knowledge ?? new TargetKnowledge(target.capabilities);
     this.#listing = new KeyListing(this.client, { bucket, key: prefix }, this.#names);
     signal?.addEventListener("abort", () => this[Symbol.dispose](), { signal: this.signal });

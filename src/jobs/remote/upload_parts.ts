@@ -23,7 +23,7 @@ export interface UploadContent {
 
 type Headers = Record<string, string>;
 
-const PARTS_IN_FLIGHT_MAX = 2;
+const PARTS_IN_FLIGHT_MAX = 3;
 /** The codes of a target that no longer has the parts, as after its lifecycle rule. */
 const LOST_CODES = ["NoSuchUpload", "InvalidPart"];
 

@@ -1,12 +1,16 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { nextTurn } from "../../../src/base/async/concurrency.ts";
-import { overlapped } from "../../../src/jobs/remote/overlapped.ts";
+import { overlapped, STREAM_UNITS } from "../../../src/jobs/remote/overlapped.ts";
 import { Semaphore } from "../../../src/base/async/semaphore.ts";
 import { chunksOf } from "../../../src/jobs/remote/source_bytes.ts";
 import { CHUNK_BYTES, sendChunks } from "../../../src/jobs/replication/format/send_chunks.ts";
 
 Deno.test("chunks are resumed only if their bytes are those that were sent", async () => {
-  const [bytes, streams, partial] = [new Uint8Array(2 * CHUNK_BYTES + 1), new Semaphore(3), {}];
+  const [bytes, streams, partial] = [
+    new Uint8Array(2 * CHUNK_BYTES + 1),
+    new Semaphore(3 * STREAM_UNITS),
+    {},
+  ];
   const run = async (failing?: number): Promise<boolean[]> => {
     const resumed = [];
     const send = (index, _bytes, wasSent) =>
@@ -28,7 +32,7 @@ Deno.test("the last chunk waits for the verification at the end of the body", as
     throw new Error("damaged");
   }
   const sent = [];
-  const transfer = { size: CHUNK_BYTES, streams: new Semaphore(3), partial: {} };
+  const transfer = { size: CHUNK_BYTES, streams: new Semaphore(3 * STREAM_UNITS), partial: {} };
   const send = (index) => sent.push(index);
   await assertRejects(() => sendChunks(body(), { ...transfer, send }), Error, "damaged");
   assertEquals(sent, []);
@@ -42,7 +46,11 @@ Deno.test("a failed upload waits for its other requests", async () => {
     running--;
     if (index === 1) throw new Error("cut");
   };
-  const results = overlapped([0, 1, 2], { streams: new Semaphore(3), callsMax: 3 }, send);
+  const results = overlapped(
+    [0, 1, 2],
+    { streams: new Semaphore(3 * STREAM_UNITS), callsMax: 3 },
+    send,
+  );
   await assertRejects(() => Array.fromAsync(results), Error, "cut");
   assertEquals(running, 0);
 });

@@ -28,6 +28,8 @@ import {
 import { isManifestDue, updateManifest } from "./update_manifest.ts";
 import { walk } from "./walk.ts";
 import { findRemote } from "../targets/destination.ts";
+import { type LocalKey, sizeOf } from "../format/local_keys.ts";
+import { REMOTE_PART_BYTES } from "../../remote/source_bytes.ts";
 
 const COMPARE_RETRY_MS_MAX = 86_400_000;
 /** The interval of routine comparisons. Each costs one request per object on the target. */
@@ -147,7 +149,7 @@ export class CatchUp {
     for await (const batch of walk(this.#options, "record", comparison.after)) {
       const outdated = batch.filter(({ kind }) => kind !== "verified").map(({ key }) => key);
       const work = new Map((await this.#addTimes(outdated)).map((dirty) => [dirty.key, dirty]));
-      await eachLimited(batch, REPLICATION_CONCURRENCY, async (local) => {
+      await eachLimited(withLargestFirst(batch), REPLICATION_CONCURRENCY, async (local) => {
         const dirty = work.get(local.key);
         if (dirty !== undefined) await sync(dirty);
         if (start === undefined || signal.aborted) return;
@@ -175,4 +177,12 @@ export class CatchUp {
       return { ...dirty, key, kind: dirty?.kind === "found" ? "found" : "write" };
     });
   }
+}
+
+/** Moves the largest file to the front, so that the others use the line while it is verified. */
+function withLargestFirst(keys: readonly LocalKey[]): readonly LocalKey[] {
+  const [largest] = keys.filter((it) => sizeOf(it) > REMOTE_PART_BYTES).sort((a, b) =>
+    sizeOf(b) - sizeOf(a)
+  );
+  return largest ? [largest, ...keys.filter((it) => it !== largest)] : keys;
 }
