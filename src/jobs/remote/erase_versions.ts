@@ -50,7 +50,7 @@ export class VersionEraser {
     }
   }
 
-  /** Yields the noncurrent versions of an encrypted record, except those that do not decrypt. */
+  /** Yields the noncurrent versions of a record, except those that do not decrypt. */
   async *readNoncurrent(remote: RemoteBucket, key: string): AsyncGenerator<Uint8Array> {
     const address = remote.locate(key);
     for (const { versionId, isMarker, isLatest } of await this.#view?.listAll(address.key) ?? []) {

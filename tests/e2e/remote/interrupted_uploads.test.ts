@@ -137,9 +137,10 @@ Deno.test("a single PUT with a SHA checksum continues, and is restored with that
   world.line.conditions.faultOf = () => {};
   assertEquals(await finish(world), 2);
   await world.verify();
+  const at = new Date().toISOString();
   await world.server.must("DELETE", "/photos/video");
   await world.settle();
-  await world.zs3("restore photos/video --yes");
+  await world.zs3(`restore photos/video --at=${at} --yes`);
   const mode = { "x-amz-checksum-mode": "ENABLED" };
   const { headers } = await world.server.must("HEAD", "/photos/video", undefined, mode);
   assertEquals([headers.get(name), headers.get("etag")], [checksum, put.headers.get("etag")]);
@@ -167,7 +168,7 @@ async function assertErases(world): Promise<void> {
   assert(!await lists(world, "versions"));
 }
 
-for (const sizeMiB of [6, 18]) {
+for (const sizeMiB of IS_EXHAUSTIVE ? [6, 18] : [18]) {
   Deno.test(`erase deletes the discarded chunks that a versioned target retains of ${sizeMiB} MiB`, async () => {
     await using world = await interrupt("encrypted", VIDEO.subarray(0, sizeMiB * MiB), true);
     await discard(world);
@@ -200,7 +201,7 @@ Deno.test("erase deletes discarded chunks whose record the target has refused", 
   await assertErases(world);
 });
 
-for (const wasCopied of [false, true]) {
+for (const wasCopied of IS_EXHAUSTIVE ? [false, true] : [true]) {
   const which = wasCopied ? "that its history names" : "that it never had";
   Deno.test(`erase deletes a plain copy's chunks of a noncurrent version ${which}`, async () => {
     await using world = await openLineWorld("plain", true);
@@ -223,3 +224,19 @@ for (const wasCopied of [false, true]) {
     await world.verify();
   });
 }
+
+Deno.test("erase deletes the states that a plain copy has dropped and its target retains", async () => {
+  await using world = await openLineWorld("plain", true);
+  await world.add();
+  for (
+    let edit = 0;
+    !await lists(world, "versions", /<DeleteMarker><Key>[^<]*\/versions\//);
+    edit++
+  ) {
+    assert(edit < 12, "the past has dropped no state");
+    await world.server.must("PUT", "/photos/video", `edit ${edit}`);
+    await world.settle();
+  }
+  await assertErases(world);
+  await world.verify();
+});

@@ -30,6 +30,7 @@ import type { Replicator } from "../sync/replicator.ts";
 import { INSPECT_CONCURRENCY, type OpenTarget } from "../targets/destination.ts";
 import { loadProgress } from "../targets/progress.ts";
 import { RemotePast } from "../server/remote_past.ts";
+import { eraseDropped } from "./erase_dropped.ts";
 import { eraseEarlierHistories, listHiddenHistories } from "./erase_sealed.ts";
 import { etagOf, listRelatedKeys, type Place } from "./related_keys.ts";
 import { eraseUpload, isAbandoned, listPartial } from "./erase_uploads.ts";
@@ -471,12 +472,16 @@ async function eraseRetained(
     : sparesCopies
     ? nothing
     : await versions.erase(remote, key, { isNeeded, isDryRun });
-  let { isPreserved } = erased;
+  const dropped = storage instanceof RemotePast && !storage.folder.isSealed
+    ? await eraseDropped(storage, versions, key, isDryRun)
+    : nothing;
+  let isPreserved = erased.isPreserved || dropped.isPreserved;
   for (const { remote, key } of saved.flatMap((it) => storage?.locateSaved?.(it) ?? [])) {
     isPreserved = (await versions.erase(remote, key, { isNeeded: false, isDryRun })).isPreserved ||
       isPreserved;
   }
-  return { ...erased, isPreserved };
+  // A dropped state is usually a noncurrent version of the ordinary copy too, and counts once.
+  return { ...(dropped.objects > erased.objects ? dropped : erased), isPreserved };
 }
 
 function isSealed(storage: PastStorage | undefined): storage is RemotePast {

@@ -97,7 +97,7 @@ export async function discardChunks(
  */
 export async function findUse(
   storage: PastStorage,
-  { id, key }: UnfinishedUpload,
+  { id, key }: Pick<UnfinishedUpload, "id" | "key">,
 ): Promise<"used" | "unsaved" | "unused" | "unknown"> {
   const history = await storage.folder?.find(key);
   const past = await findPast(storage, pastNameOf(key));
