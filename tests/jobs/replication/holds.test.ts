@@ -1,10 +1,11 @@
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertRejects } from "@std/assert";
 import { systemTimers } from "../../../src/base/async/timers.ts";
 import { NO_META } from "../../../src/jobs/import/remote_source.ts";
 import { AGELESS } from "../../../src/jobs/replication/past/retention.ts";
 import { Holds, unexplainedRemoval } from "../../../src/jobs/replication/targets/holds.ts";
 import { openFileStore } from "../../../src/standalone/file_store.ts";
 import { SYSTEM_BUCKET } from "../../../src/store/names.ts";
+import { openMemoryStore } from "../../support/stores/memory_store.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 
 Deno.test("a damaged record holds every bucket until the owner accepts that", async () => {
@@ -103,4 +104,21 @@ Deno.test("an answer that release 0.6.0 dated too late covers no later change", 
   const problem = { kind: "unexplained-removal", subject: "photos", message: "", remedy: "" };
   assertEquals(await holds.confirm({ sinceMs: nowMs - 1500, problem }), true);
   assertEquals(await holds.confirm({ sinceMs: nowMs, problem }), false);
+});
+
+Deno.test("a hold that cannot be stored takes effect, but such an answer does not", async () => {
+  const store = await openMemoryStore();
+  const openHolds = () => new Holds({ store, timers: systemTimers, isOwn: () => true });
+  const [holds, restarted] = [openHolds(), openHolds()];
+  await holds.update();
+  const hold = unexplainedRemoval({ bucket: "photos", url: "/mirror" }, "a", 1);
+  store.put = () => Promise.reject(new Error("refused"));
+  await assertRejects(() => holds.confirm(hold), Error, "refused");
+  await assertRejects(() => holds.accept("photos"), Error, "refused");
+  assertEquals(holds.horizonOf("photos", 1000), AGELESS);
+  delete store.put;
+  await holds.storeClock();
+  assertEquals(await restarted.accept("photos"), [hold.problem.message]);
+  await holds.read();
+  assertEquals(holds.listProblems(), []);
 });

@@ -137,7 +137,8 @@ export class ChangeCounter {
   /** Continues the counts that releases up to 0.9.0 stored, so that a nightly job stays routine. */
   async #inherit(bucket: string, targets: readonly ReplicationTarget[]): Promise<ChangeCounts> {
     for (const { id } of targets) {
-      const old = (await findProgress(this.#options.store, { bucket, id }))?.changes;
+      const progress = await findProgress(this.#options.store, { bucket, id });
+      const old = (progress as { changes?: ChangeCounts } | undefined)?.changes;
       if (old) return { ...old, found: old.found.map((it) => ({ ...it, isListed: true })) };
     }
     return { periods: [], found: [] };

@@ -68,11 +68,11 @@ const MASS_CHANGES_MAX = 10; // per bucket
 
 export class Holds {
   readonly #options: HoldsOptions;
-  /** Serializes reads and new holds, so that no read drops a hold that is still being stored. */
+  /** Serializes reads and changes, so that no read drops a hold that is still being stored. */
   readonly #steps = new KeyedQueue();
-  /** The last mass change of each bucket, if it could not be stored. The counter retries it. */
-  readonly #unstored = new Map<string, Hold>();
+  /** The stored record that has `#etag`, and any holds that could not be added to it. */
   #record = NONE;
+  #etag: string | undefined;
   #clock: PastClock | undefined;
   #clockAnswer: number | undefined;
   /** The elapsed time of the last reading of the clock. */
@@ -100,10 +100,7 @@ export class Holds {
 
   /** Reads the record, which any node can change. */
   async read(): Promise<void> {
-    await this.#steps.run(
-      "",
-      async () => this.#record = (await this.#find())?.value ?? this.#record,
-    );
+    await this.#steps.run("", () => this.#load());
   }
 
   /** Reads the record, and stores the clock if that is due. */
@@ -147,36 +144,29 @@ export class Holds {
 
   /** Adds a mass change to its bucket's list, or updates the entry that has the same start. */
   async report(change: Hold, holdsPast: boolean): Promise<void> {
-    await this.#change((record) => {
-      const held = this.#list(LAPSE_MS, record);
+    await this.#hold(() => {
+      const held = this.#list(LAPSE_MS);
       const own = held.filter((it) => idOf(it) === idOf(change));
       const same = own.find(({ sinceMs }) => sinceMs === change.sinceMs);
       const old = same ?? own[MASS_CHANGES_MAX - 1];
       const displaced = (old?.displaced ?? 0) + Number(old !== same);
       const reportedMs = holdsPast ? undefined : this.clock.nowMs;
-      return { held: [...held.filter((it) => it !== old), { ...change, displaced, reportedMs }] };
-    }).catch((error) => {
-      this.#unstored.set(change.problem.subject, change);
-      throw error;
+      return [...held.filter((it) => it !== old), { ...change, displaced, reportedMs }];
     });
-    await this.read();
-    this.#unstored.delete(change.problem.subject);
   }
 
   /** Returns whether the owner has accepted a removal. If not, holds the problem's bucket. */
-  confirm(hold: Hold): Promise<boolean> {
+  async confirm(hold: Hold): Promise<boolean> {
     const isAccepted = ({ accepted }: HoldsRecord): boolean =>
       accepted.some(([id, ms]) =>
         id === answerIdOf(hold) && hold.sinceMs <= placeRecorded(this.clock, ms)
       );
-    return this.#steps.run("", async () => {
-      if (isAccepted(this.#record)) return true;
-      if (this.#record.held.some((it) => idOf(it) === idOf(hold))) return false;
-      this.#record = { ...this.#record, held: withHold(this.#record.held, hold) };
-      // The stored record can have an answer that this node has not read yet.
-      await this.#change((old) => isAccepted(old) ? {} : { held: withHold(old.held, hold) });
-      return false;
-    });
+    const isKnown = (record: HoldsRecord): boolean =>
+      isAccepted(record) || record.held.some((it) => idOf(it) === idOf(hold));
+    if (isKnown(this.#record)) return isAccepted(this.#record);
+    // The stored record can have an answer that this node has not read yet.
+    await this.#hold((old) => isKnown(old) ? old.held : [...old.held, hold]);
+    return false;
   }
 
   /** Removes the holds of a bucket, or all holds. Returns the messages of exactly those. */
@@ -185,7 +175,7 @@ export class Holds {
     const clock = bucket === undefined ? this.#listClockProblems() : [];
     let ended: Hold[] = [];
     await this.#change((old) => {
-      const [held, answers] = [this.#list(LAPSE_MS, old), old.answers + 1];
+      const [held, answers] = [this.#list(LAPSE_MS), old.answers + 1];
       ended = held.filter(({ problem }) => problem.subject === (bucket ?? problem.subject));
       const accepted = new Map(old.accepted);
       for (const hold of ended) accepted.set(answerIdOf(hold), hold.untilMs ?? this.clock.nowMs);
@@ -196,19 +186,12 @@ export class Holds {
         accepted: [...accepted],
       };
     });
-    for (const name of this.#unstored.keys()) this.#unstored.delete(bucket ?? name);
     await this.update();
     return [...ended.map(describeHold), ...clock].map(({ message }) => message);
   }
 
   listProblems(lapseMs = HOUR_MS): Problem[] {
-    const unstored = this.#unstored.values().filter((it) =>
-      !this.has(it.problem.subject, it.sinceMs)
-    );
-    return [
-      ...[...this.#list(lapseMs), ...unstored].map(describeHold),
-      ...this.#listClockProblems(),
-    ];
+    return [...this.#list(lapseMs).map(describeHold), ...this.#listClockProblems()];
   }
 
   #listClockProblems(): Problem[] {
@@ -222,22 +205,31 @@ export class Holds {
     }];
   }
 
-  #list(lapseMs: number, { held }: HoldsRecord = this.#record): Hold[] {
-    return held.flatMap(({ next, ...hold }) => next ? [hold, next] : hold)
+  #list(lapseMs: number): Hold[] {
+    return this.#record.held.flatMap(({ next, ...hold }) => next ? [hold, next] : hold)
       .filter(({ reportedMs: ms }) => !ms || Math.abs(this.clock.nowMs - ms) < lapseMs);
   }
 
   /** Fails closed: a damaged record may have held any bucket, so it holds all of them. */
-  async #find(): Promise<SystemRecord<HoldsRecord | undefined> | undefined> {
+  async #load(): Promise<SystemRecord<HoldsRecord | undefined> | undefined> {
     const found = await findRebuildable<HoldsRecord>(this.#options.store, KEY);
-    if (found === undefined || Array.isArray(found.value?.held)) return found;
-    const held = withHold(this.#record.held, { sinceMs: 0, problem: LOST });
-    return { ...found, value: { ...this.#record, held } };
+    if (found && !Array.isArray(found.value?.held)) {
+      const held = this.#record.held.filter(({ problem }) => problem.kind !== LOST.kind);
+      this.#record = { ...this.#record, held: [...held, { sinceMs: 0, problem: LOST }] };
+    } else if (found?.value && found.etag !== this.#etag) this.#record = found.value;
+    this.#etag = found?.etag;
+    return found;
+  }
+
+  /** Replaces the list. Unlike an answer, a hold takes effect even if it cannot be stored. */
+  #hold(edit: (old: HoldsRecord) => readonly Hold[]): Promise<void> {
+    return this.#change((old) => this.#record = { ...old, held: edit(old) });
   }
 
   #change(edit: (old: HoldsRecord) => Partial<HoldsRecord>): Promise<void> {
-    const apply = (old = this.#record): HoldsRecord => ({ ...old, ...edit(old) });
-    return changeSystemRecord(this.#options.store, KEY, apply, () => this.#find());
+    const { store } = this.#options;
+    const apply = (): HoldsRecord => ({ ...this.#record, ...edit(this.#record) });
+    return this.#steps.run("", () => changeSystemRecord(store, KEY, apply, () => this.#load()));
   }
 }
 
@@ -280,10 +272,6 @@ function describeHold(hold: Hold, at: number, all: readonly Hold[]): Problem {
   const earlier = all.slice(0, at).filter((it) => idOf(it) === idOf(hold)).length;
   if (earlier > 0) subject += earlier === 1 ? " again" : ` again ${earlier}`;
   return { ...problem, subject, message, remedy };
-}
-
-function withHold(held: readonly Hold[], hold: Hold): Hold[] {
-  return [...held.filter((it) => idOf(it) !== idOf(hold)), hold];
 }
 
 function answerIdOf(hold: Hold): string {

@@ -1,12 +1,12 @@
 /** Decides when the overwritten and deleted objects are an unusually large share of a bucket. */
 
 import { pollIfDue } from "../../../base/async/concurrency.ts";
-import type { Problem } from "../../../base/problem.ts";
 import { count, DAY_MS, HOUR_MS } from "../../../base/quantities.ts";
 import { allObjects } from "../../../store/all_versions.ts";
 import type { ObjectStore } from "../../../store/object_store.ts";
 import { parseQuota } from "../../../store/quota.ts";
 import type { QueueEntry } from "../../../store/rules/replication_queue.ts";
+import type { Hold } from "./holds.ts";
 
 /** The recent replacements in one bucket. */
 export interface ChangeCounts {
@@ -120,10 +120,7 @@ export async function detectMassChange(
 }
 
 /** Describes the last mass change, unless it is routine or accepted. */
-export function findMassChange(
-  bucket: string,
-  counts: ChangeCounts,
-): { sinceMs: number; untilMs: number; problem: Problem } | undefined {
+export function findMassChange(bucket: string, counts: ChangeCounts): Hold | undefined {
   const [last, ...earlier] = counts.found.toReversed();
   if (last === undefined || last.isAccepted || isRoutine(last, earlier)) return undefined;
   const moments = counts.moments?.length ? counts.moments : [last];

@@ -18,7 +18,6 @@ import {
   findRebuildable,
   writeSystemRecord,
 } from "./system_record.ts";
-import type { ChangeCounts } from "./mass_change.ts";
 import type { Coverage } from "../past/bucket_past.ts";
 import type { ManifestState } from "../past/past_manifest.ts";
 import type { Timing } from "../past/key_past.ts";
@@ -65,8 +64,6 @@ export interface Progress {
   lockDays?: number | undefined;
   /** The time of the last manifest, if the target has them. */
   manifestMs?: number | undefined;
-  /** The counts of releases up to 0.9.0, which the bucket inherits. */
-  readonly changes?: ChangeCounts | undefined;
   /** The other buckets that files were moved to. Erasing in one of them also searches this copy. */
   movedToBuckets?: readonly string[] | undefined;
   /** Present if the target has a `keepMs`. */
