@@ -17,8 +17,9 @@ const mcTool = findMc();
 
 Deno.test("console: a family's folder", { ignore: !chromium || !mcTool }, async (t) => {
   await using folder = await TempDir.make();
+  await using albums = await TempDir.make();
   await using resources = new AsyncDisposableStack();
-  const flags = [`--buckets=photos:dir=${folder.path}`];
+  const flags = [`--buckets=photos:dir=${folder.path},albums:dir=${albums.path}`];
   const files = await startFileVisit(t, resources, { flags });
   const { step, visit, visit: { program }, page, temp } = files;
   const server = clientOf(program.url, ROOT);
@@ -29,7 +30,7 @@ Deno.test("console: a family's folder", { ignore: !chromium || !mcTool }, async 
     const script = ["-c", 'echo "$0" | "$@"', PASSWORD, ...command];
     return (await runTool({ path: "sh", version: "" }, script, { environment })).stdout;
   };
-  await zs3("user", "add", "anna", "--can-write=photos");
+  await zs3("user", "add", "anna", "--can-write=photos,albums");
 
   await step("every list shows all credentials, and a new password names them", async () => {
     const mc = new Mc(mcTool, temp.path, {});
@@ -135,5 +136,24 @@ Deno.test("console: a family's folder", { ignore: !chromium || !mcTool }, async 
     const { lines } = JSON.parse((await server.must("GET", "/_zs3/log")).text);
     const { userName, reason } = lines.find(({ operation }) => operation === "DeleteObjects");
     assertEquals([userName, reason], ["anna", 'deleted "icon.bin", "photo.bin"']);
+  });
+
+  await step("a move to another bucket keeps the dates", async () => {
+    Deno.writeTextFileSync(`${folder.path}/note.txt`, "note", { mode: 0o600 });
+    Deno.utimeSync(`${folder.path}/note.txt`, TAKEN, TAKEN);
+    const names = ["note.txt", "video.bin"];
+    await page.reload();
+    for (const name of names) await visit.toggle(`Select ${name}`);
+    await visit.press("Move");
+    await visit.press("Parent folder");
+    await visit.press("albums/");
+    await files.confirm("Move");
+    await files.closed();
+    await visit.sees("2 objects moved");
+    for (const name of names) {
+      const { headers } = await server.must("HEAD", `/albums/${name}`);
+      assertEquals(headers.get("last-modified"), TAKEN.toUTCString(), name);
+      assertEquals(Deno.statSync(`${albums.path}/${name}`).mtime, TAKEN, name);
+    }
   });
 });

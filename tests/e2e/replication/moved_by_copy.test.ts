@@ -53,14 +53,14 @@ Deno.test("a move that is a copy and a deletion takes the past along", async (t)
     });
     return [(await listContents(user, path)).map(({ movedTo }) => movedTo), statuses];
   };
-  const move = async (from: string, to: string) => {
-    await ann.must("PUT", `/${to}`, "", { "x-amz-copy-source": from });
+  const move = async (from: string, to: string, headers = {}) => {
+    await ann.must("PUT", `/${to}`, "", { "x-amz-copy-source": from, ...headers });
     await ann.must("DELETE", `/${from}`, undefined, { "x-zs3-moved-to": encodeURI(to) });
   };
 
   let atMs = await settleCopies(server);
   for (const content of ["first", "second"]) {
-    for (const key of ["a", "b", "c", "d", "e", "f"]) {
+    for (const key of ["a", "b", "c", "d", "e", "f", "dated"]) {
       for (const bucket of ["plain", "versioned"]) {
         await ann.must("PUT", `/${bucket}/trip/${key}`, content);
       }
@@ -78,12 +78,14 @@ Deno.test("a move that is a copy and a deletion takes the past along", async (t)
   });
 
   await t.step("into another bucket, and on from there", async () => {
-    await move("plain/trip/a", "other/trip/a");
-    await settleCopies(server);
-    const shared = [["other/trip/a", "other/trip/a"], [200, 200]];
-    assertEquals(await view(bob, "plain/trip/a"), shared);
-    await move("other/trip/a", "other/own/a");
-    assertEquals(await view(bob, "plain/trip/a"), [[], [404, 404]]);
+    for (const [key, headers] of [["a", {}], ["dated", { "x-zs3-file-time": "1563099630" }]]) {
+      await move(`plain/trip/${key}`, `other/trip/${key}`, headers);
+      await settleCopies(server);
+      const shared = [[`other/trip/${key}`, `other/trip/${key}`], [200, 200]];
+      assertEquals(await view(bob, `plain/trip/${key}`), shared);
+      await move(`other/trip/${key}`, `other/own/${key}`, headers);
+      assertEquals(await view(bob, `plain/trip/${key}`), [[], [404, 404]]);
+    }
   });
 
   await t.step("another file at the middle key does not end the chain", async () => {

@@ -4,7 +4,7 @@
  */
 
 import { accessDenied, invalidArgument, invalidRequest } from "../../../base/errors.ts";
-import { causeOf, type ObjectCall, type ObjectHandler } from "../call.ts";
+import { causeOfUpload, type ObjectCall, type ObjectHandler } from "../call.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type {
   ChecksumAlgorithm,
@@ -87,7 +87,7 @@ async function copy(
   const info = await store.copy({
     from: source,
     to: { bucket, key },
-    cause: causeOf(call),
+    cause: causeOfUpload(call),
     plan: (sourceInfo) => {
       copied = sourceInfo;
       refuseArchived(sourceInfo.meta, call.services);

@@ -28,6 +28,8 @@ export interface CopyTarget {
   readonly condition?: RequestHeaders;
   /** Whether the copy gets the ACL of the source. Otherwise it is private. */
   readonly keepsAcl?: boolean;
+  /** Whether a copy in a served folder gets the date of the source. */
+  readonly keepsDate?: boolean;
   readonly signal?: AbortSignal;
 }
 
@@ -46,16 +48,18 @@ export async function openSource(bucket: string, version: VersionId): Promise<Co
  */
 export async function copyObject(
   source: CopySource,
-  { bucket, key, condition, keepsAcl, signal }: CopyTarget,
+  { bucket, key, condition, keepsAcl, keepsDate, signal }: CopyTarget,
 ): Promise<void> {
   const path = pathOf(bucket, key);
   const properties = {
     ...pickHeaders(source.headers, (name) => NOT_INHERITED.includes(name)),
     ...(keepsAcl && await grantHeaders(source.bucket, source.key)),
   };
+  const modifiedMs = Date.parse(source.headers.get("last-modified") ?? "");
+  const time: RequestHeaders = keepsDate ? { "x-zs3-file-time": String(modifiedMs / 1000) } : {};
   const sizeBytes = Number(source.headers.get("content-length"));
   if (sizeBytes <= WHOLE_BYTES_MAX) {
-    const headers = { ...properties, ...sourceHeaders(source), ...condition };
+    const headers = { ...properties, ...sourceHeaders(source), ...condition, ...time };
     const result = await client.read({ method: "PUT", path, headers });
     if (textOf(result, "ETag") === "") throw new Error("The server did not confirm the copy.");
     return;
@@ -71,7 +75,7 @@ export async function copyObject(
       const headers = { ...sourceHeaders(source), "x-amz-copy-source-range": range };
       etags.push(textOf(await client.read({ method: "PUT", path, query, headers }), "ETag"));
     }
-    await completeUpload(upload, etags, condition);
+    await completeUpload(upload, etags, { ...condition, ...time });
   } catch (error) {
     await abortUpload(upload).catch(() => {}); // The first error is the one to report.
     throw error;

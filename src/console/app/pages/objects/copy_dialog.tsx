@@ -62,7 +62,8 @@ export function CopyDialog(props: SelectionDialogProps & { readonly action: "Mov
       </p>
       {action === "Move" && bucket !== selection.bucket && (
         <p class="hint">
-          In another bucket, the files get today's date and the group of their new folder.
+          In another bucket, the files get the group of their new folder. Only a served folder keeps
+          their dates.
         </p>
       )}
       {confirmation}
