@@ -58,7 +58,7 @@ Deno.test("a user signs in with Keycloak", { ignore: !keycloak || !chromium }, a
   await using temp = await TempDir.make();
   const port = findFreePorts(3);
   const text = readManual("sign_on").replaceAll("/run/secrets", temp.path);
-  const environment = parseVariables(text, "ZS3_OPENID_URL");
+  const environment = parseVariables(text.replaceAll("$ export ", ""), "ZS3_OPENID_URL");
   const origin = `http://127.0.0.1:${port}`;
   environment.ZS3_OPENID_URL = origin + new URL(environment.ZS3_OPENID_URL).pathname;
   await Deno.writeTextFile(environment.ZS3_OPENID_CLIENT_SECRET_FILE, `${SECRET}\n`);

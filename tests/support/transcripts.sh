@@ -53,6 +53,17 @@ upload() {
 # Starts the server that most examples assume.
 example() { clients && serve --buckets=photos && upload "$AWS_ENDPOINT_URL"; }
 
+# Runs a command that starts a server, with the last release as zs3. Then stops that server.
+released() {
+  mkdir ~/released
+  cat >~/released/zs3 <<'END'
+#!/bin/sh
+HOME="$DENO_HOME" exec "$DENO" run -A --unstable-net "$RELEASE" "$@"
+END
+  chmod +x ~/released/zs3
+  PATH=~/released:$PATH "$@" && stop
+}
+
 # Adds a copy of the whole server with these options, and waits until it is current.
 copy() { zs3 replication add --all "$@" && retry shows ': current'; }
 

@@ -4,7 +4,7 @@
  * tests/README.md describes the notation.
  */
 
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import { runTool } from "./clients/tools.ts";
 import { programCommand } from "./programs/program.ts";
 import { TempDir } from "./temp_dir.ts";
@@ -71,6 +71,14 @@ export async function replay(page: string, environment = {}): Promise<string> {
     if (shown === undefined || matches(shown, real)) return text;
     return text.slice(0, end - shown.length) + real + text.slice(end);
   }, page);
+}
+
+/** Checks the output of a command that the page shows in a `text` block, which `replay` skips. */
+export function assertShown(page: string, command: string, output: string): void {
+  const shown = page.match(/(?<=^```text\n).*?(?=^```$)/gms)?.join("").matchAll(COMMAND)
+    .find((match) => match[1] === command)?.[2];
+  assert(shown !== undefined, `the page does not show ${command}`);
+  assert(matches(shown, asOnTerminal(output)), `unlike on the page, ${command} prints:\n${output}`);
 }
 
 /** Applies carriage returns, and removes trailing spaces and empty lines. */

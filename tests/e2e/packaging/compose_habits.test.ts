@@ -11,6 +11,7 @@ import { openProject, type Project } from "../../support/docker/compose.ts";
 import { Engine } from "../../support/docker/engine.ts";
 import { buildImage } from "../../support/docker/image.ts";
 import { anonymous, ROOT, s3 } from "../../support/docker/s3.ts";
+import { readManual } from "../../support/manual_text.ts";
 import { until } from "../../support/until.ts";
 
 const LIVE = "http://localhost:9000/minio/health/live";
@@ -215,5 +216,20 @@ Deno.test("Compose files that were written for MinIO", async (t) => {
       assert(code !== 0);
       assertMatch(stdout + stderr, message);
     });
+  }
+});
+
+Deno.test("the Compose file of minio.md creates a private and a public bucket", async () => {
+  await using engine = await Engine.open();
+  if (!engine) return;
+  await using project = await openProject(engine, {
+    images: { zs3: await buildImage(engine) },
+    files: { "compose.yaml": /```yaml\n(.*?)```/s.exec(readManual("minio"))[1] },
+  });
+  await project.up();
+  for (const [bucket, status] of Object.entries({ uploads: 403, assets: 200 })) {
+    const url = `${await project.urlOf("minio", 9000)}/${bucket}/key`;
+    const stored = await s3(engine, "PUT", url, "-d", "text", "-u", "admin:a-long-secret");
+    assertEquals([stored.status, (await anonymous(engine, url)).status], [200, status]);
   }
 });

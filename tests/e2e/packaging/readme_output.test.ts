@@ -8,6 +8,8 @@ import { findPostgres, POSTGRES_MISSING } from "../../../scripts/local_postgres.
 import { findTool, skipUnlessRequired } from "../../support/clients/tools.ts";
 import { mayMount } from "../../support/disks/mount.ts";
 import { IS_EXHAUSTIVE } from "../../support/exhaustive.ts";
+import { LAST_RELEASE } from "../../support/releases/last_release.ts";
+import { findRelease } from "../../support/releases/releases.ts";
 import { replay } from "../../support/transcripts.ts";
 
 const SOURCE = new URL("../../../src/", import.meta.url);
@@ -19,7 +21,7 @@ const TOOLS = {
   openssl: "version",
 };
 /** Matches the pages that start several servers or mount with FUSE, for which CI has no time. */
-const SLOW = /^<!-- run: .*\b(?:provider|cluster|minio|mountpoint) /m;
+const SLOW = /^<!-- run: .*\b(?:provider|cluster|minio|mountpoint|released) /m;
 const IS_REWRITING = Deno.env.has("ZS3_TEST_REWRITE");
 const ignore = !await mayMount() ||
   !Object.entries(TOOLS).every(([name, word]) => findTool(name, [word], /./));
@@ -28,7 +30,7 @@ for (const path of readdirSync(SOURCE, { recursive: true }).filter((it) => it.en
   const page = Deno.readTextFileSync(new URL(path, SOURCE));
   if (!page.includes("```console\n")) continue;
   if (SLOW.test(page) && !IS_EXHAUSTIVE && !IS_REWRITING) continue;
-  const programs = findPrograms(page);
+  const programs = await findPrograms(page);
   const options = { ignore: ignore || Object.values(programs).includes(undefined) };
   Deno.test(`src/${path} shows the real output`, options, async () => {
     const replayed = await replay(page, programs);
@@ -38,13 +40,18 @@ for (const path of readdirSync(SOURCE, { recursive: true }).filter((it) => it.en
 }
 
 /** Returns the paths of the further programs that the page's commands need, as variables. */
-function findPrograms(page: string): Record<string, string | undefined> {
+async function findPrograms(page: string): Promise<Record<string, string | undefined>> {
   const uses = (word: string) => new RegExp(`^(?:\\$|<!-- run:).* ${word} `, "m").test(page);
   return {
     ...uses("rclone") && { RCLONE: findTool("rclone", ["version"])?.path },
     ...uses("fusermount") && { FUSERMOUNT: findTool("fusermount")?.path },
     ...uses("minio") && { MINIO: findTool("minio")?.path },
     ...uses("database") && { POSTGRES: findPostgres() ?? skipUnlessRequired(POSTGRES_MISSING) },
+    ...uses("released") && {
+      RELEASE: await findRelease(LAST_RELEASE.commit),
+      DENO: Deno.execPath(),
+      DENO_HOME: Deno.env.get("HOME"),
+    },
     ...uses("python3") &&
       {
         PYTHON: findTool("python3", ["-c", "import cryptography; print('found')"], /^found/)?.path,
