@@ -12,10 +12,13 @@ import { type Kubernetes, openKubernetes } from "../../support/docker/kubernetes
 import { s3 } from "../../support/docker/s3.ts";
 import { watchLogLine } from "../../support/internal_errors.ts";
 import { readManual } from "../../support/manual_text.ts";
+import { assertShown } from "../../support/transcripts.ts";
 import { until } from "../../support/until.ts";
 
 const SCRIPTS = fileURLToPath(new URL("../../../scripts", import.meta.url));
 const MANUAL = readManual("kubernetes");
+const INSTALL = "helm install zs3 scripts/helm/zs3 --values=values.yaml";
+const STATUS = "kubectl exec zs3-0 -- zs3 status";
 const UPGRADE = fromManual("helm upgrade zs3 scripts/helm/zs3 --values=values.yaml");
 const ignore = findTool("helm", ["version"], /BuildInfo/) === undefined;
 
@@ -121,7 +124,7 @@ async function install(kubernetes: Kubernetes, changes: object, secrets = {}) {
     Deno.writeTextFile(`${kubernetes.dir}/values.yaml`, JSON.stringify(values));
   await Deno.symlink(SCRIPTS, `${kubernetes.dir}/scripts`);
   await writeValues();
-  await kubernetes.run(fromManual("helm install zs3 scripts/helm/zs3 --values=values.yaml"));
+  const installed = await kubernetes.run(INSTALL);
 
   const address = await kubernetes.run("kubectl get service zs3 -o jsonpath={.spec.clusterIP}");
   const as = (user: string, secret: string) => (method: string, path: string, ...flags: string[]) =>
@@ -147,7 +150,7 @@ async function install(kubernetes: Kubernetes, changes: object, secrets = {}) {
   async function awaitHealth(nodes: number): Promise<void> {
     let run;
     await until(async () => {
-      run = await kubernetes.tryRun("kubectl exec zs3-0 -- zs3 status");
+      run = await kubernetes.tryRun(STATUS);
       const members = new Set(run.stdout.match(/^ +zs3-\d(?=\.zs3-nodes)/gm));
       return run.code === 0 && members.size === nodes;
     }, () => `${nodes} healthy nodes in:\n${run.stdout}${run.stderr}`);
@@ -158,6 +161,8 @@ async function install(kubernetes: Kubernetes, changes: object, secrets = {}) {
     await until(async () => (await asLoki("GET", "/")).status !== 0, "the Service");
   }
   await awaitRollout().catch(describe);
+  assertShown(MANUAL, INSTALL, installed);
+  if (values.mode === undefined) assertShown(MANUAL, STATUS, await kubernetes.run(STATUS));
   assertEquals((await asLoki("PUT", "/logs/first", "-d", "text")).status, 200);
 
   return {
