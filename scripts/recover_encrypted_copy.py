@@ -10,6 +10,7 @@ recovered, or if the copy's records contradict each other.
 """
 
 import base64, gzip, hashlib, hmac, json, os, struct, sys, tempfile, time, unicodedata, zlib
+from datetime import datetime
 from pathlib import Path
 from urllib.parse import quote
 
@@ -83,6 +84,8 @@ def read_states():
             is_right = is_right or envelope.get("keyId") == derive(b"id").hex()
             record = base64.b64decode(envelope["data"])
             states.append(decode(open_record(record, f"name .zs3/state/{path.name}")))
+            saved = datetime.strptime(path.name[11:], "%Y%m%dT%H%M%S.%f%z")
+            states[-1]["savedMs"] = round(saved.timestamp() * 1000)
         except FAULTS:
             skipped += [] if states else [path.name]
         if states and states[-1].get("hasEarlierKeys"):
@@ -217,14 +220,34 @@ def has_reappeared(history, info, past):
     return history["writtenMs"] < past["states"][0]["fromMs"] and not is_known
 
 
-def recover_bucket(bucket, master_keys, options):
-    name = bucket["info"]["name"]
-    origin = sha256(f"{name}/{bucket['info']['createdMs']}")[:12]
+def list_buckets(state):
+    """Returns the origin and the named manifest of each bucket, even if its states are lost."""
+    buckets = {}
+    for bucket in filter(lambda it: it["hasObjects"], state["buckets"]):
+        name = bucket["info"]["name"]
+        buckets[name] = sha256(f"{name}/{bucket['info']['createdMs']}")[:12], bucket.get("manifest")
+    later = []
+    for path in (COPY / ".zs3/buckets").glob("*/*"):
+        try:
+            name, origin = (open_component(it).decode()[:-1] for it in path.parts[-2:])
+            stored = child(path.relative_to(COPY).as_posix() + "/", "folders")
+            since_ms = decode(read(f".zs3/buckets/{name}/{origin}/folders", stored))["sinceMs"]
+        except FAULTS:
+            continue  # Only an intact record is evidence.
+        if since_ms > state["savedMs"] and origin not in buckets.get(name, ()):
+            later.append((since_ms, name, origin))
+    for _, name, origin in sorted(later):
+        fail(name, "the copy's last state is older than this bucket")
+        buckets[name] = origin, None
+    return buckets
+
+
+def recover_bucket(name, origin, manifest, master_keys, options):
     folder = f".zs3/buckets/{name}/{origin}/"
     stored = child(child(".zs3/buckets/", name + "/"), origin + "/")
     manifest_ms, missing = 0, {}
     try:
-        manifest_ms, missing = read_manifest(folder, stored, bucket.get("manifest"))
+        manifest_ms, missing = read_manifest(folder, stored, manifest)
     except FAULTS as error:
         fail(f"{name}: its manifest is damaged or gone", error)
     # The records become outdated when the copy stops keeping a past.
@@ -285,6 +308,6 @@ KEY = KEY.translate(str.maketrans("OIL", "011")).encode()
 os.umask(0o077)
 states = read_states()
 keys = {base64.b64decode(it.split(":")[1]) for state in states for it in state["masterKeys"]}
-for saved in filter(lambda it: it["hasObjects"], states[0]["buckets"]):
-    recover_bucket(saved, keys, states[0]["options"])
+for name, (origin, manifest) in list_buckets(states[0]).items():
+    recover_bucket(name, origin, manifest, keys, states[0]["options"])
 sys.exit(1 if FAILURES else 0)

@@ -320,8 +320,8 @@ export const VERDICTS: readonly Break[] = [
   },
   {
     name: "a restore is complete although later states are lost",
-    file: "jobs/restore/sources/completeness.ts",
-    change: ["if (lacksStates)", "if (false)"],
+    file: "jobs/restore/sources/lost_states.ts",
+    change: ["losses.length + later.length === 0", "true"],
     caughtBy: [
       "e2e/restores/copy_verdict.test.ts",
       "a restore fails if the manifests have outlived",

@@ -56,6 +56,8 @@ import type { ServedFolder } from "../../standalone/files/bucket_places.ts";
 import { restoreMasterKeys } from "./copied_keys.ts";
 
 const UNDATED = "the mirror has not recorded that it caught up, so completeness is not verified";
+const UNCATALOGED = "the mirror's catalog is older than this bucket, so its settings, versions " +
+  "and metadata are missing";
 
 /** Restores the mirror, or one of its buckets, without changing it. */
 export async function restoreMirror(
@@ -173,6 +175,11 @@ async function openBucket(
   const check: CheckedReader["check"] = async (account) => {
     // A deleted bucket leaves the mirror only after all of its changes have arrived.
     if (!reader.isComplete || await store.findBucket(name) === undefined) return undefined;
+    // A directory that the catalog lacks becomes a new bucket, which orphans its past.
+    const pasts = reader.record ? [] : await listDeletedBuckets(store, diskFiles, path);
+    if (pasts.some((it) => it.name === name && !findDeletion(path, it))) {
+      return void account.add("failed", name, UNCATALOGED);
+    }
     const timeMs = findCompleteMs(path, name);
     return timeMs === undefined ? void account.add("notVerified", name, UNDATED) : timeOf(timeMs);
   };

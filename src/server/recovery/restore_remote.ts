@@ -13,7 +13,9 @@ import { listGenerations } from "../../jobs/replication/format/server_state.ts";
 import { bucketUrlOf } from "../../jobs/replication/targets/server_target.ts";
 import { normalizeUrl } from "../../jobs/replication/targets/target_store.ts";
 import { describeBucketCopy } from "./restore_bucket.ts";
-import type { Selection } from "../../jobs/restore/plan/restore_contract.ts";
+import { newBucket } from "../../jobs/import/remote_source.ts";
+import { listLaterBuckets } from "../../jobs/restore/sources/lost_states.ts";
+import type { FolderRequest, Selection } from "../../jobs/restore/plan/restore_contract.ts";
 import { findState, restoreServer, withReplication } from "./restore_server.ts";
 import type { NamedCopy, OwnCopy } from "./destination.ts";
 import { diskFiles } from "../../base/disk/files.ts";
@@ -82,7 +84,7 @@ async function findInServerCopy(
 
 export async function readRemote(
   { config: { keyPairs, cluster }, target }: NamedCopy,
-  selection: Selection,
+  selection: Selection & Pick<FolderRequest, "isDownload">,
   cleanup: AsyncDisposableStack,
 ): Promise<CheckedReader> {
   const { bucket: name, atMs = Infinity } = selection;
@@ -98,15 +100,22 @@ export async function readRemote(
   }
   if (oldest === undefined) return await openBucketCopy(root, selection);
   const bucketTarget = { ...target, url: bucketUrlOf({ url }, name) };
-  const remote = cleanup.use(new RemoteBucket(bucketTarget, { sharesWith: root }));
+  const openBucket = (): RemoteBucket => new RemoteBucket(bucketTarget, { sharesWith: root });
+  const remote = cleanup.use(openBucket());
   const secrets = new ConfiguredSecrets(keyPairs, cluster?.clusterSecret);
   let later: Parameters<typeof openServerCopy>[0] | undefined;
   // The latest state has the latest manifest, but only an earlier one knows a deleted bucket.
   for (const ms of new Set([Infinity, Math.max(atMs, oldest.savedMs + 1)])) {
     const { buckets, options, savedMs } = await findState(root, url, ms, secrets, quiet);
-    const bucket = buckets.find(({ info }) => info.name === name);
+    const state = { buckets, savedMs, openBucket };
+    // Plain files need no settings, so they can come from a bucket whose states are lost.
+    const isPlain = selection.isDownload && atMs === Infinity;
+    const unnamed = isPlain && (await listLaterBuckets(root, state, atMs, name)).at(-1);
+    const bucket = unnamed
+      ? { info: { ...newBucket(name), ...unnamed }, hasObjects: true }
+      : buckets.find(({ info }) => info.name === name);
     if (bucket === undefined) continue;
-    const copy = { root, remote, bucket, options, savedMs };
+    const copy = { root, remote, bucket, options, state };
     if (bucket.info.createdMs <= atMs) return await openServerCopy(copy, selection, retained);
     later ??= copy;
   }

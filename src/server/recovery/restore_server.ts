@@ -43,7 +43,7 @@ import {
   restoreBuckets,
   withLaterBuckets,
 } from "../../jobs/restore/restore_buckets.ts";
-import { HiddenCopies } from "../../jobs/restore/sources/hidden_copies.ts";
+import { checkCompleteness } from "../../jobs/restore/sources/completeness.ts";
 import { openServerCopy } from "../../jobs/restore/sources/remote_copies.ts";
 import type { Copy } from "../../jobs/restore/sources/source.ts";
 import { matchBucket } from "../../jobs/restore/writers/open_bucket.ts";
@@ -90,13 +90,15 @@ export async function restoreServer(
     state.buckets.flatMap(({ info, folder }) => folder ? [[info.name, folder]] : []),
   );
   config = adoptSetup?.({ ...state.setup, folders }) ?? config;
-  const hidden = await HiddenCopies.open(root, [], beforeMs ?? Infinity, run.account);
-  await hidden?.checkStates(saved.savedMs);
+  const openBucket = (name: string): RemoteBucket =>
+    new RemoteBucket({ ...target, url: bucketUrlOf(target, name) }, { sharesWith: root });
+  const checked = { root, state: { ...saved, openBucket }, atMs: beforeMs };
+  await checkCompleteness({ ...checked, scope: "server" }, run.account);
   const withCopy = (bucket: SavedBucket): CopiedBucket => {
     const url = bucketUrlOf(target, bucket.info.name);
     const selection = { bucket: bucket.info.name, path: "", atMs: beforeMs };
     const open: Copy["open"] = (cleanup) => {
-      const remote = cleanup.use(new RemoteBucket({ ...target, url }, { sharesWith: root }));
+      const remote = cleanup.use(openBucket(bucket.info.name));
       return openServerCopy({ root, remote, bucket, options: state.options }, selection, retained);
     };
     return {

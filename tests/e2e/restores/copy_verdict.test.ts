@@ -1,7 +1,15 @@
+// Tags: soak
 /** A restore, `verify` and the recovery script judge a copy whose parts are missing or outdated. */
 
-import { assert, assertEquals, assertMatch } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertNotMatch } from "@std/assert";
 import { LIMITS } from "../../../src/base/limits.ts";
+import { catalogPath } from "../../../src/base/disk/data_dir.ts";
+import { RemoteBucket } from "../../../src/jobs/remote/remote_bucket.ts";
+import { findGeneration } from "../../../src/jobs/replication/format/server_state.ts";
+import {
+  listLaterBuckets,
+  listStateLosses,
+} from "../../../src/jobs/restore/sources/lost_states.ts";
 import { findTool } from "../../support/clients/tools.ts";
 import { texts } from "../../support/clients/s3_client.ts";
 import { remoteCredentials, startZs3 } from "../../support/copies/remote_targets.ts";
@@ -9,6 +17,7 @@ import { openStoredName, RECOVERY_KEY } from "../../support/copies/sealed_copies
 import { download, readFiles, runRecoveryScript } from "../../support/copies/sealed_sample.ts";
 import { ADMIN, clientOf, startSource } from "../../support/copies/whole_server.ts";
 import { runInProcess } from "../../support/programs/run_in_process.ts";
+import { IS_EXHAUSTIVE } from "../../support/exhaustive.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
 
@@ -17,7 +26,7 @@ const SUCCESS = /^complete as of [^]*: no problems/m;
 const COMMAND = { "x-zs3-command": "1" };
 
 /** Starts a server that has copied the photos `a`, `b` and `c`. */
-async function openWorld(kind: "plain" | "encrypted") {
+async function openWorld(kind: "plain" | "encrypted", ...flags: string[]) {
   const stack = new AsyncDisposableStack();
   const { path } = stack.use(await TempDir.make());
   const target = stack.use(await startZs3({ buckets: ["copy"] }));
@@ -43,11 +52,35 @@ async function openWorld(kind: "plain" | "encrypted") {
     for (const key of keys) await provider.must("DELETE", `/copy/${key}`);
   };
   for (const key of "abc") await source.must("PUT", `/photos/${key}`, key);
-  await replication("add", "--all", `--to=${url}`);
+  await replication("add", "--all", `--to=${url}`, ...flags);
   await source.settle();
   let runs = 0;
   return {
-    ...{ path, url, source, provider, replication, list, remove },
+    ...{ path, url, source, provider, replication, list, remove, run },
+    openRoot: () => new RemoteBucket({ url, accessKeyId, secretKey: secretAccessKey }),
+    restoreAll: (...words: string[]) =>
+      run(
+        "restore",
+        "--all",
+        "--detached",
+        `--from=${url}`,
+        `--data-dir=${path}/${runs++}`,
+        ...words,
+      ),
+    /** Creates a bucket, and returns the states that were saved since. */
+    async create(bucket: string, ...keys: string[]) {
+      const earlier = await list(/state\//);
+      await source.must("PUT", `/${bucket}`);
+      await source.settle();
+      for (const key of keys) await source.must("PUT", `/${bucket}/${key}`, key);
+      await source.settle();
+      return (await list(/state\//)).slice(earlier.length);
+    },
+    async runScript(to: string) {
+      if (!isSealed || python === undefined) return undefined;
+      await download(target, "copy", `${to}/copy`);
+      return await runRecoveryScript(python, RECOVERY_KEY, `${to}/copy`, `${to}/script`);
+    },
     /** Returns a function that puts the present content of an object back. */
     async remember(pattern: RegExp) {
       const [key] = await list(pattern);
@@ -81,10 +114,8 @@ async function openWorld(kind: "plain" | "encrypted") {
         const result = await run("restore", ...words, `--from=${url}`);
         check(name, result.code, code, result.output);
       }
-      if (!isSealed || python === undefined) return;
-      await download(target, "copy", `${to}/copy`);
-      const result = await runRecoveryScript(python, RECOVERY_KEY, `${to}/copy`, `${to}/script`);
-      check("script", result.code, scriptCode, result.stderr);
+      const result = await this.runScript(to);
+      if (result) check("script", result.code, scriptCode, result.stderr);
     },
     [Symbol.asyncDispose]: () => stack.disposeAsync(),
   };
@@ -143,6 +174,74 @@ for (const kind of ["plain", "encrypted"] as const) {
     assertMatch((await world.replication("verify", "--all")).output, /: no problems/);
   });
 }
+
+const COPIES = [["encrypted"], ["plain"], ["plain", "--keep=off"]] as const;
+
+for (const [kind, ...flags] of IS_EXHAUSTIVE ? COPIES : COPIES.slice(0, 1)) {
+  Deno.test(`a bucket that only lost states name fails the restore: ${[kind, ...flags]}`, async () => {
+    await using world = await openWorld(kind, ...flags);
+    const { source, path } = world;
+    await world.create("deleted", "x");
+    for (const name of ["/deleted/x", "/deleted"]) await source.must("DELETE", name);
+    await source.settle();
+    const before = new Date().toISOString();
+    await world.remove([...await world.create("later", "d"), ...await world.create("empty")]);
+
+    const { code, output } = await world.restoreAll();
+    assertEquals(code, 1, output);
+    assertMatch(output, /^later: the copy's last state is older .*zs3 restore later --from/m);
+    assertMatch(output, /^empty: not verified: the copy's last state is older/m);
+    assertMatch(output, /1 not verified, 0 left out, 1 failed/);
+    assertNotMatch((await world.restoreAll(`--at=${before}`, "--dry-run")).output, /last state/);
+    const files = await world.run("restore", "later", `--from=${world.url}`, `--to=${path}/files`);
+    assertEquals([files.code, Deno.readTextFileSync(`${path}/files/d`)], [1, "d"], files.output);
+    const script = await world.runScript(path);
+    if (script) {
+      assertEquals([script.code, Deno.readTextFileSync(`${path}/script/later/d`)], [1, "d"]);
+      assertEquals(script.stderr.match(/^\w+(?=: the copy's last state)/gm), ["later", "empty"]);
+    }
+
+    assertEquals((await world.replication("verify", "--all")).code, 1);
+    await source.settle();
+    assertMatch((await world.restoreAll()).output, SUCCESS);
+  });
+}
+
+Deno.test("a bucket whose state arrives during the restore is no loss", async () => {
+  await using world = await openWorld("plain");
+  const { savedMs } = findGeneration((await world.list(/state\//)).at(-1));
+  await world.create("later", "d");
+  // The folders that precede the new one fill more than a list page.
+  for (let index = 0; index < 110; index++) {
+    await world.provider.must("PUT", `/copy/.zs3/buckets/large/0123456789ab/keys/${index}`, "");
+  }
+  using root = world.openRoot();
+  await root.features();
+  const state = { savedMs, buckets: [], openBucket: () => root };
+  assertEquals((await listLaterBuckets(root, state, Infinity)).at(-1).name, "later");
+  assertEquals(await listStateLosses(root, state, Infinity), []);
+});
+
+Deno.test("a mirror whose catalog lacks a later bucket fails the restore", async () => {
+  await using temp = await TempDir.make();
+  const [dataDir, mirror] = [`${temp.path}/data`, `${temp.path}/mirror`];
+  const environment = { ZS3_ACCESS_KEY: ADMIN.accessKeyId, ZS3_SECRET_KEY: ADMIN.secretAccessKey };
+  let catalog;
+  for (const bucket of ["photos", "later"]) {
+    await using source = await startSource({ dataDir, buckets: [bucket] });
+    await source.must("PUT", `/${bucket}/a`, "a");
+    const port = `--port=${new URL(source.url).port}`;
+    await runInProcess(["replication", "add", "--all", `--to=${mirror}`, port], environment);
+    await source.settle();
+    await source.close();
+    catalog ??= Deno.readFileSync(catalogPath(mirror));
+  }
+  Deno.writeFileSync(catalogPath(mirror), catalog);
+  const words = ["restore", "--all", "--detached", `--from=${mirror}`];
+  const { output } = await runInProcess([...words, `--data-dir=${temp.path}/new`], environment);
+  assertMatch(output, /^later: the mirror's catalog is older[^]* 1 failed/m);
+  assertEquals(Deno.readTextFileSync(`${temp.path}/new/later/a`), "a", output);
+});
 
 Deno.test("a restore fails if the manifests have outlived the newer states", async () => {
   await using world = await openWorld("plain");

@@ -1,6 +1,6 @@
 /** Inspects the copy of another server on S3, before `--take-over` makes this server its owner. */
 
-import { IDENTITIES_KEY, isOperatorBucketName } from "../../../store/names.ts";
+import { IDENTITIES_KEY } from "../../../store/names.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import type { Store } from "../../../store/store.ts";
 import { settingsOf } from "../../import/import_report.ts";
@@ -8,7 +8,7 @@ import { type BucketId, originOf } from "../../remote/marker.ts";
 import { RemoteBucket } from "../../remote/remote_bucket.ts";
 import { RemoteError } from "../../remote/remote_error.ts";
 import { openNewTarget } from "../bucket/site_clients.ts";
-import { RESERVED } from "../format/reserved_objects.ts";
+import { listBucketFolders } from "../format/bucket_folders.ts";
 import {
   listGenerations,
   readState,
@@ -31,8 +31,6 @@ export interface ForeignCopy {
   /** The copy's `--keep`, if it has recorded that. */
   readonly keepMs: number | undefined;
 }
-
-const BUCKET_FOLDERS = `${RESERVED}buckets/`;
 
 /** Returns undefined if the target is empty or belongs to this server. Throws RemoteError. */
 export async function findForeignCopy(
@@ -97,15 +95,10 @@ async function readFolders(
   spec: TargetSpec,
 ): Promise<Omit<ForeignCopy, "state">> {
   const latest = new Map<string, BucketId & { readonly sinceMs: number }>();
-  const starts = new Set([BUCKET_FOLDERS]);
   let keepMs: number | undefined;
-  for (const after of starts) {
-    const { value } = await root.list(BUCKET_FOLDERS, after, 1).next();
-    const [name = "", origin] = value?.key.slice(BUCKET_FOLDERS.length).split("/") ?? [];
-    if (!isOperatorBucketName(name)) break;
-    starts.add(`${BUCKET_FOLDERS}${name}/${origin}/\u{10fffd}`);
+  for (const bucket of await listBucketFolders(root)) {
+    const { name } = bucket;
     using remote = openBucket(root, spec, name);
-    const bucket = { name, createdMs: 0, origin };
     const { record } = await openRemotePast(root, remote, bucket);
     const sinceMs = record?.sinceMs ?? 0;
     if (record?.keepMs) keepMs = Math.max(keepMs ?? 0, record.keepMs);

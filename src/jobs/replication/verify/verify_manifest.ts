@@ -2,7 +2,8 @@
 
 import { requireBucket } from "../../../store/find_object.ts";
 import { RemoteError } from "../../remote/remote_error.ts";
-import { Manifests } from "../format/manifest.ts";
+import { Account } from "../../account.ts";
+import { checkCompleteness } from "../../restore/sources/completeness.ts";
 import { RemotePast } from "../server/remote_past.ts";
 import { reasonOf } from "../sync/key_copier.ts";
 import { recordLostBucket } from "../sync/lost_copies.ts";
@@ -29,18 +30,16 @@ export async function verifyManifest(
   try {
     const isIntact = await destination.usePast?.(async (storage) => {
       if (saved?.manifest === undefined || !(storage instanceof RemotePast)) return true;
-      const manifests = new Manifests(storage.folder.place.root, info);
-      for (const [, page] of await manifests.listPages(saved.manifest)) {
-        await manifests.readPage(page);
-      }
-      return await storage.folder.isComplete();
+      const [{ root }, account] = [storage.folder.place, new Account()];
+      const reader = { isComplete: await storage.folder.isComplete() };
+      const copy = { root, reader, bucket: saved, isOwn: true } as const;
+      await checkCompleteness({ ...copy, scope: "manifest" }, account);
+      return reader.isComplete && account.exitCode === 0;
     });
     if (isIntact) return [];
   } catch (error) {
     if (!(error instanceof RemoteError) || error.isRetryable) throw error;
-    if (error.code !== "Damaged") {
-      return [{ key: KEY, kind: "unverified", reason: reasonOf(error) }];
-    }
+    return [{ key: KEY, kind: "unverified", reason: reasonOf(error) }];
   }
   await recordLostBucket(store, targets, bucket, target.url);
   return [{ key: KEY, kind: "missing", reason: LOST }];

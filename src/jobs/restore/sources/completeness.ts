@@ -1,11 +1,11 @@
 /**
- * Decides whether a server-wide target has all of a bucket, from its states, its manifests and the
- * records of its past. Any of them may be missing or older than the rest. A restore verifies what
+ * Decides whether a server-wide target is complete, from its states, its manifests and the records
+ * of its past. Any of them may be missing or older than the rest. A restore and `verify` read what
  * the target lists, and this check reports what the target no longer lists.
  */
 
 import { isDeepStrictEqual } from "node:util";
-import { HOUR_MS } from "../../../base/quantities.ts";
+import { listStateLosses, type RestoredState } from "./lost_states.ts";
 import { type CheckedCopy, HiddenCopies, isInPast } from "./hidden_copies.ts";
 import { eachLimited, inBatches } from "../../../base/async/concurrency.ts";
 import { compareUtf8 } from "../../../store/names.ts";
@@ -23,7 +23,7 @@ import {
   type ManifestVersion,
   toManifestVersion,
 } from "../../replication/format/manifest.ts";
-import { listGenerations, type SavedBucket } from "../../replication/format/server_state.ts";
+import type { SavedBucket } from "../../replication/format/server_state.ts";
 import type { CopyReader } from "../../replication/past/copy_reader.ts";
 import { RemotePast } from "../../replication/server/remote_past.ts";
 import { INSPECT_CONCURRENCY } from "../../replication/targets/destination.ts";
@@ -43,8 +43,8 @@ export interface ServerCopy {
   readonly remote: RemoteBucket;
   readonly bucket: SavedBucket;
   readonly options: Pick<ServerTarget, "keepMs" | "copiesDeletions">;
-  /** The time of the saved state that describes the bucket, unless a running server does. */
-  readonly savedMs?: number;
+  /** The saved state, unless a running server replaces it or it has been checked already. */
+  readonly state?: RestoredState;
   /** Whether the copy's own server describes the bucket, and therefore names its last manifest. */
   readonly isOwn?: true;
 }
@@ -57,46 +57,59 @@ interface CompletenessRequest extends ServerCopy, Omit<Selection, "bucket"> {
   readonly expectations?: ManifestExpectations | undefined;
 }
 
+/**
+ * - `server`: the states alone. A restore of all buckets then checks each bucket that it reads.
+ * - `bucket`: everything that concerns the selected part of one bucket.
+ * - `manifest`: the manifest without its keys, which `verify` compares with the server instead.
+ */
+type CheckedPart =
+  | { readonly scope: "server" } & Pick<CompletenessRequest, "root" | "state" | "atMs">
+  | { readonly scope: "bucket" } & CompletenessRequest
+  | { readonly scope: "manifest" } & ManifestRequest;
+
+interface ManifestRequest
+  extends Pick<CompletenessRequest, "root" | "bucket" | "state" | "atMs" | "isOwn"> {
+  readonly reader: Pick<CopyReader, "isComplete">;
+}
+
 interface ManifestChoice {
   readonly chosen: ManifestName | undefined;
   readonly mayHaveExpired?: boolean;
-  /** Whether the manifests prove that the copy's last state is outdated. */
-  readonly lacksStates?: boolean;
 }
 
-const STATES_LOST = "the copy's last state is older than its manifests, so later buckets, " +
-  "settings and users may be missing";
 const UNVERIFIED = "completeness is not verified";
 
 /** Enters each missing or hidden item in the account, and returns the manifest's time. */
 export async function checkCompleteness(
-  request: CompletenessRequest,
+  request: CheckedPart,
   account: Account,
 ): Promise<string | undefined> {
-  const { root, remote, reader, path, atMs = Infinity, savedMs } = request;
-  const { copiesDeletions } = request.options;
-  const { info: bucket } = request.bucket;
-  const hidden = await HiddenCopies.open(root, [bucket.name], atMs, account);
-  if (savedMs !== undefined) await hidden?.checkStates(savedMs);
+  if (request.scope === "manifest") {
+    const manifests = new Manifests(request.root, request.bucket.info);
+    return timeOf(
+      await useManifest(request, account, async (chosen) => {
+        for (const [, page] of await manifests.listPages(chosen)) await manifests.readPage(page);
+      }),
+    );
+  }
+  const { root, state, atMs = Infinity } = request;
+  const names = request.scope === "bucket" ? [request.bucket.info.name] : [];
+  const hidden = await HiddenCopies.open(root, names, atMs, account);
+  if (state !== undefined) {
+    await hidden?.checkStates(state.savedMs);
+    for (const { outcome, subject, reason } of await listStateLosses(root, state, atMs, names[0])) {
+      account.add(outcome, subject, reason);
+    }
+  }
+  if (request.scope === "server") return undefined;
+  const { remote, reader, path, bucket: { info: bucket }, options: { copiesDeletions } } = request;
   const reachMs = reader.record?.keepMs ? reader.reachMs : undefined;
   // Deletions leave no trace on the target unless it keeps a past.
   const tracelessMs = copiesDeletions ? reachMs ?? Infinity : -Infinity;
   const copy = { remote, bucket, path, copiesDeletions, tracelessMs, sinceMs: bucket.createdMs };
-  const { chosen, mayHaveExpired, lacksStates } = await chooseManifest(request);
-  if (lacksStates) account.add("failed", bucket.name, STATES_LOST);
-  try {
-    if (chosen === undefined) {
-      account.add("notVerified", bucket.name, `the copy has no manifest, so ${UNVERIFIED}`);
-    } else {
-      await checkManifest(request, copy, chosen, account);
-      copy.sinceMs = chosen.timeMs;
-    }
-  } catch (error) {
-    if (!(error instanceof RemoteError && error.code === "Damaged")) throw error;
-    // A copy that has started again is reported as unfinished, and still names its old manifest.
-    const outcome = mayHaveExpired || !reader.isComplete ? "notVerified" : "failed";
-    account.add(outcome, bucket.name, `its manifest is damaged or gone, so ${UNVERIFIED}`);
-  }
+  copy.sinceMs = await useManifest(request, account, async (chosen) => {
+    await checkManifest(request, copy, chosen, account);
+  });
   await hidden?.checkCopies(copy);
   await hidden?.checkRecords(copy);
   if (reachMs !== undefined && atMs === Infinity && !request.isOwn) {
@@ -105,9 +118,29 @@ export async function checkCompleteness(
   return timeOf(copy.sinceMs);
 }
 
+/** Returns the time of the manifest, or reports its lack and returns the bucket's creation time. */
+async function useManifest(
+  request: ManifestRequest,
+  account: Account,
+  read: (manifest: ManifestName) => Promise<void>,
+): Promise<number> {
+  const { reader, bucket: { info: { name, createdMs } } } = request;
+  const { chosen, mayHaveExpired } = await chooseManifest(request);
+  try {
+    if (chosen !== undefined) return await read(chosen).then(() => chosen.timeMs);
+    account.add("notVerified", name, `the copy has no manifest, so ${UNVERIFIED}`);
+  } catch (error) {
+    if (!(error instanceof RemoteError && error.code === "Damaged")) throw error;
+    // A copy that has started again is reported as unfinished, and still names its old manifest.
+    const outcome = mayHaveExpired || !reader.isComplete ? "notVerified" : "failed";
+    account.add(outcome, name, `its manifest is damaged or gone, so ${UNVERIFIED}`);
+  }
+  return createdMs;
+}
+
 /** Chooses the last manifest up to the selected time, whether or not the state names it. */
 async function chooseManifest(
-  { root, bucket: { info, manifest: named }, atMs = Infinity, isOwn }: CompletenessRequest,
+  { root, bucket: { info, manifest: named }, atMs = Infinity, isOwn }: ManifestRequest,
 ): Promise<ManifestChoice> {
   if (isOwn && (named?.timeMs ?? 0) <= atMs) return { chosen: named };
   // A manifest from a clock that was ahead may be older than all others.
@@ -115,13 +148,7 @@ async function chooseManifest(
   const chosen = stored.concat(named ?? []).sort((a, b) => a.timeMs - b.timeMs)
     .findLast(({ timeMs }) => timeMs <= atMs) ?? named;
   // The oldest manifests expire, but the states that name them stay.
-  const mayHaveExpired = (stored[0]?.timeMs ?? 0) > (chosen?.timeMs ?? 0);
-  if (chosen === named || atMs < Infinity) return { chosen, mayHaveExpired };
-  // A state follows each manifest within seconds, unless the server is lost first. The states are
-  // listed again, because the server may still be running.
-  const savedMs = (await listGenerations(root)).reduce((ms, it) => Math.max(ms, it.savedMs), 0);
-  const unnamedMs = stored.find(({ timeMs }) => timeMs > savedMs)?.timeMs ?? Infinity;
-  return { chosen, lacksStates: stored.some(({ timeMs }) => timeMs > unnamedMs + HOUR_MS) };
+  return { chosen, mayHaveExpired: (stored[0]?.timeMs ?? 0) > (chosen?.timeMs ?? 0) };
 }
 
 /** Reports the keys that have changed since the manifest, and lack what their past promises. */

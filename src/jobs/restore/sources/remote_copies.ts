@@ -29,7 +29,7 @@ export async function openServerCopy(
   const expected = { ...copy, reader, path, atMs, expectations };
   return {
     ...reader,
-    check: (account, keys) => checkCompleteness({ ...expected, keys }, account),
+    check: (account, keys) => checkCompleteness({ ...expected, scope: "bucket", keys }, account),
     enterOmissions: (account) => expectations?.enterStrays(account, info.name),
     async sumManifest(isCurrentOnly) {
       if (manifest === undefined) return 0;
