@@ -85,6 +85,8 @@ export async function eraseFromCopies(
   const refusal = objection && `Nothing is erased, because ${objection.reason}.`;
   if (refusal && !request.isDryRun) throw invalidRequest(refusal);
   const reports = isGone ? [] : await context.report();
+  // The stored progress may still list a failure that has just been resolved.
+  await replicators.saveProgress();
   const copies: ErasedCopy[] = [];
   for (const target of targetsOf(settings)) {
     const result = emptyResult(target.url);
