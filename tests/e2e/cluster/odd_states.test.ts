@@ -31,7 +31,7 @@ soakTest("peers replace one lost node, and then lose two", async ({ step }) => {
 
   await step("a waiting replacement and the members list each other", async () => {
     await group.stop(2, "SIGKILL");
-    const { ready } = group.launch(3);
+    const ready = group.launch(3);
     const [, remedy] = await group.untilProblem(3, /run: zs3 (nodes remove .*--port=\d+)/);
     const listUnreachable = async () =>
       (await group.status(3)).nodes.flatMap((node) => node.isReachable ? [] : node.address);
@@ -107,7 +107,7 @@ Deno.test(
     await group.stop(1);
     const { ZS3_CLUSTER_SECRET: ZS3_PREVIOUS_SECRET } = group.environment;
     group.environment = { ZS3_CLUSTER_SECRET: crypto.randomUUID(), ZS3_PREVIOUS_SECRET };
-    const { ready } = group.launch(1);
+    const ready = group.launch(1);
     await group.untilProblem(1, /its secret differs .* restart all nodes with the new one/);
     assertEquals([await statusAt(1), await statusAt(0)], [503, 200]);
     const { input } = await group.untilProblem(0, RegExp(`${group.address(1)} .* another secret`));

@@ -30,12 +30,16 @@ export class NodeGroup {
     return `${this.temp.path}/${index}`;
   }
 
-  async start(index, main = undefined) {
-    const flags = [
+  listFlags(index) {
+    return [
       ...["--distributed", "--discovery=off", "--host=127.0.0.1", `--port=${this.port + index}`],
       `--data-dir=${this.dataDir(index)}`,
       ...this.flagsOf(index, this.port),
     ];
+  }
+
+  async start(index, main = undefined) {
+    const flags = this.listFlags(index);
     this.nodes[index] = await Program.start({ main, flags, environment: this.environment });
   }
 

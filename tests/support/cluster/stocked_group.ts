@@ -8,6 +8,7 @@ import { until } from "../until.ts";
 import { NodeGroup } from "./node_group.ts";
 
 const Bucket = "bucket";
+const NODES_MAX = 5;
 
 export class StockedGroup extends NodeGroup {
   /** The size of each stored object, by its key. */
@@ -19,19 +20,24 @@ export class StockedGroup extends NodeGroup {
       ...(database ? [`--index=${database}`] : index > 0 ? [`--bootstrap=127.0.0.1:${port}`] : []),
       ...moreFlagsOf(index),
     ];
-    return Object.assign(new StockedGroup(), await NodeGroup.start(0, flagsOf, undefined, 4));
+    return Object.assign(
+      new StockedGroup(),
+      await NodeGroup.start(0, flagsOf, undefined, NODES_MAX),
+    );
   }
 
   address(index) {
     return `127.0.0.1:${this.port + index}`;
   }
 
-  /** Starts a node without waiting until it is ready. */
-  launch(index) {
-    const process = spawnProgram([
-      ...["--distributed", "--discovery=off", "--host=127.0.0.1", `--port=${this.port + index}`],
-      ...[`--data-dir=${this.dataDir(index)}`, ...this.flagsOf(index, this.port)],
-    ], this.environment);
+  /**
+   * Starts a node, and resolves when it is ready. The caller need not wait for that. `changes`
+   * replace the usual flags with the same names.
+   */
+  launch(index, ...changes) {
+    const flags = [...this.listFlags(index), ...changes];
+    const byName = new Map(flags.map((flag) => [flag.split("=")[0], flag]));
+    const process = spawnProgram([...byName.values()], this.environment);
     const output = new ChildOutput(process, /^zs3 ready/m);
     output.ready.catch(() => {});
     const ended = Promise.all([process.status, output.ended]);
@@ -39,7 +45,14 @@ export class StockedGroup extends NodeGroup {
       stop: (signal) => (process.kill(signal), ended),
       [Symbol.asyncDispose]: () => (killChild(process), ended),
     };
-    return output;
+    return output.ready;
+  }
+
+  async kill(...indexes) {
+    await Promise.all(indexes.map(async (index) => {
+      await using _node = this.nodes[index];
+      this.nodes[index] = undefined;
+    }));
   }
 
   run(asked, ...words) {
@@ -54,6 +67,26 @@ export class StockedGroup extends NodeGroup {
     return pattern.exec(text);
   }
 
+  /** Waits for the printed command that is the pattern's first group, and runs it. */
+  async follow(index, pattern) {
+    await this.runCommand((await this.untilProblem(index, pattern))[1]);
+  }
+
+  /** Runs a line that starts with `zs3`, which must succeed. */
+  async runCommand(line) {
+    const { code, stdout, stderr } = await runProgram(line.split(" ").slice(1));
+    assertEquals(code, 0, `${line}\n${stdout}${stderr}`);
+  }
+
+  /** Waits until no running node reports a problem, and reads all objects through each. */
+  async untilHealthy() {
+    for (const [index, node] of this.nodes.entries()) {
+      if (node === undefined) continue;
+      await this.untilProblem(index, /^$/);
+      await this.assertReadable(index);
+    }
+  }
+
   async put(count, size = 5_000, parameters = {}) {
     using client = this.client(0);
     if (this.#sizes.size === 0) await client.send(new s3.CreateBucketCommand({ Bucket }));
@@ -63,6 +96,13 @@ export class StockedGroup extends NodeGroup {
         new s3.PutObjectCommand({ Bucket, Key, Body: Key.padEnd(size), ...parameters }),
       );
       this.#sizes.set(Key, size);
+    }
+  }
+
+  async uploadAgain() {
+    using client = this.client(0);
+    for (const [Key, size] of this.#sizes) {
+      await client.send(new s3.PutObjectCommand({ Bucket, Key, Body: Key.padEnd(size) }));
     }
   }
 
