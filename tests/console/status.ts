@@ -146,6 +146,7 @@ export async function watchStatus(t: Deno.TestContext): Promise<void> {
     assertEquals(await findViolations(visit.page), []);
     const [nodes, problems] = await read(".status-page > *");
     assertMatch(nodes, /^Nodes\s.*this node\s+Online/s);
+    assertMatch(nodes, /Used\s+Free\s.*this node\s+Online\s+\S+(\s+[\d.]+\s\w+){2}/s);
     assertMatch(nodes, /Unreachable last seen (just now|\d+ \w+ ago)/);
     assert(nodes.includes("Unreachable: The node does not answer."), nodes);
     assertMatch(nodes.slice(nodes.indexOf(disk.path)), /^\S+ \S+\s+Online\s+\d.*\s+\d/);

@@ -44,7 +44,15 @@ export function Nodes({ nodes, ownId }: NodesProps) {
         <h2>Nodes</h2>
         <span class="hint">{online} of {nodes.length} online</span>
       </header>
-      <Table columns={{ Address: "", State: "", "Missing copies": "number", Free: "number" }}>
+      <Table
+        columns={{
+          Address: "",
+          State: "",
+          "Missing copies": "number",
+          Used: "number",
+          Free: "number",
+        }}
+      >
         {sorted.map((node) => <Row key={node.id} node={node} isOwn={node.id === ownId} />)}
       </Table>
       <ul class="hint">
@@ -63,7 +71,7 @@ export function Nodes({ nodes, ownId }: NodesProps) {
 }
 
 function Row({ node, isOwn }: { readonly node: NodeStatus; readonly isOwn: boolean }) {
-  const { id, address, zone, silentSeconds, missingCopies, freeBytes } = node;
+  const { id, address, zone, silentSeconds, missingCopies, usedBytes, freeBytes } = node;
   const state = stateOf(node);
   const notes = [isOwn && "this node", zone && `zone ${zone}`].filter(Boolean).join(", ");
   return (
@@ -76,6 +84,7 @@ function Row({ node, isOwn }: { readonly node: NodeStatus; readonly isOwn: boole
         {state === "Unreachable" && <small>last seen {formatAge(silentSeconds)}</small>}
       </td>
       <td class="number">{missingCopies === null ? "unknown" : formatCount(missingCopies)}</td>
+      <td class="number">{usedBytes === undefined ? "unknown" : formatBytes(usedBytes)}</td>
       <td class="number">{freeBytes === null ? "unknown" : formatBytes(freeBytes)}</td>
     </tr>
   );
