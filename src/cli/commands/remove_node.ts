@@ -3,6 +3,7 @@
 import type { Status } from "../../api/admin/status.ts";
 import { sleep, systemTimers } from "../../base/async/timers.ts";
 import { oneLine } from "../../base/one_line.ts";
+import { describeProblem } from "../../base/problem.ts";
 import { count } from "../../base/quantities.ts";
 import { StartError } from "../../base/start_error.ts";
 import { hasName } from "../../cluster/members/named_node.ts";
@@ -48,6 +49,29 @@ export async function removeNode(config: Config, name: string, print: Print): Pr
       "has been re-replicated",
   );
   if (removal.warning !== undefined) print(oneLine(`! ${removal.warning}`));
+  await reportLostKeys(config, print);
+}
+
+/** Prints the master keys that objects need and the server lacks, once it has searched for them. */
+async function reportLostKeys(config: Config, print: Print): Promise<void> {
+  const fetchLost = async () => {
+    const { problemDetails = [] } = await fetchStatus(config);
+    return problemDetails.filter(({ kind }) => kind === "master-key-lost");
+  };
+  try {
+    let lost = await fetchLost();
+    const isSearching = () => lost.some(({ isExpected }) => isExpected);
+    if (isSearching()) print("  checking whether objects need a missing master key");
+    for (; isSearching(); lost = await fetchLost()) await sleep(systemTimers, POLL_MS);
+    for (const problem of lost) print(oneLine(`! ${describeProblem(problem)}`));
+  } catch (error) {
+    if (!(error instanceof StartError)) throw error;
+    print(oneLine(`! the remaining nodes were not checked: ${error.message}. Run zs3 status`));
+  }
+}
+
+function fetchStatus(config: Config): Promise<Partial<Status>> {
+  return callAdminEndpoint(config, "GET", "/_zs3/status");
 }
 
 async function requestRemoval<Answer = Removal>(
@@ -116,7 +140,7 @@ async function fetchProgress(config: Config, id: string): Promise<RemovalProgres
 
 /** Shows the member and asks. Any other node has already left or is leaving. Throws StartError. */
 async function confirmRemoval(config: Config, name: string, print: Print): Promise<void> {
-  const { nodes = [] } = await callAdminEndpoint<Partial<Status>>(config, "GET", "/_zs3/status");
+  const { nodes = [] } = await fetchStatus(config);
   const named = nodes.filter((node) => hasName(node, name));
   // The server also prefers an unreachable node to a new one at the same address.
   const node = named.find(({ isReachable }) => !isReachable) ?? named[0];

@@ -32,7 +32,8 @@ export function examineMasterKeys(dataDir: string, configured: readonly MasterKe
 /** Only the server knows whether objects need a key, and it may have keys that this shell lacks. */
 function judgeAbsent({ name, flags }: RecordedKey): Finding {
   const key = name === UNKNOWN ? "the generated key" : name;
+  const owner = flags.includes("remote") ? "another node" : "the server";
   return flags.includes("needed")
     ? bad(`${key} is missing or different, and objects need it: zs3 status has the remedy`)
-    : note(`the server has had ${key}, which is not set here: zs3 status shows if objects need it`);
+    : note(`${owner} has had ${key}, which is not set here: zs3 status shows if objects need it`);
 }

@@ -21,6 +21,10 @@ export interface KeyAgreementOptions {
   readonly agreed?: readonly MasterKey[];
   /** Stores the agreed keys. Must not throw. */
   readonly save?: (agreed: readonly MasterKey[]) => Promise<void>;
+  /** Receives the ids of the reachable members' keys after each comparison. Must not throw. */
+  readonly onCompared?: (ids: readonly string[]) => Promise<void>;
+  /** Returns this node's `NodeKeys.absent`. */
+  readonly listAbsent?: () => readonly string[];
 }
 
 /** The age at which a write that cannot have its key repeats the comparison in the background. */
@@ -43,15 +47,18 @@ export class KeyAgreement {
 
   /** Starts to answer other nodes, and to approve the key of every encrypted write. */
   enforce(): void {
-    const { peers, store } = this.#options;
-    peers.own = async ({ agreed }) => (await this.#agree(agreed), this.#own);
+    const { peers, store, listAbsent } = this.#options;
+    peers.own = async ({ agreed }) => {
+      await this.#agree(agreed);
+      return { ...this.#own, absent: listAbsent?.() ?? [] };
+    };
     store.masterKeys.approve = (wanted, isNamed) =>
       this.#agreed.has(wanted) ? wanted : this.#approve(wanted, isNamed);
   }
 
   /** Asks all members for their keys, and notifies them of any key that is agreed as a result. */
   async compare(): Promise<readonly KeysAnswer[]> {
-    const { peers } = this.#options;
+    const { peers, onCompared } = this.#options;
     this.#comparedAtMs = systemTimers.elapsed();
     const answers = this.#answers = await peers.ask(this.#own);
     const common = this.#own.ids.filter((id) =>
@@ -59,6 +66,7 @@ export class KeyAgreement {
     );
     const adopted = answers.flatMap(({ keys }) => keys?.agreed ?? []);
     if (await this.#agree([...common, ...adopted])) await peers.ask(this.#own);
+    await onCompared?.(answers.flatMap(({ keys }) => keys?.ids ?? []));
     return answers;
   }
 

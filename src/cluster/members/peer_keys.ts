@@ -14,6 +14,8 @@ export interface NodeKeys {
   readonly ids: readonly string[];
   /** The keys that all nodes have had. */
   readonly agreed: readonly string[];
+  /** The keys that the node lacks, and that objects may need. */
+  readonly absent?: readonly string[];
 }
 
 export interface KeysAnswer {
@@ -70,8 +72,10 @@ export function idOf(key: MasterKey): string {
   return `${key.name}:${fingerprintOf(key)}`;
 }
 
-function parseKeys({ ids, agreed }: JsonObject): NodeKeys | undefined {
-  return isStrings(ids) && isStrings(agreed) ? { ids, agreed } : undefined;
+function parseKeys({ ids, agreed, absent = [] }: JsonObject): NodeKeys | undefined {
+  return isStrings(ids) && isStrings(agreed) && isStrings(absent)
+    ? { ids, agreed, absent }
+    : undefined;
 }
 
 function isStrings(json: Json | undefined): json is string[] {

@@ -40,14 +40,18 @@ interface KeyState {
 /**
  * Compares the server's keys with the record. An operator removes a key after `zs3 rekey`, so an
  * absent key is a problem only if a search finds an object that needs it.
+ *
+ * A cluster node also records the keys that only other nodes have. It searches for such a key when
+ * no reachable member has it any longer, because a stopped node cannot be asked for its keys.
  */
 export class MissingKeys implements AsyncDisposable {
   readonly #store: Store<unknown>;
   readonly #config: Config;
   readonly #closing = new AbortController();
   #searching: Promise<void> | undefined;
-  /** The record with the result of the last search, if the disk did not accept it. */
+  /** The changed record, if the disk did not accept it. */
   #unsaved: RecordedKey[] | undefined;
+  #memberKeyIds: readonly string[] = [];
 
   constructor(store: Store<unknown>, config: Config) {
     this.#store = store;
@@ -60,6 +64,29 @@ export class MissingKeys implements AsyncDisposable {
     const add = (record: RecordedKey[]) =>
       withKeys(withKeys(record, encryptionKeys), this.#readKeyFile(), "generated");
     return changeKeyRecord(dataDir, diskFiles, add).catch(() => {});
+  }
+
+  /** Sets and records the ids of the keys that the reachable members have. */
+  setMemberKeys(ids: readonly string[]): Promise<void> {
+    this.#memberKeyIds = ids;
+    return this.recordRemote(ids);
+  }
+
+  /** Records the keys that other nodes have reported, unless they are known. Never throws. */
+  async recordRemote(ids: readonly string[]): Promise<void> {
+    const unknown = new Set(ids).difference(new Set(this.listAbsent()));
+    const remote = findAbsent([...unknown].flatMap(parseRemote), this.#store.masterKeys.all);
+    if (remote.length === 0 || this.#closing.signal.aborted) return;
+    await this.#change((record) => [
+      ...record,
+      ...remote.filter((entry) => !record.some((it) => idOf(it) === idOf(entry))),
+    ]).catch(() => {}); // Status reports an unreadable record.
+  }
+
+  /** Returns the ids of the recorded keys that this server lacks. */
+  listAbsent(): string[] {
+    const record = unlessThrown(Error, () => this.#readRecord()) ?? [];
+    return findAbsent(record, this.#store.masterKeys.all).map(idOf);
   }
 
   /** A routine call does not repeat a search that has found a needed key. */
@@ -105,7 +132,7 @@ export class MissingKeys implements AsyncDisposable {
     let record: RecordedKey[];
     let stored: MasterKey[];
     try {
-      record = this.#unsaved ?? readKeyRecord(dataDir, diskFiles);
+      record = this.#readRecord();
     } catch (error) {
       const path = resolveAbsolute(keyRecordPath(dataDir));
       const message = `${path} cannot be read, so a missing master key would go unnoticed: ` +
@@ -119,12 +146,24 @@ export class MissingKeys implements AsyncDisposable {
       return describeUnreadable(resolveAbsolute(keyFilePath(dataDir)), messageOf(error), remedy);
     }
     const present = masterKeys.all.filter((key) => stored.some((it) => isDeepStrictEqual(it, key)));
-    const absent = findAbsent(record, present);
+    const absent = findAbsent(record, present).filter((entry) =>
+      !entry.flags.includes("remote") || this.#isOrphaned(entry) || isNeeded(entry) ||
+      masterKeys.failedNames.has(entry.name)
+    );
     // A failed read reveals a key that was never recorded, as in a restored backup.
     const unrecorded = [...masterKeys.failedNames]
       .filter((name) => !absent.some((entry) => entry.name === name))
       .map((name) => ({ fingerprint: UNKNOWN, name, flags: [] }));
     return { absent: [...absent, ...unrecorded], present };
+  }
+
+  /** Returns whether only other nodes had the key, and no reachable member has it now. */
+  #isOrphaned(entry: RecordedKey): boolean {
+    return entry.flags.includes("remote") && !this.#memberKeyIds.includes(idOf(entry));
+  }
+
+  #readRecord(): RecordedKey[] {
+    return this.#unsaved ?? readKeyRecord(this.#config.dataDir, diskFiles);
   }
 
   #readKeyFile(): MasterKey[] {
@@ -146,15 +185,17 @@ export class MissingKeys implements AsyncDisposable {
 
   /** Marks the `needed` keys in the record, and removes the rest of the `examined` ones. */
   async #save(needed: readonly RecordedKey[], examined: readonly RecordedKey[]): Promise<void> {
-    const { dataDir } = this.#config;
     const replaced = new Set([...needed, ...examined].map(idOf));
-    const change = (record: RecordedKey[]): RecordedKey[] => [
+    await this.#change((record) => [
       ...record.filter((entry) => !replaced.has(idOf(entry))),
       ...needed.map((it) => isNeeded(it) ? it : { ...it, flags: [...it.flags, "needed" as const] }),
-    ];
-    this.#unsaved = await changeKeyRecord(dataDir, diskFiles, change).then(
+    ]);
+  }
+
+  async #change(change: (record: RecordedKey[]) => RecordedKey[]): Promise<void> {
+    this.#unsaved = await changeKeyRecord(this.#config.dataDir, diskFiles, change).then(
       () => undefined,
-      () => change(readKeyRecord(dataDir, diskFiles)),
+      () => change(this.#readRecord()),
     );
   }
 
@@ -169,6 +210,15 @@ export class MissingKeys implements AsyncDisposable {
       subject: entry.name === UNKNOWN ? "" : entry.name,
     };
     const fromCopy = await this.#adviseCopy();
+    if (this.#isOrphaned(entry)) {
+      return {
+        ...identity,
+        message: `no reachable member has the master key ${entry.name}, ${effect}`,
+        remedy: "Copy its line from the settings of the stopped or removed node to " +
+          "ZS3_ENCRYPTION_KEYS on all nodes, and restart them one by one. " +
+          (fromCopy ?? "If the key is gone for good, delete those objects"),
+      };
+    }
     if (!entry.flags.includes("generated")) {
       return {
         ...identity,
@@ -217,8 +267,15 @@ function isNeeded({ flags }: RecordedKey): boolean {
   return flags.includes("needed");
 }
 
+/** Returns the id in the format that nodes exchange. */
 function idOf({ fingerprint, name }: RecordedKey): string {
-  return `${fingerprint} ${name}`;
+  return `${name}:${fingerprint}`;
+}
+
+/** Returns the entry for an id from another node, or none if the id is malformed. */
+function parseRemote(id: string): RecordedKey[] {
+  const [, name, fingerprint] = /^([\w.-]{1,64}):([0-9a-f]{16})$/.exec(id) ?? [];
+  return name && fingerprint ? [{ fingerprint, name, flags: ["remote"] }] : [];
 }
 
 /** Returns no problem if the whole data directory is unreadable, which is reported as an outage. */

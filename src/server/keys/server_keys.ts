@@ -29,22 +29,26 @@ export async function openServerKeys(config: Config, deployment: Deployment): Pr
     // If this fails, the node learns the agreement from the others after a restart.
     save: (keys) =>
       changeKeyRecord(dataDir, diskFiles, (it) => withKeys(it, keys, "agreed")).catch(() => {}),
+    onCompared: (ids) => missing.setMemberKeys(ids),
+    listAbsent: () => missing.listAbsent(),
   });
   agreement?.enforce();
   return {
     async start() {
+      const compared = agreement?.compare().then((answers) =>
+        // The last node with a key may have stopped before this one joined.
+        missing.recordRemote(answers.flatMap(({ keys }) => keys?.absent ?? []))
+      );
       // The search continues in the background, and status reports its result.
-      missing.listProblems(false).catch(() => {});
-      if (store.masterKeys.all.length > 0) await agreement?.compare();
+      Promise.resolve(compared).then(() => missing.listProblems(false)).catch(() => {});
+      if (store.masterKeys.all.length > 0) await compared;
     },
     async examine(isRoutine) {
       if (cluster?.isReady() === false) return { own: [], shared: [] };
       const address = cluster?.peers().find(({ id }) => id === cluster.id)?.address ?? "this node";
-      const [own, shared = []] = await Promise.all([
-        missing.listProblems(isRoutine),
-        agreement?.listProblems(address),
-      ]);
-      return { own, shared };
+      // The comparison comes first, because it finds the keys that no member has any longer.
+      const shared = await agreement?.listProblems(address) ?? [];
+      return { own: await missing.listProblems(isRoutine), shared };
     },
     async retire(name) {
       const report = await retireKey(store, name, () => agreement?.checkBeforeRekey(name));

@@ -1,8 +1,8 @@
 /**
  * Records the master keys that a data directory may need, so that a missing one is noticed. A key
- * enters the record when a server has it, and leaves when a search finds nothing that it encrypted.
- * Each line has a fingerprint, a name and flags. Release 0.8.0 wrote only the fingerprint of the
- * generated key.
+ * enters the record when the server or another node of its cluster has it, and leaves when a search
+ * finds nothing that it encrypted. Each line has a fingerprint, a name and flags. Release 0.8.0
+ * wrote only the fingerprint of the generated key.
  */
 
 import { hash } from "node:crypto";
@@ -16,8 +16,9 @@ import type { MasterKey } from "./master_keys.ts";
  * - `generated`: the key has been in the data directory's key file.
  * - `agreed`: every node of the cluster has had the key.
  * - `needed`: the key is missing, and an object needs it.
+ * - `remote`: the key is missing, and another node has reported it.
  */
-export type KeyFlag = "generated" | "agreed" | "needed";
+export type KeyFlag = "generated" | "agreed" | "needed" | "remote";
 
 export interface RecordedKey {
   /** The start of the key's SHA-256, or `UNKNOWN`. */
@@ -68,7 +69,8 @@ export function withKeys(
 ): RecordedKey[] {
   const added = keys.map((key) => {
     const old = record.filter((entry) => isKey(entry, key)).flatMap((entry) => entry.flags);
-    const all = new Set([...old.filter((flag) => flag !== "needed"), ...flags]);
+    const lasting = old.filter((flag) => flag !== "needed" && flag !== "remote");
+    const all = new Set([...lasting, ...flags]);
     return { fingerprint: fingerprintOf(key), name: key.name, flags: [...all].sort() };
   });
   return [...added, ...findAbsent(record, keys)];

@@ -21,7 +21,7 @@ const keyOf = (n) => `key-${n}:${new Uint8Array(32).fill(n).toBase64()}`;
 for (const kind of IS_EXHAUSTIVE ? ["peers", "PostgreSQL"] : ["peers"]) {
   const urls = kind === "peers"
     ? []
-    : [await openTestDatabase(), await openTestDatabase(), await openTestDatabase()];
+    : await Array.fromAsync({ length: 4 }, () => openTestDatabase());
   const ignore = urls.includes(undefined);
   const mounts = { ignore: ignore || !isMountable };
 
@@ -71,6 +71,45 @@ for (const kind of IS_EXHAUSTIVE ? ["peers", "PostgreSQL"] : ["peers"]) {
     const unasked = await removeOnTerminal(group, 1, "n", "--yes");
     assertMatch(unasked.stdout, /1 running node would remain/);
   });
+
+  Deno.test(
+    `${kind}: the removal of a stopped node names its last master key`,
+    { ignore },
+    async () => {
+      await using group = await StockedGroup.create(urls[3], () => ["--replicas=2"]);
+      const { environment, flagsOf } = group;
+      group.environment = { ...environment, ZS3_ENCRYPTION_KEYS: `${keyOf(1)},${keyOf(2)}` };
+      await group.start(0);
+      await group.put(3, 100, { ServerSideEncryption: "AES256" });
+      group.environment = environment;
+      for (const index of [1, 2]) await group.start(index);
+      assertNotMatch(`${(await group.status(2)).problems}`, /no reachable member/);
+      await group.stop(0, "SIGKILL");
+
+      const lost = /no reachable member has the master key key-1, so .* ZS3_ENCRYPTION_KEYS on all/;
+      const { code, stdout, stderr } = await group.run(1, "nodes", "remove", group.address(0));
+      assertEquals(code, 0, stderr);
+      assertMatch(stdout, lost);
+      assertNotMatch(stdout, /key-2/); // No object needs the second key.
+      for (const index of [1, 2]) assertMatch(`${(await group.status(index)).problems}`, lost);
+      if (!IS_EXHAUSTIVE) return;
+
+      // The warning survives a restart, and reaches a node that never met the removed one.
+      await group.untilProblem(1, /^no reachable member.*$/);
+      for (const index of [1, 2]) await group.stop(index);
+      group.flagsOf = (index, port) => flagsOf(index, port + 1);
+      await Promise.all([1, 2].map((index) => group.start(index)));
+      await group.start(3);
+      await group.untilProblem(3, lost);
+
+      group.environment = { ...environment, ZS3_ENCRYPTION_KEYS: keyOf(1) };
+      for (const index of [1, 2, 3]) {
+        await group.stop(index);
+        await group.start(index);
+      }
+      await group.untilHealthy();
+    },
+  );
 }
 
 for (const kind of IS_EXHAUSTIVE ? ["peers", "PostgreSQL"] : []) {
