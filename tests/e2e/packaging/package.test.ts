@@ -22,6 +22,7 @@ import { VERSION_NUMBER } from "../../../src/base/version.ts";
 import { IS_EXHAUSTIVE } from "../../support/exhaustive.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { findTool, tryTool } from "../../support/clients/tools.ts";
+import { assertShown } from "../../support/transcripts.ts";
 import { until } from "../../support/until.ts";
 import { commitWorkingTree } from "../../support/programs/working_tree.ts";
 import { checkApplicationSetups } from "./package/application_setup.ts";
@@ -291,18 +292,21 @@ async function testLibrary(t, project) {
 }
 
 async function checkWithNpm(project) {
-  await checkGuideTest("node --test", project);
+  const command = "node --test --test-reporter=spec";
+  assertShown(GUIDE, command, await checkGuideTest(command, project));
   await checkCommand(["npx", "--no", "--", "zs3"], project);
 }
 
-/** Runs the guide's example, which uploads an object. */
+/** Runs the guide's example, which uploads an object, and returns the output. */
 async function checkGuideTest(runner, project) {
   await Deno.writeTextFile(
     `${project.cwd}/upload.test.mjs`,
     /^```js\n(.*?)^```$/ms.exec(GUIDE)[1],
   );
-  assertMatch((await run(project, `${runner} 2>&1`)).stdout, /\b(?:pass 1|1 pass)\n/);
+  const { stdout } = await run(project, `${runner} 2>&1`);
+  assertMatch(stdout, /\b(?:pass 1|1 pass)\n/);
   assertEquals(listLeftovers(project), []);
+  return stdout;
 }
 
 async function checkReplacedGlobals(runtime, project) {

@@ -15,6 +15,7 @@ import { IS_EXHAUSTIVE } from "../../support/exhaustive.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { findTool, runTool, tryTool } from "../../support/clients/tools.ts";
 import { commitWorkingTree } from "../../support/programs/working_tree.ts";
+import { assertShown } from "../../support/transcripts.ts";
 import { restoreStep } from "./package/restore.ts";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
@@ -85,8 +86,18 @@ Deno.test("the Python package", { ignore: !python || !git }, async (t) => {
   await cp(`${ROOT}tests/e2e/packaging/python`, `${project.cwd}/tests`, { recursive: true });
   await project.run("pip", [...INSTALL, "--requirement=tests/requirements.txt"]);
 
+  const manual = await Deno.readTextFile(`${ROOT}src/manual/python.md`);
+
+  await t.step("the manual's first example prints what the page shows", async () => {
+    const dir = `${project.cwd}/example`;
+    const [settings, test] = manual.match(/(?<=^```(?:toml|python)\n).*?(?=^```$)/gms);
+    await Deno.mkdir(dir);
+    await Deno.writeTextFile(`${dir}/pyproject.toml`, settings);
+    await Deno.writeTextFile(`${dir}/test_reports.py`, test);
+    assertShown(manual, "pytest -q", (await project.run("pytest", ["-q"], dir)).stdout);
+  });
+
   await t.step("the tests in python/ and all examples pass, and leave nothing", async () => {
-    const manual = await Deno.readTextFile(`${ROOT}src/manual/python.md`);
     const blocks = Array.from(manual.matchAll(/^```python\n(.*?)^```$/gms), ([, code]) => code);
     // The first example needs its own pytest settings, with which test_settings.py runs it.
     await Deno.writeTextFile(`${project.cwd}/tests/test_manual.py`, blocks.slice(1).join("\n"));
