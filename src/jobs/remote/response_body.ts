@@ -25,3 +25,22 @@ export async function readBytes(body: Body, bytesMax: number): Promise<Buffer | 
   const whole = chunks.find(({ length, buffer }) => length === size && buffer.byteLength === size);
   return whole === undefined ? Buffer.concat(chunks) : Buffer.from(whole.buffer);
 }
+
+/**
+ * Works like `readBytes`, but fills one buffer of the declared length. Pieces that were retained
+ * until the end would outlive the cheap garbage collections, and double the memory.
+ */
+export async function readDeclaredBytes(
+  { headers, body }: StreamedResponse,
+  bytesMax: number,
+): Promise<Buffer | undefined> {
+  const length = Number(headers["content-length"]);
+  if (!(length <= bytesMax)) return await readBytes(body, bytesMax);
+  const bytes = Buffer.alloc(length);
+  let size = 0;
+  for await (const chunk of body) {
+    bytes.set(chunk, size);
+    size += chunk.length;
+  }
+  return bytes.subarray(0, size);
+}

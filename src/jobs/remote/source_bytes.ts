@@ -7,6 +7,7 @@
 import { createHash, hash } from "node:crypto";
 import { ByteReader } from "../../base/bytes.ts";
 import { openDigest } from "../../base/hashes/checksum.ts";
+import { recycleChunks } from "../../base/http/chunk_stream.ts";
 import { MiB } from "../../base/limits.ts";
 import { EtagHash, findContentHash } from "../../store/etag_hash.ts";
 import type { FileMoves } from "../../store/key_index.ts";
@@ -87,7 +88,7 @@ export async function readSource(
   const hasParts = isMultipart || ownSizes !== undefined;
   const whole = hasParts && partSizes === undefined ? new EtagHash(undefined) : undefined;
   const own = ownSizes === undefined ? whole : isKept ? undefined : new EtagHash(ownSizes);
-  const hashes = await hashParts(chunksOf(object.body()), sizes, info.meta.checksum, (chunk) => {
+  const hashes = await hashParts(borrowChunks(object), sizes, info.meta.checksum, (chunk) => {
     signal.throwIfAborted();
     whole?.update(chunk);
     if (own !== whole) own?.update(chunk);
@@ -179,6 +180,13 @@ async function* readRange(store: SourceStore, info: ObjectInfo, start: number, s
   using object = await store.open({ bucket: info.bucket, key: info.key, isBackground: true });
   requireUnchanged(info, object.info);
   yield* chunksOf(object.body({ start, end: start + size - 1 }));
+}
+
+/** Reads an object into one buffer, so each chunk is valid only until the next is requested. */
+export function borrowChunks(object: OpenObject): Body {
+  const body = object.body();
+  if (body instanceof ReadableStream) recycleChunks(body, "reuse");
+  return chunksOf(body);
 }
 
 export async function* chunksOf(body: Body | Uint8Array): Body {

@@ -8,7 +8,7 @@ import { hash } from "node:crypto";
 import { freeBytes } from "../../../base/bytes.ts";
 import { MiB } from "../../../base/limits.ts";
 import type { Body } from "../../../store/object_store.ts";
-import { readBytes, type StreamedResponse } from "../response_body.ts";
+import { readDeclaredBytes, type StreamedResponse } from "../response_body.ts";
 import type { RemoteRequest } from "../permissions.ts";
 import { RemoteError } from "../remote_error.ts";
 import { encodeComponent } from "../sign_request.ts";
@@ -65,7 +65,7 @@ export class Seal {
     const described = { ...response.headers, "content-length": String(Math.max(0, size)) };
     if (method === "HEAD") return { ...response, headers: described };
     using _read = response;
-    const record = await readBytes(response.body, RECORD_BYTES_MAX);
+    const record = await readDeclaredBytes(response, RECORD_BYTES_MAX);
     const content = record && this.openRecord(name, record);
     // A small record may share its buffer with others.
     if (record !== undefined && record.length > MiB) freeBytes(record as Uint8Array<ArrayBuffer>);

@@ -49,13 +49,7 @@ import type { PartialUploads } from "../../remote/partial_uploads.ts";
 import { ARCHIVED, isArchivedError, isOffline } from "../../remote/archived.ts";
 import { overlapped, streamUnitsOf } from "../../remote/overlapped.ts";
 import { Unsupported } from "../../import/import_contract.ts";
-import {
-  CHUNK_BYTES,
-  chunkDigestOf,
-  CHUNKS_IN_FLIGHT_MAX,
-  type ChunkTransfer,
-  sendChunks,
-} from "./send_chunks.ts";
+import { CHUNK_BYTES, chunkDigestOf, type ChunkTransfer, sendChunks } from "./send_chunks.ts";
 
 /** Has the target make a chunk from content that it has. Resolves to whether that succeeded. */
 export type CopyChunk = (to: KeyAddress, start: number, bytes: Uint8Array) => Promise<boolean>;
@@ -77,6 +71,8 @@ const SMALL_BYTES_MAX = 1 * MiB;
 /** A restore that looks up more keys lists the histories, and then skips the keys without one. */
 const LOOKUPS_BEFORE_LISTING = 16;
 const DELETE_CONCURRENCY = 16;
+/** The chunks of one version in flight. They keep the line busy while one is being written. */
+const CHUNK_READS_MAX = 5;
 
 /** Every method throws RemoteError. */
 export class HistoryFolder {
@@ -269,7 +265,7 @@ export class HistoryFolder {
       if (chunkDigests && chunkDigests[index] !== chunkDigestOf(bytes)) throw damaged(key);
       return bytes;
     };
-    const limits = { streams, callsMax: throttle ? 1 : CHUNKS_IN_FLIGHT_MAX };
+    const limits = { streams, callsMax: throttle ? 1 : CHUNK_READS_MAX };
     for await (const bytes of overlapped(this.listChunks(version).entries(), limits, read)) {
       yield* throttle?.pace([bytes], signal) ?? [bytes];
     }

@@ -29,7 +29,7 @@ import {
   type RecordedVersion,
   toRecorded,
 } from "./key_history.ts";
-import { chunksOf } from "../../remote/source_bytes.ts";
+import { borrowChunks } from "../../remote/source_bytes.ts";
 import { INLINE_BYTES_MAX } from "./sealed_history.ts";
 import { beginUpload, endUpload } from "./unfinished_uploads.ts";
 import { storedBytesOf } from "../../../store/etag_hash.ts";
@@ -325,13 +325,14 @@ function needsHistory(
     !mayHaveLostMetadata(first.info, origin, copy);
 }
 
+/** The chunks share a buffer, which suits `saveContent` because it copies each one. */
 async function* readStored(store: Store<unknown>, version: RecordedObject): Body {
   const { bucket, key, versionId = NULL_VERSION } = version.info;
   using object = await store.openStored({ bucket, key, versionId, isBackground: true });
   if (recordedIdOf({ kind: "object", info: object.info }) !== recordedIdOf(version)) {
     throw new VersionGone();
   }
-  yield* chunksOf(object.body());
+  yield* borrowChunks(object);
 }
 
 function isGone(error: unknown): boolean {

@@ -11,7 +11,7 @@ import { sourceChanged, sourceDamaged } from "../../remote/source_bytes.ts";
 
 /** This size is part of the stored format. */
 export const CHUNK_BYTES = 4 * MiB;
-export const CHUNKS_IN_FLIGHT_MAX = 3;
+const CHUNKS_IN_FLIGHT_MAX = 3;
 
 export interface ChunkTransfer {
   readonly size: number;
