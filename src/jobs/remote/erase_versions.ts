@@ -2,7 +2,7 @@
 
 import { Buffer } from "node:buffer";
 import type { RemoteBucket } from "./remote_bucket.ts";
-import { unlessDamaged, unlessStatus } from "./remote_error.ts";
+import { RemoteError, unlessDamaged, unlessStatus } from "./remote_error.ts";
 import { findRetainedVersions, type RetainedVersions } from "./retained_versions.ts";
 
 /** The noncurrent versions of one object on the target. */
@@ -24,8 +24,8 @@ const REFUSALS = [400, 403, 405, 409, 501];
 
 /** Every method throws RemoteError. */
 export class VersionEraser {
-  /** The reason why the target's versions are unknown. */
-  readonly doubt: string | undefined;
+  /** The reason why some or all of the target's versions are unknown. */
+  doubt: string | undefined;
   readonly #view: RetainedVersions | undefined;
 
   static async open(root: RemoteBucket): Promise<VersionEraser> {
@@ -50,15 +50,26 @@ export class VersionEraser {
     }
   }
 
-  /** Yields the noncurrent versions of a record, except those that do not decrypt. */
+  /**
+   * Yields the noncurrent versions of a record, except those that do not decrypt. If the target of
+   * a plain copy refuses one, sets `doubt` and stops, so that all other content is still erased.
+   */
   async *readNoncurrent(remote: RemoteBucket, key: string): AsyncGenerator<Uint8Array> {
     const address = remote.locate(key);
     for (const { versionId, isMarker, isLatest } of await this.#view?.listAll(address.key) ?? []) {
       if (isMarker || isLatest) continue;
       const request = { method: "GET", ...address, query: { versionId } } as const;
       const reading = remote.client.read(request, ({ body }) => Array.fromAsync(body));
-      const chunks = await unlessDamaged(reading);
-      if (chunks !== undefined) yield Buffer.concat(chunks);
+      try {
+        const chunks = await unlessDamaged(reading);
+        if (chunks !== undefined) yield Buffer.concat(chunks);
+      } catch (error) {
+        // An encrypted copy's records are erased next, and their chunks could never be found again.
+        const isSealed = remote.client.dialect.seal !== undefined;
+        if (isSealed || !(error instanceof RemoteError) || error.status !== 403) throw error;
+        this.doubt ??= error.message;
+        return;
+      }
     }
   }
 

@@ -240,3 +240,29 @@ Deno.test("erase deletes the states that a plain copy has dropped and its target
   await assertErases(world);
   await world.verify();
 });
+
+for (const kind of ["plain", "encrypted"] as const) {
+  Deno.test(`erase without s3:GetObjectVersion fails, and can be repeated on the ${kind} copy`, async () => {
+    await using world = await openLineWorld(kind, true);
+    await world.add();
+    for (let edit = 0; edit < 3; edit++) {
+      await world.server.must("PUT", "/photos/video", patternBytes(MiB, edit));
+      await world.settle();
+    }
+    await world.server.must("DELETE", "/photos/video");
+    await world.settle();
+    world.provider.faults.add((request, next) =>
+      request.method === "GET" && request.query.versionId
+        ? errorReply(403, "AccessDenied")
+        : next(request)
+    );
+    const command = "replication erase photos/video --yes";
+    assertMatch(await world.zs3(command, 1), /needs s3:GetObjectVersion/);
+    // Only an encrypted copy needs the earlier records to erase anything.
+    const content = /<Size>\d{7}</;
+    assertEquals(await lists(world, "list-type=2", content), kind === "encrypted");
+    world.provider.faults.clear();
+    await world.zs3(command);
+    assert(!await lists(world, "versions", content));
+  });
+}
