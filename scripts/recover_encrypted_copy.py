@@ -78,13 +78,16 @@ def decode(document):
 def read_states():
     """Returns the intact states, newest first, back to one that has all earlier master keys."""
     is_right, skipped, states = False, [], []
-    for path in sorted((COPY / ".zs3/state").glob("*"), reverse=True):
+    paths = sorted((COPY / ".zs3/state").glob("*"))
+    for path in reversed(paths):
         try:
             envelope = decode(path.read_bytes())
             is_right = is_right or envelope.get("keyId") == derive(b"id").hex()
             record = base64.b64decode(envelope["data"])
             states.append(decode(open_record(record, f"name .zs3/state/{path.name}")))
-            saved = datetime.strptime(path.name[11:], "%Y%m%dT%H%M%S.%f%z")
+            # An earlier state has a later time if the clock was set back.
+            latest = max(it.name[11:] for it in paths if it <= path and it.match("[0-9]*Z"))
+            saved = datetime.strptime(latest, "%Y%m%dT%H%M%S.%f%z")
             states[-1]["savedMs"] = round(saved.timestamp() * 1000)
         except FAULTS:
             skipped += [] if states else [path.name]

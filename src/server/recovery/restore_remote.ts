@@ -94,7 +94,8 @@ export async function readRemote(
   await root.features();
   const retained = await readRetainedVersions(root, atMs);
   await refuseWrongKey(root);
-  const [oldest] = await listGenerations(root);
+  const generations = await listGenerations(root);
+  const [oldest] = generations;
   if (oldest === undefined && (await root.list("").next()).done) {
     throw new StartError("it is empty: check the bucket and the prefix, or use an earlier --at");
   }
@@ -108,12 +109,14 @@ export async function readRemote(
   for (const ms of new Set([Infinity, Math.max(atMs, oldest.savedMs + 1)])) {
     const { buckets, options, savedMs } = await findState(root, url, ms, secrets, quiet);
     const state = { buckets, savedMs, openBucket };
+    const named = buckets.find(({ info }) => info.name === name);
     // Plain files need no settings, so they can come from a bucket whose states are lost.
-    const isPlain = selection.isDownload && atMs === Infinity;
-    const unnamed = isPlain && (await listLaterBuckets(root, state, atMs, name)).at(-1);
-    const bucket = unnamed
-      ? { info: { ...newBucket(name), ...unnamed }, hasObjects: true }
-      : buckets.find(({ info }) => info.name === name);
+    const isPlain = selection.isDownload && (atMs === Infinity || named === undefined);
+    // After the clock was set back, a deleted bucket can seem later than the last state.
+    const wasSetBack = generations.find((it) => it.savedMs >= savedMs)?.savedMs !== savedMs;
+    const unnamed = isPlain && !wasSetBack &&
+      (await listLaterBuckets(root, state, atMs, name)).at(-1);
+    const bucket = unnamed ? { info: { ...newBucket(name), ...unnamed }, hasObjects: true } : named;
     if (bucket === undefined) continue;
     const copy = { root, remote, bucket, options, state };
     if (bucket.info.createdMs <= atMs) return await openServerCopy(copy, selection, retained);

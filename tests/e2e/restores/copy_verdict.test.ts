@@ -5,7 +5,12 @@ import { assert, assertEquals, assertMatch, assertNotMatch } from "@std/assert";
 import { LIMITS } from "../../../src/base/limits.ts";
 import { catalogPath } from "../../../src/base/disk/data_dir.ts";
 import { RemoteBucket } from "../../../src/jobs/remote/remote_bucket.ts";
-import { findGeneration } from "../../../src/jobs/replication/format/server_state.ts";
+import {
+  findGeneration,
+  listGenerations,
+  readState,
+  saveState,
+} from "../../../src/jobs/replication/format/server_state.ts";
 import {
   listLaterBuckets,
   listStateLosses,
@@ -57,7 +62,13 @@ async function openWorld(kind: "plain" | "encrypted", ...flags: string[]) {
   let runs = 0;
   return {
     ...{ path, url, source, provider, replication, list, remove, run },
-    openRoot: () => new RemoteBucket({ url, accessKeyId, secretKey: secretAccessKey }),
+    openRoot: () =>
+      new RemoteBucket({
+        url,
+        accessKeyId,
+        secretKey: secretAccessKey,
+        ...(isSealed && { recoveryKey: RECOVERY_KEY.replaceAll("-", "") }),
+      }),
     restoreAll: (...words: string[]) =>
       run(
         "restore",
@@ -220,6 +231,37 @@ Deno.test("a bucket whose state arrives during the restore is no loss", async ()
   const state = { savedMs, buckets: [], openBucket: () => root };
   assertEquals((await listLaterBuckets(root, state, Infinity)).at(-1).name, "later");
   assertEquals(await listStateLosses(root, state, Infinity), []);
+});
+
+Deno.test("a deleted bucket does not replace its successor after the clock was set back", async () => {
+  await using world = await openWorld("encrypted");
+  const { source } = world;
+  for (const key of ["/a", "/b", "/c", ""]) await source.must("DELETE", `/photos${key}`);
+  await world.create("photos", "d");
+  await source.close();
+  using root = world.openRoot();
+  await root.features();
+  // The state of an encrypted copy needs no administrator's key.
+  const state = await readState(root, (await listGenerations(root)).at(-1), undefined);
+  await saveState(root, state, undefined, Date.parse("2020-01-01"));
+  await world.expect(0, /: no problems/, "d");
+});
+
+Deno.test("the files of a bucket that only lost states name survive a take-over", async () => {
+  await using world = await openWorld("encrypted");
+  const { source, path, url, run } = world;
+  const earlier = await world.list(/state\//);
+  await world.create("later", "d");
+  await source.close();
+  await world.remove((await world.list(/state\//)).slice(earlier.length));
+  const at = `--at=${new Date().toISOString()}`;
+  await using next = await startSource({ dataDir: `${path}/next` });
+  const port = `--port=${new URL(next.url).port}`;
+  await run("replication", "add", "--all", "--take-over", "--yes", `--to=${url}`, port);
+  await next.settle();
+  const { code, output } = await run("restore", "later", at, `--from=${url}`, `--to=${path}/files`);
+  assertEquals(code, 0, output);
+  assertEquals(Deno.readTextFileSync(`${path}/files/d`), "d");
 });
 
 Deno.test("a mirror whose catalog lacks a later bucket fails the restore", async () => {
