@@ -16,11 +16,12 @@ export function configLines(loaded: Loaded): string[] {
   return alignColumns(SETTINGS.map((name) => rowOf(name, loaded)));
 }
 
-function rowOf(name: FlagName, { config, settings }: Loaded): string[] {
+function rowOf(name: FlagName, { config, settings, fromFiles }: Loaded): string[] {
   const given = settings.find(name);
   const text = given?.text ?? findDefault(name, config);
   const value = text === undefined ? UNSET : masked(name, text, settings);
-  return [name, value, given?.origin ?? "default"].map(oneLine);
+  const origin = given?.origin ?? "default";
+  return [name, value, fromFiles?.includes(origin) ? `${origin}_FILE` : origin].map(oneLine);
 }
 
 /** Returns the default value of a flag, which may depend on other settings. */

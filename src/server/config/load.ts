@@ -15,6 +15,8 @@ export interface Loaded {
   readonly config: Config;
   /** The raw value and the source of each setting. */
   readonly settings: Settings;
+  /** The names of the variables whose values come from their `_FILE` forms. */
+  readonly fromFiles?: readonly string[];
 }
 
 /**
@@ -29,7 +31,7 @@ export async function loadConfig(
   if (!readsSettings(command)) {
     return { config: parseConfig(words, {}), settings: new Settings(typed, {}) };
   }
-  const environment = readVariableFiles(variables);
+  const { environment, fromFiles } = readVariableFiles(variables);
   const { flags } = parseArguments(words, environment);
   const path = new Settings(flags, environment).value("config");
   // The JSONC parser is loaded only if a file is configured.
@@ -39,6 +41,7 @@ export async function loadConfig(
   return {
     config: parseConfig(words, environment, file),
     settings: new Settings(flags, environment, file),
+    fromFiles,
   };
 }
 

@@ -27,16 +27,26 @@ const ENV_FILE_VARIABLE = "MINIO_CONFIG_ENV_FILE";
 /** MinIO's image sets this name whether or not the file exists. */
 const OPTIONAL_FILE = "config.env";
 
+interface Variables {
+  readonly environment: Environment;
+  /** The names of the variables whose values come from their `_FILE` forms. */
+  readonly fromFiles: readonly string[];
+}
+
 /** Adds the variables that files supply. As in MinIO, its env file overrides the secret files. */
-export function readVariableFiles(variables: Environment): Environment {
+export function readVariableFiles(variables: Environment): Variables {
   const overrides = readEnvFile(variables);
   const merged = dropOpenIdName({ ...variables, ...overrides });
   const kept = Object.keys(overrides).map((name) => [name, merged[name]]);
-  return { ...readSecretFiles(merged), ...Object.fromEntries(kept) };
+  const secrets = readSecretFiles(merged);
+  return {
+    environment: { ...merged, ...secrets, ...Object.fromEntries(kept) },
+    fromFiles: Object.keys(secrets).filter((name) => !(name in overrides)),
+  };
 }
 
 /**
- * Returns the environment with the content of each file as its variable. Throws UsageError for an
+ * Returns the content of each file under the name of its variable. Throws UsageError for an
  * unreadable or empty file, so that the default credentials never take its place.
  */
 function readSecretFiles(environment: Environment): Environment {
@@ -52,7 +62,7 @@ function readSecretFiles(environment: Environment): Environment {
       throw error;
     }
   }
-  return { ...environment, ...secrets };
+  return secrets;
 }
 
 function readSecret(path: string): string {

@@ -1,4 +1,5 @@
 import { assertEquals, assertRejects } from "@std/assert";
+import { configLines } from "../../../src/cli/commands/config_command.ts";
 import { loadConfig } from "../../../src/server/config/load.ts";
 import { UsageError } from "../../../src/server/config/usage_error.ts";
 import { TempDir } from "../../support/temp_dir.ts";
@@ -38,4 +39,23 @@ Deno.test("a missing or empty secret file is an error instead of enabling the de
     (await loadConfig(["help"], { ZS3_SECRET_KEY_FILE: "none" })).config.command,
     "help",
   );
+});
+
+Deno.test("zs3 config names a _FILE variable only if its file supplied the value", async () => {
+  await using temp = await TempDir.make();
+  const [secret, env] = [`${temp.path}/secret`, `${temp.path}/env`];
+  await Deno.writeTextFile(secret, "from-secret-file\n");
+  await Deno.writeTextFile(env, "MINIO_ROOT_PASSWORD=from-env-file\n");
+  const credentials = { MINIO_ROOT_USER: "root", MINIO_ROOT_PASSWORD: "from-variable" };
+  const cases = [
+    [{ MINIO_ROOT_PASSWORD_FILE: secret }, "MINIO_ROOT_PASSWORD_FILE"],
+    // The image sets this name although the file may not exist.
+    [{ MINIO_ROOT_PASSWORD_FILE: "secret_key" }, "MINIO_ROOT_PASSWORD"],
+    [{ MINIO_ROOT_PASSWORD_FILE: secret, MINIO_CONFIG_ENV_FILE: env }, "MINIO_ROOT_PASSWORD"],
+  ] as const;
+  for (const [variables, origin] of cases) {
+    const lines = configLines(await loadConfig(["config"], { ...credentials, ...variables }));
+    const row = lines.find((line) => line.startsWith("secret-key "));
+    assertEquals(row?.split(/ +/), ["secret-key", "***", origin]);
+  }
 });
