@@ -162,11 +162,6 @@ export class FileIndex implements KeyIndex<FileBlob> {
       (journal.isFull ? journal.findOutage() : undefined);
   }
 
-  /** Describes a failing fsync, which is the only outage of buckets that `listProblems` omits. */
-  findSyncOutage(): string | undefined {
-    return this.#context.journal.findOutage();
-  }
-
   /**
    * Returns a problem for each condition that needs the operator's attention, with the names of
    * the affected buckets and files. `findOutage` omits names because health checks are anonymous.

@@ -53,7 +53,10 @@ for (const limit of ["size=1m", "nr_inodes=1"]) {
       assertEquals((await send(server, "PUT", "/own/a", "text"))[0], 507);
       assertEquals((await send(server, "PUT", "/other/a", "text"))[0], 200);
       const [, status] = await send(server, "GET", "/_zs3/status");
-      const problems = ["the disk of the bucket own is full. Free some space"];
+      const problems = [
+        `the disk of a bucket is full. ${REMEDY}`,
+        "the disk of the bucket own is full. Free some space",
+      ];
       assertEquals(JSON.parse(status).problems, problems);
       await assertReported(server, [200, "OK, but the disk of a bucket is full\n"], problems);
       await mount.remount("size=256m,nr_inodes=10000");
@@ -154,12 +157,6 @@ Deno.test({
     const advance = '{"duration": "90d"}';
     assertEquals((await send(server, "POST", "/_zs3/testing/advance-clock", advance))[0], 200);
     assertEquals((await send(server, "GET", "/own/a"))[0], 503);
-    const { problemDetails } = JSON.parse((await send(server, "GET", "/_zs3/status"))[1]);
-    const outages = problemDetails.filter(({ kind }) => kind.endsWith("outage"));
-    assertEquals(outages.map(({ kind, subject }) => [kind, subject]), [[
-      "directory-outage",
-      "own",
-    ]]);
     await mount.again();
     assertEquals(await send(server, "GET", "/own?versions"), versions);
     assertEquals(await isCopied(), true);

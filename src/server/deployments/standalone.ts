@@ -131,14 +131,12 @@ async function readStatus(
   const survey = await index.survey();
   const outages = new Map<string, Problem>();
   for (const subject of ["reads", "writes", "buckets"] as const) {
-    const message = subject === "buckets"
-      ? index.findSyncOutage()
-      : await store.findOutage(subject);
+    const message = await store.findOutage(subject);
     if (message !== undefined) outages.set(message, outageProblem(subject, message));
   }
   const [space, mounts] = [findSpace(dataDir), await measureDisks(store, dataDir)];
   const named = await index.listProblems(isRoutine);
-  // A failing fsync would only repeat that problem, without the name of the disk.
+  // The outage of the buckets would only repeat that problem, without the name of the disk.
   const isHanging = named.some(({ kind }) => kind === "disk-hanging");
   const problems = [
     ...outages.values().filter(({ subject }) => !isHanging || subject !== "buckets"),
