@@ -142,7 +142,7 @@ async function readStatus(
     ...outages.values().filter(({ subject }) => !isHanging || subject !== "buckets"),
     ...named,
     // The data directory may be unreadable during an outage.
-    ...outages.has("reads") ? [] : listIncompleteProblems(dataDir),
+    ...await store.findOutage("reads") ? [] : listIncompleteProblems(dataDir),
     findSpaceProblem("the disk", space, diskAlertPercent),
     ...[...mounts].map(([name, own]) =>
       findSpaceProblem(describeMount(name), own, diskAlertPercent)
