@@ -122,6 +122,12 @@ Deno.test("a move that is a copy and a deletion takes the past along", async (t)
     }
   });
 
+  await t.step("a later file does not displace the record of a move", async () => {
+    await ann.must("PUT", "/plain/trip/unseen", "another file");
+    await settleCopies(server);
+    assertEquals(await view(bob, "plain/trip/e"), [[], [404, 404]]);
+  });
+
   await t.step("a client's own copy and deletion withhold nothing", async () => {
     for (const bucket of ["plain", "versioned"]) {
       await ann.must("PUT", `/${bucket}/own/d`, "", { "x-amz-copy-source": `${bucket}/trip/d` });

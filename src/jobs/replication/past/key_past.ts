@@ -132,6 +132,8 @@ export const PASTS = "past/";
 /** The bytes of a key in its document's name, which must fit into a file name. */
 const NAMED_BYTES_MAX = 100;
 const LAST_STATES_KEPT = 3;
+/** Limits the record of a key from which a program moves files all day. */
+const LAST_MOVES_KEPT = 16;
 
 /** Returns the start that the names of all keys with this prefix share. */
 export function pastPrefixOf(prefix: string): string {
@@ -269,12 +271,15 @@ export function isReadable({ id, saved }: KeyState, current: CurrentCopy | undef
 
 /**
  * Returns the states that are due to be kept. Until they expire, the last three replaced objects
- * always are, and so is the absence that follows kept content, because it takes no space.
+ * always are, and so is an absence that follows kept content or records one of the last moves.
  */
 export function retain(states: readonly KeyState[], horizon: Horizon): KeyState[] {
   const objects = states.filter(({ id }) => id !== undefined);
   const last = objects.filter(({ untilMs }) => untilMs !== undefined).slice(0, LAST_STATES_KEPT);
-  const groups = [objects, ...last.map((it) => [it]), states.filter(({ id }) => id === undefined)];
+  const absences = states.filter(({ id }) => id === undefined);
+  // An absence can be the only record of a move, which the file's earlier names must follow.
+  const moves = absences.filter(({ move }) => move !== undefined).slice(0, LAST_MOVES_KEPT);
+  const groups = [objects, absences, ...[...last, ...moves].map((it) => [it])];
   const kept = new Set(groups.flatMap((group) => thinTo(group, horizon)));
   const followsContent = ({ id }: KeyState, earlier: KeyState | undefined): boolean =>
     id === undefined && earlier?.id !== undefined && kept.has(earlier);
