@@ -108,15 +108,17 @@ async function awaitLaterState(
   }
 }
 
-/** Counts a key that cannot be read as an object. */
+/** Counts a key or record that cannot be read as an object. */
 async function hasObjects(
   root: RemoteBucket,
   remote: RemoteBucket,
   bucket: BucketId,
 ): Promise<boolean> {
-  for await (const key of (await openRemotePast(root, remote, bucket)).listKeys("", () => {})) {
+  const reader = await openRemotePast(root, remote, bucket);
+  let hasDamage = false;
+  for await (const key of reader.listKeys("", () => hasDamage = true)) {
     const found = await key.listVersions(Infinity).catch(() => undefined);
     if (!found || found.problem || found.versions.length > 0) return true;
   }
-  return false;
+  return hasDamage;
 }
