@@ -46,6 +46,7 @@ import {
   sealedNameOf,
 } from "./sealed_history.ts";
 import type { PartialUploads } from "../../remote/partial_uploads.ts";
+import { Semaphore } from "../../../base/async/semaphore.ts";
 import { ARCHIVED, isArchivedError, isOffline } from "../../remote/archived.ts";
 import { overlapped, streamUnitsOf } from "../../remote/overlapped.ts";
 import { Unsupported } from "../../import/import_contract.ts";
@@ -73,6 +74,8 @@ const LOOKUPS_BEFORE_LISTING = 16;
 const DELETE_CONCURRENCY = 16;
 /** The chunks of one version in flight. They keep the line busy while one is being written. */
 const CHUNK_READS_MAX = 5;
+/** The chunks of all large versions in flight. Each stays in memory until it is verified. */
+const LARGE_READS_MAX = 8;
 
 /** Every method throws RemoteError. */
 export class HistoryFolder {
@@ -91,7 +94,8 @@ export class HistoryFolder {
   #lookups = 0;
   #names: Promise<ReadonlySet<string> | undefined> | undefined;
 
-  /** `root` is the server-wide target. */
+  /** `root` is the server-wide target. */ readonly #largeReads = new Semaphore(LARGE_READS_MAX);
+
   constructor(root: RemoteBucket, bucket: string, origin: string) {
     this.#root = root;
     this.#bucket = bucket;
@@ -258,6 +262,9 @@ export class HistoryFolder {
     const { chunkDigests } = version;
     const { streams, signal, client: { throttle } } = this.#root;
     const read = async ([index, key]: [number, string]): Promise<Uint8Array> => {
+      using _read = version.info.size > SMALL_BYTES_MAX
+        ? await this.#largeReads.acquire(1, signal)
+        : undefined;
       const bytes = carried ?? await findBytes(this.#root, key).catch((error) => {
         throw isArchivedError(error) ? new Unsupported(ARCHIVED) : error;
       });
