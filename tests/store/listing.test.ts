@@ -64,7 +64,8 @@ Deno.test("a page starts after any position, even one that no longer exists", ()
         assertEquals(page.next, undefined);
       },
     ),
-    RUNS,
+    // Few random positions lie inside a common prefix that has further keys.
+    { ...RUNS, examples: [[["a/a", "a/b"], "", "/", "a/a", true]] },
   );
 });
 

@@ -39,7 +39,7 @@ const NEXT: Migrations = [...MIGRATIONS, [
   "CREATE INDEX objects_by_size ON objects(bucket, size)",
   "CREATE TABLE laters(id int PRIMARY KEY)",
 ]];
-const AFTER_NEXT: Migrations = [...NEXT, ["ALTER TABLE objects DROP COLUMN etag"]];
+const AFTER_NEXT: Migrations = [...NEXT, ["DROP TABLE laters"]];
 
 const url = await openTestDatabase();
 
