@@ -26,21 +26,32 @@ export interface Remark {
   readonly absentIn?: readonly string[];
 }
 
+const FILLS_SERVER = { "0.9.0": /^the server refused \w+: StorageFull/ };
+
 // exFAT has no hard links, so no release can repeat a backup that takes over half of it.
 export const INSTALLATIONS: readonly Installation[] = [
   {
     ...{ disk: "the server's disk", percent: 40, data: "rotating 1 of 4", isRoot: true },
     nightsInCi: 7,
-    failures: { "0.9.0": /^the server refused dump\d: .*Storage/ },
+    failures: FILLS_SERVER,
   },
   {
     ...{ disk: "exFAT", percent: 40, data: "replaced", isRoot: false },
     nightsInCi: 3,
     failures: { "0.9.0": /^backup failed: .*is full/s },
   },
-  { disk: "the server's disk", percent: 40, data: "replaced", isRoot: true },
-  { disk: "the server's disk", percent: 80, data: "rotating 1 of 16", isRoot: false },
-  { disk: "the server's disk", percent: 80, data: "cleaned up", isRoot: true },
+  {
+    ...{ disk: "the server's disk", percent: 40, data: "replaced", isRoot: true },
+    failures: FILLS_SERVER,
+  },
+  {
+    ...{ disk: "the server's disk", percent: 80, data: "rotating 1 of 16", isRoot: false },
+    failures: FILLS_SERVER,
+  },
+  {
+    ...{ disk: "the server's disk", percent: 80, data: "cleaned up", isRoot: true },
+    failures: FILLS_SERVER,
+  },
   { disk: "a second disk", percent: 40, data: "replaced in many files", isRoot: true },
   { disk: "a second disk", percent: 80, data: "growing", isRoot: false },
   { disk: "a second disk", percent: 80, data: "rotating 1 of 16", isRoot: true },
