@@ -218,7 +218,8 @@ async function followSheet(world: World, sheet: string): Promise<string> {
     assertEquals(await world.shell("ls -A /srv"), "");
   }
   const output = await world.type(by, restore);
-  const last = output.split("\n").at(-1);
+  // A terminal shows only what follows the erased progress bar.
+  const last = output.split("\n").at(-1).split("\x1b[K").at(-1);
   if (last === "the running nodes now serve the restored data") return output;
   if (kind === "postgres") await world.stop();
   await world.start(by, exporting(NEW_ADMIN) + setUp + last);
