@@ -42,6 +42,13 @@ export const GROUPS: Readonly<Record<string, readonly string[]>> = {
     "replication_upgrade",
     "stopped_upgrade",
   ),
+  // No break depends on these long files.
+  simulations: [
+    "faults/replication_year",
+    "e2e/replication/replication_cost",
+    "sim/mutations",
+    "sim/version_races",
+  ],
   // This group also runs the tier `node`, ARM and Wine.
   systems: ["e2e/http/", "e2e/threads/"],
 };
