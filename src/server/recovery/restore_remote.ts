@@ -118,8 +118,7 @@ export async function readRemote(
       (await listLaterBuckets(root, state, atMs, name)).at(-1);
     const bucket = unnamed ? { info: { ...newBucket(name), ...unnamed }, hasObjects: true } : named;
     if (bucket === undefined) continue;
-    // The bucket's own manifest proves its files, which are all that this restore returns.
-    const copy = { root, remote, bucket, options, ...(!unnamed && { state }) };
+    const copy = { root, remote, bucket, options, state };
     if (bucket.info.createdMs <= atMs) return await openServerCopy(copy, selection, retained);
     later ??= copy;
   }

@@ -205,7 +205,7 @@ for (const [kind, ...flags] of IS_EXHAUSTIVE ? COPIES : COPIES.slice(0, 1)) {
     assertMatch(output, /1 not verified, 0 left out, 1 failed/);
     assertNotMatch((await world.restoreAll(`--at=${before}`, "--dry-run")).output, /last state/);
     const files = await world.run("restore", "later", `--from=${world.url}`, `--to=${path}/files`);
-    assertEquals([files.code, Deno.readTextFileSync(`${path}/files/d`)], [0, "d"], files.output);
+    assertEquals([files.code, Deno.readTextFileSync(`${path}/files/d`)], [1, "d"], files.output);
     const script = await world.runScript(path);
     if (script) {
       assertEquals([script.code, Deno.readTextFileSync(`${path}/script/later/d`)], [1, "d"]);
