@@ -93,9 +93,9 @@ export class HistoryFolder {
   #separatedId: string | undefined;
   #lookups = 0;
   #names: Promise<ReadonlySet<string> | undefined> | undefined;
+  readonly #largeReads = new Semaphore(LARGE_READS_MAX);
 
-  /** `root` is the server-wide target. */ readonly #largeReads = new Semaphore(LARGE_READS_MAX);
-
+  /** `root` is the server-wide target. */
   constructor(root: RemoteBucket, bucket: string, origin: string) {
     this.#root = root;
     this.#bucket = bucket;
