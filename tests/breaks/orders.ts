@@ -600,4 +600,10 @@ export const ORDERS: readonly Break[] = [
     change: ["[target, COUNTED_QUEUE]", "[target]"],
     caughtBy: ["jobs/replication/expiry_order.test.ts", "an expiry first stores its horizon"],
   },
+  {
+    name: "a writable mirror drops expired content before it has the horizon",
+    file: "jobs/replication/sync/past_upkeep.ts",
+    change: ["await expire(expiry)?.catch", "await Promise.reject(new Error()).catch"],
+    caughtBy: ["jobs/replication/expiry_order.test.ts", "leaves the mirror writable"],
+  },
 ];

@@ -51,12 +51,12 @@ Deno.test("a deleted bucket's horizon and manifest change before its records do"
 });
 
 /** Returns the horizon that the copy has when an expiry up to 50 ms begins to list its keys. */
-async function findHorizonMs(uncounted: { text: string }[]): Promise<number> {
+async function findHorizonMs(uncounted: { text: string }[], outage?: string): Promise<number> {
   let [record, horizonMs] = [encodeDocument({ sinceMs: 1, keepMs: 50, horizonMs: 1 }), undefined];
   const storage = {
     read: () => record,
     write: (_name, bytes) => record = bytes,
-    listNames: () => (horizonMs = decodeDocument(record).horizonMs, []),
+    listNames: () => (horizonMs ??= decodeDocument(record).horizonMs, []),
     measure: () => 0,
   };
   const past = { keepMs: 50, sinceMs: 1, manifest: "current" };
@@ -65,9 +65,9 @@ async function findHorizonMs(uncounted: { text: string }[]): Promise<number> {
     past,
     bucket: "photos",
     target: { id: "id" },
-    progress: { past, isBehind: true },
+    progress: { past, isBehind: true, outage },
     store: { findBucket() {}, index: { listEvents } },
-    destination: { usePast: (use) => use(storage) },
+    destination: { usePast: (use) => use(storage), makeRoom: storage.listNames },
     holds: { clock: { nowMs: 100 }, horizonOf: () => ({ expiredMs: 50 }) },
     counter: { settle() {} },
     copier: { keepingOf() {}, loadCoverage() {}, pauseIfDown() {}, manifest: { save() {} } },
@@ -81,4 +81,8 @@ async function findHorizonMs(uncounted: { text: string }[]): Promise<number> {
 Deno.test("an expiry first stores its horizon, which precedes every uncounted change", async () => {
   assertEquals(await findHorizonMs([]), 50);
   assertEquals(await findHorizonMs([{ text: "delete 20 0 1" }]), 19);
+});
+
+Deno.test("an outage that leaves the mirror writable does not change that order", async () => {
+  assertEquals(await findHorizonMs([], "the source's disk was missing"), 50);
 });

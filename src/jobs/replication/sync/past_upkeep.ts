@@ -120,8 +120,11 @@ export class PastUpkeep {
       if (isExpiryDue(progress, window, holds)) {
         const { revision } = holds;
         const expiry = await this.#planExpiry();
-        if (progress.outage !== undefined) await this.#makeRoom(expiry);
-        await destination.usePast?.((storage) => this.#expire(storage, expiry));
+        const expire = (plan: Expiry) => destination.usePast?.((it) => this.#expire(it, plan));
+        await expire(expiry)?.catch(async (error) => {
+          if (progress.outage === undefined || !await this.#makeRoom(expiry)) throw error;
+          await expire(await this.#planExpiry());
+        });
         Object.assign(past, { expiredMs: expiry.nowMs, revision });
       }
       if (hasNewRecord(past) && progress.outage === undefined) {
@@ -248,11 +251,16 @@ export class PastUpkeep {
     Object.assign(past, { storedBytes: await storage.measure(true), countedBytes });
   }
 
-  /** Reads all records, so it is not repeated with each retry. */
-  async #makeRoom({ horizon }: Expiry): Promise<void> {
-    if (horizon().expiredMs <= this.#roomMs + HOUR_MS) return;
-    await this.#options.destination.makeRoom?.(horizon());
+  /**
+   * This is the last resort, because readers take the deleted content for a loss until the record
+   * has the new horizon. It reads all records, so it returns false instead of repeating itself.
+   */
+  async #makeRoom({ horizon }: Expiry): Promise<boolean> {
+    const { destination } = this.#options;
+    if (!destination.makeRoom || horizon().expiredMs <= this.#roomMs + HOUR_MS) return false;
+    await destination.makeRoom(horizon());
     this.#roomMs = horizon().expiredMs;
+    return true;
   }
 
   async #planExpiry(): Promise<Expiry> {
