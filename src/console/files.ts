@@ -8,6 +8,8 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const APP = fileURLToPath(new URL("app/", import.meta.url));
+/** Matches the indentation of a line, and a comment that follows it. */
+const CSS_LAYOUT = /^ *(?:\/\*.*?\*\/)?/gms;
 
 /** Returns the contents of the files by name. Throws if bundling fails. */
 export async function consoleFiles(): Promise<Readonly<Record<string, string>>> {
@@ -16,7 +18,8 @@ export async function consoleFiles(): Promise<Readonly<Record<string, string>>> 
     await bundle(dir);
     return {
       ...Object.fromEntries(await readAll(dir)),
-      "style.css": (await readAll(join(APP, "style"))).map(([, text]) => text).join(""),
+      "style.css": (await readAll(join(APP, "style"))).map(([, text]) => text).join("")
+        .replace(CSS_LAYOUT, ""),
       "icon.svg": await Deno.readTextFile(join(APP, "icon.svg")),
     };
   } finally {
