@@ -15,7 +15,7 @@ const READY = /^zs3 ready /m;
 
 /** The parts of an output that differ between runs. An MD5 is not among them. */
 const VARYING = [
-  /\d{4}-\d\d-\d\d[T ][\d:.]+(?:Z|\+00:00)?|\b20\d{6}(?:T\d{6}Z)?|\d{4}-\d\d-\d\d/,
+  /\d{4}-\d\d-\d\d[T ][\d:.]+(?:Z|\+00:00)?|(?:\b|(?<=%2F))20\d{6}(?:T\d{6}Z)?|\d{4}-\d\d-\d\d/,
   /\w{3}, \d\d \w{3} \d{4} [\d:]+ GMT/,
   /10\.0\.0\.\d:9000 +[\da-f]{8}\b/,
   /(?<=zs3 )\d+\.\d+\.\d+\S*/,
