@@ -122,6 +122,7 @@ export class PastUpkeep {
         const expiry = await this.#planExpiry();
         const expire = (plan: Expiry) => destination.usePast?.((it) => this.#expire(it, plan));
         await expire(expiry)?.catch(async (error) => {
+          signal.throwIfAborted();
           if (progress.outage === undefined || !await this.#makeRoom(expiry)) throw error;
           await expire(await this.#planExpiry());
         });
