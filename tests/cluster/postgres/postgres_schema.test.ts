@@ -39,7 +39,7 @@ const NEXT: Migrations = [...MIGRATIONS, [
   "CREATE INDEX objects_by_size ON objects(bucket, size)",
   "CREATE TABLE laters(id int PRIMARY KEY)",
 ]];
-const AFTER_NEXT: Migrations = [...NEXT, ["DROP TABLE laters"]];
+const AFTER_NEXT: Migrations = [...NEXT, ["ALTER TABLE objects DROP COLUMN etag"]];
 
 const url = await openTestDatabase();
 
@@ -79,8 +79,9 @@ if (url !== undefined) {
     await emptyServer(database);
     {
       await using _running = await openPostgresStores(url, 1);
+      // If this migration were accepted, no background job would fail before the assertion.
       await assertRejects(
-        () => prepareSchema(database, AFTER_NEXT),
+        () => prepareSchema(database, [...NEXT, ["DROP TABLE laters"]]),
         Error,
         "a running cluster mixes only with the previous release",
       );
