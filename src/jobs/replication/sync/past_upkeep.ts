@@ -253,8 +253,8 @@ export class PastUpkeep {
   }
 
   /**
-   * This is the last resort, because readers take the deleted content for a loss until the record
-   * has the new horizon. It reads all records, so it returns false instead of repeating itself.
+   * Deletes expired content before the new horizon is stored, so a reader may report it as lost.
+   * Returns whether it ran. It reads all records, so it runs at most once per hour of the horizon.
    */
   async #makeRoom({ horizon }: Expiry): Promise<boolean> {
     const { destination } = this.#options;

@@ -108,7 +108,7 @@ async function awaitLaterState(
   }
 }
 
-/** Counts a key or record that cannot be read as an object. */
+/** Also returns true if a key or a record is unreadable. */
 async function hasObjects(
   root: RemoteBucket,
   remote: RemoteBucket,
