@@ -23,6 +23,15 @@ import { until, untilFinished } from "../support/until.ts";
 
 const FILES = IS_EXHAUSTIVE ? 20_000 : 200;
 const PEER = ["--distributed", "--discovery=off"];
+/** More requests than an idle copy sends within the timeout. */
+const REQUESTS_PER_STEP = 200;
+
+async function countRequests({ url, accessKey, secretKey }): Promise<number> {
+  const { must } = clientOf(url, { accessKeyId: accessKey, secretAccessKey: secretKey });
+  const { text } = await must("GET", "/_zs3/metrics");
+  return text.matchAll(/^zs3_requests_total\{operation="\w+Object".* (\d+)$/gm)
+    .reduce((sum, [, count]) => sum + Number(count), 0);
+}
 
 Deno.test(`a server with ${FILES} files grows to five nodes under writes`, async () => {
   await using site = await openSite();
@@ -39,16 +48,19 @@ Deno.test(`a server with ${FILES} files grows to five nodes under writes`, async
     const isDelivered = () => sent.every((key) => webhook.keys.has(key));
     await untilFinished(isDelivered, () => webhook.keys.size, "the events");
     // The import has queued every key again, and a busy cluster needs minutes to process them.
-    let [last, changes] = [undefined, 0];
+    let [last, changes, requests] = [undefined, 0, 0];
     const isCopied = async () => {
       const [before, [report]] = [last, (await clientOf(node.url).status()).replication];
       last = report;
       if (report.backlog !== before?.backlog || report.failedObjects < before.failedObjects) {
         changes++;
       }
+      requests = await countRequests(target);
       return report.state === "current" && report.problems.length === 0;
     };
-    await untilFinished(isCopied, () => changes, () => `the copy: ${JSON.stringify(last)}`);
+    // A comparison that retries failures changes the report only at its end.
+    const progress = () => changes + Math.floor(requests / REQUESTS_PER_STEP);
+    await untilFinished(isCopied, progress, () => `the copy: ${JSON.stringify(last)}`);
     await clientOf(node.url).settle();
   };
 
