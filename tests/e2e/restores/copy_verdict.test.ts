@@ -218,6 +218,17 @@ for (const [kind, ...flags] of IS_EXHAUSTIVE ? COPIES : COPIES.slice(0, 1)) {
   });
 }
 
+Deno.test("an unnamed bucket whose only record is damaged does not count as empty", async () => {
+  await using world = await openWorld("encrypted");
+  // The record's name would reveal a short key.
+  await world.remove(await world.create("later", `${"d".repeat(200)}/`.repeat(3) + "d"));
+  const [history] = await world.list(/\/later\/.*\/keys\//);
+  await world.provider.must("PUT", `/copy/${history}`, "damaged");
+  const { code, output } = await world.restoreAll();
+  assertEquals(code, 1, output);
+  assertMatch(output, /^later: the copy's last state is older/m);
+});
+
 Deno.test("a bucket whose state arrives during the restore is no loss", async () => {
   await using world = await openWorld("plain");
   const { savedMs } = findGeneration((await world.list(/state\//)).at(-1));
