@@ -120,6 +120,7 @@ Deno.test("the log gives the reason for a rejection and omits the signature", as
   for (const method of ["GET", "PUT"]) {
     assertMatch((await server.as("bob")(method, "/bkt/key")).text, /<Message>Access Denied\.?</);
   }
+  await server.as("reader")("PUT", "/bkt");
   const told = server.records.slice(1).map(({ clientAddress, errorCode, reason }) => {
     assertEquals(clientAddress, "10.0.0.5");
     return [errorCode, reason];
@@ -136,6 +137,7 @@ Deno.test("the log gives the reason for a rejection and omits the signature", as
     [undefined, undefined],
     ["AccessDenied", "s3:GetObject: the key is missing, and the caller lacks s3:ListBucket"],
     ["AccessDenied", "s3:PutObject: the bucket policy denies it"],
+    ["AccessDenied", "s3:CreateBucket: not granted"],
   ]);
   assertEquals(JSON.stringify(server.records).includes("hush"), false);
 });

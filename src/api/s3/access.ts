@@ -80,6 +80,7 @@ export interface Access {
 /** Whether an access is allowed. A string is a refusal with a specific reason for the log. */
 type Decision = boolean | string;
 
+export const DENIED_BY_IDENTITY = "an identity policy, session policy or boundary denies it";
 const DENIED_BY_BUCKET = "the bucket policy denies it";
 const LOST = "the bucket's policy was lost with the catalog: see zs3 status";
 
@@ -101,7 +102,7 @@ export async function decideAccess(
   if (access.bucket === SYSTEM_BUCKET) return false; // Applies to every way of naming it.
   if (asking.services.keyring.forAllRequests) return true;
   const own = hasPolicies(caller) ? await evaluateIdentityPolicies(asking, access) : "silent";
-  if (own === "deny") return "an identity policy, session policy or boundary denies it";
+  if (own === "deny") return DENIED_BY_IDENTITY;
   if (!isAdmin(caller) && isRebuilt({ settings: store.knownSettings(access.bucket) })) return LOST;
   if (grantsByRole(caller, access.need)) {
     const policy = store.knownPolicy(access.bucket);

@@ -4,6 +4,7 @@ import {
   type Access,
   type AuthorizationContext,
   decideAccess,
+  DENIED_BY_IDENTITY,
   evaluateIdentityPolicies,
   grantsByRole,
   hasPolicies,
@@ -116,10 +117,8 @@ async function authorizeCaller(
   const { caller, request } = asking;
   if (need === "open") return;
   if (need === "signed" || need === "create") {
-    const isGranted = need === "signed"
-      ? caller.kind === "signed"
-      : await mayCreate(asking, operation, written);
-    if (!isGranted) throw caller.kind === "anonymous" ? notSigned() : new S3Error("AccessDenied");
+    if (caller.kind === "anonymous") throw notSigned();
+    if (need === "create") await requireCreation(asking, operation, written);
     return;
   }
   if (operation.kind === "service") throw new S3Error("AccessDenied"); // Service operations never need this.
@@ -299,12 +298,12 @@ export async function filterVisibleBuckets(
   return listed;
 }
 
-async function mayCreate(
+async function requireCreation(
   asking: AuthorizationContext,
   operation: Operation,
   written: Access["written"],
-): Promise<boolean> {
-  if (operation.kind === "service") return false; // Service operations never need this.
+): Promise<void> {
+  if (operation.kind === "service") throw new S3Error("AccessDenied"); // Service operations never need this.
   const { name, bucket } = operation;
   const hasTags = written !== UNKNOWN && Object.keys(written?.requestTags ?? {}).length > 0;
   const actions = [
@@ -319,7 +318,8 @@ async function mayCreate(
     written,
     taggingAlias,
   });
-  return own === "allow" || (own === "silent" && grantsByRole(asking.caller, "create"));
+  if (own === "allow" || (own === "silent" && grantsByRole(asking.caller, "create"))) return;
+  throw refusal(actions, own === "deny" && DENIED_BY_IDENTITY);
 }
 
 async function require(asking: AuthorizationContext, access: Access): Promise<void> {
@@ -330,9 +330,13 @@ async function require(asking: AuthorizationContext, access: Access): Promise<vo
   }
   if (decision === true) return;
   if (decision === false && asking.caller.kind === "anonymous") throw new S3Error("AccessDenied");
-  const actions = access.actions.map((name) => `s3:${name}`).join(", ");
-  // Only the log shows the cause, because it describes the policies.
-  throw new S3Error("AccessDenied", { cause: `${actions}: ${decision || "not granted"}` });
+  throw refusal(access.actions, decision);
+}
+
+/** Returns AccessDenied with a cause that only the log shows, because it describes the policies. */
+function refusal(actions: readonly string[], reason: string | false): S3Error {
+  const names = actions.map((name) => `s3:${name}`).join(", ");
+  return new S3Error("AccessDenied", { cause: `${names}: ${reason || "not granted"}` });
 }
 
 /**
