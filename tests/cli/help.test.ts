@@ -72,6 +72,7 @@ Deno.test("zs3 help finds the pages that mention a word", async () => {
   assertStringIncludes(await help("help", "docker"), "Docker");
   assertStringIncludes(await help("help", "https"), "## TLS");
   assert(/^ {2}access +Passwords/.test((await help("help", "password")).split("\n")[1]));
+  assert(/^ {2}troubleshooting +The disk is full$/m.test(await help("help", "disk", "full")));
 });
 
 Deno.test("a table that is wider than the terminal becomes a list", () => {

@@ -32,7 +32,7 @@ export async function renderHelp(request: HelpRequest | undefined): Promise<stri
   }
 
   // Links between pages name the file, so `s3_operations.md` must work as well as `s3-operations`.
-  const topic = request.topic.toLowerCase().replace(/\.md$/, "").replaceAll("-", "_");
+  const topic = request.topic.toLowerCase().replace(/\.md$/, "").replace(/[- ]/g, "_");
   const found = (ALIASES.get(topic) ?? [topic]).flatMap((name) => pages.get(name) ?? []);
   if (found.length > 0) return fitPage(found.join("\n"), terminalColumns());
   const command = COMMANDS.find((name) => name.replaceAll("-", "_") === topic);
@@ -55,13 +55,11 @@ function terminalColumns(): number {
   return Deno.stdout.isTerminal() && Deno.consoleSize().columns || PAGE_COLUMNS;
 }
 
-/** Returns the topic and best heading of the pages that have the word, the most relevant first. */
-function searchPages(pages: ReadonlyMap<string, string>, word: string): string[][] {
-  // The scheme of a URL is not a mention of its protocol.
-  const pattern = new RegExp(
-    `\\b${word.split("_").filter(Boolean).map(RegExp.escape).join("[-_ ]")}(?!s?://)`,
-    "gi",
-  );
+/** Returns the topic and best heading of the pages that have the phrase, the most relevant first. */
+function searchPages(pages: ReadonlyMap<string, string>, phrase: string): string[][] {
+  const words = phrase.split("_").filter(Boolean).map(RegExp.escape);
+  // Another word may separate two of them. The scheme of a URL is not a mention of its protocol.
+  const pattern = new RegExp(`\\b${words.join("(?: \\w+)?[-_ ]")}(?!s?://)`, "gi");
   return [...pages].flatMap(([topic, page]) => {
     const mentions = page.match(pattern)?.length ?? 0;
     if (mentions === 0 || topic === "index") return [];

@@ -62,8 +62,8 @@ export function parseArguments(given: readonly string[], environment: Environmen
     if (word === "localstack") return askForHelp({ kind: "manual", topic: word });
     return askForHelp({ kind: "flags", command: word ? parseCommand(word) : undefined });
   }
-  if (word === "help" && operands.length <= 1) {
-    return askForHelp({ kind: "manual", topic: operands[0] });
+  if (word === "help") {
+    return askForHelp({ kind: "manual", topic: operands.join(" ") || undefined });
   }
   if (switches.value("version")) return selectAction("version", [], new Map());
   if (switches.value("all") === false) flags.delete("all");
