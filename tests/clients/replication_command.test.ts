@@ -284,6 +284,7 @@ Deno.test("wrong usage is refused without quoting a secret", () => {
   const credentials = { ZS3_REMOTE_ACCESS_KEY: "access", ZS3_REMOTE_SECRET_KEY: "hunter22" };
   const cases: [string, string, Record<string, string>?][] = [
     ["replication add photos", "needs --to=https://"],
+    ["replication add --all --to=mirror", "a directory that starts with / or ./"],
     ["replication add photos --to=https://key:hunter22@backup.test/b", "without credentials"],
     ["replication add photos --to=https://backup.test/b", "ZS3_REMOTE_ACCESS_KEY", {}],
     ["replication restore photos --from=backup.test/b", "needs --from=https://"],

@@ -31,6 +31,9 @@ export function openMirrorRequest(path: string): Disposable {
     return undo;
   } catch (cause) {
     undo.dispose();
-    throw new StartError(`${path} cannot hold a mirror: ${systemReason(cause)}`, { cause });
+    const reason = cause instanceof Deno.errors.NotFound && !existsSync(dirname(path))
+      ? `${dirname(path)} does not exist. Mount its disk, or create it`
+      : systemReason(cause);
+    throw new StartError(`${path} cannot hold a mirror: ${reason}`, { cause });
   }
 }

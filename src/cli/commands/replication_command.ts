@@ -259,7 +259,7 @@ function mirrorLines(added: AddedTarget, url: string, config: Config): (string |
       (diskFiles.stat(url)?.dev === diskFiles.stat(`${dataDir}/.index`)?.dev &&
         `${url} is on the same file system as ${dataDir}: check that its disk is mounted`),
     `if the data directory is lost, run zs3 restore --all --from=${url} with the same ` +
-    "credentials and ZS3_ENCRYPTION_KEYS",
+    "credentials, and with ZS3_ENCRYPTION_KEYS if you have set it",
   ];
 }
 
@@ -329,7 +329,9 @@ async function listVerified(config: Config): Promise<VerifiedPlace[]> {
     return targets.length === 0 ? [{ bucket, url: undefined }] : [...targets];
   }
   const ids = serverTargets.map(({ id }) => id).filter((id) => id === idOfName(named ?? id));
-  if (ids.length === 0) throw new StartError("the server has no such target for --all");
+  if (ids.length === 0) {
+    throw new StartError("the server has no such target for --all: see zs3 replication status");
+  }
   return targets.filter(({ serverTargetId = "" }) => ids.includes(serverTargetId));
 }
 

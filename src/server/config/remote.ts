@@ -127,7 +127,7 @@ export function parseRemote(
     URL.canParse(url ?? "");
   if (url === undefined || !(isServer || findTargetParts(url) !== undefined)) {
     const form = isRemoteImport ? "https://HOST[/BUCKET[/PREFIX]]" : "https://HOST/BUCKET[/PREFIX]";
-    const other = namesCopy ? ", or the path of a directory" : "";
+    const other = namesCopy ? ", or a directory that starts with / or ./" : "";
     throw new UsageError(`${use} needs --${flag}=${form}, without credentials in the URL${other}`);
   }
   const accessKeyId = settings.value("remote-access-key");

@@ -317,6 +317,7 @@ Deno.test("a mirror needs an empty directory that no bucket can reach", async ()
   await Deno.writeTextFile(`${it.disk}/file`, "");
   assertThrows(() => openMirrorRequest(`${it.dataDir}/new`), Error, "overlaps");
   assertThrows(() => Deno.statSync(`${it.dataDir}/new`), Deno.errors.NotFound);
+  assertThrows(() => openMirrorRequest(`${it.root}/a/b`), Error, `${it.root}/a does not exist`);
   const cases = [[`${it.root}/link/m`, "overlaps"], [it.root, "overlaps"], [it.disk, "not empty"]];
   for (const [path, message] of cases) {
     using _request = openMirrorRequest(path);

@@ -146,7 +146,7 @@ export function timeOf(ms: number): string {
 export function describeCompleteness(asOf: string | undefined, atMs = Infinity): string[] {
   if (asOf === undefined) return [];
   const later = `the copy's later changes ${atMs === Infinity ? "" : "up to the requested time "}` +
-    "are included too: that time is only its last complete inventory";
+    "are included too, but a missing new file would go unnoticed";
   return [`complete as of ${asOf}`, ...Date.parse(asOf) < atMs ? [later] : []];
 }
 
