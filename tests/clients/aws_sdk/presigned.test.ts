@@ -17,6 +17,7 @@ import { AwsClient } from "../../support/clients/aws_client.ts";
 import { patternBytes } from "../../support/bytes.ts";
 import { testOverBothSchemes } from "../../support/clients/schemes.ts";
 import { openFetch } from "../../support/clients/trusting_fetch.ts";
+import { readManual } from "../../support/manual_text.ts";
 
 const Bucket = "presigned";
 
@@ -64,6 +65,25 @@ testOverBothSchemes("aws-sdk presigned", async ({ program, step }) => {
     const expired = await plain.text(old);
     assertEquals(expired.status, 403);
     assertMatch(expired.text, /<Code>AccessDenied<\/Code>.*Request has expired/);
+  });
+
+  await step("the upload of sharing.md", async () => {
+    await client.send(new CreateBucketCommand({ Bucket: "photos" }));
+    const code = readManual("sharing").match(/(?<=^```js\n).*?(?=^```$)/gms).join("");
+    const given = {
+      S3Client: function (config) {
+        return opened.use(new AwsClient(program, config));
+      },
+      PutObjectCommand,
+      getSignedUrl,
+      fetch: plain.text,
+      file: new File(["a photo"], "new.jpg"),
+    };
+    using opened = new DisposableStack();
+    const body = `return (async () => {${code.replace(/^import .*/gm, "")}})()`;
+    await new Function(...Object.keys(given), body)(...Object.values(given));
+    const object = new GetObjectCommand({ Bucket: "photos", Key: "uploads/new.jpg" });
+    assertEquals(await (await client.send(object)).Body.transformToString(), "a photo");
   });
 
   await step("POST form upload", async () => {

@@ -130,6 +130,17 @@ Deno.test("the image in Docker and Compose", async (t) => {
     assertEquals(await anonymous(engine, await object()), { status: 200, text: "text" });
   });
 
+  await t.step("the Compose file of docker.md", async () => {
+    const files = { "compose.yaml": /(?<=^```yaml\n).*?(?=^```$)/ms.exec(readManual("docker"))[0] };
+    await using project = await openProject(engine, { images, files });
+    await project.up();
+    const url = `${await project.urlOf("s3", 9000)}/uploads/key`;
+    assertEquals(
+      (await s3(engine, "PUT", url, "-d", "b", "-u", "admin:a-long-secret")).status,
+      200,
+    );
+  });
+
   await t.step("a Compose file of LocalStack with PERSISTENCE", async () => {
     const localstack = {
       image: "zs3",
