@@ -2,6 +2,7 @@
 
 import { accessDenied, S3Error } from "../../base/errors.ts";
 import type { Caller, Claims, SignedCaller } from "../auth/keyring.ts";
+import { requireAction } from "../access/authorize_admin.ts";
 import { type FactSources, RequestFacts } from "../access/policy/facts.ts";
 import { evaluatePolicy, type PolicyRequest, type Verdict } from "../access/policy/evaluate.ts";
 import {
@@ -53,6 +54,18 @@ export async function authorizeAction(
         `iam:${each} on resource: ${resource}`,
     );
   }
+  if (name === "UpdateAccessKey") await authorizeEnabling(caller, call);
+}
+
+/** Requires MinIO's permission to enable a service account, so that its user cannot revive it. */
+async function authorizeEnabling(
+  caller: SignedCaller,
+  { input, identities, request, nowMs, region }: ServiceCall & { readonly identities: Identities },
+): Promise<void> {
+  const account = identities.serviceAccounts?.find(({ id }) => id === input.get("AccessKeyId"));
+  if (account?.isActive !== false || input.get("Status") !== "Active") return;
+  const services = { clock: { now: () => nowMs }, region };
+  await requireAction({ caller, request, services }, "UpdateServiceAccount");
 }
 
 /**

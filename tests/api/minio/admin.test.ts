@@ -11,7 +11,7 @@ import {
   TestUser,
 } from "../../support/clients/actions.ts";
 import { adminClient } from "../../support/clients/minio_admin.ts";
-import { KEY_PAIRS, openTestServer } from "../../support/clients/s3_client.ts";
+import { KEY_PAIRS, openTestServer, texts } from "../../support/clients/s3_client.ts";
 
 Deno.test("MinIO's admin API", async (t) => {
   const server = await openTestServer();
@@ -134,6 +134,43 @@ Deno.test("MinIO's admin API", async (t) => {
     assertEquals(await own("DELETE delete-service-account?accessKey=foreign"), "AccessDenied");
     assertEquals(await own("GET list-access-keys-bulk?all=true&listType=all"), "AccessDenied");
     assertEquals(await own(`DELETE delete-service-account?accessKey=${accessKey}`), undefined);
+  });
+
+  await t.step("IAM lets a user disable its service account, but not enable it", async () => {
+    const carol = await makeUser(server, "carol", allow(["iam:*AccessKey*", "s3:*"]));
+    const keys = await addAccount("leaked-account", { targetUser: "carol" });
+    const set = async (by, Status) =>
+      (await by.act("UpdateAccessKey", {
+        UserName: "carol",
+        AccessKeyId: keys.accessKeyId,
+        Status,
+      })).code;
+    assertEquals([await set(carol, "Active"), await set(carol, "Inactive")], [
+      undefined,
+      undefined,
+    ]);
+    assertEquals([await set(carol, "Active"), await list(keys)], [
+      "AccessDenied",
+      "InvalidAccessKeyId",
+    ]);
+    assertEquals([await set(administrator(server), "Active"), await list(keys)], [
+      undefined,
+      undefined,
+    ]);
+  });
+
+  await t.step("IAM lists a service account as active only while it works", async () => {
+    await addUser("dave");
+    const expiration = new Date(server.clock.nowMs + 60_000);
+    await addAccount("dave-1", { targetUser: "dave", expiration });
+    await addAccount("dave-2", { targetUser: "dave" });
+    const listStatuses = async () =>
+      texts(await administrator(server).do("ListAccessKeys", { UserName: "dave" }), "Status");
+    assertEquals(await listStatuses(), ["Active", "Active", "Active"]);
+    server.clock.nowMs += 60_000;
+    assertEquals(await listStatuses(), ["Active", "Inactive", "Active"]);
+    await root("PUT set-user-status?accessKey=dave&status=disabled");
+    assertEquals(await listStatuses(), ["Inactive", "Inactive", "Inactive"]);
   });
 
   await t.step("enabling a user does not revive an access key that IAM deactivated", async () => {

@@ -17,8 +17,10 @@ import {
   type AccessKey,
   arnOf,
   callerArn,
+  isDisabled,
   keysOf,
   removeUser,
+  type ServiceAccount,
   type User,
 } from "../../access/identities/identities.ts";
 import { type ActionCall, actionsAt, actionsOn, type Result, type Subject } from "./action.ts";
@@ -117,13 +119,13 @@ export const USER_ACTIONS = {
       if (input.has("AccessKeyId") && isKeyTaken(identities, id)) throw keyTaken(id);
       const key = { id, createdMs: nowMs, isActive: true, secret: sealSecret(secretKey, id) };
       user.keys.push(key);
-      return { AccessKey: describeKey(user, key, secretKey) };
+      return { AccessKey: describeKey(user, key, nowMs, secretKey) };
     },
-    ListAccessKeys: (user, { input, identities }) =>
+    ListAccessKeys: (user, { input, identities, nowMs }) =>
       page(
         input,
         "AccessKeyMetadata",
-        keysOf(identities, user).map((key) => describeKey(user, key)),
+        keysOf(identities, user).map((key) => describeKey(user, key, nowMs)),
       ),
     DeleteAccessKey(user, call) {
       const { identities } = call;
@@ -138,11 +140,18 @@ export function describeUser(user: User): Result {
   return describeHolder("User", user);
 }
 
-function describeKey(user: User, key: AccessKey, secretKey?: string): Result {
+/** A service account also counts as inactive if it has expired, or while its user is disabled. */
+function describeKey(
+  user: User,
+  key: AccessKey & Pick<ServiceAccount, "expiresMs">,
+  nowMs: number,
+  secretKey?: string,
+): Result {
+  const isActive = key.isActive && nowMs < (key.expiresMs ?? Infinity) && !isDisabled(user);
   return {
     UserName: user.name,
     AccessKeyId: key.id,
-    Status: key.isActive ? "Active" : "Inactive",
+    Status: isActive ? "Active" : "Inactive",
     SecretAccessKey: secretKey,
     CreateDate: new Date(key.createdMs),
   };
