@@ -176,7 +176,7 @@ export async function restorePath(
   const hasFolder = prefixes.values().some((prefix) => prefix !== "" && isSelected(path, prefix));
   if (!restore.isFound && !hasFolder && restore.account.exitCode === 0) {
     const reason = atMs === Infinity
-      ? "no copy has it now: check the name, or use --at for an earlier time"
+      ? "the copy does not have it now: check the name, or use --at for an earlier time"
       : "no copy has it for that time: check the name and the time";
     restore.account.add("failed", `${bucket}/${path}`, reason, true);
   }

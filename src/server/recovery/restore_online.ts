@@ -22,6 +22,7 @@ import {
   targetsOf,
 } from "../../store/rules/replication_targets.ts";
 import { destinationOf, findRecovery, type OwnCopy, type RunningServer } from "./destination.ts";
+import { describeLongerPast } from "./longer_past.ts";
 import { refill } from "./refill.ts";
 import { kindOf } from "./restore.ts";
 import { Restore } from "../../jobs/restore/restore.ts";
@@ -88,6 +89,10 @@ export async function restoreOnline(
   // While versioning is suspended, a write can permanently replace the current version.
   if (trustsVersions && bucket.versioning !== "Enabled") {
     throw refusal("Enable versioning first, so that the current versions are kept.");
+  }
+  if (isAdmin && request.atMs === undefined && !bucket.isMissing && !targetId) {
+    const message = describeLongerPast(copies, await server.replication.report(name));
+    if (message !== undefined) await emit({ kind: "remark", message });
   }
   const viewer = { store, bucket: name, access: options.access };
   // A restore in place reveals no content, so no policy limits that of the administrator.

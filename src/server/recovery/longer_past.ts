@@ -1,0 +1,23 @@
+/**
+ * A restore without a time trusts the nearest complete copy, so that it never waits for a provider.
+ * That copy knows nothing of the files that were lost before its past begins.
+ */
+
+import type { TargetReport } from "../../jobs/replication/sync/target_report.ts";
+import type { Copy } from "../../jobs/restore/sources/source.ts";
+
+/** Returns a remark that names another copy which may have such files. */
+export function describeLongerPast(
+  [nearest]: readonly Copy[],
+  reports: readonly TargetReport[],
+): string | undefined {
+  const since = reports.find(({ url }) => url === nearest?.url)?.past?.reachesBackTo;
+  if (!nearest || !since) return undefined;
+  // Two copies with the same --keep expire at different hours, which is no reason for a remark.
+  const longer = reports.find(({ past, keepMs = 0 }) =>
+    past?.objects && past.reachesBackTo && past.reachesBackTo < since &&
+    Date.now() - keepMs < Date.parse(since)
+  );
+  return longer && `${nearest.url} reaches back only to ${since}. For files that were lost ` +
+      `earlier, add --from=${longer.url}`;
+}
