@@ -51,6 +51,8 @@ import { requireServerSpace } from "./server_space.ts";
 import { withReplication } from "./restore_server.ts";
 import { isRebuilt } from "../../store/rules/rebuilt_buckets.ts";
 import { type ServerSetup, SETUP_KEY } from "../../jobs/replication/format/server_setup.ts";
+import type { SavedChange } from "../../jobs/replication/format/server_state.ts";
+import { MASS_CHANGES_KEY, resumeChanges } from "../../jobs/replication/targets/saved_changes.ts";
 import { findSystemRecord } from "../../jobs/replication/targets/system_record.ts";
 import type { ServedFolder } from "../../standalone/files/bucket_places.ts";
 import { restoreMasterKeys } from "./copied_keys.ts";
@@ -76,7 +78,7 @@ export async function restoreMirror(
   }
   const { atMs, isDetached = false, isDryRun } = config.wholeServer ?? {};
   const buckets: CopiedBucket[] = [];
-  const omitted = new Set([MIRROR_TARGETS_KEY, SETUP_KEY]);
+  const omitted = new Set([MIRROR_TARGETS_KEY, SETUP_KEY, MASS_CHANGES_KEY]);
   if (isDetached) omitted.add(SERVER_TARGETS_KEY);
   const folders = new Map<string, ServedFolder>();
   for (const info of await listBuckets(mirror.store, path, run.account, bucket, atMs)) {
@@ -115,6 +117,10 @@ export async function restoreMirror(
   const checkKey = createKeyCheck(path, config.encryptionKeys, diskFiles);
   if (atMs !== undefined) run.print("a mirror has only the latest settings and users");
   const totals = await restoreBuckets({ ...request, destination }, { ...run, checkKey });
+  if (bucket === undefined) {
+    const changes = await listChanges(mirror.store, atMs);
+    await resumeChanges(changes, isDetached ? undefined : destination.store, run.print);
+  }
   if (run.account.exitCode !== 0 && isSuccession(config)) {
     run.print(
       "the copies are not continued, so that an incomplete server does not change them: " +
@@ -223,6 +229,13 @@ async function hadObjects(reader: CopyReader, atMs: number): Promise<boolean> {
     if ((await found.at(atMs).catch(() => undefined))?.kind !== "absent") return true;
   }
   return false;
+}
+
+/** Returns the unanswered mass changes that began before that time. */
+async function listChanges(store: FileStore, atMs = Infinity): Promise<SavedChange[]> {
+  // Like the setup, this record must not keep a damaged mirror from being restored.
+  const found = await findSystemRecord<SavedChange[]>(store, MASS_CHANGES_KEY).catch(() => {});
+  return found?.value.filter(({ sinceMs }) => sinceMs <= atMs) ?? [];
 }
 
 /** Omits the records of the targets that the restored server must not continue by itself. */

@@ -16,6 +16,7 @@ import {
   type ServerState,
   type StateSecrets,
 } from "../../jobs/replication/format/server_state.ts";
+import { resumeChanges } from "../../jobs/replication/targets/saved_changes.ts";
 import { bucketUrlOf, targetIdOf } from "../../jobs/replication/targets/server_target.ts";
 import { ServerTargetStore } from "../../jobs/replication/targets/server_target_store.ts";
 import {
@@ -123,6 +124,7 @@ export async function restoreServer(
   const work = { ...request, buckets: buckets.map(withCopy), destination, createBucket };
   const totals = await restoreBuckets(work, { ...run, checkKey });
   await restoreIdentities(context, secrets);
+  await resumeChanges(state.massChanges ?? [], isDetached ? undefined : store, run.print);
   if (isDetached) return totals;
   if (run.account.exitCode !== 0) {
     run.print(

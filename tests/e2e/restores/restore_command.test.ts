@@ -723,3 +723,65 @@ for (const [scope, operand] of [["*", "--all"], ["bkt", "bkt"]]) {
     assertEquals(await isProved(), false);
   });
 }
+
+for (const kind of ["mirror", "copy"]) {
+  Deno.test(`an unanswered mass change outlives a restore of the server from a ${kind}`, async () => {
+    await using stack = new AsyncDisposableStack();
+    const world = await openWorld(stack, () => ["--buckets=bkt"]);
+    const { dir, url, zs3, settle, put, get } = world;
+    const from = `${kind === "mirror" ? dir : url}/${kind}`;
+    const putAll = (text) =>
+      Promise.all(Array.from({ length: 25 }, (_, at) => put(`/bkt/${at}`, text)));
+    const isReported = async () =>
+      (await world.server.status()).problemDetails.some((it) => it.kind === "mass-change");
+    const restoreServer = async (flags = "") => {
+      await settle();
+      await zs3("replication verify --all");
+      await world.server[Symbol.asyncDispose]();
+      Deno.removeSync(`${dir}/data`, { recursive: true });
+      const output = await zs3(`restore --all --yes --from=${from} --data-dir=${dir}/data${flags}`);
+      world.server = await world.start();
+      await settle();
+      return [/^warning: an unusually large share of bkt/m.test(output), await isReported()];
+    };
+    await putAll("good");
+    await zs3(`replication add --all --to=${from}`);
+    const at = await settle();
+    await putAll("garbage");
+    await until(isReported, "the mass change");
+    assertEquals(await restoreServer(), [true, true]);
+    const { problems } = await world.server.status();
+    assertMatch(problems.join(), /Nothing in its past expires.* zs3 restore bkt --list/);
+    assertEquals(await restoreServer(), [true, true]);
+    await zs3(`restore bkt ${at} --yes`);
+    assertEquals(await get("/bkt/0"), "good");
+    await zs3("replication accept bkt");
+    assertEquals(await restoreServer(), [false, false]);
+
+    const later = await settle();
+    await putAll("more garbage");
+    await until(isReported, "the second mass change");
+    assertEquals(await restoreServer(` ${later}`), [false, false]);
+    assertEquals(await get("/bkt/0"), "good");
+  });
+}
+
+Deno.test("a restore names the copy that has files from before a new mirror", async () => {
+  await using stack = new AsyncDisposableStack();
+  const world = await openWorld(stack, (dir) => [`--buckets=disk:dir=${dir}/disk`]);
+  const { dir, url, zs3, settle, put } = world;
+  for (const key of ["kept", "lost"]) await put(`/disk/${key}`, key);
+  await zs3(`replication add --all --to=${url}/copy`);
+  await settle();
+  Deno.removeSync(`${dir}/disk/lost`);
+  assertEquals((await world.server.send("HEAD", "/disk/lost")).status, 404);
+  await settle();
+  assertNotMatch(await zs3("restore disk --dry-run"), /reaches back/);
+  await zs3(`replication add --all --to=${dir}/mirror`);
+  await settle();
+  const [, flag] = /mirror reaches back only to .* add (\S+)$/m.exec(
+    await zs3("restore disk --yes"),
+  );
+  assertNotMatch(await zs3(`restore disk --yes ${flag}`), /reaches back/);
+  assertEquals(read(`${dir}/disk/lost`), "lost");
+});

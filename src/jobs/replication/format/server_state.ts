@@ -37,6 +37,8 @@ export interface ServerState {
   readonly hasEarlierKeys?: true;
   /** The setup of a single server. Releases up to 0.9.0 saved none. */
   readonly setup?: ServerSetup | undefined;
+  /** The unanswered mass changes, if there are any. Releases up to 0.9.0 saved none. */
+  readonly massChanges?: readonly SavedChange[] | undefined;
   /** The options of the server-wide target that holds this state. */
   readonly options: {
     readonly bytesPerSecond?: number | undefined;
@@ -55,6 +57,12 @@ export interface SavedBucket {
   readonly folder?: { readonly path: string; readonly isReadOnly: boolean } | undefined;
   /** The newest manifest. Release 0.4.0 wrote none. */
   readonly manifest?: ManifestName | undefined;
+}
+
+export interface SavedChange {
+  readonly bucket: string;
+  /** The start of the mass change. */
+  readonly sinceMs: number;
 }
 
 export interface SavedIdentities {

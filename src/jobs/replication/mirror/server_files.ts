@@ -12,6 +12,7 @@ import {
   SERVER_TARGETS_KEY,
   type ServerTarget,
 } from "../targets/server_target.ts";
+import { listSavedChanges, MASS_CHANGES_KEY } from "../targets/saved_changes.ts";
 import { findSystemRecord } from "../targets/system_record.ts";
 import { bodyOf, mirrorKey } from "./mirror_key.ts";
 import type { MirrorContents } from "./mirror_contents.ts";
@@ -81,6 +82,7 @@ export function systemFiles(source: Store<unknown>, dataDir: string): ServerFile
     recordFile(SERVER_TARGETS_KEY, () => listTargets(false)),
     recordFile(MIRROR_TARGETS_KEY, () => listTargets(true)),
     recordFile(SETUP_KEY, () => Promise.resolve(describeSetup(dataDir))),
+    recordFile(MASS_CHANGES_KEY, () => listSavedChanges(source)),
   ];
 }
 

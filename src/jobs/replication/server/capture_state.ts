@@ -15,6 +15,7 @@ import {
   SERVER_TARGETS_KEY,
   type ServerTarget,
 } from "../targets/server_target.ts";
+import { listSavedChanges } from "../targets/saved_changes.ts";
 import { findSystemRecord } from "../targets/system_record.ts";
 import { describeSetup } from "../format/server_setup.ts";
 import { fingerprintOf } from "../../../store/encryption/key_record.ts";
@@ -50,8 +51,10 @@ export async function captureState(
   }
   const masterKeys = server.isEncrypted ? store.masterKeys.list() : undefined;
   const keyIds = masterKeys?.map((key) => [key.name, fingerprintOf(key)]);
+  const changes = hasRecords ? await listSavedChanges(store) : [];
+  const massChanges = changes.length > 0 ? changes : undefined;
   // The nodes of a cluster with a plain copy must agree on the hash during a rolling upgrade.
-  const extras = [keyIds, setup].filter((it) => it !== undefined);
+  const extras = [keyIds, setup, massChanges].filter((it) => it !== undefined);
   return {
     hash: hash("sha256", JSON.stringify([options, buckets, etags, server.addedMs, ...extras])),
     async complete() {
@@ -70,6 +73,7 @@ export async function captureState(
         mirrors: mirrorPathsOf([...await listServerTargets(store), ...own]),
         masterKeys: masterKeys?.map(formatMasterKey),
         setup,
+        massChanges,
         options,
       };
     },

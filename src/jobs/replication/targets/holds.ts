@@ -233,6 +233,12 @@ export class Holds {
   }
 }
 
+/** Reads the stored holds. A damaged record has none. */
+export async function findHolds(store: ObjectStore): Promise<readonly Hold[]> {
+  const held = (await findRebuildable<HoldsRecord>(store, KEY))?.value?.held;
+  return Array.isArray(held) ? held : [];
+}
+
 /** `origin` identifies a deleted bucket among those that have had its name. */
 export function unexplainedRemoval(
   { bucket, url, origin }: { bucket: string; url: string; origin?: string },
@@ -265,7 +271,7 @@ function describeHold(hold: Hold, at: number, all: readonly Hold[]): Problem {
   let { subject, message, remedy } = problem;
   if (problem.kind !== LOST.kind && reportedMs === undefined) {
     remedy = `Nothing in its past expires until you run zs3 replication accept ${subject}, ` +
-      `which is the only step left if you have already restored it. ${remedy}`;
+      `which is the only step left if you have already undone the change. ${remedy}`;
   }
   if (displaced) message += `, after ${count(displaced, "unlisted mass change")}`;
   // Another subject gives each further mass change its own alert.
