@@ -10,6 +10,7 @@ import { manualPages } from "../manual_pages.ts";
 
 /** Synonyms and the topics of earlier releases, with the pages that have their contents. */
 const ALIASES: ReadonlyMap<string, readonly string[]> = new Map([
+  ["backups", ["backup"]],
   ["completeness", ["replication_reference"]],
   ["copies", ["replication"]],
   ["deduplication", ["cluster_reference"]],
