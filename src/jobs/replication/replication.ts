@@ -5,7 +5,7 @@
 
 import { allSettled } from "../../base/async/concurrency.ts";
 import { KeyedQueue } from "../../base/async/keyed_queue.ts";
-import { S3Error } from "../../base/errors.ts";
+import { ignoreCodes, S3Error } from "../../base/errors.ts";
 import { type ProblemReport, reportProblems } from "../../base/problem.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
 import { isActive, isDirectory, targetsOf } from "../../store/rules/replication_targets.ts";
@@ -37,6 +37,7 @@ import { findIntactBucketPast } from "./past/past_storage.ts";
 import { listOmissions, UNFINISHED } from "./verify/omissions.ts";
 import { type VerifiedBatch, verifyBatch, type VerifyQuery } from "./verify/verify_batch.ts";
 import { Holds } from "./targets/holds.ts";
+import { adoptChanges } from "./targets/saved_changes.ts";
 import { DeletedBuckets } from "./upkeep/deleted_buckets.ts";
 import { requireBucket } from "../../store/find_object.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
@@ -184,7 +185,11 @@ export class Replication implements AsyncDisposable {
       const { store, isAlone, isOwn, declared } = this.#options;
       const { buckets, servers: known } = await this.#settings.applyServerTargets();
       const isLost = hasLostCatalog(buckets);
-      if (isAlone && !this.#hasCheckedClaims) await forgetStaleClaims(store, isLost);
+      if (isAlone && !this.#hasCheckedClaims) {
+        await forgetStaleClaims(store, isLost);
+        // A full disk must not stop the copies. The next start stores the holds.
+        await adoptChanges(store, this.holds).catch(ignoreCodes("StorageFull"));
+      }
       this.#hasCheckedClaims = true;
       const servers = isLost ? [] : known;
       const all = listTargets(buckets).filter(({ target }) => !(isLost && awaitsChoice(target)));

@@ -51,8 +51,11 @@ import { requireServerSpace } from "./server_space.ts";
 import { withReplication } from "./restore_server.ts";
 import { isRebuilt } from "../../store/rules/rebuilt_buckets.ts";
 import { type ServerSetup, SETUP_KEY } from "../../jobs/replication/format/server_setup.ts";
-import type { SavedChange } from "../../jobs/replication/format/server_state.ts";
-import { MASS_CHANGES_KEY, resumeChanges } from "../../jobs/replication/targets/saved_changes.ts";
+import {
+  MASS_CHANGES_KEY,
+  readMirroredChanges,
+  resumeChanges,
+} from "../../jobs/replication/targets/saved_changes.ts";
 import { findSystemRecord } from "../../jobs/replication/targets/system_record.ts";
 import type { ServedFolder } from "../../standalone/files/bucket_places.ts";
 import { restoreMasterKeys } from "./copied_keys.ts";
@@ -99,7 +102,12 @@ export async function restoreMirror(
   await openStandaloneSource(mirror.store, path, run.account, bucket);
   const request = { buckets, atMs, beforeMs: atMs, ...modeOf(config) };
   await requireServerSpace(config, request);
-  if (isDryRun) return await restoreBuckets({ ...request, destination: undefined }, run);
+  const changes = (bucket === undefined ? await readMirroredChanges(mirror.store) : [])
+    .filter(({ sinceMs }) => sinceMs <= (atMs ?? Infinity));
+  if (isDryRun) {
+    await resumeChanges(changes, undefined, run.print);
+    return await restoreBuckets({ ...request, destination: undefined }, run);
+  }
   const destination = await open();
   if (bucket === undefined) {
     await reviveSystemBucket(destination);
@@ -117,10 +125,7 @@ export async function restoreMirror(
   const checkKey = createKeyCheck(path, config.encryptionKeys, diskFiles);
   if (atMs !== undefined) run.print("a mirror has only the latest settings and users");
   const totals = await restoreBuckets({ ...request, destination }, { ...run, checkKey });
-  if (bucket === undefined) {
-    const changes = await listChanges(mirror.store, atMs);
-    await resumeChanges(changes, isDetached ? undefined : destination.store, run.print);
-  }
+  await resumeChanges(changes, isDetached ? undefined : destination.store, run.print);
   if (run.account.exitCode !== 0 && isSuccession(config)) {
     run.print(
       "the copies are not continued, so that an incomplete server does not change them: " +
@@ -229,13 +234,6 @@ async function hadObjects(reader: CopyReader, atMs: number): Promise<boolean> {
     if ((await found.at(atMs).catch(() => undefined))?.kind !== "absent") return true;
   }
   return false;
-}
-
-/** Returns the unanswered mass changes that began before that time. */
-async function listChanges(store: FileStore, atMs = Infinity): Promise<SavedChange[]> {
-  // Like the setup, this record must not keep a damaged mirror from being restored.
-  const found = await findSystemRecord<SavedChange[]>(store, MASS_CHANGES_KEY).catch(() => {});
-  return found?.value.filter(({ sinceMs }) => sinceMs <= atMs) ?? [];
 }
 
 /** Omits the records of the targets that the restored server must not continue by itself. */

@@ -109,7 +109,11 @@ export async function restoreServer(
   };
   const plan = { ...request, buckets: state.buckets.map(withCopy), destination: undefined };
   await requireServerSpace(config, plan);
-  if (request.isDryRun) return await restoreBuckets(plan, run);
+  const changes = state.massChanges ?? [];
+  if (request.isDryRun) {
+    await resumeChanges(changes, undefined, run.print);
+    return await restoreBuckets(plan, run);
+  }
   const destination = await open();
   await restoreMasterKeys(config, await readSavedKeys(root));
   await reviveSystemBucket(destination);
@@ -124,7 +128,7 @@ export async function restoreServer(
   const work = { ...request, buckets: buckets.map(withCopy), destination, createBucket };
   const totals = await restoreBuckets(work, { ...run, checkKey });
   await restoreIdentities(context, secrets);
-  await resumeChanges(state.massChanges ?? [], isDetached ? undefined : store, run.print);
+  await resumeChanges(changes, isDetached ? undefined : store, run.print);
   if (isDetached) return totals;
   if (run.account.exitCode !== 0) {
     run.print(

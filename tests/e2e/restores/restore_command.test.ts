@@ -125,7 +125,7 @@ Deno.test("zs3 restore on a single server", async (t) => {
 
   await t.step("bad requests are refused", async () => {
     assertMatch(await zs3("restore music --yes", 1), /readonly/);
-    assertMatch(await zs3("restore bkt/typo --yes", 1), /no copy has it/);
+    assertMatch(await zs3("restore bkt/typo --yes", 1), /the copy does not have it/);
     assertMatch(await zs3("restore bkt --at=10d --yes", 1), /reach back to/);
     assertMatch(await zs3(`restore bkt --yes --from=${dir}/disk`, 1), /not a target/);
     assertMatch(await zs3(`restore bkt --from=${url}/copy/typo --to=${dir}/none`, 1), /is empty/);
@@ -739,32 +739,61 @@ for (const kind of ["mirror", "copy"]) {
       await zs3("replication verify --all");
       await world.server[Symbol.asyncDispose]();
       Deno.removeSync(`${dir}/data`, { recursive: true });
-      const output = await zs3(`restore --all --yes --from=${from} --data-dir=${dir}/data${flags}`);
+      const line = `restore --all --yes --from=${from} --data-dir=${dir}/data${flags}`;
+      const outputs = [await zs3(`${line} --dry-run`), await zs3(line)];
       world.server = await world.start();
       await settle();
-      return [/^warning: an unusually large share of bkt/m.test(output), await isReported()];
+      const warnings = outputs.map((it) => /^warning: an unusually large share of bkt/m.test(it));
+      return [...warnings, await isReported()];
     };
     await putAll("good");
     await zs3(`replication add --all --to=${from}`);
     const at = await settle();
     await putAll("garbage");
     await until(isReported, "the mass change");
-    assertEquals(await restoreServer(), [true, true]);
+    assertEquals(await restoreServer(), [true, true, true]);
     const { problems } = await world.server.status();
     assertMatch(problems.join(), /Nothing in its past expires.* zs3 restore bkt --list/);
-    assertEquals(await restoreServer(), [true, true]);
+    assertEquals(await restoreServer(), [true, true, true]);
     await zs3(`restore bkt ${at} --yes`);
     assertEquals(await get("/bkt/0"), "good");
     await zs3("replication accept bkt");
-    assertEquals(await restoreServer(), [false, false]);
+    assertEquals(await restoreServer(), [false, false, false]);
 
     const later = await settle();
     await putAll("more garbage");
     await until(isReported, "the second mass change");
-    assertEquals(await restoreServer(` ${later}`), [false, false]);
+    assertEquals(await restoreServer(` ${later}`), [false, false, false]);
     assertEquals(await get("/bkt/0"), "good");
   });
 }
+
+Deno.test("a server on a mirror reports the unanswered mass change until it is accepted", async () => {
+  await using stack = new AsyncDisposableStack();
+  const world = await openWorld(stack, () => ["--buckets=bkt"]);
+  const { dir, url, zs3, settle, put } = world;
+  const putAll = (text) =>
+    Promise.all(Array.from({ length: 25 }, (_, at) => put(`/bkt/${at}`, text)));
+  const isReported = async () =>
+    (await world.server.status()).problemDetails.some((it) => it.kind === "mass-change");
+  const serveMirror = async () => {
+    await world.server[Symbol.asyncDispose]();
+    world.server = await startSource({ dataDir: `${dir}/mirror` });
+    await zs3(`replication add --all --take-over --yes --to=${url}/copy`);
+  };
+  await putAll("good");
+  for (const to of [`${dir}/mirror`, `${url}/copy`]) await zs3(`replication add --all --to=${to}`);
+  await settle();
+  await putAll("garbage");
+  await until(isReported, "the mass change");
+  await settle();
+  await zs3("replication verify --all");
+  await serveMirror();
+  assertEquals(await isReported(), true);
+  await zs3("replication accept bkt");
+  await serveMirror();
+  assertEquals(await isReported(), false);
+});
 
 Deno.test("a restore names the copy that has files from before a new mirror", async () => {
   await using stack = new AsyncDisposableStack();

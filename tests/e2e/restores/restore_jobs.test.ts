@@ -135,7 +135,7 @@ Deno.test("a restore is a job of the server", async (t) => {
     for (const path of ["bkt", "bkt/private/", "bkt/private/a"]) {
       await assertRejects(() => zs3(server, `restore ${path} --yes`), Error, "another restore");
     }
-    assertMatch((await zs3(server, "restore bkt/priv --yes")).output, /no copy has it/);
+    assertMatch((await zs3(server, "restore bkt/priv --yes")).output, /the copy does not have it/);
     hold.release();
     assertEquals((await untilState(server, "done")).changedFiles, 6);
     assertEquals([await listNames(server, "private"), await listUnfinished(server)], [NAMES, []]);

@@ -53,7 +53,8 @@ export async function captureState(
   const keyIds = masterKeys?.map((key) => [key.name, fingerprintOf(key)]);
   const changes = hasRecords ? await listSavedChanges(store) : [];
   const massChanges = changes.length > 0 ? changes : undefined;
-  // The nodes of a cluster with a plain copy must agree on the hash during a rolling upgrade.
+  // Absent values are left out, so that the nodes of a cluster with a plain copy and no unanswered
+  // mass change agree on the hash during a rolling upgrade.
   const extras = [keyIds, setup, massChanges].filter((it) => it !== undefined);
   return {
     hash: hash("sha256", JSON.stringify([options, buckets, etags, server.addedMs, ...extras])),

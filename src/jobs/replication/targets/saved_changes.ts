@@ -1,12 +1,13 @@
 /**
- * Passes the unanswered mass changes through a copy to a restored server, which would otherwise
- * let the content from before them expire.
+ * Passes the unanswered mass changes through a copy to the server that replaces a lost one, which
+ * would otherwise let the content from before them expire.
  */
 
 import { systemTimers } from "../../../base/async/timers.ts";
 import type { ObjectStore } from "../../../store/object_store.ts";
 import type { SavedChange } from "../format/server_state.ts";
 import { findHolds, type Hold, Holds } from "./holds.ts";
+import { deleteSystemRecord, findSystemRecord } from "./system_record.ts";
 
 /** The key of the list in a mirror's system bucket. */
 export const MASS_CHANGES_KEY = "mass_changes.json";
@@ -19,29 +20,55 @@ export async function listSavedChanges(store: ObjectStore): Promise<SavedChange[
     .sort((a, b) => a.sinceMs - b.sinceMs);
 }
 
-/** Names the mass changes, and holds them in `store`, which a detached restore omits. */
+/** Reads a mirror's list. A damaged one counts as empty, so that it prevents no recovery. */
+export async function readMirroredChanges(mirror: ObjectStore): Promise<SavedChange[]> {
+  const found = await findSystemRecord<SavedChange[]>(mirror, MASS_CHANGES_KEY).catch(() => {});
+  return found?.value ?? [];
+}
+
+/** Names the mass changes, and holds them in `store`, which a trial omits. */
 export async function resumeChanges(
   changes: readonly SavedChange[],
   store: ObjectStore | undefined,
   print: (line: string) => void,
 ): Promise<void> {
-  const holds = store && new Holds({ store, timers: systemTimers, isOwn: () => true });
   for (const change of changes) {
-    const hold = holdOf(change);
-    print(`warning: ${hold.problem.message}. If it was not intended, restore to an earlier --at`);
-    await holds?.read();
-    if (holds?.has(change.bucket, change.sinceMs) === false) await holds.report(hold, true);
+    print(
+      `warning: ${describe(change)}. To undo it, restore with --at and that time or an earlier one`,
+    );
+  }
+  if (store === undefined) return;
+  await holdAll(new Holds({ store, timers: systemTimers, isOwn: () => true }), changes);
+}
+
+/** Holds the listed mass changes, if the server's data directory has been a mirror. */
+export async function adoptChanges(store: ObjectStore, holds: Holds): Promise<void> {
+  const changes = await readMirroredChanges(store);
+  if (changes.length === 0) return;
+  await holdAll(holds, changes);
+  await deleteSystemRecord(store, MASS_CHANGES_KEY);
+}
+
+async function holdAll(holds: Holds, changes: readonly SavedChange[]): Promise<void> {
+  for (const change of changes) {
+    await holds.read();
+    if (!holds.has(change.bucket, change.sinceMs)) await holds.report(holdOf(change), true);
   }
 }
 
-function holdOf({ bucket, sinceMs }: SavedChange): Hold {
+function holdOf(change: SavedChange): Hold {
+  const { bucket, sinceMs } = change;
   const problem = {
     kind: "mass-change",
     subject: bucket,
-    message: `an unusually large share of ${bucket} was overwritten or deleted at about ` +
-      `${new Date(sinceMs).toISOString()}, and the restore of the server has not undone that`,
+    message: describe(change),
     remedy: `If the mass change was not intended, choose a time from zs3 restore ${bucket} ` +
       `--list, and run: zs3 restore ${bucket} --at=TIME`,
   } as const;
   return { sinceMs, problem };
+}
+
+function describe({ bucket, sinceMs }: SavedChange): string {
+  return `an unusually large share of ${bucket} was overwritten or deleted on the original ` +
+    `server after ${new Date(sinceMs - 1).toISOString()}`;
 }
