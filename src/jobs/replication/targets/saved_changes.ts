@@ -34,7 +34,7 @@ export async function resumeChanges(
 ): Promise<void> {
   for (const change of changes) {
     print(
-      `warning: ${describe(change)}. To undo it, restore with --at and that time or an earlier one`,
+      `warning: ${describe(change)}. To undo it, restore with an --at before it began`,
     );
   }
   if (store === undefined) return;
@@ -68,7 +68,8 @@ function holdOf(change: SavedChange): Hold {
   return { sinceMs, problem };
 }
 
+/** Names the last instant before the notice, which suits `--at` for a change through S3. */
 function describe({ bucket, sinceMs }: SavedChange): string {
   return `an unusually large share of ${bucket} was overwritten or deleted on the original ` +
-    `server after ${new Date(sinceMs - 1).toISOString()}`;
+    `server, which noticed it at ${new Date(sinceMs - 1).toISOString()}`;
 }
