@@ -121,7 +121,8 @@ async function authorizeCaller(
     if (need === "create") await requireCreation(asking, operation, written);
     return;
   }
-  if (operation.kind === "service") throw new S3Error("AccessDenied"); // Service operations never need this.
+  // No operation on the service needs this permission.
+  if (operation.kind === "service") throw new S3Error("AccessDenied");
   refuseOverrides(asking);
   const { name, ...target } = operation;
   const setsAcl = name === "PutObjectAcl" || name === "PutBucketAcl";
@@ -303,7 +304,8 @@ async function requireCreation(
   operation: Operation,
   written: Access["written"],
 ): Promise<void> {
-  if (operation.kind === "service") throw new S3Error("AccessDenied"); // Service operations never need this.
+  // No operation on the service needs this permission.
+  if (operation.kind === "service") throw new S3Error("AccessDenied");
   const { name, bucket } = operation;
   const hasTags = written !== UNKNOWN && Object.keys(written?.requestTags ?? {}).length > 0;
   const actions = [

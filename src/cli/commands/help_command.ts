@@ -56,7 +56,7 @@ function terminalColumns(): number {
   return Deno.stdout.isTerminal() && Deno.consoleSize().columns || PAGE_COLUMNS;
 }
 
-/** Returns the topic and best heading of the pages that have the phrase, the most relevant first. */
+/** Returns the topic and best heading of the pages with the phrase, the most relevant first. */
 function searchPages(pages: ReadonlyMap<string, string>, phrase: string): string[][] {
   const words = phrase.split("_").filter(Boolean).map(RegExp.escape);
   // Another word may separate two of them. The scheme of a URL is not a mention of its protocol.

@@ -33,9 +33,7 @@ export async function resumeChanges(
   print: (line: string) => void,
 ): Promise<void> {
   for (const change of changes) {
-    print(
-      `warning: ${describe(change)}. To undo it, restore with an --at before it began`,
-    );
+    print(`warning: ${describe(change)}. To undo it, restore with an --at before it began`);
   }
   if (store === undefined) return;
   await holdAll(new Holds({ store, timers: systemTimers, isOwn: () => true }), changes);
