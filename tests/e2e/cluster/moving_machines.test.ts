@@ -3,7 +3,7 @@
 /** Moves a cluster to new machines while clients without retries write to it and read from it. */
 
 import * as s3 from "@aws-sdk/client-s3";
-import { assertEquals, assertMatch } from "@std/assert";
+import { assert, assertEquals, assertMatch } from "@std/assert";
 import { eachLimited } from "../../../src/base/async/concurrency.ts";
 import { sleep, systemTimers } from "../../../src/base/async/timers.ts";
 import { NodeGroup } from "../../support/cluster/node_group.ts";
@@ -17,6 +17,7 @@ const url = await openTestDatabase();
 /** On peers, this many objects take 19 CPU minutes at 2 GHz. PostgreSQL gets a tenth of them. */
 const OBJECTS = environmentNumber("ZS3_TEST_OBJECTS", 20_000);
 
+const FAILURES_MAX = 100;
 const Bucket = "bucket";
 const [OLD, NEW] = [[0, 1, 2], [3, 4, 5]];
 const bootstrap = (index, port) => index === 0 ? [] : [`--bootstrap=127.0.0.1:${port}`];
@@ -41,17 +42,22 @@ for (const [kind, flagsOf] of [["peers", bootstrap], ["PostgreSQL", () => [`--in
 
     // Works like a load balancer, which knows all six addresses and polls their health.
     let served = OLD;
-    const isHealthy = (index) =>
-      fetch(`http://127.0.0.1:${group.port + index}/_zs3/health`, { method: "HEAD" })
-        .then(({ ok }) => ok, () => false);
+    const findOutage = (index) =>
+      fetch(`http://127.0.0.1:${group.port + index}/_zs3/health`).then(async (response) => {
+        const text = await response.text();
+        return response.ok ? undefined : text;
+      }).catch(String);
     const balance = async () => {
-      const states = await Promise.all([...OLD, ...NEW].map(isHealthy));
-      served = [...OLD, ...NEW].filter((index) => states[index]);
+      const outages = await Promise.all([...OLD, ...NEW].map(findOutage));
+      assert(outages.includes(undefined), `no node is healthy: ${outages.join("; ")}`);
+      served = [...OLD, ...NEW].filter((index) => outages[index] === undefined);
     };
     let isOver = false;
     const failures = [];
     const repeat = async (step) => {
-      for (let turn = 0; !isOver; turn++) await step(turn).catch((error) => failures.push(error));
+      for (let turn = 0; !isOver && failures.length < FAILURES_MAX; turn++) {
+        await step(turn).catch((error) => failures.push(error));
+      }
     };
     const write = async (key, turn) => {
       await put(served[turn % served.length], key);
