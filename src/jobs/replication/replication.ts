@@ -188,7 +188,7 @@ export class Replication implements AsyncDisposable {
       if (isAlone && !this.#hasCheckedClaims) {
         await forgetStaleClaims(store, isLost);
         // A full disk must not stop the copies. The next start stores the holds.
-        await adoptChanges(store, this.holds).catch(ignoreCodes("StorageFull"));
+        await adoptChanges(store, this.holds, this.#options.log).catch(ignoreCodes("StorageFull"));
       }
       this.#hasCheckedClaims = true;
       const servers = isLost ? [] : known;

@@ -102,8 +102,9 @@ export async function restoreMirror(
   await openStandaloneSource(mirror.store, path, run.account, bucket);
   const request = { buckets, atMs, beforeMs: atMs, ...modeOf(config) };
   await requireServerSpace(config, request);
-  const changes = (bucket === undefined ? await readMirroredChanges(mirror.store) : [])
-    .filter(({ sinceMs }) => sinceMs <= (atMs ?? Infinity));
+  const onUnreadable = (reason: string): void => run.account.add("notVerified", from, reason);
+  const saved = bucket === undefined ? await readMirroredChanges(mirror.store, onUnreadable) : [];
+  const changes = saved.filter(({ sinceMs }) => sinceMs <= (atMs ?? Infinity));
   if (isDryRun) {
     await resumeChanges(changes, undefined, run.print);
     return await restoreBuckets({ ...request, destination: undefined }, run);

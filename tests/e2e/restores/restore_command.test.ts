@@ -724,16 +724,22 @@ for (const [scope, operand] of [["*", "--all"], ["bkt", "bkt"]]) {
   });
 }
 
+function massChangesOf(world) {
+  return {
+    putAll: (text: string) =>
+      Promise.all(Array.from({ length: 25 }, (_, at) => world.put(`/bkt/${at}`, text))),
+    isReported: async () =>
+      (await world.server.status()).problemDetails.some((it) => it.kind === "mass-change"),
+  };
+}
+
 for (const kind of ["mirror", "copy"]) {
   Deno.test(`an unanswered mass change outlives a restore of the server from a ${kind}`, async () => {
     await using stack = new AsyncDisposableStack();
     const world = await openWorld(stack, () => ["--buckets=bkt"]);
-    const { dir, url, zs3, settle, put, get } = world;
+    const { dir, url, zs3, settle, get } = world;
+    const { putAll, isReported } = massChangesOf(world);
     const from = `${kind === "mirror" ? dir : url}/${kind}`;
-    const putAll = (text) =>
-      Promise.all(Array.from({ length: 25 }, (_, at) => put(`/bkt/${at}`, text)));
-    const isReported = async () =>
-      (await world.server.status()).problemDetails.some((it) => it.kind === "mass-change");
     const restoreServer = async (flags = "") => {
       await settle();
       await zs3("replication verify --all");
@@ -771,11 +777,8 @@ for (const kind of ["mirror", "copy"]) {
 Deno.test("a server on a mirror reports the unanswered mass change until it is accepted", async () => {
   await using stack = new AsyncDisposableStack();
   const world = await openWorld(stack, () => ["--buckets=bkt"]);
-  const { dir, url, zs3, settle, put } = world;
-  const putAll = (text) =>
-    Promise.all(Array.from({ length: 25 }, (_, at) => put(`/bkt/${at}`, text)));
-  const isReported = async () =>
-    (await world.server.status()).problemDetails.some((it) => it.kind === "mass-change");
+  const { dir, url, zs3, settle } = world;
+  const { putAll, isReported } = massChangesOf(world);
   const serveMirror = async () => {
     await world.server[Symbol.asyncDispose]();
     world.server = await startSource({ dataDir: `${dir}/mirror` });
@@ -793,6 +796,26 @@ Deno.test("a server on a mirror reports the unanswered mass change until it is a
   await zs3("replication accept bkt");
   await serveMirror();
   assertEquals(await isReported(), false);
+});
+
+Deno.test("a restore names a mirror's damaged list of mass changes", async () => {
+  await using stack = new AsyncDisposableStack();
+  const world = await openWorld(stack, () => ["--buckets=bkt"]);
+  const { dir, zs3, settle } = world;
+  const { putAll, isReported } = massChangesOf(world);
+  await putAll("good");
+  await zs3(`replication add --all --to=${dir}/mirror`);
+  await settle();
+  await putAll("garbage");
+  await until(isReported, "the mass change");
+  await settle();
+  await zs3("replication verify --all");
+  await world.server[Symbol.asyncDispose]();
+  await flipByte(`${dir}/mirror/.zs3/mass_changes.json`, 0);
+  assertMatch(
+    await zs3(`restore --all --detached --from=${dir}/mirror --data-dir=${dir}/new`),
+    /not verified: the mirror's list of unanswered mass changes cannot be read/,
+  );
 });
 
 Deno.test("a restore names the copy that has files from before a new mirror", async () => {

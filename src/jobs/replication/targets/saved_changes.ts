@@ -4,6 +4,8 @@
  */
 
 import { systemTimers } from "../../../base/async/timers.ts";
+import type { Log } from "../../../base/log.ts";
+import { systemReason } from "../../../base/start_error.ts";
 import type { ObjectStore } from "../../../store/object_store.ts";
 import type { SavedChange } from "../format/server_state.ts";
 import { findHolds, type Hold, Holds } from "./holds.ts";
@@ -20,10 +22,20 @@ export async function listSavedChanges(store: ObjectStore): Promise<SavedChange[
     .sort((a, b) => a.sinceMs - b.sinceMs);
 }
 
-/** Reads a mirror's list. A damaged one counts as empty, so that it prevents no recovery. */
-export async function readMirroredChanges(mirror: ObjectStore): Promise<SavedChange[]> {
-  const found = await findSystemRecord<SavedChange[]>(mirror, MASS_CHANGES_KEY).catch(() => {});
-  return found?.value ?? [];
+/** Reads a mirror's list. An unreadable one is reported and skipped, so that recovery continues. */
+export async function readMirroredChanges(
+  mirror: ObjectStore,
+  onUnreadable: (reason: string) => void,
+): Promise<SavedChange[]> {
+  try {
+    return (await findSystemRecord<SavedChange[]>(mirror, MASS_CHANGES_KEY))?.value ?? [];
+  } catch (error) {
+    onUnreadable(
+      `the mirror's list of unanswered mass changes cannot be read (${systemReason(error)}): ` +
+        "check the files before their past expires",
+    );
+    return [];
+  }
 }
 
 /** Names the mass changes, and holds them in `store`, which a trial omits. */
@@ -40,8 +52,8 @@ export async function resumeChanges(
 }
 
 /** Holds the listed mass changes, if the server's data directory has been a mirror. */
-export async function adoptChanges(store: ObjectStore, holds: Holds): Promise<void> {
-  const changes = await readMirroredChanges(store);
+export async function adoptChanges(store: ObjectStore, holds: Holds, log: Log): Promise<void> {
+  const changes = await readMirroredChanges(store, (reason) => log.notice(reason));
   if (changes.length === 0) return;
   await holdAll(holds, changes);
   await deleteSystemRecord(store, MASS_CHANGES_KEY);
