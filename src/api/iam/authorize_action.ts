@@ -57,7 +57,7 @@ export async function authorizeAction(
   if (name === "UpdateAccessKey") await authorizeEnabling(caller, call);
 }
 
-/** Requires MinIO's permission to enable a service account, so that its user cannot revive it. */
+/** Requires `admin:UpdateServiceAccount` to enable a service account, as MinIO's API does. */
 async function authorizeEnabling(
   caller: SignedCaller,
   { input, identities, request, nowMs, region }: ServiceCall & { readonly identities: Identities },

@@ -59,7 +59,8 @@ function terminalColumns(): number {
 /** Returns the topic and best heading of the pages with the phrase, the most relevant first. */
 function searchPages(pages: ReadonlyMap<string, string>, phrase: string): string[][] {
   const words = phrase.split("_").filter(Boolean).map(RegExp.escape);
-  // Another word may separate two of them. The scheme of a URL is not a mention of its protocol.
+  // One extra word may intervene, so that "disk full" finds "disk is full". The scheme of a URL is
+  // not a mention of its protocol.
   const pattern = new RegExp(`\\b${words.join("(?: \\w+)?[-_ ]")}(?!s?://)`, "gi");
   return [...pages].flatMap(([topic, page]) => {
     const mentions = page.match(pattern)?.length ?? 0;

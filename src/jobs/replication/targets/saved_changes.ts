@@ -78,7 +78,7 @@ function holdOf(change: SavedChange): Hold {
   return { sinceMs, problem };
 }
 
-/** Names the last instant before the notice, which suits `--at` for a change through S3. */
+/** Subtracts a millisecond, so that `--at` with the printed time precedes a change through S3. */
 function describe({ bucket, sinceMs }: SavedChange): string {
   return `an unusually large share of ${bucket} was overwritten or deleted on the original ` +
     `server, which noticed it at ${new Date(sinceMs - 1).toISOString()}`;
