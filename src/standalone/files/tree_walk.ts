@@ -50,21 +50,28 @@ export function isInSystemFolder(path: string): boolean {
 /** Deno substitutes this character for invalid bytes in a name, and cannot open such an entry. */
 const REPLACEMENT = "\ufffd";
 
-/** Yields the files and skipped entries of a bucket. Links to directories are not followed. */
+/**
+ * Yields the files and skipped entries of a bucket. Links to directories are not followed.
+ * `onEmpty` receives the path of each directory that has neither a file nor a subdirectory.
+ */
 export async function* walkBucket(
   root: BucketRoot,
   path = "",
+  onEmpty?: (path: string) => void,
 ): AsyncGenerator<Exclude<TreeEntry, { kind: "folder" }>> {
   const folders: string[] = [];
   try {
+    let hasFile = false;
     for await (const entry of readFolder(root, path)) {
+      hasFile ||= entry.kind === "file";
       if (entry.kind === "folder") folders.push(entry.path);
       else yield entry;
     }
+    if (!hasFile && folders.length === 0) onEmpty?.(path);
   } catch (error) {
     yield unreadableEntry(root, path, error);
   }
-  for (const folder of folders) yield* walkBucket(root, folder);
+  for (const folder of folders) yield* walkBucket(root, folder, onEmpty);
 }
 
 /**

@@ -182,6 +182,12 @@ export class TreeWriter {
     });
   }
 
+  /** Creates the directory in which the files of a prefix that ends with "/" would be placed. */
+  makeFolder(bucket: string, prefix: string): TreeChange {
+    const path = this.#tree.choosePath(bucket, `${prefix}x`);
+    return this.#change((change) => this.#makeParents(bucket, path, change));
+  }
+
   makeBucket(bucket: string): TreeChange {
     const path = this.#tree.bucketPath(bucket);
     const made: DirectoryRow[] = [];

@@ -155,20 +155,31 @@ export class StoreBackup {
     }
   }
 
-  /** Copies the files without a row, which were added externally or written after the snapshot. */
+  /**
+   * Copies the files without a row, which were added externally or written after the snapshot, and
+   * the empty folders.
+   */
   async #takeUnrecorded(bucket: string): Promise<void> {
+    const root = this.#context.source.tree.places.rootOf(bucket);
     const keys = new Set<string>();
+    const emptyFolders: string[] = [];
     const takeKeys = async () => {
       await eachLimited([...keys], BACKUP_CONCURRENCY, (key) => this.#take(bucket, key));
       keys.clear();
     };
-    for await (const entry of walkBucket(this.#context.source.tree.places.rootOf(bucket))) {
+    for await (const entry of walkBucket(root, "", (path) => emptyFolders.push(path))) {
       if (entry.kind !== "file") this.#reportSkipped(entry);
       else if (!this.#isTaken(bucket, entry.key)) keys.add(entry.key);
       if (entry.kind === "unreadable") await this.#retainFolder(bucket, entry.path);
       if (keys.size >= RESCAN_BATCH) await takeKeys();
     }
     await takeKeys();
+    // The files come first, so that they keep their plain names on a file system that folds names.
+    for (const path of emptyFolders) {
+      const prefix = directoryToPrefix(path);
+      // Other directories are the bucket's own, or belong to the encoding of keys.
+      if (prefix?.endsWith("/")) this.#recordTreeChange(this.#writer.makeFolder(bucket, prefix));
+    }
   }
 
   async #reportUnrecordedVersions(bucket: string): Promise<void> {
