@@ -16,6 +16,7 @@ import { type FileStore, openFileStore } from "../../src/standalone/file_store.t
 import { openFileTree } from "../../src/standalone/files/file_tree.ts";
 import { diskFiles, type Files } from "../../src/base/disk/files.ts";
 import { StoreBackup } from "../../src/standalone/maintenance/store_backup.ts";
+import { listBelow } from "../support/disks/list_below.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import {
   assertBytes,
@@ -334,18 +335,21 @@ test("a backup keeps its earlier copy of a file that cannot be looked up", async
 
 test("a backup keeps its earlier copies of unreadable files that have no row", async ({ dataDir, to }) => {
   const root = `${dataDir}/${BUCKET}`;
-  Deno.mkdirSync(`${root}/dir`);
+  Deno.mkdirSync(`${root}/dir/empty`, { recursive: true });
   for (const key of ["a", "dir/b"]) Deno.writeTextFileSync(`${root}/${key}`, key);
   await backUp(dataDir, to, { isElsewhere: true });
+  Deno.mkdirSync(`${root}/dir2`);
   const fail = () => {
     throw Object.assign(new Error("Input/output error"), { code: "EIO" });
   };
   const faults: Partial<Files> = {
     open: (path) => path === `${root}/a` ? fail() : diskFiles.open(path),
-    readDirectory: (path) => path === `${root}/dir` ? fail() : diskFiles.readDirectory(path),
+    readDirectory: (path) =>
+      path.startsWith(`${root}/dir`) ? fail() : diskFiles.readDirectory(path),
   };
   const { problems } = await backUp(dataDir, `${to}2`, { isElsewhere: true, previous: to, faults });
-  assertEquals(problems.sort(), [`${BUCKET}/a`, `${BUCKET}/dir`]);
+  assertEquals(problems.sort(), [`${BUCKET}/a`, `${BUCKET}/dir`, `${BUCKET}/dir2`]);
+  assertEquals(listBelow(`${to}2/${BUCKET}`).sort(), ["a", "dir", "dir/b", "dir/empty"]);
   for (const key of ["a", "dir/b"]) {
     assertEquals(Deno.readTextFileSync(`${to}2/${BUCKET}/${key}`), key);
   }

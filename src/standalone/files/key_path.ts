@@ -162,6 +162,16 @@ export function directoryToPrefix(path: string): string | undefined {
 }
 
 /**
+ * Returns the folder that a directory stands for: "a/b/" for both a/b and %~@/a/b. Returns
+ * undefined for the bucket's root, for `%~@` itself, and for the `%~+` parts of a long name.
+ */
+export function directoryToFolder(path: string): string | undefined {
+  const prefix = directoryToPrefix(path);
+  const folder = isPortablePath(path) ? prefix?.slice(0, -PORTABLE.length) : prefix;
+  return folder?.endsWith("/") ? folder : undefined;
+}
+
+/**
  * Returns the directories above a key's file, starting with the bucket's root. `path` must be one
  * of the key's paths. Calling `directoryToPrefix` for each level would take quadratic time.
  */

@@ -67,7 +67,10 @@ export async function* walkBucket(
       if (entry.kind === "folder") folders.push(entry.path);
       else yield entry;
     }
-    if (!hasFile && folders.length === 0) onEmpty?.(path);
+    if (onEmpty !== undefined && !hasFile && folders.length === 0) {
+      // A missing directory has no entries either.
+      if (await look(() => root.files.stat(join(root.path, path))) !== undefined) onEmpty(path);
+    }
   } catch (error) {
     yield unreadableEntry(root, path, error);
   }

@@ -182,9 +182,9 @@ export class TreeWriter {
     });
   }
 
-  /** Creates the directory in which the files of a prefix that ends with "/" would be placed. */
-  makeFolder(bucket: string, prefix: string): TreeChange {
-    const path = this.#tree.choosePath(bucket, `${prefix}x`);
+  /** Creates the directory of a folder such as "a/b/", where an upload into it would create it. */
+  makeFolder(bucket: string, folder: string): TreeChange {
+    const path = this.#tree.choosePath(bucket, `${folder}any`);
     return this.#change((change) => this.#makeParents(bucket, path, change));
   }
 

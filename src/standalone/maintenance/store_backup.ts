@@ -8,7 +8,7 @@
  * the backup retries with the newer version.
  */
 
-import { eachLimited, nextTurn } from "../../base/async/concurrency.ts";
+import { eachLimited, nextTurn, TimeSlice } from "../../base/async/concurrency.ts";
 import { FSYNC_CONCURRENCY } from "../../base/disk/files.ts";
 import { Statements } from "../../base/disk/statements.ts";
 import { StartError } from "../../base/start_error.ts";
@@ -23,7 +23,7 @@ import { objectId, SYSTEM_BUCKET } from "../../store/names.ts";
 import { withLinkMark } from "../../store/rows/object_row.ts";
 import { CatalogSession, RESCAN_BATCH } from "../catalog/catalog_session.ts";
 import { isSameSnapshot, takeSnapshot } from "../catalog/object_snapshot.ts";
-import { directoryToPrefix } from "../files/key_path.ts";
+import { directoryToFolder, directoryToPrefix } from "../files/key_path.ts";
 import { listNonBuckets, type SkippedEntry, walkBucket } from "../files/tree_walk.ts";
 import { type TreeChange, TreeWriter } from "../files/tree_writer.ts";
 import { VersionFiles } from "../files/version_files.ts";
@@ -175,10 +175,16 @@ export class StoreBackup {
     }
     await takeKeys();
     // The files come first, so that they keep their plain names on a file system that folds names.
-    for (const path of emptyFolders) {
-      const prefix = directoryToPrefix(path);
-      // Other directories are the bucket's own, or belong to the encoding of keys.
-      if (prefix?.endsWith("/")) this.#recordTreeChange(this.#writer.makeFolder(bucket, prefix));
+    await this.#makeFolders(bucket, emptyFolders);
+  }
+
+  async #makeFolders(bucket: string, paths: readonly string[]): Promise<void> {
+    const turn = new TimeSlice();
+    for (const path of paths) {
+      if (turn.isOver) await turn.rest();
+      await this.#context.watch.pace(0);
+      const folder = directoryToFolder(path);
+      if (folder !== undefined) this.#recordTreeChange(this.#writer.makeFolder(bucket, folder));
     }
   }
 
@@ -237,11 +243,14 @@ export class StoreBackup {
   async #retainFolder(bucket: string, path: string): Promise<void> {
     const { previous } = this.#context;
     if (previous === undefined) return;
-    for await (const entry of walkBucket(previous.tree.places.rootOf(bucket), path)) {
+    const root = previous.tree.places.rootOf(bucket);
+    const emptyFolders: string[] = [];
+    for await (const entry of walkBucket(root, path, (empty) => emptyFolders.push(empty))) {
       if (entry.kind === "file" && !this.#isTaken(bucket, entry.key)) {
         await this.#retain(bucket, entry.key);
       }
     }
+    await this.#makeFolders(bucket, emptyFolders);
   }
 
   #store(bucket: string, key: string, { row, parts, temp, size }: Exclude<Outcome, string>): void {

@@ -64,4 +64,7 @@ Deno.test("empty folders take no name from a file on exFAT", {
     const escaped = ["%~@", "%~@/12%3A30", "%~@/notes", "%~@/trip"];
     assertEquals(listTree(`${to}/photos`), [...escaped, "Notes", "Trip", "Trip/a", "empty"]);
   }
+  await backUp(to, `${temp.path}/again`);
+  const plain = ["12:30", "Notes", "Trip", "Trip/a", "empty", "notes", "trip"];
+  assertEquals(listTree(`${temp.path}/again/photos`), plain);
 });
