@@ -52,7 +52,8 @@ const REPLACEMENT = "\ufffd";
 
 /**
  * Yields the files and skipped entries of a bucket. Links to directories are not followed.
- * `onEmpty` receives the path of each directory that has neither a file nor a subdirectory.
+ * `onEmpty` receives the path of each directory in which no file or subdirectory is served, except
+ * for a disk's own, such as `lost+found`.
  */
 export async function* walkBucket(
   root: BucketRoot,
@@ -67,7 +68,7 @@ export async function* walkBucket(
       if (entry.kind === "folder") folders.push(entry.path);
       else yield entry;
     }
-    if (onEmpty !== undefined && !hasFile && folders.length === 0) {
+    if (onEmpty !== undefined && !hasFile && folders.length === 0 && !SYSTEM_FOLDERS.has(path)) {
       // A missing directory has no entries either.
       if (await look(() => root.files.stat(join(root.path, path))) !== undefined) onEmpty(path);
     }

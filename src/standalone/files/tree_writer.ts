@@ -182,9 +182,9 @@ export class TreeWriter {
     });
   }
 
-  /** Creates the directory of a folder such as "a/b/", where an upload into it would create it. */
+  /** Creates the directory of a folder such as "a/b/", at the path that an upload would use. */
   makeFolder(bucket: string, folder: string): TreeChange {
-    const path = this.#tree.choosePath(bucket, `${folder}any`);
+    const path = this.#tree.choosePath(bucket, `${folder}any`); // The file is not created.
     return this.#change((change) => this.#makeParents(bucket, path, change));
   }
 

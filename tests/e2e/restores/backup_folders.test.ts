@@ -51,6 +51,15 @@ Deno.test("a backup follows the empty folders of a served folder", async () => {
   assertMatch((await restored.must("GET", "/share?list-type=2")).text, /<Key>mail\/new\/2</);
 });
 
+Deno.test("a backup omits the lost+found of a bucket's disk", async () => {
+  await using temp = await TempDir.make();
+  const [dataDir, to] = [`${temp.path}/data`, `${temp.path}/backup`];
+  await using _source = await startSource({ dataDir, buckets: ["photos"] });
+  fill(`${dataDir}/photos`, ["lost+found/", "empty/"]);
+  await backUp(dataDir, to);
+  assertEquals(listTree(`${to}/photos`), ["empty"]);
+});
+
 Deno.test("empty folders take no name from a file on exFAT", {
   ignore: !await isMountable("exfat"),
 }, async () => {

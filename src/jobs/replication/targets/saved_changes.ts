@@ -32,7 +32,7 @@ export async function readMirroredChanges(
   } catch (error) {
     onUnreadable(
       `the mirror's list of unanswered mass changes cannot be read (${systemReason(error)}): ` +
-        "look for a mass change with zs3 restore BUCKET --list, before the earlier states expire",
+        "look for a mass change with zs3 restore BUCKET --list before the earlier states expire",
     );
     return [];
   }
