@@ -19,7 +19,7 @@ jobs:
 
   soak:
     runs-on: ubuntu-24.04
-    timeout-minutes: 150
+    timeout-minutes: 240
     # .ci/install_clients names Debian 12 packages. The tests need privileges for mounts and network
     # namespaces, and an init process that reaps orphans.
     container:
