@@ -53,7 +53,7 @@ const REPLACEMENT = "\ufffd";
 /**
  * Yields the files and skipped entries of a bucket. Links to directories are not followed.
  * `onEmpty` receives the path of each directory in which no file or subdirectory is served, except
- * for a disk's own, such as `lost+found`.
+ * for top-level system folders such as `lost+found`.
  */
 export async function* walkBucket(
   root: BucketRoot,
@@ -69,7 +69,7 @@ export async function* walkBucket(
       else yield entry;
     }
     if (onEmpty !== undefined && !hasFile && folders.length === 0 && !SYSTEM_FOLDERS.has(path)) {
-      // A missing directory has no entries either.
+      // `readFolder` also yields nothing for a missing directory, which must not count as empty.
       if (await look(() => root.files.stat(join(root.path, path))) !== undefined) onEmpty(path);
     }
   } catch (error) {

@@ -163,14 +163,15 @@ export class StoreBackup {
     const root = this.#context.source.tree.places.rootOf(bucket);
     const keys = new Set<string>();
     const emptyFolders: string[] = [];
+    const onEmpty = (path: string): void => void emptyFolders.push(path);
     const takeKeys = async () => {
       await eachLimited([...keys], BACKUP_CONCURRENCY, (key) => this.#take(bucket, key));
       keys.clear();
     };
-    for await (const entry of walkBucket(root, "", (path) => emptyFolders.push(path))) {
+    for await (const entry of walkBucket(root, "", onEmpty)) {
       if (entry.kind !== "file") this.#reportSkipped(entry);
       else if (!this.#isTaken(bucket, entry.key)) keys.add(entry.key);
-      if (entry.kind === "unreadable") await this.#retainFolder(bucket, entry.path);
+      if (entry.kind === "unreadable") await this.#retainFolder(bucket, entry.path, onEmpty);
       if (keys.size >= RESCAN_BATCH) await takeKeys();
     }
     await takeKeys();
@@ -240,17 +241,18 @@ export class StoreBackup {
     this.#store(bucket, key, { row, parts, temp, size: found.stat.size });
   }
 
-  async #retainFolder(bucket: string, path: string): Promise<void> {
+  async #retainFolder(
+    bucket: string,
+    path: string,
+    onEmpty: (path: string) => void,
+  ): Promise<void> {
     const { previous } = this.#context;
     if (previous === undefined) return;
-    const root = previous.tree.places.rootOf(bucket);
-    const emptyFolders: string[] = [];
-    for await (const entry of walkBucket(root, path, (empty) => emptyFolders.push(empty))) {
+    for await (const entry of walkBucket(previous.tree.places.rootOf(bucket), path, onEmpty)) {
       if (entry.kind === "file" && !this.#isTaken(bucket, entry.key)) {
         await this.#retain(bucket, entry.key);
       }
     }
-    await this.#makeFolders(bucket, emptyFolders);
   }
 
   #store(bucket: string, key: string, { row, parts, temp, size }: Exclude<Outcome, string>): void {
