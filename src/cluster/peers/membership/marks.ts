@@ -62,11 +62,6 @@ export class RunMarks {
     return this.#history.at(-1)?.atMs ?? 0;
   }
 
-  /** Returns the time of the last mark seen from a node, by that node's clock, or 0. */
-  lastSeenMs(id: NodeId): number {
-    return this.#seen.get(id)?.atMs ?? 0;
-  }
-
   /** Moves this node's mark forward, and persists it with the marks of the others. */
   async advance(atMs = 0): Promise<void> {
     const mark = { run: this.#run, count: (this.#history.at(-1)?.count ?? 0) + 1, atMs };
