@@ -3,7 +3,7 @@
 /** Runs both kinds of cluster under faults that never heal. */
 
 import { assertRejects } from "@std/assert";
-import { DISK_FULL } from "../../src/cluster/blocks/block.ts";
+import { DISK_FULL } from "../../src/base/disk/outages.ts";
 import type { ClusterNode } from "../../src/cluster/peers/cluster_node.ts";
 import { firstSeeds, seedsToRun } from "../support/random_work.ts";
 import { simulateProgress } from "./progress.ts";

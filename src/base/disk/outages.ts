@@ -12,6 +12,7 @@ export interface OutageLog {
   onRecovery(what: string): void;
 }
 
+/** The refusal of a full disk. It is part of the peer protocol. */
 export const DISK_FULL = "the disk is full";
 
 export class Outages {

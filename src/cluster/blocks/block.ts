@@ -2,6 +2,7 @@
 
 import { Buffer } from "node:buffer";
 import { eachLimited } from "../../base/async/concurrency.ts";
+import { DISK_FULL } from "../../base/disk/outages.ts";
 import { blake3Hex } from "../../base/hashes/blake3.ts";
 import { KiB, LIMITS } from "../../base/limits.ts";
 
@@ -90,9 +91,6 @@ export function findHeld(
   const isListed = (hash: string) => hash > first && hash <= last;
   return new Set(hashes.filter((hash) => isListed(hash) ? listed.has(hash) : blocks.has(hash)));
 }
-
-/** The refusal of a full disk. It is part of the peer protocol. */
-export const DISK_FULL = "the disk is full";
 
 /** Returns the reason why new blocks cannot be stored, or undefined if they can. */
 export function findRefusal(blocks: BlockStore): string | undefined {

@@ -4,11 +4,12 @@
  * leases end.
  */
 
+import { DISK_FULL } from "../../../base/disk/outages.ts";
 import type { MemberKey, Members } from "../../members/member.ts";
 import type { Peers } from "../../members/peers.ts";
 import { type QuorumTerms, writesNeeded } from "../../members/quorum_terms.ts";
 import { isStorageFull, missedWriteQuorum } from "../../members/unavailable.ts";
-import { type BlockStore, DISK_FULL } from "../block.ts";
+import type { BlockStore } from "../block.ts";
 import type { BlockExchange } from "./block_exchange.ts";
 import { type BlockPlacement, placeOfBlock } from "../placement/placement.ts";
 

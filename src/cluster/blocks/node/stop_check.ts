@@ -4,12 +4,12 @@
  */
 
 import { sleep } from "../../../base/async/timers.ts";
+import { DISK_FULL } from "../../../base/disk/outages.ts";
 import type { JsonObject } from "../../../base/json.ts";
 import { count } from "../../../base/quantities.ts";
 import type { MemberKey } from "../../members/member.ts";
 import { type QuorumTerms, writesNeeded } from "../../members/quorum_terms.ts";
 import { ignoreUnavailable } from "../../members/unavailable.ts";
-import { DISK_FULL } from "../block.ts";
 import { hashBatches, type References } from "../references.ts";
 import { REPAIR_DELAY_MS } from "../upkeep/repair_queue.ts";
 import {
