@@ -1,6 +1,6 @@
 /** The rules and messages of `zs3 nodes remove` that both kinds of cluster share. All are pure. */
 
-import { S3Error } from "../../base/errors.ts";
+import { invalidRequest } from "../../base/errors.ts";
 import type { JsonObject } from "../../base/json.ts";
 import type { Problem } from "../../base/problem.ts";
 import { count, formatBytes } from "../../base/quantities.ts";
@@ -73,10 +73,10 @@ export function requireRemainingNodes(
 ): void {
   const fact = `${count(remaining, "running node")} would remain`;
   if (remaining < nodesMin) {
-    throw refusal(`${fact}, but the cluster needs ${nodesMin}. Add a node first.`);
+    throw invalidRequest(`${fact}, but the cluster needs ${nodesMin}. Add a node first.`);
   }
   if (remaining >= replicas || isForced) return;
-  throw refusal(
+  throw invalidRequest(
     `${fact}, but --replicas is ${replicas}. Add a node first, or add --force to continue with ` +
       `${count(remaining, "copy", "copies")} of each object.`,
   );
@@ -86,7 +86,7 @@ export function requireRemainingNodes(
 export function requireRoom(nodes: readonly NodeSpace[], replicas: number): void {
   const shortage = findShortage(nodes, replicas);
   if (shortage === undefined) return;
-  throw refusal(
+  throw invalidRequest(
     `${shortage} Keep the node running, and add a node or free some space first. Deleted ` +
       "objects free their space after --gc-grace.",
   );
@@ -128,7 +128,7 @@ export function checkLastCopies(
   const fact = `No running node has ${absent} of the cluster's ${count(total, "block")}, so ` +
     `${isPartial ? "at least " : ""}${count(objects, "object")} cannot be read without ${places}.`;
   if (mayLoseData) return `${fact} Keep its disks. If it starts again, it hands that data over.`;
-  throw refusal(
+  throw invalidRequest(
     `The node does not answer. ${fact} Start it, and repeat this command when it is running, ` +
       "which then moves the data. If it is lost for good, add --lose-data to give up that data.",
   );
@@ -177,8 +177,4 @@ export function describeRemoved({ blocksLeft, waitsFor, isComplete }: RemovalPro
 
 function describeWaits(waitsFor: readonly string[]): string {
   return waitsFor.length === 0 ? "" : `. It is waiting for ${waitsFor.join(", and for ")}`;
-}
-
-export function refusal(message: string): S3Error {
-  return new S3Error("InvalidRequest", { message });
 }

@@ -1,6 +1,7 @@
 /** The operator's commands that take a peer out of service. */
 
 import { sleep, type Timers } from "../../base/async/timers.ts";
+import { invalidRequest } from "../../base/errors.ts";
 import type { JsonObject } from "../../base/json.ts";
 import { count } from "../../base/quantities.ts";
 import type { StopVerdict } from "../blocks/node/stop_check.ts";
@@ -9,7 +10,6 @@ import { hasName, requireNamed } from "../members/named_node.ts";
 import {
   checkLastCopies,
   joinWarnings,
-  refusal,
   type Removal,
   type RemovalRequest,
   requireRemainingNodes,
@@ -98,10 +98,10 @@ function findNamed(
 }
 
 function requireJoined({ membership, joining }: NodeParts): void {
-  if (joining.isRetired) throw refusal("This node was removed. Pass the --host of a member.");
+  if (joining.isRetired) throw invalidRequest("This node was removed. Pass the --host of a member.");
   // Readiness is not required, because the lost member may be what prevents it.
   if (!joining.isTrusted || !membership.isSettled || membership.isEvicted) {
-    throw refusal("This node has not joined its cluster. Pass the --host of one that has.");
+    throw invalidRequest("This node has not joined its cluster. Pass the --host of one that has.");
   }
 }
 
@@ -115,7 +115,7 @@ function requireMajority(parts: NodeParts, voters: readonly Surveyed[]): void {
   );
   const answering = new Set(running.map(({ id }) => id)).size;
   if (2 * answering > established.size) return;
-  throw refusal(
+  throw invalidRequest(
     `A removal needs a majority, but only ${answering} of ${count(established.size, "node")} ` +
       "can take part. Start the others. If they are lost for good, import the remaining data " +
       "into a new cluster (see zs3 help import).",
