@@ -1,5 +1,6 @@
 /** Assembles the parts of a node that do not depend on where the cluster keeps its index. */
 
+import { abortable } from "@std/async/abortable";
 import { Background, type RunInBackground } from "../../../base/async/background.ts";
 import { Semaphore } from "../../../base/async/semaphore.ts";
 import type { Random } from "../../../base/async/clock.ts";
@@ -184,7 +185,8 @@ export class NodeCore {
       exchange.lost.recheck(references, (hash) => exchange.fetch({ hash }), signal);
     this.every("searching for lost blocks", REPAIR_DELAY_MS, whenReady(recheck));
     return this.#wake = this.every("scanning blocks", roundMs, async () => {
-      await (blocks.reconciled && unlessAborted(blocks.reconciled(), signal));
+      // A shutdown must not wait for the listing of a large disk.
+      await (blocks.reconciled && abortable(blocks.reconciled(), signal));
       if (isReady() && !signal.aborted) await upkeep.round();
     });
   }
@@ -216,12 +218,4 @@ export class NodeCore {
         this.#options.loops?.noteError(what, error);
       });
   }
-}
-
-/** Waits for `work` or for shutdown, which must not wait for the listing of a large disk. */
-function unlessAborted(work: Promise<void>, signal: AbortSignal): Promise<void> {
-  const { promise, resolve } = Promise.withResolvers<void>();
-  const end = () => resolve();
-  signal.addEventListener("abort", end);
-  return Promise.race([work, promise]).finally(() => signal.removeEventListener("abort", end));
 }
