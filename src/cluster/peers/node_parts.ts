@@ -105,7 +105,7 @@ export interface NodeParts {
 
 /** Creates the components without starting them. See `JoiningOptions` for `onChange`. */
 export function assembleNode(options: ClusterNodeOptions, onChange: () => void): NodeParts {
-  const { self, content, transport, timers, random, terms, rules = CLUSTER_RULES } = options;
+  const { self, content, timers, random, terms, rules = CLUSTER_RULES } = options;
   const { records, blocks } = content;
   const clock = options.versions ?? new HybridClock(timers, self.id, records);
   const membership: Membership = new Membership({
@@ -129,10 +129,7 @@ export function assembleNode(options: ClusterNodeOptions, onChange: () => void):
     },
   });
   const placement = new Placement({ membership, terms, rules });
-  const relayed: Transport = {
-    identify: (...query) => transport.identify(...query),
-    call: (...call) => core.relay.call(...call),
-  };
+  const relayed: Pick<Transport, "call"> = { call: (...call) => core.relay.call(...call) };
   const dht = new Kademlia({ self, transport: relayed, timers, random, loops: options.loops });
   const core = new NodeCore({
     ...options,
