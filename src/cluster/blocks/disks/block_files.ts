@@ -71,7 +71,7 @@ export class BlockFiles {
 
   /** Returns the size of the block's file in bytes, or undefined if there is no file. */
   async sizeOf(hash: string): Promise<number | undefined> {
-    const stat = await this.#queued.stat(this.#path(hash));
+    const stat = await this.#queued.stat(blockPath(this.#dataDir, hash));
     return stat?.kind === "file" ? stat.size : undefined;
   }
 
@@ -85,7 +85,7 @@ export class BlockFiles {
     // An oversized file is corrupt. Reading one byte past the limit is enough to fail the hash
     // check.
     const bytes = new Uint8Array(Math.min(size, LIMITS.blockBytesMax + 1));
-    using file = await this.#queued.open(this.#path(hash));
+    using file = await this.#queued.open(blockPath(this.#dataDir, hash));
     return file === undefined ? undefined : bytes.subarray(0, await fill(bytes, file));
   }
 
@@ -99,7 +99,7 @@ export class BlockFiles {
     try {
       await this.#makeFolder(folder);
       await this.#queued.writeNew(temp, bytes, this.#isStrict);
-      await this.#queued.rename(temp, this.#path(hash));
+      await this.#queued.rename(temp, blockPath(this.#dataDir, hash));
     } catch (error) {
       this.#failedFolders.add(folder);
       for (const probe of this.#probes) probe.noteFailure();
@@ -153,7 +153,7 @@ export class BlockFiles {
    * Pass the path to `discard` to free the space.
    */
   async take(hash: string): Promise<string | undefined> {
-    const path = this.#path(hash);
+    const path = blockPath(this.#dataDir, hash);
     if (await this.#queued.stat(path) === undefined) return undefined;
     const temp = this.#newTemp();
     await this.#queued.rename(path, temp);
@@ -167,7 +167,7 @@ export class BlockFiles {
       await this.#queued.makeDirectory(folder);
       const path = `${folder}/${hash}.blob`;
       await this.#files.discard(path);
-      await this.#queued.linkOrCopy(this.#path(hash), path);
+      await this.#queued.linkOrCopy(blockPath(this.#dataDir, hash), path);
       if (this.#isStrict) {
         for (const each of [folder, this.#dataDir]) await this.#files.sync(each);
       }
@@ -230,10 +230,10 @@ export class BlockFiles {
   #folder(folder: string): string {
     return `${this.#root}/${folder}`;
   }
+}
 
-  #path(hash: string): string {
-    return `${this.#folder(hash.slice(0, 2))}/${hash}.blob`;
-  }
+export function blockPath(dataDir: string, hash: string): string {
+  return `${dataDir}/.cas/${hash.slice(0, 2)}/${hash}.blob`;
 }
 
 /** Deletes the files that an earlier process left in a `.tmp` directory. */

@@ -6,7 +6,7 @@ import { type Files, isUnreadable } from "../../../base/disk/files.ts";
 import { blake3Hex } from "../../../base/hashes/blake3.ts";
 import { systemReason } from "../../../base/start_error.ts";
 import { hashToBytes } from "../block.ts";
-import { BlockFiles } from "./block_files.ts";
+import { BlockFiles, blockPath } from "./block_files.ts";
 import { blockIndexPath, DATA_DIR_ID, findMismatch, readDiskList } from "./disk_list.ts";
 
 export interface DiskViews extends Disposable {
@@ -67,7 +67,7 @@ export class DiskView implements Disposable {
   }
 
   hasFile(hash: string): boolean {
-    return this.#files.stat(this.#pathOf(hash))?.kind === "file";
+    return this.#files.stat(blockPath(this.path, hash))?.kind === "file";
   }
 
   /** Reads a block and compares it with its hash. Returns undefined if its file is missing. */
@@ -85,7 +85,7 @@ export class DiskView implements Disposable {
   quarantine(hash: string): void {
     const folder = `${this.path}/.damaged`;
     this.#files.makeDirectory(folder);
-    this.#files.rename(this.#pathOf(hash), `${folder}/${hash}.blob`);
+    this.#files.rename(blockPath(this.path, hash), `${folder}/${hash}.blob`);
     this.forget(hash);
   }
 
@@ -102,10 +102,6 @@ export class DiskView implements Disposable {
 
   [Symbol.dispose](): void {
     this.#index?.close();
-  }
-
-  #pathOf(hash: string): string {
-    return `${this.path}/.cas/${hash.slice(0, 2)}/${hash}.blob`;
   }
 }
 

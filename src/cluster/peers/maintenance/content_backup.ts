@@ -12,7 +12,7 @@ import {
   readSource,
   reportUnreadable,
 } from "../../../jobs/maintenance/backup.ts";
-import { FOLDERS } from "../../blocks/disks/block_files.ts";
+import { blockPath, FOLDERS } from "../../blocks/disks/block_files.ts";
 import type { DiskView } from "../../blocks/disks/disk_view.ts";
 import type { ContentView } from "../records/content_view.ts";
 import { FSYNC_CONCURRENCY } from "../../../base/disk/files.ts";
@@ -108,7 +108,7 @@ export class ContentBackup {
     for (let after: string | undefined = ""; after !== undefined;) {
       const page = view.references(after, REFERENCE_BATCH);
       await eachLimited(page, BACKUP_CONCURRENCY, async ({ hash }) => {
-        const [from, to] = [`${previous}/${pathOf(hash)}`, `${target}/${pathOf(hash)}`];
+        const [from, to] = [blockPath(previous, hash), blockPath(target, hash)];
         const stat = files.stat(to) === undefined ? files.stat(from) : undefined;
         if (stat === undefined) return;
         files.makeDirectory(parentOf(to));
@@ -142,13 +142,12 @@ export class ContentBackup {
 
   async #takeBlock(source: Source, hash: string, isLastPass: boolean): Promise<void> {
     const { files, target, previous, placing } = this.#options;
-    const path = pathOf(hash);
-    const from = `${source.disk.path}/${path}`;
-    const to = `${target}/${path}`;
+    const from = blockPath(source.disk.path, hash);
+    const to = blockPath(target, hash);
     const stat = readSource(() => files.statExpected(from));
     if (files.stat(to) !== undefined) return;
     if (stat === undefined) return isLastPass ? await this.#reportMissing(hash) : undefined;
-    const old = previous === undefined ? undefined : `${previous}/${path}`;
+    const old = previous === undefined ? undefined : blockPath(previous, hash);
     const oldSize = old === undefined ? undefined : files.stat(old)?.size;
     // If the sizes differ, one of the two files is damaged.
     const isOld = old !== undefined && oldSize !== undefined &&
@@ -159,8 +158,4 @@ export class ContentBackup {
     source.blocks++;
     source.bytes += isOld ? oldSize : stat.size;
   }
-}
-
-function pathOf(hash: string): string {
-  return `.cas/${hash.slice(0, 2)}/${hash}.blob`;
 }
