@@ -1,7 +1,6 @@
 /** Removes a node from a cluster whose index is in PostgreSQL. */
 
 import { ignoreUnavailable } from "../members/unavailable.ts";
-import type { ListReferenced } from "../blocks/node/last_copies.ts";
 import type { NodeCore } from "../blocks/node/node_core.ts";
 import { type MemberKey, memberKey } from "../members/member.ts";
 import { hasName, requireNamed } from "../members/named_node.ts";
@@ -122,18 +121,12 @@ export class NodeRemoval {
     }));
   }
 
-  readonly #listReferenced: ListReferenced = (after, limit) =>
-    this.#options.references.read(after, limit);
-
   #countLoss(nodes: readonly Surveyed[]): Promise<LossCount> {
-    const { core, database } = this.#options;
-    const listObjects = () => readVersionLists(database);
-    return core.countLoss(listRunning(nodes), this.#listReferenced, listObjects);
+    const { core, database, references } = this.#options;
+    const running = nodes.filter(({ isSilent }) => !isSilent).map(({ member }) => member);
+    const listReferenced = references.read.bind(references);
+    return core.countLoss(running, listReferenced, () => readVersionLists(database));
   }
-}
-
-function listRunning(nodes: readonly Surveyed[]): MemberKey[] {
-  return nodes.filter(({ isSilent }) => !isSilent).map(({ member }) => member);
 }
 
 /** Resolves the name to a member, or else to the removed node that ran last. */
