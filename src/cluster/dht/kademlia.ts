@@ -237,9 +237,9 @@ export class Kademlia implements Dht {
       case "dht.ping":
         return { data: {} };
       case "dht.findNode":
-        return messages.nodesReply(this.#closestFor(from, messages.parseTarget(data)));
+        return messages.nodesReply(this.#closestFor(from, messages.parseId(data["target"])));
       case "dht.findProviders": {
-        const key = messages.parseKey(data);
+        const key = messages.parseId(data["key"]);
         const providers = this.#providers.find(key, from.id);
         return messages.providersReply({ providers, contacts: this.#closestFor(from, key) });
       }

@@ -38,13 +38,10 @@ export function providersReply({ providers, contacts }: ProvidersAnswer): Reply 
   return { data: { providers: providers.map(pairOf), contacts: contacts.map(pairOf) } };
 }
 
-/** Parses the target of a lookup. All parsers in this file throw PeerFault "malformed". */
-export function parseTarget(data: JsonObject): DhtKey {
-  return parseId(data["target"]);
-}
-
-export function parseKey(data: JsonObject): DhtKey {
-  return parseId(data["key"]);
+/** Parses a node id or a key. All parsers in this file throw PeerFault "malformed". */
+export function parseId(value: Json | undefined): DhtKey {
+  if (!isId(value)) throw malformed("an id");
+  return value;
 }
 
 /** Parses a list of 1 to `DHT_ANNOUNCED_KEYS_MAX` keys. */
@@ -73,11 +70,6 @@ function parseContacts(value: Json | undefined): readonly Contact[] {
     if (!isAddress(address)) throw malformed("a contact");
     return { id: parseId(id), address };
   });
-}
-
-function parseId(value: Json | undefined): DhtKey {
-  if (!isId(value)) throw malformed("an id");
-  return value;
 }
 
 const ADDRESS = /^(?:[0-9A-Za-z._-]+|\[[0-9A-Fa-f:.]+(?:%[0-9A-Za-z._-]+)?\]):[1-9][0-9]{0,4}$/;

@@ -16,8 +16,8 @@ function refuses(parse: () => unknown): void {
 }
 
 Deno.test("messages survive a round trip", () => {
-  assertEquals(messages.parseTarget(messages.findNodeMessage(ID).data), ID);
-  assertEquals(messages.parseKey(messages.findProvidersMessage(ID).data), ID);
+  assertEquals(messages.parseId(messages.findNodeMessage(ID).data.target), ID);
+  assertEquals(messages.parseId(messages.findProvidersMessage(ID).data.key), ID);
   assertEquals(messages.parseKeys(messages.announceMessage([ID, idOf("1")]).data), [ID, idOf("1")]);
   assertEquals(messages.parseNodes(messages.nodesReply(CONTACTS)), CONTACTS);
   const answer = { providers: CONTACTS, contacts: CONTACTS.slice(1) };
@@ -91,8 +91,7 @@ Deno.test("keys are a bounded list of ids", () => {
 
 Deno.test("a target is an id", () => {
   for (const value of [null, 1, "", "x", ID.toUpperCase(), [ID]]) {
-    refuses(() => messages.parseTarget({ target: value }));
-    refuses(() => messages.parseKey({ key: value }));
+    refuses(() => messages.parseId(value));
   }
-  refuses(() => messages.parseTarget({}));
+  refuses(() => messages.parseId(undefined));
 });
