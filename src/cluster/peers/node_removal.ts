@@ -98,7 +98,9 @@ function findNamed(
 }
 
 function requireJoined({ membership, joining }: NodeParts): void {
-  if (joining.isRetired) throw invalidRequest("This node was removed. Pass the --host of a member.");
+  if (joining.isRetired) {
+    throw invalidRequest("This node was removed. Pass the --host of a member.");
+  }
   // Readiness is not required, because the lost member may be what prevents it.
   if (!joining.isTrusted || !membership.isSettled || membership.isEvicted) {
     throw invalidRequest("This node has not joined its cluster. Pass the --host of one that has.");
