@@ -3,7 +3,7 @@
 import type { Clock } from "../base/async/clock.ts";
 import { eachLimited, TimeSlice } from "../base/async/concurrency.ts";
 import { isDenied } from "../base/disk/files.ts";
-import { ignoreCodes, S3Error } from "../base/errors.ts";
+import { ignoreCodes, ignoreThrown, S3Error } from "../base/errors.ts";
 import { blake3Hex } from "../base/hashes/blake3.ts";
 import type { Log } from "../base/log.ts";
 import {
@@ -283,10 +283,7 @@ export class Lifecycle {
       if (signal.aborted) return;
       const rule = findUploadRule(upload, rules, { nowMs: clock.now(), dayMs });
       if (rule === undefined) continue;
-      const isDone = await store.abortUpload(upload).then(() => true, (error) => {
-        if (error instanceof S3Error) return false;
-        throw error;
-      });
+      const isDone = await store.abortUpload(upload).then(() => true, ignoreThrown(S3Error));
       if (isDone) count(rule);
     }
   }

@@ -4,13 +4,13 @@
  * such a history is older than every manifest, and the manifest must list its versions.
  */
 
-import { hash } from "node:crypto";
 import { compareUtf8 } from "../../../store/names.ts";
 import { versionIdOf } from "../../../store/version_id.ts";
-import { RemoteError } from "../../remote/remote_error.ts";
+import { unlessDamaged } from "../../remote/remote_error.ts";
 import type { RemoteObject } from "../../remote/remote_object.ts";
 import { identityOf, type KeyHistory, type RecordedVersion } from "./key_history.ts";
 import type { ManifestName, Manifests } from "./manifest.ts";
+import { digestOf } from "./manifest_expectations.ts";
 
 export const UNPROVEN_HISTORY =
   "its history names no bucket and has versions that the manifest lacks, so it may belong to " +
@@ -40,30 +40,20 @@ export class HistoryProof {
     if (!lacksOrigin || this.#manifest === undefined || used.length === 0) return false;
     // A history that describes the present copy is valid even if the key's file was lost since.
     if (copy !== undefined && identityOf(copy) === identity) return false;
-    try {
-      const listed = await this.#readPageOf(this.#manifest, key);
-      return used.some(({ info }) =>
-        !listed?.includes(digestOf(key, versionIdOf(info), info.modifiedMs))
-      );
-    } catch (error) {
-      if (error instanceof RemoteError && error.code === "Damaged") return false;
-      throw error;
-    }
+    const listed = await unlessDamaged(this.#readPageOf(this.#manifest, key));
+    return listed !== undefined &&
+      used.some(({ info }) => !listed.includes(digestOf([key, versionIdOf(info), info.modifiedMs])));
   }
 
-  async #readPageOf(manifest: ManifestName, key: string): Promise<Float64Array | undefined> {
+  async #readPageOf(manifest: ManifestName, key: string): Promise<Float64Array> {
     const pages = await (this.#pages ??= this.#manifests.listPages(manifest));
     const [, page] = pages.find(([lastKey]) => compareUtf8(lastKey, key) >= 0) ?? [];
-    if (page === undefined) return undefined;
+    if (page === undefined) return new Float64Array();
     return await this.#digests.getOrInsertComputed(page, async () =>
       Float64Array.from(
         (await this.#manifests.readPage(page)).flatMap(({ key, versions }) =>
-          versions.map(([id, modifiedMs]) => digestOf(key, id, modifiedMs))
+          versions.map(([id, modifiedMs]) => digestOf([key, id, modifiedMs]))
         ),
       ));
   }
-}
-
-function digestOf(key: string, versionId: string, modifiedMs: number): number {
-  return parseInt(hash("sha256", JSON.stringify([key, versionId, modifiedMs])).slice(0, 13), 16);
 }

@@ -10,7 +10,7 @@ import {
 } from "../../../store/encryption/master_keys.ts";
 import { mergeKeys } from "../../../store/encryption/merge_keys.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
-import { RemoteError, unlessStatus } from "../../remote/remote_error.ts";
+import { unlessDamaged, unlessStatus } from "../../remote/remote_error.ts";
 import { listGenerations, readState, type ServerState } from "./server_state.ts";
 
 /** The recovery key alone opens the state of an encrypted copy. */
@@ -21,8 +21,7 @@ export async function readSavedKeys(root: RemoteBucket): Promise<MasterKey[]> {
   let keys: MasterKey[] = [];
   for (const generation of root.isSealed ? (await listGenerations(root)).reverse() : []) {
     // The provider may have archived a state.
-    const state = await unlessStatus([403], readState(root, generation, NO_SECRETS))
-      .catch(ignoreDamage);
+    const state = await unlessDamaged(unlessStatus([403], readState(root, generation, NO_SECRETS)));
     keys = mergeKeys(keys, state?.masterKeys?.flatMap(parseMasterKeys) ?? []);
     if (state?.hasEarlierKeys) break;
   }
@@ -34,8 +33,4 @@ export async function withSavedKeys(root: RemoteBucket, state: ServerState): Pro
   if (state.masterKeys === undefined) return state;
   const keys = mergeKeys(state.masterKeys.flatMap(parseMasterKeys), await readSavedKeys(root));
   return { ...state, masterKeys: keys.map(formatMasterKey), hasEarlierKeys: true };
-}
-
-function ignoreDamage(error: unknown): undefined {
-  if (!(error instanceof RemoteError && error.code === "Damaged")) throw error;
 }

@@ -16,6 +16,7 @@ import { describeRemote, NO_META } from "../../import/remote_source.ts";
 import { copyWithin } from "../../remote/copy_within.ts";
 import { type BucketId, originOf } from "../../remote/marker.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
+import { isBucketLocked } from "../../remote/remote_error.ts";
 import type { RemoteObject } from "../../remote/remote_object.ts";
 import { hasReappeared, PASTS, type SavedObject, stateIdOf } from "../past/key_past.ts";
 import { isCopied, type Keeping, keepPast } from "../past/past_keeper.ts";
@@ -531,7 +532,7 @@ export class RemotePast implements PastStorage {
       const from = { remote: this.#remote, key, versionId: undefined };
       await copyWithin(from, copy, this.#root.locate(this.#fileOf(saved))).catch((error) => {
         // A bucket lock refuses only the overwrite of what an earlier attempt has saved.
-        if (error?.code !== "ObjectLockedByBucketPolicy") throw error;
+        if (!isBucketLocked(error)) throw error;
       });
       return saved;
     } catch (error) {

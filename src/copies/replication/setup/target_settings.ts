@@ -1,7 +1,7 @@
 /** Writes the configured and the server-wide targets into the stored settings. */
 
 import { eachLimited } from "../../../base/async/concurrency.ts";
-import { S3Error } from "../../../base/errors.ts";
+import { ignoreThrown, S3Error } from "../../../base/errors.ts";
 import { SYSTEM_BUCKET } from "../../../store/names.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
 import { ownTargets, targetsOf } from "../../../store/rules/replication_targets.ts";
@@ -86,10 +86,8 @@ export class TargetSettings {
     const servers = await serverTargets.list();
     const outdated = buckets.filter((bucket) => !isApplied(servers, bucket) && isOwn(bucket.name));
     await eachLimited(outdated, APPLY_CONCURRENCY, async ({ name }) => {
-      await targets.applyServerTargets(name, servers).catch((error) => {
-        // The reports show the bucket as behind, and the next run tries again.
-        if (!(error instanceof S3Error)) throw error;
-      });
+      // After a failure, the reports show the bucket as behind, and the next run tries again.
+      await targets.applyServerTargets(name, servers).catch(ignoreThrown(S3Error));
     });
     return { servers, buckets: outdated.length === 0 ? buckets : await store.listBuckets() };
   }

@@ -6,7 +6,7 @@
  */
 
 import { allSettled } from "../../../base/async/concurrency.ts";
-import { S3Error } from "../../../base/errors.ts";
+import { ignoreThrown, S3Error } from "../../../base/errors.ts";
 import { findObject, requireBucket } from "../../../store/find_object.ts";
 import type { ObjectInfo } from "../../../store/object_store.ts";
 import {
@@ -144,10 +144,8 @@ class TargetCheck implements CopyCheck {
   async [Symbol.asyncDispose](): Promise<void> {
     const { store, bucket, target } = this.#options;
     this.#opened.dispose();
-    await addFailures(store, bucket, target, this.#lost).catch((error) => {
-      // After a conflict with another writer, the next check finds the same copies missing.
-      if (!(error instanceof S3Error)) throw error;
-    });
+    // After a conflict with another writer, the next check finds the same copies missing.
+    await addFailures(store, bucket, target, this.#lost).catch(ignoreThrown(S3Error));
   }
 
   async #connect(): Promise<Destination> {
