@@ -27,17 +27,7 @@ import {
   type RecordedObject,
   type RecordedVersion,
 } from "./key_history.ts";
-import {
-  damaged,
-  decodeDocument,
-  deleteBytes,
-  encodeDocument,
-  findBytes,
-  isUnauthentic,
-  putBytes,
-  removeBytes,
-  tryDeleteBytes,
-} from "./reserved_objects.ts";
+import { damaged, decodeDocument, deleteBytes, encodeDocument, findBytes, isUnauthentic, putBytes, removeBytes } from "./reserved_objects.ts";
 import { listRevisions, refusesOverwrites } from "./revisions.ts";
 import {
   decodeSealedHistory,
@@ -325,7 +315,7 @@ export class HistoryFolder {
     this.#separatedId = undefined;
     let isAllowed = true;
     await eachLimited(this.chunksById(id, size), DELETE_CONCURRENCY, async ({ key }) => {
-      if (isAllowed && !await tryDeleteBytes(this.#root, key)) isAllowed = false;
+      if (isAllowed && !await deleteBytes(this.#root, key)) isAllowed = false;
     });
     return isAllowed;
   }

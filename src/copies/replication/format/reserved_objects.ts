@@ -50,13 +50,11 @@ export async function removeBytes(remote: RemoteBucket, key: string): Promise<vo
   await put(remote, nextRevision(key, revisions, true), new Uint8Array());
 }
 
-/** Deletes an unused object. A lock or a missing permission only makes such objects accumulate. */
-export async function deleteBytes(remote: RemoteBucket, key: string): Promise<void> {
-  await tryDeleteBytes(remote, key);
-}
-
-/** Deletes an unused object, and returns whether the target has allowed that. */
-export async function tryDeleteBytes(remote: RemoteBucket, key: string): Promise<boolean> {
+/**
+ * Deletes an unused object, and returns whether the target has allowed that. A lock or a missing
+ * permission only makes such objects accumulate.
+ */
+export async function deleteBytes(remote: RemoteBucket, key: string): Promise<boolean> {
   return await deleteInOrder(remote, [key, ...await listRevisions(remote, key)]);
 }
 

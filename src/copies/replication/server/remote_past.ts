@@ -184,8 +184,8 @@ export class RemotePast implements PastStorage {
     return putBytes(this.#root, this.#path + name, bytes);
   }
 
-  delete(name: string): Promise<void> {
-    return deleteBytes(this.#root, this.#path + name);
+  async delete(name: string): Promise<void> {
+    await deleteBytes(this.#root, this.#path + name);
   }
 
   async *listNames(start: string, after?: string, pageSize?: number): AsyncGenerator<string> {
@@ -306,7 +306,9 @@ export class RemotePast implements PastStorage {
 
   /** Spares the chunks that the key's history still uses. */
   async discard(saved: SavedObject): Promise<void> {
-    if (saved.savedHash === undefined) return await deleteBytes(this.#root, this.#fileOf(saved));
+    if (saved.savedHash === undefined) {
+      return void await deleteBytes(this.#root, this.#fileOf(saved));
+    }
     const history = await this.folder.find(saved.info.key);
     const isUsed = history === "damaged" ||
       history?.versions.some((version) => recordedIdOf(version) === recordedIdOf(saved));
