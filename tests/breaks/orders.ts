@@ -523,8 +523,8 @@ export const ORDERS: readonly Break[] = [
     name: "a full target loses a history before its content",
     file: "copies/replication/verify/erase_full.ts",
     change: [
-      "await listSaved(storage, key))",
-      "await listSaved(storage, key).finally(() => storage.folder?.delete(key)))",
+      "await folder?.listSaved(key)",
+      "await folder?.listSaved(key).finally(() => folder.delete(key))",
     ],
     caughtBy: ["copies/replication/history_order.test.ts", "a full target loses a history only"],
   },

@@ -36,7 +36,7 @@ import { eraseDropped } from "./erase_dropped.ts";
 import { eraseEarlierHistories, listHiddenHistories } from "./erase_sealed.ts";
 import { etagOf, listRelatedKeys, type Place } from "./related_keys.ts";
 import { eraseUpload, isAbandoned, listPartial } from "./erase_uploads.ts";
-import { deleteUnrecorded, listSaved, listUnsent } from "../verify/erase_full.ts";
+import { deleteUnrecorded, listUnsent } from "../verify/erase_full.ts";
 
 export interface EraseRequest {
   /** A key or a folder. */
@@ -416,7 +416,7 @@ async function findLeftovers(
   if (sparesCopies) { for (const { info } of removed) sizes.set(stateIdOf(info), info.size); }
   saved.push(...removed);
   // On a full target, the history has not recorded the deletion yet.
-  if (live.length === 0 && open?.isFull) saved.push(...await listSaved(storage, key));
+  if (live.length === 0 && open?.isFull) saved.push(...await storage?.folder?.listSaved(key) ?? []);
   return { past, sizes, saved, isInPlace: extras.length > 0 || isExtra };
 }
 

@@ -17,16 +17,7 @@ import { COPY_SOURCE_HEADER } from "../../remote/seal/seal.ts";
 import { encodeComponent } from "../../remote/sign_request.ts";
 import { ENCRYPTION_HEADER, type RemoteObject } from "../../remote/remote_object.ts";
 import { chunksOf, sourceDamaged } from "../../remote/source_bytes.ts";
-import {
-  bucketFolderOf,
-  COMPLETE,
-  HISTORIES,
-  historyNameOf,
-  type KeyHistory,
-  recordedIdOf,
-  type RecordedObject,
-  type RecordedVersion,
-} from "./key_history.ts";
+import { bucketFolderOf, COMPLETE, HISTORIES, historyNameOf, isSaved, type KeyHistory, recordedIdOf, type RecordedObject, type RecordedVersion } from "./key_history.ts";
 import { damaged, decodeDocument, deleteBytes, encodeDocument, findBytes, isUnauthentic, putBytes, removeBytes } from "./reserved_objects.ts";
 import { listRevisions, refusesOverwrites } from "./revisions.ts";
 import {
@@ -114,6 +105,12 @@ export class HistoryFolder {
       if (names?.has(name) === false) return undefined;
     }
     return await this.findByName(name);
+  }
+
+  /** Returns the versions whose chunks the key's history names, or none if it is damaged. */
+  async listSaved(key: string): Promise<(RecordedVersion & RecordedObject)[]> {
+    const history = await this.find(key);
+    return typeof history === "object" ? history.versions.filter(isSaved) : [];
   }
 
   async findByName(name: string): Promise<KeyHistory | "damaged" | undefined> {

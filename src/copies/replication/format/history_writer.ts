@@ -245,8 +245,7 @@ export class HistoryWriter {
     const { store, folder } = this.#options;
     if (storedBytesOf(info).size <= INLINE_BYTES_MAX) return undefined;
     for (const key of store.index.moves?.listOldKeys(info) ?? []) {
-      const history = await folder.find(key);
-      const old = typeof history === "object" ? history.versions.find(isSaved) : undefined;
+      const [old] = await folder.listSaved(key);
       if (old === undefined || !await hasSavedBytes(store, info, old)) continue;
       return async (to, start, bytes) => {
         const isCopied = await folder.copyChunk(old, to, start);

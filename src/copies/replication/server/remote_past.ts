@@ -170,9 +170,7 @@ export class RemotePast implements PastStorage {
   }
 
   async listRemoved(key: string): Promise<SavedObject[]> {
-    const history = await this.folder.find(key);
-    if (typeof history !== "object") return [];
-    return history.versions.filter((it) => it.removedMs).filter(isSaved).map(savedVersionOf);
+    return (await this.folder.listSaved(key)).filter((it) => it.removedMs).map(savedVersionOf);
   }
 
   async read(name: string): Promise<Uint8Array | undefined> {

@@ -180,9 +180,7 @@ export class SealedDestination implements Destination<Listing> {
     const { folder } = await this.#openPast();
     await sweepUploads(folder, async (upload) => {
       const { id, key } = upload;
-      const history = await folder.find(key);
-      const saved = typeof history === "object" ? history.versions.filter(isSaved) : [];
-      if (saved.map(recordedIdOf).includes(id)) return true;
+      if ((await folder.listSaved(key)).map(recordedIdOf).includes(id)) return true;
       // The upload of an existing version is running, or its retry will replace the chunks.
       if ((await readRecorded(store, { bucket, key })).map(recordedIdOf).includes(id)) return false;
       let isReleased = false;

@@ -2,7 +2,6 @@
 
 import { isTargetFull } from "../../remote/remote_error.ts";
 import { isSelected } from "../../restore/plan/restore_contract.ts";
-import { isSaved, type RecordedObject } from "../format/key_history.ts";
 import { stateIdOf } from "../past/key_past.ts";
 import type { PastStorage } from "../past/past_storage.ts";
 import { readQueue } from "../sync/lost_copies.ts";
@@ -18,7 +17,8 @@ export async function deleteUnrecorded(
   storage: PastStorage,
   key: string,
 ): Promise<boolean> {
-  for (const version of await listSaved(storage, key)) await storage.folder?.deleteContent(version);
+  const { folder } = storage;
+  for (const version of await folder?.listSaved(key) ?? []) await folder?.deleteContent(version);
   const isDeleted = await storage.purge(key, {
     deletesCopy: true,
     isExpired: () => true,
@@ -26,17 +26,8 @@ export async function deleteUnrecorded(
   })
     .catch((error) => isTargetFull(error) || Promise.reject(error));
   if (!isDeleted || await store.index.find({ bucket, key }) !== undefined) return false;
-  await storage.folder?.delete(key);
+  await folder?.delete(key);
   return true;
-}
-
-/** Returns the versions whose chunks the key's history names. */
-export async function listSaved(
-  storage: PastStorage | undefined,
-  key: string,
-): Promise<RecordedObject[]> {
-  const history = await storage?.folder?.find(key);
-  return typeof history === "object" ? history.versions.filter(isSaved) : [];
 }
 
 /** Yields the existing files of which an encrypted copy still has replaced content as current. */
