@@ -7,7 +7,7 @@ import { LIMITS } from "../../../base/limits.ts";
 import { allObjects } from "../../../store/all_versions.ts";
 import { isKey } from "../../../store/names.ts";
 import type { ObjectInfo } from "../../../store/object_store.ts";
-import { findRule, isDirectory } from "../../../store/rules/replication_targets.ts";
+import { isDirectory } from "../../../store/rules/replication_targets.ts";
 import { VersionEraser } from "../../remote/erase_versions.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
 import { isFullReason, isTargetFull, unlessStatus } from "../../remote/remote_error.ts";
@@ -27,7 +27,7 @@ import { findPast, listPasts, type PastStorage } from "../past/past_storage.ts";
 import { reasonOf, REPLICATION_RETRY_MS } from "../sync/key_copier.ts";
 import { readQueue } from "../sync/lost_copies.ts";
 import type { Replicator } from "../sync/replicator.ts";
-import { INSPECT_CONCURRENCY, type OpenTarget } from "../targets/destination.ts";
+import { INSPECT_CONCURRENCY, listExtras, type OpenTarget } from "../targets/destination.ts";
 import { forgetLeftUpload, listLeftUploads } from "../targets/left_uploads.ts";
 import { bucketUrlOf } from "../targets/server_target.ts";
 import { loadProgress } from "../targets/progress.ts";
@@ -291,14 +291,7 @@ async function* listKeys(erasure: Erasure): AsyncGenerator<string> {
     return;
   }
   if (open === undefined) return;
-  const { target, destination } = open;
-  let token: string | undefined;
-  do {
-    const covers = (key: string): boolean => findRule(target, key) !== undefined;
-    const page = await destination.findExtras({ prefix: path, covers, token });
-    yield* page.keys;
-    token = page.token;
-  } while (token !== undefined);
+  for await (const keys of listExtras(open.destination, open.target, path)) yield* keys;
 }
 
 async function eraseKey(

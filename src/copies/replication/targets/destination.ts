@@ -150,11 +150,12 @@ export async function findRemote(
 export async function* listExtras(
   destination: Destination,
   target: ReplicationTarget,
+  prefix: string = commonPrefix(target),
 ): AsyncGenerator<readonly string[]> {
   const covers = (key: string): boolean => isKey(key) && findRule(target, key) !== undefined;
   let token: string | undefined;
   do {
-    const page = await destination.findExtras({ prefix: commonPrefix(target), covers, token });
+    const page = await destination.findExtras({ prefix, covers, token });
     if (page.keys.length > 0) yield page.keys;
     token = page.token;
   } while (token !== undefined);
