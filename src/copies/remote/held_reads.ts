@@ -3,21 +3,14 @@
  * kind of lookup for it once, and again only after it has written that name itself.
  */
 
-import type { Body } from "../../store/object_store.ts";
 import type { RemoteRequest } from "./permissions.ts";
 import { RemoteError } from "./remote_error.ts";
-
-/** The client's streamed response. */
-interface Reply extends Disposable {
-  readonly status: number;
-  readonly headers: Readonly<Record<string, string | undefined>>;
-  readonly body: Body;
-}
+import { bufferedResponse, type StreamedResponse } from "./response_body.ts";
 
 /** The answers for one name. A write replaces the object, which discards the lookups in flight. */
 interface Answers {
   absence?: RemoteError;
-  head?: Pick<Reply, "status" | "headers">;
+  head?: Pick<StreamedResponse, "status" | "headers">;
 }
 
 /** Returns true if a listing has shown that the object is absent. */
@@ -44,8 +37,8 @@ export class HeldReads {
   /** Remembers only the absence of an object and the response to a HEAD, but no body. */
   async answer(
     { method, key = "", query = {}, headers = {}, isUnshared }: RemoteRequest,
-    send: () => Promise<Reply>,
-  ): Promise<Reply> {
+    send: () => Promise<StreamedResponse>,
+  ): Promise<StreamedResponse> {
     const held = this.#held.get(key);
     if (held === undefined || isUnshared) return await send();
     if (method !== "GET" && method !== "HEAD") return await send().finally(() => held.answers = {});
@@ -54,9 +47,7 @@ export class HeldReads {
     if (answers.absence !== undefined) throw answers.absence;
     // Only this header makes a response describe the whole object.
     const isDescription = method === "HEAD" && "x-amz-checksum-mode" in headers;
-    if (isDescription && answers.head !== undefined) {
-      return { ...answers.head, body: (async function* () {})(), [Symbol.dispose]() {} };
-    }
+    if (isDescription && answers.head !== undefined) return bufferedResponse(answers.head);
     try {
       if (await held.isAbsent()) throw UNLISTED;
       const response = await send();

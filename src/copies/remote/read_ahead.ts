@@ -8,7 +8,7 @@ import { KiB } from "../../base/limits.ts";
 import type { RemoteRequest } from "./permissions.ts";
 import { findTransportError, RemoteError } from "./remote_error.ts";
 import type { ResponseCache, S3Client } from "./s3_client.ts";
-import type { StreamedResponse } from "./response_body.ts";
+import { bufferedResponse, type StreamedResponse } from "./response_body.ts";
 
 /** Up to this size, a body that is never used costs about as much as a request. */
 const SMALL_BYTES_MAX = 64 * KiB;
@@ -42,14 +42,14 @@ class ReadAhead implements ResponseCache {
     if (key === undefined || Object.values(query).some((it) => it !== undefined)) return undefined;
     if (method === "HEAD") {
       const found = this.#responses.get(key) ?? await this.#fetch(key, request, send);
-      return found && toResponse({ ...found, chunks: [] });
+      return found && bufferedResponse(found);
     }
     // The body is used once, because a second read is meant to confirm the first one.
     const found = this.#responses.get(key);
     this.#responses.delete(key);
     const isSame = method === "GET" && headers.range === undefined &&
       headers["if-match"] === found?.headers.etag;
-    return found && isSame ? toResponse(found) : undefined;
+    return found && isSame ? bufferedResponse(found, found.chunks) : undefined;
   }
 
   async #fetch(key: string, head: RemoteRequest, send: Send): Promise<Buffered | undefined> {
@@ -69,11 +69,4 @@ class ReadAhead implements ResponseCache {
       throw error;
     }
   }
-}
-
-function toResponse({ status, headers, chunks }: Buffered): StreamedResponse {
-  async function* read(): StreamedResponse["body"] {
-    yield* chunks;
-  }
-  return { status, headers, body: read(), [Symbol.dispose]() {} };
 }

@@ -13,6 +13,17 @@ export interface StreamedResponse extends Disposable {
   readonly body: Body;
 }
 
+/** Returns a response whose body is already in memory. */
+export function bufferedResponse(
+  { status, headers }: Pick<StreamedResponse, "status" | "headers">,
+  chunks: readonly Uint8Array[] = [],
+): StreamedResponse {
+  async function* read(): Body {
+    yield* chunks;
+  }
+  return { status, headers, body: read(), [Symbol.dispose]() {} };
+}
+
 /** Reads a whole response. Returns undefined if it exceeds the limit. */
 export async function readBytes(body: Body, bytesMax: number): Promise<Buffer | undefined> {
   const chunks: Uint8Array[] = [];

@@ -7,8 +7,7 @@
 import { hash } from "node:crypto";
 import { freeBytes } from "../../../base/bytes.ts";
 import { MiB } from "../../../base/limits.ts";
-import type { Body } from "../../../store/object_store.ts";
-import { readDeclaredBytes, type StreamedResponse } from "../response_body.ts";
+import { bufferedResponse, readDeclaredBytes, type StreamedResponse } from "../response_body.ts";
 import type { RemoteRequest } from "../permissions.ts";
 import { RemoteError } from "../remote_error.ts";
 import { encodeComponent } from "../sign_request.ts";
@@ -72,7 +71,7 @@ export class Seal {
     if (content === undefined) {
       throw new RemoteError("Damaged", `the object ${name} on the target is damaged`);
     }
-    return { ...response, headers: described, body: bodyOf(content), [Symbol.dispose]() {} };
+    return bufferedResponse({ ...response, headers: described }, [content]);
   }
 
   /** `name` is relative to the copy's prefix. */
@@ -151,10 +150,6 @@ export class Seal {
 function contextOf(name: string): string {
   const [, index] = CHUNK.exec(name) ?? [];
   return index === undefined ? `name ${name}` : `chunk ${index}`;
-}
-
-async function* bodyOf(content: Uint8Array): Body {
-  yield content;
 }
 
 function refusal(): RemoteError {
