@@ -45,7 +45,7 @@ export class CacheScan {
     for await (const versions of allVersions(store, bucket, { skipsHashing: true })) {
       if (versions[0] === undefined) continue;
       const { key, modifiedMs } = infoOf(versions[0]);
-      const usedMs = Math.max(modifiedMs, savedReads?.find(key) ?? 0);
+      const usedMs = Math.max(modifiedMs, savedReads?.(key) ?? 0);
       listed.set(key, { key, bytes: sizeOf(versions), usedMs });
       if (listed.size < SCAN_BATCH) continue;
       await this.#merge(listed, after, key);

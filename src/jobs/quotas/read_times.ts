@@ -8,24 +8,16 @@ import { KiB } from "../../base/limits.ts";
 
 const READ_TIME_SLOTS = 512 * KiB;
 
-export class ReadTimes {
-  /** The read times, in seconds since the Unix epoch. */
-  readonly #seconds = new Uint32Array(READ_TIME_SLOTS);
+/** Returns the time of a key's last read in milliseconds, or 0 if it is unknown. */
+export type ReadTimes = (key: string) => number;
 
-  /** A table of another size is ignored. */
-  constructor(bytes: Uint8Array) {
-    if (bytes.length === this.#seconds.byteLength) new Uint8Array(this.#seconds.buffer).set(bytes);
-  }
-
-  /** Returns the time of the last read in milliseconds, or 0 if it is unknown. */
-  find(key: string): number {
-    return (this.#seconds[slotOf(key)] ?? 0) * 1000;
-  }
-}
-
-/** Reads a saved table. Returns undefined if there is none. */
+/** Returns undefined if no table is saved. A table of another size is read as empty. */
 export async function loadReadTimes(path: string): Promise<ReadTimes | undefined> {
-  return diskFiles.stat(path) === undefined ? undefined : new ReadTimes(await Deno.readFile(path));
+  if (diskFiles.stat(path) === undefined) return undefined;
+  const bytes = await Deno.readFile(path);
+  const seconds = new Uint32Array(READ_TIME_SLOTS); // since the Unix epoch
+  if (bytes.length === seconds.byteLength) new Uint8Array(seconds.buffer).set(bytes);
+  return (key) => (seconds[slotOf(key)] ?? 0) * 1000;
 }
 
 /** Hashes a key with FNV-1a over its code units, which takes 0.1 µs for a typical key. */

@@ -127,10 +127,10 @@ function savedVersionOf(version: RecordedObject): SavedObject {
 export class RemotePast implements PastStorage {
   readonly origin: string;
   readonly folder: HistoryFolder;
+  readonly ordinary: RemoteBucket;
   /** Whether `past/` names the keys without an ordinary copy. If not, only their histories do. */
   isIndexed = true;
   readonly #root: RemoteBucket;
-  readonly #remote: RemoteBucket;
   readonly #bucket: string;
   readonly #versioning: BucketInfo["versioning"];
   readonly #path: string;
@@ -151,15 +151,11 @@ export class RemotePast implements PastStorage {
     this.#versioning = bucket.versioning;
     this.#proof = new HistoryProof(new Manifests(root, bucket), manifest);
     this.#root = root;
-    this.#remote = remote;
+    this.ordinary = remote;
     this.origin = originOf(bucket);
     this.#bucket = bucket.name;
     this.#path = bucketFolderOf(bucket.name, this.origin);
     this.folder = new HistoryFolder(root, bucket.name, this.origin);
-  }
-
-  get ordinary(): RemoteBucket {
-    return this.#remote;
   }
 
   locateSaved(saved: RecordedObject): { remote: RemoteBucket; key: string }[] {
@@ -196,7 +192,7 @@ export class RemotePast implements PastStorage {
       const end = after && findFolderEnd(after.slice(0, after.lastIndexOf("/") + 1));
       return yield* this.keysOf(this.listNames(sealedPrefixOf(prefix), end, pageSize), prefix);
     }
-    for await (const { key } of this.#remote.list(prefix, after, pageSize)) yield key;
+    for await (const { key } of this.ordinary.list(prefix, after, pageSize)) yield key;
   }
 
   listNamesAfter(after: string): AsyncIterable<string> {
@@ -216,7 +212,7 @@ export class RemotePast implements PastStorage {
       for await (const name of this.listNames(HISTORIES)) histories.set(digestOf(name), false);
       this.#histories = histories;
     }
-    for await (const { key } of this.#remote.list(prefix)) {
+    for await (const { key } of this.ordinary.list(prefix)) {
       const digest = histories.size > 0 ? digestOf(historyNameOf(key)) : 0;
       if (histories.has(digest)) histories.set(digest, true);
       yield key;
@@ -259,7 +255,7 @@ export class RemotePast implements PastStorage {
       (this.#histories?.has(digestOf(historyNameOf(key))) ?? true);
     const [found, copy] = await Promise.all([
       mayHaveHistory ? this.folder.find(key) : undefined,
-      findCopy(this.#remote, key),
+      findCopy(this.ordinary, key),
     ]);
     const history = found === "damaged" ? undefined : found;
     const isInDoubt = async (): Promise<boolean> =>
@@ -326,7 +322,7 @@ export class RemotePast implements PastStorage {
     for (const version of dropped.values().filter(isSaved)) {
       if (!used.has(recordedIdOf(version))) await this.folder.deleteContent(version);
     }
-    const isGone = deletesCopy || (versions.length === 0 && !await findCopy(this.#remote, key));
+    const isGone = deletesCopy || (versions.length === 0 && !await findCopy(this.ordinary, key));
     const copy = isGone ? undefined : history.copy;
     if (versions.length === 0 && copy === undefined) await this.folder.delete(key);
     else if (copy !== history.copy || versions.length < history.versions.length) {
@@ -345,16 +341,16 @@ export class RemotePast implements PastStorage {
       const content = undeleted.filter((it) => removals ? it.kind === "object" : isSaved(it));
       if (!content.every(matchRemovals(removals ?? [], false))) return history.key;
     }
-    for await (const { key } of this.#remote.list("")) {
+    for await (const { key } of this.ordinary.list("")) {
       if (unsent?.has(key)) continue;
-      const isOwn = (await findCopy(this.#remote, key))?.marker?.origin === this.origin;
+      const isOwn = (await findCopy(this.ordinary, key))?.marker?.origin === this.origin;
       if (isOwn && await isCopied(this, key)) return key;
     }
     return undefined;
   }
 
   async remove(isReused: () => Promise<boolean>): Promise<void> {
-    for await (const copies of inBatches(this.#remote.list(""), IMPORT_CONCURRENCY)) {
+    for await (const copies of inBatches(this.ordinary.list(""), IMPORT_CONCURRENCY)) {
       // A later bucket with this name records the remaining copies, and expires them itself.
       if (await isReused()) break;
       await allSettled(copies.map(({ key }) => this.#deleteCopy(key, this.origin)));
@@ -374,7 +370,7 @@ export class RemotePast implements PastStorage {
     // An encrypted copy has its content in the bucket's folder, where no listing finds a prefix.
     if (this.folder.isSealed) return prefix === "" ? 0 : Infinity;
     let bytes = 0;
-    for await (const { size } of this.#remote.list(prefix)) bytes += size;
+    for await (const { size } of this.ordinary.list(prefix)) bytes += size;
     return bytes;
   }
 
@@ -391,13 +387,13 @@ export class RemotePast implements PastStorage {
 
   /** Spares the objects of other writers. Returns whether the copy is gone. */
   async #deleteCopy(key: string, origin?: string): Promise<boolean> {
-    const copy = await findCopy(this.#remote, key);
+    const copy = await findCopy(this.ordinary, key);
     if (copy === undefined) return true;
     if (copy.marker === undefined || copy.marker.origin !== (origin ?? copy.marker.origin)) {
       return false;
     }
-    if (!await deleteInOrder(this.#remote, [key])) return false;
-    return !this.#remote.forget(key) || await this.#deleteCopy(key, origin);
+    if (!await deleteInOrder(this.ordinary, [key])) return false;
+    return !this.ordinary.forget(key) || await this.#deleteCopy(key, origin);
   }
 
   #fileOf(saved: RecordedObject): string {
@@ -485,7 +481,7 @@ export class RemotePast implements PastStorage {
     recorded: RecordedObject | undefined,
     versionId?: string,
   ): Promise<SourceObject> {
-    const place = { remote: this.#remote, key, versionId: undefined };
+    const place = { remote: this.ordinary, key, versionId: undefined };
     const listed = this.#infoOf(key, copy, versionId);
     const object = await describeRemote(place, listed, this.#attributes);
     if (object.info.size !== listed.size || object.info.modifiedMs !== listed.modifiedMs) {
@@ -529,7 +525,7 @@ export class RemotePast implements PastStorage {
       const evidence: Evidence = JSON.parse(JSON.stringify(given));
       const changed = hasChangedMetadata && { hasChangedMetadata };
       const saved = { kind: "object", info, parts, evidence, ...changed } as const;
-      const from = { remote: this.#remote, key, versionId: undefined };
+      const from = { remote: this.ordinary, key, versionId: undefined };
       await copyWithin(from, copy, this.#root.locate(this.#fileOf(saved))).catch((error) => {
         // A bucket lock refuses only the overwrite of what an earlier attempt has saved.
         if (!isBucketLocked(error)) throw error;
