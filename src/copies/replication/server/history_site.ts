@@ -37,26 +37,12 @@ import { captureState } from "./capture_state.ts";
 import { bucketFolderOf } from "../format/key_history.ts";
 import { HistoryDestination } from "./history_destination.ts";
 import { forgetManifests } from "../targets/manifest_record.ts";
-import {
-  allowOwner,
-  claim,
-  CLUSTER_TOKEN_MS,
-  findOwner,
-  isSealedOwner,
-  judgeOwner,
-  ProgressRecord,
-  requireOutsideOtherCopies,
-  type ServerProgress,
-  serverProgressKeyOf,
-  SUPERSEDED,
-  TAKEN,
-  withTokens,
-} from "../targets/ownership.ts";
+import { allowOwner, claim, CLUSTER_TOKEN_MS, findOwner, isSealedOwner, judgeOwner, ProgressRecord, requireOutsideOtherCopies, serverProgressKeyOf, SUPERSEDED, TAKEN, withTokens } from "../targets/ownership.ts";
 import { RemotePast } from "./remote_past.ts";
 import { SealedDestination } from "./sealed_destination.ts";
 import { listGenerations, readState, saveState, type ServerState } from "../format/server_state.ts";
 import { bucketUrlOf, covers, type ServerTarget, targetIdOf } from "../targets/server_target.ts";
-import { findSystemRecord, syncSystemRecord } from "../../../jobs/system_record.ts";
+import { syncSystemRecord } from "../../../jobs/system_record.ts";
 import type { Capabilities } from "../../remote/capabilities.ts";
 import { withSavedKeys } from "../format/saved_keys.ts";
 import { requireEncryptable } from "../targets/recovery_keys.ts";
@@ -194,13 +180,13 @@ export class HistorySite implements ServerSite {
 
   async findHealth(server: ServerTarget, buckets?: readonly BucketInfo[]): Promise<ServerHealth> {
     const { store, timers, isOwn, isAlone } = this.#context;
-    const record = await findSystemRecord<ServerProgress>(store, serverProgressKeyOf(server.id));
-    const { claimedFor, isTaken, outage, savedMs, stateHash, stateKeys } = record?.value ?? {};
+    const progress = (await ProgressRecord.open(store, server.id)).value;
+    const { claimedFor, isTaken, outage, savedMs, stateHash, stateKeys } = progress;
     if (isTaken && claimedFor !== undefined && !isAlone) {
       const pause = { pausesAll: true, conflict: FOREIGN_COPY, outage: SUPERSEDED } as const;
       return { ...pause, mayWrite: false, savedMs, isSaved: false };
     }
-    const checkedMs = (isOwn(SYSTEM_BUCKET) ? this.#checkedMs : record?.value.checkedMs) ??
+    const checkedMs = (isOwn(SYSTEM_BUCKET) ? this.#checkedMs : progress.checkedMs) ??
       -Infinity;
     const mayWrite = claimedFor === server.addedMs && !isTaken &&
       Math.abs(timers.now() - checkedMs) < OWNER_STALE_MS;

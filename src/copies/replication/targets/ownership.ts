@@ -121,15 +121,14 @@ export async function requireOutsideOtherCopies(
     // The credentials may be limited to the target's own prefix.
     const owner = await unlessStatus([403], findOwner(root));
     if (owner === undefined) continue;
-    const key = serverProgressKeyOf(targetIdOf(url));
-    const progress = (await findSystemRecord<ServerProgress>(store, key))?.value;
+    const progress = (await ProgressRecord.open(store, targetIdOf(url))).value;
     const isOwnUrl = remote.isSealed && url === normalizeUrl(target.url);
     if (isSealedOwner(owner) && !isOwnUrl) {
       const message = `Refused: ${url} holds an encrypted copy. Use a bucket or prefix outside it.`;
       throw new S3Error("InvalidRequest", { message });
     }
     // The record of an encrypted copy ends with the token.
-    if (judgeOwner(owner.split(" ").at(-1), progress ?? { tokens: [] }) !== "foreign") continue;
+    if (judgeOwner(owner.split(" ").at(-1), progress) !== "foreign") continue;
     const message = `Refused: ${url} holds the copy of another server, which this target ` +
       "could overwrite. Use a bucket or prefix outside it.";
     throw new S3Error("InvalidRequest", { message });
