@@ -12,6 +12,7 @@ import { ConfiguredSecrets } from "../../../src/api/access/identities/configured
 import { NO_META } from "../../../src/copies/import/remote_source.ts";
 import { ContentCheck } from "../../../src/copies/import/source_content.ts";
 import { Replication } from "../../../src/copies/replication/replication.ts";
+import { openRemotePast } from "../../../src/copies/replication/server/remote_past.ts";
 import { REPLICATION_SAVE_MS } from "../../../src/copies/replication/sync/object_status.ts";
 import { loadProgress } from "../../../src/copies/replication/targets/progress.ts";
 import { openFileStore } from "../../../src/standalone/file_store.ts";
@@ -31,6 +32,14 @@ async function takeMoment(): Promise<number> {
   const atMs = Date.now() + 2;
   await until(() => Date.now() > atMs, "a later time");
   return atMs;
+}
+
+/** Opens the reader that a restore from this copy uses. */
+function readCopy(destination, info, work): Promise<void> {
+  return destination.readPast?.(Infinity, work) ??
+    destination.usePast(async ({ folder, ordinary }) =>
+      work(await openRemotePast(folder.place.root, ordinary, info))
+    );
 }
 
 async function openWorld(keepMs = 86_400_000, kinds = ["mirror", "S3"]) {
@@ -186,7 +195,7 @@ Deno.test("moves, overflows and a removed target never make the past wrong", () 
     await using job = world.openJob();
     for (const target of await job.targets.list(bucket)) {
       using destination = await job.sites.open({ bucket, target });
-      await destination.readPast(Infinity, async (source) => {
+      await readCopy(destination, await world.store.findBucket(bucket), async (source) => {
         const uncertain = new Set();
         for (const [index, { phase, atMs, objects }] of moments.entries()) {
           const prefix = phase === "settled" ? "" : phase;

@@ -44,10 +44,9 @@ import {
   toRecorded,
 } from "../format/key_history.ts";
 import { type ManifestDraft, type ManifestName, Manifests } from "../format/manifest.ts";
-import { openRemotePast, pastHooksOf, RemotePast } from "./remote_past.ts";
+import { pastHooksOf, RemotePast } from "./remote_past.ts";
 import { refusesOverwrites } from "../format/revisions.ts";
 import { readBackRemote } from "../../restore/read_back.ts";
-import type { CopyReader } from "../past/copy_reader.ts";
 import { findObject, requireBucket } from "../../../store/find_object.ts";
 import { parentsOf } from "../../../base/disk/paths.ts";
 import { ARCHIVED } from "../../remote/archived.ts";
@@ -195,11 +194,6 @@ export class HistoryDestination implements Destination<Listing> {
 
   async usePast<T>(work: (storage: RemotePast) => Promise<T>): Promise<T> {
     return work(await this.#openPast());
-  }
-
-  async readPast<T>(_atMs: number, work: (source: CopyReader) => Promise<T>): Promise<T> {
-    const bucket = await this.#findBucket();
-    return work(await openRemotePast(this.#options.root, this.#ordinary.remote, bucket));
   }
 
   async list(range: KeyRange): Promise<Listing> {

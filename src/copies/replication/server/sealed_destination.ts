@@ -26,7 +26,6 @@ import type { LocalKey } from "../format/local_keys.ts";
 import { type ManifestDraft, type ManifestName, Manifests } from "../format/manifest.ts";
 import { sealedNameOf, sealedPrefixOf } from "../format/sealed_history.ts";
 import { sweepUploads } from "../format/unfinished_uploads.ts";
-import type { CopyReader } from "../past/copy_reader.ts";
 import { pastNameOf, pastPrefixOf } from "../past/key_past.ts";
 import {
   type BucketTarget,
@@ -41,7 +40,7 @@ import {
   type PingOptions,
 } from "../targets/destination.ts";
 import { foldersOf, inspectSaved } from "./history_destination.ts";
-import { openRemotePast, pastHooksOf, RemotePast } from "./remote_past.ts";
+import { pastHooksOf, RemotePast } from "./remote_past.ts";
 import { ARCHIVED, isArchivedError } from "../../remote/archived.ts";
 import { discardChunks } from "../sync/abandoned_uploads.ts";
 
@@ -114,11 +113,6 @@ export class SealedDestination implements Destination<Listing> {
 
   async usePast<T>(work: (storage: RemotePast) => Promise<T>): Promise<T> {
     return work(await this.#openPast());
-  }
-
-  async readPast<T>(_atMs: number, work: (source: CopyReader) => Promise<T>): Promise<T> {
-    const { root, remote } = this.#options;
-    return work(await openRemotePast(root, remote, await this.#findBucket()));
   }
 
   /** The target's order differs from that of the keys, so it cannot list a range of them. */

@@ -78,7 +78,7 @@ export interface Destination<Listing = unknown> extends Disposable {
   ): Promise<void>;
   /** Gives `work` the storage of the past. A single bucket on S3 has none. */
   usePast?<T>(work: (storage: PastStorage) => Promise<T>): Promise<T>;
-  /** Gives `work` the bucket that had this name at `atMs`, as a source for a restore. */
+  /** Gives `work` a mirror's bucket that had this name at `atMs`, as a source for a restore. */
   readPast?<T>(atMs: number, work: (source: CopyReader) => Promise<T>): Promise<T>;
   /** Lists the copies of a batch of keys, which spares `inspect` a request for each. */
   list(range: KeyRange): Promise<Listing>;
