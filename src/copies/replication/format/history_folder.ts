@@ -17,8 +17,27 @@ import { COPY_SOURCE_HEADER } from "../../remote/seal/seal.ts";
 import { encodeComponent } from "../../remote/sign_request.ts";
 import { ENCRYPTION_HEADER, type RemoteObject } from "../../remote/remote_object.ts";
 import { chunksOf, sourceDamaged } from "../../remote/source_bytes.ts";
-import { bucketFolderOf, COMPLETE, HISTORIES, historyNameOf, isSaved, type KeyHistory, recordedIdOf, type RecordedObject, type RecordedVersion } from "./key_history.ts";
-import { damaged, decodeDocument, deleteBytes, encodeDocument, findBytes, isUnauthentic, putBytes, removeBytes } from "./reserved_objects.ts";
+import {
+  bucketFolderOf,
+  COMPLETE,
+  HISTORIES,
+  historyNameOf,
+  isSaved,
+  type KeyHistory,
+  recordedIdOf,
+  type RecordedObject,
+  type RecordedVersion,
+} from "./key_history.ts";
+import {
+  damaged,
+  decodeDocument,
+  deleteBytes,
+  encodeDocument,
+  findBytes,
+  isUnauthentic,
+  putBytes,
+  removeBytes,
+} from "./reserved_objects.ts";
 import { listRevisions, refusesOverwrites } from "./revisions.ts";
 import {
   decodeSealedHistory,

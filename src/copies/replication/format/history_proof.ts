@@ -42,7 +42,9 @@ export class HistoryProof {
     if (copy !== undefined && identityOf(copy) === identity) return false;
     const listed = await unlessDamaged(this.#readPageOf(this.#manifest, key));
     return listed !== undefined &&
-      used.some(({ info }) => !listed.includes(digestOf([key, versionIdOf(info), info.modifiedMs])));
+      used.some(({ info }) =>
+        !listed.includes(digestOf([key, versionIdOf(info), info.modifiedMs]))
+      );
   }
 
   async #readPageOf(manifest: ManifestName, key: string): Promise<Float64Array> {

@@ -8,7 +8,13 @@ import { storedBytesOf } from "../../../store/etag_hash.ts";
 import { REMOTE_PART_BYTES } from "../../remote/source_bytes.ts";
 import type { HistoryFolder } from "./history_folder.ts";
 import { recordedIdOf, type RecordedObject } from "./key_history.ts";
-import { decodeDocument, deleteBytes, encodeDocument, findBytes, putBytes } from "./reserved_objects.ts";
+import {
+  decodeDocument,
+  deleteBytes,
+  encodeDocument,
+  findBytes,
+  putBytes,
+} from "./reserved_objects.ts";
 
 export const UPLOADS = "uploads/";
 /** The number of records that one sweep may read without being able to delete them. */

@@ -37,7 +37,20 @@ import { captureState } from "./capture_state.ts";
 import { bucketFolderOf } from "../format/key_history.ts";
 import { HistoryDestination } from "./history_destination.ts";
 import { forgetManifests } from "../targets/manifest_record.ts";
-import { allowOwner, claim, CLUSTER_TOKEN_MS, findOwner, isSealedOwner, judgeOwner, ProgressRecord, requireOutsideOtherCopies, serverProgressKeyOf, SUPERSEDED, TAKEN, withTokens } from "../targets/ownership.ts";
+import {
+  allowOwner,
+  claim,
+  CLUSTER_TOKEN_MS,
+  findOwner,
+  isSealedOwner,
+  judgeOwner,
+  ProgressRecord,
+  requireOutsideOtherCopies,
+  serverProgressKeyOf,
+  SUPERSEDED,
+  TAKEN,
+  withTokens,
+} from "../targets/ownership.ts";
 import { RemotePast } from "./remote_past.ts";
 import { SealedDestination } from "./sealed_destination.ts";
 import { listGenerations, readState, saveState, type ServerState } from "../format/server_state.ts";
