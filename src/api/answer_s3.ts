@@ -40,7 +40,7 @@ import {
 import type { CacheRequest } from "./cache/cache_request.ts";
 import type { ServerState } from "./server_state.ts";
 import { setAsideUnsignedHeaders } from "./auth/unsigned_headers.ts";
-import { type EmulatorContext, rulesOf } from "./protocol/emulator.ts";
+import { type EmulatorContext, isEmulator } from "./protocol/emulator.ts";
 import { isTolerant } from "./protocol/tolerance.ts";
 import { normalizeRequest } from "./s3/normalize_headers.ts";
 
@@ -228,7 +228,7 @@ function findOperation(
   services: EmulatorContext,
 ): Recognized {
   try {
-    return recognizeOperation(request, address, tolerant, rulesOf(services).emulatesOperations);
+    return recognizeOperation(request, address, tolerant, isEmulator(services));
   } catch (refusal) {
     try {
       progress.caller = identify().caller;

@@ -19,31 +19,13 @@ export interface EmulatorContext {
   readonly settings: { readonly localstack?: EmulatorSettings | undefined };
 }
 
-export interface Rules {
-  /** Whether a KMS key id is a label, instead of the name of a master key. */
-  readonly acceptsAnyKmsKey: boolean;
-  /** Whether objects in GLACIER and DEEP_ARCHIVE keep their class, and need RestoreObject. */
-  readonly hasArchives: boolean;
-  /** Whether lifecycle transitions are stored, although they never happen. */
-  readonly acceptsTransitions: boolean;
-  /** Whether the operations of ../s3/emulator replace the ordinary ones. */
-  readonly emulatesOperations: boolean;
-}
-
-const PRODUCTION: Rules = {
-  acceptsAnyKmsKey: false,
-  hasArchives: false,
-  acceptsTransitions: false,
-  emulatesOperations: false,
-};
-
-const EMULATOR: Rules = {
-  acceptsAnyKmsKey: true,
-  hasArchives: true,
-  acceptsTransitions: true,
-  emulatesOperations: true,
-};
-
-export function rulesOf({ settings }: EmulatorContext): Rules {
-  return settings.localstack === undefined ? PRODUCTION : EMULATOR;
+/**
+ * Returns whether the server is `zs3 localstack`, where these rules differ:
+ * - A KMS key id is a label, instead of the name of a master key.
+ * - Objects in GLACIER and DEEP_ARCHIVE keep their class, and need RestoreObject.
+ * - Lifecycle transitions are stored, although they never happen.
+ * - The operations of ../s3/emulator replace the ordinary ones.
+ */
+export function isEmulator({ settings }: EmulatorContext): boolean {
+  return settings.localstack !== undefined;
 }

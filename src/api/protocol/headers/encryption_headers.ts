@@ -16,7 +16,7 @@ import { isLoopback } from "../../../base/http/this_machine.ts";
 import { decodeKey } from "../../../store/encryption/master_keys.ts";
 import type { ReplyHeaders } from "../reply.ts";
 import { decodeUtf8 } from "../../../base/text.ts";
-import { type EmulatorContext, rulesOf } from "../emulator.ts";
+import { type EmulatorContext, isEmulator } from "../emulator.ts";
 
 export const ENCRYPTION_HEADER = "x-amz-server-side-encryption";
 export const KMS_KEY = `${ENCRYPTION_HEADER}-aws-kms-key-id`;
@@ -88,7 +88,7 @@ function readKms(headers: HeaderMap, services: EmulatorContext): EncryptionReque
   }
   return {
     kind: "aws:kms",
-    ...(keyName && parseKmsKey(keyName, rulesOf(services).acceptsAnyKmsKey)),
+    ...(keyName && parseKmsKey(keyName, isEmulator(services))),
     ...(context !== undefined && { context }),
     ...(headers.get(BUCKET_KEY)?.toLowerCase() === "true" && { usesBucketKey: true }),
   };

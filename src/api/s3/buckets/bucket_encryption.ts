@@ -10,7 +10,7 @@ import { xmlDocument } from "../../protocol/xml.ts";
 import { malformed, oneOf, parseXml, type XmlElement } from "../../protocol/xml_reader.ts";
 import { deleteWith, getWith, notConfigured, putWith } from "./bucket.ts";
 import type { Setting } from "../call.ts";
-import { rulesOf } from "../../protocol/emulator.ts";
+import { isEmulator } from "../../protocol/emulator.ts";
 
 const ROOT = "ServerSideEncryptionConfiguration";
 const DEFAULT = "ApplyServerSideEncryptionByDefault";
@@ -31,7 +31,7 @@ export const ENCRYPTION: Setting = {
     return xmlDocument(ROOT, { Rule });
   }),
   PutBucketEncryption: putWith((body, { services }) => {
-    const encryption = parseDocument(body, rulesOf(services).acceptsAnyKmsKey);
+    const encryption = parseDocument(body, isEmulator(services));
     return { settings: { encryption: JSON.stringify(encryption) } };
   }),
   DeleteBucketEncryption: deleteWith({ settings: { encryption: null } }),

@@ -39,7 +39,7 @@ import type { Setting } from "../call.ts";
 import { formatTimestamp } from "../../auth/request_time.ts";
 import { canonicalSpelling, isTolerant } from "../../protocol/tolerance.ts";
 import { ISO_TIME } from "../../protocol/http_date.ts";
-import { rulesOf } from "../../protocol/emulator.ts";
+import { isEmulator } from "../../protocol/emulator.ts";
 
 const ROOT = "LifecycleConfiguration";
 const ID_CHARS_MAX = 255;
@@ -92,7 +92,7 @@ export const LIFECYCLE: Setting = {
     for (const sent of readRules(body)) {
       if (turn.isOver) await turn.rest();
       const normal = normalize(sent);
-      const rule = parseRule(normal, isTolerant(services), rulesOf(services).acceptsTransitions);
+      const rule = parseRule(normal, isTolerant(services), isEmulator(services));
       rules.push(rule);
       echoes.push(echoRule(normal, rule));
     }

@@ -5,7 +5,7 @@ import type { HeaderMap } from "../../../base/http/incoming_request.ts";
 import { DAY_MS } from "../../../base/quantities.ts";
 import type { ObjectMeta } from "../../../store/object_store.ts";
 import { readSmallBody } from "../../auth/body/payload.ts";
-import { type EmulatorContext, rulesOf } from "../../protocol/emulator.ts";
+import { type EmulatorContext, isEmulator } from "../../protocol/emulator.ts";
 import { formatHttpDate } from "../../protocol/http_date.ts";
 import { Reply } from "../../protocol/reply.ts";
 import { malformed, parseXml } from "../../protocol/xml_reader.ts";
@@ -22,13 +22,13 @@ export function withArchiveClass<Meta extends Pick<ObjectMeta, "headers">>(
   services: EmulatorContext,
 ): Meta {
   const name = headers.get(STORAGE_CLASS_HEADER) ?? "";
-  if (!rulesOf(services).hasArchives || !CLASSES.includes(name)) return meta;
+  if (!isEmulator(services) || !CLASSES.includes(name)) return meta;
   return { ...meta, headers: { ...meta.headers, [STORAGE_CLASS_HEADER]: name } };
 }
 
 /** Throws InvalidObjectState if the object must be restored before it is read. */
 export function refuseArchived(meta: ObjectMeta, services: EmulatorContext): void {
-  if (!rulesOf(services).hasArchives || RESTORE_HEADER in meta.headers) return;
+  if (!isEmulator(services) || RESTORE_HEADER in meta.headers) return;
   if (CLASSES.includes(storageClassOf(meta))) throw invalidState(meta);
 }
 
