@@ -85,11 +85,7 @@ class BlobCheck {
     const references = await findReferences(message, schema, this.#turn);
     if (references === undefined && schema === TREE) throw miss("The action names a broken tree.");
     // Other tools, such as ccache with layout=bazel, store data in ac/ that names no blobs.
-    await this.#requireAll(references ?? []);
-  }
-
-  async #requireAll(references: readonly BlobReference[]): Promise<void> {
-    await eachLimited(references, CONCURRENT_LOOKUPS, (reference) => this.#require(reference));
+    await eachLimited(references ?? [], CONCURRENT_LOOKUPS, (blob) => this.#require(blob));
   }
 
   async #require({ kind, hash, size }: BlobReference): Promise<void> {

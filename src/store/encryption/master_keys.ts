@@ -30,6 +30,7 @@ export class MasterKeys {
     this.#make = make;
   }
 
+  /** All keys, newest first. */
   get all(): readonly MasterKey[] {
     return this.#keys;
   }
@@ -55,11 +56,6 @@ export class MasterKeys {
       .finally(() => this.#making = undefined);
     await this.#making;
     return await this.newest();
-  }
-
-  /** Returns all keys, newest first. */
-  list(): readonly MasterKey[] {
-    return this.#keys;
   }
 
   /** Returns the named key. Throws KMS.NotFoundException. */

@@ -49,7 +49,7 @@ export async function captureState(
   for (const key of hasRecords ? records : []) {
     etags.push((await findObject(store, { bucket: SYSTEM_BUCKET, key }))?.etag);
   }
-  const masterKeys = server.isEncrypted ? store.masterKeys.list() : undefined;
+  const masterKeys = server.isEncrypted ? store.masterKeys.all : undefined;
   const keyIds = masterKeys?.map((key) => [key.name, fingerprintOf(key)]);
   const changes = hasRecords ? await listSavedChanges(store) : [];
   const massChanges = changes.length > 0 ? changes : undefined;
