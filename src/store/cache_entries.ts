@@ -1,6 +1,6 @@
 /** Turns the damaged entries of a cache into misses, so that a build writes them again. */
 
-import { S3Error } from "../base/errors.ts";
+import { ignoreCodes, S3Error } from "../base/errors.ts";
 import { isCache } from "./quota.ts";
 import { ObjectDamaged } from "./damaged_objects.ts";
 import type { KeyAddress, ObjectInfo, ObjectStore } from "./object_store.ts";
@@ -40,12 +40,8 @@ export async function dropEntry(store: ObjectStore, info: ObjectInfo): Promise<b
   const settings = store.knownSettings(info.bucket);
   if (!isCache(settings) || settings?.replication !== undefined) return false;
   const { bucket, key, etag: ifMatch, modifiedMs: ifMatchModifiedMs } = info;
-  try {
-    await store.delete({ bucket, key }, { ifMatch, ifMatchModifiedMs }, { by: "lifecycle" });
-    return true;
-  } catch (error) {
-    const code = error instanceof S3Error ? error.code : undefined;
-    if (code !== "PreconditionFailed" && code !== "NoSuchKey") throw error;
-    return false;
-  }
+  const deletion = await store
+    .delete({ bucket, key }, { ifMatch, ifMatchModifiedMs }, { by: "lifecycle" })
+    .catch(ignoreCodes("PreconditionFailed", "NoSuchKey"));
+  return deletion !== undefined;
 }

@@ -8,7 +8,7 @@
  * script shows nothing, except to localhost. The response therefore restricts its own use as well.
  */
 
-import { accessDenied, S3Error } from "../../base/errors.ts";
+import { accessDenied, ignoreThrown, S3Error } from "../../base/errors.ts";
 import { findQuery, type IncomingRequest, splitUrl } from "../../base/http/incoming_request.ts";
 import { hostOf, isLocalPage, isPublicName } from "../../base/http/this_machine.ts";
 import { authorize } from "./authorize.ts";
@@ -122,13 +122,12 @@ export async function readsPublicObject(
   // The request's own authorization refuses an anonymous caller if the object is private.
   if (caller.kind === "anonymous") return true;
   if (!isFromBrowser(request, services) || request.headers.has("origin")) return false;
-  try {
-    await authorize(operation, "read", { caller: { kind: "anonymous" }, request, services });
-    return true;
-  } catch (error) {
-    if (error instanceof S3Error) return false;
-    throw error;
-  }
+  const reading = authorize(operation, "read", {
+    caller: { kind: "anonymous" },
+    request,
+    services,
+  });
+  return await reading.then(() => true, ignoreThrown(S3Error)) ?? false;
 }
 
 /** Returns whether a page loads a script or stylesheet, which any page may do if it is public. */

@@ -6,7 +6,7 @@
  */
 
 import { STATUS_CODE } from "@std/http/status";
-import { S3Error } from "../../../base/errors.ts";
+import { ignoreCodes, S3Error } from "../../../base/errors.ts";
 import {
   type IncomingRequest,
   openIncomingRequest,
@@ -223,13 +223,9 @@ function readErrorDocument(page: PageRequest, key: string): Promise<Reply> {
 async function isFolder(page: PageRequest, key: string, index: string): Promise<boolean> {
   const { bucket, request, services, services: { store } } = page;
   if (!isKey(index) || await findObject(store, { bucket, key }) !== undefined) return false;
-  try {
-    await authorizeRead({ request, services, caller: CALLER }, { bucket, key: index });
-    return await findObject(store, { bucket, key: index }) !== undefined;
-  } catch (error) {
-    if (error instanceof S3Error && error.code === "AccessDenied") return false;
-    throw error;
-  }
+  const document = await authorizeRead({ request, services, caller: CALLER }, { bucket, key: index })
+    .then(() => findObject(store, { bucket, key: index })).catch(ignoreCodes("AccessDenied"));
+  return document !== undefined;
 }
 
 function withoutHeaders(request: IncomingRequest, names: RegExp): IncomingRequest {
