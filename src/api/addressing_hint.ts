@@ -4,7 +4,7 @@
  */
 
 import { S3Error } from "../base/errors.ts";
-import { splitUrl } from "../base/http/incoming_request.ts";
+import { authorityOf } from "../base/http/incoming_request.ts";
 import { isBucketName } from "../store/names.ts";
 import { errorMessage } from "./protocol/error_reply.ts";
 import { bucketOfHost } from "./s3/recognize.ts";
@@ -25,7 +25,7 @@ export async function withAddressingHint(
   error: unknown,
 ): Promise<unknown> {
   if (!(error instanceof S3Error) || !SYMPTOM.test(error.code)) return error;
-  const host = raw.headers.get("host") ?? splitUrl(raw.url).authority;
+  const host = authorityOf(raw);
   const name = bucketOfHost(host, ["localhost"]) ?? "";
   if (!isBucketName(name) || bucketOfHost(host, domains) !== undefined) return error;
   const exists = (bucket: string) => services.store.findBucket(bucket).then(Boolean, () => false);

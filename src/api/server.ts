@@ -18,7 +18,7 @@ import { BodyMemory } from "./admission/body_memory.ts";
 import { type ConsoleAddress, isFromConsole } from "./protocol/console_address.ts";
 import { HealthCheck, isHealthCheck } from "./admin/health.ts";
 import type { Handler, RequestInfo } from "../base/http/http_port.ts";
-import { openIncomingRequest, splitUrl } from "../base/http/incoming_request.ts";
+import { authorityOf, openIncomingRequest, splitUrl } from "../base/http/incoming_request.ts";
 import { S3Error } from "../base/errors.ts";
 import { LIMITS } from "../base/limits.ts";
 import { MainThreadNeeded, needMainThread } from "../base/main_thread_needed.ts";
@@ -30,7 +30,7 @@ import { ADMIN_PREFIX, KMS_PREFIX, METRICS_PATH } from "./minio/admin_path.ts";
 import { createRequestIds, Reply } from "./protocol/reply.ts";
 import { addCorsHeaders, findConsoleDecision } from "./s3/cors.ts";
 import { errorReply, statusOf, toS3Error } from "./protocol/error_reply.ts";
-import { bucketOfHost, findWebsite } from "./s3/recognize.ts";
+import { bucketOfHost } from "./s3/recognize.ts";
 import {
   foreignHost,
   hasForeignHost,
@@ -88,7 +88,9 @@ function dispatch(state: ServerState, exchange: Exchange): Response | Promise<Re
 
   // 1. Websites. A browser treats a host name as one site and runs the scripts of its pages, so
   // nothing else may be served under the host name of a website.
-  const bucket = websiteDomains.length > 0 ? findWebsite(raw, websiteDomains) : undefined;
+  const bucket = websiteDomains.length > 0
+    ? bucketOfHost(authorityOf(raw), websiteDomains)
+    : undefined;
   if (bucket !== undefined) {
     if (workerHandles !== undefined) needMainThread();
     if (admin?.cluster?.isReady() === false) return new Response(null, { status: 503 });
@@ -134,7 +136,7 @@ async function answerOtherApi(state: ServerState, exchange: Exchange): Promise<R
   const { services, admin } = state;
   const { raw, requestId } = exchange;
   const url = splitUrl(raw.url);
-  const hostBucket = bucketOfHost(raw.headers.get("host") ?? url.authority, state.domains);
+  const hostBucket = bucketOfHost(authorityOf(raw), state.domains);
   const isOwnPath = url.rawPath.startsWith(OWN_PREFIX);
   const isObject = isOwnPath
     ? hostBucket !== undefined && yieldsToBucket(state, url.rawPath)

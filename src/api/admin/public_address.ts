@@ -2,7 +2,7 @@
 
 import { X509Certificate } from "node:crypto";
 import { plainAddress } from "../../base/http/client_address.ts";
-import { splitUrl } from "../../base/http/incoming_request.ts";
+import { authorityOf } from "../../base/http/incoming_request.ts";
 import {
   findNetworkAddress,
   hostOf,
@@ -41,7 +41,7 @@ export function findPublicAddress(
   const { serverUrl, host, port, certificate } = view.findListener();
   if (serverUrl !== undefined) return { url: serverUrl, warnings: [] };
   const scheme = progress.sender.isSecure ? "https" : "http";
-  const authority = raw.headers.get("host") ?? splitUrl(raw.url).authority;
+  const authority = authorityOf(raw);
   const { origin: url } = new URL(`${scheme}://${authority}`);
   if (!isLocalHost(hostOf(authority))) return { url, warnings: [] };
   if (isLocalHost(host) && host !== "0.0.0.0") {

@@ -1,6 +1,6 @@
 /** Recognizes the host names with which LocalStack's clients address S3, in any region. */
 
-import { splitUrl } from "../../base/http/incoming_request.ts";
+import { authorityOf } from "../../base/http/incoming_request.ts";
 import { hostOf, isPublicName } from "../../base/http/this_machine.ts";
 
 const REGION = String.raw`[a-z]{2}(?:-[a-z]+)+-\d`;
@@ -22,9 +22,9 @@ const AWS = /^amazonaws\.com(?:\.cn)?$/;
  */
 export function withImpliedDomain(
   domains: readonly string[],
-  { headers, url }: Pick<Request, "headers" | "url">,
+  request: Pick<Request, "headers" | "url">,
 ): readonly string[] {
-  const host = hostOf(headers.get("host") ?? splitUrl(url).authority).toLowerCase();
+  const host = hostOf(authorityOf(request)).toLowerCase();
   if (AWS_ACTIONS.test(host)) return [...domains, host];
   const [, domain, name = ""] = S3_HOST.exec(host) ?? [];
   if (domain === undefined) return domains;

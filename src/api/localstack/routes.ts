@@ -1,7 +1,7 @@
 /** The routes under `/_localstack` for which set-ups wait. Only `zs3 localstack` has them. */
 
 import type { Handler } from "../../base/http/http_port.ts";
-import { splitUrl } from "../../base/http/incoming_request.ts";
+import { authorityOf, splitUrl } from "../../base/http/incoming_request.ts";
 import type { Log } from "../../base/log.ts";
 import { needMainThread } from "../../base/main_thread_needed.ts";
 import { VERSION } from "../../base/version.ts";
@@ -79,14 +79,14 @@ export function withLocalStackRoutes(handle: Handler, options: RouteOptions): Ha
 }
 
 function findRoute(request: Request, domains: readonly string[]): Describe | undefined {
-  const { authority, rawPath, rawQuery } = splitUrl(request.url);
+  const { rawPath, rawQuery } = splitUrl(request.url);
   const { method, headers } = request;
   const isReserved = rawPath.startsWith("/_localstack/");
   const describe = ROUTES.get(isReserved ? rawPath.toLowerCase().replace(/\/$/, "") : rawPath);
   // `/health` is also the address of a bucket, which clients sign or list with parameters.
   const isRoute = describe !== undefined && (method === "GET" || method === "HEAD") &&
     (isReserved || (!headers.has("authorization") && ["", "reload"].includes(rawQuery))) &&
-    !bucketOfHost(headers.get("host") ?? authority, withImpliedDomain(domains, request));
+    !bucketOfHost(authorityOf(request), withImpliedDomain(domains, request));
   if (!isRoute) return undefined;
   // A page that rebinds its name to this server must not learn the names of the scripts.
   const isPrivate = rawPath.toLowerCase().startsWith("/_localstack/init");

@@ -3,7 +3,7 @@
  * cross-origin requests from it.
  */
 
-import { splitUrl } from "../../base/http/incoming_request.ts";
+import { authorityOf } from "../../base/http/incoming_request.ts";
 import { hostOf } from "../../base/http/this_machine.ts";
 
 export class ConsoleAddress {
@@ -47,11 +47,11 @@ export class ConsoleAddress {
 }
 
 /** Returns whether a request claims to come from the console. Never use this to authorize. */
-export function isFromConsole({ headers, url }: Request, console?: ConsoleAddress): boolean {
-  const host = headers.get("host") ?? splitUrl(url).authority;
+export function isFromConsole(request: Request, console?: ConsoleAddress): boolean {
+  const host = authorityOf(request);
   // A browser omits the Origin of a same-origin GET. A reverse proxy may terminate TLS.
-  const origins = headers.get("sec-fetch-site") === "same-origin"
+  const origins = request.headers.get("sec-fetch-site") === "same-origin"
     ? [`http://${host}`, `https://${host}`]
-    : [headers.get("origin") ?? ""];
+    : [request.headers.get("origin") ?? ""];
   return origins.some((origin) => console?.isOrigin(origin, host));
 }

@@ -1,7 +1,7 @@
 /** Applies a bucket's CORS rules to preflights and to requests with an Origin. */
 
 import { S3Error } from "../../base/errors.ts";
-import { type IncomingRequest, splitUrl } from "../../base/http/incoming_request.ts";
+import { authorityOf, type IncomingRequest } from "../../base/http/incoming_request.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { isLocalPage, isProxied } from "../../base/http/this_machine.ts";
 import { signatureOfQuery } from "../auth/presigned_query.ts";
@@ -74,10 +74,7 @@ export function findConsoleDecision(
   console: Services["console"],
 ): CorsDecision | undefined {
   const origin = request.headers.get("origin");
-  if (origin === null) return undefined;
-  // HTTP/2 has no Host header.
-  const host = request.headers.get("host") ?? splitUrl(request.url).authority;
-  if (!console?.isOrigin(origin, host)) return undefined;
+  if (origin === null || !console?.isOrigin(origin, authorityOf(request))) return undefined;
   return { origin, rule: rulesFor(origin)[0], allowsCredentials: true };
 }
 

@@ -8,7 +8,6 @@ import {
   findQuery,
   type IncomingRequest,
   percentDecode,
-  splitUrl,
 } from "../../base/http/incoming_request.ts";
 import { memoizeLast } from "../../base/memoize_last.ts";
 import { checkKey, isOperatorBucketName } from "../../store/names.ts";
@@ -233,12 +232,4 @@ function findSubResource(request: IncomingRequest, table: Table<never>): string 
   }
   const [subResource = NO_SUB_RESOURCE] = found;
   return subResource;
-}
-
-/** Returns the bucket if the request's host is `bucket.domain` for one of the website domains. */
-export function findWebsite(
-  { headers, url }: Pick<Request, "headers" | "url">,
-  domains: readonly string[],
-): string | undefined {
-  return bucketOfHost(headers.get("host") ?? splitUrl(url).authority, domains);
 }

@@ -153,6 +153,11 @@ export function splitUrl(url: string): UrlParts {
   return { scheme, authority, rawPath, rawQuery };
 }
 
+/** Returns the host and port that the request addresses. HTTP/2 has no Host header. */
+export function authorityOf({ headers, url }: Pick<Request, "headers" | "url">): string {
+  return headers.get("host") ?? splitUrl(url).authority;
+}
+
 function parseQuery(rawQuery: string): QueryParameter[] {
   if (rawQuery === "") return [];
   const parameters: QueryParameter[] = [];

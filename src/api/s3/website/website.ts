@@ -8,6 +8,7 @@
 import { STATUS_CODE } from "@std/http/status";
 import { ignoreCodes, S3Error } from "../../../base/errors.ts";
 import {
+  authorityOf,
   type IncomingRequest,
   openIncomingRequest,
   percentDecode,
@@ -86,10 +87,10 @@ export async function serveWebsite(visitor: Visitor): Promise<Reply> {
 
 /** Parses the request's URL. Throws InvalidURI. */
 function openVisit({ raw, progress }: Visitor): Visit {
-  const { authority, rawPath, rawQuery } = splitUrl(raw.url);
+  const { rawPath, rawQuery } = splitUrl(raw.url);
   return {
     protocol: progress.sender.isSecure ? "https" : "http",
-    host: raw.headers.get("host") ?? authority,
+    host: authorityOf(raw),
     key: percentDecode(rawPath.slice(1)),
     query: rawQuery === "" ? "" : `?${rawQuery}`,
   };
@@ -223,7 +224,10 @@ function readErrorDocument(page: PageRequest, key: string): Promise<Reply> {
 async function isFolder(page: PageRequest, key: string, index: string): Promise<boolean> {
   const { bucket, request, services, services: { store } } = page;
   if (!isKey(index) || await findObject(store, { bucket, key }) !== undefined) return false;
-  const document = await authorizeRead({ request, services, caller: CALLER }, { bucket, key: index })
+  const document = await authorizeRead({ request, services, caller: CALLER }, {
+    bucket,
+    key: index,
+  })
     .then(() => findObject(store, { bucket, key: index })).catch(ignoreCodes("AccessDenied"));
   return document !== undefined;
 }

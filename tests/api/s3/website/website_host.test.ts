@@ -1,5 +1,6 @@
 import { assertEquals } from "@std/assert";
-import { findWebsite } from "../../../../src/api/s3/recognize.ts";
+import { bucketOfHost } from "../../../../src/api/s3/recognize.ts";
+import { authorityOf } from "../../../../src/base/http/incoming_request.ts";
 
 const HOSTS = {
   "site.web.test": "website",
@@ -17,6 +18,7 @@ const HOSTS = {
 Deno.test("only subdomains of a website domain are websites, and no host name throws", () => {
   for (const [host, by] of Object.entries(HOSTS)) {
     const request = new Request("http://localhost/_zs3/status", { headers: { host } });
-    assertEquals(findWebsite(request, ["web.test"]) === undefined ? "server" : "website", by, host);
+    const bucket = bucketOfHost(authorityOf(request), ["web.test"]);
+    assertEquals(bucket === undefined ? "server" : "website", by, host);
   }
 });
