@@ -161,9 +161,9 @@ async function openContext(
       await withoutStalling(path, () => claiming);
     }
     const faults = new WriteFaults(tree, outages);
-    const versions = new VersionFiles(tree, files, isStrict);
+    const versions = new VersionFiles(tree, isStrict);
     if (snapshot === undefined) await versions.protect();
-    const writer = new TreeWriter(tree, files);
+    const writer = new TreeWriter(tree);
     const parts = { catalog, tree, writer, files, versions, faults, reserve, outages, onFault };
     const journal = new Journal({
       ...parts,

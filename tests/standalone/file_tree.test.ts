@@ -16,7 +16,7 @@ Deno.test("no change follows a symlink in any component of the path", POSIX_ONLY
     const files = diskFiles;
     const options = { dataDir: temp.path, files, clock: systemClock, random: systemRandom };
     const tree = openFileTree(options);
-    const writer = new TreeWriter(tree, files);
+    const writer = new TreeWriter(tree);
     writer.makeBucket("bucket");
     writer.write("bucket", "a/b/c", BODY, 0);
     Deno.renameSync(`${temp.path}/${linked}`, `${temp.path}/Outside`);
@@ -44,7 +44,7 @@ Deno.test("on a file system that folds names, another process's new files are fo
   const files = otherDisk(temp.path, "apfs");
   const options = { dataDir: temp.path, files, clock: systemClock, random: systemRandom };
   const [server, check] = [openFileTree(options), openFileTree({ ...options, isShared: true })];
-  const writer = new TreeWriter(server, files);
+  const writer = new TreeWriter(server);
   writer.makeBucket("bucket");
   for (const key of ["a", "b", "folder/c", "folder/d"]) {
     assertEquals(check.findFile("bucket", key), undefined);

@@ -27,10 +27,10 @@ Deno.test("versions: a failed copy leaves no temp file", async () => {
     clock: systemClock,
     random: systemRandom,
   });
-  const writer = new TreeWriter(tree, files);
+  const writer = new TreeWriter(tree);
   writer.makeBucket("bucket");
   writer.write("bucket", "key", new TextEncoder().encode("body"), 0);
-  const versions = new VersionFiles(tree, files, true);
+  const versions = new VersionFiles(tree);
   const [first, second] = [1, 2].map((ms) => newVersionId(ms, undefined, systemRandom));
   const keep = (id = "") => versions.keep("bucket", "key", id, () => true);
   await keep(first);
@@ -56,11 +56,11 @@ Deno.test("versions: a copy does not get the mode of a folder that replaces its 
   };
   const options = { dataDir: temp.path, files, clock: systemClock, random: systemRandom };
   const tree = openFileTree(options);
-  const writer = new TreeWriter(tree, files);
+  const writer = new TreeWriter(tree);
   writer.makeBucket("bucket");
   const { file } = writer.write("bucket", "key", new TextEncoder().encode("body"), 0);
   Deno.chmodSync(file, 0o600);
-  const versions = new VersionFiles(tree, files, true);
+  const versions = new VersionFiles(tree);
   const id = newVersionId(1, undefined, systemRandom);
   await versions.keep("bucket", "key", id, () => true);
   assertEquals(files.findAccess(versions.find("bucket", "key", id).path).mode, 0o600);

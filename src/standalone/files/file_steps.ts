@@ -52,7 +52,7 @@ export function hasEntry({ files }: FileTree, path: string): boolean {
 
 export function makeFolder(tree: FileTree, bucket: string, path: string): void {
   tree.names.lock();
-  makeKeyFolder(tree, tree.files, bucket, path);
+  makeKeyFolder(tree, bucket, path);
 }
 
 /** Removes a folder if it is empty and that is permitted. Returns whether it did. */
@@ -69,7 +69,7 @@ export function pruneFolders(tree: FileTree, bucket: string, path: string, count
   if (tree.findFolder(bucket, path) === undefined) return "";
   let folder = path;
   for (let left = count; left > 0 && folder !== ""; left--, folder = parentOf(folder)) {
-    if (!removeUnused(tree, tree.files, tree.absolute(bucket, folder))) return "";
+    if (!removeUnused(tree, tree.absolute(bucket, folder))) return "";
   }
   return folder;
 }

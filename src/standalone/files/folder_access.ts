@@ -28,11 +28,11 @@ export function inheritAccess(tree: FileTree, { bucket, key }: KeyAddress, temp:
   try {
     if (files.stat(to, true) !== undefined) return;
     if (!tree.temps.mounts.has(bucket)) tree.temps.restoreFolder();
-    const path = newFilePath(tree, files, bucket, tree.choosePath(bucket, key));
+    const path = newFilePath(tree, bucket, tree.choosePath(bucket, key));
     tree.names.preservingMtime(path, () => {
       createNewFile(files, path).close();
       try {
-        if (isShared(tree, files, bucket, parentOf(path))) addRights(files, path, 0o060);
+        if (isShared(tree, bucket, parentOf(path))) addRights(files, path, 0o060);
         // Unlike a rename, a link cannot replace a file to which another part is being written.
         files.link(path, to);
       } finally {
@@ -45,25 +45,22 @@ export function inheritAccess(tree: FileTree, { bucket, key }: KeyAddress, temp:
 }
 
 /** Creates a folder of a bucket at an absolute path. */
-export function makeKeyFolder(tree: FileTree, files: Files, bucket: string, path: string): void {
-  if (!files.makeDirectory(path) || !isShared(tree, files, bucket, parentOf(path))) return;
+export function makeKeyFolder(tree: FileTree, bucket: string, path: string): void {
+  const { files } = tree;
+  if (!files.makeDirectory(path) || !isShared(tree, bucket, parentOf(path))) return;
   if (!addRights(files, path, 0o070) || (files.findAccess(path)?.mode ?? 0) & SETGID) return;
   // A chmod by a user outside the group has cleared the setgid bit, which matters more.
   if (files.removeDirectory(path)) files.makeDirectory(path);
 }
 
 /** Returns whether a new file of the key would get more rights than the umask gives. */
-export function isInSharedFolder(
-  tree: FileTree,
-  files: Files,
-  { bucket, key }: KeyAddress,
-): boolean {
+export function isInSharedFolder(tree: FileTree, { bucket, key }: KeyAddress): boolean {
   return tree.places.folders.has(bucket) &&
-    isShared(tree, files, bucket, parentOf(newFilePath(tree, files, bucket, keyToPath(key))));
+    isShared(tree, bucket, parentOf(newFilePath(tree, bucket, keyToPath(key))));
 }
 
-function isShared(tree: FileTree, files: Files, bucket: string, folder: string): boolean {
-  const access = tree.places.folders.has(bucket) ? files.findAccess(folder) : undefined;
+function isShared({ files, places }: FileTree, bucket: string, folder: string): boolean {
+  const access = places.folders.has(bucket) ? files.findAccess(folder) : undefined;
   return access !== undefined && isSharedByGroup(access);
 }
 
@@ -84,13 +81,13 @@ function addRights(files: Files, path: string, rights: 0o060 | 0o070): boolean {
  * Returns the absolute path at which to create the file that will be moved to the relative `path`.
  * It is in the innermost folder that exists, from which missing folders inherit too.
  */
-export function newFilePath(tree: FileTree, files: Files, bucket: string, path: string): string {
+export function newFilePath(tree: FileTree, bucket: string, path: string): string {
   const root = tree.bucketPath(bucket);
   const own = parentOf(path);
   if (isDeep(own) && tree.findFolder(bucket, own)) return `${root}/${own}/${NEW_FILE}`;
   let folder = root;
   for (const parent of parentsOf(path)) {
-    if (files.statExpected(`${root}/${parent}`)?.kind !== "directory") break;
+    if (tree.files.statExpected(`${root}/${parent}`)?.kind !== "directory") break;
     folder = `${root}/${parent}`;
   }
   return `${folder}/${NEW_FILE}`;
@@ -120,10 +117,10 @@ export function removeNewFile(tree: FileTree, bucket: string, folder: string): v
 }
 
 /** Removes the folder at this absolute path, unless it is protected, used or has its own access. */
-export function removeUnused(tree: FileTree, files: Files, folder: string): boolean {
+export function removeUnused({ files, names }: FileTree, folder: string): boolean {
   try {
     return !hasOwnAccess(files, folder) &&
-      tree.names.preservingMtime(folder, () => files.removeDirectory(folder));
+      names.preservingMtime(folder, () => files.removeDirectory(folder));
   } catch (error) {
     if (isDenied(error)) return false;
     throw error;

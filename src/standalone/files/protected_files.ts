@@ -47,7 +47,7 @@ export function isProtected(
     }
     const state = `${ino} ${uid} ${mode} ${folder}`;
     if (permittedFolders.has(state) || tree.findBucket(bucket) === undefined) return false;
-    const probe = newFilePath(tree, files, bucket, tree.choosePath(bucket, key));
+    const probe = newFilePath(tree, bucket, tree.choosePath(bucket, key));
     names.preservingMtime(probe, () => {
       createNewFile(files, probe).close();
       files.remove(probe);

@@ -67,9 +67,9 @@ export class TreeWriter {
   readonly #tree: FileTree;
   readonly #files: Files;
 
-  constructor(tree: FileTree, files: Files) {
+  constructor(tree: FileTree) {
     this.#tree = tree;
-    this.#files = files;
+    this.#files = tree.files;
   }
 
   /**
@@ -88,7 +88,7 @@ export class TreeWriter {
     const to = this.#tree.absolute(bucket, path);
     const replaced = found && files.findAccess(found.path);
     const sibling = `${parentOf(to)}/${NEW_FILE}`;
-    const from = found?.plainPath === to ? sibling : newFilePath(this.#tree, files, bucket, path);
+    const from = found?.plainPath === to ? sibling : newFilePath(this.#tree, bucket, path);
     const others = found === undefined ? [] : this.#listOthers(bucket, key, path);
     let hasMtime = false;
     const create = (): Source => {
@@ -260,7 +260,7 @@ export class TreeWriter {
     if (isDeep(parentOf(path))) return void (change.emptied = parentOf(path));
     for (const parent of parentsOf(path).reverse()) {
       const folder = this.#tree.absolute(bucket, parent);
-      if (isInUse(parent) || !removeUnused(this.#tree, this.#files, folder)) return;
+      if (isInUse(parent) || !removeUnused(this.#tree, folder)) return;
       change.touched.push(parentOf(folder));
     }
   }
@@ -287,7 +287,7 @@ export class TreeWriter {
     let outer: KeyDirectory | undefined;
     for (const directory of directories) {
       const absolute = this.#tree.absolute(bucket, directory.path);
-      const make = () => makeKeyFolder(this.#tree, this.#files, bucket, absolute);
+      const make = () => makeKeyFolder(this.#tree, bucket, absolute);
       if (outer === undefined) this.#tree.names.preservingMtime(absolute, make);
       else {
         make();

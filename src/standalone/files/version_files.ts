@@ -67,9 +67,9 @@ export class VersionFiles {
   /** The places where `keep` has failed, and may still have left a file that is not durable. */
   readonly #unfinished = new Set<string>();
 
-  constructor(tree: FileTree, files: Files, isStrict: boolean) {
+  constructor(tree: FileTree, isStrict: boolean = true) {
     this.#tree = tree;
-    this.#files = files;
+    this.#files = tree.files;
     this.#isStrict = isStrict;
   }
 
@@ -346,7 +346,7 @@ function linkVersion(
   tree: FileTree,
   ...version: Parameters<VersionFiles["link"]>
 ): VersionLink | undefined {
-  return new VersionFiles(tree, tree.files, false).link(...version);
+  return new VersionFiles(tree).link(...version);
 }
 
 /** Gives a copy the time and the access of its source, and then the path `name`. */
@@ -367,7 +367,7 @@ function protectVersions({ files }: FileTree, path: string): void {
 
 /** Runs `VersionFiles.removeBucket` as a step. */
 export function removeVersionFolders(tree: FileTree, bucket: string): void {
-  new VersionFiles(tree, tree.files, false).removeBucket(bucket);
+  new VersionFiles(tree).removeBucket(bucket);
 }
 
 /**

@@ -36,7 +36,7 @@ export function applySentEntry(
   catalog: JournaledFiles["catalog"],
 ): SentResult {
   const { files } = tree;
-  const [writer, versions] = [new TreeWriter(tree, files), new VersionFiles(tree, files, false)];
+  const [writer, versions] = [new TreeWriter(tree), new VersionFiles(tree)];
   const notices: string[] = [];
   const onFault = (what: string): void => void notices.push(what);
   const parts = { catalog, tree, writer, files, versions, isSnapshot: false, onFault };

@@ -69,11 +69,10 @@ export class ObjectBackup {
   hasSeenRollback = false;
 
   constructor(context: BackupContext, previous: PreviousBackup) {
-    const { source, target, files } = context;
     this.#context = context;
     this.#previous = previous;
-    this.#sourceVersions = new VersionFiles(source.tree, files, true);
-    this.#targetVersions = new VersionFiles(target.tree, files, true);
+    this.#sourceVersions = new VersionFiles(context.source.tree);
+    this.#targetVersions = new VersionFiles(context.target.tree);
   }
 
   /** Makes one attempt to copy the current version into a temp file of the backup. */

@@ -21,9 +21,9 @@ export class PreviousBackup {
   readonly #damagedInPrevious: DamagedObjects | undefined;
 
   constructor(context: BackupContext) {
-    const { previous, files } = context;
+    const { previous } = context;
     this.#context = context;
-    this.#previousVersions = previous && new VersionFiles(previous.tree, files, true);
+    this.#previousVersions = previous && new VersionFiles(previous.tree);
     this.#damagedInPrevious = previous && new DamagedObjects(previous.tree.dataDir);
   }
 

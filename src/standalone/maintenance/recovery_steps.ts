@@ -68,10 +68,10 @@ export function placeFile(
     unset: path && access && restoreAccess(files, path, access),
   });
   if ("id" in row) {
-    const { name, changed } = new VersionFiles(tree, files, false).makePlace(bucket, key, row.id);
+    const { name, changed } = new VersionFiles(tree).makePlace(bucket, key, row.id);
     files.rename(temp, name);
     return finish(name, changed);
   }
-  const moved = new TreeWriter(tree, files).move(bucket, key, temp, tree.findFile(bucket, key));
+  const moved = new TreeWriter(tree).move(bucket, key, temp, tree.findFile(bucket, key));
   return finish(moved.file, moved.touched);
 }

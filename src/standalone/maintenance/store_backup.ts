@@ -57,11 +57,11 @@ export class StoreBackup {
   #bytesTotal = 0;
 
   constructor(options: StoreBackupOptions) {
-    const { source, target, files } = options;
+    const { source, target } = options;
     this.#write = new CatalogSession(new Statements(target.database));
     const damaged = new DamagedObjects(source.tree.dataDir);
     this.#context = { ...options, write: this.#write, damaged, folders: new Set() };
-    this.#writer = new TreeWriter(target.tree, files);
+    this.#writer = new TreeWriter(target.tree);
     this.#previous = new PreviousBackup(this.#context);
     this.#copier = new ObjectBackup(this.#context, this.#previous);
   }
@@ -195,8 +195,8 @@ export class StoreBackup {
   }
 
   async #reportUnrecordedVersions(bucket: string): Promise<void> {
-    const { source: { view, tree }, files, watch } = this.#context;
-    const versions = new VersionFiles(tree, files, true);
+    const { source: { view, tree }, watch } = this.#context;
+    const versions = new VersionFiles(tree);
     const onSkipped = (entry: SkippedEntry): void => this.#reportSkipped(entry);
     const pace = (): Promise<void> => watch.pace(0);
     const found = listUnrecordedVersions(view, versions, bucket, onSkipped, pace);

@@ -102,7 +102,7 @@ export class StoreCheck {
   constructor(store: CheckedStore, watch: CheckWatch) {
     this.#store = store;
     this.#watch = watch;
-    this.#versions = new VersionFiles(store.tree, store.files, true);
+    this.#versions = new VersionFiles(store.tree);
   }
 
   /** Runs the check, optionally resuming from a checkpoint that was passed to `watch.passed`. */

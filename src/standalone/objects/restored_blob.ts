@@ -45,7 +45,7 @@ export async function withAttributes(
   const hasOwnMode = mode !== undefined &&
     (mode !== (replaced?.mode ?? applyUmask(0o666)) ||
       (gid !== undefined && gid !== replaced?.gid) || uid !== undefined || acl !== undefined ||
-      (replaced === undefined && await look(() => isInSharedFolder(tree, files, target))));
+      (replaced === undefined && await look(() => isInSharedFolder(tree, target))));
   // The journal can record a time, but no access.
   if (blob.kind === "bytes" && !hasOwnMode) return Object.assign({ mtime }, blob);
   if (!hasOwnMode) return await toTempFile(context, blob, target, mtime);

@@ -85,7 +85,7 @@ export function openSharedContext(shared: SharedStore): FileStoreContext {
     tree,
     outages,
     faults: new WriteFaults(tree, outages),
-    versions: new VersionFiles(tree, files, true),
+    versions: new VersionFiles(tree),
     journal: viewJournal(catalog, new ChangedKeys(moving)),
     reserve: new DiskReserve(files, dataDir),
     md5Thread: new Md5Thread(),
