@@ -101,21 +101,6 @@ export class VersionFiles {
     this.#unfinished.delete(place);
   }
 
-  /** Implements `linkVersion`. */
-  link(bucket: string, key: string, id: string, isRetry: boolean): VersionLink | undefined {
-    const found = this.#tree.findFile(bucket, key);
-    if (found === undefined) return undefined;
-    const kept = this.find(bucket, key, id);
-    if (kept !== undefined && !isRetry) return undefined;
-    const { name, changed } = kept
-      ? { name: kept.path, changed: [] }
-      : this.makePlace(bucket, key, id);
-    const top = parentOf(kept?.root ?? this.#roots(bucket)[0]);
-    const all = isRetry ? parentsOf(name).filter((folder) => isWithin(top, folder)) : [];
-    const isLinked = kept !== undefined || this.#files.link(found.path, name);
-    return { name, changed: [...changed, ...all], source: isLinked ? undefined : found };
-  }
-
   /** Makes a new version file durable. On failure it is removed, so that a retry recreates it. */
   async #syncOrRemove(bucket: string, { name, changed }: VersionLink): Promise<void> {
     // An earlier call may have created a parent directory without making it durable.
@@ -137,7 +122,7 @@ export class VersionFiles {
    * sync.
    */
   makePlace(bucket: string, key: string, id: string): { name: string; changed: string[] } {
-    const [root] = this.#roots(bucket);
+    const [root] = rootsOf(this.#tree, bucket);
     const folder = this.#tree.fallbackPath(bucket, key);
     const changed = [`${root}/${folder}`, ...this.#makeFolders(root, folder)];
     return { name: `${root}/${folder}/${id}`, changed };
@@ -180,7 +165,7 @@ export class VersionFiles {
   find(bucket: string, key: string, id: string): VersionFile | undefined {
     // Both forms are checked, because the data directory may come from another system.
     const folders = new Set([keyToAliasPath(key), keyToPortablePath(key)]);
-    for (const root of this.#roots(bucket)) {
+    for (const root of rootsOf(this.#tree, bucket)) {
       for (const folder of folders) {
         const path = `${root}/${folder}/${id}`;
         const stat = this.#files.stat(path);
@@ -203,7 +188,7 @@ export class VersionFiles {
     const stat = path === undefined ? undefined : this.#files.statExpected(path);
     const found = path && stat ? { path, stat } : this.find(bucket, key, id);
     if (found !== undefined) return found;
-    for (const root of this.#roots(bucket)) {
+    for (const root of rootsOf(this.#tree, bucket)) {
       this.#files.statExpected(`${root}/${this.#tree.fallbackPath(bucket, key)}/${id}`);
     }
     return undefined;
@@ -214,14 +199,14 @@ export class VersionFiles {
     const tree = this.#tree;
     protectVersions(tree, `${tree.dataDir}/.versions`);
     await allSettled(Array.from(tree.temps.mounts, (bucket) => {
-      const [root] = this.#roots(bucket);
+      const [root] = rootsOf(tree, bucket);
       return withoutStalling(root, async () => await tree.run(bucket, protectVersions, root));
     }));
   }
 
   /** Returns whether the bucket has a versions directory. */
   exists(bucket: string): boolean {
-    return this.#roots(bucket).some((root) => this.#files.stat(root) !== undefined);
+    return rootsOf(this.#tree, bucket).some((root) => this.#files.stat(root) !== undefined);
   }
 
   /** Yields the versions that have a file, in no order, and reports unreadable directories. */
@@ -229,7 +214,7 @@ export class VersionFiles {
     bucket: string,
     onUnreadable: (path: string, error: unknown) => void,
   ): AsyncGenerator<{ readonly key: string; readonly id: string }> {
-    for (const root of this.#roots(bucket)) {
+    for (const root of rootsOf(this.#tree, bucket)) {
       const folders = [""];
       for (let folder = folders.pop(); folder !== undefined; folder = folders.pop()) {
         try {
@@ -301,7 +286,7 @@ export class VersionFiles {
     const found = this.find(bucket, key, id);
     if (found === undefined) return { touched: [], made: [], trash: [] };
     const { root } = found;
-    const [own] = this.#roots(bucket);
+    const [own] = rootsOf(this.#tree, bucket);
     const temp = this.#tree.temps.newName(root === own ? bucket : undefined);
     this.#files.rename(found.path, this.#tree.temps.path(temp));
     const touched = [];
@@ -310,22 +295,6 @@ export class VersionFiles {
       if (!this.#files.removeDirectory(`${root}/${folder}`)) break;
     }
     return { touched, made: [], trash: [temp] };
-  }
-
-  /** Removes the bucket's versions directories if they are empty. */
-  removeBucket(bucket: string): void {
-    for (const root of this.#roots(bucket)) this.#files.removeDirectory(root);
-  }
-
-  /**
-   * Returns the directories that may hold the bucket's versions. New files go to the first, which
-   * is on the bucket's file system. The second holds files from before a disk was mounted or
-   * unmounted there.
-   */
-  #roots(bucket: string): readonly [string, string] {
-    const own = `${this.#tree.bucketPath(bucket)}/${BUCKET_VERSIONS}`;
-    const common = `${this.#tree.dataDir}/.versions/${bucket}`;
-    return this.#tree.temps.mounts.has(bucket) ? [own, common] : [common, own];
   }
 
   /** Creates the missing directories of a path, and returns their parents, which need a sync. */
@@ -344,9 +313,23 @@ export class VersionFiles {
  */
 function linkVersion(
   tree: FileTree,
-  ...version: Parameters<VersionFiles["link"]>
+  bucket: string,
+  key: string,
+  id: string,
+  isRetry: boolean,
 ): VersionLink | undefined {
-  return new VersionFiles(tree).link(...version);
+  const found = tree.findFile(bucket, key);
+  if (found === undefined) return undefined;
+  const versions = new VersionFiles(tree);
+  const kept = versions.find(bucket, key, id);
+  if (kept !== undefined && !isRetry) return undefined;
+  const { name, changed } = kept
+    ? { name: kept.path, changed: [] }
+    : versions.makePlace(bucket, key, id);
+  const top = parentOf(kept?.root ?? rootsOf(tree, bucket)[0]);
+  const all = isRetry ? parentsOf(name).filter((folder) => isWithin(top, folder)) : [];
+  const isLinked = kept !== undefined || tree.files.link(found.path, name);
+  return { name, changed: [...changed, ...all], source: isLinked ? undefined : found };
 }
 
 /** Gives a copy the time and the access of its source, and then the path `name`. */
@@ -365,9 +348,20 @@ function protectVersions({ files }: FileTree, path: string): void {
   unlessUnavailable(() => makePrivate(files, path));
 }
 
-/** Runs `VersionFiles.removeBucket` as a step. */
+/** Removes the bucket's versions directories if they are empty. */
 export function removeVersionFolders(tree: FileTree, bucket: string): void {
-  new VersionFiles(tree).removeBucket(bucket);
+  for (const root of rootsOf(tree, bucket)) tree.files.removeDirectory(root);
+}
+
+/**
+ * Returns the directories that may hold the bucket's versions. New files go to the first, which is
+ * on the bucket's file system. The second holds files from before a disk was mounted or unmounted
+ * there.
+ */
+function rootsOf(tree: FileTree, bucket: string): readonly [string, string] {
+  const own = `${tree.bucketPath(bucket)}/${BUCKET_VERSIONS}`;
+  const common = `${tree.dataDir}/.versions/${bucket}`;
+  return tree.temps.mounts.has(bucket) ? [own, common] : [common, own];
 }
 
 /**

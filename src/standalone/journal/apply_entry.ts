@@ -6,7 +6,7 @@ import type { FileTree, FoundFile } from "../files/file_tree.ts";
 import { isProtection } from "../files/protected_files.ts";
 import { RESTORED } from "../files/temp_files.ts";
 import { type TreeChange, TreeWriter } from "../files/tree_writer.ts";
-import { parseVersionPlace, VersionFiles } from "../files/version_files.ts";
+import { parseVersionPlace, removeVersionFolders, VersionFiles } from "../files/version_files.ts";
 import { baselineOf, findConflict } from "./baseline.ts";
 import { bodyOf, changesKeyFile, type JournaledFiles, type JournalEntry } from "./journal_entry.ts";
 import { saveReplacedContent } from "./replaced_content.ts";
@@ -145,7 +145,7 @@ function apply(
     case "makeBucket":
       return writer.makeBucket(bucket);
     case "removeBucket":
-      versions.removeBucket(bucket);
+      removeVersionFolders(tree, bucket);
       return writer.removeBucket(bucket);
   }
 }
