@@ -33,6 +33,5 @@ export function isSameSnapshot(a: ObjectSnapshot, b: ObjectSnapshot): boolean {
   const names = ["etag", "size", "modified", "mtime", "part_count", "meta", "version"] as const;
   const idsOf = ({ versions }: ObjectSnapshot) => versions.map(({ id, meta }) => id + meta).join();
   return idsOf(a) === idsOf(b) && a.entry?.seq === b.entry?.seq && a.row?.ctime === b.row?.ctime &&
-    (a.row === undefined) === (b.row === undefined) &&
     names.every((name) => a.row?.[name] === b.row?.[name]);
 }

@@ -353,12 +353,7 @@ export class StoreCheck {
    * Repairs a fault if possible, and reports it. The hash of corrupt data is recorded only if the
    * operator asked for that.
    */
-  async #repairAndReport(
-    row: ObjectRow,
-    info: ObjectInfo,
-    fault: Fault,
-    isRepeat = false,
-  ): Promise<void> {
+  async #repairAndReport(row: ObjectRow, info: ObjectInfo, fault: Fault): Promise<void> {
     const { repair, tree } = this.#store;
     const { bucket, key } = row;
     const { path } = fault;
@@ -369,12 +364,10 @@ export class StoreCheck {
     if (kind === "missing" || kind === "changed") await repair?.refresh(bucket, key);
     if (kind === "touched" && path !== undefined) repair?.retime(row, path);
     // Known damage survives the repair of a changed file, and must still be reported.
-    const after = kind === "changed" && repair && !isRepeat
-      ? await this.#verify(bucket, key)
-      : undefined;
+    const after = kind === "changed" && repair ? await this.#verify(bucket, key) : undefined;
     if (after?.verdict.kind === "damaged") {
       const damage = { ...after.verdict, kind: after.verdict.kind };
-      return await this.#repairAndReport(after.row, info, damage, true);
+      return await this.#repairAndReport(after.row, info, damage);
     }
     const isRepaired = kind === "damaged"
       ? path !== undefined && await repair?.accept(row, path) === true
