@@ -28,6 +28,7 @@
  */
 
 import { Buffer } from "node:buffer";
+import { unlessThrown } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { isDeviceName } from "../../base/disk/disk_names.ts";
 import { parentsOf } from "../../base/disk/paths.ts";
@@ -313,11 +314,7 @@ function escapeAll(text: string): string {
 }
 
 function unescapeAll(text: string): string | undefined {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return undefined;
-  }
+  return unlessThrown(URIError, () => decodeURIComponent(text));
 }
 
 function percent(character: string): string {

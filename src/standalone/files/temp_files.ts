@@ -187,11 +187,8 @@ export class TempFiles {
 
   /** Removes a small temp file synchronously. */
   discardNow(name: string): void {
-    try {
-      this.#options.files.remove(this.path(name));
-    } catch {
-      // A leftover file only wastes space.
-    }
+    // A leftover file only wastes space.
+    unlessThrown(Error, () => this.#options.files.remove(this.path(name)));
   }
 }
 

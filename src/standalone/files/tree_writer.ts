@@ -13,6 +13,7 @@ import {
   isOtherFileSystem,
 } from "../../base/disk/files.ts";
 import { isDeep, parentOf, parentsOf } from "../../base/disk/paths.ts";
+import { unlessThrown } from "../../base/errors.ts";
 import type { FileTree, FoundFile } from "./file_tree.ts";
 import { createNewFile, makeKeyFolder, newFilePath, removeUnused } from "./folder_access.ts";
 import {
@@ -114,11 +115,8 @@ export class TreeWriter {
       });
       return { ...change, file: to, hasMtime };
     } catch (error) {
-      try {
-        names.preservingMtime(from, () => files.remove(from));
-      } catch {
-        // The next attempt replaces the file.
-      }
+      // If the removal fails too, the next attempt replaces the file.
+      unlessThrown(Error, () => names.preservingMtime(from, () => files.remove(from)));
       throw error;
     }
   }

@@ -5,7 +5,8 @@
  * backoff.
  */
 
-import { S3Error } from "../../base/errors.ts";
+import { backoffMs } from "../../base/async/backoff.ts";
+import { accessDenied, S3Error } from "../../base/errors.ts";
 import type { FileTree } from "./file_tree.ts";
 import { isProtected } from "./protected_files.ts";
 import { errorCodeOf, isDiskFull, isMissing } from "../../base/disk/files.ts";
@@ -23,7 +24,7 @@ interface BucketFault {
   /** Whether the bucket's whole directory is unwritable. */
   isBucketBlocked: boolean;
   error: unknown;
-  backoffMs: number;
+  retries: number;
   retryAtMs: number;
 }
 
@@ -66,13 +67,10 @@ export class WriteFaults {
    */
   require(bucket: string, key: string, action: "write" | "remove"): void {
     if (this.#tree.places.isReadOnly(bucket)) {
-      throw new S3Error("AccessDenied", {
-        message: "The server's configuration makes this bucket read-only.",
-      });
+      throw accessDenied("The server's configuration makes this bucket read-only.");
     }
     if (action === "write" && this.#tree.isIgnored(bucket, key)) {
-      const message = "This bucket does not serve system folders such as @eaDir and #recycle.";
-      throw new S3Error("AccessDenied", { message });
+      throw accessDenied("This bucket does not serve system folders such as @eaDir and #recycle.");
     }
     const isFull = !this.#writable.has(bucket) && this.try(bucket) === "full";
     if (isFull && action === "write") throw new S3Error("StorageFull");
@@ -152,15 +150,12 @@ export class WriteFaults {
   #recordFault(bucket: string, error: unknown): BucketFault {
     const now = performance.now();
     const fault = this.#faults.get(bucket) ??
-      { waiting: new Set(), isBucketBlocked: false, error, backoffMs: 0, retryAtMs: now };
+      { waiting: new Set(), isBucketBlocked: false, error, retries: 0, retryAtMs: now };
     this.#faults.set(bucket, fault);
     fault.error = error;
     if (now >= fault.retryAtMs) {
-      fault.backoffMs = Math.min(
-        Math.max(2 * fault.backoffMs, MATERIALIZE_RETRY_MS),
-        MATERIALIZE_RETRY_MS_MAX,
-      );
-      fault.retryAtMs = now + fault.backoffMs;
+      const delayMs = backoffMs(fault.retries++, MATERIALIZE_RETRY_MS, MATERIALIZE_RETRY_MS_MAX);
+      fault.retryAtMs = now + delayMs;
     }
     const reason = error instanceof Error ? error.message || error.name : String(error);
     this.#outages.begin(

@@ -10,6 +10,7 @@
 
 import { eachLimited, nextTurn, TimeSlice } from "../../base/async/concurrency.ts";
 import { FSYNC_CONCURRENCY } from "../../base/disk/files.ts";
+import { parentOf } from "../../base/disk/paths.ts";
 import { Statements } from "../../base/disk/statements.ts";
 import { StartError } from "../../base/start_error.ts";
 import {
@@ -309,7 +310,7 @@ export class StoreBackup {
   #leaveUnrecorded(bucket: string, key: string, { file = "" }: TreeChange): void {
     this.#write.deleteObject(bucket, key);
     const path = file.slice(this.#context.target.tree.bucketPath(bucket).length + 1);
-    const prefix = directoryToPrefix(path.slice(0, Math.max(0, path.lastIndexOf("/"))));
+    const prefix = directoryToPrefix(parentOf(path));
     if (prefix !== undefined) this.#write.setDirectoryMtime(bucket, prefix, null);
   }
 

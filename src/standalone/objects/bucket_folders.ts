@@ -4,7 +4,7 @@
  * until it is deleted. The synchronous methods make lookups (see lookups.ts).
  */
 
-import { S3Error } from "../../base/errors.ts";
+import { accessDenied } from "../../base/errors.ts";
 import { shell } from "../../base/shell.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import { identityPath } from "../files/bucket_disks.ts";
@@ -215,10 +215,9 @@ export class BucketFolders {
    */
   refuseServedFolder(bucket: string): void {
     if (!this.#options.tree.places.folders.has(bucket)) return;
-    throw new S3Error("AccessDenied", {
-      message:
-        "The bucket is a folder that the server's configuration names: remove it there first.",
-    });
+    throw accessDenied(
+      "The bucket is a folder that the server's configuration names: remove it there first.",
+    );
   }
 
   /**
@@ -228,9 +227,9 @@ export class BucketFolders {
   requireRemovable(bucket: string): void {
     this.#options.faults.require(bucket, "", "remove");
     if (!this.isMountPoint(bucket)) return;
-    throw new S3Error("AccessDenied", {
-      message: "The bucket's directory is a mount point: unmount and remove it on the server.",
-    });
+    throw accessDenied(
+      "The bucket's directory is a mount point: unmount and remove it on the server.",
+    );
   }
 
   /**

@@ -4,7 +4,7 @@
  */
 
 import type { DiskReserve } from "../../base/disk/disk_reserve.ts";
-import { S3Error } from "../../base/errors.ts";
+import { accessDenied } from "../../base/errors.ts";
 import { openBodyMd5 } from "../../base/hashes/body_md5.ts";
 import { BlobGone, type Blobs, type BlobTarget } from "../../store/blobs.ts";
 import { ObjectDamaged } from "../../store/damaged_objects.ts";
@@ -339,9 +339,9 @@ export class FileBlobs implements Blobs<FileBlob> {
       const isLarge = part !== undefined || (sizeHint ?? Infinity) > INLINE_BODY_BYTES_MAX;
       if (isLarge && isProtected(tree, bucket, key)) throw changeDenied();
       if (!tree.isBehindLink(bucket, key)) return folders.reserveOf(bucket);
-      const message =
-        "A directory in the path of this key is a symbolic link; zs3 doesn't write through links.";
-      throw new S3Error("AccessDenied", { message });
+      throw accessDenied(
+        "A directory in the path of this key is a symbolic link; zs3 doesn't write through links.",
+      );
     });
     if (part === undefined) await journal.admit();
     if (reserve.isShort) await tree.temps.waitForDeletions();
