@@ -12,7 +12,9 @@ import { HOUR_MS } from "../../base/quantities.ts";
 /** Deno 2.9 rounds a change time down to a whole second. */
 const CTIME_STEP_MS = 1000;
 /** The clock of the file system lags by up to one tick of the kernel. */
-const CLOCK_TICK_MS = 20;
+export const CLOCK_TICK_MS = 20;
+/** The longest time by which a change time precedes the change. */
+export const CTIME_LAG_MS = CTIME_STEP_MS + CLOCK_TICK_MS;
 /** The amount that marks a recorded change time as provisional. */
 const PROVISIONAL_MS = 1;
 
@@ -55,7 +57,7 @@ export function isSameOrShifted(aMs: number, bMs: number): boolean {
 }
 
 function isSameStep(ctimeMs: number, nowMs: number): boolean {
-  return nowMs >= ctimeMs && nowMs < ctimeMs + CTIME_STEP_MS + CLOCK_TICK_MS;
+  return nowMs >= ctimeMs && nowMs < ctimeMs + CTIME_LAG_MS;
 }
 
 /** Returns whether `now` describes the file `before`, either unchanged or with more bytes. */

@@ -8,17 +8,13 @@ import { type FileStat, isUnreadable } from "../../base/disk/files.ts";
 import { readSmallFile } from "../../base/disk/small_files.ts";
 import type { KeyAddress } from "../../store/object_store.ts";
 import { exactly } from "../../store/rows/catalog_rows.ts";
-import { isSameOrShifted } from "../catalog/file_evidence.ts";
+import { CLOCK_TICK_MS, CTIME_LAG_MS, isSameOrShifted } from "../catalog/file_evidence.ts";
 import type { FileTree, FoundFile } from "../files/file_tree.ts";
 import { keyToPath } from "../files/key_path.ts";
 import { RESTORED } from "../files/temp_files.ts";
 import { bodyOf, type JournaledFiles, type JournalEntry } from "./journal_entry.ts";
 import { DiskStalled } from "../../base/disk/disk_channel.ts";
 
-/** The times of a file lag behind the clock by up to one tick of the kernel. */
-export const TICK_MS = 20;
-/** A change time is also rounded down to a second. */
-const CTIME_LAG_MS = 1000 + TICK_MS;
 /** The time for which a transaction is assumed to stay open. A longer one can cost a saved copy. */
 const TRANSACTION_MS = 250;
 /** The age up to which a file is assumed to come from a deferred upload. */
@@ -81,7 +77,7 @@ export function findConflict(
 function orderByResponse(responseMs: number, { mtimeMs, ctimeMs = 0 }: FileStat): Order {
   const isBackdated = mtimeMs % 1000 === 0;
   if (isSince(mtimeMs, responseMs)) return isBackdated ? "unknown" : "later";
-  const isRecent = !isBackdated && isSince(mtimeMs, responseMs - TICK_MS);
+  const isRecent = !isBackdated && isSince(mtimeMs, responseMs - CLOCK_TICK_MS);
   return isRecent || isSince(ctimeMs, responseMs) ? "unknown" : "earlier";
 }
 

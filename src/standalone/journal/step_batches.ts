@@ -9,10 +9,10 @@ import { findDisk } from "../../base/disk/disk.ts";
 import { catalogPath } from "../../base/disk/data_dir.ts";
 import { asStorageError } from "../../base/disk/files.ts";
 import { parentOf, parentsOf } from "../../base/disk/paths.ts";
+import { CLOCK_TICK_MS } from "../catalog/file_evidence.ts";
 import { keyToAliasPath, keyToPath, PORTABLE } from "../files/key_path.ts";
 import { NEW_FILE, RESTORED } from "../files/temp_files.ts";
 import type { TreeChange } from "../files/tree_writer.ts";
-import { TICK_MS } from "./baseline.ts";
 import { type FileJob, FileThread } from "./file_thread.ts";
 import { applyFolderSteps, type FolderSteps, STEP } from "./folder_steps.ts";
 import { changesKeyFile, type JournaledFiles, type JournalEntry } from "./journal_entry.ts";
@@ -140,7 +140,8 @@ export class StepBatches implements Disposable {
       steps: [],
     }));
     const alias = `${root}/${keyToAliasPath(key)}`;
-    steps.push({ at: sent.at, path, alias, source, mtime, conflictMs: acknowledgedMs - TICK_MS });
+    const conflictMs = acknowledgedMs - CLOCK_TICK_MS;
+    steps.push({ at: sent.at, path, alias, source, mtime, conflictMs });
     const change = { touched: [folder], made: [], trash: [] };
     this.#sent.set(entry, {
       ...sent,

@@ -11,9 +11,7 @@ import { walkBucket } from "../files/tree_walk.ts";
 import { VersionFiles } from "../files/version_files.ts";
 import { noncurrentInfo } from "../objects/read_verifier.ts";
 import type { BackupContext } from "./backup_context.ts";
-
-/** The coarsest resolution of modification times, which FAT has. */
-const MTIME_STEP_MS_MAX = 2000;
+import { isAlike } from "./kept_folder.ts";
 
 export class PreviousBackup {
   readonly #context: BackupContext;
@@ -59,8 +57,7 @@ export class PreviousBackup {
       if (entry.kind !== "file") continue;
       const old = previous.tree.findFile(bucket, entry.key)?.stat;
       const now = unlessUnreadable(() => source.tree.findFile(bucket, entry.key))?.stat;
-      if (old === undefined || now?.size !== old.size) continue;
-      if (Math.abs(now.mtimeMs - old.mtimeMs) < MTIME_STEP_MS_MAX) return true;
+      if (old !== undefined && isAlike(now, old)) return true;
     }
     return false;
   }
