@@ -468,11 +468,6 @@ export class CatalogSession {
 
   // Totals.
 
-  sumSizes(bucket: string): number {
-    const sql = "SELECT total(size) FROM objects WHERE bucket = ?";
-    return this.#rows.value<number>(sql, bucket) ?? 0;
-  }
-
   /** Yields the totals of the objects in batches, the last of which is empty. */
   *sumObjects(bucket: string, batch: number): Generator<ObjectSums> {
     const sql = "SELECT count(*) AS objects, total(size) AS bytes, max(key) AS key FROM " +

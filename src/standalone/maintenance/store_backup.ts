@@ -79,7 +79,8 @@ export class StoreBackup {
     }
     const buckets = this.#takeBuckets();
     await this.#context.keeping.makeRoom();
-    this.#bytesTotal = buckets.reduce((sum, name) => sum + this.#write.sumSizes(name), 0);
+    const sums = buckets.flatMap((name) => [...this.#write.sumObjects(name, RESCAN_BATCH)]);
+    this.#bytesTotal = sums.reduce((total, { bytes }) => total + bytes, 0);
     for (const bucket of buckets) {
       await this.#takeRecorded(bucket);
       await this.#takeUnrecorded(bucket);
