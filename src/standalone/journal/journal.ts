@@ -20,12 +20,12 @@ import type { LoopRecords } from "../../base/async/run_record.ts";
 import { S3Error } from "../../base/errors.ts";
 import { objectId } from "../../store/names.ts";
 import type { JournalAction, JournalRow } from "../../store/rows/catalog_rows.ts";
-import type { Catalog, CatalogChange, Durability } from "../catalog/catalog.ts";
+import type { CatalogChange, Durability } from "../catalog/catalog.ts";
 import type { ChangedKeys } from "../catalog/changed_keys.ts";
 import { removeNewFile } from "../files/folder_access.ts";
 import { directoryToPrefix } from "../files/key_path.ts";
 import type { TreeChange } from "../files/tree_writer.ts";
-import { MATERIALIZE_RETRY_MS, type WriteFaults } from "../files/write_faults.ts";
+import { MATERIALIZE_RETRY_MS } from "../files/write_faults.ts";
 import { findBaseline } from "./baseline.ts";
 import { EmptiedFolders } from "./emptied_folders.ts";
 import { JournalEntries } from "./journal_entries.ts";
@@ -33,27 +33,22 @@ import {
   bodyOf,
   changesKeyFile,
   fileUnchanged,
-  type JournaledFiles,
   type JournalEntry,
   journalEntry,
   type PlannedAction,
   writeEntry,
 } from "./journal_entry.ts";
-import { JOURNAL, Materializer } from "./materializer.ts";
+import { JOURNAL, Materializer, type MaterializerOptions } from "./materializer.ts";
 import { NewDirectories } from "./new_directories.ts";
 import { SETTLE_INTERVAL_MS, Settler } from "./settler.ts";
 import { MATERIALIZE_SLICE_MS } from "./step_batches.ts";
 import { RESTORED } from "../files/temp_files.ts";
 import { glance, look } from "../../base/disk/lookups.ts";
 
-export interface JournalOptions extends JournaledFiles {
-  readonly catalog: Catalog;
+export interface JournalOptions extends Omit<MaterializerOptions, "entries" | "onAttempt"> {
   /** Notifies workers which keys have files that lag behind the catalog. */
   readonly movingFiles?: ChangedKeys | undefined;
-  readonly faults: WriteFaults;
   readonly durability: Durability;
-  /** Whether bursts may start a `FileThread`, which needs memory and bypasses `files`. */
-  readonly usesFileThread?: boolean | undefined;
   readonly loops?: LoopRecords | undefined;
 }
 

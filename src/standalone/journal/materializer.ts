@@ -34,6 +34,7 @@ export interface MaterializerOptions extends JournaledFiles {
   readonly catalog: Catalog;
   readonly entries: JournalEntries;
   readonly faults: WriteFaults;
+  /** Whether bursts may start a `FileThread`, which needs memory and bypasses `files`. */
   readonly usesFileThread?: boolean | undefined;
   /** Called after each attempt, with the entry's effects if it succeeded. */
   readonly onAttempt: (entry: JournalEntry, change: TreeChange | undefined) => void;
