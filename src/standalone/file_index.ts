@@ -525,7 +525,8 @@ export class FileIndex implements KeyIndex<FileBlob> {
     await catalog.transact((change) =>
       change.uploads.forgetCompletedBefore(clock.now() - LIMITS.completedUploadsRememberedMs)
     );
-    await this.#reconciler.forgetMissing(clock.now() - MISSING_MS_MAX);
+    const expiredMs = clock.now() - MISSING_MS_MAX;
+    while (await catalog.transact((change) => change.forgetMissing(expiredMs, RESCAN_BATCH)));
   }
 }
 

@@ -54,7 +54,6 @@ import {
   plainRow,
   replacesLink,
 } from "./file_facts.ts";
-import { RESCAN_BATCH } from "../catalog/catalog_session.ts";
 import { look } from "../../base/disk/lookups.ts";
 
 /**
@@ -497,12 +496,6 @@ export class FileReconciler implements Disposable {
       (stat.size > REUSED_BYTES_MIN || change.findSearchedMs(bucket) !== undefined);
     if (mayBeMoved) change.moves.noteArrival(bucket, key, change.events.lastSeq());
     return versionId ?? null;
-  }
-
-  /** Deletes the metadata of objects whose files went missing before `timeMs`. */
-  async forgetMissing(timeMs: number): Promise<void> {
-    const forget = (change: CatalogChange) => change.forgetMissing(timeMs, RESCAN_BATCH);
-    while (await this.#context.catalog.transact(forget));
   }
 
   /**
