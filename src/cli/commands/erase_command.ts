@@ -7,25 +7,17 @@ import type { EraseReport } from "../../copies/replication/erase/erase.ts";
 import type { ErasedCopy } from "../../copies/replication/erase/erase_past.ts";
 import { parseObjectName } from "../../server/config/arguments.ts";
 import type { Transfer } from "../print.ts";
-import { callAdminEndpoint } from "./admin_client.ts";
-
-/** One request visits every file of the folder in every copy. */
-const ERASE_TIMEOUT_MS = 6 * 3_600_000;
+import { call } from "./replication_client.ts";
 
 /** Returns 1 if something may remain in a copy or on the server. */
 export async function runEraseCommand({ config, print }: Transfer): Promise<number> {
   const { operands: [, operand = ""], check: { isJson }, isConfirmed, isDryRun } = config;
   const { bucket, key: path } = parseObjectName(operand);
   const run = async (isDryRun: boolean): Promise<EraseReport> => {
-    const target = `/_zs3/replication/erase?bucket=${encodeURIComponent(bucket)}`;
-    const body = JSON.stringify({ path, isDryRun });
-    const report = await callAdminEndpoint<EraseReport>(
-      config,
-      "POST",
-      target,
-      body,
-      ERASE_TIMEOUT_MS,
-    );
+    const report = await call<EraseReport>(config, "POST", "/erase", { bucket }, {
+      path,
+      isDryRun,
+    });
     if (isJson) print(JSON.stringify({ ...report, isDryRun }));
     else for (const line of reportLines(report, bucket, isDryRun)) print(oneLine(line));
     return report;

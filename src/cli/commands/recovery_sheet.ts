@@ -4,13 +4,15 @@ import { StartError } from "../../base/start_error.ts";
 import { normalizeTyped } from "../../copies/remote/seal/recovery_key.ts";
 import type { Config } from "../../server/config/config.ts";
 import type { Print } from "../print.ts";
-import { callAdminEndpoint } from "./admin_client.ts";
+import { call } from "./replication_client.ts";
 
 const ATTEMPTS_MAX = 3;
 
 /** Runs `zs3 replication sheet`, and returns the exit code. */
 export async function printSheets(config: Config, print: Print): Promise<number> {
-  const response = await call<{ sheets: { url: string; sheet: string[] }[] }>(config, "sheet", {});
+  type Response = { sheets: { url: string; sheet: string[] }[] };
+  const query = { all: "true", id: config.replicationTarget };
+  const response = await call<Response>(config, "POST", "/sheet", query, {});
   if (config.check.isJson) print(JSON.stringify(response));
   else for (const { sheet } of response.sheets) [...sheet, ""].forEach((line) => print(line));
   return 0;
@@ -21,7 +23,8 @@ export async function checkKey(config: Config, print: Print): Promise<number> {
   const recoveryKey = config.recoveryKey ?? prompt("Recovery key:");
   if (!recoveryKey) throw new StartError("set ZS3_RECOVERY_KEY, or run this on a terminal");
   type Response = { copies: { url: string; isRight: boolean }[] };
-  const response = await call<Response>(config, "check-key", { recoveryKey });
+  const query = { all: "true", id: config.replicationTarget };
+  const response = await call<Response>(config, "POST", "/check-key", query, { recoveryKey });
   const lines = response.copies
     .map(({ url, isRight }) => `the key is ${isRight ? "right" : "wrong"} for ${url}`);
   for (const line of config.check.isJson ? [JSON.stringify(response)] : lines) print(line);
@@ -40,11 +43,4 @@ export function confirmSheet(sheet: readonly string[], print: Print): boolean {
   }
   print("! the key was not confirmed: keep the sheet, and run zs3 replication check-key");
   return false;
-}
-
-async function call<Response>(config: Config, action: string, body: object): Promise<Response> {
-  const { replicationTarget: id } = config;
-  const query = id === undefined ? "" : `&id=${encodeURIComponent(id)}`;
-  const path = `/_zs3/replication/${action}?all=true${query}`;
-  return await callAdminEndpoint<Response>(config, "POST", path, JSON.stringify(body));
 }

@@ -10,8 +10,12 @@ export interface Overview extends ReplicationOverview {
   readonly removedPast?: KeptPast | undefined;
 }
 
-/** One batch of `verify` may read a very large object. */
-export const VERIFY_TIMEOUT_MS = 6 * 3_600_000;
+/**
+ * One batch of `verify` may read a very large object, and `erase` visits every file of the folder
+ * in every copy.
+ */
+export const SLOW_TIMEOUT_MS = 6 * 3_600_000;
+const SLOW_PATHS = ["/verify", "/prune", "/accept-losses", "/erase"];
 
 /** Fills in the fields that the report of one bucket, or of release 0.3.0, lacks. */
 export async function readOverview(config: Config, url?: string): Promise<Overview> {
@@ -27,15 +31,12 @@ export async function call<Response>(
   method: "GET" | "POST",
   path: string,
   parameters: Readonly<Record<string, string | undefined>>,
-  body?: string,
-  timeoutMs?: number,
+  body?: object,
+  timeoutMs: number | undefined = SLOW_PATHS.includes(path) ? SLOW_TIMEOUT_MS : undefined,
 ): Promise<Response> {
   const all = config.wholeServer && method === "POST" ? "true" : undefined;
   const query = Object.entries({ bucket: config.operands[1], all, ...parameters })
     .flatMap(([name, value]) => value === undefined ? [] : `${name}=${encodeURIComponent(value)}`);
   const target = `/_zs3/replication${path}?${query.join("&")}`;
-  timeoutMs ??= ["/verify", "/prune", "/accept-losses"].includes(path)
-    ? VERIFY_TIMEOUT_MS
-    : undefined;
-  return await callAdminEndpoint(config, method, target, body, timeoutMs) as Response;
+  return await callAdminEndpoint<Response>(config, method, target, JSON.stringify(body), timeoutMs);
 }

@@ -21,7 +21,6 @@ import { diskFiles } from "../../base/disk/files.ts";
 import { type Omission, UNSEEN_ATTRIBUTES } from "../../store/folder_tree.ts";
 import { findLocalPath } from "../../store/rules/replication_targets.ts";
 import type { Print, Transfer } from "../print.ts";
-import { callAdminEndpoint } from "./admin_client.ts";
 import { runEraseCommand } from "./erase_command.ts";
 import { openMirrorRequest } from "./mirror_command.ts";
 import {
@@ -34,13 +33,15 @@ import {
   statusLines,
 } from "./replication_lines.ts";
 import { checkKey, confirmSheet, printSheets } from "./recovery_sheet.ts";
-import { call, type Overview, readOverview, VERIFY_TIMEOUT_MS } from "./replication_client.ts";
+import { call, type Overview, readOverview, SLOW_TIMEOUT_MS } from "./replication_client.ts";
 import { readSettledStatus } from "./status_command.ts";
 import { runVerifyCommand } from "./verify_command.ts";
 
 const TEMPORARY =
   "the credentials are temporary: run this command with new ones before they expire";
 const ENCRYPTED = "the copy is encrypted: zs3 replication sheet prints its recovery key";
+const UNNAMED_OBJECTS =
+  "replace objects that the server cannot name, because it is older than this command";
 const KEEP_ELSEWHERE = [
   "a restore needs the following, so keep it somewhere other than this server:",
   "  1. the target's URL, access key and secret key",
@@ -117,15 +118,8 @@ async function addOrReplace(config: Config, remote: RemoteConfig, print: Print):
     ? await confirmTakeOver(config, { ...access, takesOver: true }, print, unknownPast)
     : undefined;
   // Taking a mirror over may compare and move all of its files.
-  const timeoutMs = takeOver?.length ? VERIFY_TIMEOUT_MS : undefined;
-  const added = await call<AddedTarget>(
-    config,
-    "POST",
-    "/add",
-    {},
-    JSON.stringify(fields),
-    timeoutMs,
-  );
+  const timeoutMs = takeOver?.length ? SLOW_TIMEOUT_MS : undefined;
+  const added = await call<AddedTarget>(config, "POST", "/add", {}, fields, timeoutMs);
   const isDown = !path && config.wholeServer !== undefined && added.target.state === "down";
   const lines = path === undefined ? remoteLines(added, remote) : mirrorLines(added, path, config);
   if (isDown) lines.push(...added.target.problems.map((problem) => `! ${problem}`));
@@ -146,23 +140,20 @@ async function confirmTakeOver(
   print: Print,
   further: readonly string[],
 ): Promise<string[]> {
-  const body = JSON.stringify({ ...fields, isPreview: true });
-  const path = "/_zs3/replication/add?all=true";
-  const { takeOver } = await callAdminEndpoint<{ takeOver: string[] }>(
+  const query = { bucket: undefined, all: "true" };
+  const body = { ...fields, isPreview: true };
+  const preview = call<{ takeOver: string[] }>(
     config,
     "POST",
-    path,
+    "/add",
+    query,
     body,
-    VERIFY_TIMEOUT_MS,
-  )
-    .catch((error) => {
-      if (error.cause !== 400 || !error.message.includes("isPreview")) throw error;
-      return {
-        takeOver: [
-          "replace objects that the server cannot name, because it is older than this command",
-        ],
-      };
-    });
+    SLOW_TIMEOUT_MS,
+  );
+  const { takeOver } = await preview.catch((error) => {
+    if (error.cause !== 400 || !error.message.includes("isPreview")) throw error;
+    return { takeOver: [UNNAMED_OBJECTS] };
+  });
   const asks = mayAsk(config);
   if (takeOver.length > 0) takeOver.push(...further);
   if (takeOver.length === 0 || (config.check.isJson && !asks)) return takeOver;
