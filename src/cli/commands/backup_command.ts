@@ -46,7 +46,7 @@ import { withoutDropped } from "../../standalone/maintenance/kept_folder.ts";
 import { DamagedObjects, describeObject } from "../../store/damaged_objects.ts";
 import { createKeyCheck, keyFilePath, readKeyFile } from "../../store/encryption/key_file.ts";
 import { exportStore } from "../import/transfer.ts";
-import type { Print } from "../print.ts";
+import type { Print, Transfer } from "../print.ts";
 import { openStopSignal } from "../stop_signal.ts";
 import {
   type BackupDirectory,
@@ -58,11 +58,7 @@ import {
 } from "./backup_directory.ts";
 
 /** The inputs that all attempts of one backup share. */
-interface Attempt {
-  readonly config: Config;
-  readonly log: Log;
-  readonly print: Print;
-  readonly style: ReportStyle;
+interface Attempt extends Required<Transfer> {
   readonly source: string;
   readonly copy: NonNullable<DeploymentKind["backup"]>;
   readonly openCheck: DeploymentKind["openCheck"];
@@ -296,7 +292,7 @@ function describeSymlinks(links: number): string {
 }
 
 function describeLostAccess({ count: entries, example }: LostAccess): string {
-  const subject = entries === 1 ? "1 file or folder" : `${entries} files and folders`;
+  const subject = count(entries, "file or folder", "files and folders");
   return oneLine(`the backup cannot keep the access of ${subject}, such as ${example}`);
 }
 

@@ -24,8 +24,7 @@ export async function printIndex(
       continue;
     }
     for await (const object of allObjects(store, name)) {
-      const hash = hashes?.findHash(object) ?? object.etag;
-      print(oneLine(`${name}/${object.key} → ${hash}, ${object.size}`));
+      print(oneLine(describe({ kind: "object", object, isLatest: true }, hashes)));
     }
   }
 }

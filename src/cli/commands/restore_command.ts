@@ -39,7 +39,7 @@ const VERBS = { added: "add", replaced: "replace", removed: "remove", unchanged:
 
 /** Returns the exit code. */
 export async function runRestoreCommand(transfer: Transfer): Promise<number> {
-  const { config, config: { wholeServer }, style } = transfer;
+  const { config, config: { wholeServer, isConfirmed }, style } = transfer;
   const restore = config.restore && await locate(config, config.restore);
   if (restore?.isListing) return await listStates(transfer, restore);
   if (restore?.isCanceling) return await cancel(transfer, restore);
@@ -51,7 +51,7 @@ export async function runRestoreCommand(transfer: Transfer): Promise<number> {
     transfer.print(`--at means ${formatLocalTime(atMs)} in local time, which is ${timeOf(atMs)}`);
   }
   if (restore === undefined) {
-    const { isDetached, isDryRun, isConfirmed } = wholeServer ?? {};
+    const { isDetached, isDryRun } = wholeServer ?? {};
     // A copy cannot show whether its server is alive, because an idle server writes nothing.
     if (!isDetached && !isDryRun && !isConfirmed) {
       requireConsent(
@@ -64,7 +64,7 @@ export async function runRestoreCommand(transfer: Transfer): Promise<number> {
     return await (await import("../import/restore_into.ts")).restoreInto(transfer, undefined);
   }
   using view = new RestoreView(transfer, restore);
-  if (restore.to === undefined && !restore.isDryRun && !restore.isConfirmed) {
+  if (restore.to === undefined && !restore.isDryRun && !isConfirmed) {
     const plan = await run(config, { ...restore, isDryRun: true }, view.follow(PREVIEW_LINES_MAX));
     view.printReport(plan, true);
     requireConsent(config, "Restore?", "add --yes to restore without a question");

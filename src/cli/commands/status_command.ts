@@ -3,6 +3,7 @@
 import type { NodeStatus, Status } from "../../api/admin/status.ts";
 import { sleep, systemTimers } from "../../base/async/timers.ts";
 import { count, formatBytes, formatDuration } from "../../base/quantities.ts";
+import { formatLocalTime } from "../../base/report_style.ts";
 import type { ProblemReport } from "../../base/problem.ts";
 import { alignColumns, oneLine } from "../../base/one_line.ts";
 import type { RunStatus } from "../../base/async/run_record.ts";
@@ -84,9 +85,8 @@ function statusLines(status: Partial<Status>, problems: readonly string[]): stri
 /** Shows times to the minute, in this machine's zone. The commands in remedies need exact ones. */
 function withLocalTimes(line: string): string {
   return line.replace(/(?<= )\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z/g, (text) => {
-    const time = new Date(text);
-    const local = new Date(time.getTime() - time.getTimezoneOffset() * 60_000);
-    return local.toJSON()?.slice(0, 16).replace("T", " ") ?? text;
+    const ms = Date.parse(text);
+    return Number.isNaN(ms) ? text : formatLocalTime(ms).slice(0, 16).replace("T", " ");
   });
 }
 

@@ -47,7 +47,6 @@ export function parseWholeServer(settings: Settings) {
     ...(settings.value("encrypt") && { encrypts: true }),
     isDetached: settings.value("detached") === true || before !== undefined,
     isDryRun: settings.value("dry-run") ?? false,
-    isConfirmed: settings.value("yes") ?? false,
     beforeMs,
     // `--at` extends `--before` to the current versions and to mirrors.
     ...(atMs !== undefined && { atMs, beforeMs: atMs }),

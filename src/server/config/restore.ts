@@ -41,6 +41,5 @@ export function parseRestore([operand]: readonly string[], settings: Settings) {
     /** The URL or absolute path of the only copy to read. */
     from: parseTargetName(settings, "from"),
     isDryRun: settings.value("dry-run") ?? false,
-    isConfirmed: settings.value("yes") ?? false,
   };
 }
