@@ -1,34 +1,16 @@
 /** Gives the admin endpoints access to the parts of a server: its status, metrics and jobs. */
 
 import type { OperatorView } from "../api/admin/operator_endpoints.ts";
-import type { RequestGate } from "../api/admission/request_gate.ts";
 import { findSpace } from "../base/disk/disk_usage.ts";
 import { resolveAbsolute } from "../base/disk/system_paths.ts";
-import type { Problem } from "../base/problem.ts";
-import type { openMonitoring } from "./background/monitoring.ts";
-import { readStatus, type StatusSources } from "./background/server_status.ts";
+import { readStatus, type RunningParts } from "./background/server_status.ts";
 import { createCacheView } from "./caches.ts";
-import type { Activity } from "./metrics/activity.ts";
-import type { CacheStatistics } from "./metrics/cache_statistics.ts";
 import { exposeValues } from "./metrics/descriptions.ts";
 import { exposeConnections } from "./metrics/server_metrics.ts";
 import { exposeDisk, exposeReplication } from "./metrics/store_metrics.ts";
 import type { OpenDeployment } from "./open_deployment.ts";
 import { findExpiryMs, readValidities } from "./ports/certificate_expiry.ts";
-import type { OpenPort } from "./ports/listen.ts";
 import type { Reloads } from "./reload.ts";
-import { listNotes } from "./log/banner.ts";
-
-/** The parts of a server that exist once it listens. */
-export interface RunningParts {
-  readonly main: OpenPort;
-  readonly gate: RequestGate;
-  readonly activity: Activity;
-  readonly statistics: CacheStatistics;
-  readonly monitoring: ReturnType<typeof openMonitoring>;
-  readonly findKeyringProblem: () => string | undefined;
-  readonly findReloadProblem: () => Problem | undefined;
-}
 
 /** `running` is called only during a request, when the server listens. */
 export function createOperatorView(
@@ -46,7 +28,7 @@ export function createOperatorView(
   return {
     areMetricsPublic: config.metrics === "public",
     metricsToken: config.metricsToken,
-    status: () => readStatus(findStatusSources(opened, running())),
+    status: () => readStatus(opened, running()),
     startScrub: jobs.integrity.startScrub,
     retireKey: keys.retire,
     resolveDamage: jobs.integrity.resolveDamage,
@@ -86,26 +68,6 @@ export function createOperatorView(
   };
 }
 
-export function findStatusSources(
-  { config, log, deployment, jobs, keys, restores }: OpenDeployment,
-  running: RunningParts,
-): StatusSources {
-  return {
-    dataDir: config.dataDir,
-    deployment,
-    jobs,
-    keys,
-    restores,
-    loops: log.loops,
-    activity: running.activity,
-    chain: readValidities(running.main.tls?.cert ?? ""),
-    notes: listNotes(config),
-    keyringProblem: running.findKeyringProblem(),
-    reloadProblem: running.findReloadProblem(),
-    listAlertProblems: () => running.monitoring.listProblems(),
-  };
-}
-
 async function exposeMetrics(
   { config, log, deployment, jobs, load }: OpenDeployment,
   { main, gate, activity, statistics, monitoring }: RunningParts,
@@ -114,7 +76,7 @@ async function exposeMetrics(
 ): Promise<void> {
   log.metrics.expose(metrics, gate.inFlight, await activity.count());
   if (config.http.listener === "node") exposeConnections(metrics, load.connections);
-  const expiryMs = findExpiryMs(readValidities(main.tls?.cert ?? ""));
+  const expiryMs = findExpiryMs(readValidities(main.tls?.cert));
   exposeValues(metrics, { zs3_certificate_expiry_time_seconds: expiryMs && expiryMs / 1000 });
   exposeDisk(metrics, findSpace(config.dataDir));
   jobs.exposeMetrics(metrics);

@@ -7,6 +7,11 @@ import { splitUrl } from "../base/http/incoming_request.ts";
 import { LIMITS } from "../base/limits.ts";
 import { hasHostName } from "../cluster/transport/address.ts";
 import { openMonitoring } from "./background/monitoring.ts";
+import {
+  type ObservedParts,
+  observeProblems,
+  type RunningParts,
+} from "./background/server_status.ts";
 import type { ServerHandler } from "./create_handler.ts";
 import { retryUnavailable } from "./deployments/retry_unavailable.ts";
 import { baseUrl } from "./log/banner.ts";
@@ -14,7 +19,6 @@ import { countThreads } from "./memory/thread_count.ts";
 import { type Activity, watchActivity } from "./metrics/activity.ts";
 import { CacheStatistics } from "./metrics/cache_statistics.ts";
 import type { UsageBatch } from "./metrics/usage_counter.ts";
-import { findStatusSources, type RunningParts } from "./operator_view.ts";
 import { openConsole } from "./ports/console_port.ts";
 import { drain } from "./ports/drain.ts";
 import { listen, type OpenPort, type Serve } from "./ports/listen.ts";
@@ -160,21 +164,17 @@ function watchServer(
   const activity: Activity = opened.use(
     watchActivity(measure, systemTimers, onUsage, log.loops, onFailure),
   );
-  const running: RunningParts = {
+  const parts: ObservedParts = {
     main,
     gate,
     activity,
     statistics,
-    // The monitoring reads the other parts while it is opened.
-    get monitoring() {
-      return monitoring;
-    },
     findKeyringProblem: () => api.keyring.findProblem?.(),
     findReloadProblem: () => reloads?.findProblem(),
   };
-  const findSources = () => findStatusSources(handler.opened, running);
-  const monitoring = opened.use(openMonitoring(config, main.http.addr.port, findSources, log));
-  return running;
+  const observe = () => observeProblems(handler.opened, parts);
+  const monitoring = opened.use(openMonitoring(config, main.http.addr.port, observe, log));
+  return { ...parts, monitoring };
 }
 
 /** Joins the cluster, if there is one, applies the configuration, and starts the jobs. */

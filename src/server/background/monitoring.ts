@@ -4,9 +4,8 @@ import { StaleWhileRevalidate } from "../../base/async/stale_while_revalidate.ts
 import { systemTimers as timers } from "../../base/async/timers.ts";
 import type { Log } from "../../base/log.ts";
 import type { Exposition } from "../../base/metrics/exposition.ts";
-import { Alerts } from "../../jobs/alerts/alerts.ts";
+import { Alerts, type Observation } from "../../jobs/alerts/alerts.ts";
 import type { Config } from "../config/config.ts";
-import { observeProblems, type StatusSources } from "./server_status.ts";
 import { exposeValues } from "../metrics/descriptions.ts";
 
 /** The cost that is assumed for a count of the problems, which is then reused for five seconds. */
@@ -18,10 +17,9 @@ const COUNT_AGE_MS_MAX = 600_000;
 export function openMonitoring(
   { alertUrl, heartbeatUrl, dataDir }: Config,
   port: number,
-  findSources: () => StatusSources,
+  observe: () => Promise<Observation>,
   log: Log,
 ) {
-  const observe = async () => await observeProblems(findSources());
   const name = `${Deno.hostname()}:${port}`;
   const alerts = new Alerts({ alertUrl, heartbeatUrl, dataDir, name, observe, timers, log });
   const counted = new StaleWhileRevalidate(async () => {

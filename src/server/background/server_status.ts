@@ -1,40 +1,39 @@
 /** Assembles the status document from the deployment, the background jobs and the certificate. */
 
 import type { NodeStatus, Status } from "../../api/admin/status.ts";
+import type { RequestGate } from "../../api/admission/request_gate.ts";
 import { systemTimers, waitAtMost } from "../../base/async/timers.ts";
 import { findDatabaseDamage } from "../../base/disk/database_damage.ts";
 import { VERSION } from "../../base/version.ts";
 import { type Problem, reportProblems } from "../../base/problem.ts";
-import type { LoopRecords } from "../../base/async/run_record.ts";
 import { findUnrepairedProblems } from "../../jobs/maintenance/check_state.ts";
 import { listRestoreProblems, statusOf } from "../../copies/restore_job.ts";
-import type { BackgroundJobs } from "./background_jobs.ts";
-import type { Deployment } from "../deployments/deployment.ts";
 import {
   findExpiryMs,
   listCertificateProblems,
-  type Validity,
+  readValidities,
 } from "../ports/certificate_expiry.ts";
 import type { Activity } from "../metrics/activity.ts";
-import type { RestoreJobs } from "../../copies/restore_jobs.ts";
-import type { ServerKeys } from "../keys/server_keys.ts";
 import type { Observation } from "../../jobs/alerts/alerts.ts";
+import { listNotes } from "../log/banner.ts";
+import type { CacheStatistics } from "../metrics/cache_statistics.ts";
+import type { OpenDeployment } from "../open_deployment.ts";
+import type { OpenPort } from "../ports/listen.ts";
+import type { openMonitoring } from "./monitoring.ts";
 
-export interface StatusSources {
-  readonly dataDir: string;
-  readonly deployment: Deployment;
-  readonly loops: LoopRecords;
+/** The parts of a server that exist once it listens. */
+export interface RunningParts {
+  readonly main: OpenPort;
+  readonly gate: RequestGate;
   readonly activity: Activity;
-  readonly jobs: BackgroundJobs;
-  readonly keys: ServerKeys;
-  readonly restores: RestoreJobs;
-  /** The certificates in use. The list is empty without TLS. */
-  readonly chain: readonly Validity[];
-  readonly notes: readonly string[];
-  readonly keyringProblem: string | undefined;
-  readonly reloadProblem: Problem | undefined;
-  readonly listAlertProblems: () => readonly Problem[];
+  readonly statistics: CacheStatistics;
+  readonly monitoring: ReturnType<typeof openMonitoring>;
+  readonly findKeyringProblem: () => string | undefined;
+  readonly findReloadProblem: () => Problem | undefined;
 }
+
+/** The monitoring observes the other parts while it is opened. */
+export type ObservedParts = Omit<RunningParts, "monitoring">;
 
 /** A node that has run this long has tracked the problems that were announced before its start. */
 const SPEAKER_UPTIME_SECONDS_MIN = 300;
@@ -42,11 +41,12 @@ const SPEAKER_UPTIME_SECONDS_MIN = 300;
 /** The time for which the status waits for a busy worker's latest requests. */
 const SAMPLE_WAIT_MS_MAX = 500;
 
-export async function readStatus(sources: StatusSources): Promise<Status> {
-  const { activity, dataDir } = sources;
+export async function readStatus(opened: OpenDeployment, running: RunningParts): Promise<Status> {
+  const { config: { dataDir } } = opened;
+  const { activity } = running;
   await waitAtMost(systemTimers, SAMPLE_WAIT_MS_MAX, activity.count());
   try {
-    return await readWholeStatus(sources);
+    return await readWholeStatus(opened, running);
   } catch (error) {
     // The fault that fails the clients' requests may fail the queries of the status too.
     const cause = findDatabaseDamage(dataDir) ?? activity.failures.listProblems([], Date.now())[0];
@@ -55,31 +55,32 @@ export async function readStatus(sources: StatusSources): Promise<Status> {
   }
 }
 
-async function readWholeStatus(sources: StatusSources): Promise<Status> {
-  const { deployment, jobs, chain } = sources;
-  const [status, keys] = await Promise.all([deployment.status(), sources.keys.examine(false)]);
+async function readWholeStatus(opened: OpenDeployment, running: RunningParts): Promise<Status> {
+  const { config, log, deployment, jobs } = opened;
+  const [status, keys] = await Promise.all([deployment.status(), opened.keys.examine(false)]);
   const replication = await jobs.replication.status();
-  const restores = await sources.restores.status();
-  const expiryMs = findExpiryMs(chain);
+  const restores = await opened.restores.status();
+  const expiryMs = findExpiryMs(readValidities(running.main.tls?.cert));
+  const notes = listNotes(config);
   const problems = [
     ...status.problems,
     ...keys.own,
     ...keys.shared,
     ...withoutMissing(replication.problemDetails, status.problems),
     ...listRestoreProblems(restores),
-    ...listOwnProblems(sources),
-    ...sources.listAlertProblems(),
+    ...listOwnProblems(opened, running),
+    ...running.monitoring.listProblems(),
   ];
-  const failing = sources.activity.failures.listProblems(problems, Date.now());
+  const failing = running.activity.failures.listProblems(problems, Date.now());
   return {
     version: VERSION,
     ...(deployment.cluster && { nodeId: deployment.cluster.id }),
     ...status,
     ...replication,
     ...(expiryMs !== undefined && { certificateExpires: new Date(expiryMs).toISOString() }),
-    ...(sources.notes.length > 0 && { notes: sources.notes }),
+    ...(notes.length > 0 && { notes }),
     jobs: [...jobs.scheduler.status(), ...status.jobs ?? []],
-    loops: sources.loops.status(),
+    loops: log.loops.status(),
     scrub: jobs.integrity.status(),
     ...(restores.length > 0 && { restores: restores.map(statusOf) }),
     ...reportProblems([...problems, ...failing]),
@@ -87,20 +88,23 @@ async function readWholeStatus(sources: StatusSources): Promise<Status> {
 }
 
 /** Finds the problems for alerts and metrics, without waking an idle disk. */
-export async function observeProblems(sources: StatusSources): Promise<Observation> {
-  const { deployment, jobs } = sources;
-  const [status, keys] = await Promise.all([deployment.status(true), sources.keys.examine(true)]);
+export async function observeProblems(
+  opened: OpenDeployment,
+  running: ObservedParts,
+): Promise<Observation> {
+  const { deployment, jobs } = opened;
+  const [status, keys] = await Promise.all([deployment.status(true), opened.keys.examine(true)]);
   const { problems, nodes = [] } = status;
   const shared = [
     ...problems,
     ...keys.shared,
     ...withoutMissing((await jobs.replication.status()).problemDetails, problems),
-    ...listRestoreProblems(await sources.restores.status(true)),
+    ...listRestoreProblems(await opened.restores.status(true)),
   ];
   const speaker = findSpeaker(nodes);
   const isSpeaker = speaker === undefined || speaker === deployment.cluster?.id;
-  const own = [...keys.own, ...listOwnProblems(sources)];
-  own.push(...sources.activity.failures.listProblems([...own, ...shared], Date.now()));
+  const own = [...keys.own, ...listOwnProblems(opened, running)];
+  own.push(...running.activity.failures.listProblems([...own, ...shared], Date.now()));
   return { own, shared, isSpeaker };
 }
 
@@ -122,11 +126,13 @@ function findSpeaker(nodes: readonly NodeStatus[]): string | undefined {
 }
 
 function listOwnProblems(
-  { dataDir, jobs, chain, keyringProblem, reloadProblem }: StatusSources,
+  { config: { dataDir }, jobs }: OpenDeployment,
+  running: ObservedParts,
 ): Problem[] {
+  const keyringProblem = running.findKeyringProblem();
   return [
     findDatabaseDamage(dataDir),
-    ...listCertificateProblems(chain, Date.now()),
+    ...listCertificateProblems(readValidities(running.main.tls?.cert), Date.now()),
     ...jobs.publicAcls.listProblems(),
     ...jobs.quotas.listProblems(),
     keyringProblem === undefined ? undefined : {
@@ -135,7 +141,7 @@ function listOwnProblems(
       message: keyringProblem,
       remedy: "See zs3 help access",
     },
-    reloadProblem,
+    running.findReloadProblem(),
     ...jobs.integrity.listProblems(),
     findUnrepairedProblems(dataDir),
     ...jobs.events.listProblems(),

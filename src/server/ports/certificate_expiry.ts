@@ -15,7 +15,7 @@ export interface Validity {
 const CERTIFICATES = /-----BEGIN CERTIFICATE-----[^]*?-----END CERTIFICATE-----/g;
 
 /** Returns the validity of each certificate in a PEM chain. A malformed one has NaN times. */
-export function readValidities(chain: string): Validity[] {
+export function readValidities(chain: string = ""): Validity[] {
   return Array.from(chain.matchAll(CERTIFICATES), ([pem], index) => {
     const name = index === 0 ? "the TLS certificate" : `certificate ${index + 1} of the TLS chain`;
     try {
