@@ -7,7 +7,7 @@ import { fingerprintDataDir, hasSameNodeId, openNodeId } from "../../base/disk/n
 import { Md5Thread } from "../../base/hashes/md5_thread.ts";
 import { keepScryptOffThread } from "../../base/hashes/scrypt.ts";
 import type { Log } from "../../base/log.ts";
-import type { Exposition } from "../../base/metrics/exposition.ts";
+import { byLabel, type Exposition } from "../../base/metrics/exposition.ts";
 import { shell } from "../../base/shell.ts";
 import { StartError } from "../../base/start_error.ts";
 import { outageProblem, type Problem } from "../../base/problem.ts";
@@ -36,7 +36,8 @@ import { DamagedObjects, WRONG_HASH } from "../../store/damaged_objects.ts";
 import { createBuckets } from "../buckets.ts";
 import type { Config } from "../config/config.ts";
 import { prepareDataDir } from "./data_dir.ts";
-import { exposeDisks, exposePeerNode } from "../metrics/cluster_metrics.ts";
+import { exposeBlockTotals, exposeDisks, exposeNode } from "../metrics/cluster_metrics.ts";
+import { exposeValues } from "../metrics/descriptions.ts";
 import { exposeBuckets } from "../metrics/store_metrics.ts";
 import type { Deployment, DeploymentKind, DeploymentStatus } from "./deployment.ts";
 import { backup, nodeIntegrity, openCheck } from "./node_maintenance.ts";
@@ -407,13 +408,15 @@ function exposeMembers(metrics: Exposition, node: ClusterNode, content: DiskCont
   }
   const [records, blocks] = [content.records.stats(), content.blocks.stats()];
   const underReplicatedBlocks = node.knownMissing;
-  exposePeerNode(metrics, {
-    ...status,
-    underReplicatedBlocks,
-    members,
-    silentSeconds,
-    records,
-    blocks,
+  exposeNode(metrics, { ...status, underReplicatedBlocks, silentSeconds, blocks });
+  const kinds = Object.entries({ ...records.live, tombstone: records.tombstones });
+  exposeValues(metrics, {
+    zs3_cluster_members: byLabel("state", members),
+    zs3_cluster_records: byLabel("kind", kinds),
+  });
+  exposeBlockTotals(metrics, records);
+  exposeValues(metrics, {
+    zs3_cluster_records_behind: status.isReady ? status.recordsBehind : undefined,
   });
 }
 

@@ -1,7 +1,6 @@
 /** The metrics of a cluster node. */
 
 import type { BlockStore, BlockStoreStats } from "../../cluster/blocks/block.ts";
-import type { RecordStoreStats } from "../../cluster/peers/records/content_store.ts";
 import type { BlockTotals } from "../../cluster/postgres/block_totals.ts";
 import { byLabel, type Exposition } from "../../base/metrics/exposition.ts";
 import { exposeValues } from "./descriptions.ts";
@@ -17,14 +16,6 @@ export interface NodeGauges {
   readonly garbageWaitingBlocks: number;
   readonly counters: { readonly [name: string]: number };
   readonly blocks: BlockStoreStats;
-}
-
-/** The values that a peer node reports about itself. */
-export interface PeerGauges extends NodeGauges {
-  /** The number of members in each membership state. */
-  readonly members: ReadonlyMap<string, number>;
-  readonly records: RecordStoreStats;
-  readonly recordsBehind: number;
 }
 
 type Figure = "blocks" | "bytes" | "freeBytes" | "totalBytes" | "damagedBlocks";
@@ -51,21 +42,6 @@ export function exposeNode(metrics: Exposition, node: NodeGauges): void {
     zs3_cluster_block_bytes: node.blocks.bytes,
     zs3_cluster_damaged_blocks_total: node.blocks.damaged,
     zs3_cluster_events_total: byLabel("event", Object.entries(node.counters)),
-  });
-}
-
-/** Adds the common metrics, and the metrics that only peer nodes have. */
-export function exposePeerNode(metrics: Exposition, node: PeerGauges): void {
-  const { records } = node;
-  exposeNode(metrics, node);
-  const kinds = Object.entries({ ...records.live, tombstone: records.tombstones });
-  exposeValues(metrics, {
-    zs3_cluster_members: byLabel("state", node.members),
-    zs3_cluster_records: byLabel("kind", kinds),
-  });
-  exposeBlockTotals(metrics, records);
-  exposeValues(metrics, {
-    zs3_cluster_records_behind: node.isReady ? node.recordsBehind : undefined,
   });
 }
 
