@@ -8,12 +8,7 @@ import { rawRequest, streamSource } from "../../base/http/raw_request.ts";
 import { ReadPace } from "../../base/http/read_pace.ts";
 import { listHeaders } from "../../base/http/header_text.ts";
 import { type Channel, Transfer } from "./channel.ts";
-import {
-  type ByteStream,
-  openShared,
-  SharedStreams,
-  type StreamMethods,
-} from "./shared_streams.ts";
+import { openShared, SharedStreams, type StreamMethods } from "./shared_streams.ts";
 import { READ_WHOLE_BYTES_MAX } from "../../store/hashed_body.ts";
 
 export interface ForwardedRequest {
@@ -62,17 +57,9 @@ export function createForwarder(
       body,
       info: { remoteAddr, tlsVersion, listener },
     });
-    const content = typeof reply.body === "number" ? openStream(channel, reply.body) : reply.body;
+    const content = typeof reply.body === "number" ? openShared(channel, reply.body) : reply.body;
     return new Response(content, { status: reply.status, headers: reply.headers });
   };
-}
-
-function openStream(channel: Pick<Channel<StreamMethods>, "call">, id: number): ByteStream {
-  return openShared(
-    id,
-    (id) => channel.call("readStream", id),
-    (id) => channel.call("cancelStream", id),
-  );
 }
 
 /** Exposes `handle` as channel methods, so that another thread can forward requests to it. */
@@ -86,7 +73,7 @@ export function answeringThread(
     ...streams.methods,
     answer: async (id, { method, url, headers, body, info }) => {
       const channel = findChannel();
-      const source = body === undefined ? undefined : streamSource(openStream(channel, body));
+      const source = body === undefined ? undefined : streamSource(openShared(channel, body));
       const ended = Promise.withResolvers<void>();
       completed.set(id, ended.resolve);
       const request = rawRequest(method, url, new Headers(headers), source);

@@ -3,7 +3,7 @@
 import { openReader } from "../../base/bytes.ts";
 import type { ReadPace } from "../../base/http/read_pace.ts";
 import { bodyReadBytes } from "../../base/memory.ts";
-import { Transfer } from "./channel.ts";
+import { type Channel, Transfer } from "./channel.ts";
 
 export type ByteStream = ReadableStream<Uint8Array<ArrayBuffer>>;
 
@@ -83,17 +83,13 @@ async function readChunk(
 }
 
 /** Opens the other thread's stream with this id. */
-export function openShared(
-  id: number,
-  read: (id: number) => Promise<Uint8Array<ArrayBuffer> | undefined>,
-  cancel: (id: number) => Promise<void>,
-): ByteStream {
+export function openShared(channel: Pick<Channel<StreamMethods>, "call">, id: number): ByteStream {
   return new ReadableStream({
     async pull(controller) {
-      const chunk = await read(id);
+      const chunk = await channel.call("readStream", id);
       if (chunk === undefined) controller.close();
       else controller.enqueue(chunk);
     },
-    cancel: () => cancel(id),
+    cancel: () => channel.call("cancelStream", id),
   }, { highWaterMark: 0 });
 }

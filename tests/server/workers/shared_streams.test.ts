@@ -3,6 +3,7 @@ import {
   type ByteStream,
   openShared,
   SharedStreams,
+  type StreamMethods,
 } from "../../../src/server/workers/shared_streams.ts";
 import { BODY_READ_BUFFER_BYTES } from "../../../src/base/memory.ts";
 
@@ -14,8 +15,9 @@ function shareEndless() {
     cancel: () => cancelled.resolve(),
   });
   const id = streams.share(source);
-  const { readStream, cancelStream } = streams.methods;
-  const opened = openShared(id, async (id) => (await readStream(id)).value, cancelStream);
+  const call = async (name: keyof StreamMethods, id: number) =>
+    (await streams.methods[name](id))?.value;
+  const opened = openShared({ call } as Parameters<typeof openShared>[0], id);
   return { streams, id, cancelled: cancelled.promise, reader: opened.getReader() };
 }
 
