@@ -1,25 +1,13 @@
 /** Parses and builds S3's XML. Values are read as plain text, so they cannot inject markup. */
 
-/**
- * The part of the Trusted Types API that is used here. The Content Security Policy requires a
- * Trusted Types policy for DOMParser input:
- * https://developer.mozilla.org/docs/Web/API/Trusted_Types_API
- */
-interface TrustedTypes {
-  createPolicy(name: string, rules: { createHTML(text: string): string }): {
-    createHTML(text: string): string;
-  };
-}
+import { createPolicy } from "./trusted_types.ts";
 
-const trustedTypes = (globalThis as { trustedTypes?: TrustedTypes }).trustedTypes;
-const policy = trustedTypes?.createPolicy("xml", { createHTML: (text) => text });
+/** The Content Security Policy requires a Trusted Types policy for DOMParser input. */
+const policy = createPolicy("xml", { createHTML: (text: string) => text });
 
 /** Parses a document and returns its root element. Throws SyntaxError. */
 export function parseXml(text: string): Element {
-  const parsed = new DOMParser().parseFromString(
-    policy?.createHTML(text) ?? text,
-    "application/xml",
-  );
+  const parsed = new DOMParser().parseFromString(policy.createHTML(text), "application/xml");
   if (parsed.getElementsByTagName("parsererror").length > 0) {
     throw new SyntaxError("The response is not valid XML.");
   }

@@ -3,14 +3,11 @@
 import { client } from "../../api/client.ts";
 import { contentRequest, type Entry, UNCACHED } from "../../api/objects.ts";
 import { SERVER } from "../../api/server.ts";
+import { createPolicy } from "../../api/trusted_types.ts";
 import type { Scaled, Source } from "../../scale_picture.ts";
 import { findKind, isPicture } from "./file_kinds.ts";
 import { isUndecodable, recordDecoding } from "./undecodable.ts";
 import { readVideoFrame } from "./video_frame.ts";
-
-declare const trustedTypes: undefined | {
-  createPolicy<Rules>(name: string, rules: Rules): Rules;
-};
 
 type Queue = <Result>(signal: AbortSignal, work: () => Promise<Result>) => Promise<Result>;
 
@@ -126,8 +123,6 @@ async function scale(source: Source): Promise<Scaled | null> {
 function startWorker(): Worker {
   const rules = { createScriptURL: (name: string) => new URL(name, import.meta.url).href };
   // The Content Security Policy accepts the URL of a script only from a Trusted Types policy.
-  const policy = typeof trustedTypes === "undefined"
-    ? rules
-    : trustedTypes.createPolicy("thumbnails", rules);
+  const policy = createPolicy("thumbnails", rules);
   return new Worker(policy.createScriptURL("scale_picture.js"), { type: "module" });
 }
