@@ -142,6 +142,7 @@ const SERVER_ORDER = [
   "server/reload.ts",
   "server/renew_secrets.ts",
   "server/open_deployment.ts",
+  "server/server_status.ts",
   "server/operator_view.ts",
   "server/create_handler.ts",
   "server/start_listening.ts",

@@ -10,7 +10,7 @@ import { ignoreCodes } from "../base/errors.ts";
 import { declareCaches } from "./caches.ts";
 import { createConfiguredServer } from "./configured_server.ts";
 import type { OpenDeployment } from "./open_deployment.ts";
-import type { RunningParts } from "./background/server_status.ts";
+import type { RunningParts } from "./server_status.ts";
 import { createOperatorView } from "./operator_view.ts";
 import type { Reloads } from "./reload.ts";
 import { LoadMeter } from "./workers/load_meter.ts";

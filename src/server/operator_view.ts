@@ -3,7 +3,7 @@
 import type { OperatorView } from "../api/admin/operator_endpoints.ts";
 import { findSpace } from "../base/disk/disk_usage.ts";
 import { resolveAbsolute } from "../base/disk/system_paths.ts";
-import { readStatus, type RunningParts } from "./background/server_status.ts";
+import { readStatus, type RunningParts } from "./server_status.ts";
 import { createCacheView } from "./caches.ts";
 import { exposeValues } from "./metrics/descriptions.ts";
 import { exposeConnections } from "./metrics/server_metrics.ts";

@@ -7,11 +7,7 @@ import { splitUrl } from "../base/http/incoming_request.ts";
 import { LIMITS } from "../base/limits.ts";
 import { hasHostName } from "../cluster/transport/address.ts";
 import { openMonitoring } from "./background/monitoring.ts";
-import {
-  type ObservedParts,
-  observeProblems,
-  type RunningParts,
-} from "./background/server_status.ts";
+import { type ObservedParts, observeProblems, type RunningParts } from "./server_status.ts";
 import type { ServerHandler } from "./create_handler.ts";
 import { retryUnavailable } from "./deployments/retry_unavailable.ts";
 import { baseUrl } from "./log/banner.ts";

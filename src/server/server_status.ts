@@ -1,25 +1,25 @@
 /** Assembles the status document from the deployment, the background jobs and the certificate. */
 
-import type { NodeStatus, Status } from "../../api/admin/status.ts";
-import type { RequestGate } from "../../api/admission/request_gate.ts";
-import { systemTimers, waitAtMost } from "../../base/async/timers.ts";
-import { findDatabaseDamage } from "../../base/disk/database_damage.ts";
-import { VERSION } from "../../base/version.ts";
-import { type Problem, reportProblems } from "../../base/problem.ts";
-import { findUnrepairedProblems } from "../../jobs/maintenance/check_state.ts";
-import { listRestoreProblems, statusOf } from "../../copies/restore_job.ts";
+import type { NodeStatus, Status } from "../api/admin/status.ts";
+import type { RequestGate } from "../api/admission/request_gate.ts";
+import { systemTimers, waitAtMost } from "../base/async/timers.ts";
+import { findDatabaseDamage } from "../base/disk/database_damage.ts";
+import { VERSION } from "../base/version.ts";
+import { type Problem, reportProblems } from "../base/problem.ts";
+import { findUnrepairedProblems } from "../jobs/maintenance/check_state.ts";
+import { listRestoreProblems, statusOf } from "../copies/restore_job.ts";
 import {
   findExpiryMs,
   listCertificateProblems,
   readValidities,
-} from "../ports/certificate_expiry.ts";
-import type { Activity } from "../metrics/activity.ts";
-import type { Observation } from "../../jobs/alerts/alerts.ts";
-import { listNotes } from "../log/banner.ts";
-import type { CacheStatistics } from "../metrics/cache_statistics.ts";
-import type { OpenDeployment } from "../open_deployment.ts";
-import type { OpenPort } from "../ports/listen.ts";
-import type { openMonitoring } from "./monitoring.ts";
+} from "./ports/certificate_expiry.ts";
+import type { Activity } from "./metrics/activity.ts";
+import type { Observation } from "../jobs/alerts/alerts.ts";
+import { listNotes } from "./log/banner.ts";
+import type { CacheStatistics } from "./metrics/cache_statistics.ts";
+import type { OpenDeployment } from "./open_deployment.ts";
+import type { OpenPort } from "./ports/listen.ts";
+import type { openMonitoring } from "./background/monitoring.ts";
 
 /** The parts of a server that exist once it listens. */
 export interface RunningParts {
