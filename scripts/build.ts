@@ -37,7 +37,7 @@ async function main(words: readonly string[]): Promise<number> {
   await Deno.copyFile(program, DIST + BUNDLE);
   await printSize(BUNDLE);
   const root = fileURLToPath(new URL("../", import.meta.url));
-  await Deno.writeTextFile(DIST + LICENSES, await licenseTexts(root));
+  await Deno.writeTextFile(DIST + LICENSES, await licenseTexts(root, word !== "--bundle"));
   const made = [BUNDLE];
   let code = 0;
   for (const [target, name] of word === "--bundle" ? [] : executables(word)) {

@@ -14,9 +14,14 @@ interface NpmPackage {
 
 /** The entry points of the program, of the web console and of its worker. */
 const ENTRIES = ["main.ts", "src/console/app/main.tsx", "src/console/app/scale_picture.ts"];
+/** The main parts of Deno's runtime, whose texts are in `licenses/runtime/`. */
+const RUNTIME_PARTS = ["Deno", "V8", "ICU"];
 
-/** Returns the license notices for zs3 and its bundled packages. `root` is the repository path. */
-export async function licenseTexts(root: string): Promise<string> {
+/**
+ * Returns the license notices for zs3, its bundled packages and, if `hasRuntime`, the runtime in
+ * the executables. `root` is the repository path.
+ */
+export async function licenseTexts(root: string, hasRuntime = false): Promise<string> {
   const names = new Set<string>();
   const packages: Record<string, NpmPackage> = {};
   for (const entry of ENTRIES) {
@@ -32,6 +37,10 @@ export async function licenseTexts(root: string): Promise<string> {
     const path = packages[name]?.localPath;
     if (path === undefined) throw new Error(`the package ${name} isn't in Deno's cache`);
     texts.push(`${name}\n\n${await readLicense(path)}`);
+  }
+  for (const name of hasRuntime ? RUNTIME_PARTS : []) {
+    const text = await Deno.readTextFile(new URL(`licenses/runtime/${name}.txt`, import.meta.url));
+    texts.push(`${name}, in the executables\n\n${text}`);
   }
   return texts.map((text) => text.trim()).join(`\n\n${"-".repeat(80)}\n\n`) + "\n";
 }

@@ -39,6 +39,7 @@ Deno.test("the build makes a bundle, an executable and their checksums", async (
 
   const licenses = await Deno.readTextFile(`${temp.path}/LICENSES.txt`);
   assertMatch(licenses, /^zs3\n[^]*\n\nhash-wasm@[\d.]+\n\nMIT License\n[^]*Permission is hereby/);
+  assertMatch(licenses, /\nDeno, in the executables\n[^]*the V8 project authors[^]*Unicode, Inc/);
 
   // V8 stores this source with one byte per character.
   const source = await Deno.readTextFile(`${temp.path}/zs3.js`);
