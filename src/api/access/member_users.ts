@@ -106,7 +106,7 @@ export function memberPolicy(folders: readonly MemberFolder[]): string {
       }),
     })),
   ].filter(({ Resource }) => Resource.length > 0).map((rest) => ({ Effect: "Allow", ...rest }));
-  return JSON.stringify({ Version: "2012-10-17", Statement }, null, 2);
+  return JSON.stringify({ Version: "2012-10-17", Statement });
 }
 
 /** Returns the folders of a member's policy of any release, or undefined if it was edited. */

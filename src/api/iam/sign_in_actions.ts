@@ -16,6 +16,7 @@ import {
 } from "../access/identities/access_keys.ts";
 import {
   type AccessKey,
+  addKey,
   arnOf,
   type Identities,
   isDisabled,
@@ -213,6 +214,6 @@ function providePasswordKey(
   const isFree = isAccessKey(name) && !isKeyTaken(identities, name) && !configured.find(name);
   const id = isFree ? name : newId("AKIA", random);
   const key = { id, createdMs: nowMs, isActive: !isDisabled(user), secret: "" };
-  keys.push(key);
+  addKey(identities, user, key);
   return { user, key };
 }

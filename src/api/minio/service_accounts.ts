@@ -163,6 +163,7 @@ function applyFields({ dataKey, nowMs }: Draft, account: ServiceAccount, fields:
       throw invalidAdminArgument("The status must be on or off.");
     }
     account.isActive = status === "on" || status === "enabled";
+    account.isSuspended = undefined;
   }
   account.name = name ?? account.name;
   account.description = description ?? findString(fields, "comment") ?? account.description;

@@ -128,7 +128,7 @@ async function createMember(ask: Ask, user: string, config: Config, print: Print
   for (const line of alignColumns([["access key", key], ["secret key", secret], ...rows])) {
     print(line);
   }
-  print("access includes the files that were deleted from these folders, or moved away by hand");
+  print("the user can also read files that were deleted from these folders, or moved away by hand");
   print("to remove those from the copies, run `zs3 replication erase BUCKET/PATH`");
   print(shell`to choose a password instead, run \`zs3 user password ${user}\``);
 }
@@ -287,25 +287,22 @@ async function readInlinePolicy(ask: Ask, PolicyName: string, UserName: string):
   return JSON.stringify(JSON.parse(decodeURIComponent(textOf(result, "PolicyDocument"))), null, 2);
 }
 
-/** Returns the user who has an inline policy of this name. Throws StartError if several do. */
-async function findPolicyOwner(ask: Ask, name: string): Promise<string | undefined> {
+/** Throws StartError, with the command that shows it, if a user has this inline policy. */
+async function refuseInlinePolicy(ask: Ask, name: string): Promise<void> {
   const details = await ask("GetAccountAuthorizationDetails", { "Filter.member.1": "User" });
-  const [first, second] = itemsOf(details, "UserDetailList").filter((user) =>
+  const owner = itemsOf(details, "UserDetailList").find((user) =>
     itemsOf(user, "UserPolicyList").some((policy) => textOf(policy, "PolicyName") === name)
-  ).map((user) => textOf(user, "UserName"));
-  if (second === undefined) return first;
-  const command = shell`zs3 policy show ${name} ${second}`;
-  throw new StartError(
-    `several users have their own policy ${name}: name one, as in \`${command}\``,
   );
+  if (owner === undefined) return;
+  const command = shell`zs3 policy show ${name} ${textOf(owner, "UserName")}`;
+  throw new StartError(`${name} is a user's own policy: name the user, as in \`${command}\``);
 }
 
 async function showPolicy(ask: Ask, name: string, user: string): Promise<string> {
   if (user !== "") return await readInlinePolicy(ask, name, user);
   const canned = await findCannedDocument(ask, name);
   if (canned !== undefined) return JSON.stringify(JSON.parse(canned), null, 2);
-  const owner = await findPolicy(ask, name) ? undefined : await findPolicyOwner(ask, name);
-  if (owner !== undefined) return await readInlinePolicy(ask, name, owner);
+  if (!await findPolicy(ask, name)) await refuseInlinePolicy(ask, name);
   const PolicyArn = await arnOf(ask, name);
   const policy = await ask("GetPolicy", { PolicyArn });
   const VersionId = textOf(policy, "DefaultVersionId");

@@ -182,12 +182,14 @@ Deno.test("MinIO's admin API", async (t) => {
     administrator(server).act(action, { UserName, AccessKeyId, ...rest });
   const enabling = { Status: "Active", ...ALL_KEYS };
 
-  await t.step("a service account that cannot work is not reported as enabled", async () => {
-    for (const [id, reason] of [["dave-1", /has expired/], ["dave-2", /dave is disabled/]]) {
-      const { status, text } = await actOnKey("UpdateAccessKey", "dave", id, enabling);
-      assertEquals([status, reason.test(text)], [400, true], text);
-    }
-  });
+  await t.step(
+    "a disabled user's service account can be enabled unless it has expired",
+    async () => {
+      const { status, text } = await actOnKey("UpdateAccessKey", "dave", "dave-1", enabling);
+      assertEquals([status, /has expired/.test(text)], [400, true], text);
+      assertEquals((await actOnKey("UpdateAccessKey", "dave", "dave-2", enabling)).status, 200);
+    },
+  );
 
   await t.step("rotating access keys through IAM leaves the service accounts alone", async () => {
     await addUser("erin", "readwrite");
@@ -218,6 +220,31 @@ Deno.test("MinIO's admin API", async (t) => {
     await actOnKey("UpdateAccessKey", "fay", "fay-app", enabling);
     assertEquals(await list(keys), undefined);
   });
+
+  await t.step(
+    "a rotation that disables, removes and creates resumes the active accounts",
+    async () => {
+      await addUser("gil", "readwrite");
+      const accounts = [];
+      for (const id of ["gil-app", "gil-leaked", "gil-late"]) {
+        accounts.push(await addAccount(id, { targetUser: "gil" }));
+      }
+      const disabling = { Status: "Inactive", ...ALL_KEYS };
+      for (const id of ["gil-leaked", "gil"]) {
+        await actOnKey(
+          "UpdateAccessKey",
+          "gil",
+          id,
+          disabling,
+        );
+      }
+      await actOnKey("DeleteAccessKey", "gil", "gil");
+      await actOnKey("UpdateAccessKey", "gil", "gil-late", disabling);
+      await actOnKey("CreateAccessKey", "gil", "gil-new");
+      const codes = await Promise.all(accounts.map((keys) => list(keys)));
+      assertEquals(codes, [undefined, "InvalidAccessKeyId", "InvalidAccessKeyId"]);
+    },
+  );
 
   await t.step("enabling a user does not revive an access key that IAM deactivated", async () => {
     const { keys } = await makeUser(server, "two", allow("s3:*"));

@@ -1,6 +1,7 @@
 /** Tests `zs3 user add` with folders, against the real program. */
 
 import { assertEquals, assertMatch } from "@std/assert";
+import { memberPolicy } from "../../../src/api/access/member_users.ts";
 import { administrator, endpointOf, TestUser } from "../../support/clients/actions.ts";
 import { textOf, texts } from "../../support/clients/s3_client.ts";
 import { Program, runProgram } from "../../support/programs/program.ts";
@@ -61,7 +62,10 @@ Deno.test("one command creates a member", async (t) => {
   });
 
   await t.step("a policy of an earlier release is renewed, and an edited one is not", async () => {
-    const current = (await run("policy", "show", "member")).stdout;
+    const current = (await run("policy", "show", "member", "ann")).stdout;
+    const unnamed = await run("policy", "show", "member");
+    assertEquals([unnamed.code, unnamed.stdout], [1, ""]);
+    assertMatch(unnamed.stderr, /as in `zs3 policy show member ann`/);
     const put = (PolicyDocument: string) =>
       admin.do("PutUserPolicy", { UserName: "ann", PolicyName: "member", PolicyDocument });
     await put(current.replace('"s3:DeleteObject",', ""));
@@ -78,7 +82,15 @@ Deno.test("one command creates a member", async (t) => {
     assertEquals((await jo.s3("PUT", "/photos/an%2A/a", "")).status, 200);
     assertEquals((await jo.s3("GET", "/photos/anna/a")).status, 403);
     assertEquals((await jo.s3("GET", "/photos?prefix=anna/")).status, 403);
-    assertMatch((await run("policy", "show", "member")).stderr, /as in `zs3 policy show member /);
+  });
+
+  await t.step("a member can have folders in 60 buckets", async () => {
+    const folders = Array.from({ length: 60 }, (_, n) => (
+      { bucket: `project-${n}`, prefix: "reports/", isWritable: true }
+    ));
+    const PolicyDocument = memberPolicy(folders);
+    await admin.do("PutUserPolicy", { UserName: "Jo Lee", PolicyName: "member", PolicyDocument });
+    assertMatch((await run("policy", "show", "member", "Jo Lee")).stdout, /project-59\/reports/);
   });
 
   await t.step("a mistake changes nothing", async () => {

@@ -3,7 +3,7 @@
 import type { Random } from "../../../base/async/clock.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { S3Error } from "../../../base/errors.ts";
-import type { AccessKey, Identities, User } from "./identities.ts";
+import { type AccessKey, addKey, type Identities, type User } from "./identities.ts";
 import { seal, unseal } from "./secret_box.ts";
 
 /** The number of replaced secret keys that an access key with a password retains. */
@@ -52,7 +52,8 @@ export function putUserKey(
   if (key === undefined) {
     requireRoomForKey(user);
     if (isKeyTaken(identities, id)) throw keyTaken(id);
-    user.keys.push(key = { id, createdMs: nowMs, isActive: true, secret: "" });
+    key = { id, createdMs: nowMs, isActive: true, secret: "" };
+    addKey(identities, user, key);
   }
   if (unseal(dataKey, key.secret, id) === secretKey) return { user, key };
   if (key.isPassword) putPassword(user, key, secretKey, dataKey);

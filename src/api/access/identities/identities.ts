@@ -167,7 +167,7 @@ export function isDisabled({ keys }: User): boolean {
 
 /**
  * Removes some of a user's own access keys. A user without any does not count as disabled, so the
- * service accounts of a disabled user are deactivated with its last access key.
+ * service accounts of a disabled user are suspended with its last access key.
  */
 export function removeKeys(
   identities: Identities,
@@ -175,9 +175,19 @@ export function removeKeys(
   isRemoved: (key: AccessKey) => boolean,
 ): void {
   if (isDisabled(user) && user.keys.every(isRemoved)) {
-    for (const key of keysOf(identities, user)) key.isActive = false;
+    for (const key of keysOf(identities, user).filter(({ isActive }) => isActive)) {
+      [key.isActive, key.isSuspended] = [false, true];
+    }
   }
   user.keys = user.keys.filter((key) => !isRemoved(key));
+}
+
+/** Adds an access key of the user's own, and resumes the accounts that `removeKeys` suspended. */
+export function addKey(identities: Identities, user: User, added: AccessKey): void {
+  for (const key of user.keys.length === 0 ? keysOf(identities, user) : []) {
+    if (key.isSuspended) [key.isActive, key.isSuspended] = [true, undefined];
+  }
+  user.keys.push(added);
 }
 
 /** Removes a user together with its service accounts and group memberships. */

@@ -15,6 +15,7 @@ import {
 } from "../../access/identities/names.ts";
 import {
   type AccessKey,
+  addKey,
   arnOf,
   callerArn,
   isDisabled,
@@ -89,9 +90,11 @@ export const USER_ACTIONS = {
       if (status !== "Active" && status !== "Inactive") {
         throw invalid("Status must be Active or Inactive.");
       }
-      const user = findUser(call);
-      const key = findKey(user, call);
-      if (status === "Active" && !user.keys.includes(key)) requireUsable(user, key, call.nowMs);
+      const key = findKey(findUser(call), call);
+      if (status === "Active" && call.nowMs >= (key.expiresMs ?? Infinity)) {
+        const advice = "Extend it with mc admin accesskey edit.";
+        throw invalid(`The service account ${key.id} has expired. ${advice}`);
+      }
       key.isActive = status === "Active";
       key.isSuspended = undefined;
     },
@@ -123,7 +126,7 @@ export const USER_ACTIONS = {
       // A generated access key has 80 random bits, so it need not be compared with all the others.
       if (input.has("AccessKeyId") && isKeyTaken(identities, id)) throw keyTaken(id);
       const key = { id, createdMs: nowMs, isActive: true, secret: sealSecret(secretKey, id) };
-      user.keys.push(key);
+      addKey(identities, user, key);
       return { AccessKey: describeKey(user, key, nowMs, secretKey) };
     },
     ListAccessKeys: (user, call) =>
@@ -160,16 +163,6 @@ function describeKey(
     SecretAccessKey: secretKey,
     CreateDate: new Date(key.createdMs),
   };
-}
-
-/** Throws ValidationError if enabling the service account would not make it work. */
-function requireUsable(user: User, { id, expiresMs }: KeyOrAccount, nowMs: number): void {
-  if (nowMs >= (expiresMs ?? Infinity)) {
-    throw invalid(`The service account ${id} has expired. Extend it with mc admin accesskey edit.`);
-  }
-  if (isDisabled(user)) {
-    throw invalid(`${user.name} is disabled. Enable one of the user's own access keys first.`);
-  }
 }
 
 /**

@@ -10,9 +10,9 @@ import { PLACEHOLDERS, requireCompleted } from "../settings/placeholders.ts";
 
 const BUCKET_ARN = `arn:aws:s3:::${PLACEHOLDERS.bucket}`;
 
-export const FOLDER_TEMPLATE = memberPolicy([
+export const FOLDER_TEMPLATE = formatPolicy(memberPolicy([
   { bucket: PLACEHOLDERS.bucket, prefix: `${PLACEHOLDERS.folder}/`, isWritable: true },
-]);
+]));
 
 const BUCKET = [BUCKET_ARN, `${BUCKET_ARN}/*`];
 
