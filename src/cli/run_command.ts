@@ -1,12 +1,10 @@
 /** Runs every command except `serve`. Larger commands are loaded on demand. */
 
-import type { Status } from "../api/admin/status.ts";
 import { VERSION } from "../base/version.ts";
 import { EXACT_STYLE, TERMINAL_STYLE } from "../base/report_style.ts";
 import type { Command } from "../server/config/arguments.ts";
 import type { Loaded } from "../server/config/load.ts";
 import { lineLog } from "../server/log/log.ts";
-import { callAdminEndpoint } from "./commands/admin_client.ts";
 import { rekey, repairObject, startScrub } from "./commands/upkeep_commands.ts";
 import { printLine, printOut as print, printWarning as warn } from "./print.ts";
 
@@ -48,10 +46,7 @@ async function dispatch(command: ClientCommand, loaded: Loaded): Promise<number 
       return (await import("./commands/doctor_command.ts")).examine(loaded, print);
     case "status": {
       const { readSettledStatus, showStatus } = await import("./commands/status_command.ts");
-      const status = await readSettledStatus(() =>
-        callAdminEndpoint<Partial<Status>>(config, "GET", "/_zs3/status")
-      );
-      return showStatus(status, isJson, print);
+      return showStatus(await readSettledStatus(config), isJson, print);
     }
     case "scrub":
       return startScrub(config);

@@ -34,7 +34,7 @@ import {
 } from "./replication_lines.ts";
 import { checkKey, confirmSheet, printSheets } from "./recovery_sheet.ts";
 import { call, type Overview, readOverview, SLOW_TIMEOUT_MS } from "./replication_client.ts";
-import { readSettledStatus } from "./status_command.ts";
+import { isPending, readSettledStatus } from "./status_command.ts";
 import { runVerifyCommand } from "./verify_command.ts";
 
 const TEMPORARY =
@@ -93,8 +93,12 @@ export async function runReplicationCommand(transfer: Transfer): Promise<number>
   if (action === "remove" || action === "accept" || action === "expire") {
     return await change(config, action, print);
   }
-  const read = (): Promise<Overview> => readOverview(config);
-  const overview = await (action === "status" ? readSettledStatus(read) : read());
+  let overview = await readOverview(config);
+  if (action === "status" && isPending(overview)) {
+    // Only the whole status shows whether waiting helps, because a missing disk stays unexamined.
+    await readSettledStatus(config).catch(() => {});
+    overview = await readOverview(config);
+  }
   const { targets, serverTargets, problems } = overview;
   if (config.check.isJson) print(JSON.stringify(targets));
   else if (targets.length + serverTargets.length === 0) print("there is no replication target");

@@ -21,24 +21,28 @@ import {
   sharedDiskLines,
   uncopiedLines,
 } from "./replication_lines.ts";
+import { callAdminEndpoint } from "./admin_client.ts";
+import type { Config } from "../../server/config/config.ts";
 
 /** The first release's nodes report neither a version nor problems, so their health is unknown. */
 const NO_REPORT = "this node is too old to report its problems: upgrade it, or ask a newer node";
 
 const [SETTLE_MS_MAX, SETTLE_POLL_MS] = [30_000, 500];
 
-/** Asks again while the only problems are copies that have not been examined since the start. */
-export async function readSettledStatus<T extends Partial<ProblemReport>>(
-  read: () => Promise<T>,
-): Promise<T> {
+/** Reads the server's status, and asks again while it is pending. */
+export async function readSettledStatus(config: Config): Promise<Partial<Status>> {
   const endMs = performance.now() + SETTLE_MS_MAX;
   for (;;) {
-    const status = await read();
-    const isPending = status.problemDetails?.length &&
-      status.problemDetails.every(({ kind }) => /^(target|more-buckets)-unknown$/.test(kind));
-    if (!isPending || performance.now() >= endMs) return status;
+    const status = await callAdminEndpoint<Partial<Status>>(config, "GET", "/_zs3/status");
+    if (!isPending(status) || performance.now() >= endMs) return status;
     await sleep(systemTimers, SETTLE_POLL_MS);
   }
+}
+
+/** Returns whether the only problems are copies that have not been examined since the start. */
+export function isPending({ problemDetails = [] }: Partial<ProblemReport>): boolean {
+  return problemDetails.length > 0 &&
+    problemDetails.every(({ kind }) => /^(target|more-buckets)-unknown$/.test(kind));
 }
 
 /** Returns 1 if something needs attention. Any field may be missing on an older server. */

@@ -116,6 +116,16 @@ Deno.test("a restart with a mirror is clean, and a missing disk is one problem",
     async () => (problems = await assertStatusAgrees(program, "directory-outage")).length === 1,
     () => `one problem, not ${JSON.stringify(problems)}`,
   );
+  const paths: string[] = [];
+  const admin = new AwsClient({ ...KEYS, service: "s3", retries: 0 });
+  await using proxy = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, (request) => {
+    const { pathname, search } = new URL(request.url);
+    paths.push(pathname);
+    return admin.fetch(program.url + pathname + search);
+  });
+  const { code, stdout } = await runProgram(["replication", "status", `--port=${proxy.addr.port}`]);
+  assertMatch(stdout, /the state of replication of own .* is unknown/);
+  assertEquals([code, paths.filter((path) => path === "/_zs3/status").length], [1, 1], "no wait");
   Deno.renameSync(`${disk}-away`, disk);
   await assertStatusAgrees(program, "none");
 });
