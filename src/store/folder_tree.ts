@@ -16,13 +16,18 @@ export interface FolderScope {
   readonly parents: readonly string[];
 }
 
+export type Owner = Readonly<Record<"uid" | "gid", number | null>>;
+
 export interface FolderTree {
   /** Returns the `dir=` of a bucket that has one. */
   findServedFolder(
     bucket: string,
   ): { readonly path: string; readonly isReadOnly: boolean } | undefined;
-  /** Yields every folder, or those of `scope`. Throws if the bucket's directory is missing. */
-  listFolders(bucket: string, scope?: FolderScope): AsyncIterable<ListedFolder>;
+  /**
+   * Yields every folder, or those of `scope`. Throws if the bucket's directory is missing. It omits
+   * the user and group of `owner`, which are by default those of this process.
+   */
+  listFolders(bucket: string, scope?: FolderScope, owner?: Owner): AsyncIterable<ListedFolder>;
   /**
    * Removes a folder and its subfolders whatever their access, unless they have a file. It also
    * keeps a folder with noncurrent versions, which may return and then need its protection.

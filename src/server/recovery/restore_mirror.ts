@@ -227,12 +227,14 @@ async function withFolders(
   selected: string,
 ): Promise<CheckedReader> {
   // On exFAT, every entry has the mount's mode, so `.index` is open or the catalog is executable.
-  const hasModes = diskFiles.findAccess(`${backup}/.index`)?.mode === PRIVATE_FOLDER &&
+  const index = diskFiles.findAccess(`${backup}/.index`);
+  const hasModes = index?.mode === PRIVATE_FOLDER &&
     diskFiles.findAccess(catalogPath(backup))?.mode !== PRIVATE_FOLDER;
   if (reader.record !== undefined || reader.tree === undefined || !hasModes) return reader;
   const tree = selected.replace(/[^/]$/, "$&/");
   const parents = parentsOf(tree).map((folder) => folderPrefixOf(folder));
-  const found = reader.tree.listFolders(bucket, { trees: [tree], parents });
+  // The entries belong to the user who made the backup, and the restored ones to their server.
+  const found = reader.tree.listFolders(bucket, { trees: [tree], parents }, index);
   // The hard links, compression and owners on the backup's disk need not be those of the source.
   async function* listWithoutExtras(): AsyncGenerator<ListedFolder> {
     for await (const folder of found) yield { ...folder, extras: [] };

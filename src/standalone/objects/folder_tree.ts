@@ -15,6 +15,7 @@ import {
   type Link,
   type ListedFolder,
   type Omission,
+  type Owner,
   USUAL_FILE_MODE,
   USUAL_FOLDER_MODE,
 } from "../../store/folder_tree.ts";
@@ -51,7 +52,7 @@ interface Walk {
   readonly paths: string[];
   readonly turn: TimeSlice;
   /** The server's user and group, which each cost a system call. */
-  readonly server: Readonly<Record<"uid" | "gid", number | null>>;
+  readonly server: Owner;
   /** The `sharedId` of the files that have been seen. */
   readonly sharedIds: Set<string>;
 }
@@ -94,7 +95,7 @@ export function folderTreeOf(context: FileStoreContext): FolderTree {
         if (turn.isOver) await turn.rest();
       }
     },
-    async *listFolders(bucket, { trees, parents } = { trees: [""], parents: [] }) {
+    async *listFolders(bucket, { trees, parents } = { trees: [""], parents: [] }, owner) {
       const isThere = async (path: string): Promise<boolean> =>
         path === "" || await look(() => tree.findFolder(bucket, path)) !== undefined;
       const pathsOf = async (prefixes: readonly string[]): Promise<string[]> => {
@@ -106,7 +107,7 @@ export function folderTreeOf(context: FileStoreContext): FolderTree {
         return paths;
       };
       const paths = await pathsOf(trees);
-      const server = { uid: Deno.uid(), gid: Deno.gid() };
+      const server = owner ?? { uid: Deno.uid(), gid: Deno.gid() };
       const walk: Walk = { bucket, paths, server, turn: new TimeSlice(), sharedIds: new Set() };
       for (const path of await pathsOf(parents)) {
         const folder = await describeFolder(context, { ...walk, paths: [] }, path);

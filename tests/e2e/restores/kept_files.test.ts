@@ -297,6 +297,18 @@ Deno.test("a restore from a backup ignores the modes of a mount with umask=077",
   await restoreFiles({ ...world, to });
 });
 
+Deno.test("restored files do not belong to the backup's user", NEEDS.tmpfs, async () => {
+  await using world = await open();
+  for (const key of ["a", "folder/b"]) await world.put(key);
+  await world.backUp();
+  execFileSync("chown", ["-R", "1500:1500", world.to]);
+  await restoreFiles(world);
+  for (const path of ["a", "folder", "folder/b"]) {
+    const { uid, gid } = Deno.statSync(`${world.root}/files/${path}`);
+    assertEquals([uid, gid], [Deno.uid(), Deno.gid()], path);
+  }
+});
+
 Deno.test("a restore does not report how the backup's disk stores the files", async () => {
   await using world = await open();
   await world.put("a");
