@@ -55,12 +55,12 @@ export async function createBuckets(
 }
 
 /**
- * Gives a bucket an empty directory, unless its copies would take that for a deletion of all
- * objects. The store refuses if the bucket has its own disk, or if another entry has the name.
+ * Gives a bucket an empty directory, unless its copies or its history of versions would record a
+ * deletion of all objects. The store refuses if the bucket has its own disk, or if another entry has the name.
  */
 async function recreateDirectory(store: ObjectStore, bucket: BucketInfo, log: Log): Promise<void> {
-  const { name, owner, acl, settings } = bucket;
-  if (targetsOf(settings).length > 0) return;
+  const { name, owner, acl, settings, versioning } = bucket;
+  if (targetsOf(settings).length > 0 || versioning !== undefined) return;
   await store.createBucket(name, { owner, acl }).then(
     () => log.notice(`the directory of the bucket ${name} was missing, so the bucket is now empty`),
     ignoreCodes("BucketAlreadyExists", "InvalidBucketName"),

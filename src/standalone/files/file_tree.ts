@@ -329,7 +329,7 @@ export class FileTree {
    */
   isBucketNameTaken(bucket: string): boolean {
     if (this.diskNames !== "exact" && !isPortableName(bucket, this.diskNames)) return true;
-    return this.files.stat(this.bucketPath(bucket)) !== undefined &&
+    return this.files.statExpected(this.bucketPath(bucket)) !== undefined &&
       this.findBucket(bucket) === undefined;
   }
 

@@ -287,7 +287,9 @@ class Attempt implements KeyState, Stamp, VersionChain<VersionRow> {
       journal.load.entries > EAGER_MATERIALIZE_BURST;
     const isThorough = !isPlain && tree.places.folders.has(bucket);
     const depth = isBurst ? "cached" : isThorough ? "thorough" : "usual";
-    if (isProtected(tree, bucket, key, depth) && (writes || this.#hasFile())) throw changeDenied();
+    if (!isProtected(tree, bucket, key, depth) || (!writes && !this.#hasFile())) return;
+    this.#context.faults.recheck(bucket); // The whole directory may have become unwritable.
+    throw changeDenied();
   }
 
   #hasFile(): boolean {

@@ -204,6 +204,41 @@ for (const hasMirror of [false, true]) {
   });
 }
 
+test("a declared bucket with a link or versions waits for its directory", {
+  ...PLACES[4],
+  hasMirror: false,
+}, async (it) => {
+  expectFaults(/directory is missing/);
+  const startWithout = async (instead: string) => {
+    await it.stop();
+    await it.shell(`cd ..; mv photos .away; ${instead}`);
+    await it.start();
+    assertEquals(await it.client.get("photos", "album/1"), "ServiceUnavailable");
+    await it.stop();
+    if (instead !== "") Deno.removeSync(it.folder);
+    Deno.renameSync(it.folder.replace(/photos$/, ".away"), it.folder);
+    await it.start();
+    assertEquals(await it.client.get("photos", "album/1"), "1\n");
+  };
+  await startWithout("ln -s unmounted/photos photos");
+  const [Bucket, VersioningConfiguration] = ["photos", { Status: "Enabled" }];
+  await it.client.send(new s3.PutBucketVersioningCommand({ Bucket, VersioningConfiguration }));
+  await startWithout("");
+});
+
+test("a bucket whose directory becomes read-only is a problem", PLACES[4], async (it) => {
+  expectFaults(/cannot be materialized|cannot write to the directory/);
+  assertEquals(await it.client.put("photos", "a", "old"), "ok");
+  await it.untilConsistent("the upload");
+  await it.shell("chmod 555 .");
+  assertEquals(await it.client.put("photos", "a", "new"), "AccessDenied");
+  assertEquals(await it.client.put("photos", "a", "new"), "ServiceUnavailable");
+  assertMatch(await it.command("status"), /! files of the bucket photos cannot be materialized/);
+  await it.shell("chmod 755 .");
+  await it.untilHealthy();
+  assertEquals(await it.client.get("photos", "a"), "old");
+});
+
 test("neighbors work at the top of the directory", PLACES[4], async (it) => {
   await it.shell("cd ..; mkdir theirs; echo a >theirs/a; chown -R 1234 theirs");
   assertEquals(await it.client.list("theirs"), ["a"]);
