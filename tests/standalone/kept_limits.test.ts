@@ -63,6 +63,11 @@ Deno.test("nightly dumps displace no overwritten photos while another disk has r
   assertEquals(remaining(100, "another", files)[0], "good");
 });
 
+Deno.test("nightly dumps leave a tenth of another disk's free space to other programs", () => {
+  const files = (night: number) => ({ [`dump${night}`]: 10, rest: 30 });
+  assertEquals(remaining(100, "another", files).length, 5);
+});
+
 Deno.test("a clean-up of the server's disk makes room for uploads", () => {
   assertEquals(remaining(100, "the server's", (night) => night ? {} : { a: 40, b: 45 }), ["a"]);
 });

@@ -1,13 +1,15 @@
 /** Bounds the space that a backup spends on what it has dropped or replaced. */
 
-import { KEPT_CATALOG, type KeptFile, type KeptTime } from "./kept_folder.ts";
+import { KEPT_CATALOG, type KeptFile, type KeptTime, sumBytes } from "./kept_folder.ts";
 
-/** The share of a server's free space for kept files. An upload cannot make them give way. */
-const SERVER_DISK_SHARE = 0.1;
+/** The share of the free space for kept files. Other programs cannot make them give way. */
+const SHARE = { serverDisk: 0.1, otherDisk: 0.9 } as const;
 /** One backup's worth can hold the good files, and the other the garbage that followed them. */
 const BACKUP_SIZES_MAX = 2;
 /** The size below which saving space on a large disk is not worth the loss of a copy. */
 const SMALL_BYTES = 1e9;
+/** The margin that keeps the small changes of later nights from displacing part of a large one. */
+const CHANGE_MARGIN = 1.1;
 
 export interface BackupDisk {
   /** The size of the new backup, without kept files. */
@@ -29,8 +31,13 @@ export function limitOf(times: readonly KeptTime[], disk: BackupDisk): KeptLimit
   const shrinkage = (index: number): number =>
     times.slice(index).reduce((most, time) => Math.max(most, time.backupBytes - backupBytes), 0);
   const spare = Math.max(0, freeBytes - shrinkage(0));
+  // The disk has already held the files of each time together with their replacements.
+  const replaced = Math.max(...times.map(({ files }) => sumBytes(files))) - shrinkage(0);
   const allowance = Math.min(
-    isServerDisk ? spare * SERVER_DISK_SHARE : spare,
+    spare,
+    isServerDisk
+      ? spare * SHARE.serverDisk
+      : Math.max(spare * SHARE.otherDisk, replaced * CHANGE_MARGIN),
     Math.max(BACKUP_SIZES_MAX * (backupBytes + shrinkage(0)), SMALL_BYTES),
   );
   // A clean-up must make room for uploads, and an unfinished copy needs room for its own rest.
