@@ -4,6 +4,8 @@
 
 import { assert, assertEquals } from "@std/assert";
 import { Buffer } from "node:buffer";
+import { gzipSync } from "node:zlib";
+import { AwsClient } from "aws4fetch";
 import puppeteer, { type Page } from "puppeteer-core";
 import { findViolations, isTooWide } from "../../console/access/axe.ts";
 import { chromium, findFirefoxOptions, launchOptions } from "../../support/clients/browser.ts";
@@ -21,6 +23,7 @@ const BROWSERS = {
   ...IS_EXHAUSTIVE && { Firefox: findFirefoxOptions() },
 };
 const ROOT = { ZS3_ACCESS_KEY: "root", ZS3_SECRET_KEY: "root-secret" };
+const ADMIN = new AwsClient({ accessKeyId: "root", secretAccessKey: "root-secret", service: "s3" });
 const SECRET_KEY = "the-secret-key-of-ann";
 const ORIENTATIONS = [1, 2, 3, 4, 5, 6, 7, 8];
 const PHOTO_BYTES = 1e6;
@@ -42,7 +45,7 @@ for (const [name, options] of Object.entries(BROWSERS)) {
     page.setDefaultTimeout(60_000);
     await writeFiles(page, folder.path);
     await using stack = new AsyncDisposableStack();
-    const { url, line, reads } = await startServer(folder.path, stack);
+    const { url, s3Url, line, reads } = await startServer(folder.path, stack);
     const click = (selector) => page.locator(selector).click();
     const open = (path) =>
       page.evaluate((path) => location.hash = `#/objects/family/${path}`, path);
@@ -104,8 +107,16 @@ for (const [name, options] of Object.entries(BROWSERS)) {
     });
 
     await step("the photo replaces a missing, damaged, outdated or tiny preview", async () => {
+      const body = gzipSync(Deno.readFileSync(`${folder.path}/unusable/missing.jpg`), { level: 0 });
+      const headers = { "content-encoding": "gzip", "content-type": "image/jpeg" };
+      const upload = await ADMIN.fetch(`${s3Url}/family/unusable/gzipped.jpg`, {
+        method: "PUT",
+        headers,
+        body,
+      });
+      assertEquals([upload.status, await upload.text()], [200, ""]);
       await open("unusable/");
-      for (const name of ["missing", "truncated", "garbled", "cropped", "rotated"]) {
+      for (const name of ["missing", "truncated", "garbled", "cropped", "rotated", "gzipped"]) {
         assertEquals(await colorsOf(`${name}.jpg`), FROM_PHOTO, name);
       }
       await until(async () => await colorsOf("tiny.jpg") === FROM_PHOTO);
@@ -164,7 +175,7 @@ async function startServer(folder: string, stack: AsyncDisposableStack) {
     const all = [...words, ...command.split(" "), `--port=${port}`];
     await runTool({ path, version: "" }, all, { environment: ROOT });
   }
-  return { url: /^ {2}console +(\S+)$/m.exec(program.stdout)[1], line, reads };
+  return { url: /^ {2}console +(\S+)$/m.exec(program.stdout)[1], s3Url: program.url, line, reads };
 }
 
 async function writeFiles(page: Page, root: string): Promise<void> {

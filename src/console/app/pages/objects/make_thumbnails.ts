@@ -45,8 +45,10 @@ export async function makeThumbnail(
   worker ??= startWorker(); // Its script loads during the first download.
   if (hasRanges && /\.jpe?g$/i.test(key) && sizeBytes > 2 * HEAD_BYTES) {
     const request = { ...contentRequest(bucket, entry), firstBytes: HEAD_BYTES, signal };
-    const data = await heads(signal, async () => await (await client.send(request)).arrayBuffer());
-    const preview = await scale({ kind: "head", data });
+    const read = async () => await (await client.send(request)).arrayBuffer();
+    // A browser cannot decode a range of a file that is stored with a Content-Encoding.
+    const data = await heads(signal, read).catch(() => null);
+    const preview = data && await scale({ kind: "head", data });
     if (preview !== null) return preview;
   }
   return await scaleFile(bucket, entry, signal);
