@@ -8,7 +8,7 @@
 import { backoffMs } from "../../base/async/backoff.ts";
 import { accessDenied, S3Error } from "../../base/errors.ts";
 import type { FileTree } from "./file_tree.ts";
-import { isProtected } from "./protected_files.ts";
+import { changeDenied, isProtected } from "./protected_files.ts";
 import { errorCodeOf, isDiskFull, isMissing } from "../../base/disk/files.ts";
 import type { Outages } from "../../base/disk/outages.ts";
 import { DiskStalled, unlessStalled } from "../../base/disk/disk_channel.ts";
@@ -134,6 +134,12 @@ export class WriteFaults {
     this.#recordFault(bucket, error).waiting.add(key);
     // Probes whether the failure affects the whole bucket or only this key.
     if (this.#writable.delete(bucket)) void glance(() => unlessStalled(() => this.#tryNow(bucket)));
+  }
+
+  /** Returns the error for a protected file. The next change probes the whole directory again. */
+  noteDenied(bucket: string): S3Error {
+    this.recheck(bucket);
+    return changeDenied();
   }
 
   noteSuccess(bucket: string, key: string): void {

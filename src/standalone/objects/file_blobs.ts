@@ -15,7 +15,7 @@ import { isUnchangedOrGrown } from "../catalog/file_evidence.ts";
 import type { HotObject } from "../catalog/hot_objects.ts";
 import { FileBuckets } from "./file_buckets.ts";
 import { BytesObject, FileObject } from "../files/file_object.ts";
-import { changeDenied, isProtected } from "../files/protected_files.ts";
+import { isProtected } from "../files/protected_files.ts";
 import type { FileStoreContext } from "./file_store_context.ts";
 import {
   errorCodeOf,
@@ -330,14 +330,14 @@ export class FileBlobs implements Blobs<FileBlob> {
    * space is low. Returns the reserve of the bucket's disk.
    */
   async #prepare({ bucket, key, part, sizeHint }: BlobTarget): Promise<DiskReserve> {
-    const { folders, journal, reserve, room, tree } = this.#context;
+    const { faults, folders, journal, reserve, room, tree } = this.#context;
     const { versioning } = await this.#buckets.get(bucket);
     if (room.isUsed) await room.admit(bucket, sizeHint);
     await folders.prepareWrite(bucket, key);
     const own = await look(() => {
       tree.checkPathLength(bucket, key, versioning !== undefined);
       const isLarge = part !== undefined || (sizeHint ?? Infinity) > INLINE_BODY_BYTES_MAX;
-      if (isLarge && isProtected(tree, bucket, key)) throw changeDenied();
+      if (isLarge && isProtected(tree, bucket, key)) throw faults.noteDenied(bucket);
       if (!tree.isBehindLink(bucket, key)) return folders.reserveOf(bucket);
       throw accessDenied(
         "A directory in the path of this key is a symbolic link; zs3 doesn't write through links.",

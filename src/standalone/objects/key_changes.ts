@@ -288,8 +288,7 @@ class Attempt implements KeyState, Stamp, VersionChain<VersionRow> {
     const isThorough = !isPlain && tree.places.folders.has(bucket);
     const depth = isBurst ? "cached" : isThorough ? "thorough" : "usual";
     if (!isProtected(tree, bucket, key, depth) || (!writes && !this.#hasFile())) return;
-    this.#context.faults.recheck(bucket); // The whole directory may have become unwritable.
-    throw changeDenied();
+    throw this.#context.faults.noteDenied(bucket);
   }
 
   #hasFile(): boolean {

@@ -230,12 +230,14 @@ test("a bucket whose directory becomes read-only is a problem", PLACES[4], async
   expectFaults(/cannot be materialized|cannot write to the directory/);
   assertEquals(await it.client.put("photos", "a", "old"), "ok");
   await it.untilConsistent("the upload");
-  await it.shell("chmod 555 .");
-  assertEquals(await it.client.put("photos", "a", "new"), "AccessDenied");
-  assertEquals(await it.client.put("photos", "a", "new"), "ServiceUnavailable");
-  assertMatch(await it.command("status"), /! files of the bucket photos cannot be materialized/);
-  await it.shell("chmod 755 .");
-  await it.untilHealthy();
+  for (const body of ["new", "x".repeat(70_000)]) {
+    await it.shell("chmod 555 .");
+    assertEquals(await it.client.put("photos", "a", body), "AccessDenied");
+    assertEquals(await it.client.put("photos", "a", body), "ServiceUnavailable");
+    assertMatch(await it.command("status"), /! files of the bucket photos cannot be materialized/);
+    await it.shell("chmod 755 .");
+    await it.untilHealthy();
+  }
   assertEquals(await it.client.get("photos", "a"), "old");
 });
 
