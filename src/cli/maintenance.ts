@@ -3,7 +3,7 @@
 import { systemClock } from "../base/async/clock.ts";
 import { requireIntactDatabase } from "../base/disk/database_damage.ts";
 import { EXACT_STYLE } from "../base/report_style.ts";
-import { lockDataDir, removeStaleLogs } from "../base/disk/data_dir.ts";
+import { DataDirInUse, lockDataDir, removeStaleLogs } from "../base/disk/data_dir.ts";
 import { diskFiles } from "../base/disk/files.ts";
 import type { Log } from "../base/log.ts";
 import { describeProblem } from "../base/problem.ts";
@@ -80,6 +80,7 @@ function requireStopped(dataDir: string): void {
     lockDataDir(dataDir, diskFiles)[Symbol.dispose]();
   } catch (cause) {
     const advice = "Stop the server first, because --repair modifies the data directory";
-    throw new StartError(`${messageOf(cause)}. ${advice}`, { cause });
+    const reason = cause instanceof DataDirInUse ? cause.fact : messageOf(cause);
+    throw new StartError(`${reason}. ${advice}`, { cause });
   }
 }

@@ -74,7 +74,12 @@ export function requireClusterNode(dataDir: string, files: Files): void {
   );
 }
 
-export class DataDirInUse extends Error {}
+export class DataDirInUse extends Error {
+  /** `fact` is the message without its advice, which suits only the start of a server. */
+  constructor(readonly fact: string) {
+    super(`${fact}. Each server needs its own --data-dir`);
+  }
+}
 
 /**
  * Locks the data directory until the result is disposed. `.index` must exist. Throws if another
@@ -84,10 +89,7 @@ export function lockDataDir(dataDir: string, files: Files): Disposable {
   const path = `${dataDir}/.index/lock`;
   const lock = files.lock(path);
   if (lock === undefined) {
-    throw new DataDirInUse(
-      `the data directory ${dataDir} is in use by another zs3 process. ` +
-        "Each server needs its own --data-dir",
-    );
+    throw new DataDirInUse(`the data directory ${dataDir} is in use by another zs3 process`);
   }
   try {
     for (const database of listWithStaleLog(dataDir, files)) {

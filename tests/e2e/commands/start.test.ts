@@ -97,10 +97,9 @@ Deno.test("a second process cannot use the data directory until the first has ex
   for (const words of [["serve", "--port=0"], ["check", "--repair"], ["index"]]) {
     const second = await runProgram([...words, `--data-dir=${dataDir}`]);
     assertEquals([second.code, second.stdout], [1, ""]);
-    assertMatch(
-      second.stderr,
-      /^zs3: the data directory .* is in use by another zs3 process.*--data-dir.*\n$/,
-    );
+    const [, advice] = /^zs3: the data directory .* is in use by another zs3 process\. (.*)\n$/
+      .exec(second.stderr);
+    assertMatch(advice, words[0] === "check" ? /^Stop the server first/ : /--data-dir/);
   }
   await first.stop("SIGKILL");
   await using third = await Program.start({ dataDir });
