@@ -148,41 +148,19 @@ test("a part whose file is cleaned away during its transfer is not acknowledged"
   await assertCode(putPart(store, upload, 1, body()), "ServiceUnavailable");
 });
 
-/** Each step removes some names, or waits for some minutes. The bucket is listed after each wait. */
-const SLOW_LOSSES = [
-  ["a slow move", ["%~tmp", 0, 60, "a", 60, 60, "b", 60], "ServiceUnavailable"],
-  ["a removal before a long idle time", ["%~tmp", 0, "a", "b", 600], "ServiceUnavailable"],
-  ["a removal long after a cleaning", ["%~tmp", 0, 361, "a", "b", 1], ["c"]],
-  ["a cleaner that removes some files in each run", ["%~tmp", "a", 0, 1, "%~tmp", "b", 0, 1], [
-    "c",
-  ]],
-];
-
-for (const [name, steps, expected] of SLOW_LOSSES) {
-  const outcome = Array.isArray(expected) ? "does not stop" : "stops";
-  test(`${name} ${outcome} a copied bucket that has lost its marker`, async (it) => {
-    await using store = await it.open();
-    await listNames(store);
-    const replication = JSON.stringify([{ id: "copy", rules: [] }]);
-    await store.updateBucket(BUCKET, { settings: { replication } });
-    const { now } = performance;
-    let [minutes, result] = [0, undefined];
-    performance.now = () => now.call(performance) + minutes * 60_000;
-    try {
-      for (const step of steps) {
-        assert(result !== "ServiceUnavailable", "the bucket was stopped too early");
-        if (typeof step === "string") it.remove(step);
-        else {
-          minutes += step;
-          result = await listNames(store).catch(({ code }) => code);
-        }
-      }
-    } finally {
-      Reflect.deleteProperty(performance, "now");
-    }
-    assertEquals(result, expected);
-  });
-}
+test("files that follow the marker stop a copied bucket that was idle meanwhile", async (it) => {
+  await using store = await it.open();
+  await listNames(store);
+  const replication = JSON.stringify([{ id: "copy", rules: [] }]);
+  await store.updateBucket(BUCKET, { settings: { replication } });
+  it.remove("%~tmp");
+  assertEquals(await listNames(store), KEYS);
+  it.remove(...KEYS);
+  const { now } = performance;
+  performance.now = () => now.call(performance) + 60_000;
+  await assertCode(listNames(store), "ServiceUnavailable")
+    .finally(() => Reflect.deleteProperty(performance, "now"));
+});
 
 for (const hasCopy of [true, false]) {
   test(`files that follow the marker ${hasCopy ? "stop a copied" : "empty a"} bucket`, async (it) => {

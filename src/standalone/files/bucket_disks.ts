@@ -8,7 +8,6 @@ import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
 import { type FileStat, isMissing, isOtherFileSystem } from "../../base/disk/files.ts";
 import { readSmallFile, replaceFile } from "../../base/disk/small_files.ts";
 import { unlessThrown } from "../../base/errors.ts";
-import { HOUR_MS } from "../../base/quantities.ts";
 import type { ObjectRow } from "../../store/rows/catalog_rows.ts";
 import { findArrival, settingsOf } from "../../store/rows/object_row.ts";
 import { targetsOf } from "../../store/rules/replication_targets.ts";
@@ -19,20 +18,17 @@ import { BUCKET_TEMP, type TempFiles, type TempFilesOptions } from "./temp_files
 const COMPARED_ROWS = 100;
 /** The highest inode number that a file system gives to its root, which is that of btrfs. */
 const ROOT_INODE_MAX = 256;
-/** The time for which files may follow a lost marker. A move to another disk takes hours. */
-const LOSS_MS = 6 * HOUR_MS;
-/** The age of a loss from which a missing marker is a new loss, as by the next run of rsync. */
+/** The time without a further loss of files after which a marker that was put back is trusted. */
 const CLEANING_MS = 10_000;
-/** The pause between the comparisons of an older loss, each of which looks up the whole sample. */
-const COMPARISON_PAUSE_MS = 100;
 
 /** The loss of a served folder's marker. */
 interface Loss {
   readonly identity: string;
   /** The objects at that time. The catalog forgets the removed ones while the folder is served. */
   readonly sample: readonly ObjectRow[];
-  readonly startMs: number;
-  nextComparisonMs: number;
+  /** The number of files of the sample that are gone, and the time at which it last changed. */
+  gone: number;
+  changedMs: number;
   isRefused: boolean;
 }
 
@@ -155,7 +151,7 @@ export class BucketDisks {
    */
   #isClaimedFolder(bucket: string, stat: FileStat, isMarked: boolean): boolean {
     const { files, temps, isShared } = this.#options;
-    const [identity, nowMs] = [identityOf(stat), performance.now()];
+    const identity = identityOf(stat);
     let loss = this.#losses.get(bucket);
     // Only the marker ends a refusal, because files that are being copied back may be truncated.
     if (loss?.identity !== identity || (isMarked && loss.isRefused)) loss = undefined;
@@ -163,15 +159,12 @@ export class BucketDisks {
     if (isMarked && this.#revokeLeftMarker(bucket, identity)) return false;
     if (isMarked) this.#recordIdentity(bucket, identity);
     else if (temps.listMarked(bucket).length > 0) return false;
-    else if (loss === undefined || (!loss.isRefused && nowMs - loss.startMs > CLEANING_MS)) {
-      loss = this.#findLoss(bucket, stat);
-    }
+    else loss ??= this.#findLoss(bucket, stat);
     if (loss === undefined) return isMarked;
-    if (nowMs >= loss.nextComparisonMs) {
-      loss.isRefused ||= this.#hasLostFiles(bucket, loss, stat);
-      if (nowMs - loss.startMs > CLEANING_MS) loss.nextComparisonMs = nowMs + COMPARISON_PAUSE_MS;
-    }
-    if (loss.isRefused || nowMs - loss.startMs < LOSS_MS) this.#losses.set(bucket, loss);
+    if (!isMarked) loss.changedMs = performance.now();
+    loss.isRefused ||= this.#hasLostFiles(bucket, loss, stat);
+    const isOver = !loss.isRefused && performance.now() - loss.changedMs > CLEANING_MS;
+    if (!isOver) this.#losses.set(bucket, loss);
     if (!isMarked && !loss.isRefused) this.#putMarkerBack(bucket, identity);
     if (isMarked && loss.isRefused && !isShared) files.removeDirectory(temps.marker(bucket));
     return !loss.isRefused;
@@ -197,7 +190,7 @@ export class BucketDisks {
       (Boolean(last) || this.mayHoldFiles(bucket, true)) && first.some(isOriginal);
     if (!isSame && !isProven()) return undefined;
     const sample = rows().sampleObjects(bucket, COMPARED_ROWS / 2);
-    return { identity, sample, startMs: performance.now(), nextComparisonMs: 0, isRefused: false };
+    return { identity, sample, gone: 0, changedMs: performance.now(), isRefused: false };
   }
 
   /** Returns whether most files are gone, unless the disk is certain and no copy would follow. */
@@ -209,6 +202,7 @@ export class BucketDisks {
     const isExpected = ({ key, size, mtime }: ObjectRow) =>
       read?.findObject(bucket, key) || read?.isReturned(bucket, key, { size, mtimeMs: mtime });
     const gone = loss.sample.filter((one) => !this.#hasFile(one, false) && isExpected(one)).length;
+    if (gone !== loss.gone) [loss.gone, loss.changedMs] = [gone, performance.now()];
     return 2 * gone > loss.sample.length;
   }
 
