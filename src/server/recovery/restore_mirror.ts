@@ -233,11 +233,16 @@ async function withFolders(
   if (reader.record !== undefined || reader.tree === undefined || !hasModes) return reader;
   const tree = selected.replace(/[^/]$/, "$&/");
   const parents = parentsOf(tree).map((folder) => folderPrefixOf(folder));
-  // The entries belong to the user who made the backup, and the restored ones to their server.
-  const found = reader.tree.listFolders(bucket, { trees: [tree], parents }, index);
+  // The entries have the group of the backup's maker, or of the former server if that was root.
+  const accessOf = (name: string) => diskFiles.findAccess(`${backup}/${name}`);
+  const owner = index.uid === 0 ? accessOf(SYSTEM_BUCKET) ?? accessOf(bucket) : index;
+  const found = reader.tree.listFolders(bucket, { trees: [tree], parents }, owner);
   // The hard links, compression and owners on the backup's disk need not be those of the source.
   async function* listWithoutExtras(): AsyncGenerator<ListedFolder> {
-    for await (const folder of found) yield { ...folder, extras: [] };
+    for await (const folder of found) {
+      const files = folder.files.map((file) => ({ ...file, uid: undefined }));
+      yield { ...folder, uid: undefined, files, extras: [] };
+    }
   }
   // The backup has one state, which holds for any selected time.
   const folders = await updateFolders(undefined, listWithoutExtras(), 0, 1);

@@ -302,6 +302,8 @@ Deno.test("restored files do not belong to the backup's user", NEEDS.tmpfs, asyn
   for (const key of ["a", "folder/b"]) await world.put(key);
   await world.backUp();
   execFileSync("chown", ["-R", "1500:1500", world.to]);
+  execFileSync("chown", ["-R", "0:0", `${world.to}/.index`]); // As in a backup that root has made.
+  execFileSync("chown", ["1000", `${world.to}/photos/folder`]);
   await restoreFiles(world);
   for (const path of ["a", "folder", "folder/b"]) {
     const { uid, gid } = Deno.statSync(`${world.root}/files/${path}`);
