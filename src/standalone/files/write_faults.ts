@@ -132,14 +132,18 @@ export class WriteFaults {
   noteFailure(bucket: string, key: string, error: unknown): void {
     if (error instanceof DiskStalled) return; // The disk reports its own state.
     this.#recordFault(bucket, error).waiting.add(key);
-    // Probes whether the failure affects the whole bucket or only this key.
-    if (this.#writable.delete(bucket)) void glance(() => unlessStalled(() => this.#tryNow(bucket)));
+    this.#tryAgain(bucket);
   }
 
-  /** Returns the error for a protected file. The next change probes the whole directory again. */
+  /** Returns the error for a protected file, and probes the bucket's whole directory. */
   noteDenied(bucket: string): S3Error {
-    this.recheck(bucket);
+    queueMicrotask(() => this.#tryAgain(bucket)); // The caller may be in a transaction.
     return changeDenied();
+  }
+
+  /** Probes whether a failure affects the whole bucket or only one key. */
+  #tryAgain(bucket: string): void {
+    if (this.#writable.delete(bucket)) void glance(() => unlessStalled(() => this.#tryNow(bucket)));
   }
 
   noteSuccess(bucket: string, key: string): void {

@@ -233,8 +233,8 @@ test("a bucket whose directory becomes read-only is a problem", PLACES[4], async
   for (const body of ["new", "x".repeat(70_000)]) {
     await it.shell("chmod 555 .");
     assertEquals(await it.client.put("photos", "a", body), "AccessDenied");
-    assertEquals(await it.client.put("photos", "a", body), "ServiceUnavailable");
     assertMatch(await it.command("status"), /! files of the bucket photos cannot be materialized/);
+    assertEquals(await it.client.put("photos", "a", body), "ServiceUnavailable");
     await it.shell("chmod 755 .");
     await it.untilHealthy();
   }
