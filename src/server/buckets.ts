@@ -56,7 +56,8 @@ export async function createBuckets(
 
 /**
  * Gives a bucket an empty directory, unless its copies or its history of versions would record a
- * deletion of all objects. The store refuses if the bucket has its own disk, or if another entry has the name.
+ * deletion of all objects. The store refuses if the bucket has its own disk, or if another entry
+ * has the name.
  */
 async function recreateDirectory(store: ObjectStore, bucket: BucketInfo, log: Log): Promise<void> {
   const { name, owner, acl, settings, versioning } = bucket;
