@@ -233,16 +233,14 @@ async function withFolders(
   if (reader.record !== undefined || reader.tree === undefined || !hasModes) return reader;
   const tree = selected.replace(/[^/]$/, "$&/");
   const parents = parentsOf(tree).map((folder) => folderPrefixOf(folder));
-  // The entries have the group of the backup's maker, or of the former server if that was root.
+  // The former server's entries go to the restoring one. `.index` has the user who made the backup.
   const accessOf = (name: string) => diskFiles.findAccess(`${backup}/${name}`);
-  const owner = index.uid === 0 ? accessOf(SYSTEM_BUCKET) ?? accessOf(bucket) : index;
+  const system = accessOf(SYSTEM_BUCKET);
+  const owner = system ?? { uid: (accessOf(bucket) ?? index).uid, gid: index.gid };
   const found = reader.tree.listFolders(bucket, { trees: [tree], parents }, owner);
   // The hard links, compression and owners on the backup's disk need not be those of the source.
   async function* listWithoutExtras(): AsyncGenerator<ListedFolder> {
-    for await (const folder of found) {
-      const files = folder.files.map((file) => ({ ...file, uid: undefined }));
-      yield { ...folder, uid: undefined, files, extras: [] };
-    }
+    for await (const folder of found) yield { ...folder, extras: [] };
   }
   // The backup has one state, which holds for any selected time.
   const folders = await updateFolders(undefined, listWithoutExtras(), 0, 1);

@@ -297,19 +297,24 @@ Deno.test("a restore from a backup ignores the modes of a mount with umask=077",
   await restoreFiles({ ...world, to });
 });
 
-Deno.test("restored files do not belong to the backup's user", NEEDS.tmpfs, async () => {
-  await using world = await open();
-  for (const key of ["a", "folder/b"]) await world.put(key);
-  await world.backUp();
-  execFileSync("chown", ["-R", "1500:1500", world.to]);
-  execFileSync("chown", ["-R", "0:0", `${world.to}/.index`]); // As in a backup that root has made.
-  execFileSync("chown", ["1000", `${world.to}/photos/folder`]);
-  await restoreFiles(world);
-  for (const path of ["a", "folder", "folder/b"]) {
-    const { uid, gid } = Deno.statSync(`${world.root}/files/${path}`);
-    assertEquals([uid, gid], [Deno.uid(), Deno.gid()], path);
-  }
-});
+// The server's ids were 1500. Without its system bucket, root's backup does not tell its group.
+for (const [maker, gid] of [["1500:1500", 0], ["0:0", 1500]]) {
+  Deno.test(
+    `a restore replaces the server's user in a backup of ${maker}`,
+    NEEDS.tmpfs,
+    async () => {
+      await using world = await open();
+      for (const key of ["a", "folder/b", "ann/c"]) await world.put(key);
+      await world.backUp();
+      execFileSync("chown", ["-R", "1500:1500", world.to]);
+      execFileSync("chown", ["-R", maker, `${world.to}/.index`]);
+      execFileSync("chown", ["1601:1600", `${world.to}/photos/ann`]);
+      await restoreFiles(world);
+      const stats = ["a", "folder", "ann"].map((it) => Deno.statSync(`${world.root}/files/${it}`));
+      assertEquals(stats.map((it) => [it.uid, it.gid]), [[0, gid], [0, gid], [1601, 1600]]);
+    },
+  );
+}
 
 Deno.test("a restore does not report how the backup's disk stores the files", async () => {
   await using world = await open();
