@@ -233,14 +233,17 @@ async function withFolders(
   if (reader.record !== undefined || reader.tree === undefined || !hasModes) return reader;
   const tree = selected.replace(/[^/]$/, "$&/");
   const parents = parentsOf(tree).map((folder) => folderPrefixOf(folder));
-  // The former server's entries go to the restoring one. `.index` has the user who made the backup.
-  const accessOf = (name: string) => diskFiles.findAccess(`${backup}/${name}`);
-  const system = accessOf(SYSTEM_BUCKET);
-  const owner = system ?? { uid: (accessOf(bucket) ?? index).uid, gid: index.gid };
-  const found = reader.tree.listFolders(bucket, { trees: [tree], parents }, owner);
+  // The former server's entries go to the restoring one. Root's backup shows that user only in the
+  // system bucket, so without that bucket any owner may be the server.
+  const system = diskFiles.findAccess(`${backup}/${SYSTEM_BUCKET}`);
+  const unknown = system === undefined && index.uid === 0 && { uid: undefined };
+  const found = reader.tree.listFolders(bucket, { trees: [tree], parents }, system ?? index);
   // The hard links, compression and owners on the backup's disk need not be those of the source.
   async function* listWithoutExtras(): AsyncGenerator<ListedFolder> {
-    for await (const folder of found) yield { ...folder, extras: [] };
+    for await (const folder of found) {
+      const files = folder.files.map((file) => ({ ...file, ...unknown }));
+      yield { ...folder, ...unknown, files, extras: [] };
+    }
   }
   // The backup has one state, which holds for any selected time.
   const folders = await updateFolders(undefined, listWithoutExtras(), 0, 1);

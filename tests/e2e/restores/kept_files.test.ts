@@ -8,7 +8,7 @@ import { diskFiles } from "../../../src/base/disk/files.ts";
 import { MiB } from "../../../src/base/limits.ts";
 import { DAY_MS } from "../../../src/base/quantities.ts";
 import { stampOf } from "../../../src/standalone/maintenance/kept_folder.ts";
-import { startSource } from "../../support/copies/whole_server.ts";
+import { ADMIN, startSource } from "../../support/copies/whole_server.ts";
 import { type DiskKind, isMountable, SmallDisk } from "../../support/disks/small_disk.ts";
 import { runProgram } from "../../support/programs/program.ts";
 import { runInProcess } from "../../support/programs/run_in_process.ts";
@@ -18,6 +18,7 @@ const NEEDS = {
   tmpfs: { ignore: !await isMountable("tmpfs") },
   exfat: { ignore: !await isMountable("exfat") },
 };
+const KEYS = { ZS3_ACCESS_KEY: ADMIN.accessKeyId, ZS3_SECRET_KEY: ADMIN.secretAccessKey };
 
 /** Starts a server, whose backup goes to a small disk if its kind is given. */
 async function open(kind?: DiskKind, flags: string[] = [], isServerDisk = false) {
@@ -25,11 +26,11 @@ async function open(kind?: DiskKind, flags: string[] = [], isServerDisk = false)
   const { path: root } = stack.use(await TempDir.make());
   const disk = kind ? stack.use(await SmallDisk.mount(kind, isServerDisk ? 64 : 16)).path : root;
   const [dataDir, to] = [`${isServerDisk ? disk : root}/data`, `${disk}/backup`];
-  const { must } = stack.use(await startSource({ dataDir, buckets: ["photos"], flags }));
+  const { must, url } = stack.use(await startSource({ dataDir, buckets: ["photos"], flags }));
   const held = stack.move();
   let uploads = 0;
   return {
-    ...{ root, disk, dataDir, to, must },
+    ...{ root, disk, dataDir, to, must, port: new URL(url).port },
     put: (key: string, sizeMiB = 0.1) =>
       must("PUT", `/photos/${key}`, new Uint8Array(Math.round(sizeMiB * MiB)).fill(++uploads)),
     remove: (...keys: string[]) => Promise.all(keys.map((it) => must("DELETE", `/photos/${it}`))),
@@ -297,23 +298,28 @@ Deno.test("a restore from a backup ignores the modes of a mount with umask=077",
   await restoreFiles({ ...world, to });
 });
 
-// The server's ids were 1500. Without its system bucket, root's backup does not tell its group.
-for (const [maker, gid] of [["1500:1500", 0], ["0:0", 1500]]) {
-  Deno.test(
-    `a restore replaces the server's user in a backup of ${maker}`,
-    NEEDS.tmpfs,
-    async () => {
-      await using world = await open();
-      for (const key of ["a", "folder/b", "ann/c"]) await world.put(key);
-      await world.backUp();
-      execFileSync("chown", ["-R", "1500:1500", world.to]);
-      execFileSync("chown", ["-R", maker, `${world.to}/.index`]);
-      execFileSync("chown", ["1601:1600", `${world.to}/photos/ann`]);
-      await restoreFiles(world);
-      const stats = ["a", "folder", "ann"].map((it) => Deno.statSync(`${world.root}/files/${it}`));
-      assertEquals(stats.map((it) => [it.uid, it.gid]), [[0, gid], [0, gid], [1601, 1600]]);
-    },
-  );
+// The server was 1500:1500, and served a folder of Ann, who is 1601:1600. Root restores.
+const OWNERS = [
+  ["the server's backup", "1500:1500", false, ["0:0", "0:0", "1601:1600"]],
+  ["root's backup of a server with users", "0:0", true, ["0:0", "0:0", "1601:1600"]],
+  ["root's backup of a server without users", "0:0", false, ["0:1500", "0:1500", "0:1600"]],
+];
+
+for (const [name, maker, hasUsers, expected] of OWNERS) {
+  Deno.test(`a restore from ${name} replaces the server's user`, NEEDS.tmpfs, async () => {
+    await using world = await open();
+    for (const key of ["a", "folder/b", "ann/c"]) await world.put(key);
+    if (hasUsers) await runProgram(["user", "add", "ann", `--port=${world.port}`], KEYS);
+    await world.backUp();
+    assertEquals(existsSync(`${world.to}/.zs3`), hasUsers);
+    execFileSync("chown", ["-R", "1500:1500", world.to]);
+    execFileSync("chown", ["-R", maker, `${world.to}/.index`]);
+    execFileSync("chown", ["1601", `${world.to}/photos`]);
+    execFileSync("chown", ["1601:1600", `${world.to}/photos/ann`]);
+    await restoreFiles(world);
+    const stats = ["a", "folder", "ann"].map((it) => Deno.statSync(`${world.root}/files/${it}`));
+    assertEquals(stats.map(({ uid, gid }) => `${uid}:${gid}`), expected);
+  });
 }
 
 Deno.test("a restore does not report how the backup's disk stores the files", async () => {
