@@ -162,6 +162,24 @@ test("files that follow the marker stop a copied bucket that was idle meanwhile"
     .finally(() => Reflect.deleteProperty(performance, "now"));
 });
 
+test("a copied bucket may be reorganized soon after its marker was put back", async (it) => {
+  await using store = await it.open();
+  await listNames(store);
+  const replication = JSON.stringify([{ id: "copy", rules: [] }]);
+  await store.updateBucket(BUCKET, { settings: { replication } });
+  it.remove("%~tmp");
+  assertEquals(await listNames(store), KEYS);
+  const { now } = performance;
+  performance.now = () => now.call(performance) + 11_000;
+  try {
+    assertEquals(await listNames(store), KEYS);
+    it.remove("a", "b");
+    assertEquals(await listNames(store), ["c"]);
+  } finally {
+    Reflect.deleteProperty(performance, "now");
+  }
+});
+
 for (const hasCopy of [true, false]) {
   test(`files that follow the marker ${hasCopy ? "stop a copied" : "empty a"} bucket`, async (it) => {
     await using store = await it.open();
