@@ -233,16 +233,14 @@ async function withFolders(
   if (reader.record !== undefined || reader.tree === undefined || !hasModes) return reader;
   const tree = selected.replace(/[^/]$/, "$&/");
   const parents = parentsOf(tree).map((folder) => folderPrefixOf(folder));
-  // The former server's entries go to the restoring one. Root's backup shows that user only in the
-  // system bucket, so without that bucket any owner may be the server.
-  const system = diskFiles.findAccess(`${backup}/${SYSTEM_BUCKET}`);
-  const unknown = system === undefined && index.uid === 0 && { uid: undefined };
-  const found = reader.tree.listFolders(bucket, { trees: [tree], parents }, system ?? index);
+  // The former server's group is omitted. Root's backup shows it only in the system bucket.
+  const server = diskFiles.findAccess(`${backup}/${SYSTEM_BUCKET}`) ?? index;
+  const found = reader.tree.listFolders(bucket, { trees: [tree], parents }, server);
   // The hard links, compression and owners on the backup's disk need not be those of the source.
   async function* listWithoutExtras(): AsyncGenerator<ListedFolder> {
     for await (const folder of found) {
-      const files = folder.files.map((file) => ({ ...file, ...unknown }));
-      yield { ...folder, ...unknown, files, extras: [] };
+      const files = folder.files.map((file) => ({ ...file, uid: undefined }));
+      yield { ...folder, uid: undefined, files, extras: [] };
     }
   }
   // The backup has one state, which holds for any selected time.

@@ -298,15 +298,15 @@ Deno.test("a restore from a backup ignores the modes of a mount with umask=077",
   await restoreFiles({ ...world, to });
 });
 
-// The server was 1500:1500, and served a folder of Ann, who is 1601:1600. Root restores.
-const OWNERS = [
-  ["the server's backup", "1500:1500", false, ["0:0", "0:0", "1601:1600"]],
-  ["root's backup of a server with users", "0:0", true, ["0:0", "0:0", "1601:1600"]],
-  ["root's backup of a server without users", "0:0", false, ["0:1500", "0:1500", "0:1600"]],
+// The server was 1500:1500, and shared its folder with Ann, who is 1601:1600. Root restores.
+const BACKUPS = [
+  ["the server's backup", "1500:1500", false, 0],
+  ["root's backup of a server with users", "0:0", true, 0],
+  ["root's backup of a server without users", "0:0", false, 1500],
 ];
 
-for (const [name, maker, hasUsers, expected] of OWNERS) {
-  Deno.test(`a restore from ${name} replaces the server's user`, NEEDS.tmpfs, async () => {
+for (const [name, maker, hasUsers, gid] of BACKUPS) {
+  Deno.test(`everything in ${name} goes to the restoring server`, NEEDS.tmpfs, async () => {
     await using world = await open();
     for (const key of ["a", "folder/b", "ann/c"]) await world.put(key);
     if (hasUsers) await runProgram(["user", "add", "ann", `--port=${world.port}`], KEYS);
@@ -315,10 +315,15 @@ for (const [name, maker, hasUsers, expected] of OWNERS) {
     execFileSync("chown", ["-R", "1500:1500", world.to]);
     execFileSync("chown", ["-R", maker, `${world.to}/.index`]);
     execFileSync("chown", ["1601", `${world.to}/photos`]);
-    execFileSync("chown", ["1601:1600", `${world.to}/photos/ann`]);
-    await restoreFiles(world);
-    const stats = ["a", "folder", "ann"].map((it) => Deno.statSync(`${world.root}/files/${it}`));
-    assertEquals(stats.map(({ uid, gid }) => `${uid}:${gid}`), expected);
+    execFileSync("chown", ["-R", "1601:1600", `${world.to}/photos/ann`]);
+    Deno.chmodSync(`${world.to}/photos/ann/c`, 0o600);
+    const flags = [`--from=${world.to}`, `--data-dir=${world.root}/new`, "--detached", "--yes"];
+    const { code, output } = await runInProcess(["restore", "--all", ...flags], KEYS);
+    assertEquals(code, 0, output);
+    const owners = ["", "a", "folder", "ann", "ann/c"]
+      .map((path) => Deno.statSync(`${world.root}/new/photos/${path}`))
+      .map(({ uid, gid }) => [uid, gid]);
+    assertEquals(owners, [[0, gid], [0, gid], [0, gid], [0, 1600], [0, 1600]]);
   });
 }
 
