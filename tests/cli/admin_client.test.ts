@@ -4,7 +4,8 @@ import { assertEquals, assertRejects } from "@std/assert";
 import { once } from "node:events";
 import { createServer } from "node:https";
 import { setDefaultCACertificates } from "node:tls";
-import { send } from "../../src/cli/commands/admin_client.ts";
+import { callAdminEndpoint, send } from "../../src/cli/commands/admin_client.ts";
+import { parseConfig } from "../../src/server/config/config.ts";
 import { makeCertificate } from "../support/services/certificate.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { findTool, runTool } from "../support/clients/tools.ts";
@@ -45,4 +46,26 @@ Deno.test("a command verifies the certificate of a remote server", {
   await runTool(openssl, ["x509", "-req", "-in", request, ...signing, "-out", leaf]);
   const untrusted = await Deno.readTextFile(leaf);
   await assertRejects(() => askRemote(untrusted, privateKey), Error, "certificate");
+});
+
+Deno.test("a command prints a rejection without the escapes of its format", async () => {
+  const message = String.raw`Run 'it'\''s' <on> "C:\a & b".`;
+  const escaped = String.raw`Run &apos;it'\''s&#39; &lt;on&gt; &quot;C:\a &amp; b".`;
+  const error = `<Error><Message>${escaped}</Message></Error>`;
+  const cases = [
+    [JSON.stringify({ error: message }), message],
+    [`<?xml version="1.0" encoding="UTF-8"?>\n${error}`, message],
+    [`<ErrorResponse>${error}</ErrorResponse>`, message],
+    [JSON.stringify({ error: "a\n\x1b[2J" }), String.raw`a\u000a\u001b[2J`],
+    ...["", "null", '{"error":{}}', "<html>Bad Gateway</html>"].map((it) => [it, "status 400"]),
+  ];
+  for (const [body, expected] of cases) {
+    await using server = Deno.serve(
+      { hostname: "127.0.0.1", port: 0, onListen() {} },
+      () => new Response(body, { status: 400, headers: { connection: "close" } }),
+    );
+    const config = parseConfig(["status", "--host=127.0.0.1", `--port=${server.addr.port}`], {});
+    const rejection = await assertRejects(() => callAdminEndpoint(config, "GET", "/_zs3/status"));
+    assertEquals(rejection.message.split("rejected the request: ")[1], expected);
+  }
 });

@@ -4,10 +4,13 @@ import { hash } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import { COMMAND_HEADER } from "../../api/admin/admin_request.ts";
 import { type Config, DEFAULT_REGION } from "../../server/config/config.ts";
+import { unlessThrown } from "../../base/errors.ts";
 import type { JsonObject } from "../../base/json.ts";
 import { toHeaderText } from "../../base/http/header_text.ts";
 import { openRequest } from "../../base/http/open_request.ts";
 import { isThisMachine } from "../../base/http/this_machine.ts";
+import { oneLine } from "../../base/one_line.ts";
+import { childrenOf, findRoot, textOf } from "../../copies/remote/response_xml.ts";
 import { baseUrl } from "../../server/log/banner.ts";
 import { StartError, systemReason } from "../../base/start_error.ts";
 import type { KeyPair } from "../../api/auth/keyring.ts";
@@ -110,13 +113,20 @@ async function ask(
   const base = config.endpoint ?? baseUrl(config, config.port);
   const { status, text } = response;
   if (status === 200) return response;
-  const [, message = `status ${status}`] =
-    /<Message>([^<]*)|"error":"((?:[^"\\]|\\.)*)"/.exec(text)?.filter((part) => part) ?? [];
+  const message = oneLine(readErrorMessage(text) || `status ${status}`);
   const advice = status === 403 && config.endpoint === undefined
     ? " Set the administrator's credentials in ZS3_ACCESS_KEY and ZS3_SECRET_KEY"
     : "";
   const rejection = `the server at ${base} rejected the request: ${message}${advice}`;
   throw new StartError(rejection, { cause: status });
+}
+
+/** Returns the message of an error in the format of S3, of IAM or of an admin endpoint. */
+function readErrorMessage(text: string): string | undefined {
+  const root = findRoot(text);
+  if (root !== undefined) return textOf(childrenOf(root, "Error")[0] ?? root, "Message");
+  const error: unknown = unlessThrown(SyntaxError, () => JSON.parse(text))?.error;
+  return typeof error === "string" ? error : undefined;
 }
 
 /**
