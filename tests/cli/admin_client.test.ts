@@ -57,6 +57,7 @@ Deno.test("a command prints a rejection without the escapes of its format", asyn
     [`<?xml version="1.0" encoding="UTF-8"?>\n${error}`, message],
     [`<ErrorResponse>${error}</ErrorResponse>`, message],
     [JSON.stringify({ error: "a\n\x1b[2J" }), String.raw`a\u000a\u001b[2J`],
+    ["<Error><Message>C:&#x8;ackup</Message></Error>", String.raw`C:\u0008ackup`],
     ...["", "null", '{"error":{}}', "<html>Bad Gateway</html>"].map((it) => [it, "status 400"]),
   ];
   for (const [body, expected] of cases) {

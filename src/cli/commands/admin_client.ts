@@ -3,14 +3,14 @@
 import { hash } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import { COMMAND_HEADER } from "../../api/admin/admin_request.ts";
+import { parseXml } from "../../api/protocol/xml_reader.ts";
 import { type Config, DEFAULT_REGION } from "../../server/config/config.ts";
-import { unlessThrown } from "../../base/errors.ts";
+import { S3Error, unlessThrown } from "../../base/errors.ts";
 import type { JsonObject } from "../../base/json.ts";
 import { toHeaderText } from "../../base/http/header_text.ts";
 import { openRequest } from "../../base/http/open_request.ts";
 import { isThisMachine } from "../../base/http/this_machine.ts";
 import { oneLine } from "../../base/one_line.ts";
-import { childrenOf, findRoot, textOf } from "../../copies/remote/response_xml.ts";
 import { baseUrl } from "../../server/log/banner.ts";
 import { StartError, systemReason } from "../../base/start_error.ts";
 import type { KeyPair } from "../../api/auth/keyring.ts";
@@ -123,8 +123,8 @@ async function ask(
 
 /** Returns the message of an error in the format of S3, of IAM or of an admin endpoint. */
 function readErrorMessage(text: string): string | undefined {
-  const root = findRoot(text);
-  if (root !== undefined) return textOf(childrenOf(root, "Error")[0] ?? root, "Message");
+  const root = unlessThrown(S3Error, () => parseXml(new TextEncoder().encode(text), "Error"));
+  if (root !== undefined) return (root.all("Error")[0] ?? root).all("Message")[0]?.text;
   const error: unknown = unlessThrown(SyntaxError, () => JSON.parse(text))?.error;
   return typeof error === "string" ? error : undefined;
 }
