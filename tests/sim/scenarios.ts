@@ -200,7 +200,7 @@ export function isScenarioName(name: string): name is ScenarioName {
 export function runScenario(
   name: ScenarioName,
   seed: number,
-  changes: Partial<Pick<Scenario, "nodes" | "faults">> = {},
+  changes: Partial<Pick<Scenario, "nodes" | "faults" | "workload">> = {},
   broken: ClusterNodesOptions = {},
 ): Promise<SimulationReport> {
   const scenario: Scenario = { ...SCENARIOS[name], ...changes };
