@@ -24,7 +24,7 @@ const CASES = [
 ];
 
 Deno.test("the other nodes resume serving within 2 s when a node dies", async ({ step }) => {
-  for (const seed of seedsToRun([...firstSeeds(3), 37183299])) {
+  for (const seed of seedsToRun([...firstSeeds(7), 37183299])) {
     await step(`seed ${seed}`, async () => {
       for (const [keySteps, msMax] of CASES) {
         const changes = { faults: ["crash"], workload: { keySteps } };
