@@ -233,10 +233,12 @@ async function withFolders(
   if (reader.record !== undefined || reader.tree === undefined || !hasModes) return reader;
   const tree = selected.replace(/[^/]$/, "$&/");
   const parents = parentsOf(tree).map((folder) => folderPrefixOf(folder));
-  // The former server's group is omitted. Root's backup shows it only in the system bucket.
+  // Entries in the former server's group get the new server's. If root made the backup, only the
+  // system bucket shows which group that was.
   const server = diskFiles.findAccess(`${backup}/${SYSTEM_BUCKET}`) ?? index;
   const found = reader.tree.listFolders(bucket, { trees: [tree], parents }, server);
-  // The hard links, compression and owners on the backup's disk need not be those of the source.
+  // The hard links and compression on the backup's disk need not be those of the source. Owners are
+  // dropped too, because a backup does not record which of them was the server.
   async function* listWithoutExtras(): AsyncGenerator<ListedFolder> {
     for await (const folder of found) {
       const files = folder.files.map((file) => ({ ...file, uid: undefined }));
