@@ -4,7 +4,7 @@ import { hash } from "node:crypto";
 import { readdirSync } from "node:fs";
 import { KiB, MiB } from "../src/base/limits.ts";
 import { runTool } from "../tests/support/clients/tools.ts";
-import { type Build, BUILD_FLAGS } from "./harness/builds.ts";
+import type { Build } from "./harness/builds.ts";
 import { clientOf, REMOTE_ENVIRONMENT, runCommand } from "./harness/client.ts";
 import { syncDisks } from "./harness/disk.ts";
 import { requireProgram } from "./harness/peers.ts";
@@ -53,7 +53,7 @@ interface Copier extends AsyncDisposable {
 }
 
 export const benchmark: Benchmark = {
-  flags: { ...BUILD_FLAGS, only: "", rounds: 1, files: 20_000, mebibytes: 4096, restic: true },
+  flags: { zs3: "", only: "", rounds: 1, files: 20_000, mebibytes: 4096, restic: true },
   pages: { "bench/README.md": [caption, comparisonTable] },
   async measure(run): Promise<string> {
     const copiers = COPIERS.filter((name) => name !== "restic" || run.flags.isOn("restic"));
