@@ -15,6 +15,7 @@ import { NIGHTS } from "./workloads.ts";
 /** A release with `isForFailures` runs only in the rows that list a failure of it. */
 const CONTROLS = [
   { version: LAST_RELEASE, isForFailures: false },
+  { version: "1.0.0-rc.1", isForFailures: true },
   { version: "0.9.0", isForFailures: true },
   { version: "0.8.0", isForFailures: false },
 ] as const;

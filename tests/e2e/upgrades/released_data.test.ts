@@ -1,12 +1,14 @@
 /** Opens the data that releases wrote before they were killed. See fixtures/write_release.ts. */
 
-import { existsSync } from "node:fs";
+import { existsSync, globSync } from "node:fs";
 import * as s3 from "@aws-sdk/client-s3";
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertMatch } from "@std/assert";
 import { createAclCalls } from "../../../src/base/disk/acl_calls.ts";
+import { DAY_MS } from "../../../src/base/quantities.ts";
+import { stampOf } from "../../../src/standalone/maintenance/kept_folder.ts";
 import { testRestores } from "../../contract/restore_suite.ts";
 import { extractDisks } from "../../contract/restore_world.ts";
-import { endpointOf, TestUser } from "../../support/clients/actions.ts";
+import { administrator, endpointOf, TestUser } from "../../support/clients/actions.ts";
 import { AwsClient } from "../../support/clients/aws_client.ts";
 import { describeWithSettings } from "../../support/releases/describe_server.ts";
 import { unpack } from "../../support/releases/fixtures.ts";
@@ -17,6 +19,7 @@ import {
   DISKS_SERVERS,
   familyNode,
   MEMBER,
+  QUEUE_ARN,
   RELEASE_DEPLOYMENTS,
   RELEASE_ENVIRONMENT,
   REMOTE_KEYS,
@@ -25,6 +28,9 @@ import {
 import { COMMITS, isTestedRelease, releasesSince } from "../../support/releases/last_release.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
+
+const ROOT = { accessKeyId: "minioadmin", secretKey: "minioadmin" };
+const FOLDER = `${DISKS_ROOT}/folder`;
 
 const url = await openTestDatabase();
 
@@ -40,8 +46,10 @@ for (const release of releasesSince("0.3.0").filter(isTestedRelease)) {
         const dataDir = `${temp.path}/data`;
         if (isPostgres) await emptyDatabase(url);
         if (isPostgres) await sql(url, await Deno.readTextFile(`${temp.path}/index.sql`));
+        await using sqs = startSqs();
         const environment = {
           ...RELEASE_ENVIRONMENT,
+          ZS3_SQS_ENDPOINT: sqs.url,
           ...(isPostgres && { ZS3_INDEX: url, ZS3_DISTRIBUTED: "on" }),
         };
         await step("check finds no damage", () => assertChecks(dataDir, environment));
@@ -62,6 +70,9 @@ for (const release of releasesSince("0.3.0").filter(isTestedRelease)) {
         }
         await step("replication continues", () => assertReplicates(server, target));
         await step("the unfinished upload can be completed", () => assertCompletes(server));
+        if (releasesSince("1.0.0-rc.2").includes(release)) {
+          await step("the queued event reaches SQS", () => assertDelivers(server, sqs));
+        }
       },
     );
   }
@@ -108,6 +119,78 @@ for (const release of releasesSince("1.0.0-rc.1").filter(isTestedRelease)) {
     const { stderr } = await offsite.stop();
     assertEquals(stderr.match(/\w+(?=MultipartUpload")/g), ["Complete"]);
   });
+}
+
+for (const release of releasesSince("1.0.0-rc.2").filter(isTestedRelease)) {
+  Deno.test(`data of ${release}: a folder whose marker was put back`, (t) =>
+    testIdentities(release, t));
+
+  Deno.test(`data of ${release}: kept files expire after their recorded period`, async () => {
+    await using cleanup = new AsyncDisposableStack();
+    await extractDisks(release, cleanup, "tidied");
+    const backup = `${DISKS_ROOT}/backup`;
+    const words = ["backup", `--data-dir=${DISKS_SERVERS.home.dataDir}`, `--to=${backup}`];
+    const readKeptAtAge = async (days: number): Promise<string[]> => {
+      const [kept] = globSync(`${backup}/.missing/*`);
+      await Deno.rename(kept, `${backup}/.missing/${stampOf(Date.now() - days * DAY_MS)}`);
+      await assertSucceeds(words, RELEASE_ENVIRONMENT);
+      return globSync(`${backup}/.missing/*/folder/*`).map((path) => Deno.readTextFileSync(path));
+    };
+    // The release ran with --keep=365d.
+    assertEquals(await readKeptAtAge(364), ["deleted"]);
+    assertEquals(await readKeptAtAge(366), []);
+  });
+}
+
+async function testIdentities(release: string, { step }): Promise<void> {
+  const records = `${DISKS_SERVERS.home.dataDir}/.index/marked-folder`;
+  const removeMarker = () => Deno.remove(`${FOLDER}/%~tmp`, { recursive: true });
+  const assertStatusAfter = async (change: () => Promise<void>, status: number) => {
+    await using cleanup = new AsyncDisposableStack();
+    await extractDisks(release, cleanup, "tidied");
+    await change();
+    await using server = await Program.start(DISKS_SERVERS.home);
+    const admin = administrator(endpointOf(server), ROOT);
+    const reply = await admin.s3("GET", "/folder/a");
+    assertEquals(reply.status, status, reply.text);
+    if (status === 200) assertEquals(reply.text, "a");
+    assertEquals((await admin.s3("PUT", "/folder/new", "new")).status, status);
+  };
+
+  await step("a copy with the marker is served", () => assertStatusAfter(async () => {}, 200));
+
+  await step("a copy without the marker is refused", () => assertStatusAfter(removeMarker, 503));
+
+  await step(
+    "the recorded directory is served without the marker",
+    () =>
+      assertStatusAfter(async () => {
+        const path = `${records}/identity`;
+        await Deno.writeTextFile(path, withExtractedIdentity(await Deno.readTextFile(path)));
+        await removeMarker();
+      }, 200),
+  );
+
+  await step(
+    "an emptied mount point is refused, although it got the marker back",
+    () =>
+      assertStatusAfter(async () => {
+        const [record] = globSync(`${records}/remarked *`);
+        await Deno.rename(record, withExtractedIdentity(record));
+        for (const name of ["a", "b"]) await Deno.remove(`${FOLDER}/${name}`);
+      }, 503),
+  );
+}
+
+/**
+ * Makes a record refer to the extracted folder, because no archive can preserve the creation time
+ * and the inode number of a directory.
+ */
+function withExtractedIdentity(record: string): string {
+  const identity = /\d+ \d+$/;
+  assertMatch(record, identity);
+  const { birthtime, ino } = Deno.statSync(FOLDER);
+  return record.replace(identity, `${birthtime.getTime()} ${ino}`);
 }
 
 async function testFamily(release: string, t): Promise<void> {
@@ -286,6 +369,32 @@ async function assertReplicates(server: Program, target: Program): Promise<void>
   const { code, stdout, stderr } = await runProgram(["replication", "verify", "source", port]);
   assertEquals(code, 0, stdout + stderr);
   assertEquals(await listCopies(), ["copied", "queued"]);
+}
+
+/** Starts an SQS service that accepts every message. */
+function startSqs() {
+  const messages = [];
+  const server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, async (request) => {
+    messages.push(await request.json());
+    return Response.json({ MessageId: `${messages.length}` });
+  });
+  const url = `http://127.0.0.1:${server.addr.port}`;
+  return { url, messages, [Symbol.asyncDispose]: () => server.shutdown() };
+}
+
+/** Checks the event that the release has queued, and that its rule still causes new events. */
+async function assertDelivers(server: Program, { url, messages }): Promise<void> {
+  await until(() => messages.length > 0, "the queued event");
+  using client = new AwsClient(server);
+  await client.send(new s3.PutObjectCommand({ Bucket: "plain", Key: "new", Body: "new" }));
+  await until(() => messages.length > 1, "the new event");
+  const queueUrl = [url, ...QUEUE_ARN.split(":").slice(-2)].join("/");
+  const events = messages.map(({ QueueUrl, MessageBody }) => {
+    const [{ eventName, s3: { configurationId, object } }] = JSON.parse(MessageBody).Records;
+    return [QueueUrl, eventName, configurationId, object.key];
+  });
+  const expectedOf = (key: string) => [queueUrl, "ObjectCreated:Put", "uploads", key];
+  assertEquals(events, ["announced", "new"].map(expectedOf));
 }
 
 async function assertCompletes(server: Program): Promise<void> {

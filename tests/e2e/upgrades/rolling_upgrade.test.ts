@@ -3,6 +3,7 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { allSettled } from "../../../src/base/async/concurrency.ts";
 import { sleep, systemTimers } from "../../../src/base/async/timers.ts";
+import { VERSION_NUMBER } from "../../../src/base/version.ts";
 import { openTestDatabase } from "../../support/cluster/postgres.ts";
 import { runProgram } from "../../support/programs/program.ts";
 import { isTestedRelease, releasesSince } from "../../support/releases/last_release.ts";
@@ -68,7 +69,10 @@ function testUpgrade(release: string, main: string | undefined, kind: string): v
         await cluster.put(index);
       };
       await allSettled([load(), upgrade().finally(() => isOver = true)]);
-      if (index === 0) assert((await run(beforeFirst)).stdout.includes("Finish the upgrade"));
+      // Status recognizes an unfinished upgrade by the nodes' version numbers.
+      if (index === 0 && release !== VERSION_NUMBER) {
+        assert((await run(beforeFirst)).stdout.includes("Finish the upgrade"));
+      }
     }
     await repeat(afterLast);
     await cluster.assertServes(2);

@@ -10,6 +10,7 @@ export const COMMITS = {
   "0.8.0": "dafe2c2a",
   "0.9.0": "6e57073f",
   "1.0.0-rc.1": "40b66da2",
+  "1.0.0-rc.2": "3edf0db3",
 } as const;
 
 export type Version = keyof typeof COMMITS;
@@ -17,7 +18,7 @@ export type Version = keyof typeof COMMITS;
 export const VERSIONS = Object.keys(COMMITS) as Version[];
 
 /** The release that is the control for this one. */
-export const LAST_RELEASE: Version = "1.0.0-rc.1";
+export const LAST_RELEASE: Version = "1.0.0-rc.2";
 
 /** Returns `first` and all later releases. */
 export function releasesSince(first: Version): Version[] {

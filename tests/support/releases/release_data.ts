@@ -16,6 +16,9 @@ export const RELEASE_ENVIRONMENT = {
   ZS3_ENCRYPTION_KEYS: `fixture:${new Uint8Array(32).fill(1).toBase64()}`,
 };
 
+/** The SQS queue for which the event of the object `plain/announced` is still waiting. */
+export const QUEUE_ARN = "arn:aws:sqs:us-east-1:000000000000:jobs";
+
 /** The secret key of the user `ann`, who may only read, and of her service account `app`. */
 export const USER_SECRET = "their-secret";
 
