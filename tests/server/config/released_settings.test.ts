@@ -53,6 +53,8 @@ const SAMPLES: Record<string, readonly [value: string | number | true, context?:
   "buckets": ["photos:public"],
   "webhooks": ["a=http://a.test"],
   "webhook-tokens": ["a:token", "--webhooks=a=http://a.test"],
+  "sqs-endpoint": ["http://sqs.test"],
+  "sqs-credentials": ["key:longsecret", "--sqs-endpoint=http://sqs.test"],
   "durability": ["relaxed"],
   "upload-max-age": ["3650d"],
   "encryption-keys": [`a:${btoa("a".repeat(32))}`],
