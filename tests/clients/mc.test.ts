@@ -13,6 +13,7 @@ import { type Running, testOverBothSchemes } from "../support/clients/schemes.ts
 import { TempDir } from "../support/temp_dir.ts";
 import { assertSameTree, assertSameTreeSoon, makeTree, SMALL_TREE } from "../support/disks/tree.ts";
 import { openFetch } from "../support/clients/trusting_fetch.ts";
+import { until } from "../support/until.ts";
 
 const MiB = 1024 * 1024;
 const found = findMc();
@@ -41,7 +42,10 @@ async function firstEvent(mc: Mc, target: string, object: string): Promise<strin
   const first = lines.next();
   let hasEvent = false;
   first.finally(() => hasEvent = true);
-  while (!hasEvent) await mc.pipe(new Uint8Array(1), "pipe", object);
+  await until(
+    () => mc.pipe(new Uint8Array(1), "pipe", object).then(() => hasEvent),
+    `an event of ${object}`,
+  );
   const { value } = await first;
   await lines.return?.();
   return new TextDecoder().decode(value);

@@ -12,7 +12,7 @@ import { findMc, Mc } from "../support/clients/mc.ts";
 import { Program } from "../support/programs/program.ts";
 import { ThreadConnections, THREADS } from "../support/programs/thread_connections.ts";
 import { TempDir } from "../support/temp_dir.ts";
-import { until } from "../support/until.ts";
+import { until, WAIT_MS_MAX } from "../support/until.ts";
 
 const tool = findMc();
 const ROOT = { accessKeyId: "root", secretKey: "root-secret" };
@@ -20,13 +20,16 @@ const ROOT = { accessKeyId: "root", secretKey: "root-secret" };
 /** Starts a trace, and repeats `request` until the trace shows it. */
 async function startTrace(mc: Mc, words: string, request: () => Promise<unknown>) {
   const process = mc.spawn("admin", "trace", ...words.split(" "));
+  let hasEnded = false;
+  const ended = process.stdout.pipeThrough(new TextDecoderStream())
+    .pipeTo(new WritableStream({ write: (text) => void (trace.text += text) }))
+    .finally(() => hasEnded = true);
   const trace = {
     text: "",
-    ended: process.stdout.pipeThrough(new TextDecoderStream())
-      .pipeTo(new WritableStream({ write: (text) => void (trace.text += text) })),
+    untilEnded: () => until(() => hasEnded, () => `the end of the trace ${trace.text}`),
     until: (text: string) =>
       until(() => trace.text.includes(text), () => `${text} in ${trace.text}`),
-    [Symbol.asyncDispose]: () => process[Symbol.asyncDispose]().then(() => trace.ended),
+    [Symbol.asyncDispose]: () => process[Symbol.asyncDispose]().then(() => ended),
   };
   await until(() => request().then(() => trace.text !== ""), "the start of the trace");
   return trace;
@@ -75,7 +78,9 @@ Deno.test("mc admin trace", { ignore: tool === undefined }, async (t) => {
   await t.step("runs on every thread, and frees its place when the client leaves", async () => {
     const url = program.url + await admin.presign("/minio/admin/v3/trace?s3=true");
     for (const endpoint of Array(4).fill(threads.endpoints).flat()) {
-      const response = await endpoint.fetch(new Request(url));
+      const response = await endpoint.fetch(
+        new Request(url, { signal: AbortSignal.timeout(WAIT_MS_MAX) }),
+      );
       await deny();
       let text = "";
       for await (const chunk of response.body) {
@@ -89,7 +94,7 @@ Deno.test("mc admin trace", { ignore: tool === undefined }, async (t) => {
     await using trace = await startTrace(mc, "ann", deny);
     await admin.do("DeleteUserPolicy", { UserName: "ann", PolicyName: "own" });
     await deny("late");
-    await trace.ended;
+    await trace.untilEnded();
     assertMatch(trace.text, /not authorized to perform admin:ServerTrace/);
     assertNotMatch(trace.text, /late/);
     assertEquals((await ann.s3("GET", "/minio/admin/v3/trace?s3=true")).status, 403);

@@ -5,7 +5,7 @@ import { AwsClient } from "aws4fetch";
 import { existsSync } from "node:fs";
 import { canRunSideBySide, type Side, startSideBySide } from "../support/clients/side_by_side.ts";
 import { TempDir } from "../support/temp_dir.ts";
-import { until } from "../support/until.ts";
+import { until, WAIT_MS_MAX } from "../support/until.ts";
 import { send } from "./minio_data_set.ts";
 
 const KEYS = [
@@ -127,7 +127,7 @@ async function listen(side: Side, bucket: string, filter: string, count: number)
   const client = new AwsClient({ ...credentials, service: "s3", retries: 0 });
   // MinIO sends the response's headers with its first heartbeat.
   const url = `${side.url}/${bucket}?events=s3:ObjectCreated:*&ping=1${filter}`;
-  const { body } = await client.fetch(url);
+  const { body } = await client.fetch(url, { signal: AbortSignal.timeout(WAIT_MS_MAX) });
   await putAll(side, bucket);
   let text = "";
   for await (const chunk of body.pipeThrough(new TextDecoderStream())) {

@@ -1,5 +1,7 @@
 /** The timeout, which is generous even on a busy machine. */
 const SECONDS_MAX = 120;
+/** The timeout for a wait that cannot poll, such as the read of a stream. */
+export const WAIT_MS_MAX = SECONDS_MAX * 1000;
 /** The pause between polls is a tenth of the time waited so far, within these bounds. */
 const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [20, 200];
 
@@ -12,7 +14,7 @@ export async function until(
   what: string | (() => string),
 ): Promise<void> {
   const startMs = performance.now();
-  const endMs = startMs + SECONDS_MAX * 1000;
+  const endMs = startMs + WAIT_MS_MAX;
   // Polls once more after the deadline, in case the machine was paused until then.
   for (let isLast = false; !await condition(); isLast = performance.now() > endMs) {
     if (isLast) {
