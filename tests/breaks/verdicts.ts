@@ -384,4 +384,103 @@ export const VERDICTS: readonly Break[] = [
     change: ["if (needed <= room) return undefined;", "return;"],
     caughtBy: ["cluster/members/removal_room.test.ts", "a removal is refused"],
   },
+  {
+    name: "a backup reuses the copy of an object with another ETag",
+    file: "standalone/maintenance/previous_backup.ts",
+    change: ["known?.etag !== row.etag) return false", "known === undefined) return false"],
+    caughtBy: ["e2e/restores/reused_copies.test.ts", "replaced by one of the same size and time"],
+  },
+  {
+    name: "a backup reuses a copy whose size or time has changed",
+    file: "standalone/maintenance/previous_backup.ts",
+    change: [" || !describesFile(recorded, found.stat)", ""],
+    caughtBy: ["e2e/restores/reused_copies.test.ts", "its truncated copy of an object"],
+  },
+  {
+    name: "a backup reuses the copy of an earlier upload with the same ETag",
+    file: "standalone/maintenance/previous_backup.ts",
+    change: ["known.modified === row.modified ? known : row", "known"],
+    caughtBy: ["e2e/restores/reused_copies.test.ts", "for a current upload"],
+  },
+  {
+    name: "a backup reuses a copy that it has found damaged",
+    file: "standalone/maintenance/previous_backup.ts",
+    change: ["if (this.#isWorseInPrevious(objectInfo(row, null))) return false;", ""],
+    caughtBy: [
+      "jobs/maintenance/accounts.test.ts",
+      "a backup keeps the good copy of a damaged object",
+    ],
+  },
+  {
+    name: "a backup reuses a copy although the file has a new change time",
+    file: "standalone/maintenance/previous_backup.ts",
+    change: ["known.ctime === ctimeMs && ", ""],
+    caughtBy: [
+      "jobs/maintenance/accounts.test.ts",
+      "a backup keeps the good copy of a damaged object",
+    ],
+  },
+  {
+    name: "a backup takes every copy on the same disk for a hard link",
+    file: "standalone/maintenance/previous_backup.ts",
+    change: [" && ino !== null && copy.ino === ino", ""],
+    caughtBy: [
+      "jobs/maintenance/accounts.test.ts",
+      "a backup keeps the good copy of a damaged object",
+    ],
+  },
+  {
+    name: "a backup reuses a copy without reporting the file's known damage",
+    file: "standalone/maintenance/previous_backup.ts",
+    change: [" && !this.#context.damaged.has(objectInfo(row, null))", ""],
+    caughtBy: ["e2e/restores/reused_copies.test.ts", "reports known damage"],
+  },
+  {
+    name: "a backup reuses the copy of a changed file that has no hash",
+    file: "standalone/maintenance/object_backup.ts",
+    change: ["!isUnproved && ", ""],
+    caughtBy: ["e2e/restores/reused_copies.test.ts", "an edit of an unhashed file"],
+  },
+  {
+    name: "a backup trusts a change time from the second in which it read the file",
+    file: "standalone/maintenance/object_backup.ts",
+    change: ["ctimeToRecord(stat, readMs)", "stat.ctimeMs"],
+    caughtBy: ["e2e/restores/reused_copies.test.ts", "an edit from the second"],
+  },
+  {
+    name: "a backup records a doubtful file as equal to its copy",
+    file: "standalone/maintenance/object_backup.ts",
+    change: ['match === "same" && isSettled ?', "isSettled ?"],
+    caughtBy: ["e2e/restores/reused_copies.test.ts", "both states of a doubtful file"],
+  },
+  {
+    name: "a backup reuses the copy of a version with another ETag",
+    file: "standalone/maintenance/previous_backup.ts",
+    change: ["known?.etag !== row.etag || known.modified", "known?.modified"],
+    caughtBy: ["e2e/restores/reused_copies.test.ts", "size and time of an earlier object"],
+  },
+  {
+    name: "a backup reuses the copy of an earlier version with the same ETag",
+    file: "standalone/maintenance/previous_backup.ts",
+    change: [" || known.modified !== row.modified", ""],
+    caughtBy: ["e2e/restores/reused_copies.test.ts", "for a noncurrent upload"],
+  },
+  {
+    name: "a backup reuses a version's copy whose size has changed",
+    file: "standalone/maintenance/previous_backup.ts",
+    change: ["found?.stat.size === row.size && found.stat", "found?.stat"],
+    caughtBy: ["e2e/restores/reused_copies.test.ts", "its truncated copy of a noncurrent version"],
+  },
+  {
+    name: "a backup reuses a version's copy whose time has changed",
+    file: "standalone/maintenance/previous_backup.ts",
+    change: [" && found.stat.mtimeMs === known.mtime", ""],
+    caughtBy: ["e2e/restores/reused_copies.test.ts", "its edited copy of a noncurrent version"],
+  },
+  {
+    name: "a backup reuses a version's copy that it has found damaged",
+    file: "standalone/maintenance/previous_backup.ts",
+    change: [" || this.#isWorseInPrevious(info)", ""],
+    caughtBy: ["e2e/restores/reused_copies.test.ts", "version that it has found damaged"],
+  },
 ];
