@@ -246,4 +246,22 @@ export const RULES: readonly Break[] = [
     change: ["set(name, run.failures)", "set(name, 0)"],
     caughtBy: ["jobs/lifecycle.test.ts", "later runs get past"],
   },
+  {
+    name: "a user's restore --delete considers links that the user may not read",
+    file: "copies/restore/restored_tree.ts",
+    change: [" || await admits?.(key) === false", ""],
+    caughtBy: ["e2e/restores/restore_jobs.test.ts", "only the later links"],
+  },
+  {
+    name: "a user's restore --delete removes links that the user may only list",
+    file: "api/admin/past_access.ts",
+    change: ["await mayList(key) && await mayGet(key)", "await mayList(key)"],
+    caughtBy: ["e2e/restores/restore_jobs.test.ts", "only the later links"],
+  },
+  {
+    name: "a user's restore --delete removes links that the user may not delete",
+    file: "server/recovery/user_limits.ts",
+    change: ["if (await access.mayRemove(entry.key))", "if (true)"],
+    caughtBy: ["e2e/restores/restore_jobs.test.ts", "only the later links"],
+  },
 ];

@@ -2,6 +2,7 @@
 
 import { assert, assertEquals, assertMatch, assertNotMatch, assertRejects } from "@std/assert";
 import { AwsClient } from "aws4fetch";
+import { existsSync } from "node:fs";
 import { S3Error } from "../../../src/base/errors.ts";
 import { showStatus } from "../../../src/cli/commands/status_command.ts";
 import { pruneJobs } from "../../../src/copies/restore_job.ts";
@@ -332,6 +333,52 @@ Deno.test("a restore is a job of the server", async (t) => {
       await untilState(server, "done");
     },
   );
+});
+
+Deno.test("a user's restore removes only the later links that the user may remove", async () => {
+  await using temp = await TempDir.make();
+  await using server = await startSource({ dataDir: `${temp.path}/data`, buckets: ["bkt"] });
+  const shelf = `${temp.path}/data/bkt/shelf`;
+  Deno.mkdirSync(`${shelf}/closed`, { recursive: true });
+  for (const name of ["file", "closed/file"]) Deno.writeTextFileSync(`${shelf}/${name}`, name);
+  await server.replication({}, "add", "--all", `--to=${temp.path}/mirror`);
+  await server.settle();
+  const atMs = await findTime();
+  const links = ["closed/unlisted", "removable", "undeletable", "unreadable"];
+  for (const name of links) Deno.symlinkSync("file", `${shelf}/${name}`);
+  const restoreAs = async (client, order: object): Promise<string> => {
+    const body = JSON.stringify({ bucket: "bkt", path: "shelf/", atMs, removes: true, ...order });
+    return (await client.must("POST", "/_zs3/restore", body, COMMAND)).text;
+  };
+  await until(async () => {
+    const preview = await restoreAs(server, { isDryRun: true });
+    return links.every((name) => preview.includes(name));
+  }, "the links");
+
+  const deny = (action: string, resource: string) => ({
+    ...allow(action, `arn:aws:s3:::${resource}`),
+    Effect: "Deny",
+  });
+  const rights = [
+    allow("s3:*"),
+    deny("s3:GetObject*", "bkt/shelf/unreadable"),
+    deny("s3:DeleteObject", "bkt/shelf/undeletable"),
+    { ...deny("s3:List*", "bkt"), Condition: { StringLike: { "s3:prefix": "shelf/closed/*" } } },
+  ];
+  const endpoint = endpointOf(server);
+  const root = new TestUser(endpoint, { ...ADMIN, secretKey: ADMIN.secretAccessKey });
+  const { keys } = await makeUserAs(root, endpoint, "eve", ...rights);
+  const eve = clientOf(server.url, { ...keys, secretAccessKey: keys.secretKey });
+  const preview = await restoreAs(eve, { isDryRun: true });
+  const output = await restoreAs(eve, {});
+
+  const listLinks = () => links.filter((name) => existsSync(`${shelf}/${name}`));
+  assertEquals(listLinks(), ["closed/unlisted", "undeletable", "unreadable"], output);
+  assertNotMatch(preview + output, /unlisted|unreadable/);
+  const { items } = JSON.parse(output.trim().split("\n").at(-1)).report.account;
+  assertEquals(items.map(({ subject }) => subject), ["bkt/shelf/undeletable"], output);
+  await restoreAs(server, {});
+  assertEquals(listLinks(), []);
 });
 
 Deno.test("every node of a cluster shows, guards and cancels the restore of another", async () => {
