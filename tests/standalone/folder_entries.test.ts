@@ -90,7 +90,7 @@ Deno.test("a readonly folder survives a rename and a copy, but is not any other 
     rename("renamed", "other");
     assertEquals(await list(store), "ServiceUnavailable");
     const [{ message }] = await store.index.listProblems();
-    assertMatch(message, /remove \S+\/\.index\/seen-/);
+    assertMatch(message, /run rm \S+\/\.index\/seen-/);
   }
   assertEquals(await listAfterRestart(), "ServiceUnavailable");
   Deno.removeSync(`${options.dataDir}/.index/seen-${BUCKET}`);

@@ -31,6 +31,7 @@ import {
 import { missingBucket } from "../../store/find_object.ts";
 import type { KeyAddress } from "../../store/object_store.ts";
 import { BucketDisks, type BucketDisksOptions } from "./bucket_disks.ts";
+import type { DiskRecords } from "./identity/disk_records.ts";
 import { BucketPlaces } from "./bucket_places.ts";
 import { FolderNames } from "./folder_names.ts";
 import { keyToAliasPath, keyToPath, keyToPortablePath, pathToKey } from "./key_path.ts";
@@ -110,6 +111,7 @@ export class FileTree {
   /** Syncs the directories of buckets and of noncurrent versions. */
   readonly folderSyncs: FolderSyncs;
   readonly disks: StoreDisks;
+  readonly records: DiskRecords;
   readonly skipped: SkippedFiles;
   readonly files: Files;
   /** The cache of `isProtected`. */
@@ -143,6 +145,7 @@ export class FileTree {
     const resumeLater = (bucket: string): boolean =>
       this.disks.runLater(bucket, () => this.findBucket(bucket));
     this.#markers = new BucketDisks({ ...options, places, temps: this.temps, resumeLater });
+    this.records = this.#markers.records;
   }
 
   /**
@@ -303,7 +306,20 @@ export class FileTree {
   /** See `BucketDisks.isEmptied`. */
   isEmptied(bucket: string): boolean {
     if (this.disks.isAsked(bucket)) return this.disks.ask(bucket, "isEmptied");
-    return this.findFolder(bucket, "") !== undefined && this.#markers.isEmptied(bucket);
+    const found = this.findFolder(bucket, "");
+    return found !== undefined && this.#markers.isEmptied(bucket, found);
+  }
+
+  /** See `BucketDisks.wasEmptiedByHand`. */
+  wasEmptiedByHand(bucket: string): boolean {
+    if (this.disks.isAsked(bucket)) return this.disks.ask(bucket, "wasEmptiedByHand");
+    const found = this.findFolder(bucket, "");
+    return found !== undefined && this.#markers.wasEmptiedByHand(bucket, found);
+  }
+
+  /** See `BucketDisks.hasLostMarker`. */
+  hasLostMarker(bucket: string): boolean {
+    return this.#markers.hasLostMarker(bucket);
   }
 
   /**

@@ -7,7 +7,6 @@
 import { accessDenied } from "../../base/errors.ts";
 import { shell } from "../../base/shell.ts";
 import type { Catalog } from "../catalog/catalog.ts";
-import { identityPath } from "../files/bucket_disks.ts";
 import type { FileTree } from "../files/file_tree.ts";
 import { type Files, type FileStat, unlessUnavailable } from "../../base/disk/files.ts";
 import type { Journal } from "../journal/journal.ts";
@@ -102,12 +101,14 @@ export class BucketFolders {
 
   #explainMissing(bucket: string): [state: string, remedy: string] {
     const { files, tree } = this.#options;
-    const [path, marker] = [tree.bucketPath(bucket), tree.temps.marker(bucket)];
+    const path = tree.bucketPath(bucket);
+    const mark = shell`run mkdir -p ${tree.temps.marker(bucket)} as the server's user`;
     if (unlessUnavailable(() => tree.isEmptied(bucket))) {
       return [
         `has lost its marker and most of its files: its requests get 503, so that no copy loses them`,
-        `If you removed them on purpose, create the directory ${marker}. To get them back from a ` +
-        `copy, move what is left out of ${path}, and run ` + shell`zs3 restore ${bucket}`,
+        `If you removed them on purpose or have copied all of them back, ${mark}. To get them ` +
+        `back from a copy, move what is left out of ${path}, and run ` +
+        shell`zs3 restore ${bucket}`,
       ];
     }
     if (tree.places.folders.has(bucket)) {
@@ -121,10 +122,9 @@ export class BucketFolders {
         ? ". That path has files but no marker, which a program such as rsync may have removed"
         : "";
       const remedy = tree.places.isReadOnly(bucket)
-        ? `. To serve that folder although it lacks some of the files, remove ${
-          identityPath(tree.dataDir, bucket)
-        }`
-        : `${unmarked}${hidden}. Only if that path already holds the complete folder, create the directory ${marker}`;
+        ? ". To serve that folder although it lacks some of the files, run " +
+          shell`rm ${tree.records.stampPath(bucket)}`
+        : `${unmarked}${hidden}. Only if that path already holds the complete folder, ${mark}`;
       return [
         `is missing: its requests get 503 until its disk is back at ${path}${remedy}`,
         shell`To fill a new disk from a copy, run zs3 restore ${bucket}` +
@@ -142,7 +142,7 @@ export class BucketFolders {
     return this.isMountPoint(bucket) && unlessUnavailable(() => files.stat(path, true))
       ? [
         "isn't mounted: its requests get 503 until it is",
-        `If you have moved its files into the mount point, create the directory ${marker}. ` +
+        `If you have moved its files into the mount point, ${mark}. ` +
         "If they are gone for good, remove the mount point and delete the bucket",
       ]
       : [
