@@ -182,7 +182,8 @@ async function backUpOnce(attempt: Attempt): Promise<number> {
   const files = protectFolders(diskFiles, new BucketPlaces(diskFiles, source).folders);
   const placing = new BackupFiles(files, watch);
   const job = { source, target, previous, files, placing, keeping, watch };
-  const summary = await copy({ ...job, isFromMirror: statMark(source) !== undefined });
+  const isFromMirror = statMark(source) !== undefined;
+  const summary = await copy({ ...job, isFromMirror, acceptedRemovals: config.acceptedRemovals });
   const hasBlocks = summary.kind === "content";
   {
     // A repair moves damaged blocks aside, so that the next backup does not reuse them.

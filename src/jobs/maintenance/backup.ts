@@ -24,6 +24,8 @@ export interface BackupJob {
   readonly previous: string | undefined;
   /** Whether the source is a mirror, whose times of arrival can be missing or outdated. */
   readonly isFromMirror?: boolean;
+  /** The buckets whose files the backup gives up even after what looks like an accident. */
+  readonly acceptedRemovals?: readonly string[];
   readonly files: Files;
   readonly placing: BackupFiles;
   readonly keeping: Keeping;

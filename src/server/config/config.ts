@@ -18,6 +18,7 @@ import { parseHttp } from "./http.ts";
 import { REMOVED_FLAG_NAMES } from "./flags/flags.ts";
 import { parseOpenId } from "./openid.ts";
 import {
+  parseBucketNames,
   parseDeclaredTargets,
   parseKeepFlag,
   parseRecoveryKey,
@@ -175,6 +176,7 @@ function parseSettings(parsed: Arguments, settings: Settings, environment: Envir
     mayLoseData: settings.value("lose-data") ?? false,
     ignoresUnknownNode: settings.value("ignore-unknown") ?? false,
     backupTo: parseSecondDirectory("backup", command, settings),
+    acceptedRemovals: parseBucketNames(settings, "accept-removals"),
     backupKeepMs: command === "backup" ? parseKeepFlag(settings).keepMs : undefined,
     /** The given settings that have no effect, as the operator wrote them, such as `--address`. */
     withoutEffect: [

@@ -28,11 +28,6 @@ export interface RemoteConfig {
 /** Returns undefined without `--all`. Throws UsageError. */
 export function parseWholeServer(settings: Settings) {
   if (settings.value("all") !== true) return undefined;
-  const namesOf = (flag: "exclude" | "include"): string[] => {
-    const names = settings.value(flag)?.split(",") ?? [];
-    if (names.every((name) => isOperatorBucketName(name))) return names;
-    throw new UsageError(`--${flag} needs bucket names, separated by commas`);
-  };
   const before = settings.value("before");
   const beforeMs = before === undefined ? undefined : Date.parse(before);
   if (before !== undefined && (!/^\d{4}-\d\d-\d\d/.test(before) || Number.isNaN(beforeMs))) {
@@ -41,8 +36,8 @@ export function parseWholeServer(settings: Settings) {
   const at = settings.value("at");
   const atMs = at === undefined ? undefined : parsePastTime(at, Date.now());
   return {
-    excluded: namesOf("exclude"),
-    included: namesOf("include"),
+    excluded: parseBucketNames(settings, "exclude"),
+    included: parseBucketNames(settings, "include"),
     takesOver: settings.value("take-over") ?? false,
     ...(settings.value("encrypt") && { encrypts: true }),
     isDetached: settings.value("detached") === true || before !== undefined,
@@ -51,6 +46,15 @@ export function parseWholeServer(settings: Settings) {
     // `--at` extends `--before` to the current versions and to mirrors.
     ...(atMs !== undefined && { atMs, beforeMs: atMs }),
   };
+}
+
+export function parseBucketNames(
+  settings: Settings,
+  flag: "exclude" | "include" | "accept-removals",
+): string[] {
+  const names = settings.value(flag)?.split(",") ?? [];
+  if (names.every((name) => isOperatorBucketName(name))) return names;
+  throw new UsageError(`--${flag} needs bucket names, separated by commas`);
 }
 
 /** Describes a target that is a directory, which has no credentials. */

@@ -26,6 +26,14 @@ import { NULL_VERSION } from "../../store/version_id.ts";
 
 export const RESCAN_BATCH = 1000; // rows that a scan of the catalog reads or deletes at a time
 
+/**
+ * How long the metadata of a missing file is retained. The file may be on a disk that is mounted
+ * inside its bucket, which looks the same as a deletion while it is unplugged.
+ */
+export const MISSING_MS_MAX = 30 * 24 * 3_600_000;
+/** The size in a row of `missing` that records a request. No file can return to such a row. */
+const REQUESTED = -1;
+
 /** The columns of ListedRow. */
 const LISTED_COLUMNS = "key, etag, size, modified, mtime, part_count, meta, version, ctime";
 const OBJECT_COLUMNS = "bucket, key, etag, size, modified, mtime, part_count, meta, version";
@@ -356,6 +364,28 @@ export class CatalogSession {
       key,
     );
     this.deleteObject(bucket, key);
+  }
+
+  /**
+   * Records that a request has deleted a file that another program wrote. A backup may have that
+   * file without a row, and could not tell its deletion from a loss. A missing file keeps its row.
+   */
+  noteRequestedRemoval(bucket: string, key: string, sinceMs: number): void {
+    this.#rows.run(
+      "INSERT INTO missing(bucket, key, size, modified, mtime, meta, since) " +
+        `VALUES(?, ?, ${REQUESTED}, 0, 0, '{}', ?) ` +
+        `ON CONFLICT DO UPDATE SET since = excluded.since WHERE size = ${REQUESTED}`,
+      bucket,
+      key,
+      sinceMs,
+    );
+  }
+
+  /** Returns what `setObjectMissing` or `noteRequestedRemoval` has recorded for the key. */
+  findRemoval(bucket: string, key: string): { sinceMs: number; isRequested: boolean } | undefined {
+    const sql = "SELECT since, size FROM missing WHERE bucket = ? AND key = ?";
+    const row = this.#rows.get<{ since: number; size: number }>(sql, bucket, key);
+    return row && { sinceMs: row.since, isRequested: row.size === REQUESTED };
   }
 
   /**

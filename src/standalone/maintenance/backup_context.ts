@@ -10,8 +10,11 @@ import type { FileTree } from "../files/file_tree.ts";
 /** The number of attempts to copy something that keeps changing. */
 export const BACKUP_ROUNDS_MAX = 50;
 
-export interface StoreBackupOptions
-  extends Pick<BackupJob, "isFromMirror" | "files" | "placing" | "keeping" | "watch"> {
+export interface StoreBackupOptions extends
+  Pick<
+    BackupJob,
+    "isFromMirror" | "acceptedRemovals" | "files" | "placing" | "keeping" | "watch"
+  > {
   readonly source: { readonly view: CatalogView; readonly tree: FileTree };
   readonly target: {
     /** A private copy of the source's catalog. */

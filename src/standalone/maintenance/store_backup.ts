@@ -34,6 +34,7 @@ import {
   type BackupContext,
   type StoreBackupOptions,
 } from "./backup_context.ts";
+import { BackupLosses } from "./backup_losses.ts";
 import { listRows, setArrival } from "./bucket_rows.ts";
 import { KeptFiles } from "./kept_files.ts";
 import { ObjectBackup, type Outcome } from "./object_backup.ts";
@@ -78,6 +79,8 @@ export class StoreBackup {
       this.#reportSkipped(entry);
     }
     const buckets = this.#takeBuckets();
+    const losses = new BackupLosses(this.#context, buckets, isContinued);
+    await losses.requireMostFiles();
     await this.#context.keeping.makeRoom();
     const sums = buckets.flatMap((name) => [...this.#write.sumObjects(name, RESCAN_BATCH)]);
     this.#bytesTotal = sums.reduce((total, { bytes }) => total + bytes, 0);
@@ -89,6 +92,8 @@ export class StoreBackup {
       if (!this.#context.isFromMirror) continue;
       for (const row of listRows(this.#write, bucket)) setArrival(this.#write, row, Date.now());
     }
+    await losses.requireMostFiles(); // The accident may have happened during the backup.
+    await losses.save();
     await this.#context.target.tree.temps.discard(this.#trash);
     await backUpUploads(this.#context);
     database.exec("COMMIT");

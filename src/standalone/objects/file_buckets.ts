@@ -105,6 +105,7 @@ export class FileBuckets {
       const next = rule(row && { ...bucketInfo(row), isMissing }, objectClock.now());
       const isMade = row === undefined || (isMissing && next.isMissing === false);
       if (isMade && isTaken) throw takenName(name);
+      if (isMade && row !== undefined) tree.records.noteReplacement(name);
       change.putBucket(bucketRow(next));
       return isMade
         ? journal.plan(change, { bucket: name, key: "", action: "makeBucket" })

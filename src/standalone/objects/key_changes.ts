@@ -31,6 +31,7 @@ import type {
 import {
   bucketInfo,
   encodeParts,
+  findArrival,
   markerRow,
   objectInfo,
   objectRow,
@@ -399,8 +400,12 @@ class Attempt implements KeyState, Stamp, VersionChain<VersionRow> {
   #clear(): void {
     const { bucket, key } = this.#target;
     // A file that was modified externally is deleted too, without being read first.
-    if (this.#locate() === undefined) return;
+    const located = this.#locate();
+    if (located === undefined) return;
     this.#change.deleteObject(bucket, key);
+    if (located === "stale" || findArrival(located.meta) !== undefined) {
+      this.#change.noteRequestedRemoval(bucket, key, this.#context.clock.now());
+    }
     this.#plan({ action: "remove" });
   }
 

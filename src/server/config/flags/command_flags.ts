@@ -43,6 +43,11 @@ export const COMMAND_FLAGS = {
       "How long a copy of the whole server or a mirror keeps replaced and deleted content: a duration such as 90d or 1y, forever, or off. A new target without --deletions keeps it for 30d.",
     placeholder: "VALUE",
   },
+  "accept-removals": {
+    help:
+      "Buckets whose files you remove on purpose, as in a build folder. The backup then follows even if most of them have disappeared.",
+    placeholder: "BUCKET,…",
+  },
   "to": {
     help: "Directory for the backup, in which an earlier backup is replaced.",
     placeholder: "TARGET",
