@@ -83,6 +83,10 @@ export const PROBLEM_KINDS = {
       "Mount its disk, or correct its permissions.",
     ],
     "not-served": ["A file or folder cannot be served.", "Correct the entry, or move it away."],
+    "versions-lost": [
+      "Another program has removed the files of noncurrent versions.",
+      "Copy them back from a mirror or a backup, or give them up with `zs3 check --repair`.",
+    ],
     "write-conflict": [
       "A request and another program changed the same file, and one content was set aside.",
       "Copy back what you need, and delete the named folder.",

@@ -14,7 +14,7 @@ import type { PartRow, TextRange, VersionRow } from "../store/rows/catalog_rows.
 import type { CheckPoint, CheckSummary, CheckWatch } from "../jobs/maintenance/check.ts";
 import type { FileBlob } from "./objects/file_blobs.ts";
 import type { CatalogChange } from "./catalog/catalog.ts";
-import { RESCAN_BATCH } from "./catalog/catalog_session.ts";
+import { MISSING_MS_MAX, RESCAN_BATCH } from "./catalog/catalog_session.ts";
 import { FileBuckets } from "./objects/file_buckets.ts";
 import { DirectoryScan } from "./objects/directory_scan.ts";
 import { Indexer } from "./objects/indexer.ts";
@@ -67,6 +67,7 @@ import type { Integrity } from "../jobs/maintenance/integrity.ts";
 import { FileHasher } from "./maintenance/file_hasher.ts";
 import { fileIntegrity } from "./maintenance/file_integrity.ts";
 import { hasLostTimes } from "./maintenance/lost_times.ts";
+import { LostVersions } from "./maintenance/lost_versions.ts";
 import { StoreCheck } from "./maintenance/store_check.ts";
 import { createStoreRepair } from "./maintenance/store_repair.ts";
 import { cachedSurvey, type Survey } from "./maintenance/store_survey.ts";
@@ -80,12 +81,6 @@ import { DiskStalled } from "../base/disk/disk_channel.ts";
 
 /** Files that one status request opens to find unreadable ones, at about 20 µs each. */
 const STATUS_WALK_ENTRIES_MAX = 1_000;
-
-/**
- * How long the metadata of a missing file is retained. The file may be on a disk that is mounted
- * inside its bucket, which looks the same as a deletion while it is unplugged.
- */
-const MISSING_MS_MAX = 30 * 24 * 3_600_000;
 
 export class FileIndex implements KeyIndex<FileBlob> {
   readonly indexer: Indexer;
@@ -105,6 +100,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
   readonly #scan: DirectoryScan;
   readonly #listing: FileListing;
   readonly #survey: StaleWhileRevalidate<Survey>;
+  readonly #lostVersions: LostVersions;
   /** The last walk of `listProblems` through each bucket. */
   readonly #walks = new Map<string, { readonly ms: number; readonly revision: number }>();
   /** The links and special files in served folders that have been logged. */
@@ -126,6 +122,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
     this.fileChanges = context.watches;
     this.integrity = fileIntegrity(context, this.#hasher, this.#reconciler);
     this.#survey = cachedSurvey(context);
+    this.#lostVersions = new LostVersions(context);
     const writes = new WriteEvents();
     context.watches.onFileEvent = (bucket, path, kind) => {
       this.#listing.reportedMs = context.clock.now();
@@ -186,6 +183,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
     };
     return [
       ...await glance(() => folders.listProblems()),
+      ...await this.#lostVersions.listProblems(isRoutine),
       ...listConflictProblems(this.#context.files, tree.dataDir),
       ...await tree.skipped.list(STATUS_WALK_ENTRIES_MAX, isWalked, logOnce),
     ];

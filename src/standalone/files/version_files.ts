@@ -204,6 +204,11 @@ export class VersionFiles {
     }));
   }
 
+  /** Returns the directory that receives the bucket's new version files. */
+  rootOf(bucket: string): string {
+    return rootsOf(this.#tree, bucket)[0];
+  }
+
   /** Returns whether the bucket has a versions directory. */
   exists(bucket: string): boolean {
     return rootsOf(this.#tree, bucket).some((root) => this.#files.stat(root) !== undefined);
