@@ -41,9 +41,12 @@ interface Run extends PathRestore {
   readonly omitted: RemovedFiles | undefined;
 }
 
-/** Runs the tasks of the selected keys, in the order folders, writes, removals and links. */
-export async function restorePath(options: PathRestore): Promise<RestoreReport> {
-  const run = planRun(options);
+/**
+ * Runs the tasks of the selected keys, in the order folders, writes, removals and links. The report
+ * includes the work that `begun` has already done.
+ */
+export async function restorePath(options: PathRestore, begun?: Restore): Promise<RestoreReport> {
+  const run = planRun(options, begun);
   const { request: { bucket, removes, isDryRun, isDownload }, restore, tree, writer, emit } = run;
   if (removes && !isDownload) await tree.listLinksOnDisk();
   using unwanted = removes && !isDryRun ? new ScratchSet() : undefined;
@@ -61,10 +64,10 @@ export async function restorePath(options: PathRestore): Promise<RestoreReport> 
   return finish(run, isOneFile);
 }
 
-function planRun(options: PathRestore): Run {
+function planRun(options: PathRestore, begun: Restore | undefined): Run {
   const { request, emit, selectedBytes } = options;
   const { bucket, path, atMs = Infinity, isDryRun, isDownload, removes = false } = request;
-  const restore = new Restore({ bucket, isDryRun, emit, selectedBytes });
+  const restore = begun ?? new Restore({ bucket, isDryRun, emit, selectedBytes });
   const policy: Policy = isDownload
     ? PLAIN_FILES
     : { existing: atMs === Infinity ? "keep" : "replace", atMs, removes };

@@ -1,4 +1,7 @@
-/** Refills the replaced disk of a bucket with the files that the catalog expects. */
+/**
+ * Refills the replaced disk of a bucket with the files that the catalog expects. A directory that
+ * was emptied by hand also gets the files whose removal the catalog has already recorded.
+ */
 
 import { shell } from "../../base/shell.ts";
 import { StartError, systemReason } from "../../base/start_error.ts";
@@ -15,7 +18,11 @@ import {
 } from "../../copies/replication/past/bucket_past.ts";
 import type { Policy } from "../../copies/restore/plan/plan_step.ts";
 import { EMPTY_DESTINATION, type Offer, type Writer } from "../../copies/restore/plan/task.ts";
-import { explainRemoved, type PathRestore } from "../../copies/restore/restore_path.ts";
+import {
+  explainRemoved,
+  type PathRestore,
+  restorePath,
+} from "../../copies/restore/restore_path.ts";
 import type { Sources } from "../../copies/restore/sources/sources.ts";
 import type { ObjectInfo } from "../../store/object_store.ts";
 import { withRemovedFolders } from "../../copies/restore/removed_folders.ts";
@@ -29,8 +36,9 @@ const policy: Policy = { existing: "keep" };
 /** `writer` receives the objects that can be written only when the bucket is back. */
 export async function refill(
   recovery: DiskRecovery,
-  { request, sources, writer, emit }: PathRestore,
+  options: PathRestore,
 ): Promise<RestoreReport> {
+  const { request, sources, writer, emit } = options;
   const { bucket, path, atMs, isDryRun } = request;
   if (path !== "" || atMs !== undefined) {
     throw new StartError(
@@ -38,11 +46,12 @@ export async function refill(
     );
   }
   await recovery.requireNewDisk(bucket);
+  const wasEmptied = await recovery.wasEmptiedByHand(bucket);
   const message = `${bucket} is missing its files, so the empty disk in its place becomes its disk`;
-  await emit?.({ kind: "remark", message });
+  if (!wasEmptied) await emit?.({ kind: "remark", message });
   if (!isDryRun) await recovery.beginRefill(bucket);
   const restore = new Restore({ bucket, isDryRun, emit });
-  await emit?.({ kind: "remark", message: UNSEEN_ATTRIBUTES });
+  if (!wasEmptied) await emit?.({ kind: "remark", message: UNSEEN_ATTRIBUTES });
   const folders = await findFolders(sources);
   /** The current versions from whose copies no file can be made that matches the catalog. */
   const postponed: LackingVersion[] = [];
@@ -75,19 +84,31 @@ export async function refill(
   if (!isComplete && (restore.hasWriteFailed || sources.all.some(({ outage }) => outage))) {
     const reason = "it stays unavailable: run the command again, with --from if a copy is gone";
     restore.account.add("failed", bucket, reason);
-  } else {
-    await restore.makeEntries(disk, extrasAt(folders, "", LATEST_MS));
-    const { removed, unexplained } = await listRemoved(recovery, bucket, sources, restore);
+    return restore.report(sources.finish(restore.account, true));
+  }
+  const served = isDryRun ? EMPTY_DESTINATION : writer;
+  const resumeService = async (): Promise<void> => {
     if (!isDryRun) await recovery.endRefill(bucket);
     await restore.run(
-      isDryRun ? EMPTY_DESTINATION : withRemovedFolders(writer, restore, () => folders),
+      withRemovedFolders(served, restore, () => folders),
       postponed,
       (it) => [{ key: it.key, policy, offers: offerLatest(sources, it) }],
     );
-    // These come last, because only the first items are printed, and lost changes matter more.
-    for (const name of unexplained) restore.account.add("notVerified", name, explainRemoved(name));
-    for (const message of removed.describe(bucket)) await emit?.({ kind: "remark", message });
+  };
+  const extras = extrasAt(folders, "", LATEST_MS);
+  if (wasEmptied) {
+    // A missing link would count as removed once the bucket is served. `restorePath` reports them.
+    await served.makeEntries?.(extras.filter((it) => "target" in it));
+    await resumeService();
+    const admits = (key: string) => Promise.resolve(!recovery.isInCatalog(bucket, key));
+    return await restorePath({ ...options, writer: served, store: undefined, admits }, restore);
   }
+  await restore.makeEntries(disk, extras);
+  const { removed, unexplained } = await listRemoved(recovery, bucket, sources, restore);
+  await resumeService();
+  // These come last, because only the first items are printed, and lost changes matter more.
+  for (const name of unexplained) restore.account.add("notVerified", name, explainRemoved(name));
+  for (const message of removed.describe(bucket)) await emit?.({ kind: "remark", message });
   return restore.report(sources.finish(restore.account, true));
 }
 

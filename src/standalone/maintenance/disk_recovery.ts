@@ -135,13 +135,24 @@ export class DiskRecovery implements BucketFiles<FileBlob> {
       );
     }
     if (temps.listMarked(bucket).length === 0 && this.#isBlank(path)) return;
+    if (tree.wasEmptiedByHand(bucket)) {
+      throw new StartError(
+        `${path} has files, which may be incomplete: move them out of it, and run the command again`,
+      );
+    }
     throw new StartError(
       `${path} has files, but is not the disk of ${bucket}: mount the right disk or an empty one`,
     );
   }
 
+  /** See `BucketDisks.wasEmptiedByHand`. */
+  async wasEmptiedByHand(bucket: string): Promise<boolean> {
+    return await look(() => this.#context.tree.wasEmptiedByHand(bucket));
+  }
+
   async beginRefill(bucket: string): Promise<void> {
     const { files, folders, tree, temps } = this.#context;
+    tree.records.noteReplacement(bucket);
     // Only a mount point is recognized by its marker. The next write finds out whether it is one.
     temps.mounts.add(bucket);
     await folders.recordMount(bucket);

@@ -154,8 +154,48 @@ test("the mirror survives rm -rf *, and the remedies work", PLACES[0], async (it
   const output = await it.command("restore", "photos", "--yes");
   assertEquals(await it.client.get("photos", "album/1"), "1\n", output);
   await it.shell("rm -rf *");
-  await it.shell(`mkdir -p ${/create the directory (\S+)\./.exec(await it.command("status"))[1]}`);
+  await it.shell(/mkdir -p \S+/.exec(await it.command("status"))[0]);
   assertEquals(await it.client.list("photos"), []);
+});
+
+test(
+  "earlier removals return to an emptied folder, but not to a new disk",
+  PLACES[0],
+  async (it) => {
+    expectFaults(/directory is missing/);
+    const restoreAfter = async (script: string) => {
+      await it.shell("rm album/1");
+      await it.untilConsistent("the removal");
+      await it.shell(script);
+      assertEquals(await it.client.get("photos", "album/3"), "ServiceUnavailable");
+      const preview = await it.command("restore", "photos", "--dry-run");
+      const output = await it.command("restore", "photos", "--yes");
+      const { length } = await it.client.list("photos");
+      assertMatch(preview, new RegExp(`would restore ${length} files`));
+      assertMatch(output, new RegExp(`restored ${length} files`));
+      return length;
+    };
+    assertEquals(await it.client.delete("photos", "album/2"), "ok");
+    assertEquals(await restoreAfter("rm -rf *"), 8);
+    assertEquals(await restoreAfter("cd ..; mv photos lost; mkdir photos"), 7);
+  },
+);
+
+test("lost versions are named, and come back from the mirror", PLACES[0], async (it) => {
+  const Bucket = "photos";
+  const VersioningConfiguration = { Status: "Enabled" };
+  await it.client.send(new s3.PutBucketVersioningCommand({ Bucket, VersioningConfiguration }));
+  assertEquals(await it.client.put(Bucket, "album/1", "new"), "ok");
+  await it.untilConsistent("the upload");
+  await it.shell("rsync -a --exclude='%~*' ./ $WORK; rsync -a --delete $WORK/ .");
+  const status = await it.command("status");
+  assertMatch(status, /^! the bucket photos has lost 1 noncurrent version/m);
+  await it.shell(
+    /cp -an .*? with its path/.exec(status)[0].replace(/ with its path/, "")
+      .replace("COPY", it.mirror),
+  );
+  assertEquals(await it.client.get(Bucket, "album/1", "null"), "1\n");
+  await it.untilHealthy();
 });
 
 test("a folder that may be a copy gets its cause and a remedy", PLACES[1], async (it) => {
@@ -165,7 +205,7 @@ test("a folder that may be a copy gets its cause and a remedy", PLACES[1], async
   await it.start();
   const status = await it.command("status");
   assertMatch(status, /has files but no marker/);
-  await it.shell(`mkdir -p ${/create the directory (\S+)\./.exec(status)[1]}`);
+  await it.shell(/mkdir -p \S+/.exec(status)[0]);
   assertEquals((await it.client.list("photos")).length, 9);
 });
 

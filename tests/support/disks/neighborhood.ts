@@ -78,6 +78,10 @@ export class Neighborhood implements AsyncDisposable {
     this.#program = void await this.#program?.stop();
   }
 
+  get mirror(): string {
+    return `${this.#temp}/mirror`;
+  }
+
   get log(): string {
     return this.#program.stdout + this.#program.stderr;
   }
