@@ -3,6 +3,7 @@
  * source alone, and look for its test afterwards. If there is none, add one.
  */
 
+import { ACCIDENTS } from "./accidents.ts";
 import { DELETIONS } from "./deletions.ts";
 import { FSYNCS } from "./fsyncs.ts";
 import { GUARDS } from "./guards.ts";
@@ -30,5 +31,6 @@ export const BREAKS: readonly Break[] = [
   ...DELETIONS,
   ...VERDICTS,
   ...GUARDS,
+  ...ACCIDENTS,
   ...RECOVERY,
 ];
