@@ -3,6 +3,7 @@
  * never refuses a change, because it misleads with ACLs, capabilities and network shares.
  */
 
+import { callsFor } from "../../base/disk/disk.ts";
 import { errorCodeOf, type FileStat, isDenied } from "../../base/disk/files.ts";
 import { join, parentOf, parentsOf } from "../../base/disk/paths.ts";
 import { S3Error, unlessThrown } from "../../base/errors.ts";
@@ -10,10 +11,13 @@ import type { FileTree } from "./file_tree.ts";
 import { createNewFile, newFilePath, STICKY } from "./folder_access.ts";
 import { keyToPath } from "./key_path.ts";
 
+/** The change that is planned for a key's file. To archive it removes it, and keeps its version. */
+export type FileChange = "write" | "remove" | "archive";
+
 let ownUid: number | null | undefined;
 
 /**
- * Returns whether the key's file can be neither written nor removed. This is a lookup.
+ * Returns whether the file system forbids the change of the key's file. This is a lookup.
  *
  * A "thorough" check also finds an immutable file in a folder that the server owns, but would add a
  * tenth to the CPU time of an upload. A "cached" one may be 100 ms old.
@@ -23,10 +27,11 @@ export function isProtected(
   bucket: string,
   key: string,
   depth: "cached" | "usual" | "thorough" = "usual",
+  change: FileChange = "write",
 ): boolean {
   if (Deno.build.os === "windows") return false;
   if (tree.disks.isAsked(bucket)) {
-    return tree.disks.ask(bucket, isProtected.name, bucket, key, depth);
+    return tree.disks.ask(bucket, isProtected.name, bucket, key, depth, change);
   }
   const { files, names, permittedFolders } = tree;
   try {
@@ -48,10 +53,17 @@ export function isProtected(
     const state = `${ino} ${uid} ${mode} ${folder}`;
     if (permittedFolders.has(state) || tree.findBucket(bucket) === undefined) return false;
     const probe = newFilePath(tree, bucket, tree.choosePath(bucket, key));
-    names.preservingMtime(probe, () => {
-      createNewFile(files, probe).close();
-      files.remove(probe);
-    });
+    try {
+      names.preservingMtime(probe, () => {
+        createNewFile(files, probe).close();
+        files.remove(probe);
+      });
+    } catch (error) {
+      if (change === "write" || errorCodeOf(error) !== "EROFS") throw error;
+      // If an archive fails after its commit, `undo` cannot restore the version ids.
+      if (isRemovable(tree, bucket, key, probe) ?? change === "remove") return false;
+      throw error;
+    }
     permittedFolders.add(state);
     return false;
   } catch (error) {
@@ -73,6 +85,30 @@ export function isProtection(tree: FileTree, bucket: string, error: unknown): bo
 export function changeDenied(): S3Error {
   const message = "The server's user is not permitted to change this file or its folder.";
   return new S3Error("AccessDenied", { message, cause: new Deno.errors.PermissionDenied(message) });
+}
+
+/**
+ * Examines a file whose folder refuses new files with EROFS. mergerfs does that on a read-only
+ * branch, but also on one that is marked NC, where it still allows links and removals. Returns
+ * undefined if the link fails for another reason, as it does for a user who may not write the file.
+ */
+function isRemovable(
+  tree: FileTree,
+  bucket: string,
+  key: string,
+  probe: string,
+): boolean | undefined {
+  const found = tree.findFile(bucket, key);
+  if (found === undefined) return undefined;
+  try {
+    tree.names.preservingMtime(probe, () => {
+      callsFor(probe).linkSync(found.path, probe); // `Files.link` hides the error.
+      tree.files.remove(probe);
+    });
+    return true;
+  } catch (error) {
+    return errorCodeOf(error) === "EROFS" ? false : undefined;
+  }
 }
 
 function findInnermostFolder(tree: FileTree, bucket: string, path: string): FileStat | undefined {

@@ -277,7 +277,7 @@ class Attempt implements KeyState, Stamp, VersionChain<VersionRow> {
     await reconciler.find(bucket, key);
   }
 
-  /** Throws AccessDenied if the key's file can be neither written nor removed. */
+  /** Throws AccessDenied if the key's file may not be written, or else removed. */
   #requirePermission(writes: boolean): void {
     if (this.#prepared.spilled) return; // The attempt that spilled the body has made this check.
     const [{ journal, tree }, { bucket, key, uploadId }] = [this.#context, this.#target];
@@ -288,7 +288,8 @@ class Attempt implements KeyState, Stamp, VersionChain<VersionRow> {
       journal.load.entries > EAGER_MATERIALIZE_BURST;
     const isThorough = !isPlain && tree.places.folders.has(bucket);
     const depth = isBurst ? "cached" : isThorough ? "thorough" : "usual";
-    if (!isProtected(tree, bucket, key, depth) || (!writes && !this.#hasFile())) return;
+    const change = writes ? "write" : this.isVersioned ? "archive" : "remove";
+    if (!isProtected(tree, bucket, key, depth, change) || (!writes && !this.#hasFile())) return;
     throw this.#context.faults.noteDenied(bucket);
   }
 

@@ -123,6 +123,55 @@ test("a read-only subfolder and an immutable file keep their versions", PLACES[0
   }
 });
 
+/** Fills a folder of another user on the last disk. The server may write only the files `*-own`. */
+const FILL_LAST_DISK = `cd $LAST_DISK/photos; mkdir -m 777 theirs
+  for name in a-own a-foreign b-own; do echo old >theirs/$name; done
+  chown 1234 theirs theirs/a-foreign`;
+const VERSIONING = { Bucket: "photos", VersioningConfiguration: { Status: "Enabled" } };
+
+test("a branch that takes no new files allows deletions", {
+  ...PLACES[1],
+  lastBranch: "NC",
+  hasMirror: false,
+}, async (it) => {
+  await it.shell(FILL_LAST_DISK);
+  await it.untilConsistent("the new files");
+  for (const key of ["theirs/a-own", "theirs/a-foreign"]) {
+    assertEquals(await it.client.put("photos", key, "new"), "AccessDenied", key);
+    assertEquals(await it.client.delete("photos", key), "ok", key);
+  }
+  await it.client.send(new s3.PutBucketVersioningCommand(VERSIONING));
+  assertEquals(await it.client.delete("photos", "theirs/b-own"), "ok");
+  assertEquals(await it.client.get("photos", "theirs/b-own", "null"), "old\n");
+  assertEquals(await it.shell("ls -A theirs"), "");
+});
+
+test("a read-only branch keeps its files and their versions", {
+  ...PLACES[1],
+  lastBranch: "RO",
+  hasMirror: false,
+}, async (it) => {
+  await it.shell(FILL_LAST_DISK);
+  const keys = ["theirs/a-foreign", "theirs/a-own", "theirs/b-own"];
+  await it.untilConsistent("the new files");
+  for (const key of keys) assertEquals(await it.client.delete("photos", key), "AccessDenied", key);
+  await it.client.send(new s3.PutBucketVersioningCommand(VERSIONING));
+  for (const key of keys) assertEquals(await it.client.delete("photos", key), "AccessDenied", key);
+  const { Versions, DeleteMarkers } = await it.client
+    .send(new s3.ListObjectVersionsCommand({ Bucket: "photos", Prefix: "theirs/" }));
+  assertEquals(
+    Versions.map(({ Key, VersionId }) => [Key, VersionId]),
+    keys.map((it) => [it, "null"]),
+  );
+  assertEquals(DeleteMarkers, undefined);
+  // This makes the branch writable while the server runs.
+  await it.shell(`python3 -c "import os
+path, name = '../.mergerfs', 'user.mergerfs.branches'
+os.setxattr(path, name, os.getxattr(path, name).replace(b'=RO', b'=RW'))"`);
+  await it.stop(); // This applies all that is in the journal.
+  assertEquals(await it.shell("cat theirs/*; rm theirs/*"), "old\nold\nold\n");
+});
+
 test(
   "120 files of another user block no other folder",
   { ...PLACES[0], hasMirror: false },

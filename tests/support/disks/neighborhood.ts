@@ -20,6 +20,8 @@ export interface Place {
   readonly kind: "a served folder" | "the data directory" | "MinIO's volume";
   readonly disk: "ext4" | "rclone" | keyof typeof POOLS;
   readonly hasMirror?: boolean;
+  /** The mode of a pool's last disk. "NC" forbids new files, and "RO" all changes. */
+  readonly lastBranch?: "NC" | "RO";
 }
 
 /** Both pools have the default policies. */
@@ -125,7 +127,7 @@ export class Neighborhood implements AsyncDisposable {
   }
 
   async #mount(): Promise<string> {
-    const { disk, kind } = this.place;
+    const { disk, kind, lastBranch = "RW" } = this.place;
     const add = async (type, sizeMiB) =>
       this.#cleanup.use(await SmallDisk.mount(type, sizeMiB)).path;
     if (disk === "ext4") return await add("ext4", 600); // A smaller one may lack creation times.
@@ -139,9 +141,10 @@ export class Neighborhood implements AsyncDisposable {
       Deno.mkdirSync(path, { recursive: true });
     }
     const cache = ["--vfs-cache-mode=writes", `--cache-dir=${disks[0]}/cache`, "--config="];
+    const branches = `${disks.join(":")}=${lastBranch}`;
     const [program, ...args] = disk === "rclone"
       ? ["rclone", "mount", "--allow-other", ...cache, disks[1], root]
-      : ["mergerfs", "-f", "-o", `${POOLS[disk]},minfreespace=1M`, disks.join(":"), root];
+      : ["mergerfs", "-f", "-o", `${POOLS[disk]},minfreespace=1M`, branches, root];
     const daemon = new Deno.Command(program, { args, stdout: "null", stderr: "null" }).spawn();
     this.#cleanup.defer(async () => {
       await new Deno.Command("umount", { args: ["-l", root] }).output();
