@@ -182,8 +182,9 @@ export async function describeRemote(
   };
   const evidence = evidenceOf(place, described);
   const body = () => download(place, object);
-  const { hasChangedMetadata } = object;
-  return { info, parts, evidence, hasChangedMetadata, body, [Symbol.dispose]() {} };
+  const { hasChangedMetadata, savedMtimeMs: mtimeMs } = object;
+  const file = mtimeMs === undefined ? undefined : { mtimeMs, mode: undefined };
+  return { info, parts, evidence, hasChangedMetadata, file, body, [Symbol.dispose]() {} };
 }
 
 function required<T>(found: T | undefined): T {

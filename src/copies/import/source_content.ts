@@ -90,6 +90,14 @@ export function fileOf({ file, info }: SourceObject): FileAttributes {
   return file ?? { mtimeMs: info.modifiedMs, mode: undefined };
 }
 
+/** Prefers a copy's record of the folder. Without one, the object may have its file's date. */
+export function chooseAttributes(
+  recorded: FileAttributes | undefined,
+  { file }: SourceObject,
+): FileAttributes | undefined {
+  return recorded && recorded.mode === undefined ? file ?? recorded : recorded;
+}
+
 /** Returns whether the work on other versions can continue. A lock causes AccessDenied. */
 export function concernsOneVersion(error: unknown): error is Error {
   return error instanceof ObjectProblem || error instanceof Unsupported ||

@@ -175,6 +175,7 @@ async function attemptCopy(
     throw error instanceof S3Error && error.code === "InvalidRequest" ? sourceChanged() : error;
   });
   const { info } = object;
+  const mtimeMs = store.index?.tree?.findMtime(info) ?? info.modifiedMs;
   const isAsChecked = info.meta.encryption?.kind === first.meta.encryption?.kind &&
     findMarker(info)?.origin === findMarker(first)?.origin;
   if (!isAsChecked) throw sourceChanged();
@@ -209,6 +210,7 @@ async function attemptCopy(
     : { info, marker };
   const sent = await uploadObject(remote, {
     ...written,
+    mtimeMs: mtimeMs < info.modifiedMs ? mtimeMs : undefined,
     bytes,
     replaces: copy?.etag,
     moved,

@@ -36,6 +36,8 @@ export interface RemoteObject {
   readonly hasTags: boolean;
   /** The original's tags, if they are saved in the metadata because the server has no tags. */
   readonly savedTags?: Tags | undefined;
+  /** The modification time of the original's file, if it is earlier than the write. */
+  readonly savedMtimeMs?: number | undefined;
   readonly isEncrypted: boolean;
   /** Whether the server knows that the bytes are damaged. Only zs3 reports that. */
   readonly isDamaged: boolean;
@@ -95,6 +97,7 @@ export function parseRemoteObject(address: KeyAddress, headers: ResponseHeaders)
     hasChangedMetadata: sent === undefined,
     hasTags: Number(headers["x-amz-tagging-count"] ?? 0) > 0,
     ...(saved?.tags && { savedTags: saved.tags }),
+    ...(saved?.mtimeMs !== undefined && { savedMtimeMs: saved.mtimeMs }),
     isEncrypted: headers[ENCRYPTION_HEADER] !== undefined,
     isDamaged: headers[DAMAGED_HEADER] !== undefined,
     isArchived: isArchived(headers),

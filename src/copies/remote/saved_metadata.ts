@@ -23,6 +23,8 @@ export interface SavedMetadata {
   /** The `digestMetadata` of the original. Releases up to 0.7.0 omit it. */
   readonly digest?: string | undefined;
   readonly linkTarget?: string | undefined;
+  /** The modification time of the original's file, if it is earlier than the write. */
+  readonly mtimeMs?: number | undefined;
 }
 
 const TAG_PREFIX = "tag.";
@@ -31,9 +33,8 @@ const ENTRY_PREFIX = "meta.";
 const LINK_CHARS_MAX = 1024;
 
 /** Returns "" if there is nothing to save. */
-export function formatSaved(
-  { headers, user = {}, tags = {}, checksum, hasOpaqueEtag, digest, linkTarget }: SavedMetadata,
-): string {
+export function formatSaved(saved: SavedMetadata): string {
+  const { headers, user = {}, tags = {}, checksum, hasOpaqueEtag, digest, linkTarget } = saved;
   return encodeQuery({
     ...Object.fromEntries(Object.entries(tags).map(([key, value]) => [TAG_PREFIX + key, value])),
     ...Object.fromEntries(Object.entries(user).map(([key, value]) => [ENTRY_PREFIX + key, value])),
@@ -42,13 +43,14 @@ export function formatSaved(
     etag: hasOpaqueEtag ? "opaque" : undefined,
     sum: digest,
     link: encodeQuery({ link: linkTarget }).length > LINK_CHARS_MAX ? "" : linkTarget,
+    mtime: saved.mtimeMs?.toFixed(0),
   });
 }
 
 /** Parses the entry. The caller selects the headers that it accepts. */
 export function parseSaved(text = ""): SavedMetadata {
   const pairs = [...new URLSearchParams(text)];
-  const { checksum = "", etag, sum, link, ...headers } = Object.fromEntries(pairs);
+  const { checksum = "", etag, sum, link, mtime = "", ...headers } = Object.fromEntries(pairs);
   const below = (prefix: string) =>
     pairs.filter(([name]) => name.startsWith(prefix))
       .map(([name, value]) => [name.slice(prefix.length), value]);
@@ -64,5 +66,6 @@ export function parseSaved(text = ""): SavedMetadata {
     hasOpaqueEtag: etag === "opaque",
     digest: sum,
     ...(link !== undefined && { linkTarget: link }),
+    ...(/^-?\d{1,15}$/.test(mtime) && { mtimeMs: Number(mtime) }),
   };
 }

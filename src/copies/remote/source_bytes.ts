@@ -10,6 +10,7 @@ import { openDigest } from "../../base/hashes/checksum.ts";
 import { recycleChunks } from "../../base/http/chunk_stream.ts";
 import { MiB } from "../../base/limits.ts";
 import { EtagHash, findContentHash } from "../../store/etag_hash.ts";
+import type { FolderTree } from "../../store/folder_tree.ts";
 import type { FileMoves } from "../../store/key_index.ts";
 import type {
   Body,
@@ -30,7 +31,7 @@ const REMOTE_PUT_BYTES_MAX = 5_000_000_000; // the largest single PUT that other
 
 export type SourceStore =
   & Pick<ObjectStore, "findBucket" | "findParts" | "head" | "list" | "open">
-  & { readonly index?: { readonly moves?: FileMoves } };
+  & { readonly index?: { readonly moves?: FileMoves; readonly tree?: FolderTree | undefined } };
 
 export interface SourcePart {
   readonly start: number;

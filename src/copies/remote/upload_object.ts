@@ -23,6 +23,8 @@ import { integrityHeaders, type UploadContent, uploadParts } from "./upload_part
 
 export interface Upload extends UploadContent {
   readonly marker: Marker;
+  /** The modification time of the object's file, if it is earlier than the write. */
+  readonly mtimeMs?: number | undefined;
 }
 
 type Headers = Record<string, string>;
@@ -95,6 +97,7 @@ async function adapt(remote: RemoteBucket, upload: Upload): Promise<AdaptedUploa
     // A zs3 server stores metadata unchanged, and would show the entry to its own clients.
     digest: (await remote.features()).origin === undefined ? digestMetadata(meta) : undefined,
     linkTarget: meta.linkTarget,
+    mtimeMs: upload.mtimeMs,
   };
   return { ...upload, info: { ...info, meta: { ...meta, ...kept } }, saved };
 }
@@ -133,6 +136,7 @@ function findSimpler(
 ): AdaptedUpload | undefined {
   const { info, saved } = upload;
   if (code === "MetadataTooLarge") {
+    if (saved.mtimeMs !== undefined) return { ...upload, saved: { ...saved, mtimeMs: undefined } };
     return saved.digest ? { ...upload, saved: { ...saved, digest: undefined } } : undefined;
   }
   const { checksum, ...unchecked } = info.meta;

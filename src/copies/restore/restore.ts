@@ -11,6 +11,7 @@ import { Account, type AccountItem } from "../../jobs/account.ts";
 import { IMPORT_CONCURRENCY, Unsupported } from "../../jobs/import_contract.ts";
 import {
   asProblem,
+  chooseAttributes,
   concernsOneVersion,
   ContentCheck,
   ObjectDeleted,
@@ -159,7 +160,7 @@ export class Restore {
       try {
         if (offer.kind !== "object") return await this.#settle(writer, task, subject, offer);
         using object = await asProblem(offer.open()).catch(noteUnreadable);
-        const wanted = { ...offer, ...object, file: offer.file };
+        const wanted = { ...offer, ...object, file: chooseAttributes(offer.file, object) };
         const check = new ContentCheck(object);
         const isSmall = object.info.size <= INLINE_BODY_BYTES_MAX;
         const body = this.#transfer(check, noteUnreadable, isSmall ? slot : undefined);

@@ -5,6 +5,7 @@ import type { BucketInfo } from "../../store/object_store.ts";
 import { idAfter, NULL_VERSION, versionIdOf } from "../../store/version_id.ts";
 import type { BucketFiles, ImportDestination } from "../../jobs/import_contract.ts";
 import { nameOfVersion } from "../import/import_report.ts";
+import { chooseAttributes } from "../import/source_content.ts";
 import type { KeyReader } from "../replication/past/copy_reader.ts";
 import { stateIdOf } from "../replication/past/key_past.ts";
 import { type Policy, writeIdOf } from "./plan/plan_step.ts";
@@ -158,7 +159,7 @@ export class VersionTasks {
       // The copy of an encrypted object may be plaintext, but its record describes the ciphertext.
       const { info } = offer.info.meta.encryption ? offer : object;
       if (info.meta.encryption && info.meta.encryption.bytes === undefined) return;
-      const mtimeMs = offer.file?.mtimeMs ?? info.modifiedMs;
+      const mtimeMs = chooseAttributes(offer.file, object)?.mtimeMs ?? info.modifiedMs;
       copied.push({ kind: "object", info, parts: object.parts, mtimeMs });
     }
     await this.#options.destination?.files?.adopt(copied);

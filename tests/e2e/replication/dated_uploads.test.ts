@@ -1,6 +1,7 @@
 /** Tests that the copies date an upload by its arrival, although it keeps the date of its file. */
 
 import { assert, assertEquals } from "@std/assert";
+import { openLineWorld } from "../../support/copies/line_world.ts";
 import { bothCopies, openPasts, readPast, settleCopies } from "../../support/copies/past_copies.ts";
 import { createRemoteBucket, startZs3 } from "../../support/copies/remote_targets.ts";
 import { startSource } from "../../support/copies/whole_server.ts";
@@ -56,4 +57,40 @@ Deno.test("S3 shows the time of an upload or a copy, whose file keeps its date",
   for (const key of ["a", "b"]) {
     assertEquals(+Deno.statSync(`${folder}/${key}`).mtime, 1563099630e3);
   }
+});
+
+Deno.test("a restore from the target of one bucket gives a file its date", async () => {
+  await using world = await openLineWorld("single-bucket");
+  const { path, folder, url, zs3, server: { must } } = world;
+  await world.add();
+  await must("PUT", "/photos/a", "photo", { ...DATED, "x-amz-meta-camera": "old" });
+  await must("PUT", "/photos/undated", "photo");
+  await world.settle();
+  const assertDates = (restored: string): void => {
+    assertEquals(+Deno.statSync(`${restored}/a`).mtime, 1563099630e3, restored);
+    assert(Date.now() - Deno.statSync(`${restored}/undated`).mtime < 600_000, restored);
+  };
+  for (const key of ["a", "undated"]) await must("DELETE", `/photos/${key}`);
+  await zs3("restore photos --yes");
+  assertDates(folder);
+  await world.settle();
+  await world.verify();
+  await world.stop();
+  await zs3(`restore photos --from=${url} --to=${path}/files`);
+  assertDates(`${path}/files`);
+  await zs3(`replication restore photos --from=${url} --data-dir=${path}/new`);
+  assertDates(`${path}/new/photos`);
+});
+
+Deno.test("the date of a file gives way to its metadata on a target", async () => {
+  await using temp = await TempDir.make();
+  await using target = await startZs3();
+  await createRemoteBucket(target, "copy");
+  Deno.mkdirSync(`${temp.path}/photos`);
+  const buckets = [`photos:dir=${temp.path}/photos`];
+  await using server = await startSource({ dataDir: `${temp.path}/data`, buckets });
+  await server.must("PUT", "/photos/a", "photo", { ...DATED, "x-amz-meta-a": "a".repeat(2047) });
+  await server.replication(target, "add", "photos", `--to=${target.url}/copy`);
+  const { code, output } = await server.replication(target, "verify", "photos");
+  assertEquals(code, 0, output);
 });
