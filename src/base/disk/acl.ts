@@ -116,7 +116,7 @@ export function withGroup(access: FileAccess, gid: number): FileAccess {
 }
 
 /** Returns whether the file has an ACL or only one reader, so that its owner's name matters. */
-export function needsOwner({ mode, acl }: FileAccess): boolean {
+export function needsOwner({ mode, acl }: Pick<FileAccess, "mode" | "acl">): boolean {
   return acl !== undefined || (mode & 0o044) === 0;
 }
 

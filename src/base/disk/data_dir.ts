@@ -13,12 +13,18 @@ import { readSmallFile } from "./small_files.ts";
 const CATALOG = ".index/catalog.db";
 const CLUSTER = ".index/cluster.db";
 const DATABASE_ID = ".index/database_id";
+const SERVER_USER = ".index/server_user";
 
 /** The byte of SQLite's file header that is 2 in WAL mode, and otherwise 1. */
 const WRITE_VERSION_OFFSET = 18;
 
 export function catalogPath(dataDir: string): string {
   return `${dataDir}/${CATALOG}`;
+}
+
+/** Returns the path of a backup's empty file that belongs to the user of the original server. */
+export function serverUserPath(backup: string): string {
+  return `${backup}/${SERVER_USER}`;
 }
 
 /** Returns the path of the database that holds a cluster node's records. */

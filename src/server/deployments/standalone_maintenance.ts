@@ -1,8 +1,9 @@
 /** Checks and backs up the data directory of a standalone server, which may be running. */
 
 import { systemClock, systemRandom } from "../../base/async/clock.ts";
-import { catalogPath } from "../../base/disk/data_dir.ts";
+import { catalogPath, serverUserPath } from "../../base/disk/data_dir.ts";
 import { openDatabase } from "../../base/disk/database.ts";
+import { succeeds } from "../../base/disk/file_access.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import { replaceFile } from "../../base/disk/small_files.ts";
 import type { Log } from "../../base/log.ts";
@@ -62,6 +63,7 @@ export async function backup(job: BackupJob): Promise<BackupSummary> {
         : undefined,
     }).run();
     await copyKeys(source, target);
+    markServerUser(source, target);
     // If the backup is copied over a data directory, this replaces the list of its served folders.
     await replaceFile(diskFiles, foldersPath(target), "{}\n");
     return summary;
@@ -100,4 +102,18 @@ async function copyKeys(from: string, to: string): Promise<void> {
   if (diskFiles.stat(keyFilePath(from)) === undefined) return;
   await diskFiles.copy(keyFilePath(from), keyFilePath(to)); // This preserves the file's mode.
   await diskFiles.sync(keyFilePath(to));
+}
+
+/**
+ * Records the server's user as the owner of a file, which then follows the other files through a
+ * chown or a mapping of users. Unlike the catalog, the file is executable, which tells a restore
+ * whether the disk stores modes.
+ */
+function markServerUser(source: string, target: string): void {
+  const path = serverUserPath(target);
+  diskFiles.create(path, 0o700).close();
+  // The source may itself be root's backup. Only root can give the file away.
+  const uid = diskFiles.findAccess(catalogPath(source))?.uid ||
+    diskFiles.findAccess(serverUserPath(source))?.uid;
+  if (uid) succeeds(() => diskFiles.setOwner(path, uid, null));
 }

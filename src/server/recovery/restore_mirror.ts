@@ -1,9 +1,8 @@
 /** Restores from a mirror, which is the data directory of a single server. */
 
-import { catalogPath } from "../../base/disk/data_dir.ts";
-import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import { folderPrefixOf, parentsOf } from "../../base/disk/paths.ts";
+import { resolveAbsolute } from "../../base/disk/system_paths.ts";
 import { shell } from "../../base/shell.ts";
 import { StartError } from "../../base/start_error.ts";
 import type { Account } from "../../jobs/account.ts";
@@ -41,6 +40,7 @@ import {
   inheritBucket,
   reviveSystemBucket,
 } from "../../copies/restore/served_folders.ts";
+import { hasModes, withPrivateOwners } from "./backup_access.ts";
 import { continueCopies } from "./continue_copies.ts";
 import { isSuccession, modeOf, type NamedCopy, type OwnCopy } from "./destination.ts";
 import { openMirror } from "./open_mirror.ts";
@@ -65,6 +65,7 @@ import {
 import { findSystemRecord } from "../../jobs/system_record.ts";
 import type { ServedFolder } from "../../standalone/files/bucket_places.ts";
 import { restoreMasterKeys } from "./copied_keys.ts";
+import { chooseOwner } from "./restored_owner.ts";
 
 const UNDATED = "the mirror has not recorded that it caught up, so completeness is not verified";
 const UNCATALOGED = "the mirror's catalog is older than this bucket, so its settings, versions " +
@@ -90,21 +91,22 @@ export async function restoreMirror(
   const omitted = new Set([MIRROR_TARGETS_KEY, SETUP_KEY, MASS_CHANGES_KEY]);
   if (isDetached) omitted.add(SERVER_TARGETS_KEY);
   const folders = new Map<string, ServedFolder>();
+  // The restore of the system bucket reports a mirror whose records cannot be read.
+  const setup = bucket === undefined
+    ? await findSystemRecord<ServerSetup>(mirror.store, SETUP_KEY).catch(() => {})
+    : undefined;
+  const recipient = chooseOwner(config, setup?.value.user)?.uid ?? Deno.uid() ?? 0;
   for (const info of await listBuckets(mirror.store, path, run.account, bucket, atMs)) {
     const reader = await openBucket(mirror.store, path, info.name, info.createdMs);
     const open = async (): Promise<CheckedReader> =>
       info.name === SYSTEM_BUCKET
         ? withoutKeys(reader, omitted)
-        : await withFolders(reader, path, info.name, "");
+        : await withFolders(reader, path, info.name, "", recipient);
     const folder = reader.record?.servedFolder;
     if (folder !== undefined) folders.set(info.name, folder);
     buckets.push({ info: isDetached ? withReplication(info) : info, copy: { url: from, open } });
   }
-  if (bucket === undefined) {
-    // The restore of the system bucket reports a mirror whose records cannot be read.
-    const setup = await findSystemRecord<ServerSetup>(mirror.store, SETUP_KEY).catch(() => {});
-    config = adoptSetup?.({ ...setup?.value, folders }) ?? config;
-  }
+  if (bucket === undefined) config = adoptSetup?.({ ...setup?.value, folders }) ?? config;
   // This names the entries of the directory that are not objects.
   await openStandaloneSource(mirror.store, path, run.account, bucket);
   const request = { buckets, atMs, beforeMs: atMs, ...modeOf(config) };
@@ -156,7 +158,11 @@ export async function readMirror(
 ): Promise<CheckedReader> {
   const path = await findMirror(target.url);
   const { store } = cleanup.use(await openMirror(config, path));
-  return await withFolders(await openBucket(store, path, bucket, atMs), path, bucket, selected);
+  const reader = await openBucket(store, path, bucket, atMs);
+  const to = config.restore?.to;
+  // Root fills a directory for its owner, and is no recipient itself.
+  const owner = Deno.uid() || (to && diskFiles.findAccess(`${resolveAbsolute(to)}/.`)?.uid);
+  return await withFolders(reader, path, bucket, selected, owner || undefined);
 }
 
 /** A mirror's catalog is its manifest, and has all changes until `sentMs`. */
@@ -225,24 +231,20 @@ async function withFolders(
   backup: string,
   bucket: string,
   selected: string,
+  recipient: number | undefined,
 ): Promise<CheckedReader> {
-  // On exFAT, every entry has the mount's mode, so `.index` is open or the catalog is executable.
-  const index = diskFiles.findAccess(`${backup}/.index`);
-  const hasModes = index?.mode === PRIVATE_FOLDER &&
-    diskFiles.findAccess(catalogPath(backup))?.mode !== PRIVATE_FOLDER;
-  if (reader.record !== undefined || reader.tree === undefined || !hasModes) return reader;
+  if (reader.record !== undefined || reader.tree === undefined || !hasModes(backup)) return reader;
   const tree = selected.replace(/[^/]$/, "$&/");
   const parents = parentsOf(tree).map((folder) => folderPrefixOf(folder));
   // Entries in the former server's group get the new server's. If root made the backup, only the
   // system bucket shows which group that was.
-  const server = diskFiles.findAccess(`${backup}/${SYSTEM_BUCKET}`) ?? index;
-  const found = reader.tree.listFolders(bucket, { trees: [tree], parents }, server);
-  // The hard links and compression on the backup's disk need not be those of the source. Owners are
-  // dropped too, because a backup does not record which of them was the server.
+  const { gid = null } = diskFiles.findAccess(`${backup}/${SYSTEM_BUCKET}`) ??
+    diskFiles.findAccess(`${backup}/.index`) ?? {};
+  const found = reader.tree.listFolders(bucket, { trees: [tree], parents }, { uid: null, gid });
+  // The hard links and compression on the backup's disk need not be those of the source.
   async function* listWithoutExtras(): AsyncGenerator<ListedFolder> {
-    for await (const folder of found) {
-      const files = folder.files.map((file) => ({ ...file, uid: undefined }));
-      yield { ...folder, uid: undefined, files, extras: [] };
+    for await (const folder of withPrivateOwners(found, backup, recipient)) {
+      yield { ...folder, extras: [] };
     }
   }
   // The backup has one state, which holds for any selected time.

@@ -306,7 +306,7 @@ const BACKUPS = [
 ];
 
 for (const [name, maker, hasUsers, gid] of BACKUPS) {
-  Deno.test(`everything in ${name} goes to the restoring server`, NEEDS.tmpfs, async () => {
+  Deno.test(`only private entries in ${name} keep their owner`, NEEDS.tmpfs, async () => {
     await using world = await open();
     for (const key of ["a", "folder/b", "ann/c"]) await world.put(key);
     if (hasUsers) await runProgram(["user", "add", "ann", `--port=${world.port}`], KEYS);
@@ -323,7 +323,7 @@ for (const [name, maker, hasUsers, gid] of BACKUPS) {
     const owners = ["", "a", "folder", "ann", "ann/c"]
       .map((path) => Deno.statSync(`${world.root}/new/photos/${path}`))
       .map(({ uid, gid }) => [uid, gid]);
-    assertEquals(owners, [[0, gid], [0, gid], [0, gid], [0, 1600], [0, 1600]]);
+    assertEquals(owners, [[0, gid], [0, gid], [0, gid], [0, 1600], [1601, 1600]]);
   });
 }
 

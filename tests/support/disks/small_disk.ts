@@ -13,8 +13,11 @@ export class SmallDisk implements AsyncDisposable {
     this.#temp = temp;
   }
 
-  /** Mounts a new file system. Throws with the tool's output on failure. */
-  static async mount(kind: DiskKind, sizeMiB: number): Promise<SmallDisk> {
+  /**
+   * Mounts a new file system, with additional mount options unless it is a tmpfs. Throws with the
+   * tool's output on failure.
+   */
+  static async mount(kind: DiskKind, sizeMiB: number, ...options: string[]): Promise<SmallDisk> {
     const temp = await TempDir.make();
     const disk = new SmallDisk(temp);
     try {
@@ -30,7 +33,7 @@ export class SmallDisk implements AsyncDisposable {
           "-t",
           kind === "ext4" ? kind : "exfat-fuse",
           "-o",
-          "loop",
+          ["loop", ...options].join(),
           image,
           disk.path,
         ]);
