@@ -1,6 +1,6 @@
 /** Copies the data of one key into a backup, and decides which row describes it. */
 
-import type { FileStat } from "../../base/disk/files.ts";
+import { type FileStat, ignoreUnreadable, unlessUnreadable } from "../../base/disk/files.ts";
 import { StartError } from "../../base/start_error.ts";
 import { markUnreadable, readSource, reportUnreadable } from "../../jobs/maintenance/backup.ts";
 import { findContentHash, hashStateOf, UNPROVEN } from "../../store/etag_hash.ts";
@@ -20,6 +20,7 @@ import type { FoundFile } from "../files/file_tree.ts";
 import { VersionFiles } from "../files/version_files.ts";
 import { findBackedUpTarget } from "../objects/file_facts.ts";
 import type { BackupContext } from "./backup_context.ts";
+import { haveEqualBytes } from "./equal_bytes.ts";
 import { makeParents } from "./kept_files.ts";
 import type { PreviousBackup } from "./previous_backup.ts";
 
@@ -209,10 +210,29 @@ export class ObjectBackup {
     return outcomeOf(attempt, found, { ...unhashed, meta });
   }
 
-  /** Copies the file, and returns false if it or its key has changed meanwhile. */
-  #place(attempt: Attempt, found: FoundFile): Promise<boolean> {
+  /** Links or copies the file, and returns false if it or its key has changed meanwhile. */
+  async #place(attempt: Attempt, found: FoundFile): Promise<boolean> {
     const isUnchanged = () => this.#isSourceUnchanged(attempt, found);
-    return this.#context.placing.place(found.path, attempt.to, found.stat.mtimeMs, isUnchanged);
+    const from = await this.#findEqualCopy(attempt, found) ?? found.path;
+    return await this.#context.placing.place(from, attempt.to, found.stat.mtimeMs, isUnchanged);
+  }
+
+  /**
+   * Returns the previous backup's file if it has the same bytes and time, and a link to it saves a
+   * copy. `KeptSpace` makes no room for such a file, although no record may vouch for it.
+   */
+  async #findEqualCopy(
+    { bucket, key, to }: Attempt,
+    { path, stat }: FoundFile,
+  ): Promise<string | undefined> {
+    const { previous, files, watch } = this.#context;
+    const copy = unlessUnreadable(() => previous?.tree.findFile(bucket, key));
+    if (copy?.stat.size !== stat.size || copy.stat.mtimeMs !== stat.mtimeMs) return undefined;
+    const canLink = (from: string): boolean => files.link(from, to) && files.remove(to);
+    if (canLink(path) || !canLink(copy.path)) return undefined;
+    const isEqual = await haveEqualBytes(files, path, copy.path, stat.size, (n) => watch.pace(n))
+      .catch(ignoreUnreadable);
+    return isEqual ? copy.path : undefined;
   }
 
   #isSourceUnchanged({ isCatalogUnchanged }: Attempt, { path, stat }: FoundFile): boolean {

@@ -4,6 +4,8 @@ import { assert, assertEquals, assertMatch, assertNotMatch, assertRejects } from
 import { execFileSync } from "node:child_process";
 import { existsSync, globSync, readdirSync } from "node:fs";
 import { basename } from "node:path";
+import { DatabaseSync } from "node:sqlite";
+import { catalogPath } from "../../../src/base/disk/data_dir.ts";
 import { diskFiles } from "../../../src/base/disk/files.ts";
 import { MiB } from "../../../src/base/limits.ts";
 import { DAY_MS } from "../../../src/base/quantities.ts";
@@ -13,6 +15,7 @@ import { type DiskKind, isMountable, SmallDisk } from "../../support/disks/small
 import { runProgram } from "../../support/programs/program.ts";
 import { runInProcess } from "../../support/programs/run_in_process.ts";
 import { TempDir } from "../../support/temp_dir.ts";
+import { until } from "../../support/until.ts";
 
 const NEEDS = {
   tmpfs: { ignore: !await isMountable("tmpfs") },
@@ -76,18 +79,46 @@ for (const kind of ["tmpfs", "exfat"] as const) {
 
 Deno.test("an unfinished copy loses nothing on a nearly full disk", NEEDS.tmpfs, async () => {
   await using world = await open("tmpfs");
-  const { put, remove, backUp, kept, to, dataDir } = world;
-  const absent = ["a", "b", "c", "d"];
-  for (const key of absent) await put(key, 3.3);
+  const { put, remove, backUp, kept, must, to, dataDir } = world;
+  const keys = ["a", "b", "c", "d"];
+  for (const key of keys) await put(key, 3.3);
   await backUp();
-  await remove(...absent);
-  while (absent.length > 0) {
-    for (let night = 0; night < 2; night++) await backUp();
-    assertEquals(kept(), absent);
-    const [path = ""] = globSync(`${to}/.missing/*/photos/${absent.shift()}`);
+  await remove(...keys);
+  await untilJournalIsEmpty(dataDir);
+  await backUp();
+  for (const [index, key] of keys.entries()) {
+    const [path = ""] = globSync(`${to}/.missing/*/photos/${key}`);
     execFileSync("cp", ["-a", path, `${dataDir}/photos`]);
+    await backUp();
+    // A request gives the file a record that the earlier backup lacks.
+    if (key === "b") await must("HEAD", `/photos/${key}`);
+    assertNotMatch(await backUp(), /early/);
+    assertEquals(kept(), keys.slice(index + 1));
+    assertEquals(globSync("*", { cwd: `${to}/photos` }).sort(), keys.slice(0, index + 1));
   }
 });
+
+Deno.test(
+  "a file without a record is shared only if its bytes are equal",
+  NEEDS.tmpfs,
+  async () => {
+    await using world = await open("tmpfs");
+    const { backUp, to, dataDir } = world;
+    const write = (key: string, lastByte: number): void => {
+      const path = `${dataDir}/photos/${key}`;
+      Deno.writeFileSync(path, new Uint8Array(2 * MiB + 1).fill(lastByte, -1));
+      Deno.utimeSync(path, 1e9, 1e9);
+    };
+    const keys = ["same", "edited", "damaged"];
+    for (const key of keys) write(key, 1);
+    await backUp();
+    write("edited", 2);
+    Deno.writeFileSync(`${to}/photos/damaged`, new Uint8Array(2 * MiB + 1));
+    Deno.utimeSync(`${to}/photos/damaged`, 1e9, 1e9);
+    assertMatch(await backUp(), /2 files copied, 1 shared/);
+    assertEquals(keys.map((key) => Deno.readFileSync(`${to}/photos/${key}`).at(-1)), [1, 2, 1]);
+  },
+);
 
 Deno.test("a large deletion on the server's disk makes room for uploads", NEEDS.tmpfs, async () => {
   await using world = await open("tmpfs", [], true);
@@ -366,6 +397,12 @@ Deno.test("a restore to a time names the kept files of a backup", async () => {
     assertNotMatch(stdout, /no past|no longer kept/);
   }
 });
+
+/** Waits until backups no longer see the recent changes as pending, as on any later night. */
+async function untilJournalIsEmpty(dataDir: string): Promise<void> {
+  using catalog = new DatabaseSync(catalogPath(dataDir), { readOnly: true });
+  await until(() => !catalog.prepare("SELECT 1 FROM journal").get(), "an empty journal");
+}
 
 function failRename(target: RegExp, code: string): Disposable {
   const { rename } = diskFiles;
