@@ -13,6 +13,7 @@ import { runInProcess } from "../../support/programs/run_in_process.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
 import { sealedNameOf } from "../../../src/copies/replication/format/sealed_history.ts";
+import { FileHasher } from "../../../src/standalone/maintenance/file_hasher.ts";
 
 const WRONG_KEY = RECOVERY_KEY.replace("ZS3", "ZS4");
 const WITH_KEY = { ZS3_RECOVERY_KEY: RECOVERY_KEY };
@@ -20,12 +21,14 @@ const WITH_KEY = { ZS3_RECOVERY_KEY: RECOVERY_KEY };
 const MOVIE = patternBytes(4.5 * 2 ** 20, 1);
 
 /** Starts a server that serves the folder `family`, and a target that looks for its words. */
-async function openWorld() {
+async function openWorld({ isEncrypted = true } = {}) {
   const stack = new AsyncDisposableStack();
   const dir = stack.use(await TempDir.make()).path;
   const target = stack.use(await startProviderMock());
   await createRemoteBucket(target.direct, "copy");
-  stack.use(watchTraffic(target, ["family", "holiday", "seashells", "grandmother"]));
+  if (isEncrypted) {
+    stack.use(watchTraffic(target, ["family", "holiday", "seashells", "grandmother"]));
+  }
   Deno.mkdirSync(`${dir}/family/holiday`, { recursive: true });
   const url = `${target.url}/copy/home`;
   const { accessKey: accessKeyId, secretKey: secretAccessKey } = target;
@@ -458,6 +461,54 @@ Deno.test("verify notices the loss of a file's last chunk", async () => {
   await world.provider.must("DELETE", `/copy/${key}`);
   await world.expect("replication verify --all", 1, /movie/);
 });
+
+for (const kind of ["encrypted", "plain"]) {
+  Deno.test(`verify passes the ${kind} copy of a file that was hashed later`, async () => {
+    await using world = await openWorld({ isEncrypted: kind === "encrypted" });
+    const { dir, expect, target } = world;
+    using hashing = pauseHashing();
+    // A listing reads only so many bytes, and leaves the remaining files to the hashing job.
+    Deno.writeFileSync(`${dir}/family/film`, new Uint8Array());
+    Deno.truncateSync(`${dir}/family/film`, 2 ** 30);
+    Deno.writeFileSync(`${dir}/family/photo`, patternBytes(70_000, 1));
+    await world.start();
+    await world.server.must("GET", "/family");
+    await world.server.must("DELETE", "/family/film");
+    // In a plain copy, only a key with such attributes has a history.
+    await world.server.must("PUT", "/family/photo?acl", "", { "x-amz-acl": "public-read" });
+    await expect(world.add, 0, /./, kind === "encrypted" ? WITH_KEY : {});
+    await world.server.settle();
+    await hashing.runOnce();
+    await expect("replication verify --all", 0, /no problems/);
+    await expect("replication verify --all --read", 0, /no problems/);
+    const { key } = target.requests.find(({ method, key }) =>
+      method === "PUT" &&
+      (kind === "plain" ? key.endsWith("family/photo") : /versions\//.test(openStoredName(key)))
+    );
+    await world.provider.must("PUT", `/copy/${key}`, "damage");
+    await expect("replication verify --all", 1, /photo/);
+  });
+}
+
+/** Holds back the hashing job of the servers in this process. */
+function pauseHashing() {
+  const { run } = FileHasher.prototype;
+  let hasher: FileHasher;
+  FileHasher.prototype.run = function () {
+    hasher = this;
+    return Promise.resolve();
+  };
+  return {
+    async runOnce(): Promise<void> {
+      await until(() => hasher !== undefined, "the hashing job");
+      assert(hasher.backlog > 0);
+      await run.call(hasher, () => Promise.resolve());
+    },
+    [Symbol.dispose]() {
+      FileHasher.prototype.run = run;
+    },
+  };
+}
 
 Deno.test("a downloaded copy is restored by the steps that its refusal names", async () => {
   await using world = await openWorld();

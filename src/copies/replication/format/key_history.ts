@@ -6,7 +6,13 @@
 
 import { hash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
-import { hashStateOf, storedBytesOf, withHashState } from "../../../store/etag_hash.ts";
+import {
+  findContentHash,
+  hashStateOf,
+  NOT_HASHED,
+  storedBytesOf,
+  withHashState,
+} from "../../../store/etag_hash.ts";
 import type { Version } from "../../../store/model.ts";
 import type { DeleteMarker, ObjectInfo, ObjectPart } from "../../../store/object_store.ts";
 import { NULL_VERSION, versionIdOf } from "../../../store/version_id.ts";
@@ -130,7 +136,25 @@ export function describes(recorded: RecordedVersion, local: RecordedVersion | un
     const { kind: encryption, context } = info.meta.encryption;
     return { ...info, context, meta: { ...info.meta, encryption, contentHash: undefined } };
   };
-  return isDeepStrictEqual(factsOf(recorded), factsOf(local));
+  return isDeepStrictEqual(factsOf(withKnownHash(recorded, local)), factsOf(local));
+}
+
+/**
+ * Gives a recorded version the hash state of the local one if only one of them has been hashed.
+ * Hashing a file that was added by hand is no change, and so does not update its history. Saved
+ * content must have the local hash, and an ordinary copy is compared separately.
+ */
+function withKnownHash(recorded: RecordedVersion, local: RecordedVersion): RecordedVersion {
+  if (recorded.kind === "marker" || local.kind === "marker") return recorded;
+  const localHash = findContentHash(local.info);
+  const isHashedSince = hashStateOf(recorded.info) === NOT_HASHED && localHash !== undefined &&
+    localHash === (recorded.savedHash ?? localHash);
+  // A rebuilt catalog has to hash its files again.
+  const isHashAwaited = hashStateOf(local.info) === NOT_HASHED &&
+    findContentHash(recorded.info) !== undefined;
+  if (!isHashedSince && !isHashAwaited) return recorded;
+  const meta = withHashState(recorded.info, hashStateOf(local.info));
+  return { ...recorded, info: { ...recorded.info, meta } };
 }
 
 /**
