@@ -10,6 +10,12 @@ export const GUARDS: readonly Break[] = [
     caughtBy: ["sim/scenarios.test.ts", "nearly full"],
   },
   {
+    name: "a large repair takes all of the headroom",
+    file: "cluster/blocks/exchange/local_blocks.ts",
+    change: [" - this.#borrowedBytes", ""],
+    caughtBy: ["cluster/peers/rest.test.ts", "a nearly full peer"],
+  },
+  {
     name: "a drain leaves no headroom for uploads",
     file: "base/disk/disk_reserve.ts",
     change: [" + this.#headroomBytes", ""],

@@ -64,6 +64,11 @@ export class DiskReserve {
     return Math.max(0, -this.findShortfall(LIMITS.partBytesMin + this.#headroomBytes, 1));
   }
 
+  /** The space that a block of any size can start to fill without making the disk `isFull`. */
+  get uploadRoomBytes(): number {
+    return Math.max(0, -this.findShortfall(LIMITS.partBytesMin + LIMITS.blockBytesMax, 1));
+  }
+
   /** Whether space is so low that writers should wait for pending deletions. */
   get isShort(): boolean {
     this.#measureIfNeeded(0);

@@ -51,6 +51,8 @@ export interface BlockStore extends AsyncDisposable {
   readonly isFull: boolean;
   /** The space that a drain may fill without stopping uploads, or undefined if it is unknown. */
   readonly roomBytes?: number | undefined;
+  /** The space that is left for uploads, including `roomBytes`, or undefined if it is unknown. */
+  readonly uploadRoomBytes?: number | undefined;
   /**
    * A counter that increases when blocks vanish or appear in bulk, as when a disk fails or returns.
    * Earlier scans of this store are then out of date. It restarts at 0 with the process.

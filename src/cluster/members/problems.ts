@@ -9,6 +9,9 @@ import { count, formatDuration } from "../../base/quantities.ts";
 import { outageProblem, type Problem } from "../../base/problem.ts";
 import type { DiskSpace } from "../../base/disk/files.ts";
 
+/** The name of a member in its own `repairWaits`, because a peer may not know its address. */
+export const REPORTING_NODE = "a nearly full node";
+
 /** The fields of a member's report from which problems are derived. */
 interface ReportedState extends Partial<DiskSpace>, Partial<DrainProgress> {
   readonly version?: string;
@@ -401,8 +404,11 @@ function* findClusterProblems(
 
 /** Describes the repair, as the rest of a sentence whose subject is "the nodes". */
 function describeRepair(members: readonly MemberView[]): string {
-  const reports = members.flatMap(({ report }) => report ?? []);
-  const waits = new Set(reports.flatMap(({ repairWaits = [] }) => repairWaits));
+  const waits = new Set(
+    members.flatMap(({ address, report }) =>
+      report?.repairWaits?.map((wait) => wait.replace(REPORTING_NODE, address)) ?? []
+    ),
+  );
   if (waits.size > 0) return `are waiting for ${[...waits].sort().join(", and for ")}`;
   return "are creating them in the background";
 }

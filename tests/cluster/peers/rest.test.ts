@@ -129,6 +129,36 @@ for (const nodes of [3, 5]) {
   });
 }
 
+Deno.test("a nearly full peer catches up, or is named for its lack of room", async () => {
+  await using bench = await openWith(3, 0);
+  const { blocks } = bench.content(2);
+  const { member } = bench.node(0).members().find(({ address }) => address.endsWith("9001"));
+  const obstacles = async () => (await bench.drive(bench.node(0).checkStop(member))).obstacles;
+  let uploads = 0;
+  const missUploads = async (count: number): Promise<void> => {
+    blocks.isFull = true;
+    for (let left = count; left > 0; left--) await bench.put(0, `${uploads}`, textOf(uploads++));
+    await bench.sleep(10_000);
+    blocks.isFull = false;
+    await bench.sleep(60_000);
+  };
+  blocks.leaveRoom(0);
+  const headroomBytes = blocks.uploadRoomBytes;
+
+  await missUploads(3);
+  assertEquals([await obstacles(), await problemsOf(bench)], [[], []]);
+
+  await missUploads(40);
+  const shortage = /room on 127.0.0.1:9002, where the remaining space is reserved for uploads/;
+  assertMatch((await obstacles()).join(), shortage);
+  assertMatch((await problemsOf(bench)).join(), shortage);
+  assert(blocks.uploadRoomBytes > 0.85 * headroomBytes, "the repair leaves room for uploads");
+
+  blocks.leaveRoom(Infinity);
+  await bench.sleep(60_000);
+  assertEquals([await obstacles(), await problemsOf(bench)], [[], []]);
+});
+
 Deno.test("safe-to-stop: names a missing copy, an unreachable node and a lost quorum", async () => {
   await using bench = await openWith(3, 2);
   const obstacles = (port) => {

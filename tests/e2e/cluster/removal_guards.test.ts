@@ -3,6 +3,8 @@
 /** Tests that `zs3 nodes remove` counts space and master keys, and asks on a terminal. */
 
 import { assertEquals, assertMatch, assertNotMatch } from "@std/assert";
+import { execFileSync } from "node:child_process";
+import { diskFiles } from "../../../src/base/disk/files.ts";
 import { quoteForShell } from "../../../src/base/shell.ts";
 import { openTestDatabase } from "../../support/cluster/postgres.ts";
 import { StockedGroup } from "../../support/cluster/stocked_group.ts";
@@ -21,7 +23,7 @@ const keyOf = (n) => `key-${n}:${new Uint8Array(32).fill(n).toBase64()}`;
 for (const kind of IS_EXHAUSTIVE ? ["peers", "PostgreSQL"] : ["peers"]) {
   const urls = kind === "peers"
     ? []
-    : await Array.fromAsync({ length: 5 }, () => openTestDatabase());
+    : await Array.fromAsync({ length: 6 }, () => openTestDatabase());
   const ignore = urls.includes(undefined);
   const mounts = { ignore: ignore || !isMountable };
 
@@ -38,6 +40,12 @@ for (const kind of IS_EXHAUSTIVE ? ["peers", "PostgreSQL"] : ["peers"]) {
   );
 
   if (IS_EXHAUSTIVE) {
+    Deno.test(
+      `${kind}: a nearly full node catches up, or is named for its lack of room`,
+      mounts,
+      () => catchUpWithLittleRoom(urls[5]),
+    );
+
     Deno.test(
       `${kind}: a node stops during a paused drain`,
       mounts,
@@ -194,6 +202,43 @@ async function startOnSmallDisks(group, mounted) {
   return (size) => Promise.all(disks.map((disk) => disk.remount(`size=${size}`)));
 }
 
+/** In CI, cluster/peers/rest.test.ts covers this in virtual time. */
+async function catchUpWithLittleRoom(url) {
+  await using group = await StockedGroup.create(url);
+  await Deno.mkdir(group.dataDir(2));
+  await using disk = await Mount.at(group.dataDir(2), ["-t", "tmpfs", "-o", "size=1g", "zs3-test"]);
+  await using _nodes = { [Symbol.asyncDispose]: () => group.kill(0, 1, 2) };
+  for (const index of [0, 1, 2]) await group.start(index);
+  await group.put(1);
+  await group.untilHealthy();
+  const missUploads = async (count, size) => {
+    await group.stop(2);
+    await group.put(count, size);
+    await group.start(2);
+  };
+  const checkStop = () => group.run(0, "nodes", "safe-to-stop", group.address(1));
+  // This is within the headroom of 51 MiB. A peer reserves another 32 MiB for its metadata.
+  const fillerBytes = diskFiles.space(group.dataDir(2)).freeBytes - (url ? 80 : 112) * MiB;
+  execFileSync("fallocate", ["-l", `${fillerBytes}`, `${group.dataDir(2)}/.filler`]);
+
+  await missUploads(6, 100_000);
+  await until(() => group.blocks(2).length === 7, "the repair");
+  await until(async () => (await checkStop()).code === 0, "safe-to-stop");
+
+  await missUploads(50, MiB);
+  const shortage = RegExp(`room on ${group.address(2)}, where .* reserved for uploads`);
+  await group.untilProblem(0, shortage);
+  const refusal = await checkStop();
+  assertEquals(refusal.code, 1);
+  assertMatch(refusal.stdout, shortage);
+  assertEquals(
+    (await fetch(`http://${group.address(2)}/_zs3/health`, { method: "HEAD" })).status,
+    200,
+  );
+  await disk.remount("size=2g");
+  await until(async () => (await checkStop()).code === 0, "safe-to-stop");
+}
+
 async function repairWithoutRoom(url) {
   const flags = ["--gone-after=10s", ...url ? [] : ["--gossip-interval-ms=500"]];
   await using group = await StockedGroup.create(url, () => flags);
@@ -201,7 +246,10 @@ async function repairWithoutRoom(url) {
   const resize = await startOnSmallDisks(group, mounted);
   await group.put(90, MiB);
   await group.stop(3, "SIGKILL");
-  await group.untilProblem(0, /lack \d+ copies of blocks, and are waiting for .* has room/);
+  await group.untilProblem(
+    0,
+    /lack \d+ copies of blocks, and are waiting for .*reserved for uploads/,
+  );
   // A read also stores the blocks that its node lacks.
   for (const index of [0, 1, 2]) await group.assertReadable(index);
   for (const index of [0, 1, 2]) {

@@ -75,6 +75,10 @@ export class MemoryBlocks implements BlockStore {
     return Math.max(0, this.#freeBytes - HEADROOM_BYTES);
   }
 
+  get uploadRoomBytes(): number {
+    return Math.max(0, this.#freeBytes);
+  }
+
   get #freeBytes(): number {
     return this.#capacityBytes === Infinity ? 1e12 : this.#capacityBytes - this.stats().bytes;
   }

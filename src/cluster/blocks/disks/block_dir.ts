@@ -222,6 +222,9 @@ export class BlockDir implements BlockDisk {
       get roomBytes() {
         return Math.floor(reserve.roomBytes / sharers);
       },
+      get uploadRoomBytes() {
+        return Math.floor(reserve.uploadRoomBytes / sharers);
+      },
       get isFull() {
         return reserve.isFull;
       },

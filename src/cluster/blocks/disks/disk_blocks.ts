@@ -20,7 +20,7 @@ export interface DiskBlocksOptions extends BlockFilesOptions {
   /** The path of the index, if it is not in the `.index` folder of `dataDir`. */
   readonly indexPath?: string;
   /** The free-space check that runs before a block is written. */
-  readonly reserve?: Pick<DiskReserve, "isFull" | "roomBytes"> & {
+  readonly reserve?: Pick<DiskReserve, "isFull" | "roomBytes" | "uploadRoomBytes"> & {
     require(bytes: number): Promise<void> | void;
   };
   /** Receives the errors of background work. */
@@ -166,6 +166,10 @@ export class DiskBlocks implements DiskStore {
 
   get roomBytes(): number | undefined {
     return unlessUnavailable(() => this.#reserve?.roomBytes);
+  }
+
+  get uploadRoomBytes(): number | undefined {
+    return unlessUnavailable(() => this.#reserve?.uploadRoomBytes);
   }
 
   get isFull(): boolean {

@@ -168,6 +168,11 @@ export class DiskSet implements BlockStore {
       .reduce((sum, disk) => sum + (storeOf(disk)?.roomBytes ?? 0), 0);
   }
 
+  get uploadRoomBytes(): number {
+    return this.#disks.filter(({ isDraining }) => !isDraining)
+      .reduce((sum, disk) => sum + (storeOf(disk)?.uploadRoomBytes ?? 0), 0);
+  }
+
   get generation(): number {
     return [...this.#disks, ...this.#drained]
       .reduce((sum, { generation }) => sum + generation, 0);

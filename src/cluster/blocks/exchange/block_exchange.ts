@@ -24,7 +24,7 @@ export type BlockExchangeOptions = SearchOptions & BlockPushesOptions & LocalBlo
   readonly placement: Pick<BlockPlacement, "isDraining">;
 };
 
-const NO_ROOM = "the remaining space is reserved for uploads (free some, or add a node)";
+export const NO_ROOM = "the remaining space is reserved for uploads (free some, or add a node)";
 const PROBE = { hashes: [], isProbe: true };
 
 export class BlockExchange {

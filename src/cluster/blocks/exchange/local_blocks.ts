@@ -14,6 +14,11 @@ import { placeOfBlock } from "../placement/placement.ts";
 import { NodeAudits, type NodeAuditsOptions } from "./node_audits.ts";
 
 export const HASHES_PER_MESSAGE_MAX = 10_000;
+/**
+ * The share of the remaining headroom that copies may take. A nearly full node can then catch up on
+ * the uploads that it has missed, while a large repair still pauses.
+ */
+const HEADROOM_SHARE = 0.1;
 
 export interface LocalBlocksOptions extends NodeAuditsOptions {
   readonly blocks: BlockStore;
@@ -31,6 +36,10 @@ export class LocalBlocks {
   readonly #afterStore: AfterStore | undefined;
   /** The size of the blocks that `storeCopy` is writing. */
   #copyingBytes = 0;
+  /** The blocks that `storeCopy` is adding to the headroom. A pull stores its block twice. */
+  readonly #borrowing = new Set<string>();
+  /** The size of the copies that were stored since only the headroom has been left. */
+  #borrowedBytes = 0;
 
   constructor(options: LocalBlocksOptions, afterStore?: AfterStore) {
     this.#afterStore = afterStore;
@@ -50,14 +59,34 @@ export class LocalBlocks {
     if (pending) await pending;
   }
 
-  /** Stores a copy that no upload waits for. Throws StorageFull if only the headroom is left. */
+  /** Stores a copy that no upload waits for. Throws StorageFull if uploads need the space. */
   async storeCopy(hash: string, bytes: Uint8Array<ArrayBuffer>, isChecked: boolean): Promise<void> {
     const { blocks } = this.#options;
-    const isShort = (blocks.roomBytes ?? Infinity) <= this.#copyingBytes;
+    const isShort = (this.#measureRoom() ?? Infinity) <= this.#copyingBytes;
     if (isShort) throw new S3Error("StorageFull");
     const { length } = bytes;
+    const isBorrowed = blocks.roomBytes === 0 && !blocks.has(hash) && !this.#borrowing.has(hash);
+    if (isBorrowed) this.#borrowing.add(hash);
     this.#copyingBytes += length;
-    await this.store(hash, bytes, isChecked).finally(() => this.#copyingBytes -= length);
+    try {
+      await this.store(hash, bytes, isChecked);
+      if (isBorrowed) this.#borrowedBytes += length;
+    } finally {
+      this.#copyingBytes -= length;
+      if (isBorrowed) this.#borrowing.delete(hash);
+    }
+  }
+
+  /** Returns the space that copies may fill, or undefined if it is unknown. */
+  #measureRoom(): number | undefined {
+    const { blocks } = this.#options;
+    const { roomBytes } = blocks;
+    if (roomBytes !== 0) {
+      this.#borrowedBytes = 0;
+      return roomBytes;
+    }
+    const shareBytes = Math.floor((blocks.uploadRoomBytes ?? 0) * HEADROOM_SHARE);
+    return Math.max(0, shareBytes - this.#borrowedBytes);
   }
 
   /** The handlers of the block messages, by message kind. */
@@ -104,7 +133,7 @@ export class LocalBlocks {
     // The health check uses this message because every release answers it.
     if (data["isProbe"] === true) {
       const outage = findRefusal(blocks) ?? null;
-      const space = { usedBytes: blocks.stats().bytes, roomBytes: blocks.roomBytes ?? null };
+      const space = { usedBytes: blocks.stats().bytes, roomBytes: this.#measureRoom() ?? null };
       return { missing: [], outage, ...space, isReconciling: blocks.isReconciling === true };
     }
     const isPeek = data["isPeek"] === true;

@@ -150,13 +150,29 @@ async function countCopies(check: Check): Promise<string[]> {
   if (suspects.length > 0) {
     return [
       `at least ${count(suspects.length, "block")} would be left with fewer than ${needed}. ` +
-      "Wait for the repair, which zs3 status shows",
+      await adviseRepair(check, suspects),
     ];
   }
   check.checked.push(
     `the remaining nodes list at least ${needed} each of ${count(total, "block")}`,
   );
   return [];
+}
+
+/** Names the nodes that need room if the others cannot take the missing copies. */
+async function adviseRepair(check: Check, exposed: readonly string[]): Promise<string> {
+  const { others, exchange } = check;
+  const states = await Promise.all(others.map(async ({ member, address }) => {
+    const refusal = await exchange.refusalOn(member);
+    const refused = refusal === undefined ? [] : await exchange.missingOn(member, exposed, "peek");
+    return { room: `room on ${address}, where ${refusal}`, refused: new Set(refused) };
+  }));
+  const blocked = exposed.filter((hash) =>
+    states.filter(({ refused }) => !refused.has(hash)).length < copiesNeeded(check)
+  );
+  const short = states.filter(({ refused }) => blocked.some((hash) => refused.has(hash)));
+  if (short.length === 0) return "Wait for the repair, which zs3 status shows";
+  return `The repair needs ${short.map(({ room }) => room).join(", and ")}`;
 }
 
 interface Locations {

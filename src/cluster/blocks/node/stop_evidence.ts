@@ -16,7 +16,7 @@ const SAMPLE_BLOCKS = 100;
 
 export interface EvidenceOptions {
   readonly membership: Pick<Members, "self">;
-  readonly exchange: Pick<BlockExchange, "local" | "missingOn">;
+  readonly exchange: Pick<BlockExchange, "local" | "missingOn" | "refusalOn">;
   readonly peers: Pick<Peers, "call">;
   readonly timers: Timers;
   readonly random: Random;

@@ -7,9 +7,11 @@ import { eachLimited } from "../../../base/async/concurrency.ts";
 import { S3Error } from "../../../base/errors.ts";
 import type { Counters } from "../../members/counters.ts";
 import type { MemberKey, Members } from "../../members/member.ts";
+import { REPORTING_NODE } from "../../members/problems.ts";
 import { ignoreUnavailable, isStorageFull } from "../../members/unavailable.ts";
 import { PeerError } from "../../transport/transport.ts";
 import { type BlockStore, hashToBytes } from "../block.ts";
+import { NO_ROOM } from "../exchange/block_exchange.ts";
 import type { Leases } from "../ledger/leases.ts";
 import type { Ledger } from "../ledger/ledger.ts";
 import { REPAIR_CONCURRENCY } from "../ledger/lost_blocks.ts";
@@ -123,7 +125,8 @@ export class RepairQueue {
     if (plan === undefined) return false;
     const possible = [...plan].filter(([, targets]) => targets.length > 0);
     if (possible.length < plan.size) {
-      fail(new S3Error("StorageFull", { message: `The repair needs ${ROOM}.` }), ROOM);
+      const room = await this.#describeRoom(member);
+      fail(new S3Error("StorageFull", { message: `The repair needs ${room}.` }), room);
       if (possible.length === 0) return false;
     }
     const failed = new Set<MemberKey>();
@@ -184,8 +187,20 @@ export class RepairQueue {
     if (isStorageFull(error)) return ROOM;
     if (lacksSource(error)) return "a reachable node that has the blocks";
     if (!(error instanceof PeerError)) return "a disk that accepts writes";
-    const address = this.#options.membership.contactOf(target)?.address ?? target;
-    return `${address} to accept blocks`;
+    return `${this.#addressOf(target)} to accept blocks`;
+  }
+
+  /** Names a member that has only its headroom left. A full or failed disk is reported elsewhere. */
+  async #describeRoom(member: MemberKey): Promise<string> {
+    if (this.#spares.isCutOff(member)) return ROOM;
+    const { exchange, membership } = this.#options;
+    if (await exchange.refusalOn(member).catch(ignoreUnavailable) !== NO_ROOM) return ROOM;
+    const name = member === membership.self ? REPORTING_NODE : this.#addressOf(member);
+    return `room on ${name}, where ${NO_ROOM}`;
+  }
+
+  #addressOf(member: MemberKey): string {
+    return this.#options.membership.contactOf(member)?.address ?? member;
   }
 
   /** Leaves the block to the visits, which watch the spare and later bring the block home. */
