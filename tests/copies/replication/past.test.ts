@@ -135,6 +135,19 @@ Deno.test("a file has the mode of its time, or a narrower one that is in doubt",
   }
 });
 
+Deno.test("files keep their modes while a slow removal empties their folder", async () => {
+  const modes = [...Array(30).fill(0o600), ...Array(20).fill(0o644), ...Array(3).fill(0o664)];
+  const all = modes.map((mode, at) => ({ key: `dir/${at}`, mode }));
+  let folders;
+  for (let removed = 0; removed <= all.length; removed++) {
+    const files = all.slice(removed);
+    const listed = [{ prefix: "dir/", mode: 0o755, isEmpty: files.length === 0, files }];
+    folders = await updateFolders(folders, ReadableStream.from(listed), keepMs, 10 + removed);
+  }
+  const restored = all.map(({ key }) => attributesAt(folders, { key, modifiedMs: 1 }, Infinity));
+  assertEquals(restored.map(({ mode }) => mode), modes);
+});
+
 Deno.test("a state expires by the time at which it ended, however old its content is", () => {
   const states = [{ fromMs: 100 }, { fromMs: 1, untilMs: 100 }];
   assertEquals(thinTo(states, { ...AGELESS, expiredMs: 99 }), states);

@@ -354,13 +354,14 @@ function folderAt(states: readonly FolderState[], atMs: number): FolderState {
 }
 
 function nextState(last: FolderState | undefined, folder: ListedFolder): FolderState {
-  const { fromMs, fileMode: lastMode, files: lastFiles } = last ?? USUAL;
-  const fileMode = chooseCommon(folder.files.map((it) => it.mode), lastMode, USUAL_FILE_MODE);
-  const fileGid = chooseCommon(folder.files.map((it) => it.gid), last?.fileGid, folder.gid);
-  const fileUid = chooseCommon(folder.files.map((it) => it.uid), last?.fileUid, undefined);
-  const fileAcl = chooseCommon(folder.files.map((it) => it.acl), last?.fileAcl, undefined);
-  const usual = { mode: fileMode, gid: fileGid, uid: fileUid, acl: fileAcl };
+  const { fromMs, files: lastFiles } = last ?? USUAL;
   const files = new Map(lastFiles.map((file) => [file.key, file]));
+  const lastUsual = usualAccessIn(last ?? USUAL);
+  // Removals alone keep the usual access, because the removed files rely on it.
+  const isDescribed = last !== undefined &&
+    folder.files.every((file) => hasAccess(file, files.get(file.key) ?? lastUsual));
+  const usual = isDescribed ? lastUsual : chooseUsualAccess(last, folder);
+  const { mode: fileMode, gid: fileGid, uid: fileUid, acl: fileAcl } = usual;
   for (const file of folder.files) {
     if (!isPlain(file, usual)) files.set(file.key, file);
     else files.delete(file.key);
@@ -376,6 +377,15 @@ function nextState(last: FolderState | undefined, folder: ListedFolder): FolderS
     ...(fileAcl !== undefined && { fileAcl }),
     ...(extras.length > 0 && { extras }),
     ...(removedLinks.length > 0 && { removedLinks }),
+  };
+}
+
+function chooseUsualAccess(last: FolderState | undefined, { files, gid }: ListedFolder): Access {
+  return {
+    mode: chooseCommon(files.map((it) => it.mode), (last ?? USUAL).fileMode, USUAL_FILE_MODE),
+    gid: chooseCommon(files.map((it) => it.gid), last?.fileGid, gid),
+    uid: chooseCommon(files.map((it) => it.uid), last?.fileUid, undefined),
+    acl: chooseCommon(files.map((it) => it.acl), last?.fileAcl, undefined),
   };
 }
 
