@@ -9,6 +9,7 @@ import { ignoreUnreadable, unlessUnreadable } from "../../base/disk/files.ts";
 import { replaceFile } from "../../base/disk/small_files.ts";
 import { shell } from "../../base/shell.ts";
 import { StartError } from "../../base/start_error.ts";
+import { KEPT_FOLDER } from "../../jobs/maintenance/backup.ts";
 import { isCache } from "../../store/quota.ts";
 import { settingsOf } from "../../store/rows/object_row.ts";
 import { MISSING_MS_MAX } from "../catalog/catalog_session.ts";
@@ -17,7 +18,7 @@ import { hashFile } from "../files/file_hash.ts";
 import type { FileTree } from "../files/file_tree.ts";
 import { walkBucket } from "../files/tree_walk.ts";
 import type { BackupContext } from "./backup_context.ts";
-import { isAlike } from "./kept_folder.ts";
+import { isAlike, listStamps } from "./kept_folder.ts";
 
 type Previous = NonNullable<BackupContext["previous"]>;
 
@@ -56,13 +57,19 @@ export class BackupLosses {
     }
   }
 
-  /** Records in the new backup which replacements it has checked. */
+  /**
+   * Records in the new backup which replacements it has checked. If this run gives up files, their
+   * removal may still be running, so the next run checks once more.
+   */
   async save(): Promise<void> {
-    const { files, target } = this.#context;
+    const { files, previous, target } = this.#context;
     for (const [bucket, id] of this.#replacements) {
-      if (id !== undefined) {
-        await replaceFile(files, target.tree.records.replacementPath(bucket), id);
-      }
+      if (id === undefined) continue;
+      const provisional = `${id} provisional`;
+      const isFinal = !this.#passed.get(bucket) ||
+        previous?.tree.records.findReplacement(bucket) === provisional;
+      const path = target.tree.records.replacementPath(bucket);
+      await replaceFile(files, path, isFinal ? id : provisional);
     }
   }
 
@@ -82,25 +89,29 @@ export class BackupLosses {
   async #requireMostOf(previous: Previous, bucket: string): Promise<void> {
     const { files } = this.#context;
     const backedUpMs = files.statExpected(catalogPath(previous.tree.dataDir))?.mtimeMs ?? 0;
-    const knowsRemovals = this.#isContinued && Date.now() - backedUpMs < MISSING_MS_MAX;
+    const isRemembered = this.#isContinued && Date.now() - backedUpMs < MISSING_MS_MAX;
     const absent: FoundFile[] = [];
     let total = 0;
     for await (const file of this.#walk(previous.tree, bucket)) {
       total++;
-      if (this.#isRemovedByHand(previous, bucket, file.key, knowsRemovals)) absent.push(file);
+      if (this.#isRemovedByHand(previous, bucket, file.key, isRemembered)) absent.push(file);
     }
-    if (2 * absent.length <= total || this.#passed.get(bucket) === absent.length) return;
-    const lost = await this.#countUnmoved(previous, absent);
-    if (2 * lost > total) throw this.#refusal(previous, bucket, lost, total);
+    if (2 * absent.length > total && this.#passed.get(bucket) !== absent.length) {
+      const lost = await this.#countUnmoved(previous, absent);
+      if (2 * lost > total) throw this.#refusal(previous, bucket, lost, total);
+    }
     this.#passed.set(bucket, absent.length);
   }
 
-  /** `knowsRemovals` means that the catalog still has the row of each recorded file that it lost. */
+  /**
+   * The catalog records each removal by hand that it notices, but only for a limited time.
+   * `isRemembered` says that it still has all such records since the previous backup.
+   */
   #isRemovedByHand(
     previous: Previous,
     bucket: string,
     key: string,
-    knowsRemovals: boolean,
+    isRemembered: boolean,
   ): boolean {
     const { tree, view } = this.#context.source;
     const isAbsent = unlessUnreadable(() => !tree.findRecorded(bucket, key, undefined)) === true;
@@ -111,7 +122,7 @@ export class BackupLosses {
       const isNew = removal?.sinceMs !== previous.view.read.findRemoval(bucket, key)?.sinceMs;
       if (removal !== undefined && isNew) return !removal.isRequested;
       // The catalog lacks the files that no client has listed, so it has not seen them go either.
-      return !knowsRemovals || previous.view.read.findObject(bucket, key) === undefined;
+      return !isRemembered || previous.view.read.findObject(bucket, key) === undefined;
     });
   }
 
@@ -160,10 +171,14 @@ export class BackupLosses {
     const flags = crossesMounts(files, from, to) === false ? "-aln" : "-an";
     const copy = shell`cp ${flags} ${`${from}/.`} ${to}`;
     const accept = shell`--accept-removals=${[...acceptedRemovals, bucket].join(",")}`;
+    const kept = `${previous.tree.dataDir}/${KEPT_FOLDER}`;
+    const hasKept = listStamps(files, previous.tree.dataDir)
+      .some((stamp) => files.stat(`${kept}/${stamp}/${bucket}`) !== undefined);
     return new StartError(
       `${bucket} has lost ${lost} of the ${total} files that the earlier backup has, so that ` +
         `backup was not replaced: get them back with \`${copy}\`, or add ${accept} if you ` +
-        "removed them on purpose",
+        "removed them on purpose" +
+        (hasKept ? `. Files that earlier runs have dropped are in ${kept}` : ""),
     );
   }
 }

@@ -126,7 +126,7 @@ export class StoreBackup {
    * reported and omitted. Throws StartError if that would lose the previous backup of its objects.
    */
   #takeBuckets(): string[] {
-    const { source, watch } = this.#context;
+    const { source, previous, watch } = this.#context;
     const buckets: string[] = [];
     for (const name of source.tree.places.list(this.#write.listBucketNames())) {
       const isBeingMade = () => source.view.read.findJournal(name, "")?.action === "makeBucket";
@@ -136,9 +136,11 @@ export class StoreBackup {
         continue;
       }
       watch.lacks?.(name);
-      if (this.#previous.hasFiles(name)) {
+      if (previous !== undefined && this.#previous.hasFiles(name)) {
         throw new StartError(
-          `the directory of the bucket ${name} is missing, and the earlier backup may hold the only copy of its objects: bring the directory back, delete the bucket, or set --to to another directory`,
+          `the directory of the bucket ${name} is missing, and the earlier backup may hold the only copy of its objects, in ${
+            previous.tree.bucketPath(name)
+          }: bring the directory back as zs3 status says, delete the bucket, or set --to to another directory`,
         );
       } else {
         watch.problem(name, "its directory is missing, so the bucket isn't in the backup");

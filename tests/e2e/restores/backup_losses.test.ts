@@ -96,11 +96,30 @@ test("a deletion through S3 from before the backup excuses no later loss", async
   assertMatch(await it.backUp(), REFUSAL);
 });
 
-test("a backup follows half of the files, and any removal on a later day", async (it) => {
+test("a backup in the middle of an accident does not excuse its rest", async (it) => {
+  await it.shell("rm -r %~tmp a");
+  await it.list();
+  assertEquals(await it.backUp(), "ok");
+  await it.shell("rm b c d");
+  assertMatch(await it.backUp(), /lost 3 of the 3 files.*dropped are in \S+\.missing$/);
+  assertEquals(it.saved(), ["b", "c", "d"]);
+});
+
+test("a backup follows any removal on the day after a harmless tidy-up", async (it) => {
+  await it.shell("rm -r %~tmp");
+  await it.list();
+  assertEquals(await it.backUp(), "ok");
+  await it.shell("rm a b c d");
+  assertEquals([await it.backUp(), it.saved()], ["ok", []]);
+});
+
+test("a backup follows half of the files, and any removal two days later", async (it) => {
   await it.shell("rm -r %~tmp a b");
   await it.list();
   assertEquals([await it.backUp(), it.saved()], ["ok", ["c", "d"]]);
-  await it.shell("rm c d");
+  await it.shell("rm c");
+  assertEquals([await it.backUp(), it.saved()], ["ok", ["d"]]);
+  await it.shell("rm d");
   assertEquals([await it.backUp(), it.saved()], ["ok", []]);
 });
 
