@@ -85,7 +85,7 @@ export const PROBLEM_KINDS = {
     "not-served": ["A file or folder cannot be served.", "Correct the entry, or move it away."],
     "versions-lost": [
       "Another program has removed the files of noncurrent versions.",
-      "Copy them back from a mirror or a backup, or give them up with `zs3 check --repair`.",
+      "Run `zs3 restore BUCKET`, copy them from a backup, or give them up with `zs3 check --repair`.",
     ],
     "write-conflict": [
       "A request and another program changed the same file, and one content was set aside.",

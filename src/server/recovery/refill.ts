@@ -56,24 +56,15 @@ export async function refill(
   /** The current versions from whose copies no file can be made that matches the catalog. */
   const postponed: LackingVersion[] = [];
   async function* offersOf(version: LackingVersion): AsyncGenerator<Offer> {
-    const fits = (copy: ObjectInfo): boolean => recovery.findWriter(version, copy) !== undefined;
     let isOffered = false;
-    for await (const offer of sources.offerVersion(version, fits)) {
+    for await (const offer of offerFitting(recovery, sources, version)) {
       isOffered ||= offer.kind === "object";
       if (offer.kind === "object" || !version.isCurrent) yield offer;
     }
     if (version.isCurrent && !isOffered) postponed.push(version);
     else yield LOST;
   }
-  const disk: Writer = {
-    makeEntries: writer.makeEntries,
-    inspect(wanted, { key, versionId }) {
-      if (wanted.kind !== "object") return {};
-      const write = recovery.findWriter({ bucket, key, versionId }, wanted.info, wanted.file);
-      if (write === undefined) throw new ObjectProblem("it changed during the restore");
-      return { apply: (_change, body) => write(body) };
-    },
-  };
+  const disk = diskWriter(recovery, bucket, writer);
   await restore.makeEntries(disk, foldersAt(folders, "", LATEST_MS));
   await restore.run(
     withRemovedFolders(disk, restore, () => folders),
@@ -110,6 +101,48 @@ export async function refill(
   for (const name of unexplained) restore.account.add("notVerified", name, explainRemoved(name));
   for (const message of removed.describe(bucket)) await emit?.({ kind: "remark", message });
   return restore.report(sources.finish(restore.account, true));
+}
+
+/** Restores a whole bucket that is in service, beginning with its lost noncurrent versions. */
+export async function restoreWithVersions(
+  recovery: DiskRecovery,
+  options: PathRestore,
+): Promise<RestoreReport> {
+  const { request: { bucket, isDryRun }, sources, writer, emit } = options;
+  const restore = new Restore({ bucket, isDryRun, emit });
+  async function* offersOf(version: LackingVersion): AsyncGenerator<Offer> {
+    yield* offerFitting(recovery, sources, version);
+    yield LOST;
+  }
+  await restore.run(
+    diskWriter(recovery, bucket, writer),
+    recovery.listLostVersions(bucket),
+    (it) => [{ ...it, subject: nameOfVersion(it), policy, offers: offersOf(it) }],
+  );
+  return await restorePath(options, restore);
+}
+
+/** Returns a writer that makes the files of existing rows, and changes no row. */
+function diskWriter(recovery: DiskRecovery, bucket: string, { makeEntries }: Writer): Writer {
+  return {
+    makeEntries,
+    inspect(wanted, { key, versionId }) {
+      if (wanted.kind !== "object") return {};
+      const write = recovery.findWriter({ bucket, key, versionId }, wanted.info, wanted.file);
+      if (write === undefined) throw new ObjectProblem("it changed during the restore");
+      return { apply: (_change, body) => write(body) };
+    },
+  };
+}
+
+/** Offers the copies from which the file that the catalog expects can be made. */
+function offerFitting(
+  recovery: DiskRecovery,
+  sources: Sources,
+  version: LackingVersion,
+): AsyncGenerator<Offer> {
+  const fits = (copy: ObjectInfo): boolean => recovery.findWriter(version, copy) !== undefined;
+  return sources.offerVersion(version, fits);
 }
 
 /**

@@ -24,7 +24,7 @@ import {
 } from "../../store/rules/replication_targets.ts";
 import { destinationOf, findRecovery, type OwnCopy, type RunningServer } from "./destination.ts";
 import { describeLongerPast } from "./longer_past.ts";
-import { refill } from "./refill.ts";
+import { refill, restoreWithVersions } from "./refill.ts";
 import { kindOf } from "./restore.ts";
 import { Restore } from "../../copies/restore/restore.ts";
 import { type PathRestore, restorePath } from "../../copies/restore/restore_path.ts";
@@ -144,7 +144,12 @@ async function restoreInPlace(
   };
   const folder = recovery && (recovery.findServed(name)?.path ?? `${dataDir}/${name}`);
   const writer = limitWriter(new StoreWriter(options), access, folder);
-  const run = bucket.isMissing && recovery ? refill.bind(null, recovery) : restorePath;
+  const run = (options: PathRestore): Promise<RestoreReport> => {
+    if (recovery === undefined) return restorePath(options);
+    if (bucket.isMissing) return refill(recovery, options);
+    const isWhole = access.isAdmin && request.path === "" && request.atMs === undefined;
+    return isWhole ? restoreWithVersions(recovery, options) : restorePath(options);
+  };
   const requireRoom = ({ space, added, replaced }: RestoreReport): Promise<void> => {
     const { addedBytes, savedBytes, largestBytes } = space;
     const saved = formatBytes(savedBytes);

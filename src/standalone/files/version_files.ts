@@ -194,6 +194,13 @@ export class VersionFiles {
     return undefined;
   }
 
+  /** Returns whether a version that the catalog still has is known to lack its file. */
+  isLost(read: Pick<CatalogSession, "findJournal" | "findVersionAt">, row: VersionRow): boolean {
+    if (row.meta === null) return false;
+    const lacksFile = unlessUnavailable(() => this.findExpected(read, row) === undefined) === true;
+    return lacksFile && read.findVersionAt(row.bucket, row.key, row.id) !== undefined;
+  }
+
   /** Closes the versions directories that an earlier release or a copy has left open to others. */
   async protect(): Promise<void> {
     const tree = this.#tree;

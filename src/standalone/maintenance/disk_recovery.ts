@@ -3,7 +3,7 @@
  * replaced disk, or the catalog rows of a served folder.
  */
 
-import { inBatches } from "../../base/async/concurrency.ts";
+import { inBatches, nextTurn } from "../../base/async/concurrency.ts";
 import { applyUmask } from "../../base/disk/file_access.ts";
 import { FILLING, SYSTEM_FOLDERS } from "../../base/disk/disk_names.ts";
 import { findUnmountedReason } from "../../base/disk/fstab.ts";
@@ -31,7 +31,7 @@ import type { ServedFolder } from "../files/bucket_places.ts";
 import type { FileBlob } from "../objects/file_blobs.ts";
 import { withAttributes } from "../objects/restored_blob.ts";
 import { type FolderEntry, type Omission, USUAL_FOLDER_MODE } from "../../store/folder_tree.ts";
-import { askEach, look } from "../../base/disk/lookups.ts";
+import { askEach, look, LOOKUP_BATCH } from "../../base/disk/lookups.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { listRows, setArrival } from "./bucket_rows.ts";
 import { keyToPath } from "../files/key_path.ts";
@@ -181,14 +181,19 @@ export class DiskRecovery implements BucketFiles<FileBlob> {
   async *listLacking(bucket: string): AsyncGenerator<LackingVersion> {
     for (const row of listRows(this.#context.catalog.read, bucket)) {
       if (row.meta === null || await look(() => this.#hasFile(row))) continue;
-      const id = "id" in row ? (row.is_null ? null : row.id) : row.version;
-      yield {
-        bucket,
-        key: row.key,
-        versionId: id ?? NULL_VERSION,
-        modifiedMs: row.modified,
-        isCurrent: !("id" in row),
-      };
+      yield lackingVersionOf(row);
+    }
+  }
+
+  /** Yields the noncurrent versions of a bucket in service whose files have been removed. */
+  async *listLostVersions(bucket: string): AsyncGenerator<LackingVersion> {
+    const { catalog: { read }, versions } = this.#context;
+    for (const rows of read.allVersions(bucket, LOOKUP_BATCH)) {
+      const lost = await look(() =>
+        askEach(rows, (row) => versions.isLost(read, row) ? [row] : [])
+      );
+      yield* lost.flat().map(lackingVersionOf);
+      await nextTurn();
     }
   }
 
@@ -300,6 +305,17 @@ export class DiskRecovery implements BucketFiles<FileBlob> {
       throw error;
     }
   }
+}
+
+function lackingVersionOf(row: ObjectRow | VersionRow): LackingVersion {
+  const id = "id" in row ? (row.is_null ? null : row.id) : row.version;
+  return {
+    bucket: row.bucket,
+    key: row.key,
+    versionId: id ?? NULL_VERSION,
+    modifiedMs: row.modified,
+    isCurrent: !("id" in row),
+  };
 }
 
 /** Returns whether the row holds nothing that cannot be derived from its file again. */

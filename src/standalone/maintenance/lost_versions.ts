@@ -99,18 +99,14 @@ export class LostVersions {
 
   async #takeStep(bucket: string, after: Position): Promise<Step> {
     const { catalog: { read }, folders, versions } = this.#context;
-    const isLost = (row: VersionRow): boolean =>
-      row.meta !== null &&
-      unlessUnavailable(() => versions.findExpected(read, row)?.stat.size !== row.size) === true;
     const lost: VersionRow[] = [];
     let next = after;
     for (let seen = 0; seen < STEP_ROWS; seen += LOOKUP_BATCH) {
       const from = next;
-      // Each run reads the rows again, because a version's row is deleted before its file.
       const batch = await look(() => {
         const range = { from: from?.key ?? "", isFromIncluded: true };
         const rows = read.scanVersions(bucket, range, from?.id, LOOKUP_BATCH);
-        const found = askEach(rows, (row) => isLost(row) ? [row] : []).flat();
+        const found = askEach(rows, (row) => versions.isLost(read, row) ? [row] : []).flat();
         return { rows, lost: found.length > 0 && folders.exists(bucket) ? found : [] };
       });
       lost.push(...batch.lost);
@@ -132,8 +128,8 @@ export class LostVersions {
       subject: bucket,
       message: `the bucket ${bucket} has lost ${amount}, such as one of ${first.key}: ` +
         `a program such as rsync may have removed their files from ${root}`,
-      remedy: "If a mirror or a backup has them, run " +
-        shell`cp -an ${`COPY/.versions/${bucket}/.`} ${root} with its path in place of COPY. ` +
+      remedy: shell`To get them back from a copy, run zs3 restore ${bucket}. From a backup, run ` +
+        shell`cp -an ${`BACKUP/.versions/${bucket}/.`} ${root} with its path in place of BACKUP. ` +
         "To give them up, stop the server and run " +
         shell`zs3 check --repair --data-dir=${tree.dataDir}`,
     };

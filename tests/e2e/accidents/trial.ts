@@ -110,6 +110,9 @@ class Trial {
     else if (this.#has("backup")) await this.#restoreFromBackup(backup);
     else return;
     await this.#requirePhotos();
+    if (this.#has("mirror") && this.#noncurrentId !== undefined) {
+      assertEquals(await home.client.get("photos", VERSIONED_KEY, this.#noncurrentId), "old");
+    }
     if (this.#has("backup")) {
       const { code, text } = await home.backUp();
       // A backup can only name a version that neither it nor the folder has.

@@ -239,10 +239,13 @@ test("lost versions are named, and come back from the mirror", PLACES[0], async 
   await it.shell("rsync -a --exclude='%~*' ./ $WORK; rsync -a --delete $WORK/ .");
   const status = await it.command("status");
   assertMatch(status, /^! the bucket photos has lost 1 noncurrent version/m);
-  await it.shell(
-    /cp -an .*? with its path/.exec(status)[0].replace(/ with its path/, "")
-      .replace("COPY", it.mirror),
-  );
+  assertMatch(status, /run zs3 restore photos\./);
+  assertMatch(await it.command("restore", "photos", "--yes"), /restored 1 file.*no problems/);
+  assertEquals(await it.client.get(Bucket, "album/1", "null"), "1\n");
+  // A mirror has the layout of a backup.
+  await it.shell("rm -r %~versions");
+  const [, copy] = /(cp -an .*?) with its path/.exec(await it.command("status"));
+  await it.shell(copy.replace("BACKUP", it.mirror));
   assertEquals(await it.client.get(Bucket, "album/1", "null"), "1\n");
   await it.untilHealthy();
 });

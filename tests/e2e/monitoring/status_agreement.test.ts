@@ -60,15 +60,17 @@ Deno.test("failures without a listed cause are reported until the requests work"
   await send(program, "PUT", "/one/a", "new");
   const path = `/one/a?versionId=${headers.get("x-amz-version-id")}`;
   const read = async () => (await send(program, "GET", path)).status;
-  const versions = `${program.dataDir}/.versions`;
-  Deno.renameSync(versions, `${versions}-away`);
+  // The status names a version whose file is missing, but not one whose file was modified.
+  const file = `${program.dataDir}/.versions/one/%~=a/${headers.get("x-amz-version-id")}`;
+  Deno.renameSync(file, `${file}-away`);
+  Deno.writeTextFileSync(file, "modified");
   assertEquals(await read(), 500);
   await assertStatusAgrees(program, "none");
   for (let n = 0; n < 5; n++) assertEquals(await read(), 500);
   const { code, stdout } = await run(program, "status");
   assertMatch(stdout, /! requests have kept failing .* GetObject in one with 500 .*noncurrent/);
   assertEquals(code, 1);
-  Deno.renameSync(`${versions}-away`, versions);
+  Deno.renameSync(`${file}-away`, file);
   assertEquals(await read(), 200);
   await assertStatusAgrees(program, "none");
 });

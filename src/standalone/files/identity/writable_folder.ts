@@ -23,7 +23,7 @@ export interface UnmarkedFolder {
   /** The directory that last had the marker. */
   readonly recorded: Identity | undefined;
   readonly found: Identity;
-  /** Whether it is the root of a file system, which is like any other of the same age. */
+  /** Whether it is the root of a disk. Disks formatted in the same second have equal identities. */
   readonly isRoot: boolean;
   /** Whether the catalog has an object whose file could serve as proof. */
   readonly hasObjects: boolean;
