@@ -56,7 +56,7 @@ Deno.test("the proof that a readonly folder needs", () => {
     ["a copy", id(5000, 900), id(6000, 901), {}, all],
     ["an older mount point", id(5000, 900), id(4000, 800), {}, all],
     ["a backdated directory", id(5000, 900), id(4000, 900), {}, file(5000)],
-    ["a remounted pool", id(0, 900), id(0, 901), { mayRenumber: true }, file(0)],
+    ["a remounted pool", id(0, 900), id(0, 901), { mayRenumber: true }, { kind: "remount" }],
     ["a pool's mount point", id(0, 900), id(0, 901), {}, all],
     ["a pool in place of a disk", id(5000, 900), id(0, 901), { mayRenumber: true }, all],
     ["an earlier release's record", id(5000, 900), id(4000, 900), { recorded: undefined }, all],

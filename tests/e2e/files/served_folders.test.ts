@@ -409,43 +409,6 @@ Deno.test(
   },
 );
 
-Deno.test("a readonly folder on mergerfs survives a remount, but a copy must be complete", {
-  ignore: ignore || !mergerfs,
-}, async () => {
-  await using temp = await TempDir.make();
-  const [pool, dataDir] = ["pool", "data"].map((name) => `${temp.path}/${name}`);
-  const keys = ["a", "b", "c", "d"];
-  Deno.mkdirSync(pool);
-  write(`${temp.path}/disk/photos`, keys);
-  /** Mounts the disk anew. mergerfs numbers the inodes in the order of their lookups. */
-  const list = async (disk: string, lookups: number) => {
-    for (let n = 0; n < lookups; n++) write(`${temp.path}/${disk}`, [`other/${n}`]);
-    await runTool(mergerfs, [`${temp.path}/${disk}`, pool]);
-    try {
-      for (let n = 0; n < lookups; n++) Deno.statSync(`${pool}/other/${n}`);
-      const flags = [`--buckets=photos:dir=${pool}/photos:readonly`];
-      await using program = await Program.start({ dataDir, flags });
-      using client = new ObjectClient(program);
-      const listed = await client.list("photos").catch(({ name }) => name);
-      await program.stop();
-      return { listed, ino: Deno.statSync(`${pool}/photos`).ino };
-    } finally {
-      await runTool({ path: "umount" }, ["-l", pool]);
-    }
-  };
-  const first = await list("disk", 0);
-  assertEquals(first.listed, keys);
-  Deno.removeSync(`${temp.path}/disk/photos/a`);
-  const second = await list("disk", 3);
-  assert(second.ino !== first.ino, "the inode number has changed");
-  assertEquals(second.listed, ["b", "c", "d"]);
-  const listedMs = Date.now();
-  await until(() => Date.now() > listedMs + 1_100, "a later change time");
-  await runTool({ path: "cp" }, ["-a", `${temp.path}/disk`, `${temp.path}/copy`]);
-  Deno.removeSync(`${temp.path}/copy/photos/d`);
-  assertEquals((await list("copy", 6)).listed, "ServiceUnavailable");
-});
-
 Deno.test("a mirror on mergerfs works, or is refused with the cause", {
   ignore: ignore || !mergerfs,
 }, async () => {

@@ -7,8 +7,9 @@
 import { isForeignFileSystem } from "../../../base/disk/file_system_types.ts";
 import type { FileStat } from "../../../base/disk/files.ts";
 import type { BucketPlaces } from "../bucket_places.ts";
+import { COARSEST_DISK_CLOCK_MS } from "../folder_names.ts";
 import type { DiskRecords } from "./disk_records.ts";
-import { hasRootInode, type Identity, identityOf, isBackdated } from "./identity.ts";
+import { hasRootInode, type Identity, identityOf, isBackdated, type Proof } from "./identity.ts";
 import { COMPARED_ROWS, type RecordedFiles } from "./recorded_files.ts";
 
 export interface ReadonlyFolder {
@@ -24,9 +25,17 @@ export interface ReadonlyFolder {
 }
 
 export type ReadonlyProof =
-  | { readonly kind: "none" | "halfOfFiles" | "allFiles" }
-  /** An original file and half of the others, or else all files. */
-  | { readonly kind: "originalFile"; readonly notBeforeMs: number };
+  | Proof
+  | { readonly kind: "halfOfFiles" | "allFiles" }
+  /** An original file whose change time cannot be a copied modification time. */
+  | { readonly kind: "remount" };
+
+/** The progress of the comparison of all objects with a directory that may be a copy. */
+interface Comparison {
+  readonly stamp: string;
+  lastKey: string;
+  absent: number;
+}
 
 export interface ReadonlyFoldersOptions {
   readonly places: BucketPlaces;
@@ -43,17 +52,15 @@ export function findReadonlyProof(folder: ReadonlyFolder): ReadonlyProof {
   if (stamp === stampOf(found)) {
     return { kind: found.bornMs === 0 && hasRootInode(found) ? "halfOfFiles" : "none" };
   }
-  const isRemounted = mayRenumber && found.bornMs === 0 && !recorded?.bornMs;
-  if (isRemounted || (recorded !== undefined && isBackdated(recorded, found))) {
-    return { kind: "originalFile", notBeforeMs: recorded?.bornMs ?? 0 };
+  if (recorded !== undefined && isBackdated(recorded, found)) {
+    return { kind: "originalFile", notBeforeMs: recorded.bornMs };
   }
-  return { kind: "allFiles" };
+  return { kind: mayRenumber && found.bornMs === 0 && !recorded?.bornMs ? "remount" : "allFiles" };
 }
 
 export class ReadonlyFolders {
   readonly #options: ReadonlyFoldersOptions;
-  /** The last key whose file was found in a directory that may be a copy. */
-  readonly #copies = new Map<string, { readonly stamp: string; lastKey: string }>();
+  readonly #comparisons = new Map<string, Comparison>();
 
   constructor(options: ReadonlyFoldersOptions) {
     this.#options = options;
@@ -72,36 +79,57 @@ export class ReadonlyFolders {
     if (!this.#provides(bucket, proof, stampOf(found))) return false;
     records.setStamp(bucket, stampOf(found));
     records.setIdentity(bucket, found);
-    this.#copies.delete(bucket);
+    this.#comparisons.delete(bucket);
     return true;
   }
 
   #provides(bucket: string, proof: ReadonlyProof, stamp: string): boolean {
     const { recorded } = this.#options;
-    if (proof.kind === "none") return true;
-    if (proof.kind === "halfOfFiles") return recorded.mayHoldFiles(bucket, true);
-    // Some file systems report the modification time as the change time, and a copy preserves that.
-    const isOriginal = proof.kind === "originalFile" && recorded.provides(bucket, proof) &&
-      recorded.hasHalfOf(recorded.sample(bucket), true);
-    return isOriginal || this.#isComplete(bucket, stamp);
+    switch (proof.kind) {
+      case "none":
+        return true;
+      case "halfOfFiles":
+        return recorded.mayHoldFiles(bucket, true);
+      case "allFiles":
+        return this.#isComplete(bucket, stamp, 0);
+      case "originalFile":
+        return recorded.provides(bucket, proof) || this.#isComplete(bucket, stamp, 0);
+      case "remount": {
+        // exFAT and rclone report the modification time as the change time, so every file of a copy
+        // looks original there. If no file rules that out, only one file may be absent.
+        const originals = recorded.listOriginals(bucket, 0).toArray();
+        if (originals.some(hasOwnCtime)) return true;
+        return this.#isComplete(bucket, stamp, originals.length > 0 ? 1 : 0);
+      }
+    }
   }
 
-  /** Returns whether every object is known to have its file. Each call continues the comparison. */
-  #isComplete(bucket: string, stamp: string): boolean {
+  /**
+   * Returns whether all objects but `absentMax` are known to have their files, and none has a file
+   * of another size. Each call continues the comparison.
+   */
+  #isComplete(bucket: string, stamp: string, absentMax: number): boolean {
     const { recorded, resumeLater } = this.#options;
-    const known = this.#copies.get(bucket);
-    const copy = known?.stamp === stamp ? known : { stamp, lastKey: "" };
-    this.#copies.set(bucket, copy);
+    const known = this.#comparisons.get(bucket);
+    const progress = known?.stamp === stamp ? known : { stamp, lastKey: "", absent: 0 };
+    this.#comparisons.set(bucket, progress);
     do {
-      const rows = recorded.listAfter(bucket, copy.lastKey);
+      const rows = recorded.listAfter(bucket, progress.lastKey);
       for (const row of rows) {
-        if (!recorded.hasFile(row, true)) return false;
-        copy.lastKey = row.key;
+        if (!recorded.hasFile(row, true)) {
+          if (progress.absent >= absentMax || recorded.hasFile(row, false)) return false;
+          progress.absent++;
+        }
+        progress.lastKey = row.key;
       }
       if (rows.length < COMPARED_ROWS) return true;
     } while (!resumeLater(bucket));
     return false;
   }
+}
+
+function hasOwnCtime({ ctimeMs = 0, mtimeMs }: FileStat): boolean {
+  return ctimeMs - mtimeMs > COARSEST_DISK_CLOCK_MS;
 }
 
 /** Returns the creation time, or the inode number if there is none. */

@@ -1,5 +1,6 @@
 /** Compares a directory with samples of the catalog, to tell a bucket's disk from another one. */
 
+import type { FileStat } from "../../../base/disk/files.ts";
 import type { ObjectRow } from "../../../store/rows/catalog_rows.ts";
 import { findArrival } from "../../../store/rows/object_row.ts";
 import type { CatalogSession } from "../../catalog/catalog_session.ts";
@@ -55,30 +56,33 @@ export class RecordedFiles {
     });
   }
 
-  hasHalfOf(rows: readonly ObjectRow[], needsSize: boolean): boolean {
+  /** Returns whether the directory has at least half of the bucket's first files. */
+  mayHoldFiles(bucket: string, needsSize: boolean = false): boolean {
+    const rows = this.listAfter(bucket, "");
     return 2 * rows.filter((row) => this.hasFile(row, needsSize)).length >= rows.length;
   }
 
-  /** Returns whether the directory has at least half of the bucket's first files. */
-  mayHoldFiles(bucket: string, needsSize: boolean = false): boolean {
-    return this.hasHalfOf(this.listAfter(bucket, ""), needsSize);
-  }
-
   provides(bucket: string, proof: Proof): boolean {
-    if (proof.kind === "none") return true;
-    const isOriginal = (row: ObjectRow): boolean => this.#isOriginal(row, proof.notBeforeMs);
-    return this.listAfter(bucket, "").some(isOriginal) || this.sample(bucket).some(isOriginal);
+    return proof.kind === "none" || !this.listOriginals(bucket, proof.notBeforeMs).next().done;
   }
 
   /**
-   * Judges a file by its change time, which no copy preserves. A copy has a later one than the
-   * catalog knows, and a file that a mount point hides has an earlier one than `notBeforeMs`.
+   * Yields the original files among the first ones and a sample. It judges by the change time,
+   * which no copy preserves. A copy has a later one than the catalog knows, and a file that a mount
+   * point hides has an earlier one than `notBeforeMs`.
    */
-  #isOriginal({ bucket, key, modified, meta }: ObjectRow, notBeforeMs: number): boolean {
+  *listOriginals(bucket: string, notBeforeMs: number): Generator<FileStat> {
     const { files, places, rows } = this.#options;
-    const ctimeMs = files.stat(`${places.pathOf(bucket)}/${keyToPath(key)}`, true)?.ctimeMs;
-    if (ctimeMs === undefined || ctimeMs + CTIME_LAG_MS <= notBeforeMs) return false;
-    const hashedMs = rows?.().findObject(bucket, key)?.ctime ?? 0;
-    return ctimeMs <= Math.max(hashedMs, findArrival(meta) ?? modified);
+    for (const { key, modified, meta } of this.#listCandidates(bucket)) {
+      const stat = files.stat(`${places.pathOf(bucket)}/${keyToPath(key)}`, true);
+      if (stat?.ctimeMs === undefined || stat.ctimeMs + CTIME_LAG_MS <= notBeforeMs) continue;
+      const hashedMs = rows?.().findObject(bucket, key)?.ctime ?? 0;
+      if (stat.ctimeMs <= Math.max(hashedMs, findArrival(meta) ?? modified)) yield stat;
+    }
+  }
+
+  *#listCandidates(bucket: string): Generator<ObjectRow> {
+    yield* this.listAfter(bucket, "");
+    yield* this.sample(bucket);
   }
 }
