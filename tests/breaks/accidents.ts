@@ -27,7 +27,7 @@ export const ACCIDENTS: readonly Break[] = [
   {
     name: "a file that is older than the folder proves it",
     file: "standalone/files/identity/recorded_files.ts",
-    change: [" || ctimeMs + CTIME_LAG_MS <= notBeforeMs", ""],
+    change: [" || stat.ctimeMs + CTIME_LAG_MS <= notBeforeMs", ""],
     caughtBy: [IDENTITY, "an older directory with the same inode"],
   },
   {
@@ -58,6 +58,6 @@ export const ACCIDENTS: readonly Break[] = [
     name: "a refill of an emptied folder leaves out what the catalog has forgotten",
     file: "server/recovery/refill.ts",
     change: ["await recovery.wasEmptiedByHand(bucket)", "false"],
-    caughtBy: ["e2e/files/neighbors.test.ts", "earlier removals return"],
+    caughtBy: ["e2e/restores/emptied_folders.test.ts", "earlier removals return"],
   },
 ];

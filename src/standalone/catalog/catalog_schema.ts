@@ -17,7 +17,7 @@ import { publicPolicy } from "../../store/rules/public_policy.ts";
  * - directories: the known directories. `mtime` is the directory's modification time when it last
  *   matched the rows, or NULL if it needs a scan. `ino` is REAL, because Deno rounds large inodes.
  * - missing: the rows of objects whose files disappeared recently. A row is restored if the same
- *   file returns. A row with the size -1 only records that a request has deleted the file.
+ *   file returns. A row with the size -1 only records that a request has removed the file.
  * - arrived: the new files that may be missing ones under another name (see catalog_moves.ts).
  * - mounted: the buckets whose directories are mount points.
  * - searched: the time up to which all changes to a bucket's files are known (see

@@ -367,7 +367,7 @@ export class CatalogSession {
   }
 
   /**
-   * Records that a request has deleted a file that another program wrote. A backup may have that
+   * Records that a request has deleted or replaced a file that another program wrote. A backup may have that
    * file without a row, and could not tell its deletion from a loss. A missing file keeps its row.
    */
   noteRequestedRemoval(bucket: string, key: string, sinceMs: number): void {

@@ -3,16 +3,12 @@
  * never refuses a change, because it misleads with ACLs, capabilities and network shares.
  */
 
-import { callsFor } from "../../base/disk/disk.ts";
 import { errorCodeOf, type FileStat, isDenied } from "../../base/disk/files.ts";
 import { join, parentOf, parentsOf } from "../../base/disk/paths.ts";
 import { S3Error, unlessThrown } from "../../base/errors.ts";
 import type { FileTree } from "./file_tree.ts";
 import { createNewFile, newFilePath, STICKY } from "./folder_access.ts";
 import { keyToPath } from "./key_path.ts";
-
-/** The change that is planned for a key's file. To archive it removes it, and keeps its version. */
-export type FileChange = "write" | "remove" | "archive";
 
 let ownUid: number | null | undefined;
 
@@ -27,7 +23,7 @@ export function isProtected(
   bucket: string,
   key: string,
   depth: "cached" | "usual" | "thorough" = "usual",
-  change: FileChange = "write",
+  change: "write" | "remove" = "write",
 ): boolean {
   if (Deno.build.os === "windows") return false;
   if (tree.disks.isAsked(bucket)) {
@@ -59,9 +55,8 @@ export function isProtected(
         files.remove(probe);
       });
     } catch (error) {
-      if (change === "write" || errorCodeOf(error) !== "EROFS") throw error;
-      // If an archive fails after its commit, `undo` cannot restore the version ids.
-      if (isRemovable(tree, bucket, key, probe) ?? change === "remove") return false;
+      const mayBeRemovable = change === "remove" && errorCodeOf(error) === "EROFS";
+      if (mayBeRemovable && isLinkable(tree, bucket, key, probe)) return false;
       throw error;
     }
     permittedFolders.add(state);
@@ -89,26 +84,18 @@ export function changeDenied(): S3Error {
 
 /**
  * Examines a file whose folder refuses new files with EROFS. mergerfs does that on a read-only
- * branch, but also on one that is marked NC, where it still allows links and removals. Returns
- * undefined if the link fails for another reason, as it does for a user who may not write the file.
+ * branch, but also on one that is marked NC, where it still allows links and removals. Linux lets
+ * no user link another's file without write access, so that file counts as read-only.
  */
-function isRemovable(
-  tree: FileTree,
-  bucket: string,
-  key: string,
-  probe: string,
-): boolean | undefined {
+function isLinkable(tree: FileTree, bucket: string, key: string, probe: string): boolean {
+  const { files, names } = tree;
   const found = tree.findFile(bucket, key);
-  if (found === undefined) return undefined;
-  try {
-    tree.names.preservingMtime(probe, () => {
-      callsFor(probe).linkSync(found.path, probe); // `Files.link` hides the error.
-      tree.files.remove(probe);
-    });
-    return true;
-  } catch (error) {
-    return errorCodeOf(error) === "EROFS" ? false : undefined;
-  }
+  let isLinked = false;
+  names.preservingMtime(probe, () => {
+    isLinked = found !== undefined && files.link(found.path, probe);
+    if (isLinked) files.remove(probe);
+  });
+  return isLinked;
 }
 
 function findInnermostFolder(tree: FileTree, bucket: string, path: string): FileStat | undefined {

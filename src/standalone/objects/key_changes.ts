@@ -3,6 +3,7 @@
  * changes to the files. The decision and its writes run synchronously in one transaction.
  */
 
+import { unlessUnreadable } from "../../base/disk/files.ts";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { CatalogChange } from "../catalog/catalog.ts";
@@ -251,8 +252,10 @@ class Attempt implements KeyState, Stamp, VersionChain<VersionRow> {
     for (const step of steps) if (step.kind === "promote") this.#requireRestored(step.entry);
     const dropsCurrent = steps.some(({ kind }) => kind === "overwrite" || kind === "remove");
     const keptId = dropsCurrent ? this.#findKeptId() : undefined;
-    requireAnswers();
     const row = isServed ? this.#change.findObject(bucket, key) : undefined;
+    const replacesFoundFile = isServed && writes && this.#hasFoundFile(row);
+    requireAnswers();
+    if (replacesFoundFile) this.#noteRequestedRemoval();
     const parts = row?.part_count ? this.#change.findObjectParts(bucket, key) : undefined;
     this.#previous = row && { row, parts: parts ?? null };
     for (const step of steps) this.#execute(step, keptId);
@@ -288,7 +291,7 @@ class Attempt implements KeyState, Stamp, VersionChain<VersionRow> {
       journal.load.entries > EAGER_MATERIALIZE_BURST;
     const isThorough = !isPlain && tree.places.folders.has(bucket);
     const depth = isBurst ? "cached" : isThorough ? "thorough" : "usual";
-    const change = writes ? "write" : this.isVersioned ? "archive" : "remove";
+    const change = writes ? "write" : "remove";
     if (!isProtected(tree, bucket, key, depth, change) || (!writes && !this.#hasFile())) return;
     throw this.#context.faults.noteDenied(bucket);
   }
@@ -405,9 +408,21 @@ class Attempt implements KeyState, Stamp, VersionChain<VersionRow> {
     if (located === undefined) return;
     this.#change.deleteObject(bucket, key);
     if (located === "stale" || findArrival(located.meta) !== undefined) {
-      this.#change.noteRequestedRemoval(bucket, key, this.#context.clock.now());
+      this.#noteRequestedRemoval();
     }
     this.#plan({ action: "remove" });
+  }
+
+  /** Returns whether another program has written the key's file. */
+  #hasFoundFile(row: ObjectRow | undefined): boolean {
+    if (row !== undefined) return findArrival(row.meta) !== undefined;
+    const { bucket, key } = this.#target;
+    return unlessUnreadable(() => this.#context.tree.findFile(bucket, key, true)) !== undefined;
+  }
+
+  #noteRequestedRemoval(): void {
+    const { bucket, key } = this.#target;
+    this.#change.noteRequestedRemoval(bucket, key, this.#context.clock.now());
   }
 
   #archive(): void {

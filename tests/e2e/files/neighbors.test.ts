@@ -136,14 +136,12 @@ test("a branch that takes no new files allows deletions", {
 }, async (it) => {
   await it.shell(FILL_LAST_DISK);
   await it.untilConsistent("the new files");
-  for (const key of ["theirs/a-own", "theirs/a-foreign"]) {
-    assertEquals(await it.client.put("photos", key, "new"), "AccessDenied", key);
-    assertEquals(await it.client.delete("photos", key), "ok", key);
-  }
+  assertEquals(await it.client.put("photos", "theirs/a-own", "new"), "AccessDenied");
+  assertEquals(await it.client.delete("photos", "theirs/a-own"), "ok");
   await it.client.send(new s3.PutBucketVersioningCommand(VERSIONING));
   assertEquals(await it.client.delete("photos", "theirs/b-own"), "ok");
   assertEquals(await it.client.get("photos", "theirs/b-own", "null"), "old\n");
-  assertEquals(await it.shell("ls -A theirs"), "");
+  assertEquals(await it.shell("ls -A theirs"), "a-foreign\n");
 });
 
 test("a read-only branch keeps its files and their versions", {
@@ -154,7 +152,14 @@ test("a read-only branch keeps its files and their versions", {
   await it.shell(FILL_LAST_DISK);
   const keys = ["theirs/a-foreign", "theirs/a-own", "theirs/b-own"];
   await it.untilConsistent("the new files");
-  for (const key of keys) assertEquals(await it.client.delete("photos", key), "AccessDenied", key);
+  // A deletion that is committed and then withdrawn would hide the object for a moment.
+  for (const key of Array(10).fill(keys).flat()) {
+    const answers = await Promise.all([
+      it.client.delete("photos", key),
+      it.client.get("photos", key),
+    ]);
+    assertEquals(answers, ["AccessDenied", "old\n"], key);
+  }
   await it.client.send(new s3.PutBucketVersioningCommand(VERSIONING));
   for (const key of keys) assertEquals(await it.client.delete("photos", key), "AccessDenied", key);
   const { Versions, DeleteMarkers } = await it.client
@@ -205,49 +210,6 @@ test("the mirror survives rm -rf *, and the remedies work", PLACES[0], async (it
   await it.shell("rm -rf *");
   await it.shell(/mkdir -p \S+/.exec(await it.command("status"))[0]);
   assertEquals(await it.client.list("photos"), []);
-});
-
-test(
-  "earlier removals return to an emptied folder, but not to a new disk",
-  PLACES[0],
-  async (it) => {
-    expectFaults(/directory is missing/);
-    const restoreAfter = async (script: string) => {
-      await it.shell("rm album/1");
-      await it.untilConsistent("the removal");
-      await it.shell(script);
-      assertEquals(await it.client.get("photos", "album/3"), "ServiceUnavailable");
-      const preview = await it.command("restore", "photos", "--dry-run");
-      const output = await it.command("restore", "photos", "--yes");
-      const { length } = await it.client.list("photos");
-      assertMatch(preview, new RegExp(`would restore ${length} files`));
-      assertMatch(output, new RegExp(`restored ${length} files`));
-      return length;
-    };
-    assertEquals(await it.client.delete("photos", "album/2"), "ok");
-    assertEquals(await restoreAfter("rm -rf *"), 8);
-    assertEquals(await restoreAfter("cd ..; mv photos lost; mkdir photos"), 7);
-  },
-);
-
-test("lost versions are named, and come back from the mirror", PLACES[0], async (it) => {
-  const Bucket = "photos";
-  const VersioningConfiguration = { Status: "Enabled" };
-  await it.client.send(new s3.PutBucketVersioningCommand({ Bucket, VersioningConfiguration }));
-  assertEquals(await it.client.put(Bucket, "album/1", "new"), "ok");
-  await it.untilConsistent("the upload");
-  await it.shell("rsync -a --exclude='%~*' ./ $WORK; rsync -a --delete $WORK/ .");
-  const status = await it.command("status");
-  assertMatch(status, /^! the bucket photos has lost 1 noncurrent version/m);
-  assertMatch(status, /run zs3 restore photos\./);
-  assertMatch(await it.command("restore", "photos", "--yes"), /restored 1 file.*no problems/);
-  assertEquals(await it.client.get(Bucket, "album/1", "null"), "1\n");
-  // A mirror has the layout of a backup.
-  await it.shell("rm -r %~versions");
-  const [, copy] = /(cp -an .*?) with its path/.exec(await it.command("status"));
-  await it.shell(copy.replace("BACKUP", it.mirror));
-  assertEquals(await it.client.get(Bucket, "album/1", "null"), "1\n");
-  await it.untilHealthy();
 });
 
 test("a folder that may be a copy gets its cause and a remedy", PLACES[1], async (it) => {

@@ -69,10 +69,12 @@ for (const arrival of Object.keys(ARRIVALS)) {
   );
 
   test(`a backup follows the deletion of ${arrival} files through S3`, async (it) => {
-    for (const key of ["a", "b", "c"]) await it.server.must("DELETE", `/photos/${key}`);
-    await it.shell("rm -r %~tmp");
+    await it.server.must("PUT", "/photos/a", "replaced");
+    for (const key of ["a", "b"]) await it.server.must("DELETE", `/photos/${key}`);
+    // The other two files are exactly half, so a deletion that counted would tip the balance.
+    await it.shell("rm -r %~tmp c d");
     await it.list();
-    assertEquals([await it.backUp(), it.saved()], ["ok", ["d"]]);
+    assertEquals([await it.backUp(), it.saved()], ["ok", []]);
   }, arrival);
 
   test(`a backup follows ${arrival} files that are renamed or moved`, async (it) => {
