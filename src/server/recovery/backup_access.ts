@@ -72,13 +72,17 @@ function withRestoredOwner<Entry extends Access>(
   const { uid, gid = 0, mode } = entry;
   const acl = entry.acl || undefined;
   const given = { ...entry, uid: undefined };
-  if (!uid || !(isEnclosed || needsOwner({ mode, acl }))) return given;
+  const isPrivate = isEnclosed || needsOwner({ mode, acl });
+  if (!uid || !isPrivate) return given;
   if (recipient === undefined) return entry;
+  // The former server's own entries go to its successor.
   if (uid === server || uid === maker) return given;
+  // Such a recipient has the access that the former server had.
   if (recipient === 0 || recipient === server) return entry;
   if (server === undefined) return given; // The owner may have been the server.
-  if (acl === undefined) return entry;
-  // The ACL may have let the former server in, so the new one takes the entry and names its owner.
+  const wasOpenToServer = server === 0 || acl !== undefined;
+  if (!wasOpenToServer) return entry;
+  // The new server takes the entry, so that it can serve it, and the ACL names the owner.
   const named = withOwner({ mode, uid, gid, acl }, recipient);
   return { ...given, mode: named.mode, acl: named.acl };
 }

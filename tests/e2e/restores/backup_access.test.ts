@@ -80,11 +80,12 @@ for (const former of [0, FORMER]) {
       chmod 700 ann own; chmod 600 ann/diary own/key`);
     await server.backUp();
     const restored = await server.restoreFor(SUCCESSOR, former === 0 ? zs3 : shipped);
-    assertEquals(readersOf(`${restored}/ann/diary`), "ann");
+    // A server that ran as root served the folder, so its successor must be able to.
+    assertEquals(readersOf(`${restored}/ann/diary`), former === 0 ? "ann eve" : "ann");
     assertEquals(readersOf(`${restored}/own/key`), "eve");
     // The new server must be able to write wherever the entries are not another user's secret.
     const owners = ownersOf(restored, "", "own", "shared", "ann/open");
-    assertEquals(owners, [SUCCESSOR, SUCCESSOR, SUCCESSOR, USERS.ann]);
+    assertEquals(owners, [SUCCESSOR, SUCCESSOR, SUCCESSOR, former === 0 ? SUCCESSOR : USERS.ann]);
     assertEquals(readersOf(`${await server.restoreFiles()}/ann/diary`), "ann");
   });
 }
