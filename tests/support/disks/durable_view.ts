@@ -41,6 +41,7 @@ export class DurableView implements AsyncDisposable {
 
   /** Makes the present state durable, as sync(1) does. */
   syncAll(): void {
+    this.#states.clear(); // A new entry may get the inode of a removed one.
     for (const path of listTree(this.path)) this.#states.set(lstatSync(path).ino, readState(path));
     this.torn.length = 0;
   }
