@@ -100,6 +100,15 @@ test("supports reads and writes", async ({ store, dataDir, folder, reports, reop
   assertEquals(reports, []);
 });
 
+test("fails no request after a cleaner has removed its marker", async ({ store, folder, reports }) => {
+  await put(store, "a", "text");
+  assertEquals(await listNames(store), ["a"]);
+  Deno.removeSync(`${folder}/%~tmp`, { recursive: true });
+  assertEquals(await listNames(store), ["a"]);
+  await put(store, "large", LARGE);
+  assertEquals(reports, []);
+});
+
 test("cannot be deleted, even if it was never written to", async ({ store, reports }) => {
   await assertCode(store.deleteBucket(BUCKET), "AccessDenied");
   assertEquals(await listNames(store), []);

@@ -137,6 +137,7 @@ export class BucketDisks {
     const isCleaned = isWritten && stat.bornMs && this.records.isCurrent(bucket, identity);
     if (isCleaned && !temps.listMarked(bucket).length && this.#showsFiles(bucket)) {
       this.#putMarkerBack(bucket);
+      return true;
     }
     const hasTemp = isWritten && files.stat(temps.folder(bucket)) !== undefined;
     const state = `${stat.dev} ${stat.ino} ${stat.bornMs} ${hasTemp} ${isMarked}`;

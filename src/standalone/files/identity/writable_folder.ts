@@ -96,7 +96,8 @@ export class WritableFolders {
   #acceptUnmarked(bucket: string, stat: FileStat): boolean {
     const { temps, records, recorded, putMarkerBack } = this.#options;
     const identity = identityOf(stat);
-    if (this.isRefused(bucket) || temps.listMarked(bucket).length > 0) {
+    // The server may have put the bucket's own marker back since another process looked for it.
+    if (this.isRefused(bucket) || temps.listMarked(bucket).some((name) => name !== bucket)) {
       this.#losses.end(bucket);
       return false;
     }
