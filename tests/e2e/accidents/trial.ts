@@ -165,8 +165,8 @@ class Trial {
     let isOver = false;
     const running = home.shell(script, { SLOWLY, ...locale }).then(
       () => [],
-      // A slow program may find a directory refilled that it has just emptied.
-      (error) => isSlow && /Directory not empty/.test(error.message) ? [] : [error],
+      // zs3 may put its marker back into a directory that the program has just emptied.
+      (error) => /Directory not empty/.test(error.message) ? [] : [error],
     ).finally(() => isOver = true);
     const answers = [];
     for (let step = 0; !isOver || step === 0; step++) {
