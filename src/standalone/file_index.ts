@@ -14,7 +14,8 @@ import type { PartRow, TextRange, VersionRow } from "../store/rows/catalog_rows.
 import type { CheckPoint, CheckSummary, CheckWatch } from "../jobs/maintenance/check.ts";
 import type { FileBlob } from "./objects/file_blobs.ts";
 import type { CatalogChange } from "./catalog/catalog.ts";
-import { MISSING_MS_MAX, RESCAN_BATCH } from "./catalog/catalog_session.ts";
+import { MISSING_MS_MAX } from "./catalog/catalog_removals.ts";
+import { RESCAN_BATCH } from "./catalog/catalog_session.ts";
 import { FileBuckets } from "./objects/file_buckets.ts";
 import { DirectoryScan } from "./objects/directory_scan.ts";
 import { Indexer } from "./objects/indexer.ts";

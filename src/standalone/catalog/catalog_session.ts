@@ -11,6 +11,7 @@ import type {
 } from "../../store/rows/catalog_rows.ts";
 import { CatalogEvents } from "./catalog_events.ts";
 import { CatalogMoves } from "./catalog_moves.ts";
+import { CatalogRemovals } from "./catalog_removals.ts";
 import { CatalogStatements, rangeSql, rangeValues, tableOf } from "./catalog_statements.ts";
 import { CatalogUploads } from "./catalog_uploads.ts";
 import type { SqlValue } from "../../base/disk/database.ts";
@@ -25,14 +26,6 @@ import type { Statements } from "../../base/disk/statements.ts";
 import { NULL_VERSION } from "../../store/version_id.ts";
 
 export const RESCAN_BATCH = 1000; // rows that a scan of the catalog reads or deletes at a time
-
-/**
- * How long the metadata of a missing file is retained. The file may be on a disk that is mounted
- * inside its bucket, which looks the same as a deletion while it is unplugged.
- */
-export const MISSING_MS_MAX = 30 * 24 * 3_600_000;
-/** The size in a row of `missing` that records a request. No file can return to such a row. */
-const REQUESTED = -1;
 
 /** The columns of ListedRow. */
 const LISTED_COLUMNS = "key, etag, size, modified, mtime, part_count, meta, version, ctime";
@@ -67,12 +60,14 @@ export class CatalogSession {
   readonly uploads: CatalogUploads;
   readonly events: CatalogEvents;
   readonly moves: CatalogMoves;
+  readonly removals: CatalogRemovals;
   readonly #rows: CatalogStatements;
 
   constructor(statements: Statements) {
     this.#rows = new CatalogStatements(statements);
     this.uploads = new CatalogUploads(this.#rows);
     this.moves = new CatalogMoves(this.#rows);
+    this.removals = new CatalogRemovals(this.#rows);
     this.events = new CatalogEvents(this.#rows);
   }
 
@@ -364,28 +359,6 @@ export class CatalogSession {
       key,
     );
     this.deleteObject(bucket, key);
-  }
-
-  /**
-   * Records that a request has deleted or replaced a file that another program wrote. A backup may have that
-   * file without a row, and could not tell its deletion from a loss. A missing file keeps its row.
-   */
-  noteRequestedRemoval(bucket: string, key: string, sinceMs: number): void {
-    this.#rows.run(
-      "INSERT INTO missing(bucket, key, size, modified, mtime, meta, since) " +
-        `VALUES(?, ?, ${REQUESTED}, 0, 0, '{}', ?) ` +
-        `ON CONFLICT DO UPDATE SET since = excluded.since WHERE size = ${REQUESTED}`,
-      bucket,
-      key,
-      sinceMs,
-    );
-  }
-
-  /** Returns what `setObjectMissing` or `noteRequestedRemoval` has recorded for the key. */
-  findRemoval(bucket: string, key: string): { sinceMs: number; isRequested: boolean } | undefined {
-    const sql = "SELECT since, size FROM missing WHERE bucket = ? AND key = ?";
-    const row = this.#rows.get<{ since: number; size: number }>(sql, bucket, key);
-    return row && { sinceMs: row.since, isRequested: row.size === REQUESTED };
   }
 
   /**

@@ -12,7 +12,7 @@ import { StartError } from "../../base/start_error.ts";
 import { KEPT_FOLDER } from "../../jobs/maintenance/backup.ts";
 import { isCache } from "../../store/quota.ts";
 import { settingsOf } from "../../store/rows/object_row.ts";
-import { MISSING_MS_MAX } from "../catalog/catalog_session.ts";
+import { MISSING_MS_MAX } from "../catalog/catalog_removals.ts";
 import { crossesMounts } from "../files/bucket_disks.ts";
 import { hashFile } from "../files/file_hash.ts";
 import type { FileTree } from "../files/file_tree.ts";
@@ -118,8 +118,8 @@ export class BackupLosses {
     return isAbsent && view.inSnapshot(() => {
       if (view.read.findJournal(bucket, key) !== undefined) return false;
       if (view.read.findObject(bucket, key) !== undefined) return true;
-      const removal = view.read.findRemoval(bucket, key);
-      const isNew = removal?.sinceMs !== previous.view.read.findRemoval(bucket, key)?.sinceMs;
+      const removal = view.read.removals.find(bucket, key);
+      const isNew = removal?.sinceMs !== previous.view.read.removals.find(bucket, key)?.sinceMs;
       if (removal !== undefined && isNew) return !removal.isRequested;
       // The catalog lacks the files that no client has listed, so it has not seen them go either.
       return !isRemembered || previous.view.read.findObject(bucket, key) === undefined;

@@ -45,7 +45,7 @@ export class LostVersions {
     this.#context = context;
   }
 
-  /** Returns a problem for each bucket. An unchanged directory is not read while its disk sleeps. */
+  /** Returns a problem for each bucket. A routine report wakes no disk. */
   async listProblems(isRoutine: boolean): Promise<Problem[]> {
     const { tree } = this.#context;
     const endMs = performance.now() + REPORT_MS_MAX;

@@ -422,7 +422,7 @@ class Attempt implements KeyState, Stamp, VersionChain<VersionRow> {
 
   #noteRequestedRemoval(): void {
     const { bucket, key } = this.#target;
-    this.#change.noteRequestedRemoval(bucket, key, this.#context.clock.now());
+    this.#change.removals.noteRequest(bucket, key, this.#context.clock.now());
   }
 
   #archive(): void {

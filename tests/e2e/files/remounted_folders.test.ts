@@ -30,7 +30,7 @@ function test(kind: string, name: string, run: (serveAfter) => Promise<void>): v
     const shell = (script: string) => runTool({ path: "sh" }, ["-ec", script], { cwd: temp.path });
     await shell(`mkdir mount; ${DISKS[kind].make}`);
     const inodes = new Set();
-    /** Mounts the disk anew, runs the script in it, and returns what a server then lists. */
+    /** Mounts the disk again, runs the script in it, and returns what a server then lists. */
     const serveAfter = async (script: string) => {
       await shell(DISKS[kind].mount);
       try {

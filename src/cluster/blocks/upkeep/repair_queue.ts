@@ -190,7 +190,7 @@ export class RepairQueue {
     return `${this.#addressOf(target)} to accept blocks`;
   }
 
-  /** Names a member that has only its headroom left. A full or failed disk is reported elsewhere. */
+  /** Names a member that has only its headroom left. A full disk is reported elsewhere. */
   async #describeRoom(member: MemberKey): Promise<string> {
     if (this.#spares.isCutOff(member)) return ROOM;
     const { exchange, membership } = this.#options;

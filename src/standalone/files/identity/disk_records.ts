@@ -97,8 +97,8 @@ export class DiskRecords {
   }
 
   /**
-   * Tells the next backup that zs3 is about to create the bucket's marker or directory anew. Throws
-   * if that fails.
+   * Records for the next backup that zs3 is about to create the bucket's marker or directory.
+   * Throws if that fails.
    */
   noteReplacement(bucket: string): void {
     const id = this.#options.random.bytes(REPLACEMENT_ID_BYTES).toHex();

@@ -37,7 +37,7 @@ export interface WritableFoldersOptions extends DiskRecordsOptions, RecordedFile
   readonly putMarkerBack: (bucket: string) => void;
 }
 
-/** Returns what proves an unmarked directory to be the recorded one, or undefined if nothing can. */
+/** Returns the proof that an unmarked directory needs, or undefined if it is another one. */
 export function findWritableProof(folder: UnmarkedFolder): Proof | undefined {
   const { recorded, found, isRoot, hasObjects } = folder;
   if (recorded === undefined) return undefined;
