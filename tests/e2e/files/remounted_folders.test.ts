@@ -57,7 +57,10 @@ function test(kind: string, name: string, run: (serveAfter) => Promise<void>): v
 const COPY = "mv photos old; cp -r --preserve=timestamps old photos";
 
 test("mergerfs", "survives a remount, but its copy must be complete", async (serveAfter) => {
-  assertEquals(await serveAfter("rm photos/a photos/b photos/c"), ["d", "e"]);
+  assertEquals(await serveAfter("rm photos/a photos/b"), ["c", "d", "e"]);
+  // A pool that lacks one of its disks looks like this.
+  assertEquals(await serveAfter("mv photos/c photos/d ."), REFUSED);
+  assertEquals(await serveAfter("mv c d photos"), ["c", "d", "e"]);
   const listedMs = Date.now();
   await until(() => Date.now() > listedMs + 1_100, "a later change time");
   assertEquals(await serveAfter(`${COPY}; rm photos/e`), REFUSED);

@@ -98,7 +98,10 @@ export class ReadonlyFolders {
         // exFAT and rclone report the modification time as the change time, so every file of a copy
         // looks original there. If no file rules that out, only one file may be absent.
         const originals = recorded.listOriginals(bucket, 0).toArray();
-        if (originals.some(hasOwnCtime)) return true;
+        // A pool may have been remounted without one of its disks.
+        if (originals.some(hasOwnCtime) && recorded.hasHalfOf(recorded.sample(bucket), true)) {
+          return true;
+        }
         return this.#isComplete(bucket, stamp, originals.length > 0 ? 1 : 0);
       }
     }

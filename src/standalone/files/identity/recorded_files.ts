@@ -58,7 +58,10 @@ export class RecordedFiles {
 
   /** Returns whether the directory has at least half of the bucket's first files. */
   mayHoldFiles(bucket: string, needsSize: boolean = false): boolean {
-    const rows = this.listAfter(bucket, "");
+    return this.hasHalfOf(this.listAfter(bucket, ""), needsSize);
+  }
+
+  hasHalfOf(rows: readonly ObjectRow[], needsSize: boolean): boolean {
     return 2 * rows.filter((row) => this.hasFile(row, needsSize)).length >= rows.length;
   }
 
