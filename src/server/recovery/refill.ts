@@ -112,7 +112,8 @@ export async function restoreWithVersions(
   const restore = new Restore({ bucket, isDryRun, emit });
   async function* offersOf(version: LackingVersion): AsyncGenerator<Offer> {
     yield* offerFitting(recovery, sources, version);
-    yield LOST;
+    // A client may have deleted the version in the meantime.
+    if (recovery.hasNoncurrent(version)) yield LOST;
   }
   await restore.run(
     diskWriter(recovery, bucket, writer),

@@ -194,10 +194,14 @@ export class VersionFiles {
     return undefined;
   }
 
-  /** Returns whether a version that the catalog still has is known to lack its file. */
+  /**
+   * Returns whether a version that the catalog still has is known to lack its file, or a part of
+   * it. A longer file may hold bytes that exist nowhere else, so it is left to the scrub.
+   */
   isLost(read: Pick<CatalogSession, "findJournal" | "findVersionAt">, row: VersionRow): boolean {
     if (row.meta === null) return false;
-    const lacksFile = unlessUnavailable(() => this.findExpected(read, row) === undefined) === true;
+    const isShort = (): boolean => (this.findExpected(read, row)?.stat.size ?? -1) < row.size;
+    const lacksFile = unlessUnavailable(isShort) === true;
     return lacksFile && read.findVersionAt(row.bucket, row.key, row.id) !== undefined;
   }
 

@@ -197,6 +197,10 @@ export class DiskRecovery implements BucketFiles<FileBlob> {
     }
   }
 
+  hasNoncurrent({ bucket, key, versionId = NULL_VERSION }: VersionAddress): boolean {
+    return this.#context.catalog.read.findVersion(bucket, key, versionId) !== undefined;
+  }
+
   isInCatalog(bucket: string, key: string): boolean {
     return this.#context.catalog.read.findObject(bucket, key) !== undefined;
   }

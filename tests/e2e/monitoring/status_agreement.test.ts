@@ -60,10 +60,10 @@ Deno.test("failures without a listed cause are reported until the requests work"
   await send(program, "PUT", "/one/a", "new");
   const path = `/one/a?versionId=${headers.get("x-amz-version-id")}`;
   const read = async () => (await send(program, "GET", path)).status;
-  // The status names a version whose file is missing, but not one whose file was modified.
+  // The status names a version whose file is missing, but not one whose file has grown.
   const file = `${program.dataDir}/.versions/one/%~=a/${headers.get("x-amz-version-id")}`;
   Deno.renameSync(file, `${file}-away`);
-  Deno.writeTextFileSync(file, "modified");
+  Deno.writeTextFileSync(file, "longer".repeat(100_000));
   assertEquals(await read(), 500);
   await assertStatusAgrees(program, "none");
   for (let n = 0; n < 5; n++) assertEquals(await read(), 500);

@@ -45,8 +45,16 @@ test("lost versions are named, and come back from the mirror", async (it) => {
   const status = await it.command("status");
   assertMatch(status, /^! the bucket photos has lost 1 noncurrent version/m);
   assertMatch(status, /run zs3 restore photos\./);
-  assertMatch(await it.command("restore", "photos", "--yes"), /restored 1 file.*no problems/);
-  assertEquals(await it.client.get(Bucket, "album/1", "null"), "1\n");
+  const restore = async () => {
+    assertMatch(await it.command("restore", "photos", "--yes"), /restored 1 file.*no problems/);
+    assertEquals(await it.client.get(Bucket, "album/1", "null"), "1\n");
+  };
+  await restore();
+  // An interrupted copy back leaves a truncated file.
+  await it.shell("find %~versions -type f -exec truncate -s 1 {} +");
+  assertEquals(await it.client.get(Bucket, "album/1"), "new");
+  assertMatch(await it.command("status"), /has lost 1 noncurrent version/);
+  await restore();
   // A mirror has the layout of a backup.
   await it.shell("rm -r %~versions");
   const [, copy] = /(cp -an .*?) with its path/.exec(await it.command("status"));
