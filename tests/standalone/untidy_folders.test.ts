@@ -81,6 +81,22 @@ for (const versioning of [undefined, "Enabled"]) {
   });
 }
 
+test("overwriting another program's file in a versioned bucket fails no other change", async (it) => {
+  await using store = await it.open();
+  await listNames(store);
+  await store.updateBucket(BUCKET, { versioning: "Enabled" });
+  // The changes of one turn share a commit, which fails if one of them writes and then starts over.
+  const keys = Array.from({ length: 40 }, (_, n) => `${n}`);
+  for (let round = 0; round < 5; round++) {
+    for (const key of keys.slice(20)) {
+      Deno.writeTextFileSync(`${it.path}/${key}`, `by hand ${round}`);
+    }
+    await listNames(store);
+    await Promise.all(keys.map((_, n) => put(store, keys[n * 7 % keys.length], "new")));
+  }
+  for (const key of keys) assertEquals(await readText(store, key), "new");
+});
+
 test("the retry of a completion that was denied after its commit fails too", async (it) => {
   await using store = await it.open();
   const request = await beginUpload(store, "a");

@@ -255,10 +255,11 @@ class Attempt implements KeyState, Stamp, VersionChain<VersionRow> {
     const row = isServed ? this.#change.findObject(bucket, key) : undefined;
     const replacesFoundFile = isServed && writes && this.#hasFoundFile(row);
     requireAnswers();
-    if (replacesFoundFile) this.#noteRequestedRemoval();
     const parts = row?.part_count ? this.#change.findObjectParts(bucket, key) : undefined;
     this.#previous = row && { row, parts: parts ?? null };
     for (const step of steps) this.#execute(step, keptId);
+    // This write must follow the steps, because an archive may still throw PreparationNeeded.
+    if (replacesFoundFile) this.#noteRequestedRemoval();
     for (const event of events) this.#change.events.add({ bucket, key, ...event }, this.timeMs);
     if (endsUpload !== true || add?.kind !== "object") return;
     const id = this.#target.uploadId ?? "";
