@@ -43,6 +43,11 @@ for (const [name, start] of Object.entries(CLUSTERS)) {
     const address = target.url.replace("://", `://${target.accessKey}:${target.secretKey}@`);
     await target.inject({ fault: "ServiceUnavailable" });
     const nodes = await start(["--buckets=photos", `--replicate=photos=${address}/copy`], stack);
+    // A change that precedes the target is not queued, but left to the first comparison.
+    await until(async () => {
+      const statuses = await Promise.all(nodes.map(readStatus));
+      return statuses.every((each) => each.replication?.[0]?.state === "down");
+    }, "all nodes to know the target");
 
     // Only the responsible node counts the waiting changes as the backlog of its job.
     let busy: Program[] = [];
