@@ -91,6 +91,7 @@ export async function refill(
     // A missing link would count as removed once the bucket is served. `restorePath` reports them.
     await served.makeEntries?.(extras.filter((it) => "target" in it));
     await resumeService();
+    // The refill has already handled and counted the keys that the catalog has.
     const admits = (key: string) => Promise.resolve(!recovery.isInCatalog(bucket, key));
     return await restorePath({ ...options, writer: served, store: undefined, admits }, restore);
   }

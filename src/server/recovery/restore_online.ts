@@ -144,11 +144,11 @@ async function restoreInPlace(
   };
   const folder = recovery && (recovery.findServed(name)?.path ?? `${dataDir}/${name}`);
   const writer = limitWriter(new StoreWriter(options), access, folder);
-  const run = (options: PathRestore): Promise<RestoreReport> => {
-    if (recovery === undefined) return restorePath(options);
-    if (bucket.isMissing) return refill(recovery, options);
+  const run = (job: PathRestore): Promise<RestoreReport> => {
+    if (recovery === undefined) return restorePath(job);
+    if (bucket.isMissing) return refill(recovery, job);
     const isWhole = access.isAdmin && request.path === "" && request.atMs === undefined;
-    return isWhole ? restoreWithVersions(recovery, options) : restorePath(options);
+    return isWhole ? restoreWithVersions(recovery, job) : restorePath(job);
   };
   const requireRoom = ({ space, added, replaced }: RestoreReport): Promise<void> => {
     const { addedBytes, savedBytes, largestBytes } = space;

@@ -167,7 +167,7 @@ export class BackupLosses {
     const { files, source, acceptedRemovals = [] } = this.#context;
     const from = previous.tree.bucketPath(bucket);
     const to = source.tree.bucketPath(bucket);
-    // Such a backup consists of hard links, and its disk may have no room for copies.
+    // A backup on the same mount consists of hard links, and may leave no room for copies.
     const flags = crossesMounts(files, from, to) === false ? "-aln" : "-an";
     const copy = shell`cp ${flags} ${`${from}/.`} ${to}`;
     const accept = shell`--accept-removals=${[...acceptedRemovals, bucket].join(",")}`;

@@ -50,9 +50,12 @@ export class LostVersions {
     const { tree } = this.#context;
     const endMs = performance.now() + REPORT_MS_MAX;
     const searches = this.#searches = await glance(() => this.#listSearches());
-    const urgentFirst = [...searches].sort(([, a], [, b]) => +a.isComplete - +b.isComplete);
+    const urgentFirst = [...searches].sort(([, a], [, b]) =>
+      Number(a.isComplete) - Number(b.isComplete)
+    );
     for (const [bucket, search] of urgentFirst) {
       const isDue = !isRoutine || !search.isComplete || search.problem !== undefined;
+      // An operator who has just copied the files back must see the problem end.
       const isAwaited = !isRoutine && search.problem !== undefined;
       if (!isDue || !(isAwaited || tree.disks.mayLook(bucket, search.lookedMs))) continue;
       await withoutStalling(tree.bucketPath(bucket), () => this.#advance(bucket, search, endMs));

@@ -13,7 +13,7 @@ import { hasRootInode, type Identity, identityOf, isBackdated, type Proof } from
 import { COMPARED_ROWS, type RecordedFiles } from "./recorded_files.ts";
 
 export interface ReadonlyFolder {
-  /** The `stampOf` the directory that was last served at this path. */
+  /** The result of `stampOf` for the directory that was last served at this path. */
   readonly stamp: string | undefined;
   /** The identity of that directory, which releases up to 1.0.0-rc.2 did not record. */
   readonly recorded: Identity | undefined;
@@ -27,7 +27,7 @@ export interface ReadonlyFolder {
 export type ReadonlyProof =
   | Proof
   | { readonly kind: "halfOfFiles" | "allFiles" }
-  /** An original file whose change time cannot be a copied modification time. */
+  /** Evidence that only the inode number has changed. See `#isRemounted`. */
   | { readonly kind: "remount" };
 
 /** The progress of the comparison of all objects with a directory that may be a copy. */
@@ -94,17 +94,23 @@ export class ReadonlyFolders {
         return this.#isComplete(bucket, stamp, 0);
       case "originalFile":
         return recorded.provides(bucket, proof) || this.#isComplete(bucket, stamp, 0);
-      case "remount": {
-        // exFAT and rclone report the modification time as the change time, so every file of a copy
-        // looks original there. If no file rules that out, only one file may be absent.
-        const originals = recorded.listOriginals(bucket, 0).toArray();
-        // A pool may have been remounted without one of its disks.
-        if (originals.some(hasOwnCtime) && recorded.hasHalfOf(recorded.sample(bucket), true)) {
-          return true;
-        }
-        return this.#isComplete(bucket, stamp, originals.length > 0 ? 1 : 0);
-      }
+      case "remount":
+        return this.#isRemounted(bucket, stamp);
     }
+  }
+
+  /**
+   * Requires an original file, and half of the others, because a pool may lack one of its disks.
+   * exFAT and rclone report the modification time as the change time, so every file of a copy looks
+   * original there. Unless a file shows a change time of its own, only one file may be absent.
+   */
+  #isRemounted(bucket: string, stamp: string): boolean {
+    const { recorded } = this.#options;
+    const originals = recorded.listOriginals(bucket, 0).toArray();
+    if (originals.some(hasOwnCtime) && recorded.hasHalfOf(recorded.sample(bucket), true)) {
+      return true;
+    }
+    return this.#isComplete(bucket, stamp, originals.length > 0 ? 1 : 0);
   }
 
   /**
