@@ -28,7 +28,8 @@ const CONNECTIONS = 16;
 export const benchmark: Benchmark = {
   flags: { ...BUILD_FLAGS, servers: "zs3,relaxed,nginx", rounds: 3, seconds: 2, scale: 1 },
   async measure(run): Promise<void> {
-    const [seconds, scale] = [run.flags.count("seconds"), run.flags.positive("scale")];
+    const seconds = run.flags.count("seconds");
+    const scale = run.flags.positive("scale");
     await requireProgram("wrk");
     const names = run.flags.string("servers").split(",");
     const servers = (await findServers(run, names.filter((name) => name !== "nginx"))).map(

@@ -74,7 +74,8 @@ export const benchmark: Benchmark = {
 
 async function measureCopier(run: Run, name: (typeof COPIERS)[number], load: Load): Promise<void> {
   await using stack = new AsyncDisposableStack();
-  const [[build], dir] = [run.builds, await run.makeDir(stack)];
+  const [build] = run.builds;
+  const dir = await run.makeDir(stack);
   const places = {
     dir,
     folder: `${dir}/folder`,
@@ -89,7 +90,8 @@ async function measureCopier(run: Run, name: (typeof COPIERS)[number], load: Loa
   const measure = async (step: string, work: () => Promise<unknown>): Promise<void> => {
     await syncDisks();
     const source = step === "restore" ? undefined : copier.source;
-    const [before, cpuMs] = [await readTraffic(places.target), source?.cpuMs() ?? 0];
+    const before = await readTraffic(places.target);
+    const cpuMs = source?.cpuMs() ?? 0;
     const seconds = await timeSeconds(work);
     const usage: Sample | undefined = source &&
       { cpuSeconds: (source.cpuMs() - cpuMs) / 1000, peakMb: memoryMb(source.pid, "VmHWM") };

@@ -84,7 +84,8 @@ async function build(run: Run, dir: string, size: string, entries: number): Prom
 
 /** Starts a server, waits until it has listed the cache, and then loads it. */
 async function measure(run: Run, dir: string, size: string): Promise<Sample> {
-  const [seconds, clients] = [run.flags.count("seconds"), run.flags.count("clients")];
+  const seconds = run.flags.count("seconds");
+  const clients = run.flags.count("clients");
   await using program = await start(run, dir, size);
   const startMs = performance.now();
   await untilStatus(program, isListed);

@@ -90,7 +90,8 @@ async function measureCopier(
   const line = stack.use(
     new HomeLine(server.url, { delayMs: run.flags.nonNegative("delay"), bytesPerSecond }),
   );
-  const [folder, restored] = [`${dir}/folder`, `${dir}/restored/${BUCKET}`];
+  const folder = `${dir}/folder`;
+  const restored = `${dir}/restored/${BUCKET}`;
   Deno.mkdirSync(folder);
   for (const file of readdirSync(data.original)) {
     Deno.linkSync(`${data.original}/${file}`, `${folder}/${file}`);
@@ -105,7 +106,9 @@ async function measureCopier(
     await syncDisks();
     using _disconnections = disconnectEvery(line, run.flags.nonNegative("disconnect") * 1000);
     const direction = step === "restore" ? line.down : line.up;
-    const [startMs, bytes, { disconnections }] = [performance.now(), direction.bytes, line.counts];
+    const startMs = performance.now();
+    const bytes = direction.bytes;
+    const { disconnections } = line.counts;
     const peakMb = await copier[step]();
     run.report(name, step, {
       seconds: (performance.now() - startMs) / 1000,
@@ -188,7 +191,8 @@ async function openRestic({ dir, folder, restored, target }: Places): Promise<Co
 }
 
 async function openRclone({ folder, restored, target }: Places): Promise<Copier> {
-  const [{ path }, remote] = [await requireProgram("rclone"), rcloneRemote(target)];
+  const { path } = await requireProgram("rclone");
+  const remote = rcloneRemote(target);
   const copy = (from: string, to: string) => runMeasured([path, "copy", "--config=", from, to], {});
   return { "first copy": () => copy(folder, remote), restore: () => copy(remote, restored) };
 }

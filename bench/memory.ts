@@ -28,7 +28,8 @@ export const benchmark: Benchmark = {
   flags: { ...BUILD_FLAGS, rounds: 1, seconds: 600, rate: 40 },
   measure: (run) =>
     run.interleave(run.builds, async (build, dir) => {
-      const [seconds, rate] = [run.flags.count("seconds"), run.flags.count("rate")];
+      const seconds = run.flags.count("seconds");
+      const rate = run.flags.count("rate");
       await using target = await startQuiet(build, `${dir}/target`, "--durability=relaxed");
       const command = [...build.command, ...copyFlags(target, `${dir}/mirror`)];
       await using subject = await startZs3(build.name, command, `${dir}/server`);

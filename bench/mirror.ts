@@ -37,11 +37,13 @@ export const benchmark: Benchmark = {
   flags: { zs3: "", only: "", rounds: 1, scale: 1 },
   async measure(run): Promise<void> {
     const scale = run.flags.positive("scale");
-    const [rsync, diff] = [await requireProgram("rsync"), await requireProgram("diff")];
+    const rsync = await requireProgram("rsync");
+    const diff = await requireProgram("diff");
     for (const set of run.flags.select(DATA_SETS)) {
       await run.interleave(["rsync", "zs3"], async (copier, dir) => {
         await fill(`${dir}/data`, { ...set, objects: Math.ceil(set.objects * scale) });
-        const [files, mirror] = [`${dir}/data/photos`, `${dir}/mirror`];
+        const files = `${dir}/data/photos`;
+        const mirror = `${dir}/mirror`;
         const sample = copier === "zs3"
           ? await timeMirror(run.builds[0], dir, mirror)
           : { seconds: await timeSeconds(() => runTool(rsync, ["-a", "--fsync", files, mirror])) };
@@ -65,7 +67,8 @@ async function fill(dataDir: string, { objects, bytes, parts }: DataSet): Promis
 /** Includes stopping the server, which writes and syncs the files that are still in the journal. */
 async function timeMirror({ name, command }: Build, dir: string, mirror: string): Promise<Sample> {
   await using server = await startZs3(name, [...command, "--log=off"], dir);
-  let [peakMb, cpuMs] = [0, -server.cpuMs()];
+  let peakMb = 0;
+  let cpuMs = -server.cpuMs();
   const seconds = await timeSeconds(async () => {
     // Starting a process for the command would be a noticeable part of the time.
     const { code, output } = await runInProcess([

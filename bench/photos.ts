@@ -74,7 +74,8 @@ export const benchmark: Benchmark = {
     if (run.flags.isOn("record") && run.builds.length === 1) {
       throw new UsageError("--record needs --before, because the targets are ratios");
     }
-    const [photos, stops] = [run.flags.count("photos"), run.flags.count("stops")];
+    const photos = run.flags.count("photos");
+    const stops = run.flags.count("stops");
     const originals = await drawPhotos();
     run.details = { photoBytes: originals[0]?.length };
     await run.interleave(run.builds, async (build, dir) => {

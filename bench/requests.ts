@@ -87,7 +87,8 @@ export const benchmark: Benchmark = {
           },
         );
         for (const { subject, result: count, usage } of turns) {
-          const [cpuUs, mainUs] = [1e6 * usage.cpuSeconds / count, 1e6 * usage.mainSeconds / count];
+          const cpuUs = 1e6 * usage.cpuSeconds / count;
+          const mainUs = 1e6 * usage.mainSeconds / count;
           run.report(subject.name, kind.name, { cpuUs, mainUs });
         }
       }

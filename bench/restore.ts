@@ -125,7 +125,9 @@ async function runMeasured([program = "", ...args]: readonly string[]): Promise<
     stdout: "piped",
     signal: interruption,
   }).spawn();
-  let [peakMb, anonymousMb, cpuSeconds] = [0, 0, 0];
+  let peakMb = 0;
+  let anonymousMb = 0;
+  let cpuSeconds = 0;
   const timer = setInterval(() => {
     try {
       cpuSeconds = cpuMsOf(child) / 1000;

@@ -34,7 +34,8 @@ export const benchmark: Benchmark = {
   },
   statesSizes: true,
   async measure(run): Promise<string> {
-    const [jobs, scale] = [withUploads(run.flags.select(SLOW_JOBS)), run.flags.positive("scale")];
+    const jobs = withUploads(run.flags.select(SLOW_JOBS));
+    const scale = run.flags.positive("scale");
     const workload = { jobs, scale, s5cmd: await requireProgram("s5cmd") };
     for (const files of new Set(jobs.map(({ files }) => files))) {
       await writeFiles(run.dir, files, scale);

@@ -91,11 +91,14 @@ async function measureWaits(
   work: Promise<unknown>,
 ): Promise<Sample> {
   const startMs = performance.now();
-  let [endMs, waitMs, waitCpuMs] = [Infinity, 0, 0];
+  let endMs = Infinity;
+  let waitMs = 0;
+  let waitCpuMs = 0;
   const finish = () => endMs = performance.now();
   work.then(finish, finish);
   while (performance.now() < endMs + LINGER_MS) {
-    const [sentMs, cpuSeconds] = [performance.now(), mainThreadSeconds(pid)];
+    const sentMs = performance.now();
+    const cpuSeconds = mainThreadSeconds(pid);
     await probe.ask({ method: "GET", path: PROBE });
     waitMs = Math.max(waitMs, performance.now() - sentMs);
     waitCpuMs = Math.max(waitCpuMs, 1000 * (mainThreadSeconds(pid) - cpuSeconds));

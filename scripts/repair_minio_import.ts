@@ -50,7 +50,8 @@ try {
 async function main(args: readonly string[]): Promise<number> {
   const valueOf = (name: string) =>
     args.find((arg) => arg.startsWith(`--${name}=`))?.replace(/^.*?=/, "");
-  const [erasure, partSize] = [valueOf("erasure"), valueOf("part-size")];
+  const erasure = valueOf("erasure");
+  const partSize = valueOf("part-size");
   const isValid = erasure === undefined
     ? valueOf("from") !== undefined && partSize === undefined
     : valueOf("from") === undefined && /^[1-9]\d?\+[1-8]$/.test(erasure) &&

@@ -96,7 +96,8 @@ async function runTier(files: readonly string[], run: Run): Promise<number> {
     : Object.fromEntries(files.map((file) => [file, Math.random()]));
   const batches = planProcesses(files, run.tier, times);
   printOut(`Running ${files.length} test files in ${batches.length} processes.`);
-  const [startMs, startBusyMs] = [performance.now(), busyMsPerCore()];
+  const startMs = performance.now();
+  const startBusyMs = busyMsPerCore();
   const limits = findLimits();
   const results: Result[] = [];
   let waiting = batches.length;
@@ -130,7 +131,8 @@ async function runTier(files: readonly string[], run: Run): Promise<number> {
  * count, because many tests wait for a disk, a timer or another process.
  */
 function findLimits(): JobLimits {
-  const [fixed, cores] = [Deno.env.get("DENO_JOBS"), navigator.hardwareConcurrency];
+  const fixed = Deno.env.get("DENO_JOBS");
+  const cores = navigator.hardwareConcurrency;
   return { jobsMin: Number(fixed ?? cores), jobsMax: Number(fixed ?? JOBS_PER_CORE_MAX * cores) };
 }
 

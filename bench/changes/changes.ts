@@ -142,7 +142,8 @@ async function openRestic({ dir, folder, target }: Places): Promise<Copier> {
     AWS_ACCESS_KEY_ID: target.credentials.accessKey,
     AWS_SECRET_ACCESS_KEY: target.credentials.secretKey,
   };
-  const [local, remote] = [`${dir}/repository`, `s3:${target.url}/${BUCKET}`];
+  const local = `${dir}/repository`;
+  const remote = `s3:${target.url}/${BUCKET}`;
   const restic = async (repository: string, ...words: string[]): Promise<string> =>
     (await runTool(tool, [`--repo=${repository}`, ...words], { environment })).stdout;
   for (const repository of [local, remote]) await restic(repository, "init");

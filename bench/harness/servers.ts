@@ -50,7 +50,8 @@ export async function findServers(
   }
   if (names.includes("garage-cluster")) await requireProgram("garage");
   for (const name of names) {
-    const [start, baseline] = [SERVERS[name], BASELINES[name]];
+    const start = SERVERS[name];
+    const baseline = BASELINES[name];
     if (start !== undefined) {
       if (before !== undefined && baseline !== undefined) add(baseline, start, before.command);
       add(name, start, zs3.command);

@@ -78,7 +78,9 @@ export function formatNumber(value: number): string {
 /** Shows the median of the ratios, and their range if there are several. */
 export function formatRatios(ratios: readonly number[]): string {
   if (ratios.length <= 1) return ratios[0]?.toFixed(2) ?? "";
-  const [middle, low, high] = [median(ratios), Math.min(...ratios), Math.max(...ratios)];
+  const middle = median(ratios);
+  const low = Math.min(...ratios);
+  const high = Math.max(...ratios);
   return `${middle.toFixed(2)} (${low.toFixed(2)} to ${high.toFixed(2)})`;
 }
 

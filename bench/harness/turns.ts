@@ -67,7 +67,8 @@ export async function takeTurns<S extends Subject, R>(
 
 /** Lets the server run for the duration of `work`. */
 async function addUsage<R>(subject: Subject, usage: Usage, work: () => Promise<R>): Promise<R> {
-  const [cpuBeforeMs, mainBefore] = [subject.cpuMs(), mainThreadSeconds(subject.pid)];
+  const cpuBeforeMs = subject.cpuMs();
+  const mainBefore = mainThreadSeconds(subject.pid);
   subject.resume();
   const result = await work();
   subject.pause();

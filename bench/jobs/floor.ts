@@ -170,8 +170,12 @@ async function readSignedChunks(
   { key, context, signature }: Signing,
   write: (bytes: Uint8Array) => void,
 ): Promise<boolean> {
-  let [previous, claimed, line] = [signature, "", ""];
-  let [size, left, sha256] = [NaN, 0, createHash("sha256")];
+  let previous = signature;
+  let claimed = "";
+  let line = "";
+  let size = NaN;
+  let left = 0;
+  let sha256 = createHash("sha256");
   for await (const bytes of body ?? []) {
     for (let at = 0; at < bytes.length;) {
       const end = left > 0 ? at + left : bytes.indexOf(LINE_FEED, at) + 1 || bytes.length;

@@ -30,7 +30,9 @@ export async function mountSlowDisk(
   dir: string,
   stack: AsyncDisposableStack,
 ): Promise<SlowDisk> {
-  const [image, fuse, path] = [`${dir}/image`, `${dir}/fuse`, `${dir}/data`];
+  const image = `${dir}/image`;
+  const fuse = `${dir}/fuse`;
+  const path = `${dir}/data`;
   for (const directory of [fuse, path]) await Deno.mkdir(directory);
   await execute("mkfs.ext4", "-q", "-E", "lazy_itable_init=0,lazy_journal_init=0", image, "8G");
   const words = [

@@ -143,7 +143,8 @@ async function measure(
   nodes: readonly Subject[],
   work: () => Promise<unknown>,
 ): Promise<Figure> {
-  const [startMs, startCpu] = [performance.now(), cpuSeconds(nodes)];
+  const startMs = performance.now();
+  const startCpu = cpuSeconds(nodes);
   await work();
   return describe(what, nodes, startMs, startCpu);
 }

@@ -14,7 +14,8 @@ const COPIES = 3;
 export function copiedFile(sizeBytes: number) {
   return async (bench: Bench): Promise<Figure> => {
     bench.pauseAll();
-    const [source, target] = [`${bench.dir}/copy-source`, `${bench.dir}/copy-target`];
+    const source = `${bench.dir}/copy-source`;
+    const target = `${bench.dir}/copy-target`;
     await bench.once(source, () => Deno.writeFile(source, makeBody(sizeBytes)));
     await syncDisks();
     const times: number[] = [];

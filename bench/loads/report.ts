@@ -106,7 +106,8 @@ function metOf({ targets }: Result): string {
 
 /** Formats the speedup of zs3 over the named server. */
 function comparedWith({ scenario, medians, failures }: Result, name: string): string {
-  const [judged, other] = [medians.get(scenario.judged)?.value, medians.get(name)?.value];
+  const judged = medians.get(scenario.judged)?.value;
+  const other = medians.get(name)?.value;
   if (failures.has(name)) return "fails";
   if (judged === undefined || other === undefined || scenario.judged !== "zs3") return "";
   return `×${ratioOf(scenario.unit, judged, other).toFixed(2)}`;

@@ -73,7 +73,8 @@ function judge(
   const whole = [...rounds].filter(([name]) => !failures.has(name));
   const medians = new Map(whole.map(([name, figures]) => [name, medianFigure(figures)]));
   const ratioTo = (name = basisName ?? "") => {
-    const [judged, other] = [medians.get(scenario.judged), medians.get(name)];
+    const judged = medians.get(scenario.judged);
+    const other = medians.get(name);
     return judged && other && ratioOf(scenario.unit, judged.value, other.value);
   };
   const ratio = ratioTo();

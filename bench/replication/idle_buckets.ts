@@ -23,7 +23,8 @@ export function measureIdle(run: Run): Promise<void> {
       await work();
       const requests = await countRequests(target) - counted;
       counted += requests;
-      const [cpuMs, peakMb] = [server.cpuMs() - cpuBeforeMs, memoryMb(server.pid, "VmHWM")];
+      const cpuMs = server.cpuMs() - cpuBeforeMs;
+      const peakMb = memoryMb(server.pid, "VmHWM");
       run.report(build.name, `idle, ${phase}`, { requests, cpuMs, peakMb });
     };
     await using first = await startQuiet(build, dir);

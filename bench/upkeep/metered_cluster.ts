@@ -45,11 +45,13 @@ export class MeteredCluster implements AsyncDisposable {
     const endMs = performance.now() + EVENT_MS_MAX;
     const before = await this.#read();
     await event();
-    let [previous, now] = [before, before];
+    let previous = before;
+    let now = before;
     do {
       if (performance.now() > endMs) throw new Error("the nodes have not finished in time");
       await delay(STATISTICS_LAG_MS);
-      [previous, now] = [now, await this.#read()];
+      previous = now;
+      now = await this.#read();
     } while (now.rows - before.rows < rowsMin || now.rows - previous.rows > IDLE_ROWS_MAX);
     return {
       rows: now.rows - before.rows,

@@ -151,7 +151,8 @@ function* policies(bucket: string): Steps {
   const Resource = times(35, (n) => `${arn}/*${"a?".repeat(250)}b${n}*`);
   const Statement = [{ Effect: "Allow", Principal: "*", Action: "s3:*", Resource }];
   yield { title: "PUT", ...put(`${bucket}?policy`, JSON.stringify({ Statement })) };
-  const [key, anonymous] = ["a".repeat(1000), { isAnonymous: true, status: 403 }];
+  const key = "a".repeat(1000);
+  const anonymous = { isAnonymous: true, status: 403 };
   yield { title: "GET an object", ...get(`${bucket}/${key}`), ...anonymous };
   const objects = times(LIMITS.deleteKeysMax, (n) => `<Key>${key}${n}</Key>`);
   yield { title: "delete", ...deleteAll(bucket, objects), ...anonymous };

@@ -104,7 +104,8 @@ export async function renewCertificate(standIn: StandIn): Promise<void> {
   const dir = await Deno.makeTempDir({ prefix: "zs3-systemd-" });
   try {
     await requireNamespaces();
-    const [first, renewed] = [makeCertificate(), makeCertificate()];
+    const first = makeCertificate();
+    const renewed = makeCertificate();
     await Deno.copyFile(TLS_DROP_IN, `${dir}/tls.conf`);
     await writeCertificate(dir, first);
     await using manager = new Manager(standIn, dir);

@@ -225,7 +225,8 @@ function findViolation(file: string, specifier: string): string | undefined {
 function findOrderViolation(importer: string, imported: string): string | undefined {
   for (const [page, order] of Object.entries(ORDERS)) {
     const rankOf = (path: string) => order.findIndex((it) => `${path}/`.startsWith(`${it}/`));
-    const [from, to] = [rankOf(importer), rankOf(imported)];
+    const from = rankOf(importer);
+    const to = rankOf(imported);
     if (from !== -1 && to > from) return `${order[from]} must not import ${order[to]}; see ${page}`;
   }
 }

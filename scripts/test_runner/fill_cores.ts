@@ -43,7 +43,8 @@ function isIdle(load: unknown): boolean {
 
 /** Returns the share of the next interval in which the cores are busy. */
 async function measureBusyShare(): Promise<number> {
-  const [startMs, before] = [performance.now(), busyMsPerCore()];
+  const startMs = performance.now();
+  const before = busyMsPerCore();
   await setTimeout(SAMPLE_MS);
   return (busyMsPerCore() - before) / (performance.now() - startMs);
 }

@@ -19,7 +19,9 @@ export function explainFailure(error: unknown, dataDir: string | undefined): str
   const damage = dataDir && isDamage(error) && findDatabaseDamage(dataDir, hasDamagedPage);
   if (damage) return describeProblem(damage);
   const reason = systemReason(error);
-  const [uid, gid, denial] = [Deno.uid(), Deno.gid(), findDenial(error)];
+  const uid = Deno.uid();
+  const gid = Deno.gid();
+  const denial = findDenial(error);
   if (!uid || denial === undefined) return reason;
   const denied = denial[1] ?? findForeignData(reason, dataDir, uid);
   if (denied === undefined) return reason;

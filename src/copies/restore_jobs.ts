@@ -175,7 +175,9 @@ export class RestoreJobs implements RestoreRegistry, AsyncDisposable {
     order: RestoreOrder,
     { owner, access }: RestoreClient,
   ): Promise<{ running: Running; preempted: string[] }> {
-    const [id, nowMs, { bucket, path }] = [crypto.randomUUID(), timers.now(), order];
+    const id = crypto.randomUUID();
+    const nowMs = timers.now();
+    const { bucket, path } = order;
     const mayWrite = await access.mayWrite(path) || await access.mayWrite(`${path}/`);
     const job: RestoreJob = {
       ...{ id, owner, bucket, path, isPartial: order.entries !== undefined, nodeId: this.#nodeId },
@@ -231,7 +233,8 @@ export class RestoreJobs implements RestoreRegistry, AsyncDisposable {
         edited = pruneJobs(edit(this.#refresh(this.#known = old)));
       try {
         await changeSystemRecord<RestoreJob[]>(this.#store, RECORD_KEY, apply, findRebuildable);
-        [this.#known, this.#unsaved] = [edited, []];
+        this.#known = edited;
+        this.#unsaved = [];
       } catch (error) {
         const isFirst = this.#unsaved.length === 0;
         this.#unsaved = apply(this.#known).filter(({ nodeId }) => nodeId === this.#nodeId);

@@ -170,7 +170,8 @@ export class FileIndex implements KeyIndex<FileBlob> {
   async listProblems(isRoutine = false): Promise<Problem[]> {
     const { folders, tree, watches } = this.#context;
     const isWalked = (bucket: string): boolean => {
-      const [last, revision] = [this.#walks.get(bucket), watches.revisionOf(bucket)];
+      const last = this.#walks.get(bucket);
+      const revision = watches.revisionOf(bucket);
       if (!tree.disks.mayLook(bucket, last?.ms) || (isRoutine && last?.revision === revision)) {
         return false;
       }

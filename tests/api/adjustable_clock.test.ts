@@ -1,7 +1,9 @@
 import { assertEquals } from "@std/assert";
 import { AdjustableClock } from "../../src/api/testing/adjustable_clock.ts";
 
-const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];
+const MINUTE = 60_000;
+const HOUR = 3_600_000;
+const DAY = 86_400_000;
 const [PAST, REAL, FUTURE] = [2001, 2026, 2099].map((year) => Date.UTC(year));
 
 function openClock() {

@@ -26,7 +26,9 @@ const BATCHES = {
 async function measureConcurrency(method, keys) {
   const { send, store } = await openBucketServer();
   const change = store[method].bind(store);
-  let [calls, running, most] = [0, 0, 0];
+  let calls = 0;
+  let running = 0;
+  let most = 0;
   store[method] = (...args) => {
     calls++;
     most = Math.max(most, ++running);
@@ -61,7 +63,8 @@ Deno.test("the names of a ZIP download are prepared with a pause for each", asyn
 });
 
 Deno.test("a Bazel message is parsed with a pause for each field", async () => {
-  const [turn, writer] = [new SpentSlice(), new BinaryWriter()];
+  const turn = new SpentSlice();
+  const writer = new BinaryWriter();
   const { LengthDelimited, Varint } = WireType;
   for (let size = 1; size <= 50; size++) {
     writer.tag(2, LengthDelimited).fork().tag(2, LengthDelimited).fork()

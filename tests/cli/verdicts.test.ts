@@ -16,7 +16,8 @@ async function runNodes(action: string, answers: object[]) {
   const options = { hostname: "127.0.0.1", port: 0, onListen() {} };
   await using server = Deno.serve(options, () => Response.json(answers.shift()));
   const flags = ["--host=127.0.0.1", `--port=${server.addr.port}`];
-  const [config, lines] = [parseConfig(["nodes", action, "node:9000", ...flags], {}), []];
+  const config = parseConfig(["nodes", action, "node:9000", ...flags], {});
+  const lines = [];
   return { code: await runNodesCommand({ config, print: (line) => lines.push(line) }), lines };
 }
 

@@ -48,7 +48,8 @@ Deno.test("zs3 behind Caddy", { ignore: !caddy }, async (t) => {
   const target = { Bucket: "photos", Key: "a//b +%é;c" };
 
   await t.step("metadata, unusual keys, large bodies and links pass", async () => {
-    const [Body, Metadata] = ["x".repeat(3_000_000), { user_id: "7", "app.version": "2" }];
+    const Body = "x".repeat(3_000_000);
+    const Metadata = { user_id: "7", "app.version": "2" };
     await client.send(new PutObjectCommand({ ...target, Body, Metadata }));
     const got = await client.send(new GetObjectCommand(target));
     assertEquals([await got.Body.transformToString(), got.Metadata], [Body, Metadata]);

@@ -14,7 +14,8 @@ import { bootMachine } from "../support/programs/systemd_machine.ts";
 import { findTool } from "../support/clients/tools.ts";
 import { until } from "../support/until.ts";
 
-const [certbot, pebble] = [findTool("certbot"), findTool("pebble", ["-help"])];
+const certbot = findTool("certbot");
+const pebble = findTool("pebble", ["-help"]);
 const ignore = !certbot || !pebble || !findTool("systemctl") || !await mayMount();
 const NAME = "nas.example.com";
 /** The name does not belong to this machine, so Pebble must not look it up or connect to it. */
@@ -67,7 +68,8 @@ Deno.test(
       -verify_hostname ${NAME} </dev/null >handshake 2>&1; openssl x509 -in handshake -noout -serial`);
     const issued = () => shell(`openssl x509 -in certbot/live/${NAME}/cert.pem -noout -serial`);
     const processId = () => shell("systemctl show --property=MainPID zs3");
-    const [serial, id] = [await issued(), await processId()];
+    const serial = await issued();
+    const id = await processId();
     // The restart returns before the server listens.
     await until(async () => await served().catch(() => "") === serial, "the first certificate");
 

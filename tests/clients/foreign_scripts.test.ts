@@ -103,9 +103,11 @@ async function openWorld() {
       const command = new GetObjectCommand({ Bucket: "bkt", Key, ResponseContentType });
       return getSignedUrl(signer, command, { expiresIn });
     };
-    const [own, open] = [{ retyped: await sign("env", "text/javascript") }, {}];
+    const own = { retyped: await sign("env", "text/javascript") };
+    const open = {};
     for (const key of Object.keys(OBJECTS)) {
-      [own[key], open[key]] = [await sign(key), `${url}/open/${key}?${visits}`];
+      own[key] = await sign(key);
+      open[key] = `${url}/open/${key}?${visits}`;
     }
     const [host, path = ""] = page.split("/");
     await tab.goto(`http://${host}:${pages.addr.port}/${path}`, { timeout: 120_000 });

@@ -84,7 +84,8 @@ async function mirrorUpAndDown(mc: Mc, program: Program, step: Running["step"]):
   });
 
   await step("mirror --watch keeps two buckets in sync", async () => {
-    const [copy, expected] = [`${program.dataDir}/copy`, `${mc.dir}/expected`];
+    const copy = `${program.dataDir}/copy`;
+    const expected = `${mc.dir}/expected`;
     const isCopied = () => assertSameTreeSoon(copy, expected);
     await mc.run("mb", "z/live", "z/copy");
     await Deno.mkdir(expected);

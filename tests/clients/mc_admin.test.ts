@@ -12,7 +12,8 @@ import { TempDir } from "../support/temp_dir.ts";
 import { ENVIRONMENT, runTool } from "../support/clients/tools.ts";
 
 const SCRIPT = fileURLToPath(new URL("mc_admin_init.sh", import.meta.url));
-const [tool, minio] = [findMc(), findMinio()];
+const tool = findMc();
+const minio = findMinio();
 
 /** The fields that hold times and the wording of errors. */
 const VARYING = /^(?:[Mm]essage|timestamp|updatedAt|(?:Create|Update)Date)$/;

@@ -41,7 +41,8 @@ Deno.test("mc admin trace", { ignore: tool === undefined }, async (t) => {
   await using program = await Program.start({ flags: [...flags, "--buckets=bkt"] });
   using threads = await ThreadConnections.open(program);
   const server = endpointOf(program);
-  const [admin, anonymous] = [administrator(server, ROOT), new TestUser(server, undefined)];
+  const admin = administrator(server, ROOT);
+  const anonymous = new TestUser(server, undefined);
   const ann = await makeUserAs(admin, server, "ann", allow("admin:ServerTrace"));
   const mc = new Mc(tool, dir.path);
   for (const [name, { accessKeyId, secretKey }] of Object.entries({ z: ROOT, ann: ann.keys })) {

@@ -15,7 +15,9 @@ import { texts } from "../support/clients/s3_client.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { until } from "../support/until.ts";
 
-const [minioTool, mcTool, release] = [findMinio(), findMc(), await findRelease("0.5.0")];
+const minioTool = findMinio();
+const mcTool = findMc();
+const release = await findRelease("0.5.0");
 const ignore = !minioTool || !mcTool;
 const PUBLIC = { "x-amz-acl": "public-read" };
 const GRANT = { "x-amz-grant-read": 'uri="http://acs.amazonaws.com/groups/global/AllUsers"' };
@@ -62,7 +64,8 @@ const as = (server, accessKeyId?) =>
 
 Deno.test("replacing MinIO changes nobody's access", { ignore }, async ({ step }) => {
   await using temp = await TempDir.make();
-  const [volume, imported] = [`${temp.path}/volume`, `${temp.path}/imported`];
+  const volume = `${temp.path}/volume`;
+  const imported = `${temp.path}/imported`;
   let expected, expectedNames;
   {
     await using minio = await startMinio(minioTool, { drives: [volume] });

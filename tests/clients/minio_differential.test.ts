@@ -114,7 +114,8 @@ Deno.test(
   { ignore: !minio },
   async () => {
     await using temp = await TempDir.make();
-    const [environment, dataDir] = [{ MINIO_KMS_SECRET_KEY: KMS_KEY }, temp.path];
+    const environment = { MINIO_KMS_SECRET_KEY: KMS_KEY };
+    const dataDir = temp.path;
     const copies = { "/data/plain": {}, "/data/kms": { [SSE]: "aws:kms" } };
     const body = "MinIO cannot read these copies, although they are intact";
     {

@@ -103,7 +103,8 @@ Deno.test({
   async fn() {
     await using real = await startMinio(minio);
     await using own = await startServer();
-    const [theirs, ours] = [await openSubmitters(real), await openSubmitters(own)];
+    const theirs = await openSubmitters(real);
+    const ours = await openSubmitters(own);
     const wrong: string[] = [];
     for (const kind of ["bucket", "identity", "session"]) {
       assertEquals(await theirs[kind](DOCUMENTS[0]), true, kind);

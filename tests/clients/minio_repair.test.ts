@@ -13,7 +13,8 @@ import { TempDir } from "../support/temp_dir.ts";
 import { putParts, send, setVersioning } from "./minio_data_set.ts";
 
 const SCRIPT = fileURLToPath(new URL("../../scripts/repair_minio_import.ts", import.meta.url));
-const [minio, release] = [findMinio(), await findRelease("0.3.0")];
+const minio = findMinio();
+const release = await findRelease("0.3.0");
 const ignore = !minio || !release;
 /** On four drives, the first four names give each order of shards. Only `b` needs no reordering. */
 const PATHS = ["/data/a", "/data/b", "/data/d", "/data/g", "/history/twice"];

@@ -7,7 +7,8 @@ import { findMc, Mc } from "../support/clients/mc.ts";
 import { findMinio, startMinio } from "../support/services/other_servers.ts";
 import { TempDir } from "../support/temp_dir.ts";
 
-const [minio, mcTool] = [findMinio(), findMc()];
+const minio = findMinio();
+const mcTool = findMc();
 const ROOT = {
   MINIO_ROOT_USER: `jörg 管理 a/b:c=d<e>&"f'#$%!*\\`,
   MINIO_ROOT_PASSWORD: `pä ß,:/=<>&"'#$%!*\\ 密`,

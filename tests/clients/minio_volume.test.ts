@@ -31,7 +31,8 @@ import { findTool, tryTool } from "../support/clients/tools.ts";
 import { until } from "../support/until.ts";
 import { fill, KMS_KEY, readAccess, readObjects, readWithMc, send } from "./minio_data_set.ts";
 
-const [minio, mcTool] = [findMinio(), findMc()];
+const minio = findMinio();
+const mcTool = findMc();
 const rclone = findTool("rclone", ["version"]);
 
 Deno.test("zs3 takes over MinIO's volume", { ignore: !minio || !mcTool }, async ({ step }) => {

@@ -222,7 +222,8 @@ for (const name of ["zs3", "MinIO", "Garage"] as const) {
         assertEquals([await copy(key), await copy(key)], ["copied", "unchanged"]);
       }
       assertEquals(await hashOfCopy(remote, "large/one"), md5(large));
-      const [one, multi] = [await remote.head("large/one"), await remote.head("large/parts")];
+      const one = await remote.head("large/one");
+      const multi = await remote.head("large/parts");
       assert(one?.etag.endsWith("-2"));
       assertEquals(one?.meta.checksum, checksum);
       assertEquals(multi?.meta.checksum, joined.meta.checksum);

@@ -20,7 +20,8 @@ import { runInProcess } from "../support/programs/run_in_process.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { findTool } from "../support/clients/tools.ts";
 
-const [minio, mc] = [findMinio(), findMc()];
+const minio = findMinio();
+const mc = findMc();
 // `serve s3` exists since rclone 1.65.
 const rclone = findTool("rclone", ["version"], /^rclone v1\.(?:6[5-9]|[7-9]\d)/);
 const BYTES = patternBytes(100_000);

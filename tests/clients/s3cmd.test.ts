@@ -53,7 +53,8 @@ testOverBothSchemes("s3cmd", async ({ program, step }) => {
   });
 
   await step("copies, moves, metadata, access", async () => {
-    const [from, to] = ["s3://tree/up/names/plus+plus.txt", "s3://tree/copied ü"];
+    const from = "s3://tree/up/names/plus+plus.txt";
+    const to = "s3://tree/copied ü";
     await s3cmd("cp", from, to);
     await s3cmd("mv", to, "s3://tree/moved");
     await s3cmd("modify", "--add-header=x-amz-meta-a:b", "s3://tree/moved");

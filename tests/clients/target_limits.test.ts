@@ -14,7 +14,8 @@ import * as servers from "../support/services/other_servers.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { until } from "../support/until.ts";
 
-const [garage, minio] = [servers.findGarage(), servers.findMinio()];
+const garage = servers.findGarage();
+const minio = servers.findMinio();
 const CREDENTIALS = { ZS3_ACCESS_KEY: ADMIN.accessKeyId, ZS3_SECRET_KEY: ADMIN.secretAccessKey };
 
 for (const kind of ["plain", "encrypted"]) {

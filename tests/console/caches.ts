@@ -19,7 +19,8 @@ export async function manageCaches(t: Deno.TestContext): Promise<void> {
     await response.arrayBuffer();
     return response.status;
   };
-  let [writeToken, readToken] = ["", ""];
+  let writeToken = "";
+  let readToken = "";
 
   await step("a new cache shows its tokens and settings once", async () => {
     await visit.signIn();

@@ -13,7 +13,8 @@ import { assertEquals } from "@std/assert";
 import { AwsClient } from "../support/clients/aws_client.ts";
 import { ConsoleVisit, stepsOf } from "../support/clients/console_visit.ts";
 
-const [Bucket, Key] = ["texts", "story.txt"];
+const Bucket = "texts";
+const Key = "story.txt";
 
 export async function restoreVersions(t: Deno.TestContext): Promise<void> {
   const step = stepsOf(t);

@@ -79,7 +79,8 @@ function namesOf(events: readonly QueuedEvent[]): string[] {
 for (const [title, open] of Object.entries(FIXTURES)) {
   Deno.test(`${title}: events stay queued in change order until they are removed`, async () => {
     await using fixture = await open();
-    const [first, last] = [fixture.stores[0], fixture.stores.at(-1)];
+    const first = fixture.stores[0];
+    const last = fixture.stores.at(-1);
     if (first === undefined || last === undefined) throw new Error("no store");
     await openBucket(first, false);
     const target = { bucket: "bkt", key: "a" };

@@ -64,7 +64,8 @@ Deno.test("MemoryContent: a no-op change resolves only when the existing record 
 Deno.test("MemoryContent: written blocks and their damage survive a crash", async () => {
   const timers = new ManualTimers();
   const store = makeStore(timers);
-  const [one, two] = [bytesOf("one"), bytesOf("two")];
+  const one = bytesOf("one");
+  const two = bytesOf("two");
   for (const bytes of [one, two]) {
     const written = store.blocks.write(blake3Hex(bytes), bytes);
     while (timers.waiting === 0) await Promise.resolve();
@@ -79,7 +80,8 @@ Deno.test("MemoryContent: written blocks and their damage survive a crash", asyn
 });
 
 Deno.test("MemoryContent: stores with different seeds have different feeds", () => {
-  const [a, b] = [makeStore(systemTimers, 1), makeStore(systemTimers, 2)];
+  const a = makeStore(systemTimers, 1);
+  const b = makeStore(systemTimers, 2);
   assertNotEquals(a.records.feedId, b.records.feedId);
   assertEquals(a.records.feedId, a.crash().records.feedId);
 });

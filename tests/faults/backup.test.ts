@@ -21,7 +21,9 @@ import { inspectCopy, inspectObjects, momentOf, type Period } from "./kill/inspe
 import { World } from "./kill/world.ts";
 import { Writer } from "./kill/writer.ts";
 
-const [linkedRounds, copiedRounds, pausedRounds] = [roundsToRun(2), roundsToRun(2), roundsToRun(2)];
+const linkedRounds = roundsToRun(2);
+const copiedRounds = roundsToRun(2);
+const pausedRounds = roundsToRun(2);
 const WRITERS = 8;
 
 interface Scene {

@@ -149,7 +149,8 @@ Deno.test("a missing temporary directory is an outage of writes only if it canno
 
 Deno.test("a start does not rely on the log frames that the previous process wrote", async () => {
   await using temp = await TempDir.make();
-  const [first, second] = [`${temp.path}/first`, `${temp.path}/second`];
+  const first = `${temp.path}/first`;
+  const second = `${temp.path}/second`;
   for (const path of [first, `${second}/.index`, `${second}/${BUCKET}`]) {
     Deno.mkdirSync(path, { recursive: true });
   }

@@ -48,9 +48,12 @@ Deno.test(`a server with ${FILES} files grows to five nodes under writes`, async
     const isDelivered = () => sent.every((key) => webhook.keys.has(key));
     await untilFinished(isDelivered, () => webhook.keys.size, "the events");
     // The import has queued every key again, and a busy cluster needs minutes to process them.
-    let [last, changes, requests] = [undefined, 0, 0];
+    let last = undefined;
+    let changes = 0;
+    let requests = 0;
     const isCopied = async () => {
-      const [before, [report]] = [last, (await clientOf(node.url).status()).replication];
+      const before = last;
+      const [report] = (await clientOf(node.url).status()).replication;
       last = report;
       if (report.backlog !== before?.backlog || report.failedObjects < before.failedObjects) {
         changes++;

@@ -54,7 +54,8 @@ function startLoad(program: Program, bucket: string) {
   let isRunning = true;
   const running = Promise.all(["a", "b"].map(async (folder) => {
     for (let n = 0; isRunning; n++) {
-      const [key, body] = [`${folder}/${n % 7}`, bodyOf(folder, n)];
+      const key = `${folder}/${n % 7}`;
+      const body = bodyOf(folder, n);
       await until(async () => {
         const outcome = await client.put(bucket, key, body);
         assert(outcome !== "InternalError", program.stderr);

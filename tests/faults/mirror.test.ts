@@ -80,7 +80,8 @@ Deno.test({
   ignore: !await mayMount(),
   async fn() {
     await using temp = await TempDir.make();
-    const [disk, mirror] = [`${temp.path}/disk`, `${temp.path}/mirror`];
+    const disk = `${temp.path}/disk`;
+    const mirror = `${temp.path}/mirror`;
     for (const path of [disk, mirror]) await Deno.mkdir(path);
     await using real = await Mount.at(disk, ["-t", "tmpfs", "-o", "size=8m", "zs3-test"]);
     await using mount = await Mount.at(mirror, ["--bind", disk]);

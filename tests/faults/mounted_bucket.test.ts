@@ -339,7 +339,8 @@ Deno.test({
       for (const body of ["one", "two"]) await write(store, body);
     }
     const file = `${data.path}/${BUCKET}/k`;
-    const [bytes, { mtime }] = [await Deno.readFile(file), await Deno.stat(file)];
+    const bytes = await Deno.readFile(file);
+    const { mtime } = await Deno.stat(file);
     await using _mount = await Mount.at(`${data.path}/${BUCKET}`, ["-t", "tmpfs", "zs3-test"]);
     await Deno.writeFile(file, bytes);
     await Deno.utime(file, mtime ?? 0, mtime ?? 0);

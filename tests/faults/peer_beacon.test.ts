@@ -71,7 +71,8 @@ Deno.test({ name: "three hosts discover each other's addresses", ignore }, async
 
 Deno.test({ name: "an interface that is added later is used", ignore }, async () => {
   await using network = await Network.make(2);
-  const [one, two] = [network.host(1), network.host(2)];
+  const one = network.host(1);
+  const two = network.host(2);
   const address = (verb: "add" | "delete") =>
     network.command(two, "ip", { args: ["address", verb, `${two.address}/24`, "dev", "eth0"] });
   await address("delete").output();

@@ -278,7 +278,8 @@ Deno.test(
     await using postgres = await LocalPostgres.startTemporary(false);
     await using site = await openSite();
     const flags = ["--distributed", `--index=${postgres.url()}`];
-    const [server, node] = [await site.start("server"), await site.start("node", ...flags)];
+    const server = await site.start("server");
+    const node = await site.start("node", ...flags);
     const runImport = async (...more: string[]) => {
       const words = ["import", `--from=${server.dataDir}`, ...flags, ...more];
       const { code, stdout, stderr } = await runProgram(words, site.environment);

@@ -205,12 +205,14 @@ Deno.test("adding a target again changes only what is named", async () => {
   assertMatch(await world.run("list"), /kept forever/);
   assertMatch(await world.run("expire", "--all"), /nothing to expire/);
   assertMatch(await world.run("status"), /keeps the past forever/);
-  const [{ confirm }, answers] = [globalThis, [false, true]];
+  const { confirm } = globalThis;
+  const answers = [false, true];
   world.stack.defer(() => {
     globalThis.confirm = confirm;
     delete Deno.stdin.isTerminal;
   });
-  [Deno.stdin.isTerminal, globalThis.confirm] = [() => true, () => answers.shift()];
+  Deno.stdin.isTerminal = () => true;
+  globalThis.confirm = () => answers.shift();
   const shorten = (...flags) => world.run("add", "--all", `--to=${world.copies[1]}`, ...flags);
   await world.until((it) => it.serverTargets[0].past.reachesBackTo, "the start of the past");
   assertNotMatch(await shorten("--keep=1y"), /deletes/);

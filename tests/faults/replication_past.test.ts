@@ -37,7 +37,8 @@ Deno.test("both copies return earlier moments, although the server is killed", (
     await using temp = await TempDir.make();
     await using target = await (findTarget("MinIO") ?? startZs3)();
     await createRemoteBucket(target, "copy");
-    const [dataDir, mirror] = [`${temp.path}/data`, `${temp.path}/mirror`];
+    const dataDir = `${temp.path}/data`;
+    const mirror = `${temp.path}/mirror`;
     const secrets = {
       ZS3_ACCESS_KEY: ADMIN.accessKeyId,
       ZS3_SECRET_KEY: ADMIN.secretAccessKey,

@@ -124,7 +124,8 @@ async function change(origin: string, round: number, random: SeededRandom): Prom
     },
     async function deleteVersion() {
       const xml = await send("GET", `${origin}/versioned?versions&encoding-type=url`);
-      const [keys, ids] = [findTexts(xml, "Key"), findTexts(xml, "VersionId")];
+      const keys = findTexts(xml, "Key");
+      const ids = findTexts(xml, "VersionId");
       if (keys.length === 0) return;
       const index = random.below(keys.length);
       const path = keys[index].replaceAll("+", "%20");

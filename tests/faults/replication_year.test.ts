@@ -152,7 +152,8 @@ const EVENTS: Record<string, (year: Year) => Promise<void>> = {
   "a clock that is behind": (year) => workWithWrongClock(year, -400 * DAY),
   "a clock that is an hour behind": (year) => workWithWrongClock(year, -HOUR),
   async "a file that is saved and ruined within the hour"(year) {
-    const [key, saved] = [year.pick(Object.keys(year.files)), []];
+    const key = year.pick(Object.keys(year.files));
+    const saved = [];
     for (let count = 0; count < 4; count++) {
       await year.write(key);
       saved.push(await year.moment());

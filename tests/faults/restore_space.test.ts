@@ -19,7 +19,8 @@ for (const isMirror of [true, false]) {
     async ({ step }) => {
       await using world = await openRestoreWorld({ isMirror, isWhole: true, hasPast: true });
       const { root, zs3, from } = world;
-      const [small, folder] = [`${root}/small`, `${root}/folder`];
+      const small = `${root}/small`;
+      const folder = `${root}/folder`;
       const mountAt = (path: string) => {
         Deno.mkdirSync(path, { recursive: true });
         return Mount.at(path, ["-t", "tmpfs", "-o", "size=3m", "zs3-test"]);

@@ -271,7 +271,9 @@ async function verify(world: World): Promise<void> {
 /** Damages a file, and checks that the mirror's copy survives until it is asked for. */
 async function decayAndRestore(world: World): Promise<void> {
   const { zs3, random } = world;
-  const [key, path, bytes] = ["decaying", world.pathOf("decaying"), world.newBytes()];
+  const key = "decaying";
+  const path = world.pathOf("decaying");
+  const bytes = world.newBytes();
   assertEquals((await zs3.send("PUT", `/own/${key}`, bytes)).status, 200);
   await zs3.untilMirrored(key, md5(bytes));
   await zs3.stop();

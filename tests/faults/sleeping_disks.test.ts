@@ -12,7 +12,8 @@ import { findTool, runTool } from "../support/clients/tools.ts";
 import { until } from "../support/until.ts";
 import { SPEED } from "../support/programs/hurried_server.ts";
 
-const [strace, mergerfs] = [findTool("strace"), findTool("mergerfs")];
+const strace = findTool("strace");
+const mergerfs = findTool("mergerfs");
 const isPrivileged = await mayMount();
 
 /** The simulated time that must pass quietly. The slowest of the polling jobs takes a minute. */
@@ -50,7 +51,8 @@ Deno.test({
       { hostname: "127.0.0.1", port: 0, onListen() {} },
       () => new Response(),
     );
-    const [disk, mirror] = [`${temp.path}/disk`, `${temp.path}/mirror`];
+    const disk = `${temp.path}/disk`;
+    const mirror = `${temp.path}/mirror`;
     await Deno.mkdir(`${disk}/2019`, { recursive: true });
     await Deno.mkdir(mirror);
     await Deno.writeTextFile(`${disk}/2019/old.jpg`, "old");

@@ -177,7 +177,9 @@ Deno.test("a disk that fails at any call fails no request that concerns the whol
   expectFaults(/syncing files to disk/);
   await using setup = await openSetup();
   const { client, ask, replace } = setup;
-  let [callsLeft, error, failed] = [Infinity, {}, ""];
+  let callsLeft = Infinity;
+  let error = {};
+  let failed = "";
   replace(DiskThread.prototype, "send", (send) =>
     function (call, receive) {
       if (call[1] === "close" || callsLeft-- > 0) return send.call(this, call, receive);

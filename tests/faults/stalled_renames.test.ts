@@ -55,14 +55,16 @@ Deno.test("a rename on a hanging disk gets 503, delays no other bucket, and lose
     });
   const release = (): void => {
     const calls = held ?? [];
-    [held, callsLeft] = [undefined, -1];
+    held = undefined;
+    callsLeft = -1;
     for (const call of calls) call();
   };
   stack.defer(release);
   const { channel } = findDisk(root);
   const statuses = new Set<number>();
   for (let n = 0, isLast = false; !isLast; n++) {
-    const [from, to] = [`served/${n}/old/`, `served/${n}/deep/new/`];
+    const from = `served/${n}/old/`;
+    const to = `served/${n}/deep/new/`;
     await must("PUT", `/${from}a`, "text", { "x-amz-meta-by": "Ann" });
     callsLeft = n;
     let status: number | undefined;

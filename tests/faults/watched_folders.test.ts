@@ -150,7 +150,8 @@ Deno.test("a watcher that a pipe has blocked is replaced, and avoids the pipes",
   ignore,
 }, async () => {
   await using temp = await TempDir.make();
-  const [photos, copies] = [`${temp.path}/photos`, `${temp.path}/mirror/photos`];
+  const photos = `${temp.path}/photos`;
+  const copies = `${temp.path}/mirror/photos`;
   makeFolders(photos, 1);
   await using server = await serve(temp.path, 1000);
   await until(async () => await server.countWatches() === 2, "the watches");
@@ -171,7 +172,8 @@ Deno.test("a pool is searched, because it does not report the changes on its dis
   ignore: ignore || !mergerfs,
 }, async () => {
   await using temp = await TempDir.make();
-  const [disk, photos] = [`${temp.path}/disk`, `${temp.path}/photos`];
+  const disk = `${temp.path}/disk`;
+  const photos = `${temp.path}/photos`;
   for (const path of [disk, photos]) Deno.mkdirSync(path);
   await runTool(mergerfs, ["-o", "allow_other,use_ino,minfreespace=1M", disk, photos]);
   try {

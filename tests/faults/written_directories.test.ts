@@ -115,7 +115,9 @@ Deno.test(
   async () => {
     await using temp = await TempDir.make();
     await using disk = await SmallDisk.mount("tmpfs", 64);
-    const [dataDir, mirror, backup] = [`${temp.path}/data`, disk.path, `${temp.path}/backup`];
+    const dataDir = `${temp.path}/data`;
+    const mirror = disk.path;
+    const backup = `${temp.path}/backup`;
     const options = {
       dataDir,
       flags: ["--buckets=own", `--replicate=*=${mirror}`, "--disk-alert=50"],
@@ -149,7 +151,8 @@ Deno.test("a folder, a mirror and a backup work on exFAT that is mounted for ano
   ignore: ignore || !await isMountable("exfat"),
 }, async () => {
   await using temp = await TempDir.make();
-  const [image, disk] = [`${temp.path}/image`, `${temp.path}/disk`];
+  const image = `${temp.path}/image`;
+  const disk = `${temp.path}/disk`;
   await Deno.mkdir(disk);
   await Deno.writeFile(image, new Uint8Array());
   await Deno.truncate(image, 256 << 20);
@@ -165,7 +168,8 @@ Deno.test("a folder, a mirror and a backup work on exFAT that is mounted for ano
   const zs3 = unshared(["--user", "--map-user=1000", "--map-group=1000"]);
   const data = `--data-dir=${temp.path}/data`;
   const bodies = { "a/small": "small", "b/large": "large".repeat(200_000), copy: "small" };
-  const [Bucket, Metadata] = ["photos", { kept: "yes" }];
+  const Bucket = "photos";
+  const Metadata = { kept: "yes" };
   const expectObjects = async (client: ObjectClient) => {
     for (const [Key, body] of Object.entries(bodies)) {
       const got = await client.send(new s3.GetObjectCommand({ Bucket, Key }));

@@ -21,7 +21,8 @@ async function setUp() {
   const temp = cleanup.use(await TempDir.make());
   const receiver = cleanup.use(new AlertReceiver());
   await Deno.mkdir(`${temp.path}/.index`);
-  const [timers, notices] = [new StepTimers(), []];
+  const timers = new StepTimers();
+  const notices = [];
   let observation;
   const open = () =>
     new Alerts({

@@ -106,7 +106,8 @@ Deno.test("no read event reaches a webhook during a pause", async () => {
     log: silentLog,
     isPaused: () => isPaused,
   });
-  const [target, name] = ["arn:minio:sqs::hook:webhook", "ObjectAccessed:Get"];
+  const target = "arn:minio:sqs::hook:webhook";
+  const name = "ObjectAccessed:Get";
   delivery.setNotifications("bkt", [{ id: "1", target, events: [name], prefix: "", suffix: "" }]);
   delivery.notify({ name, bucket: "bkt", key: "paused", timeMs: 0, cause: {} });
   isPaused = false;

@@ -8,7 +8,8 @@ import {
 } from "../../src/copies/replication/bucket/host_probes.ts";
 
 Deno.test("1,000 targets on one server share a few probes, in turn", async () => {
-  let [nowMs, requests] = [0, 0];
+  let nowMs = 0;
+  let requests = 0;
   let errorOf = (_id: number): Error | undefined => undefined;
   const all = Array.from(
     { length: 1000 },
@@ -18,7 +19,8 @@ Deno.test("1,000 targets on one server share a few probes, in turn", async () =>
   for (const probe of all) host.probes.add(probe);
   /** Returns the number of requests, and the targets that are down afterwards. */
   const update = async (afterMs: number) => {
-    [nowMs, requests] = [nowMs + afterMs, 0];
+    nowMs = nowMs + afterMs;
+    requests = 0;
     await host.runIfDue();
     return [requests, all.filter((target) => host.find(target)?.outage).length];
   };

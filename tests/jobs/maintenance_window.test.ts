@@ -10,7 +10,8 @@ import { changedStore, openMemoryStore } from "../support/stores/memory_store.ts
 import { runJob } from "../support/stores/run_job.ts";
 import { TempDir } from "../support/temp_dir.ts";
 
-const [HOUR_MS, DAY_MS] = [3_600_000, 86_400_000];
+const HOUR_MS = 3_600_000;
+const DAY_MS = 86_400_000;
 const START_MS = new Date(2027, 0, 1, 12).getTime();
 const stamp = (ms: number) => `${new Date(ms).getDate()} at ${new Date(ms).getHours()}`;
 
@@ -25,7 +26,8 @@ Deno.test("lifecycle lists a bucket in the window, and daily only when something
   const store = changedStore(inner, {
     listVersions: (...all) => (listed.add(stamp(clock.nowMs)), inner.listVersions(...all)),
   });
-  const [window, fileChanges] = [parseDailyWindow("03:00"), { revisionOf: () => 0 }];
+  const window = parseDailyWindow("03:00");
+  const fileChanges = { revisionOf: () => 0 };
   const job = new Lifecycle({ store, clock, log, dayMs: DAY_MS, window, fileChanges });
   for (; clock.nowMs < START_MS + 21 * DAY_MS; clock.nowMs += HOUR_MS) await runJob(job, store);
   assertEquals([...listed].slice(0, 5), ["1 at 12", "8 at 3", "14 at 3", "15 at 3", "16 at 3"]);

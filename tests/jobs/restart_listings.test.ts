@@ -10,7 +10,8 @@ import { changedStore, openMemoryStore } from "../support/stores/memory_store.ts
 import { runJob } from "../support/stores/run_job.ts";
 import { TempDir } from "../support/temp_dir.ts";
 
-const [MINUTE_MS, DAY_MS] = [60_000, 86_400_000];
+const MINUTE_MS = 60_000;
+const DAY_MS = 86_400_000;
 
 /** Returns a bucket that lists `keys` objects of four bytes, which takes ten virtual seconds. */
 async function openBucket(keys: number) {
@@ -48,7 +49,8 @@ Deno.test("the nodes share the daily lifecycle run of a large bucket", async () 
   await setRule(100);
   const interrupted = { run: (pass) => start().run({ ...pass, signal: AbortSignal.abort() }) };
   await runJob(interrupted, store);
-  const [first, second] = [start(), start()];
+  const first = start();
+  const second = start();
   assertEquals([await isListedBy(first), await isListedBy(second)], [true, false]);
   clock.nowMs += DAY_MS;
   assertEquals([await isListedBy(second), await isListedBy(first)], [true, false]);

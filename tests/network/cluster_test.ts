@@ -27,7 +27,8 @@ export const FAILOVER_MS_MAX = 20_000;
 /** A timeout far above the duration of anything that a test waits for. */
 const WAIT_MS_MAX = 120_000;
 /** The pause between probes is a tenth of the time waited so far, within these bounds. */
-const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [50, 200];
+const PAUSE_MS_MIN = 50;
+const PAUSE_MS_MAX = 200;
 
 export interface ClusterTestOptions {
   /** The number of nodes. */

@@ -13,7 +13,8 @@ clusterTest(
   "an isolated node refuses requests with the reason, and the majority continues",
   {},
   async (cluster) => {
-    const [alone, other] = [cluster.store(1), cluster.store(2)];
+    const alone = cluster.store(1);
+    const other = cluster.store(2);
     await createBucket(other, BUCKET);
     await put(other, "kept", "first");
     await put(other, "deleted", "here");

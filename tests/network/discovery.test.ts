@@ -26,7 +26,8 @@ clusterTest(
   "a blank node gives up its cluster when the network connects it to a used one",
   { nodes: 2, isUnstarted: true },
   async (cluster) => {
-    const [first, second] = [cluster.real.node(1), cluster.real.node(2)];
+    const first = cluster.real.node(1);
+    const second = cluster.real.node(2);
     await cluster.network.cut(first, second);
     await all([
       cluster.start(1, { flags: ALONE }),

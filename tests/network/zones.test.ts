@@ -132,7 +132,8 @@ async function loseEachZone(cluster: TestCluster, joinFlag: string, whole: () =>
 
 /** Checks that the node writes and reads an object with a block, lists, and is healthy. */
 async function assertServes(cluster: TestCluster, number: number): Promise<void> {
-  const [store, key] = [cluster.store(number), crypto.randomUUID()];
+  const store = cluster.store(number);
+  const key = crypto.randomUUID();
   await put(store, key, bodyOf(key));
   assertEquals(await readText(store, key), bodyOf(key));
   assert((await cluster.list(number, BUCKET)).some((entry) => entry.startsWith(key)));

@@ -110,7 +110,8 @@ Deno.test("only the disk's own code and the standalone engine may use look", () 
 });
 
 Deno.test("a part of the server may import only the parts before it", () => {
-  const [early, late] = ["server/deployments/a.ts", "server/workers/a.ts"];
+  const early = "server/deployments/a.ts";
+  const late = "server/workers/a.ts";
   assertEquals([mayImport(late, early), mayImport(early, late)], [true, false]);
   assertEquals(mayImport("server/start_server.ts", "server/library/a.ts"), false);
 });

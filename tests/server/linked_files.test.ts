@@ -56,7 +56,8 @@ Deno.test("a symbolic link in a member's folder", {
   await t.step("needs permission for its target in every kind of read", async () => {
     const [, id] = /<UploadId>(.*?)</.exec((await ann.must("POST", "/home/ann/new?uploads")).text);
     const readAll = (name) => {
-      const [path, source] = [`/home/ann/${name}`, { "x-amz-copy-source": `home/ann/${name}` }];
+      const path = `/home/ann/${name}`;
+      const source = { "x-amz-copy-source": `home/ann/${name}` };
       return Array.fromAsync([
         ["GET", path],
         ["HEAD", path],
@@ -259,7 +260,8 @@ for (const kind of ["a mirror", "an S3 copy"]) {
     await t.step("a restored server", async () => {
       const verified = await server.replication(remote, "verify", "--all");
       assertEquals(verified.code, 0, verified.output);
-      const [dataDir, folder] = [`${temp.path}/new`, `${temp.path}/new-home`];
+      const dataDir = `${temp.path}/new`;
+      const folder = `${temp.path}/new-home`;
       Deno.mkdirSync(folder);
       const buckets = [`home:dir=${folder}`];
       const words = [`--from=${to}`, `--data-dir=${dataDir}`, `--buckets=${buckets}`];

@@ -165,7 +165,8 @@ Deno.test("--json and --anonymous change the startup messages and the log", asyn
   expectFaults(/private-name/);
   await using dir = await TempDir.make();
   const config = configure(dir.path, {}, "--json", "--anonymous");
-  const [stdout, logged] = [[], []];
+  const stdout = [];
+  const logged = [];
   const log = createServerLog(config, (line) => logged.push(line));
   await using server = await openServer(config, { log });
   await announce(server, config, new Promise(() => {}), (line) => stdout.push(line));

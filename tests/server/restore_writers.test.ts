@@ -21,7 +21,8 @@ const [GOOD, BAD] = ["good", "bad"].map((text) => text.padEnd(100_000));
 
 async function openWorld() {
   const stack = new AsyncDisposableStack();
-  const [copy, local] = [stack.use(await openLocalBucket()), stack.use(await openLocalBucket())];
+  const copy = stack.use(await openLocalBucket());
+  const local = stack.use(await openLocalBucket());
   const { modifiedMs: atMs } = await copy.put("a", GOOD, { acl: "public-read" });
   const { store, dataDir } = local;
   const { files, preserve: save } = destinationOf(store, dataDir);
@@ -143,7 +144,8 @@ Deno.test("a restore accepts a served folder that is writable but belongs to ano
   ignore: Deno.uid() !== 0,
 }, async () => {
   await using temp = await TempDir.make();
-  const [dataDir, path] = [`${temp.path}/data`, `${temp.path}/folder`];
+  const dataDir = `${temp.path}/data`;
+  const path = `${temp.path}/folder`;
   for (const folder of [dataDir, path]) Deno.mkdirSync(folder);
   Deno.chownSync(path, 65534, Deno.gid());
   Deno.chmodSync(path, 0o775);

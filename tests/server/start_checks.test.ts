@@ -41,7 +41,8 @@ Deno.test("a peer does not migrate its data beside an older member", async () =>
   const port = findFreePorts(2);
   const peerAt = (port: number, ...flags: string[]) =>
     configOf(`${temp.path}/${port}`, ["--discovery=off", `--port=${port}`, ...flags]);
-  const [first, second] = [peerAt(port), peerAt(port + 1, `--bootstrap=127.0.0.1:${port}`)];
+  const first = peerAt(port);
+  const second = peerAt(port + 1, `--bootstrap=127.0.0.1:${port}`);
   {
     await using _first = await startServer(first);
     await using _second = await startServer(second);
@@ -62,7 +63,8 @@ Deno.test("a peer does not migrate its data beside an older member", async () =>
 
 Deno.test("a PostgreSQL node waits beside one with another secret", { ignore: !url }, async () => {
   await using temp = await TempDir.make();
-  const [old, next] = [crypto.randomUUID(), crypto.randomUUID()];
+  const old = crypto.randomUUID();
+  const next = crypto.randomUUID();
   const nodeWith = (secret: string, ...flags: string[]) =>
     configOf(`${temp.path}/${secret}`, ["--port=0", `--index=${url}`, ...flags], secret);
   await using first = await startServer(nodeWith(old));

@@ -196,7 +196,8 @@ Deno.test("the status of a cluster node includes its block jobs and its loops", 
 
 Deno.test("a node is healthy only after it has created its buckets and users", async () => {
   await using dir = await TempDir.make();
-  const [reached, released] = [Promise.withResolvers(), Promise.withResolvers()];
+  const reached = Promise.withResolvers();
+  const released = Promise.withResolvers();
   const { createBucket } = Store.prototype;
   using cleanup = new DisposableStack();
   cleanup.defer(() => Store.prototype.createBucket = createBucket);

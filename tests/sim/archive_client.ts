@@ -80,7 +80,8 @@ export class ArchiveClient {
   async check(jobs: SimJobs): Promise<void> {
     for (const door of this.cluster.doors()) {
       const listed = new Set((await listObjects(door, ARCHIVE)).map(({ key }) => key));
-      const [lost, back] = [this.#kept.difference(listed), this.#deleted.intersection(listed)];
+      const lost = this.#kept.difference(listed);
+      const back = this.#deleted.intersection(listed);
       if (lost.size > 0) throw new GuaranteeViolation(`${door.node} has lost ${[...lost]}`);
       if (back.size > 0) throw new GuaranteeViolation(`${[...back]} returned on ${door.node}`);
     }

@@ -161,7 +161,8 @@ function pop(heap: Entry[]): void {
   let place = 0;
   while (true) {
     const left = 2 * place + 1;
-    const [a, b] = [heap[left], heap[left + 1]];
+    const a = heap[left];
+    const b = heap[left + 1];
     const child = a !== undefined && b !== undefined && isBefore(b, a) ? b : a;
     if (child === undefined || isBefore(last, child)) break;
     heap[place] = child;

@@ -17,10 +17,8 @@ const seeds = seedsToRun([1]);
 Deno.test(`simulator: six nodes of ${release} stay linearizable in an upgrade with partitions`, {
   ignore: main === undefined,
 }, async () => {
-  const [openOld, openNew] = [
-    clusterNodes({ Node: await loadReleasedNode(main) }),
-    clusterNodes(),
-  ];
+  const openOld = clusterNodes({ Node: await loadReleasedNode(main) });
+  const openNew = clusterNodes();
   for (const seed of seeds) {
     const upgraded = new Set<string>();
     await simulate({
@@ -50,10 +48,8 @@ Deno.test(
   `simulator: a new node joins nodes of ${release}`,
   { ignore: main === undefined },
   async () => {
-    const [openOld, openNew] = [
-      clusterNodes({ Node: await loadReleasedNode(main) }),
-      clusterNodes(),
-    ];
+    const openOld = clusterNodes({ Node: await loadReleasedNode(main) });
+    const openNew = clusterNodes();
     const name = "n1000";
     await simulate({
       seed: 1,

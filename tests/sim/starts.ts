@@ -172,7 +172,8 @@ class World {
 
   /** Writes to each node as soon as it is healthy, as a load balancer's clients do. */
   async write() {
-    const [served, failed] = [new WeakSet(), Promise.withResolvers()];
+    const served = new WeakSet();
+    const failed = Promise.withResolvers();
     for (let round = 0;; round++) {
       for (const name of this.healthy) {
         if (served.has(this.peer(name)) && !this.random.oneIn(200)) continue;

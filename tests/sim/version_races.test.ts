@@ -83,7 +83,8 @@ Deno.test("a retried release of a legal hold does not undo a later hold among ot
 
 Deno.test("a refused retention is never visible", () =>
   raceOnNoncurrent(4 * SEEDS, async ([first, second, third], target, pause) => {
-    const [short, long] = [2 ** 45, 2 ** 46];
+    const short = 2 ** 45;
+    const long = 2 ** 46;
     const retain = (store, untilMs) => () =>
       store.update(target, { lock: { retention: { mode: "COMPLIANCE", untilMs } } });
     const seen = new Set();
@@ -145,7 +146,8 @@ Deno.test("a rekeying, an update and a promotion of one version all take effect"
       return { bucket, key, versionId: (await store.head({ bucket, key })).versionId };
     };
     const bytes = new Uint8Array(key.length % 2 === 0 ? 9 : 5_000).fill(7);
-    const [target, current] = [await put(second, bytes), await put(second, bytes.slice(1))];
+    const target = await put(second, bytes);
+    const current = await put(second, bytes.slice(1));
     await Promise.all([
       pause().then(() => first.rekey(target, "old")),
       pause().then(() => second.update(target, { tags: { a: "b" } })),

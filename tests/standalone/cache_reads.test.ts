@@ -74,7 +74,8 @@ Deno.test("many reads pause the watch of a bucket", async () => {
   await search(() => Promise.resolve());
   await until(() => fileChanges.revisionOf(BUCKET) > revision, "the watch to start");
   // Only the reads within ten seconds count, so the monotonic clock must not advance.
-  const [{ now }, nowMs] = [performance, performance.now()];
+  const { now } = performance;
+  const nowMs = performance.now();
   using stack = new DisposableStack();
   stack.defer(() => performance.now = now);
   performance.now = () => nowMs;

@@ -10,7 +10,8 @@ import { TempDir } from "../support/temp_dir.ts";
 
 Deno.test("a cache whose disk is missing does not stop the eviction from others", async () => {
   await using temp = await TempDir.make();
-  const [dataDir, path] = [`${temp.path}/data`, `${temp.path}/mount`];
+  const dataDir = `${temp.path}/data`;
+  const path = `${temp.path}/mount`;
   for (const folder of [dataDir, path]) Deno.mkdirSync(folder);
   const space = { totalBytes: GiB, freeBytes: GiB, totalFiles: Infinity, freeFiles: Infinity };
   await using store = await openFileStore({

@@ -106,7 +106,8 @@ Deno.test("deep folders that are slow to open are synced in separate turns", asy
 
 Deno.test("a remembered walk does not follow a new symlink to another directory", async () => {
   await using temp = await TempDir.make();
-  const [root, path] = [`${temp.path}/root`, `${FOLDER}b`];
+  const root = `${temp.path}/root`;
+  const path = `${FOLDER}b`;
   for (const top of [root, `${temp.path}/other`]) mkdirSync(`${top}/${path}`, { recursive: true });
   let nowMs = 0;
   const deep = new DeepFolders(diskFiles, { now: () => nowMs });

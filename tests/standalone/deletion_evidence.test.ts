@@ -22,7 +22,8 @@ Deno.test("a scan keeps the record of a file that one read of its directory has 
 
 Deno.test("a deleted folder stays whole if it has a file or another program's folder", async () => {
   await using temp = await TempDir.make();
-  const [dataDir, path] = [`${temp.path}/data`, `${temp.path}/folder`];
+  const dataDir = `${temp.path}/data`;
+  const path = `${temp.path}/folder`;
   const inner = ["empty/x", "file/x", "system/@eaDir"].map((name) => `${path}/${name}`);
   for (const folder of [dataDir, ...inner]) Deno.mkdirSync(folder, { recursive: true });
   Deno.writeTextFileSync(`${path}/file/a`, "text");

@@ -115,7 +115,8 @@ Deno.test("a server without master keys generates one and reuses it", async () =
 
 Deno.test("a new master key encrypts new objects, and existing objects stay readable", async () => {
   await using temp = await TempDir.make();
-  const [old, now] = [masterKey("old"), masterKey("new")];
+  const old = masterKey("old");
+  const now = masterKey("new");
   const keyOf = async (store: FileStore, key: string) =>
     (await store.head(at(key))).meta.encryption?.keyId;
   {

@@ -30,7 +30,8 @@ function shift(path: string, ms: number): void {
 
 Deno.test("new times change no record, on the server or in its mirror", async () => {
   await using temp = await TempDir.make();
-  const [data, mirror] = [`${temp.path}/data`, `${temp.path}/mirror`];
+  const data = `${temp.path}/data`;
+  const mirror = `${temp.path}/mirror`;
   const keys = ["small", "large", "parts", "encrypted"];
   const read = (server: ScrubbedServer) => Promise.all(keys.map((key) => recordOf(server, key)));
   const shiftAll = (root: string, ms: number) =>
@@ -102,7 +103,8 @@ Deno.test("a file over 64 MiB keeps its record after touch, and loses it after a
 Deno.test("a folder that takes the place of another with the same time is scanned", async () => {
   await using temp = await TempDir.make();
   await using server = await ScrubbedServer.start(temp.path);
-  const [old, other] = [`${temp.path}/bkt/album`, `${temp.path}/.other`];
+  const old = `${temp.path}/bkt/album`;
+  const other = `${temp.path}/.other`;
   for (const folder of [old, other]) await Deno.mkdir(folder);
   await Deno.writeTextFile(`${other}/new`, "new");
   await server.send("GET", "/bkt");

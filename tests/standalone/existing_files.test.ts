@@ -133,7 +133,8 @@ Deno.test("listings are correct while files change and the indexer runs", () =>
           after: random.pick([{ kind: "start" }, { kind: "key", key: newKey() }]),
           limit: random.pick([1, 4, 1000]),
         };
-        const [actual, expected] = [await store.list("bucket", query), listModel(keys, query)];
+        const actual = await store.list("bucket", query);
+        const expected = listModel(keys, query);
         assertEquals([namesOf(actual), actual.next], [namesOf(expected), expected.next]);
       }
       await indexing;

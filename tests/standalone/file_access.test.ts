@@ -197,7 +197,8 @@ Deno.test("access: a copy is private if a parent of the served folder hides its 
   ignore,
 }, async () => {
   await using temp = await TempDir.make();
-  const [dataDir, path] = [`${temp.path}/data`, `${temp.path}/home/photos`];
+  const dataDir = `${temp.path}/data`;
+  const path = `${temp.path}/home/photos`;
   for (const folder of [dataDir, path]) Deno.mkdirSync(folder, { recursive: true });
   Deno.chmodSync(temp.path, 0o755);
   setAccess(`${temp.path}/home`, 0o750);

@@ -58,7 +58,8 @@ Deno.test("a rename sends a copy and a deletion, even if a reader notices it fir
   await using temp = await TempDir.make();
   const events = ["ObjectCreated:Copy", "ObjectRemoved:*"];
   const notification = JSON.stringify([{ id: "1", target: "arn", events, prefix: "", suffix: "" }]);
-  let [isMoved, noticed] = [false, undefined];
+  let isMoved = false;
+  let noticed = undefined;
   // The rename syncs its folders before it records the move.
   const sync = async (path: string): Promise<void> => {
     if (isMoved) noticed ??= await listMetadata(store);
@@ -289,7 +290,8 @@ for (const step of ["makeDirectory", "rename"]) {
 
 Deno.test("a read-only folder refuses a rename", async () => {
   await using temp = await TempDir.make();
-  const [dataDir, path] = [`${temp.path}/data`, `${temp.path}/folder`];
+  const dataDir = `${temp.path}/data`;
+  const path = `${temp.path}/folder`;
   for (const folder of [dataDir, `${path}/old`]) Deno.mkdirSync(folder, { recursive: true });
   const folders = new Map([[bucket, { path, isReadOnly: true }]]);
   await using store = await openFileStore({ dataDir, durability: "relaxed", folders });
@@ -302,7 +304,8 @@ Deno.test("a large folder takes one rename call", async () => {
   await using store = await openFileStore({ dataDir: temp.path, durability: "relaxed" });
   Deno.mkdirSync(`${temp.path}/home/old`, { recursive: true });
   for (let at = 0; at < count; at++) Deno.writeTextFileSync(`${temp.path}/home/old/${at}`, "");
-  let [calls, admitted] = [0, 0];
+  let calls = 0;
+  let admitted = 0;
   using _rename = replaceRename((rename) => (calls++, rename()));
   await listMetadata(store);
   await store.rename({ ...RENAME, admit: () => Promise.resolve(void admitted++) });

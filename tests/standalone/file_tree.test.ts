@@ -43,7 +43,8 @@ Deno.test("on a file system that folds names, another process's new files are fo
   await using temp = await TempDir.make();
   const files = otherDisk(temp.path, "apfs");
   const options = { dataDir: temp.path, files, clock: systemClock, random: systemRandom };
-  const [server, check] = [openFileTree(options), openFileTree({ ...options, isShared: true })];
+  const server = openFileTree(options);
+  const check = openFileTree({ ...options, isShared: true });
   const writer = new TreeWriter(server);
   writer.makeBucket("bucket");
   for (const key of ["a", "b", "folder/c", "folder/d"]) {

@@ -34,7 +34,8 @@ Deno.test("serving keeps the dates of folders, and still notices what rsync -a a
   const folders = [path, `${path}/album`];
   const redate = () => folders.forEach((folder) => Deno.utimeSync(folder, LONG_AGO, LONG_AGO));
   redate();
-  let [ctimeMs, reads] = [1000, 0];
+  let ctimeMs = 1000;
+  let reads = 0;
   const stat = (at: string) => {
     const found = diskFiles.statExpected(at);
     return at === `${path}/album` ? { ...found, ctimeMs } : found;
@@ -155,7 +156,9 @@ Deno.test("a server accepts the copy of a readonly folder only once it is comple
   const { path, options } = makeFolder(temp.path);
   const names = Array.from({ length: 350 }, (_, n) => `file-${1000 + n}`);
   for (const name of names) Deno.writeTextFileSync(`${path}/${name}`, name);
-  let [bornMs, lacking, wasSought] = [1, "", false];
+  let bornMs = 1;
+  let lacking = "";
+  let wasSought = false;
   const stat = (at: string) => {
     wasSought ||= at === lacking;
     const found = at === lacking ? undefined : diskFiles.statExpected(at);
@@ -168,7 +171,8 @@ Deno.test("a server accepts the copy of a readonly folder only once it is comple
     separatesDisks: true,
   });
   assertEquals(await listNames(store), ["album/a", ...names]);
-  [bornMs, lacking] = [2, `${path}/file-1220`];
+  bornMs = 2;
+  lacking = `${path}/file-1220`;
   assert((await store.findBucket(BUCKET)).isMissing);
   await until(() => wasSought, "the comparison to continue without requests");
   assert((await store.findBucket(BUCKET)).isMissing);
@@ -186,10 +190,8 @@ Deno.test("links of every kind are recorded and restored, and hard links are nam
   await using store = await openFileStore(options);
   const list = () => store.index.tree.listFolders(BUCKET);
   const { info } = await store.index.find({ bucket: BUCKET, key: "file" });
-  const [first, hash] = [
-    await updateFolders(undefined, list(), DAY_MS, 10),
-    await hashFolders(list()),
-  ];
+  const first = await updateFolders(undefined, list(), DAY_MS, 10);
+  const hash = await hashFolders(list());
   assert(attributesAt(first, info, Infinity).isLink);
   const later = { ...info, modifiedMs: info.modifiedMs + 1 };
   assert(attributesAt(first, later, Infinity).isLink);

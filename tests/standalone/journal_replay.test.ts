@@ -15,7 +15,8 @@ import { findText } from "../support/disks/read_file.ts";
 const LONG_AGO = new Date("2020-01-01");
 
 function makeFolder(root: string) {
-  const [dataDir, path] = [`${root}/data`, `${root}/photos`];
+  const dataDir = `${root}/data`;
+  const path = `${root}/photos`;
   for (const folder of [dataDir, path]) Deno.mkdirSync(folder);
   const folders = new Map([[BUCKET, { path, isReadOnly: false }]]);
   return { path, options: { dataDir, folders, durability: "strict" } as const };

@@ -296,7 +296,8 @@ Deno.test("portable paths are valid and distinct on every file system", () => {
   fc.assert(
     fc.property(fc.oneof(similar, fc.tuple(key, key)), ([a, b]) => {
       fc.pre(a !== b && isKey(b));
-      const [one, other] = [keyToPortablePath(a), keyToPortablePath(b)];
+      const one = keyToPortablePath(a);
+      const other = keyToPortablePath(b);
       for (const fold of folds) {
         assert(fold(one) !== fold(other));
         assert(!fold(one).startsWith(`${fold(other)}/`), "a file is a folder of another key");

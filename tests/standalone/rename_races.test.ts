@@ -10,7 +10,8 @@ const META = { headers: {}, user: {}, tags: {}, acl: "private" };
 const RENAME = { bucket, from: "old/a", to: "new/a", admit: () => Promise.resolve() };
 
 async function openStore(root: string, files) {
-  const [dataDir, path] = [`${root}/data`, `${root}/folder`];
+  const dataDir = `${root}/data`;
+  const path = `${root}/folder`;
   for (const folder of [dataDir, `${path}/old`]) Deno.mkdirSync(folder, { recursive: true });
   const folders = new Map([[bucket, { path, isReadOnly: false }]]);
   const options = { dataDir, durability: "strict", folders, files: { ...diskFiles, ...files } };
@@ -40,7 +41,8 @@ Deno.test("a rename makes the new folder again if a deletion removes it while it
 
 Deno.test("a rename waits for a write whose folder is still being synced", async () => {
   await using temp = await TempDir.make();
-  const [started, released] = [Promise.withResolvers(), Promise.withResolvers()];
+  const started = Promise.withResolvers();
+  const released = Promise.withResolvers();
   await using store = await openStore(temp.path, {
     async sync(path: string) {
       if (path.endsWith("/folder/old")) await (started.resolve(), released.promise);

@@ -40,7 +40,8 @@ for (const [name, read] of Object.entries(READERS)) {
   for (const [oldSize, newSize] of SIZES) {
     Deno.test(`a ${name} gets one version if ${newSize} bytes replace ${oldSize}`, async () => {
       await using temp = await TempDir.make();
-      const [dataDir, other] = [`${temp.path}/data`, `${temp.path}/other`];
+      const dataDir = `${temp.path}/data`;
+      const other = `${temp.path}/other`;
       await Deno.mkdir(dataDir);
       await using store = await openFileStore({ dataDir, durability: "relaxed" });
       await createBucket(store, BUCKET);
@@ -64,7 +65,8 @@ for (const [name, read] of Object.entries(READERS)) {
 
 Deno.test("a read is retried if a file of the same size and mtime arrives before its row", async () => {
   await using temp = await TempDir.make();
-  const [dataDir, other] = [`${temp.path}/data`, `${temp.path}/other`];
+  const dataDir = `${temp.path}/data`;
+  const other = `${temp.path}/other`;
   const path = `${dataDir}/${BUCKET}/key`;
   await Deno.mkdir(dataDir);
   await using store = await openFileStore({ dataDir, durability: "relaxed" });

@@ -21,7 +21,8 @@ import { until } from "../support/until.ts";
 async function openWatched(keys: readonly string[], time?: Date) {
   const stack = new AsyncDisposableStack();
   const { path } = stack.use(await TempDir.make());
-  const [dataDir, folder] = [`${path}/data`, `${path}/folder`];
+  const dataDir = `${path}/data`;
+  const folder = `${path}/folder`;
   const write = (key: string, text = key) => {
     Deno.mkdirSync(dirname(`${folder}/${key}`), { recursive: true });
     Deno.writeTextFileSync(`${folder}/${key}`, text);
@@ -109,11 +110,9 @@ Deno.test("a search reads only the entries that have changed, and their folders"
 Deno.test("a request neither pauses the watch nor counts as a change by hand", async () => {
   await using world = await openWatched(["a/file"]);
   const { fileChanges } = world.store.index;
-  const [{ now }, nowMs, reports] = [
-    performance,
-    performance.now(),
-    fileChanges.countReports(BUCKET),
-  ];
+  const { now } = performance;
+  const nowMs = performance.now();
+  const reports = fileChanges.countReports(BUCKET);
   using stack = new DisposableStack();
   stack.defer(() => performance.now = now);
   performance.now = () => nowMs;

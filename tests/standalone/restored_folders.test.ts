@@ -18,7 +18,8 @@ Deno.test("a restore opens a read-only folder until it is filled, and changes no
     { name: "writable", resumes: true, modes: [0o755, 0o755, 0o755] },
   ];
   for (const { name, resumes, modes: [before, during, after] } of cases) {
-    const [path, entries] = [`${temp.path}/${name}`, [{ prefix: `${name}/`, mode: 0o555 }]];
+    const path = `${temp.path}/${name}`;
+    const entries = [{ prefix: `${name}/`, mode: 0o555 }];
     if (before !== undefined) {
       Deno.mkdirSync(path);
       Deno.chmodSync(path, before);
@@ -38,7 +39,8 @@ Deno.test("a read-only folder whose mode cannot be set is named, and stops nothi
   const setMode = () => {
     throw new Deno.errors.PermissionDenied();
   };
-  const [files, entries] = [{ ...diskFiles, setMode }, [{ prefix: "closed/", mode: 0o555 }]];
+  const files = { ...diskFiles, setMode };
+  const entries = [{ prefix: "closed/", mode: 0o555 }];
   const omissions = await restoreEntries(files, temp.path, entries, true);
   closeFolders(files, temp.path);
   assertMatch(omissions[0].reason, /its mode was 555/);

@@ -3,7 +3,8 @@
 import { assertEquals } from "@std/assert";
 import { SearchTimes } from "../../src/standalone/catalog/search_times.ts";
 
-const [SECOND, HOUR] = [1_000, 3_600_000];
+const SECOND = 1_000;
+const HOUR = 3_600_000;
 
 function openWorld() {
   const stored = new Map<string, number>();

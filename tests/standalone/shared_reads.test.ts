@@ -13,7 +13,9 @@ import { TempDir } from "../support/temp_dir.ts";
 
 Deno.test("the catalog's shared snapshot shows each commit and blocks no checkpoint", async () => {
   await using temp = await TempDir.make();
-  const [path, logBytesMax, connections] = [`${temp.path}/catalog.db`, 256 * 1024, []];
+  const path = `${temp.path}/catalog.db`;
+  const logBytesMax = 256 * 1024;
+  const connections = [];
   const catalog = Catalog.open({
     ...{ path, logBytesMax, durability: "relaxed", files: diskFiles },
     openDatabase: () => connections[connections.push(openDatabase(path)) - 1],
@@ -41,7 +43,8 @@ Deno.test("a plain file that was added by hand is opened once for its record", a
   await using store = await openFileStore({ dataDir: temp.path, durability: "relaxed", files });
   Deno.mkdirSync(`${temp.path}/${BUCKET}`);
   for (const lines of [1, 1000]) {
-    const [key, text] = [`${lines}.txt`, "line\n".repeat(lines)];
+    const key = `${lines}.txt`;
+    const text = "line\n".repeat(lines);
     Deno.writeTextFileSync(`${temp.path}/${BUCKET}/${key}`, text);
     assertEquals((await store.head(at(key))).etag, md5Of(text));
     assertEquals(opened.filter((path) => path.endsWith(key)).length, 1);

@@ -129,7 +129,8 @@ const LARGE = 100_000;
 test("no worker outlives an attempt that fills the disk", async ({ store, dataDir, to }) => {
   for (let n = 0; n < 20; n++) await put(store, `k${n}`, pattern(LARGE, n + 1));
   await settled(dataDir);
-  let [started, running] = [0, 0];
+  let started = 0;
+  let running = 0;
   const meddle = async () => {
     if (++started === 3) throw new S3Error("StorageFull");
     running++;
@@ -205,10 +206,8 @@ test("unusual names, metadata, manually added files and buckets are all copied",
   assertEquals(names.includes("hand/link") && names.includes("hand/made.txt"), true);
   for (const key of names) {
     assertBytes(await readBytes(copy, at(key)), await readBytes(store, at(key)), key);
-    const [{ etag, meta, modifiedMs }, theirs] = [
-      await copy.head(at(key)),
-      await store.head(at(key)),
-    ];
+    const { etag, meta, modifiedMs } = await copy.head(at(key));
+    const theirs = await store.head(at(key));
     assertEquals([key, etag, meta, modifiedMs], [key, theirs.etag, theirs.meta, theirs.modifiedMs]);
   }
   assertEquals(await readText(copy, "edited"), "AFTER!");
@@ -246,7 +245,9 @@ test("files behind a directory that became a symlink are omitted", async ({ stor
 test("an unfinished upload continues independently in the source and the backup", async ({ store, dataDir, to }) => {
   const { uploadId } = await createUpload(store, "k");
   const target = { ...at("k"), uploadId };
-  const [one, two, other] = [pattern(5 << 20, 1), pattern(1000, 2), pattern(1000, 3)];
+  const one = pattern(5 << 20, 1);
+  const two = pattern(1000, 2);
+  const other = pattern(1000, 3);
   const parts = [await putPart(store, target, 1, one)];
   await backUp(dataDir, to);
   parts.push(await putPart(store, target, 2, two));

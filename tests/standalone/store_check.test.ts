@@ -62,7 +62,8 @@ async function check(
   files = diskFiles,
 ): Promise<Outcome> {
   using view = CatalogView.open(`${dataDir}/.index/catalog.db`);
-  const [clock, random] = [systemClock, systemRandom];
+  const clock = systemClock;
+  const random = systemRandom;
   const tree = openFileTree({ dataDir, files, isShared: true, clock, random });
   const { watch, ...outcome } = watching(pointsMax);
   const checked = { catalog: view, tree, files };
@@ -301,7 +302,8 @@ Deno.test("a repair forgets nothing if the bucket's disk disappears during the c
   await using temp = await TempDir.make();
   await filled(temp.path, ["a", "b"]);
   await using store = await open(temp.path);
-  const [here, away] = [`${temp.path}/${BUCKET}`, `${temp.path}/.away`];
+  const here = `${temp.path}/${BUCKET}`;
+  const away = `${temp.path}/.away`;
   const { watch, problems } = watching();
   const skipped: string[] = [];
   await store.index.checkAndRepair({

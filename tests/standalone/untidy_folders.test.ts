@@ -27,7 +27,8 @@ const KEYS = ["a", "b", "c"];
 function test(name: string, run: (fixture) => Promise<void>): void {
   Deno.test(name, async () => {
     await using temp = await TempDir.make();
-    const [dataDir, path] = [`${temp.path}/data`, `${temp.path}/photos`];
+    const dataDir = `${temp.path}/data`;
+    const path = `${temp.path}/photos`;
     for (const folder of [dataDir, path]) Deno.mkdirSync(folder);
     for (const key of KEYS) Deno.writeTextFileSync(`${path}/${key}`, "old");
     const disk = { error: undefined, below: "", bornMs: 1, agingMs: 0, losesTemps: false };
@@ -215,7 +216,9 @@ for (const hasCopy of [true, false]) {
 }
 
 test("a marker that was put back during a move does not vouch for the mount point", async (it) => {
-  const [disk, hidden, marker] = [`${it.path}.disk`, `${it.path}.hidden`, `%~tmp/bucket-${BUCKET}`];
+  const disk = `${it.path}.disk`;
+  const hidden = `${it.path}.hidden`;
+  const marker = `%~tmp/bucket-${BUCKET}`;
   const swap = (away: string, here: string, bornMs: number): void => {
     Deno.renameSync(it.path, away);
     Deno.renameSync(here, it.path);
@@ -250,7 +253,8 @@ test("without creation times, a copy at the same path still needs the marker", a
 });
 
 Deno.test("scans expire at the start, and once in each maintenance window", async () => {
-  const [expired, { now }] = [[], Date];
+  const expired = [];
+  const { now } = Date;
   let hour = 0;
   const catalog = { read: { listBucketNames: () => [BUCKET] } };
   const scan = { expire: () => Promise.resolve(expired.push(hour)) };

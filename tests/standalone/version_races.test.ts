@@ -17,7 +17,8 @@ async function storePromoted(dataDir: string): Promise<string> {
   await using store = await openFileStore({ dataDir, durability: "relaxed" });
   await createBucket(store, BUCKET);
   await store.updateBucket(BUCKET, { versioning: "Enabled" });
-  const [first, second] = [await put(store, "key", "first"), await put(store, "key", "second")];
+  const first = await put(store, "key", "first");
+  const second = await put(store, "key", "second");
   await store.delete({ ...at("key"), versionId: second.versionId });
   return first.versionId;
 }
@@ -27,7 +28,8 @@ for (let delay = 0; delay < COMMITS; delay++) {
     await using temp = await TempDir.make();
     const versionId = await storePromoted(temp.path);
     // Each fsync of the catalog starts the next of these requests.
-    const [arrivals, running] = [[], []];
+    const arrivals = [];
+    const running = [];
     const sync = () => (running.push(arrivals.shift()?.()), setTimeout(2));
     const open = (path, toSync) => {
       const file = diskFiles.open(path, toSync);

@@ -159,8 +159,10 @@ Deno.test("the MD5 buffers of an ended worker are freed, and no others", async (
   await withThreads(async ({ main }) => {
     const target = { bucket: BUCKET, key: "key", sizeHint: SIZE };
     const body = patternBytes(SIZE);
-    const [ended, alive] = [storeWriter(main, main.blobs), storeWriter(main, main.blobs)];
-    const [ofEnded, ofAlive] = [await ended.openPlace(target), await alive.openPlace(target)];
+    const ended = storeWriter(main, main.blobs);
+    const alive = storeWriter(main, main.blobs);
+    const ofEnded = await ended.openPlace(target);
+    const ofAlive = await alive.openPlace(target);
     const open = ({ md5Memory, md5Owner }: typeof ofAlive) =>
       openBodyMd5(md5Memory, SIZE, md5Owner);
     using running = open(ofAlive);

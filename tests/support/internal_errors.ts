@@ -60,7 +60,8 @@ export function watchLog(log: Log): Log {
 /** Throws if an undeclared error was recorded since the last call, and starts a new record. */
 export function assertNoInternalErrors(): void {
   const unexpected = seen.filter((line) => !expected.some((pattern) => pattern.test(line)));
-  [seen, expected] = [[], []];
+  seen = [];
+  expected = [];
   if (unexpected.length === 0) return;
   throw new Error(
     `a server logged ${unexpected.length} internal errors; if the test injects them, declare ` +

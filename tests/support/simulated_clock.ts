@@ -9,11 +9,13 @@ import { isUpkeepDue } from "../../src/copies/replication/sync/past_upkeep.ts";
 const JOB_MS = 5_000;
 
 export function simulateClock() {
-  const [RealDate, real] = [Date, { ...systemTimers }];
+  const RealDate = Date;
+  const real = { ...systemTimers };
   const { runIfDue } = FileScan.prototype;
   const { findHealth } = HistorySite.prototype;
   /** The context of each target's last search, and the last addition for which a site could write. */
-  const [contexts, claims] = [new Map(), new WeakMap()];
+  const contexts = new Map();
+  const claims = new WeakMap();
   let passedMs = 0;
   const clock = {
     /** The error of the system clock. */

@@ -3,7 +3,8 @@ const SECONDS_MAX = 120;
 /** The timeout for a wait that cannot poll, such as the read of a stream. */
 export const WAIT_MS_MAX = SECONDS_MAX * 1000;
 /** The pause between polls is a tenth of the time waited so far, within these bounds. */
-const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [20, 200];
+const PAUSE_MS_MIN = 20;
+const PAUSE_MS_MAX = 200;
 
 /**
  * Polls a condition with backoff, and throws on timeout. `what` describes the condition,

@@ -66,7 +66,8 @@ export async function list(
   signer: Authentication,
 ): Promise<Reply> {
   const fields = await readCommandBody(request, signer);
-  const [place, depth] = [parsePlace(fields), fields.string("depth")];
+  const place = parsePlace(fields);
+  const depth = fields.string("depth");
   const atMs = fields.integer("atMs", 0, DATE_MS_MAX);
   fields.refuseOthers();
   if ((depth !== "file" || place.path === "") && depth !== "level" && depth !== "all") {
@@ -203,7 +204,8 @@ export function streamEvents(work: (emit: EmitAny) => Promise<RestoreEvent>): Re
 }
 
 export function parsePlace(fields: Fields): Place {
-  const [bucket = "", path = ""] = [fields.string("bucket"), fields.string("path")];
+  const bucket = fields.string("bucket") ?? "";
+  const path = fields.string("path") ?? "";
   return checkPlace({ bucket, path, targetId: fields.string("targetId") });
 }
 

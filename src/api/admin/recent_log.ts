@@ -56,8 +56,11 @@ export class LineBuffer {
 
   /** Removes and returns all lines, oldest first, and sets the capacity for the next ones. */
   take(capacity: number = RECENT_LINES_MAX): RecentLine[] {
-    const [lines, oldest] = [this.#lines, this.#count % this.#capacity];
-    [this.#lines, this.#count, this.#capacity] = [[], 0, capacity];
+    const lines = this.#lines;
+    const oldest = this.#count % this.#capacity;
+    this.#lines = [];
+    this.#count = 0;
+    this.#capacity = capacity;
     return [...lines.slice(oldest), ...lines.slice(0, oldest)];
   }
 }

@@ -163,7 +163,8 @@ export function acceptLosses(request: ServerRequest): Promise<unknown> {
 export async function erase(request: ServerRequest): Promise<unknown> {
   const { bucket, id } = parseQuery(request);
   const fields = await readCommandBody(request);
-  const [path = "", isDryRun = false] = [fields.string("path"), fields.boolean("isDryRun")];
+  const path = fields.string("path") ?? "";
+  const isDryRun = fields.boolean("isDryRun") ?? false;
   fields.refuseOthers();
   if (bucket === undefined || id !== undefined || !isKey(path)) {
     throw invalidArgument("bucket and path must name a file or a folder, and no target.");

@@ -63,7 +63,8 @@ export async function cancel(
   signer: Authentication,
 ): Promise<object> {
   const fields = await readCommandBody(request, signer);
-  const [place, id] = [parsePlace(fields), fields.string("id")];
+  const place = parsePlace(fields);
+  const id = fields.string("id");
   fields.refuseOthers();
   const named = (await view.restores.list())
     .filter((job) => overlaps(job, place) && job.id === (id ?? job.id));
@@ -127,7 +128,8 @@ function parseEntries(input: unknown, order: Selection): RestoreOrder["entries"]
   }
   return input.map((entry) => {
     const fields = new Fields(entry, "an entry");
-    const [path = "", versionId = ""] = [fields.string("path"), fields.string("versionId")];
+    const path = fields.string("path") ?? "";
+    const versionId = fields.string("versionId") ?? "";
     const atMs = fields.integer("atMs", 0, DATE_MS_MAX) ?? order.atMs;
     fields.refuseOthers();
     if (!isKey(path) || !contains(order, { ...order, path })) {

@@ -42,7 +42,8 @@ export class EntryNames {
   /** Returns whether any path is inside a folder with the folded name, using a binary search. */
   #isFolder(name: string): boolean {
     const prefix = `${name}/`;
-    let [low, high] = [0, this.#paths.length];
+    let low = 0;
+    let high = this.#paths.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
       if ((this.#paths[middle] ?? "") < prefix) low = middle + 1;

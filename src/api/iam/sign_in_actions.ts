@@ -101,7 +101,8 @@ async function signOut({ input, store, nowMs }: ServiceCall, caller: SignedCalle
  */
 async function setPassword(call: ServiceCall, caller: SignedCaller): Promise<Result> {
   const { input, store } = call;
-  const [password, name] = [input.get("Password") ?? "", input.get("UserName")];
+  const password = input.get("Password") ?? "";
+  const name = input.get("UserName");
   input.ignore("Device"); // The authentication has read it.
   input.requireAllRead("SetPassword");
   const authorize = async (identities: Identities): Promise<void> => {

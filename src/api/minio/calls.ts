@@ -21,7 +21,10 @@ const REMOVING = account.actionOrParent("RemoveServiceAccount");
 const READING = account.actionOrParent("ListServiceAccounts");
 const SEARCHING = account.authorizeListing;
 
-const [get, put, post, del] = [rows("GET"), rows("PUT"), rows("POST"), rows("DELETE")];
+const get = rows("GET");
+const put = rows("PUT");
+const post = rows("POST");
+const del = rows("DELETE");
 
 /** The supported calls, by method and the path after `/minio/admin/v3/`. */
 export const ADMIN_CALLS: Readonly<Record<string, AdminRoute>> = Object.fromEntries([

@@ -133,7 +133,8 @@ function changeAttached(
 ): Promise<string[]> {
   const fields = parseFields(call.body);
   const names = listStrings(fields, "policies");
-  const [user, group] = [findString(fields, "user"), findString(fields, "group")];
+  const user = findString(fields, "user");
+  const group = findString(fields, "group");
   if (names.length === 0 || (user === undefined) === (group === undefined)) {
     throw invalidAdminArgument("Name at least one policy, and either a user or a group.");
   }

@@ -91,8 +91,10 @@ class Backlog implements LogFollower {
   }
 
   take(): string {
-    const [text, lost] = [this.#text, this.#lost];
-    [this.#text, this.#lost] = ["", 0];
+    const text = this.#text;
+    const lost = this.#lost;
+    this.#text = "";
+    this.#lost = 0;
     return lost === 0 ? text : text + jsonLine(notice(`Lines lost by this trace: ${lost}`));
   }
 }
@@ -140,10 +142,8 @@ function describe(record: RequestRecord, nodename: string): object {
   const time = new Date(timeMs);
   const path = oneLine(`/${bucket ?? ""}${key === undefined ? "" : `/${key}`}`);
   const dur = Math.round(durationMs * 1e6);
-  const [inputbytes, outputbytes] = [
-    record.receivedBytes,
-    method === "HEAD" ? 0 : record.sentBytes,
-  ];
+  const inputbytes = record.receivedBytes;
+  const outputbytes = method === "HEAD" ? 0 : record.sentBytes;
   const user = record.userName ?? record.keyGroup ?? record.accessKeyId;
   const type = typeOf(record);
   const funcname = `${type}.${record.operation ?? "Unknown"}`;

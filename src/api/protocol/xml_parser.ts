@@ -160,7 +160,8 @@ class Parser<Element> {
 
   /** Returns the text before the next `end`, and moves past both. */
   #readThrough(end: string): string {
-    const [start, found] = [this.#at, this.#text.indexOf(end, this.#at)];
+    const start = this.#at;
+    const found = this.#text.indexOf(end, this.#at);
     if (found < 0) throw illFormed();
     this.#at = found + end.length;
     return this.#text.slice(start, found);
@@ -185,7 +186,8 @@ class Parser<Element> {
 }
 
 function resolveReferences(text: string): string {
-  let [resolved, at] = ["", 0];
+  let resolved = "";
+  let at = 0;
   for (let start; (start = text.indexOf("&", at)) >= 0;) {
     const end = text.indexOf(";", start);
     if (end < 0) throw illFormed();
@@ -213,7 +215,8 @@ function parseCharacter(reference: string): string {
  * and for escaping its text in a response. Carriage returns have an allowance of their own.
  */
 function countMarkup(text: string): number {
-  let [count, returns] = [0, 0];
+  let count = 0;
+  let returns = 0;
   for (let at = 0; at < text.length; at++) {
     const code = text.charCodeAt(at);
     if (code === LESS_THAN || code === AMPERSAND || isControl(code)) count++;

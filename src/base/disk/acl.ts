@@ -20,7 +20,8 @@ interface User {
   readonly gids: ReadonlySet<number>;
 }
 
-export const [READ, SEARCH] = [4, 1];
+export const READ = 4;
+export const SEARCH = 1;
 
 export function isSameAccess(a: FileAccess, b: FileAccess): boolean {
   return a.mode === b.mode && a.uid === b.uid && a.gid === b.gid && a.acl === b.acl &&

@@ -166,7 +166,8 @@ export function makePrivate(files: Files, path: string): boolean {
  */
 export function isWritable(files: Files, path: string): boolean {
   if (files.stat(path)?.kind !== "directory") return false;
-  const [found, uid] = [files.findAccess(path), Deno.uid()];
+  const found = files.findAccess(path);
+  const uid = Deno.uid();
   if (uid === 0 || uid === null) return true;
   if (found?.uid === uid) return (found.mode & 0o200) !== 0;
   try {

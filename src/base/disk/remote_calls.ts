@@ -16,7 +16,8 @@ export const directLookups: { onCall?: (name: string, values: readonly unknown[]
  */
 export function remoteCalls(channel: DiskChannel, direct: SystemCalls): SystemCalls {
   const forwarded = Object.entries(direct).map(([name, call]) => {
-    const [isSync, isLookup] = [name.endsWith("Sync"), LOOKUPS.test(name)];
+    const isSync = name.endsWith("Sync");
+    const isLookup = LOOKUPS.test(name);
     return [name, (...values: unknown[]): unknown => {
       if (!isSync) return channel.call(0, name, ...values);
       if (isLookup && isLooking()) return ask(channel, [0, name, ...values]);

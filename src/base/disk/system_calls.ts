@@ -43,7 +43,8 @@ export function createSystemCalls(fs: Fs, acls: AclCalls) {
       if (!isExpected && !fs.existsSync(path)) return undefined;
       const info = lstat(path);
       const { size, mtime, ctime, birthtime, dev, ino, mode, uid } = info;
-      const [mtimeMs, ctimeMs] = [Math.floor(mtime?.getTime() ?? 0), ctime?.getTime() ?? 0];
+      const mtimeMs = Math.floor(mtime?.getTime() ?? 0);
+      const ctimeMs = ctime?.getTime() ?? 0;
       const bornMs = birthtime?.getTime();
       return { kind: kindOf(info), size, mtimeMs, ctimeMs, bornMs, dev, ino, mode: mode ?? 0, uid };
     },

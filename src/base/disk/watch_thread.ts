@@ -68,7 +68,8 @@ export class WatchThread implements Disposable {
   /** Returns the time since which events may be held up, unless the worker answers promptly. */
   async findStallMs(): Promise<number | undefined> {
     this.#ping();
-    const [pong, leftMs] = [this.#pong, this.#pingMs + PROMPT_ANSWER_MS - performance.now()];
+    const pong = this.#pong;
+    const leftMs = this.#pingMs + PROMPT_ANSWER_MS - performance.now();
     if (pong !== undefined && leftMs > 0) await waitAtMost(systemTimers, leftMs, pong.promise);
     return pong !== undefined && pong === this.#pong ? this.#aliveMs : undefined;
   }
@@ -82,7 +83,8 @@ export class WatchThread implements Disposable {
 
   #ping(): void {
     if (this.#worker === undefined || this.#pong !== undefined) return;
-    [this.#pingMs, this.#pong] = [performance.now(), Promise.withResolvers()];
+    this.#pingMs = performance.now();
+    this.#pong = Promise.withResolvers();
     this.#send({ kind: "ping" });
   }
 

@@ -144,7 +144,9 @@ class CrcFolder {
  * ahead`.
  */
 function foldModule(distances: readonly number[], pages: number): Uint8Array<ArrayBuffer> {
-  const [from, to, ahead] = [0, 1, 2];
+  const from = 0;
+  const to = 1;
+  const ahead = 2;
   const reach = Math.max(...distances);
   const target = i32.add(getLocal(from), getLocal(ahead));
   const added = distances.map((distance) => v128.load(getLocal(from), reach - distance));

@@ -178,11 +178,15 @@ function bytesOfWords(...words: readonly number[]): number[] {
 function takeStep(group: Group, step: number): Code {
   const { ops, sums, free } = group;
   const sum = (index: number) => sums + (index + STEPS - step) % 4;
-  const [a, b, c, d] = [getLocal(sum(0)), getLocal(sum(1)), getLocal(sum(2)), getLocal(sum(3))];
+  const a = getLocal(sum(0));
+  const b = getLocal(sum(1));
+  const c = getLocal(sum(2));
+  const d = getLocal(sum(3));
   const round = step >> 4;
   const bits = ROTATIONS[round]?.[step % 4] ?? 0;
   const terms = ops.add(a, loadInput(group, step));
-  const [base, late] = [getLocal(free), getLocal(free + 1)];
+  const base = getLocal(free);
+  const late = getLocal(free + 1);
   const combine = round === 3 ? ops.sub : ops.add;
   const left = (value: Code) => v128.shl(value, i32.const(bits));
   const result = ops === i32

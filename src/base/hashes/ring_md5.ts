@@ -28,7 +28,8 @@ export class RingMd5 implements Disposable {
 
   /** Takes ownership of `count` slots, which the caller has taken. */
   constructor(words: Int32Array, first: number, count: number) {
-    const [start, end] = [slotAddress(first), slotAddress(first + count)];
+    const start = slotAddress(first);
+    const end = slotAddress(first + count);
     this.ring = new Uint8Array(words.buffer, start, end - start);
     this.#words = words;
     this.#release = () => releaseWhenHashed(words, first, count);

@@ -45,7 +45,8 @@ export function checkHeaderText(name: string, value: string): string {
 
 /** Removes surrounding spaces and tabs, as `Headers` does. `trim` would also remove byte 0xA0. */
 export function trimHeaderValue(value: string): string {
-  let [start, end] = [0, value.length];
+  let start = 0;
+  let end = value.length;
   while (value[start] === " " || value[start] === "\t") start++;
   while (end > start && (value[end - 1] === " " || value[end - 1] === "\t")) end--;
   return value.slice(start, end);

@@ -34,7 +34,10 @@ export async function awaitCopies(
     );
     const waiting = outdated.filter((it) => it.state !== "down" && it.failedObjects === 0);
     const counts = waiting.map((it) => [it.copiedObjects, it.copiedBytes]).join();
-    if (counts !== progress) [progress, progressMs] = [counts, nowMs];
+    if (counts !== progress) {
+      progress = counts;
+      progressMs = nowMs;
+    }
     if (waiting.length === 0 || nowMs - progressMs > STALL_MS_MAX) return outdated.map(describe);
     const backlog = waiting.reduce((sum, it) => sum + it.backlog, 0);
     bar.showText(`waiting for the copies, which lack ${count(backlog, "change")}`);

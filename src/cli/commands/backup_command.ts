@@ -177,7 +177,8 @@ async function backUpOnce(attempt: Attempt): Promise<number> {
   }
   // A server that is restored from the backup has these keys, and refuses these objects.
   const checkKey = createKeyCheck(target, config.encryptionKeys, diskFiles);
-  const [knownDamage, damaged] = [new DamagedObjects(source), new DamagedObjects(target)];
+  const knownDamage = new DamagedObjects(source);
+  const damaged = new DamagedObjects(target);
   // A hard link would change the link count of a file in a read-only folder.
   const files = protectFolders(diskFiles, new BucketPlaces(diskFiles, source).folders);
   const placing = new BackupFiles(files, watch);
@@ -282,7 +283,8 @@ function describeKept(to: string, kept: KeptTotals, style: ReportStyle): string 
   const { files, bytes, added, evicted } = kept;
   const contents = `${to}/${KEPT_FOLDER} has ${count(files, "file")} of ${formatBytes(bytes)}` +
     `${style.details([added, "new"])} that the source has deleted or replaced`;
-  const [first, { length }] = [evicted[0], evicted];
+  const first = evicted[0];
+  const { length } = evicted;
   if (first === undefined) return contents;
   const names = oneLine(first) + (length > 1 ? ` and ${length - 1} more` : "");
   return `${contents}. To save space, zs3 deleted ${count(length, "file")} early: ${names}`;

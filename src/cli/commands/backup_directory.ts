@@ -119,7 +119,8 @@ function lockBackup(path: string): Disposable {
 }
 
 async function absolute(to: string): Promise<string> {
-  const [parent, name] = [dirname(to), basename(to)];
+  const parent = dirname(to);
+  const name = basename(to);
   if (["", ".", ".."].includes(name)) {
     throw new StartError(shell`--to=${to} does not name a directory`);
   }

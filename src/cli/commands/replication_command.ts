@@ -181,7 +181,8 @@ async function confirmShortening(
   if (old === undefined || keepMs >= old.keepMs) return undefined;
   const isYounger = Date.parse(old.reachesBackTo ?? "") > Date.now() - keepMs;
   if (isYounger && !old.deletedBuckets?.length) return undefined;
-  const [preview, asks] = [describeShortening(old, keepMs), mayAsk(config)];
+  const preview = describeShortening(old, keepMs);
+  const asks = mayAsk(config);
   if (config.check.isJson && !asks) return preview;
   print(preview);
   for (const { message, remedy } of overview.problemDetails) {

@@ -97,7 +97,8 @@ async function locate(config: Config, restore: RestoreConfig): Promise<RestoreCo
   const directories = await callAdminEndpoint(config, "GET", "/_zs3/restore/directories");
   for (const resolve of [resolveAbsolute, resolveLinks]) {
     for (const [bucket, directory] of Object.entries(directories)) {
-      const [inner, root] = [resolve(file), resolve(String(directory))];
+      const inner = resolve(file);
+      const root = resolve(String(directory));
       if (!`${inner}/`.startsWith(`${root}/`)) continue;
       const path = inner === root ? "" : pathToKey(inner.slice(root.length + 1))?.key;
       if (path !== undefined) return { ...restore, bucket, path };
@@ -192,7 +193,8 @@ class RestoreView implements Disposable {
     const { config: { check: { isJson } }, log, style } = this.#transfer;
     const view = new ProgressView(this.#bar, isJson ? undefined : (line) => log.notice(line));
     const omitted = style?.isBrief ? UNSEEN_ATTRIBUTES : undefined;
-    let [files, keys] = [0, 0];
+    let files = 0;
+    let keys = 0;
     return (event) => {
       if (event.kind === "remark" && event.message !== omitted) this.#print(event.message);
       if (event.kind === "change" && files++ < linesMax) {

@@ -75,7 +75,8 @@ async function planDownload(
   ask: AskServer,
 ): Promise<{ resumeAt: string; totalBytes: number }> {
   let lacking: string | undefined;
-  let [last, bytes] = ["", 0];
+  let last = "";
+  let bytes = 0;
   const { account } = await ask({ ...request, isDryRun: true }, async (event) => {
     if (event.kind !== "file") return;
     const { key } = event.file;

@@ -27,7 +27,8 @@ import type { Config } from "../../server/config/config.ts";
 /** The first release's nodes report neither a version nor problems, so their health is unknown. */
 const NO_REPORT = "this node is too old to report its problems: upgrade it, or ask a newer node";
 
-const [SETTLE_MS_MAX, SETTLE_POLL_MS] = [30_000, 500];
+const SETTLE_MS_MAX = 30_000;
+const SETTLE_POLL_MS = 500;
 
 /** Reads the server's status, and asks again while it is pending. */
 export async function readSettledStatus(config: Config): Promise<Partial<Status>> {

@@ -122,7 +122,8 @@ async function createMember(ask: Ask, user: string, config: Config, print: Print
       cause,
     });
   });
-  const [key, secret] = [textOf(result, "AccessKeyId"), textOf(result, "SecretAccessKey")];
+  const key = textOf(result, "AccessKeyId");
+  const secret = textOf(result, "SecretAccessKey");
   if (config.check.isJson) return print(JSON.stringify([{ user, key, secret }]));
   print(`created user ${user}. Save the secret key now, because it is not shown again`);
   for (const line of alignColumns([["access key", key], ["secret key", secret], ...rows])) {

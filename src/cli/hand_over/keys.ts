@@ -166,7 +166,8 @@ async function attempt(
   { remote, account, copiesAcls }: KeyContext,
   copy: () => Promise<boolean>,
 ): Promise<number> {
-  const [subject, { acl }] = [subjectOf(info, isNoncurrent), info.meta];
+  const subject = subjectOf(info, isNoncurrent);
+  const { acl } = info.meta;
   let isCopied = false;
   try {
     isCopied = await copy();

@@ -142,7 +142,8 @@ async function removeEarlyBuckets(
     );
   }
   for (const name of record?.value ?? []) {
-    const [copy, original] = [await store.findBucket(name), await source.findBucket(name)];
+    const copy = await store.findBucket(name);
+    const original = await source.findBucket(name);
     if (copy === undefined || copy.createdMs === original?.createdMs) continue;
     for await (const versions of allVersions(store, name)) {
       for (const { key, versionId = NULL_VERSION } of versions.map(infoOf)) {

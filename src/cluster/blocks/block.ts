@@ -89,7 +89,8 @@ export function findHeld(
   if (hashes.length < LISTING_HASHES_MIN) return new Set(hashes.filter((hash) => blocks.has(hash)));
   const first = hashes.reduce((a, b) => a < b ? a : b);
   const page = blocks.list(first, hashes.length);
-  const [listed, last = first] = [new Set(page), page.at(-1)];
+  const listed = new Set(page);
+  const last = page.at(-1) ?? first;
   const isListed = (hash: string) => hash > first && hash <= last;
   return new Set(hashes.filter((hash) => isListed(hash) ? listed.has(hash) : blocks.has(hash)));
 }

@@ -125,7 +125,8 @@ export function findJoinObstacle(parts: NodeParts): string | undefined {
   if (conflict !== undefined) return `does not serve: ${describeProblem(conflict)}`;
   const { diskFailure } = membership;
   if (diskFailure !== undefined) return `cannot join its cluster, because ${diskFailure}`;
-  const [{ divergence }, { isChecked }] = [parts.gossip, parts.standing];
+  const { divergence } = parts.gossip;
+  const { isChecked } = parts.standing;
   if (divergence !== undefined && !isChecked) return `cannot join its cluster: ${divergence}`;
   const staying = new Set(membership.staying());
   const joined = new Set(membership.complete());

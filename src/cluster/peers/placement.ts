@@ -100,7 +100,8 @@ export class Placement implements BlockPlacement {
    * those members needs fewer. That keeps a majority serving while it evicts the rest.
    */
   allReaders(): CountedMembers {
-    const [members, staying] = [this.#members(isAsked), this.#members(isStaying)];
+    const members = this.#members(isAsked);
+    const staying = this.#members(isStaying);
     const settled = this.#members(isSettled).length;
     const needed = this.#readsNeeded(members.length, this.#termsAmong(settled));
     const withEvicted = this.#termsAmong(settled + members.length - staying.length);

@@ -139,7 +139,8 @@ function isProtocols(value: Json | undefined): value is JsonObject & Protocols {
  */
 export function checkConfig(ours: JsonObject, theirs: JsonObject): void {
   for (const field of new Set([...Object.keys(ours), ...Object.keys(theirs)])) {
-    const [here, there] = [show(ours[field]), show(theirs[field])];
+    const here = show(ours[field]);
+    const there = show(theirs[field]);
     if (here === there) continue;
     throw new PeerFault("config", `${field} is ${here} on this node and ${there} on yours`);
   }

@@ -41,7 +41,8 @@ function readSegments(head: ArrayBuffer): { exif: ArrayBuffer | undefined; frame
   const view = new DataView(head);
   let exif: ArrayBuffer | undefined;
   for (let at = 2; at + FRAME_BYTES <= head.byteLength && view.getUint8(at) === 0xff;) {
-    const [marker, end] = [view.getUint16(at), at + 2 + view.getUint16(at + 2)];
+    const marker = view.getUint16(at);
+    const end = at + 2 + view.getUint16(at + 2);
     if (FRAME_MARKERS.includes(marker)) {
       return { exif, frameRatio: view.getUint16(at + 7) / view.getUint16(at + 5) };
     }

@@ -64,7 +64,8 @@ function fits(preview: ImageBitmap, width: number, height: number): boolean {
   if (width * height >= (1 - SHAPE_TOLERANCE) * preview.width * preview.height) return true;
   const context = createContext(preview.width, preview.height);
   context.drawImage(preview, 0, 0);
-  const [left, top] = [(preview.width - width) / 2, (preview.height - height) / 2];
+  const left = (preview.width - width) / 2;
+  const top = (preview.height - height) / 2;
   context.clearRect(left - 2, top - 2, width + 4, height + 4);
   return context.getImageData(0, 0, preview.width, preview.height).data
     .every((value, at) => at % 4 === 3 || value <= BLACK_MAX);

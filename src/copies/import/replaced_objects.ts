@@ -88,7 +88,8 @@ export class ReplacedObjects {
 /** Returns a lookup of the first content that was saved for a `BUCKET/KEY` after that time. */
 export function indexReplaced(dataDir: string, atMs: number): (name: string) => string | undefined {
   const list = (path: string) => diskFiles.readDirectorySync(path).map(({ name }) => name).sort();
-  const [root, paths] = [`${dataDir}/.replaced`, new Map<string, string>()];
+  const root = `${dataDir}/.replaced`;
+  const paths = new Map<string, string>();
   for (const run of list(root).filter((it) => /^\d.*Z-\w{8}$/.test(it) && it > stampOf(atMs))) {
     for (const file of list(`${root}/${run}`)) {
       paths.getOrInsert(file.replace(/^\d+-/, ""), `${root}/${run}/${file}`);

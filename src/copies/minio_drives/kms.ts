@@ -63,7 +63,8 @@ export function unsealObject(
   } catch (error) {
     if (!(error instanceof MissingKey && context)) throw error;
     // CopyObject retains the context of its source even if the copy's key is sealed without one.
-    [objectKey, context] = [unseal({}), undefined];
+    objectKey = unseal({});
+    context = undefined;
   }
   const etag = unsealEtag(headers.get("etag") ?? "", isKms ? undefined : objectKey);
   return {

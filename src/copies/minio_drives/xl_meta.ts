@@ -85,7 +85,8 @@ const HEAD_BYTES = 8;
 const MINOR_AT = 6;
 const TYPES = { object: 1, marker: 2 };
 /** The size of MinIO's largest erasure set, and the block size of its releases before 2021. */
-const [SHARDS_MAX, BLOCK_BYTES_MAX] = [16, 10 * 1024 * 1024];
+const SHARDS_MAX = 16;
+const BLOCK_BYTES_MAX = 10 * 1024 * 1024;
 const OPTIONS = { useBigInt64: true };
 const INTERNAL = "x-minio-internal-";
 
@@ -198,7 +199,8 @@ function stampOf({ ID, MTime }: Fields): Omit<MinioMarker, "kind"> {
 
 /** Splits metadata into the client's headers and MinIO's internal entries. */
 export function splitMeta(value: unknown): Pick<ObjectMetadata, "headers" | "notes"> {
-  const [headers, notes] = [new Map<string, string>(), new Map<string, string>()];
+  const headers = new Map<string, string>();
+  const notes = new Map<string, string>();
   for (const [name, text] of stringsOf(value)) {
     if (name.startsWith(INTERNAL)) notes.set(name.slice(INTERNAL.length), text);
     else headers.set(name, text);

@@ -124,7 +124,8 @@ async function findUploadReason(
   }
   if (!hasContent) return "the content differs";
   if (info.meta.encryption !== undefined && !copy.isEncrypted) return "the copy is not encrypted";
-  const [ours, theirs] = [metadataHeaders(info.meta), metadataHeaders(copy.meta)];
+  const ours = metadataHeaders(info.meta);
+  const theirs = metadataHeaders(copy.meta);
   // Servers add a content type to an object that has none.
   if (ours["content-type"] === undefined) delete theirs["content-type"];
   const isAdded = ours["cache-control"] === undefined && "cache-control" in theirs;
@@ -145,7 +146,8 @@ export function findNewRetention(
   lock: ObjectLock | undefined,
   copy: RemoteObject,
 ): Retention | undefined {
-  const [ours, theirs] = [activeLock(lock).retention, activeLock(copy.meta.lock).retention];
+  const ours = activeLock(lock).retention;
+  const theirs = activeLock(copy.meta.lock).retention;
   if (ours === undefined || theirs === undefined) return ours;
   const mode = ours.mode === "COMPLIANCE" ? ours.mode : theirs.mode;
   // Some servers store whole seconds.
@@ -155,7 +157,8 @@ export function findNewRetention(
 }
 
 function lockChanges(lock: ObjectLock | undefined, copy: RemoteObject): Updatable[] {
-  const [ours, theirs] = [activeLock(lock), activeLock(copy.meta.lock)];
+  const ours = activeLock(lock);
+  const theirs = activeLock(copy.meta.lock);
   const parts: Updatable[] = findNewRetention(lock, copy) === undefined ? [] : ["retention"];
   // A hold that the source never had was placed on the target, and is not released.
   const isHoldChanged = lock?.isHeld !== undefined && ours.isHeld !== theirs.isHeld;

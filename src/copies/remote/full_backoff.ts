@@ -34,7 +34,8 @@ export class FullBackoff {
   /** Starts a pause in proportion to all the bytes that were wasted since the last success. */
   noteFailure(error: unknown, size: number, sentBytes: number): void {
     if (sentBytes === 0 || !(error instanceof RemoteError) || !isTargetFull(error)) return;
-    const [last, nowMs] = [this.#last, this.#timers.elapsed()];
+    const last = this.#last;
+    const nowMs = this.#timers.elapsed();
     const pauseMs = Math.min(last.pauseMs + sentBytes * PAUSE_MS_PER_WASTED_BYTE, PAUSE_MS_MAX);
     // Without the time, the status would still show only the refusal after space was added.
     const end = new Date(this.#timers.now() + pauseMs).toISOString();

@@ -77,7 +77,8 @@ export class KeyListing {
   /** Returns a page of the objects that are stored under their own keys. */
   async readPlain(query: Omit<PageQuery, "bucket">): Promise<ObjectPage> {
     const { entries, token } = await this.readNames(query);
-    const [{ key: root }, { after }] = [this.#root, query];
+    const { key: root } = this.#root;
+    const { after } = query;
     const objects = entries
       .filter(({ name }) => name !== "" && this.#names.findKey(name) === name)
       .filter(({ name }) => !after || compareListed(this.#client, root + name, root + after) > 0)

@@ -33,7 +33,8 @@ export async function* listNames(client: S3Client, query: PageQuery): AsyncGener
 
 /** Works like `listedKey`, and also decrypts the names of an encrypted copy. */
 export function listedName(client: S3Client, page: XmlElement): ReturnType<typeof listedKey> {
-  const [decode, { seal }] = [listedKey(page), client.dialect];
+  const decode = listedKey(page);
+  const { seal } = client.dialect;
   return seal === undefined ? decode : (text) => seal.openName(decode(text));
 }
 

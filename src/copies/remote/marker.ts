@@ -106,7 +106,8 @@ export function findMarker(object: Marked, hasOpaqueEtag = false): Marker | unde
   const expected = hash ?? etag;
   const areComparable = !hasOpaqueEtag && !expected.includes("-") && !object.etag.includes("-");
   if (areComparable && expected !== object.etag) return undefined;
-  const [isEncrypted, isComposite] = [kind === "encrypted", composite !== undefined];
+  const isEncrypted = kind === "encrypted";
+  const isComposite = composite !== undefined;
   return {
     origin,
     modifiedMs: Number(time),

@@ -40,7 +40,8 @@ export async function* overlapped<Item, Result>(
   };
   try {
     for await (const item of items) {
-      const [startMs, result] = [performance.now(), call(item)];
+      const startMs = performance.now();
+      const result = call(item);
       result.then(() => lastMs = performance.now() - startMs, () => lastMs = Infinity);
       running.push(result);
       while (!mayAdd()) yield* running.splice(0, 1);

@@ -13,7 +13,8 @@ export type OnWait = (message: string | undefined) => Promise<void> | void;
 
 /** The time for which one request is retried. It covers the restart of a router or a server. */
 export const PATIENCE_MS = 15 * 60_000;
-const [RETRY_MS_MIN, RETRY_MS_MAX] = [50, 3_200];
+const RETRY_MS_MIN = 50;
+const RETRY_MS_MAX = 3_200;
 const MESSAGE_INTERVAL_MS = 60_000;
 /** The number of waits after which they are reported, so that a single lost response is not. */
 const SILENT_WAITS_MAX = 3;
@@ -101,7 +102,8 @@ export class Patience {
     if (++this.#waits <= SILENT_WAITS_MAX || nowMs - this.#reportedMs < MESSAGE_INTERVAL_MS) {
       return await this.#onWait(undefined);
     }
-    [this.#waits, this.#reportedMs] = [0, nowMs];
+    this.#waits = 0;
+    this.#reportedMs = nowMs;
     const left = formatDuration(Math.ceil((endMs - nowMs) / 60_000) * 60_000);
     await this.#onWait(`waiting and retrying for up to ${left}, because ${message}`);
   }

@@ -137,7 +137,8 @@ export class RemoteBucket implements Disposable {
    * listings of its `prefixes` may replace them.
    */
   hold(key: string, prefixes: readonly string[] = []): Disposable {
-    const [{ client, bucket }, name] = [this, this.locate(key).key];
+    const { client, bucket } = this;
+    const name = this.locate(key).key;
     // An escaped name does not have the prefixes of its key.
     const own = prefixes.map((it) => this.prefix + it).filter((it) => name.startsWith(it));
     const list = (prefix: string): Promise<ListPage> => readListPage(client, { bucket, prefix });

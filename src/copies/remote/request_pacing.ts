@@ -14,7 +14,8 @@ export const WRITE_SPACING_MS = 1_100;
 const WAIT_MS_MAX = { single: 5_000, retried: 60_000 };
 const RETRY_AFTER_MS_MAX = HOUR_MS;
 /** The bounds of the backoff between the large uploads that try a full target. */
-const [TRIAL_MS_MIN, TRIAL_MS_MAX] = [2_000, 300_000];
+const TRIAL_MS_MIN = 2_000;
+const TRIAL_MS_MAX = 300_000;
 
 interface Refusal {
   readonly error: RemoteError;
@@ -55,7 +56,8 @@ export class RequestPacing {
 
   /** Throws the last refusal of a full target, except for an occasional trial. */
   requireRoom(size: number): void {
-    const [full, nowMs] = [this.#full, this.#timers.elapsed()];
+    const full = this.#full;
+    const nowMs = this.#timers.elapsed();
     if (full === undefined || size < full.size || size <= SMALL_UPLOAD_BYTES_MAX) return;
     if (nowMs < full.untilMs) throw full.error;
     const firstMs = Math.max(TRIAL_MS_MIN, size * PAUSE_MS_PER_WASTED_BYTE);

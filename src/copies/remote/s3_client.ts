@@ -301,7 +301,8 @@ export class S3Client implements Disposable {
 
   /** Sends the request, and repeats it if the server corrects the region or redirects to it. */
   async #route(request: RemoteRequest, dialect: Pick<Dialect, "route">): Promise<StreamedResponse> {
-    const [{ pacing, uplink }, { signal }] = [this.dialect, this.#closing];
+    const { pacing, uplink } = this.dialect;
+    const { signal } = this.#closing;
     const { body } = request;
     const size = typeof body !== "object" ? undefined : "size" in body ? body.size : body.length;
     await pacing.wait(request, this.#reordersWrites(), signal);

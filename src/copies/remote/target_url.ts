@@ -38,7 +38,10 @@ export function findTargetParts(text: string): TargetParts | undefined {
   if (url === null || !/^https?:$/.test(url.protocol)) return undefined;
   if (url.username + url.password + url.search + url.hash !== "") return undefined;
   const [, hosted, endpoint = ""] = VIRTUAL_HOST.exec(url.hostname) ?? [];
-  if (hosted !== undefined) [url.hostname, url.pathname] = [endpoint, hosted + url.pathname];
+  if (hosted !== undefined) {
+    url.hostname = endpoint;
+    url.pathname = hosted + url.pathname;
+  }
   const [, bucket, rest = ""] = /^\/([\w.-]+)(?:\/(.*?)\/*)?$/.exec(url.pathname) ?? [];
   if (bucket === undefined) return undefined;
   try {

@@ -42,7 +42,8 @@ export async function uploadParts(
     { ...type, [checksumHeaderName(checksum.algorithm)]: checksum.value };
   uploads?.backoff.requireRoom(info.size);
   const partial = await findOrCreate(remote, content, { ...headers, ...algorithm, ...type });
-  const [upload, isResumed] = [multipartOf(remote, partial), partial.etags.length > 0];
+  const upload = multipartOf(remote, partial);
+  const isResumed = partial.etags.length > 0;
   try {
     const copiedBytes = await sendMissing(remote, content, partial);
     const list = bytes.parts.map((part, index) => ({

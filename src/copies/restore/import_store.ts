@@ -41,7 +41,8 @@ export async function importStore(
   run: ImportRun,
   makeBucket: MakeBucket = matchBucket,
 ): Promise<ImportTotals> {
-  const [listed, all] = [await source.listBuckets(), { ...NO_TOTALS }];
+  const listed = await source.listBuckets();
+  const all = { ...NO_TOTALS };
   const buckets = listed.filter(({ isMissing }) => !isMissing);
   for (const { name } of listed.filter(({ isMissing }) => isMissing)) {
     run.account.add("failed", name, "its directory is missing in the source: mount or restore it");
@@ -104,7 +105,8 @@ async function importBucket(
 /** Returns the tasks of one key, oldest first, so that the last version ends up current. */
 async function tasksOf(job: Import, listed: readonly ListedVersionEntry[]): Promise<Task[]> {
   const { source, store } = job;
-  const [tasks, originals] = [[] as Task[], new Map<string, number>()];
+  const tasks = [] as Task[];
+  const originals = new Map<string, number>();
   let isSuperseded = false;
   for (const [index, entry] of listed.entries()) {
     // The version's task reports a failure that concerns only that version.
@@ -139,7 +141,9 @@ async function handleLeftovers(
   writer: StoreWriter,
   listed: number,
 ): Promise<number> {
-  let [shared, kept, deleted] = [0, 0, 0];
+  let shared = 0;
+  let kept = 0;
+  let deleted = 0;
   const matches = matchListings(source.listKeys(bucket), allVersions(store, bucket));
   for await (const { version, isMatched } of matches) {
     if (!isMatched && source.isUnreadable?.(infoOf(version)) === true) continue;

@@ -34,7 +34,8 @@ export async function mergeStates(
   const ids = new Set<string>();
   const newest = copies.flatMap((listed) => listed.slice(0, 1));
   for (const [versionId, { kind, info }] of versions) {
-    const [id, isLatest] = [kind === "object" ? stateIdOf(info) : versionId, states.length === 0];
+    const id = kind === "object" ? stateIdOf(info) : versionId;
+    const isLatest = states.length === 0;
     const writtenMs = versionId === NULL_VERSION ? info.modifiedMs : readTime(versionId);
     // A file that was moved in by hand is older than its arrival, which only a copy records.
     const recorded = (isLatest ? newest : copies.flat()).find((it) => it.id === id);
@@ -55,7 +56,8 @@ export async function mergeStates(
       // An object that was moved away and back has several states. Its version is the newest.
       if (id !== undefined && (nearer.has(id) || ids.delete(id))) continue;
       const info = (await describe?.())?.info;
-      const [content, moved] = [info && await contentOf(info), moveOf(info, move)];
+      const content = info && await contentOf(info);
+      const moved = moveOf(info, move);
       states.push({ fromMs, untilMs, atMs, stateId: id, isLatest: false, ...content, ...moved });
     }
   }

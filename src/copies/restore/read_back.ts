@@ -23,7 +23,8 @@ const DISCARDING: Writer = {
 export async function readBack({ versions, problem }: KeyVersions): Promise<Finding | undefined> {
   const restore = new Restore({ bucket: "", stopsOnError: true });
   for (const version of versions) {
-    const [{ key }, offers] = [version.info, [{ ...version, url: "" }]];
+    const { key } = version.info;
+    const offers = [{ ...version, url: "" }];
     await restore.runTask(DISCARDING, { key, policy: { existing: "keep" }, offers });
   }
   const { items } = restore.account.toJSON();
@@ -50,7 +51,8 @@ export async function readBackRemote(
 export function readBackCurrent(remote: RemoteBucket, key: string): Promise<Finding | undefined> {
   return readBackRemote(() => remote.head(key), (copy) => {
     if (copy === undefined) return { versions: [] };
-    const [{ size, etag, modifiedMs }, address] = [copy, { key, versionId: undefined }];
+    const { size, etag, modifiedMs } = copy;
+    const address = { key, versionId: undefined };
     const listed = { ...address, bucket: remote.bucket, size, etag, modifiedMs };
     const info = { ...listed, meta: NO_META, partCount: undefined };
     const attributes = new RemoteAttributes({ hasLock: false, hasAcls: false });

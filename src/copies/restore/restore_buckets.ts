@@ -234,7 +234,8 @@ async function checkRecords(job: BucketJob, { record }: CopyReader): Promise<voi
 function showProgress(name: string, { view }: ImportRun, totals: ImportTotals): Emit {
   return (event) => {
     if (event.kind === "progress") {
-      const [{ bytes, keys = 0, totalBytes = Infinity }, before] = [event, totals.importedBytes];
+      const { bytes, keys = 0, totalBytes = Infinity } = event;
+      const before = totals.importedBytes;
       view?.show(`${name}: ${count(keys, "key")} checked`, before + bytes, before + totalBytes);
     }
     return Promise.resolve();

@@ -141,7 +141,8 @@ export class VersionTasks {
     if (tree ? await tree.findPath({ bucket, key }) : local) return offers;
     if (offers.length === 1) return [REMOVED];
     // Omitting the version would expose its predecessor, and the copies could then drop it.
-    const [id, modifiedMs] = [versionIdOf(latest.info), Date.now()];
+    const id = versionIdOf(latest.info);
+    const modifiedMs = Date.now();
     const versionId = idAfter(modifiedMs, id === NULL_VERSION ? undefined : id, "0".repeat(12));
     const info = { bucket, key, modifiedMs, versionId };
     return [{ kind: "marker", info, doubt: HIDDEN }, ...offers];

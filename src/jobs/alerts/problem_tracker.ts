@@ -56,7 +56,8 @@ export function trackProblems(
       announcements: 0,
     });
   }
-  const [appeared, resolved]: [string[], string[]] = [[], []];
+  const appeared: string[] = [];
+  const resolved: string[] = [];
   for (const problem of tracked.splice(0)) {
     const text = present.get(problem.id);
     const isPresent = text !== undefined;

@@ -300,7 +300,8 @@ export class Cache implements Evictable, Disposable {
   /** Runs a batch towards the low mark, or joins the one in progress. */
   #runBatch(retryMs = 0): Promise<number | undefined> {
     const revision = this.#revision;
-    const [findBytes, findUrgency] = [() => this.#findExcess(), () => this.#findUrgency()];
+    const findBytes = () => this.#findExcess();
+    const findUrgency = () => this.#findUrgency();
     return this.#batch ??= this.#eviction.runBatch({ findBytes, findUrgency, retryMs })
       .then((isBusy) => isBusy ? undefined : revision)
       .finally(() => this.#batch = undefined);

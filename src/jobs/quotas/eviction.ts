@@ -124,7 +124,8 @@ export class Eviction {
 
   /** Lists the oldest keys that reach the goal, and as many more as have been skipped. */
   #select({ findBytes, expiresBeforeMs = Infinity }: Goal): Use[] {
-    let [bytes, spare] = [findBytes(), this.skipped?.keys ?? 0];
+    let bytes = findBytes();
+    let spare = this.skipped?.keys ?? 0;
     const limit = Math.min(EVICTION_BATCH + spare, COPY_CHECK_BATCH);
     const selected: Use[] = [];
     for (const use of this.#options.table.oldest(this.skipped?.last).take(limit)) {
@@ -216,7 +217,8 @@ export class Eviction {
       );
       let bytes = goal.findBytes();
       await Promise.all(group.map(async (candidate, index) => {
-        const [{ use }, hold] = [candidate, holds[index]];
+        const { use } = candidate;
+        const hold = holds[index];
         if (bytes <= 0) return void (candidates.length = 0);
         if (hold !== undefined) return void kept.set(use, { use, hold });
         bytes -= use.bytes;

@@ -254,7 +254,8 @@ export class Quotas implements QuotaTracker, AsyncDisposable {
   #log(cache: Cache): void {
     const { log } = this.#options;
     const { bucket, quota } = cache;
-    const [before, state] = [this.#logged.get(cache), cache.describe()];
+    const before = this.#logged.get(cache);
+    const state = cache.describe();
     this.#logged.set(cache, { ...state, quota });
     const warning = before?.quota.bytes !== quota.bytes &&
       this.findSizeWarning(bucket, quota.bytes);

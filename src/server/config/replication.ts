@@ -79,7 +79,8 @@ function parseEntry(entry: string): DeclaredTarget {
   const words = all.filter((word) => word !== encrypt && !(isAll && /^(ex|in)clude=/.test(word)));
   const namesOf = (option: string): string[] =>
     all.filter((word) => word.startsWith(option)).map((word) => word.slice(option.length));
-  const [excluded, included] = [namesOf("exclude="), namesOf("include=")];
+  const excluded = namesOf("exclude=");
+  const included = namesOf("include=");
   const options = new Map(words.map((word) => {
     const [name = "", ...value] = word.split("=");
     return [value.length === 0 ? name : `${name}=`, value.join("=")];
@@ -96,7 +97,8 @@ function parseEntry(entry: string): DeclaredTarget {
   if (encryption === "on" && (!isAll || scheme === "")) {
     throw new ValueError("has ;encrypt, so it must be for all buckets and on an S3 server");
   }
-  const [region, bandwidth] = [options.get("region="), options.get("bandwidth=")];
+  const region = options.get("region=");
+  const bandwidth = options.get("bandwidth=");
   const token = options.get("token=");
   const keep = options.get("keep=");
   if (keep !== undefined && scheme !== "" && !isAll) {

@@ -19,8 +19,10 @@ export function parseRestore([operand]: readonly string[], settings: Settings) {
     throw new UsageError("restore needs a bucket, a folder or a file, such as photos/2023");
   }
   if (isUrl(settings.find("to")?.text)) throw new UsageError("--to must be a directory");
-  const [at, to] = [settings.value("at"), settings.value("to")];
-  const [isListing = false, removes] = [settings.value("list"), settings.value("delete")];
+  const at = settings.value("at");
+  const to = settings.value("to");
+  const isListing = settings.value("list") ?? false;
+  const removes = settings.value("delete");
   if (isListing && (at ?? to) !== undefined) {
     throw new UsageError("--list cannot be combined with --at or --to");
   }

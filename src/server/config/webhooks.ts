@@ -30,10 +30,8 @@ export function parseWebhooks(settings: Settings, environment: Environment): rea
 
 /** Throws UsageError for credentials without an endpoint. */
 export function parseSqs(settings: Settings): SqsService | undefined {
-  const [endpoint, credentials] = [
-    settings.value("sqs-endpoint"),
-    settings.value("sqs-credentials"),
-  ];
+  const endpoint = settings.value("sqs-endpoint");
+  const credentials = settings.value("sqs-credentials");
   // Emulators accept any credentials, but read the service and the region from the signature.
   if (endpoint !== undefined) {
     return { endpoint, accessKeyId: "test", secretKey: "test", ...credentials };

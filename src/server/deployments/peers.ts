@@ -406,7 +406,8 @@ function exposeMembers(metrics: Exposition, node: ClusterNode, content: DiskCont
     members.set(state, (members.get(state) ?? 0) + 1);
     if (isStaying(stage)) silentSeconds.set(address, heardAgoMs / 1000);
   }
-  const [records, blocks] = [content.records.stats(), content.blocks.stats()];
+  const records = content.records.stats();
+  const blocks = content.blocks.stats();
   const underReplicatedBlocks = node.knownMissing;
   exposeNode(metrics, { ...status, underReplicatedBlocks, silentSeconds, blocks });
   const kinds = Object.entries({ ...records.live, tombstone: records.tombstones });

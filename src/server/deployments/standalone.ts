@@ -138,7 +138,8 @@ async function readStatus(
     const message = await store.findOutage(subject);
     if (message !== undefined) outages.set(message, outageProblem(subject, message));
   }
-  const [space, mounts] = [findSpace(dataDir), await measureDisks(store, dataDir)];
+  const space = findSpace(dataDir);
+  const mounts = await measureDisks(store, dataDir);
   const named = await index.listProblems(isRoutine);
   // An outage would only repeat these problems, without the name of the disk.
   const isNamed = named.some(({ kind }) => kind === "directory-outage" || kind.startsWith("disk-"));

@@ -93,7 +93,8 @@ function openTree(
   dataDir: string,
   options: Pick<FileTreeOptions, "isShared" | "rows"> = {},
 ): FileTree {
-  const [clock, random] = [systemClock, systemRandom];
+  const clock = systemClock;
+  const random = systemRandom;
   return openFileTree({ ...options, dataDir, files: diskFiles, clock, random });
 }
 

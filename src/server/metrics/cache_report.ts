@@ -35,7 +35,8 @@ export interface ReportSources {
 export function reportCaches(sources: ReportSources): CacheStatsReport {
   const { caches, snapshots, missing, historyEndMs } = sources;
   const starts = snapshots.map(({ sinceMs }) => sinceMs);
-  const [firstMs, lastMs] = [Math.min(...starts), Math.max(...starts)];
+  const firstMs = Math.min(...starts);
+  const lastMs = Math.max(...starts);
   const byBucket = Map.groupBy(snapshots.flatMap(({ caches }) => caches), ({ bucket }) => bucket);
   const counted = snapshots.length;
   return {
@@ -57,7 +58,9 @@ export function reportCaches(sources: ReportSources): CacheStatsReport {
 
 function sumCache({ name, quota }: ReportedCache, parts: readonly CacheSnapshot[]): CacheStats {
   const sum = (counter: CacheCounter) => parts.reduce((sum, part) => sum + part[counter], 0);
-  const [hits, misses, evictions] = [sum("hits"), sum("misses"), sum("evictions")];
+  const hits = sum("hits");
+  const misses = sum("misses");
+  const evictions = sum("evictions");
   const usedBytes = parts.find(({ usedBytes }) => usedBytes !== null)?.usedBytes ?? null;
   return {
     bucket: name,

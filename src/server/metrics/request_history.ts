@@ -74,7 +74,8 @@ function findPoint(before: Sample, after: Sample): HistoryPoint | undefined {
   };
   const latencies = after.latencies.map((count, at) => count - (before.latencies[at] ?? 0));
   if (seconds <= 0 || Math.min(...Object.values(rates), ...latencies) < 0) return undefined;
-  const [medianMs, slowMs] = [quantileMs(latencies, 0.5), quantileMs(latencies, 0.99)];
+  const medianMs = quantileMs(latencies, 0.5);
+  const slowMs = quantileMs(latencies, 0.99);
   return { timeMs: after.timeMs, ...rates, medianMs, slowMs };
 }
 

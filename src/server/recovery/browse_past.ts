@@ -78,13 +78,15 @@ async function emitHistories(
   access: PastAccess,
   emit: Emit,
 ): Promise<void> {
-  const [{ store }, { bucket, path, depth }] = [server, request];
+  const { store } = server;
+  const { bucket, path, depth } = request;
   const deleted = access.isAdmin && depth !== "level" ? await listDeleted(server, request) : [];
   const info = deleted.length > 0 ? undefined : await requireBucket(store, bucket);
   const scope = new KeyScope(path, depth !== "level");
   await using cleanup = new AsyncDisposableStack();
   // The copies are asked only for the keys that have changed. The others have no earlier state.
-  const [keys, changed] = [cleanup.use(new ScratchSet()), cleanup.use(new ScratchSet())];
+  const keys = cleanup.use(new ScratchSet());
+  const changed = cleanup.use(new ScratchSet());
   const addChanged = (key: string): void => void (changed.add(key) && keys.add(key));
   const remark = (subject: string, error: unknown): Promise<void> => {
     const detailed = `${subject} could not be read: ${systemReason(error)}`;

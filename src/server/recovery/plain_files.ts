@@ -97,7 +97,8 @@ async function makeFolders(root: string, folders: string[], file?: PlainFile): P
   for (const path of folders.map((it) => resolveAbsolute(root, it))) {
     if (diskFiles.stat(path)) continue;
     // The umask decides only if the copy records no modes.
-    const [files, hasModes] = [owningFiles(root), file?.mode !== undefined];
+    const files = owningFiles(root);
+    const hasModes = file?.mode !== undefined;
     if (hasModes ? makeUsualFolder(files, path) : files.makeDirectory(path)) made.push(path);
   }
   // An existing parent may be writable without being readable, and cannot be synced then.

@@ -172,7 +172,8 @@ export async function readOwnMirror(
   cleanup: AsyncDisposableStack,
 ): Promise<CheckedReader> {
   const mirror = cleanup.use(await replication.sites.open({ bucket, target }, signal));
-  const [opened, closed] = [Promise.withResolvers<CopyReader>(), Promise.withResolvers<void>()];
+  const opened = Promise.withResolvers<CopyReader>();
+  const closed = Promise.withResolvers<void>();
   // The mirror stays open until the callback's promise resolves.
   const reading = mirror.readPast?.(atMs, (reader) => {
     opened.resolve(reader);

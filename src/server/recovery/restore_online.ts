@@ -135,7 +135,9 @@ async function restoreInPlace(
   { access, onPlan }: OnlineOptions,
 ): Promise<RestoreReport> {
   const { store, config: { dataDir, encryptionKeys } } = server;
-  const [{ request, emit }, { name }, recovery] = [restore, bucket, findRecovery(store)];
+  const { request, emit } = restore;
+  const { name } = bucket;
+  const recovery = findRecovery(store);
   const { preserve, ...destination } = destinationOf(store, dataDir);
   let savedPath: string | undefined;
   const options: StoreWriterOptions = {
@@ -210,7 +212,8 @@ export async function repairFromCopies(
   keepAside: () => Promise<void>,
   signal?: AbortSignal,
 ): Promise<string> {
-  const [{ store }, { bucket, key }] = [server, damaged];
+  const { store } = server;
+  const { bucket, key } = damaged;
   const info = await store.findBucket(bucket);
   const targets = info ? chooseTargets(info, undefined).filter((it) => findRule(it, key)) : [];
   if (info === undefined || targets.length === 0) throw new Error("it has no replication target");
@@ -270,7 +273,8 @@ export async function listCopies(
   const { bucket, path, targetId, atMs = Infinity } = request;
   const askedMs = Math.min(Date.now(), atMs);
   const reports = await server.replication.report(bucket);
-  const [current, behind]: [Copy[], Copy[]] = [[], []];
+  const current: Copy[] = [];
+  const behind: Copy[] = [];
   const targets = chooseTargets(info, targetId);
   const reportOf = (target: ReplicationTarget) => reports.find(({ id }) => id === target.id);
   const awaited = targets.findLast((it) => !kindOf(it).isLocal && reportOf(it)?.state !== "down") ??

@@ -103,7 +103,8 @@ export function limitWriter(writer: Writer, access: PastAccess, root: string | u
       };
     },
     makeEntries: makeEntries && (async (entries) => {
-      const [permitted, refused]: [Map<string, FolderEntry>, Omission[]] = [new Map(), []];
+      const permitted = new Map<string, FolderEntry>();
+      const refused: Omission[] = [];
       const refuse = (key: string, reason: string) =>
         refused.push(markPublic<Omission>({ key, outcome: "leftOut", reason }));
       for (const entry of entries) {
@@ -149,9 +150,8 @@ export async function concealFrom(
     if (error instanceof S3Error) throw new S3Error(error.code);
     throw new StartError(`the restore has failed: ${ASK}`);
   });
-  const [items, counts]: [AccountItem[], Record<AccountItem["outcome"], number>] = [[], {
-    ...report.account,
-  }];
+  const items: AccountItem[] = [];
+  const counts: Record<AccountItem["outcome"], number> = { ...report.account };
   for (const item of report.account.items) {
     const { outcome, subject, reason } = item;
     const key = subject.startsWith(`${bucket}/`) ? subject.slice(bucket.length + 1) : "";

@@ -52,9 +52,11 @@ export class LoadMeter {
 
   /** Returns the load since the previous call, or since the thread started. */
   sample(): ThreadLoad {
-    const [nowMs, cpuMs] = [performance.now(), readCpuMs()];
+    const nowMs = performance.now();
+    const cpuMs = readCpuMs();
     const cpuShare = (cpuMs - this.#sampledCpuMs) / Math.max(1, nowMs - this.#sampledAtMs);
-    [this.#sampledAtMs, this.#sampledCpuMs] = [nowMs, cpuMs];
+    this.#sampledAtMs = nowMs;
+    this.#sampledCpuMs = cpuMs;
     const answered = this.#answered.splice(0);
     const counts = answered
       .map(({ record, inFlight }) => this.#sources.isForWorker?.(record) === false ? 0 : inFlight)

@@ -138,7 +138,8 @@ function membersOf(value: object): [string, unknown][] {
   if (Symbol.asyncIterator in value) {
     return [[ITERATE, () => openBatches(value as AsyncIterable<unknown>)]];
   }
-  const [members, all] = [Object.entries(value), value as Members];
+  const members = Object.entries(value);
+  const all = value as Members;
   const prototype = Object.getPrototypeOf(value);
   if (Symbol.dispose in value) members.push([DISPOSE, all[Symbol.dispose]]);
   if (Array.isArray(value) || prototype === Object.prototype || prototype === null) return members;

@@ -49,7 +49,8 @@ export class DeepFolders {
       const known = this.#reached.get(folder);
       const stat = known && this.#files.stat(folder);
       if (stat?.kind === "directory" && stat.ino === known?.ino && stat.dev === known.dev) {
-        [found, low] = [[folder, stat], at + 1];
+        found = [folder, stat];
+        low = at + 1;
       } else high = at - 1;
     }
     return found;

@@ -73,7 +73,8 @@ export class EntryMoves {
   /** Returns whether the move would break a link that is an object, or lead it to another file. */
   async misleadsLink(move: EntryMove, link: string, isObject: boolean): Promise<boolean> {
     const { files } = this.#tree;
-    const [from, to] = [this.#absolute(move.from), this.#absolute(move.to)];
+    const from = this.#absolute(move.from);
+    const to = this.#absolute(move.to);
     const moved = (path: string): string =>
       isWithin(from, path) ? to + path.slice(from.length) : path;
     const path = this.#absolute(link);
@@ -92,7 +93,8 @@ export class EntryMoves {
    * that it replaces, and rename(2) does nothing with two names of one file.
    */
   async areTwoFiles({ from, to }: EntryMove): Promise<boolean> {
-    const [one, other] = [await this.#stat(from), await this.#stat(to)];
+    const one = await this.#stat(from);
+    const other = await this.#stat(to);
     return one?.kind === "file" && other?.kind === "file" && one.ino !== other.ino;
   }
 
@@ -116,7 +118,8 @@ export class EntryMoves {
 
   /** Renames an entry, after taking from it the rights that only its old folders have withheld. */
   async move(move: EntryMove, mayReplace: boolean): Promise<void> {
-    const [from, to] = [this.#absolute(move.from), this.#absolute(move.to)];
+    const from = this.#absolute(move.from);
+    const to = this.#absolute(move.to);
     const isLink = (await this.#stat(move.from))?.kind === "symlink";
     const passed = isLink ? [] : parentsOf(move.from).filter((path) => !isWithin(path, move.to));
     const left = await this.#findAccess(passed);

@@ -132,7 +132,8 @@ export function removeUnused({ files, names }: FileTree, folder: string): boolea
  * were removed and created again.
  */
 export function hasOwnAccess(files: Files, folder: string): boolean {
-  const [own, parent] = [files.findAccess(folder), files.findAccess(parentOf(folder))];
+  const own = files.findAccess(folder);
+  const parent = files.findAccess(parentOf(folder));
   if (own === undefined || parent === undefined) return false;
   const groups = parent.mode & SETGID ? [parent.gid] : [parent.gid, Deno.gid()];
   if (!groups.includes(own.gid) || own.defaultAcl !== parent.defaultAcl) return true;

@@ -179,7 +179,8 @@ export function directoryToFolder(path: string): string | undefined {
 export function directoriesOf(path: string): KeyDirectory[] {
   const isPortable = isPortablePath(path);
   const directories = [{ path: "", prefix: "" }];
-  let [text, start] = ["", 0];
+  let text = "";
+  let start = 0;
   for (const parent of parentsOf(path)) {
     const name = parent.slice(start);
     if (!isPortable) text += foldersToText(`${name}/`) ?? "";
@@ -232,7 +233,8 @@ function splitLong(text: string, write: Escape, escaping: Escaping): string {
 
 /** Returns the longest prefix of whole code points whose escaped form fits in CHUNK_BYTES_MAX. */
 function firstChunk(text: string, { asciiBytes, otherBytes }: Escaping): string {
-  let [bytes, end] = [0, 0];
+  let bytes = 0;
+  let end = 0;
   for (let code; (code = text.codePointAt(end)) !== undefined; end += code > 0xffff ? 2 : 1) {
     bytes += code < 0x80
       ? asciiBytes[code] ?? 1

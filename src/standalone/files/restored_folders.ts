@@ -34,7 +34,8 @@ export async function restoreEntries(
   // A parent comes first, so that it is created with its own permissions.
   const folders = entries.filter((it) => "prefix" in it).filter(({ prefix }) => prefix !== "")
     .sort((a, b) => a.prefix.length - b.prefix.length);
-  const [changed, turn] = [new Set<string>(), new TimeSlice()];
+  const changed = new Set<string>();
+  const turn = new TimeSlice();
   for (const entry of [...folders, ...entries.filter((it) => "target" in it)]) {
     if (turn.isOver) await turn.rest();
     const key = "prefix" in entry ? entry.prefix : entry.key;

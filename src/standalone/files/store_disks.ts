@@ -151,7 +151,8 @@ export class StoreDisks implements Disposable {
   }
 
   async prefetchFolder(bucket: string, prefix: string): Promise<void> {
-    const [disk, root] = [this.of(bucket), this.#places.pathOf(bucket)];
+    const disk = this.of(bucket);
+    const root = this.#places.pathOf(bucket);
     if (disk.isReady) return disk.noteUse();
     await disk.prefetch(root, join(root, parentOf(keyToPath(`${prefix}x`))));
   }

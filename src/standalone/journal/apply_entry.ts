@@ -36,7 +36,8 @@ export function applySentEntry(
   catalog: JournaledFiles["catalog"],
 ): SentResult {
   const { files } = tree;
-  const [writer, versions] = [new TreeWriter(tree), new VersionFiles(tree)];
+  const writer = new TreeWriter(tree);
+  const versions = new VersionFiles(tree);
   const notices: string[] = [];
   const onFault = (what: string): void => void notices.push(what);
   const parts = { catalog, tree, writer, files, versions, isSnapshot: false, onFault };

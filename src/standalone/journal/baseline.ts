@@ -127,7 +127,8 @@ function compareContent(
   }
   if (entry.action !== "write" || stat.size > entry.size) return "other";
   try {
-    const [bytes, body] = [readSmallFile(files, path, stat.size), bodyOf(entry, catalog)];
+    const bytes = readSmallFile(files, path, stat.size);
+    const body = bodyOf(entry, catalog);
     if (bytes === undefined || bytes.equals(body)) return "own";
     if (bytes.some((byte, at) => byte !== 0 && byte !== body[at])) return "other";
     // A power cut can leave zs3's own file truncated or with holes, but so can the owner.

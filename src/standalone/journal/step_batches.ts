@@ -127,7 +127,8 @@ export class StepBatches implements Disposable {
   #addStep(folders: Map<string, FolderSteps>, entry: JournalEntry, sent: Sent): boolean {
     const { files, tree } = this.#options;
     const { bucket, key, seq, temp, mtime, acknowledgedMs = -Infinity } = entry;
-    const [root, relative] = [tree.bucketPath(bucket), keyToPath(key)];
+    const root = tree.bucketPath(bucket);
+    const relative = keyToPath(key);
     const path = `${root}/${relative}`;
     const folder = parentOf(path);
     const source = entry.action === "write" ? seq : temp && tree.temps.path(temp);

@@ -25,7 +25,8 @@ export async function copyTreeAccess(
 ): Promise<void> {
   for await (const { name, kind } of files.readDirectory(target)) {
     if (turn.isOver) await turn.rest();
-    const [from, to] = [`${source}/${name}`, `${target}/${name}`];
+    const from = `${source}/${name}`;
+    const to = `${target}/${name}`;
     const found = unlessUnreadable(() => files.stat(from));
     if (found?.kind !== kind) continue;
     if (kind === "directory") {
@@ -48,7 +49,8 @@ export async function copyTreeAccess(
 
 /** Returns what differs afterwards, apart from the bits that `applyAccess` always changes. */
 function copyAccess(files: Files, from: string, to: string): string | undefined {
-  const [wanted, found] = [unlessUnreadable(() => files.findAccess(from)), files.findAccess(to)];
+  const wanted = unlessUnreadable(() => files.findAccess(from));
+  const found = files.findAccess(to);
   // A hard link has the same access, and changing it would change the server's file.
   if (!wanted || !found || isSameAccess(wanted, found)) return undefined;
   succeeds(() => applyAccess(files, to, wanted)); // The target may have no permissions.

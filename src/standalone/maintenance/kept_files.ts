@@ -177,7 +177,8 @@ export class KeptFiles {
     const hashes = new Set<string | undefined>();
     let backupBytes = files.statExpected(catalogPath(target.tree.dataDir))?.size ?? 0;
     for (const bucket of sizes.size === 0 ? [] : target.tree.places.list()) {
-      const [root, isCounted] = [target.tree.places.rootOf(bucket), this.#isProtected(bucket)];
+      const root = target.tree.places.rootOf(bucket);
+      const isCounted = this.#isProtected(bucket);
       for await (const { kind, path } of walkBucket(root)) {
         await watch.pace(0);
         const stat = kind === "file" ? files.statExpected(`${root.path}/${path}`) : undefined;

@@ -80,7 +80,8 @@ export class KeptSpace implements Keeping {
     const { files, source, backup, stop } = this.#options;
     const probe = `${this.#root}/.link`;
     files.link(catalogPath(backup), probe);
-    const [hasLinks, device] = [files.remove(probe), this.#find(backup)?.dev];
+    const hasLinks = files.remove(probe);
+    const device = this.#find(backup)?.dev;
     let bytes = this.#find(catalogPath(source))?.size ?? 0;
     for (const bucket of this.#places.list()) {
       const root = this.#places.rootOf(bucket);

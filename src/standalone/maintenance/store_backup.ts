@@ -101,7 +101,8 @@ export class StoreBackup {
     const kept = await this.#keepMissing(isContinued && !this.#copier.hasSeenRollback);
     const { tree } = this.#context.target;
     for (const name of buckets) {
-      const [from, to] = [source.tree.bucketPath(name), tree.bucketPath(name)];
+      const from = source.tree.bucketPath(name);
+      const to = tree.bucketPath(name);
       await copyTreeAccess(files, from, to, name, (...found) => watch.accessDiffers?.(...found));
     }
     await eachLimited([...this.#context.folders], FSYNC_CONCURRENCY, (path) => files.sync(path));

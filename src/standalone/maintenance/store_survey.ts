@@ -74,7 +74,8 @@ async function countTemp(
   for (const bucket of temps.listOwners()) {
     let count = counts.get(bucket);
     if (count === undefined || bucket === undefined || tree.disks.mayLook(bucket, count.ms)) {
-      const [ms, names] = [performance.now(), await temps.list([bucket])];
+      const ms = performance.now();
+      const names = await temps.list([bucket]);
       count = { ms, sizes: await glance(() => names.map(sizeOf)) };
       counts.set(bucket, count);
     }

@@ -31,7 +31,8 @@ async function backUpUpload(context: BackupContext, id: string): Promise<void> {
     const temps = new Set(parts.map((part) => part.temp));
     const placed: string[] = [];
     for (const temp of temps) {
-      const [from, to] = [tree.temps.path(temp), target.tree.temps.path(temp)];
+      const from = tree.temps.path(temp);
+      const to = target.tree.temps.path(temp);
       const mtimeMs = readSource(() => files.stat(from))?.mtimeMs ?? 0;
       target.tree.temps.makeFolder(temp);
       if (!await placing.placeCopy(from, to, mtimeMs)) break;

@@ -316,7 +316,8 @@ export class FileListing {
   /** Yields to other requests in between, because each test may wait for a cold disk. */
   async #filter<T>(bucket: string, items: readonly T[], test: (item: T) => boolean): Promise<T[]> {
     const { disks } = this.#context.tree;
-    const [kept, turn]: [T[], TimeSlice] = [[], new TimeSlice(COMPARING_MS)];
+    const kept: T[] = [];
+    const turn = new TimeSlice(COMPARING_MS);
     if (disks.isSeparate(bucket)) {
       for (const batch of disks.split(bucket, items)) {
         const results = await look(() => askEach(batch, test));

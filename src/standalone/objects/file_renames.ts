@@ -471,7 +471,8 @@ async function canReplace(
 
 /** Runs `work`, which edits the table `missing` by way of the key's row, and restores that row. */
 function preservingRow(change: CatalogChange, { bucket, key }: KeyAddress, work: () => void): void {
-  const [row, parts] = [change.findObject(bucket, key), change.findObjectParts(bucket, key)];
+  const row = change.findObject(bucket, key);
+  const parts = change.findObjectParts(bucket, key);
   work();
   if (row === undefined) change.deleteObject(bucket, key);
   else change.putObject(row, parts ?? null);

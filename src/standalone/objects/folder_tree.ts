@@ -131,7 +131,8 @@ async function describeFolder(
   const root = context.tree.places.rootOf(walk.bucket);
   const findDetails = (at: string) => look(() => detailsOf(root, at));
   const findRow: FindRow = (key) => context.catalog.read.findObject(walk.bucket, key);
-  const [prefix, folder] = [directoryToPrefix(path), await findDetails(path)];
+  const prefix = directoryToPrefix(path);
+  const folder = await findDetails(path);
   if (prefix === undefined || folder === undefined) return undefined;
   const files: FileAttributes[] = [];
   const extras: (Link | Omission)[] = [];

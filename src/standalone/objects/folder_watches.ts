@@ -129,7 +129,8 @@ export class FolderWatches implements FileChanges, Disposable {
   }
 
   openSearch(bucket: string): FileSearch {
-    const [cursor, watched] = [this.openCursor(bucket, false), this.#of(bucket)];
+    const cursor = this.openCursor(bucket, false);
+    const watched = this.#of(bucket);
     let last: { readonly revision: number; readonly startedMs: number } | undefined;
     return async (search) => {
       const start = { revision: watched.revision, startedMs: Date.now() };
@@ -159,9 +160,11 @@ export class FolderWatches implements FileChanges, Disposable {
       },
       hasReports: () => watched.paths.sequence > searched,
       searchAll: async (search) => {
-        const [{ generation, paths: { sequence } }, startedMs] = [watched, Date.now()];
+        const { generation, paths: { sequence } } = watched;
+        const startedMs = Date.now();
         await search();
-        [whole, searched] = [{ generation, startedMs }, sequence];
+        whole = { generation, startedMs };
+        searched = sequence;
         if (this.#isClosed) return;
         if (performance.now() - (watched.startedMs ?? Infinity) > WATCH_MS_MAX) stop(watched);
         this.#cover(bucket, watched);
@@ -169,7 +172,8 @@ export class FolderWatches implements FileChanges, Disposable {
       },
       searchReported: async (search) => {
         if (watched.paths.hasLost(searched)) return;
-        const [{ sequence }, startedMs] = [watched.paths, Date.now()];
+        const { sequence } = watched.paths;
+        const startedMs = Date.now();
         const scope = this.#scopeAfter(bucket, searched);
         await this.#revealTrees(bucket, scope);
         await search(scope);
@@ -188,7 +192,8 @@ export class FolderWatches implements FileChanges, Disposable {
     watched.revision++;
     this.#countRequest(bucket, watched);
     if (watched.watch === undefined) return;
-    const [path, nowMs] = [keyToPath(key), performance.now()];
+    const path = keyToPath(key);
+    const nowMs = performance.now();
     for (const own of [...parentsOf(path), path]) this.#ownPaths.set(objectId(bucket, own), nowMs);
   }
 

@@ -48,7 +48,9 @@ export class Indexer implements Job {
 
   /** Runs `DirectoryScan.expire` when a server starts, and once in each maintenance window. */
   async expireIfDue(): Promise<void> {
-    const [window, lastMs, nowMs] = [this.#window, this.#expiredMs, Date.now()];
+    const window = this.#window;
+    const lastMs = this.#expiredMs;
+    const nowMs = Date.now();
     if (!window || (lastMs !== undefined && !admits(window, lastMs + 1, nowMs))) return;
     await allSettled(this.#catalog.read.listBucketNames().map((name) => this.#scan.expire(name)));
     this.#expiredMs = nowMs;

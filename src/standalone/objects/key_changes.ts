@@ -89,7 +89,8 @@ export async function changeKey<Answer>(
   target: ChangeTarget,
   rule: Rule<FileBlob, Answer>,
 ): Promise<Answer> {
-  const [{ catalog, journal, partFiles, tree }, { bucket, key }] = [context, target];
+  const { catalog, journal, partFiles, tree } = context;
+  const { bucket, key } = target;
   const prepared: Prepared = { kept: new Map(), restored: new Map() };
   for (;;) {
     try {
@@ -270,7 +271,8 @@ class Attempt implements KeyState, Stamp, VersionChain<VersionRow> {
 
   /** Records the unchanged file of a withdrawn entry again, and queues it for the copies. */
   async undo(): Promise<void> {
-    const [{ catalog, clock, reconciler }, { bucket, key }] = [this.#context, this.#target];
+    const { catalog, clock, reconciler } = this.#context;
+    const { bucket, key } = this.#target;
     await catalog.transact((change) => {
       // A retry of the completion would otherwise succeed without an object.
       change.uploads.forgetCompleted(this.#target.uploadId ?? "");
@@ -284,7 +286,8 @@ class Attempt implements KeyState, Stamp, VersionChain<VersionRow> {
   /** Throws AccessDenied if the key's file may not be written, or else removed. */
   #requirePermission(writes: boolean): void {
     if (this.#prepared.spilled) return; // The attempt that spilled the body has made this check.
-    const [{ journal, tree }, { bucket, key, uploadId }] = [this.#context, this.#target];
+    const { journal, tree } = this.#context;
+    const { bucket, key, uploadId } = this.#target;
     // `undo` can restore neither version ids nor parts, so only a plain upload may rely on it.
     const isPlain = writes && !this.isVersioned && uploadId === undefined;
     // The files of a burst are written later, so a fresh answer would be no more certain.

@@ -43,14 +43,16 @@ export class ReportedPaths {
     for (const [oldest, report] of this.#reports) {
       if (this.#reports.size <= REPORTED_PATHS_MAX) break;
       this.#reports.delete(oldest);
-      [this.#lostSequence, this.#lostMs] = [report.sequence, report.timeMs];
+      this.#lostSequence = report.sequence;
+      this.#lostMs = report.timeMs;
     }
   }
 
   /** Records a change whose path is unknown. */
   addUnnamed(): void {
     this.#reports.clear();
-    [this.#lostSequence, this.#lostMs] = [++this.#sequence, performance.now()];
+    this.#lostSequence = ++this.#sequence;
+    this.#lostMs = performance.now();
   }
 
   /** Returns the sequence number at a time, or undefined if a later report has been lost. */

@@ -155,7 +155,8 @@ async function requireFile({ files, temps }: SpoolOptions, place: PartPlace): Pr
 }
 
 async function openAt(options: SpoolOptions, place: PartPlace): Promise<OpenFile> {
-  const [{ files, temps, prepare }, { temp, offset }] = [options, place];
+  const { files, temps, prepare } = options;
+  const { temp, offset } = place;
   await prepare?.(temp);
   if (place.isShared) await requireFile(options, place);
   const file = await files.openWritable(temps.path(temp));

@@ -12,7 +12,8 @@ import { TWINS_BATCH } from "../catalog/catalog_moves.ts";
 import type { FileStoreContext } from "./file_store_context.ts";
 
 /** The values of `ObjectRow.ctime` with which different bytes are an edit, and are damage. */
-const [WRITTEN, UNKNOWN] = [-1, 0];
+const WRITTEN = -1;
+const UNKNOWN = 0;
 
 /**
  * Has the files of a directory hashed again if it may be another one. `ino` is its present inode.

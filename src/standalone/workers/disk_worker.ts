@@ -77,7 +77,8 @@ function openSteps({ dataDir, diskNames, umask }: Start): RunStep {
       return (view ??= CatalogView.open(catalogPath(dataDir))).read;
     },
   };
-  const [clock, random] = [systemClock, systemRandom];
+  const clock = systemClock;
+  const random = systemRandom;
   const tree = new FileTree({ dataDir, diskNames, files, clock, random, rows: () => catalog.read });
   const steps = new Map(STEPS.map((step) => [step.name, step]));
   steps.set(applySentEntry.name, (_, sent: SentEntry) => applySentEntry(tree, sent, catalog));
@@ -91,7 +92,8 @@ function openSteps({ dataDir, diskNames, umask }: Start): RunStep {
 if ("DedicatedWorkerGlobalScope" in globalThis && globalThis.name === WORKER_NAME) {
   const port = globalThis as unknown as Port;
   const system = createSystemCalls({ existsSync, rmdirSync, statfsSync }, createAclCalls());
-  let [start, run]: [Start?, RunStep?] = [];
+  let start: Start | undefined;
+  let run: RunStep | undefined;
   port.onmessage = serveCalls(system, port.postMessage.bind(port), {
     start: (given: Start) => void (start = given),
     // A failure to open the tree is the error of each step, until it succeeds.

@@ -19,7 +19,9 @@ export const WRITES = {
  * remove them to make the bucket private.
  */
 export function publicPolicy(bucket: string, access: AnonymousAccess = "download"): string {
-  const [Effect, Principal, arn] = ["Allow", { AWS: ["*"] }, `arn:aws:s3:::${bucket}`];
+  const Effect = "Allow";
+  const Principal = { AWS: ["*"] };
+  const arn = `arn:aws:s3:::${bucket}`;
   const granted = { download: [READS], upload: [WRITES], public: [READS, WRITES] }[access];
   const listing = ["s3:GetBucketLocation", ...granted.flatMap(({ bucket }) => bucket)];
   return JSON.stringify({

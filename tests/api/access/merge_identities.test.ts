@@ -39,7 +39,8 @@ const merge = (own, source) => mergeIdentities(own, source, (id) => id === "admi
 const namesOf = (list) => list.map(({ name }) => name);
 
 Deno.test("a merge adds the missing identities with their secrets, and can be repeated", () => {
-  const [own, source] = [storeWith("declared"), storeWith("declared", "alice")];
+  const own = storeWith("declared");
+  const source = storeWith("declared", "alice");
   for (const draft of [own, source]) addPolicy(draft, "same", "{}");
   addGroup(source, "team", ["declared", "alice"]);
   assertEquals(merge(own, source), { added: 2, present: 2, refused: [] });
@@ -50,10 +51,8 @@ Deno.test("a merge adds the missing identities with their secrets, and can be re
 });
 
 Deno.test("a merge refuses whatever would get other permissions, or another's access key", () => {
-  const [own, source] = [
-    storeWith("Taken"),
-    storeWith("taken", "admin", "holder", "member", "free"),
-  ];
+  const own = storeWith("Taken");
+  const source = storeWith("taken", "admin", "holder", "member", "free");
   addPolicy(own, "rights", "all");
   source.identities.users[2].attached.push(addPolicy(source, "rights", "few"));
   addGroup(own, "restricted", []);

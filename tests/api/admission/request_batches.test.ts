@@ -22,7 +22,8 @@ Deno.test("sequential requests rarely wait, and concurrent ones are batched agai
   await batches.join();
   for (let n = 0; n < UNBATCHED_REQUESTS; n++) assertEquals(batches.join(), undefined);
   for (let turn = 0; turn < 2; turn++) {
-    const [first, second] = [batches.join(), batches.join()];
+    const first = batches.join();
+    const second = batches.join();
     assert(first !== undefined && first === second);
     await first;
   }

@@ -16,7 +16,8 @@ Deno.test("at the limit, a new form evicts the oldest unsigned one", () => {
 Deno.test("form fields time out even if data keeps arriving", async () => {
   const timers = new StepTimers();
   const unsigned = new UnsignedForms(8, timers);
-  const [slow, proven] = [unsigned.admit(), unsigned.admit()];
+  const slow = unsigned.admit();
+  const proven = unsigned.admit();
   await timers.pass(LIMITS.postFieldsMsMax - 1);
   proven[Symbol.dispose]();
   assertEquals(slow.signal.aborted, false);

@@ -154,7 +154,8 @@ Deno.test("uploads wait for each other while they keep finishing, and are staged
   (await start())[Symbol.dispose]();
   const first = await start();
   for (let n = 0; n < 4; n++) await start();
-  const [sixth, seventh] = [start(), start()];
+  const sixth = start();
+  const seventh = start();
   first[Symbol.dispose]();
   await sixth;
   assertEquals(load.bodies[0], 5 * FULL_KIB);

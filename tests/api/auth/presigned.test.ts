@@ -45,7 +45,8 @@ Deno.test("the payload's hash may be a signed header or in the query", () => {
 });
 
 Deno.test("the client may add a payload hash, unless a different one was signed", () => {
-  const [hash, other] = [sha256Hex("body"), sha256Hex("other")];
+  const hash = sha256Hex("body");
+  const other = sha256Hex("other");
   const identify = (signed: Changes, sent: string) =>
     authenticate(presignedRequest(signed, { "x-amz-content-sha256": sent }), exampleWorld());
   assertEquals(identify({}, hash).contentSha256, hash);

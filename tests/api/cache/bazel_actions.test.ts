@@ -102,7 +102,8 @@ Deno.test("a hit counts as a use of the action's blobs", async () => {
 Deno.test("a small action is served while uploads hold all the memory for bodies", async () => {
   const { server, write, writeToken } = await openCacheWorld({ bodyMemoryBytesMax: 1024 });
   await write("PUT", `/cache/${ACTION}`, field(9));
-  const [started, finished] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const started = Promise.withResolvers<void>();
+  const finished = Promise.withResolvers<void>();
   const body = new ReadableStream({
     async pull(controller) {
       started.resolve();

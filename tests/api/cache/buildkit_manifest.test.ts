@@ -11,7 +11,8 @@ const MANIFEST = JSON.stringify({
 Deno.test("BuildKit: a manifest is a miss unless all its layers exist", async () => {
   const { write } = await openCacheWorld();
   for (const [folder, padding] of [["/cache", 0], ["/cache/app", 400_000]]) {
-    const [path, text] = [`${folder}/manifests/feature/x`, MANIFEST + " ".repeat(padding)];
+    const path = `${folder}/manifests/feature/x`;
+    const text = MANIFEST + " ".repeat(padding);
     await write("PUT", path, text);
     for (const digest of DIGESTS) {
       const miss = await write("GET", path);

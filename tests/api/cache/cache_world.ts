@@ -46,7 +46,8 @@ export async function openCacheWorld(options?: TestServerOptions): Promise<Cache
     const response = await server.fetch(request);
     return { status: response.status, headers: response.headers, text: await response.text() };
   };
-  const [write, read] = [sendAs(`Bearer ${writeToken}`), sendAs(`Bearer ${readToken}`)];
+  const write = sendAs(`Bearer ${writeToken}`);
+  const read = sendAs(`Bearer ${readToken}`);
   return { server, writeToken, write, read, sendAs };
 }
 

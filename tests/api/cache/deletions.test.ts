@@ -11,7 +11,8 @@ const CACHE = { quota: JSON.stringify({ bytes: 1e9, whenFull: "evict" }) };
 Deno.test("a damaged entry is dropped only from a cache without copies, and only if unchanged", async () => {
   const store = await openMemoryStore();
   await createBucket(store, BUCKET);
-  const [old, current] = [await put(store, "a", "old"), await put(store, "a", "current")];
+  const old = await put(store, "a", "old");
+  const current = await put(store, "a", "current");
   const drop = (settings, info) =>
     dropEntry(changedStore(store, { knownSettings: () => settings }), info);
   assertEquals(await drop({}, current), false);

@@ -16,7 +16,8 @@ async function openWorld() {
     const folders = prefixes.map((prefix) => ({ bucket: "bkt", prefix, isWritable: true }));
     return makeUser(server, name, ...JSON.parse(memberPolicy(folders)).Statement);
   };
-  const [bob, ann] = [await makeMember("bob", "trip/"), await makeMember("ann", "trip/", "own/")];
+  const bob = await makeMember("bob", "trip/");
+  const ann = await makeMember("ann", "trip/", "own/");
   for (const content of ["first", "second"]) await ann.s3("PUT", "/bkt/trip/a", content);
   const ids = texts((await admin.s3("GET", "/bkt?versions")).text, "VersionId");
   const first = `/bkt/trip/a?versionId=${ids.at(-1)}`;
@@ -95,7 +96,8 @@ Deno.test("a policy on the headers of uploads does not refuse the deletion of a 
       Condition: { Null: { [`s3:${name}`]: "true" } },
     }];
     await admin.s3("PUT", "/bkt?policy", JSON.stringify({ Version: "2012-10-17", Statement }));
-    const [source, to] = [{ "x-amz-copy-source": "bkt/trip/a" }, { "x-zs3-moved-to": "bkt/own/a" }];
+    const source = { "x-amz-copy-source": "bkt/trip/a" };
+    const to = { "x-zs3-moved-to": "bkt/own/a" };
     const answers = [
       await ann.s3("PUT", "/bkt/own/a", "", source),
       await ann.s3("PUT", "/bkt/own/a", "", { ...source, [name]: value }),

@@ -200,7 +200,8 @@ Deno.test("a slash in a user's name is not taken for a path", async () => {
 
 Deno.test("a principal is refused if its path and name spell the name of another user", async () => {
   const { server, admin, setPolicy } = await openWorld();
-  const [ann, other] = [await makeUser(server, "ann"), await makeUser(server, "team/ann")];
+  const ann = await makeUser(server, "ann");
+  const other = await makeUser(server, "team/ann");
   const ambiguous = { Effect: "Allow", Principal: { AWS: `${ACCOUNT}user/team/ann` } };
   const text = policy({ ...ambiguous, Action: "s3:GetObject", Resource: "arn:aws:s3:::bkt/*" });
   assertEquals((await admin.s3("PUT", "/bkt?policy", JSON.stringify(text))).status, 400);

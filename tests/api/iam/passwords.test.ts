@@ -126,7 +126,8 @@ Deno.test("a user gets a session only with a password or Stay, and it expires", 
   const tool = await makeUser(server, "tool", allow("s3:*"));
   assert(!(await tool.do("SignIn")).includes("SessionToken"));
   assert(!(await admin.do("SignIn", { Stay: "true" })).includes("SessionToken"));
-  const [tab, staying] = [await signIn(ann, "false"), await signIn(ann)];
+  const tab = await signIn(ann, "false");
+  const staying = await signIn(ann);
   assert(!(await staying.do("SignIn", { Stay: "true" })).includes("SessionToken"));
   assertEquals((await staying.act("GetSessionToken")).code, "AccessDenied");
   server.clock.nowMs += 29 * DAY_MS;
@@ -137,7 +138,8 @@ Deno.test("a user gets a session only with a password or Stay, and it expires", 
 
 Deno.test("signing out ends one session, and a new password or a removal ends all", async () => {
   const { server, admin, ann, as, signIn } = await openWorld();
-  const [phone, laptop] = [await signIn(ann), await signIn(ann)];
+  const phone = await signIn(ann);
+  const laptop = await signIn(ann);
   const made = await admin.do("CreateAccessKey", { UserName: "ann" });
   const other = as(textOf(made, "AccessKeyId"), textOf(made, "SecretAccessKey"));
   const tablet = await signIn(other);
@@ -272,7 +274,8 @@ Deno.test("wrong passwords delay only their client, whose right password is stil
     { length: FREE_FAILURES + CLIENT_WAITING_MAX - 1 },
     () => send("home", false),
   );
-  const [right, excess] = [send("home", true), send("home", true)];
+  const right = send("home", true);
+  const excess = send("home", true);
   const elsewhere = Array.from({ length: 200 }, () => send("away", true));
   assertEquals(checked.length, FREE_FAILURES + elsewhere.length);
   assertEquals(new Set(await Promise.all(guesses)), new Set(["SignatureDoesNotMatch"]));

@@ -8,7 +8,8 @@ import { openTestServer } from "../../support/clients/s3_client.ts";
 
 /** Holds the calls for records until the node is idle, and delivers them 30 virtual ms later. */
 function countRoundTrips(nodes) {
-  let [held, nowMs] = [undefined, 0];
+  let held = undefined;
+  let nowMs = 0;
   for (const node of nodes) {
     const handle = node.handle.bind(node);
     node.handle = async (from, message) => {
@@ -19,13 +20,18 @@ function countRoundTrips(nodes) {
     };
   }
   return async (send) => {
-    [held, nowMs] = [[], performance.now()];
+    held = [];
+    nowMs = performance.now();
     performance.now = () => nowMs;
-    let [trips, isDone] = [0, false];
+    let trips = 0;
+    let isDone = false;
     const answer = send().finally(() => isDone = true);
     while (!isDone) {
       for (let turn = 0; turn < 20; turn++) await new Promise((resolve) => setTimeout(resolve));
-      if (held.length > 0 && !isDone) [trips, nowMs] = [trips + 1, nowMs + 30];
+      if (held.length > 0 && !isDone) {
+        trips = trips + 1;
+        nowMs = nowMs + 30;
+      }
       for (const deliver of held.splice(0)) deliver();
     }
     held = undefined;

@@ -23,10 +23,8 @@ Deno.test("a response that starts before its write ends has the encryption heade
   const headers = { [SSE]: "aws:kms" };
   const put = await send("PUT", `/${BUCKET}/source`, { body: "text", headers });
   const keyId = put.headers.get(`${SSE}-aws-kms-key-id`);
-  const [first, second] = [
-    await createUpload(send, PATH, headers),
-    await createUpload(send, PATH, headers),
-  ];
+  const first = await createUpload(send, PATH, headers);
+  const second = await createUpload(send, PATH, headers);
   const etag = await uploadPart(send, PATH, second, 1, new Uint8Array(1));
 
   const { promise: released, resolve: release } = Promise.withResolvers();

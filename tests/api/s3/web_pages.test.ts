@@ -188,7 +188,8 @@ Deno.test("a bucket's CORS rule admits the origins that it names", async () => {
 
 Deno.test("an uploaded page cannot install a service worker through a presigned URL", async () => {
   const server = await openTestServer();
-  const [admin, anybody] = [server.as("admin"), server.as("anonymous")];
+  const admin = server.as("admin");
+  const anybody = server.as("anonymous");
   await admin("PUT", "/bkt");
   await admin("PUT", "/bkt/worker.js", { body: "1" });
   const link = server.presign("admin", "GET", "/bkt/worker.js");

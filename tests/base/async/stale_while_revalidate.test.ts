@@ -29,7 +29,8 @@ Deno.test("a failed computation leaves the value unknown, or old and with its tr
 
 Deno.test("a value with a revision is computed only after a change, or else marked as old", async () => {
   for (const [tookMs, expected] of [[50, 2], [60_000, 1]]) {
-    let [count, revision] = [0, "a"];
+    let count = 0;
+    let revision = "a";
     const compute = () => Promise.resolve({ value: ++count, tookMs });
     const cache = new StaleWhileRevalidate(compute, () => {}, () => revision);
     await cache.latest();

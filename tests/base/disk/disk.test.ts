@@ -68,7 +68,8 @@ Deno.test("a late answer shows that a disk needs no thread", async () => {
   const hasty = Object.assign(timers, { after: (_: number, run: () => void) => (run(), () => {}) });
   for (const path of [temp.path, `${temp.path}/missing`]) {
     using disk = new Disk(path, hasty);
-    const [{ stat }, late] = [Deno, Promise.withResolvers<void>()];
+    const { stat } = Deno;
+    const late = Promise.withResolvers<void>();
     Deno.stat = (name) => late.promise.then(() => stat(name));
     const locating = disk.locate(Deno.statSync(temp.path).dev);
     Deno.stat = stat;
@@ -201,7 +202,8 @@ Deno.test("a slow disk reads ahead in large pieces, and still returns the exact 
   const disk = withDeviceReads(new Disk(temp.path, timers), 1);
   disk.measure(0, () => timers.pause(100));
   const file = diskFiles.open(`${temp.path}/file`);
-  const [read, sizes] = [file.read.bind(file), []];
+  const read = file.read.bind(file);
+  const sizes = [];
   file.read = (buffer) => (sizes.push(buffer.length), read(buffer));
   using object = new FileObject({ size: bytes.length }, file, { disk });
   const body = await new Response(object.body({ start: 7, end: 3_000_006 })).bytes();
@@ -239,7 +241,8 @@ Deno.test("files and directories work on a disk's thread", async () => {
   disk.setSeparate(true);
   await using closing = new AsyncDisposableStack();
   closing.defer(() => until(() => disk.channel.isIdle, "the files to close in the background"));
-  const [path, bytes] = [`${temp.path}/file`, new Uint8Array(300_000).map((_, at) => at % 251)];
+  const path = `${temp.path}/file`;
+  const bytes = new Uint8Array(300_000).map((_, at) => at % 251);
   assertEquals(await openToRead(diskFiles, path), undefined);
   using written = await diskFiles.openWritable(path);
   written.seekSync(200_000);

@@ -13,7 +13,9 @@ Deno.test("a Mac's folder in a container has blocks of 4 KiB, unlike NFS and a p
   const stat = { bsize: 2 ** 20, frsize: 2 ** 20, blocks: 1000, bavail: 100, files: 1e6 };
   const blockBytes = (type: number, ffree: number) =>
     toDiskSpace({ ...stat, type, ffree }).totalBytes / 1000;
-  const [fuse, fakeowner, nfs] = [0x65735546, 0x6a656a63, 0x6969];
+  const fuse = 0x65735546;
+  const fakeowner = 0x6a656a63;
+  const nfs = 0x6969;
   assertEquals([blockBytes(fuse, 4000), blockBytes(fakeowner, 4000)], [4096, 4096]);
   assertEquals([blockBytes(nfs, 4000), blockBytes(fuse, 204_900)], [2 ** 20, 2 ** 20]);
 });

@@ -9,7 +9,8 @@ async function openWatch(...names: string[]) {
   const stack = new AsyncDisposableStack();
   const { path: root } = stack.use(await TempDir.make());
   for (const name of names) Deno.mkdirSync(`${root}/${name}`);
-  const [events, thread] = [[], stack.use(new WatchThread())];
+  const events = [];
+  const thread = stack.use(new WatchThread());
   const watch = thread.watch(root, (event) => events.push(...event.changes ?? [event]));
   /** Waits for an event with these fields, and forgets it and all earlier ones. */
   const expect = async (fields: object) => {

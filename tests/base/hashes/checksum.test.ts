@@ -66,7 +66,8 @@ function joined(chunks: readonly Uint8Array[]): Uint8Array {
 for (const algorithm of CHECKSUM_ALGORITHMS) {
   Deno.test(`${algorithm} digests are independent when updates are interleaved`, () => {
     fc.assert(fc.property(pieces, pieces, (left, right) => {
-      const [a, b] = [openDigest(algorithm), openDigest(algorithm)];
+      const a = openDigest(algorithm);
+      const b = openDigest(algorithm);
       for (let at = 0; at < Math.max(left.length, right.length); at++) {
         a.update(left[at] ?? new Uint8Array(0));
         b.update(right[at] ?? new Uint8Array(0));
@@ -81,7 +82,8 @@ for (const algorithm of CRCS) {
   Deno.test(`${algorithm} does not depend on chunk size`, () => {
     const sizes = fc.oneof(fc.integer({ min: 0, max: 100 }), fc.integer({ min: 0, max: 100_000 }));
     fc.assert(fc.property(fc.array(sizes, { maxLength: 8 }), (sizes) => {
-      const [long, short] = [openDigest(algorithm), openDigest(algorithm)];
+      const long = openDigest(algorithm);
+      const short = openDigest(algorithm);
       for (const size of sizes) {
         const chunk = patternBytes(size, size);
         long.update(chunk);

@@ -11,7 +11,8 @@ import { TempDir } from "../../support/temp_dir.ts";
 
 Deno.test("damaged inline bytes fail, unless another node has them intact", async () => {
   await using temp = await TempDir.make();
-  const [intact, damaged] = [`${temp.path}/intact`, `${temp.path}/damaged`];
+  const intact = `${temp.path}/intact`;
+  const damaged = `${temp.path}/damaged`;
   const rescue = async (from: string, to: string) =>
     (await runInProcess(["import", `--from=${from}`, `--data-dir=${temp.path}/${to}`])).output;
   {

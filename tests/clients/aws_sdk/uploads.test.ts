@@ -63,11 +63,9 @@ testOverBothSchemes("aws-sdk uploads", async ({ program, step }) => {
       );
       return { PartNumber, ETag };
     };
-    const [tail, middle, first] = [
-      patternBytes(1000),
-      patternBytes(5 * MiB, 2),
-      patternBytes(5 * MiB, 3),
-    ];
+    const tail = patternBytes(1000);
+    const middle = patternBytes(5 * MiB, 2);
+    const first = patternBytes(5 * MiB, 3);
     const last = await send(9, tail);
     await send(2, patternBytes(10));
     const left = await send(5, patternBytes(20));

@@ -176,7 +176,8 @@ Deno.test("caches do not give way to disks that are out of service", async () =>
 Deno.test("an unmounted disk is an outage, and its mount point stays empty", async () => {
   await using node = await Node.make("a", "b");
   await node.writeAll();
-  const [kept, lost] = [node.hashesOn("a"), node.hashesOn("b")];
+  const kept = node.hashesOn("a");
+  const lost = node.hashesOn("b");
   const { generation } = node.blocks;
   node.unmount("b");
   assertEquals(await node.blocks.read(lost[0]), undefined);

@@ -87,7 +87,8 @@ Deno.test("layout: adding a node moves little more than its own share", () => {
 
 Deno.test("layout: the key and the homes do not depend on the order of the nodes", () => {
   const nodes = nodesOf("1a 2a 3b 4c 5");
-  const [one, other] = [new Layout(nodes, 3), new Layout(nodes.toReversed(), 3)];
+  const one = new Layout(nodes, 3);
+  const other = new Layout(nodes.toReversed(), 3);
   assertEquals(one.key, other.key);
   assertEquals(homesOf(one, 3, HASHES.slice(0, 200)), homesOf(other, 3, HASHES.slice(0, 200)));
   for (const changed of ["1a 2a 3b 4c 6", "1a 2a 3b 4c 5c", "1a 2a 3b 4c"]) {

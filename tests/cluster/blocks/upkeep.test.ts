@@ -195,7 +195,8 @@ Deno.test("upkeep: idle nodes query neither the index nor each other", async () 
   const world = new World(3);
   for (let number = 0; number < 20; number++) await world.add(`${number}`, [0, 1, 2]);
   await world.rounds(1);
-  const [queried, probes] = [world.queried, world.received(0, "block.renew").length];
+  const queried = world.queried;
+  const probes = world.received(0, "block.renew").length;
   assertEquals(queried, 3 * 20);
   await world.rounds(200);
   assertEquals([world.queried, world.received(0, "block.renew").length], [queried, probes]);
@@ -212,11 +213,9 @@ Deno.test("upkeep: a copy that a long upload has missed is made before its refer
 
 Deno.test("upkeep: notices report releases and losses, and a missed one causes a scan", async () => {
   const world = new World(2);
-  const [released, missed, lost] = [
-    await world.add("released", [0, 1]),
-    await world.add("missed", [0, 1]),
-    await world.add("lost", [0, 1]),
-  ];
+  const released = await world.add("released", [0, 1]);
+  const missed = await world.add("missed", [0, 1]);
+  const lost = await world.add("lost", [0, 1]);
   let isDown = false;
   const noticesOf = (index) => {
     const { blocks } = world.node(index);
@@ -225,7 +224,8 @@ Deno.test("upkeep: notices report releases and losses, and a missed one causes a
       isDown
         ? Promise.reject(new PeerError("unreachable", "it is down"))
         : Promise.resolve(notices[1 - index].answer({ ...data, as: keyOf(index) }));
-    const [membership, upkeep] = [{ others, liveOthers: others }, world.upkeeps[index]];
+    const membership = { others, liveOthers: others };
+    const upkeep = world.upkeeps[index];
     return new ChangeNotices({ membership, peers: { call }, blocks, upkeep });
   };
   const notices = [noticesOf(0), noticesOf(1)];

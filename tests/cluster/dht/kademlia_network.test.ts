@@ -78,7 +78,8 @@ Deno.test("a provider is found when every contact in the key's bucket has crashe
     const nodes = ["0", "1", "2", "8", "9", "f"].map((id) =>
       world.add({ k: 2 }, contactOf(idOf(id)))
     );
-    const [asking, provider] = [nodes[0], nodes[5]];
+    const asking = nodes[0];
+    const provider = nodes[5];
     for (const { dht } of nodes) for (const { contact } of nodes) dht.seen(contact);
     provider.dht.announce([idOf("f1")]);
     await world.pass(MINUTE_MS);

@@ -3,13 +3,13 @@ import { Providers } from "../../../src/cluster/dht/providers.ts";
 import { contactOf, idOf, idsOf } from "./support.ts";
 
 const TTL_MS = 1000;
-const [KEY, OTHER_KEY, THIRD_KEY] = [idOf("1"), idOf("2"), idOf("3")];
-const [a, b, c, d] = [
-  contactOf(idOf("a")),
-  contactOf(idOf("b")),
-  contactOf(idOf("c")),
-  contactOf(idOf("d")),
-];
+const KEY = idOf("1");
+const OTHER_KEY = idOf("2");
+const THIRD_KEY = idOf("3");
+const a = contactOf(idOf("a"));
+const b = contactOf(idOf("b"));
+const c = contactOf(idOf("c"));
+const d = contactOf(idOf("d"));
 
 function openProviders(bounds = { perKeyMax: 3, recordsMax: 6 }) {
   let elapsed = 0;

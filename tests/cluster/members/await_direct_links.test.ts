@@ -32,7 +32,10 @@ Deno.test("a link counts as indirect if it fails in either direction, but not if
 
 Deno.test("the wait ends with a direct link, at its time limit, or when the node stops", async () => {
   async function wait(next: (state) => void): Promise<string> {
-    const [cuts, timers, stop, notices] = [["ba"], new TestTimers(1000), new AbortController(), []];
+    const cuts = ["ba"];
+    const timers = new TestTimers(1000);
+    const stop = new AbortController();
+    const notices = [];
     const onNotice = (text: string) => (notices.push(text), next({ cuts, timers, stop }));
     await awaitDirectLinks({ relay: openRelay(cuts), timers, signal: stop.signal, onNotice });
     return notices.join("\n");

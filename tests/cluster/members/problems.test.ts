@@ -80,11 +80,9 @@ for (const [what, { members, problems }] of Object.entries(CASES)) {
   });
 }
 
-const [lost, running, joined] = [
-  { address: "a:1", isSilent: true, isJoined: false },
-  { address: "b:9000", isSilent: false, isJoined: false },
-  { address: "b:9000", isSilent: false, isJoined: true },
-];
+const lost = { address: "a:1", isSilent: true, isJoined: false };
+const running = { address: "b:9000", isSilent: false, isJoined: false };
+const joined = { address: "b:9000", isSilent: false, isJoined: true };
 
 const OBSTACLES: readonly [view: Partial<JoiningView>, text: RegExp][] = [
   [{}, /^is looking for other nodes$/],

@@ -141,7 +141,8 @@ Deno.test("full disks: a node that cannot store records lists through another me
 Deno.test("full disks: a node that cannot store records finds parts and noncurrent versions", async () => {
   await using bench = await openWithFull(3, []);
   refuseRecords(bench, 2);
-  const [{ store }, { store: full }] = [bench.node(0), bench.node(2)];
+  const { store } = bench.node(0);
+  const { store: full } = bench.node(2);
   const object = { bucket: "bucket", key: "key" };
   await bench.put(0, "key", "null version");
   await bench.drive(store.updateBucket("bucket", { versioning: "Enabled" }));

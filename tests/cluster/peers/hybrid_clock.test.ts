@@ -62,7 +62,8 @@ Deno.test("clock: versions increase across nodes, clock jumps and restarts", asy
 });
 
 Deno.test("clock: a version is not issued until a restart could not reissue it", async () => {
-  const [wall, disk] = [new WallClock(), new Disk()];
+  const wall = new WallClock();
+  const disk = new Disk();
   const durable = Promise.withResolvers<void>();
   disk.gate = () => durable.promise;
   let isGiven = false;

@@ -34,7 +34,9 @@ Deno.test("a write that races with DeleteBucket does not remove the object that 
   await using bench = await openCluster();
   await bench.sleep(2_000);
   const hold = () => Promise.withResolvers<undefined>();
-  const [closing, overwriting, allElse] = [hold(), hold(), hold()];
+  const closing = hold();
+  const overwriting = hold();
+  const allElse = hold();
   let isClosing = false;
   let isOverwriting = false;
   // Node 0 finds the bucket empty and closes it, but its messages are delayed. No message is lost.

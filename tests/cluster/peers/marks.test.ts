@@ -23,9 +23,11 @@ async function run(disk = new Map(), rounds = 1): Promise<RunMarks> {
 }
 
 Deno.test("marks: a rollback stays visible after the count has caught up, and restarts are none", async () => {
-  const [disk, witness] = [new Map(), await run()];
+  const disk = new Map();
+  const witness = await run();
   const node = await run(disk);
-  const [snapshot, late] = [new Map(disk), node.describeFor("")];
+  const snapshot = new Map(disk);
+  const late = node.describeFor("");
   await node.advance();
   witness.remember(keyOf(0), node.describeFor(""));
   const findLoss = (marks) =>
@@ -331,7 +333,8 @@ async function openWithLoneSnapshot(isClockStopped = false): Promise<NodeBench> 
   const bench = await NodeBench.open(1, { ...ORIGINAL, tombstoneAgeMs: 20_000 });
   await bench.createBucket(0);
   for (const key of ["deleted", "replaced"]) await bench.put(0, key, "old");
-  const [snapshot, snapshotMs] = [bench.content(0).snapshot(), bench.timers.now()];
+  const snapshot = bench.content(0).snapshot();
+  const snapshotMs = bench.timers.now();
   await restart(bench, 0, bench.content(0));
   await bench.sleep(isClockStopped ? 300_000 : 0);
   for (const index of [1, 2]) await bench.start(index);

@@ -79,7 +79,8 @@ Deno.test("links: an evicted node and a new one join over a single link each", a
 for (const kind of ["node.report", "cluster.view"]) {
   Deno.test(`links: a late reply to ${kind} does not bring back a member's old address`, async () => {
     await using bench = await NodeBench.open(3);
-    const [called, released] = [Promise.withResolvers(), Promise.withResolvers()];
+    const called = Promise.withResolvers();
+    const released = Promise.withResolvers();
     bench.gate = (from, to, message) => {
       if (from === 0 && to === 2 && message.kind === kind) {
         return called.resolve(), released.promise;
@@ -99,7 +100,8 @@ for (const kind of ["node.report", "cluster.view"]) {
 
 Deno.test("links: a node forwards only well-formed messages, to members, and never in a loop", async () => {
   await using bench = await NodeBench.open(3);
-  const [from, to] = [contactOf(0), contactOf(2).id];
+  const from = contactOf(0);
+  const to = contactOf(2).id;
   const send = (changes) => {
     const enclosed = { kind: "record.read", data: { as: keyOf(0), names: [] } };
     const data = { ...enclosed, to, path: [from.id], timeoutMs: 1_000, ...changes };
@@ -121,7 +123,8 @@ Deno.test("repair: a copy that does not finish is reported as waiting", async ()
   await using bench = await NodeBench.open(3);
   await bench.createBucket(0);
   const { blocks } = bench.content(2);
-  const [write, disk] = [blocks.write.bind(blocks), Promise.withResolvers()];
+  const write = blocks.write.bind(blocks);
+  const disk = Promise.withResolvers();
   blocks.write = (...block) => disk.promise.then(() => write(...block));
   await bench.put(0, "key", "x".repeat(5000));
   const waitsAfter = async (ms) => {
@@ -145,7 +148,8 @@ for (const [nodes, cutOff] of [[5, 2], [7, 3]]) {
       bench.nodes.map((_, index) => ({ ...contactOf(index), index })),
       nodes,
     ).map(({ index }) => index);
-    const [inside, outside] = [ranked[0], ranked.at(-1)];
+    const inside = ranked[0];
+    const outside = ranked.at(-1);
     const crosses = (from, to) => ranked.indexOf(from) < cutOff !== ranked.indexOf(to) < cutOff;
     const keys = Array.from({ length: 8 }, (_, number) => `key${number}`);
     const assertRefused = async (request) => {

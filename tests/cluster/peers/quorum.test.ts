@@ -20,7 +20,8 @@ const HOME = record(bucketName("bucket"), 1);
 
 Deno.test("quorum: a read's result is on a quorum even if a newer response arrives late", async () => {
   const bench = new Bench(3);
-  const [old, young] = [object("key", 1), object("key", 2)];
+  const old = object("key", 1);
+  const young = object("key", 2);
   await bench.drive(bench.node(0).records.apply([HOME, old]));
   // During read repair of the old version, the third node reports a newer, unacknowledged write.
   bench.intercept(({ to, message }) => {
@@ -262,10 +263,8 @@ Deno.test("quorum: an outage is reported exactly when some read or write would f
       })));
       const isReadable = reads.every((code) => code === "none");
       const isWritable = isReadable && writes.every((code) => code === "none");
-      const [noReads, noWrites] = [
-        await bench.drive(quorum.findOutage("reads")),
-        await bench.drive(quorum.findOutage("writes")),
-      ];
+      const noReads = await bench.drive(quorum.findOutage("reads"));
+      const noWrites = await bench.drive(quorum.findOutage("writes"));
       const what = `${dead} of ${count} are dead`;
       assertEquals([noReads === undefined, noWrites === undefined], [isReadable, isWritable], what);
     }

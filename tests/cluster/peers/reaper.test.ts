@@ -12,11 +12,9 @@ import {
 } from "../../../src/cluster/peers/records/record.ts";
 import { versionAt } from "../../../src/cluster/peers/records/hybrid_clock.ts";
 
-const [BUCKET, UPLOAD, PART] = [
-  bucketName("b"),
-  uploadName("b", "k", "u"),
-  partName("b", "k", "u", 1),
-];
+const BUCKET = bucketName("b");
+const UPLOAD = uploadName("b", "k", "u");
+const PART = partName("b", "k", "u", 1);
 const dead = (name, ms: number, data = {}) => tombstone(name, versionAt(ms), data);
 const live = (name, ms: number) => ({ ...dead(name, ms), isDeleted: false });
 

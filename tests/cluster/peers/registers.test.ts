@@ -151,7 +151,8 @@ async function read(bench: Bench, index: number): Promise<unknown> {
 
 /** Gives the first node an object, and returns a function that rewrites it through that node. */
 async function holdObject(bench: Bench) {
-  const [node, held] = [bench.node(0), object("key", 6)];
+  const node = bench.node(0);
+  const held = object("key", 6);
   await bench.drive(node.records.apply([record(bucketName("bucket"), 5), held]));
   const registers = new Registers({
     ...node,

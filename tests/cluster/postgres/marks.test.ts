@@ -85,7 +85,8 @@ test("a new connection notices a rollback before the next heartbeat", async (ope
 
 test("new nodes wait for an earlier node or for the operator", async (open) => {
   await beat(open("gone"));
-  const [one, other] = [open("b"), open("c")];
+  const one = open("b");
+  const other = open("c");
   for (const marks of [one, other, one, other]) {
     assertEquals(await beat(marks), ["cluster-unconfirmed"]);
   }

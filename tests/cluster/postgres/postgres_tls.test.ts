@@ -65,14 +65,16 @@ Deno.test({
   };
   /** Creates a self-signed certificate with only a common name, as PostgreSQL's manual does. */
   const selfSign = async (name: string) => {
-    const [cert, key] = [`${dir}/${name}.crt`, `${dir}/${name}.key`];
+    const cert = `${dir}/${name}.crt`;
+    const key = `${dir}/${name}.key`;
     const words = ["req", "-new", "-x509", "-nodes", "-text", "-subj", `/CN=${name}`];
     await runTool(openssl, [...words, "-out", cert, "-keyout", key]);
     return { cert: await Deno.readTextFile(cert), key: await Deno.readTextFile(key) };
   };
 
   const { authority, certificate, privateKey } = makeCertificate();
-  const [right, wrong] = [`${dir}/right.pem`, `${dir}/wrong.pem`];
+  const right = `${dir}/right.pem`;
+  const wrong = `${dir}/wrong.pem`;
   await Deno.writeTextFile(right, authority);
   await Deno.writeTextFile(wrong, makeCertificate().authority);
   await sql(
@@ -189,7 +191,8 @@ Deno.test({
     postgres.restartWith({ "server.crt": chain, "postgresql.auto.conf": "ssl = on\n" });
   const verifying = (mode: string, root: string) =>
     urlOf("postgres", `sslmode=${mode}&sslrootcert=${dir}/${root}.crt`, "localhost");
-  const [leaf, ca] = [["-extfile", `${dir}/leaf.cnf`], ["-extfile", `${dir}/ca.cnf`]];
+  const leaf = ["-extfile", `${dir}/leaf.cnf`];
+  const ca = ["-extfile", `${dir}/ca.cnf`];
   await Deno.writeTextFile(`${dir}/leaf.cnf`, "basicConstraints = CA:FALSE\n");
   await Deno.writeTextFile(`${dir}/ca.cnf`, "basicConstraints = CA:TRUE\n");
   // "namesake.crt" has the name of "root.crt", but another key.

@@ -38,7 +38,8 @@ async function count(send) {
       return new Promise((resolve) => held.push({ trips, result, resolve }));
     };
   }
-  let [trips, isDone] = [0, false];
+  let trips = 0;
+  let isDone = false;
   const startMs = performance.now();
   performance.now = () => startMs + 30 * trips;
   patches.defer(() => delete performance.now);

@@ -52,7 +52,8 @@ Deno.test("a call is admitted once, and attributed to the token's owner", () => 
 
 Deno.test("each token of a caller has a separate session", () => {
   const table = new SessionTable(new TestTimers(), systemRandom);
-  const [first, second] = [table.issue(FROM), table.issue(FROM)];
+  const first = table.issue(FROM);
+  const second = table.issue(FROM);
   assertEquals(table.admit(first, 1).kind, "admitted");
   assertEquals(table.admit(second, 1).kind, "admitted");
 });
@@ -74,7 +75,8 @@ Deno.test("foreign, altered and forged tokens are unknown and use no memory", ()
 Deno.test("a token expires, but replays of its admitted calls are still detected", () => {
   const timers = new TestTimers();
   const table = new SessionTable(timers, systemRandom);
-  const [token, unused] = [table.issue(FROM), table.issue(FROM)];
+  const token = table.issue(FROM);
+  const unused = table.issue(FROM);
   assertEquals(table.admit(token, 1).kind, "admitted");
   timers.skip(PEER_SESSION_MS_MAX + 1);
   assertEquals(table.admit(token, 2), { kind: "unknownSession" });

@@ -24,7 +24,8 @@ async function meet(byName, bySource, timers = new TestTimers(100)) {
 }
 
 Deno.test("the source of a node's calls is used only if its name leads elsewhere", async () => {
-  const [itself, other] = [answers(NODE.id), answers("b".repeat(40))];
+  const itself = answers(NODE.id);
+  const other = answers("b".repeat(40));
   assertEquals(await meet(itself, itself, new StepTimers()), [NODE.address, 1]);
   for (const byName of [refused, other, () => new Promise(() => {})]) {
     assertEquals(await meet(byName, itself), [SOURCE, 2]);

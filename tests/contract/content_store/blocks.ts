@@ -40,7 +40,8 @@ export function blockTests(suite: Suite): void {
   });
 
   suite.test("a damaged block is dropped and counted, by reading and by verifying it", async (fixture) => {
-    const [one, two] = [bytesOf("one"), bytesOf("two")];
+    const one = bytesOf("one");
+    const two = bytesOf("two");
     const { blocks } = fixture.store;
     for (const bytes of [one, two]) await blocks.write(blake3Hex(bytes), bytes);
     for (const bytes of [one, two]) fixture.damageBlock(blake3Hex(bytes));

@@ -6,7 +6,9 @@ import { object, type Suite, version } from "./support.ts";
 
 export function feedTests(suite: Suite): void {
   suite.test("the feed has the newest change of each name, in order", async ({ store: { records } }) => {
-    const [a, b, c] = [object("a", 1), object("b", 2), object("c", 3, { isDeleted: true })];
+    const a = object("a", 1);
+    const b = object("b", 2);
+    const c = object("c", 3, { isDeleted: true });
     await records.apply([a, b, c]);
     const newer = object("a", 1, { patches: { acl: 4 } });
     await records.apply([newer]);

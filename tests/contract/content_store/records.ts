@@ -27,11 +27,9 @@ export function recordTests(suite: Suite): void {
   });
 
   suite.test("the highest version wins in any order", async ({ store: { records } }) => {
-    const [old, dead, young] = [
-      object("k", 1, { inline: bytesOf("old") }),
-      object("k", 2, { isDeleted: true }),
-      object("k", 3, { blocks: [blockRef(1)] }),
-    ];
+    const old = object("k", 1, { inline: bytesOf("old") });
+    const dead = object("k", 2, { isDeleted: true });
+    const young = object("k", 3, { blocks: [blockRef(1)] });
     await records.apply([dead]);
     await records.apply([old]);
     assertEquals(records.find(old), dead);

@@ -6,7 +6,9 @@ import { blockRef, object, record, type Suite } from "./support.ts";
 
 export function referenceTests(suite: Suite): void {
   suite.test("only live records reference blocks, not overwritten, deleted or purged ones", async (fixture) => {
-    const [a, b, c] = [blockRef(1), blockRef(2), blockRef(3)];
+    const a = blockRef(1);
+    const b = blockRef(2);
+    const c = blockRef(3);
     const { records } = fixture.store;
     const referred = () => [a, b, c].map(({ hash }) => records.isReferenced(hash));
     await records.apply([

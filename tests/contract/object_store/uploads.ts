@@ -58,7 +58,8 @@ export function uploadTests(suite: Suite): void {
   }, "uploadMeta");
 
   suite.testInBucket("two uploads of one key are independent", async (store) => {
-    const [first, second] = [await createUpload(store, "a"), await createUpload(store, "a")];
+    const first = await createUpload(store, "a");
+    const second = await createUpload(store, "a");
     assertNotEquals(first.uploadId, second.uploadId);
     await putPart(store, first, 1, "first");
     await putPart(store, second, 1, "second");

@@ -292,7 +292,8 @@ export function versionTests(suite: Suite): void {
   );
 
   versioned("the condition of a version's deletion applies to that version", async (store) => {
-    const [old, current] = [await put(store, "k", "one"), await put(store, "k", "two")];
+    const old = await put(store, "k", "one");
+    const current = await put(store, "k", "two");
     const target = { ...at("k"), versionId: old.versionId };
     await assertCode(store.delete(target, { ifMatch: current.etag }), "PreconditionFailed");
     assertEquals((await describeVersions(store)).length, 2);

@@ -25,7 +25,8 @@ export interface Features {
 
 export const QUOTA_BYTES = 400_000;
 /** The keys whose writes and whose deletions the policy denies. */
-export const [UNWRITABLE_KEY, UNDELETABLE_KEY] = ["e/x", "a/b"];
+export const UNWRITABLE_KEY = "e/x";
+export const UNDELETABLE_KEY = "a/b";
 /** The prefix of the lifecycle rule that expires current versions. */
 export const EXPIRING_PREFIX = "d/";
 

@@ -112,7 +112,8 @@ export class Generator {
    * condition, which holds until one of them succeeds. No other call may be running.
    */
   drawRace(): { preparation: Call[]; rivals: Call[] } {
-    const [key, upload] = [this.#key(), ++this.#count];
+    const key = this.#key();
+    const upload = ++this.#count;
     const part = { number: 1, etag: this.#body() };
     const ifMatch = this.#versionsOf(key)[0]?.etag;
     const condition: Conditions = ifMatch === undefined ? { ifAbsent: true } : { ifMatch };

@@ -131,7 +131,8 @@ export function applyStep(world: World, before: State, step: Step): State[] {
   }
   if (errors.some(Boolean)) return [];
   for (const name in expected) {
-    const [wanted, got] = [expected[name], outcome[name]];
+    const wanted = expected[name];
+    const got = outcome[name];
     if (wanted === UNSEEN) continue;
     if (wanted !== got && JSON.stringify(wanted) !== JSON.stringify(got)) return [];
   }

@@ -27,7 +27,8 @@ export async function checkPages(
 ): Promise<void> {
   const { query: kind, next } = random.oneIn(2) ? LISTINGS[0] : random.pick(LISTINGS);
   const hasVersions = "versions" in kind;
-  const [prefix, delimiter] = [random.pick(PREFIXES), random.pick(DELIMITERS)];
+  const prefix = random.pick(PREFIXES);
+  const delimiter = random.pick(DELIMITERS);
   const pageSize = 1 + random.below(3);
   const entries = versions.filter(({ isLatest, etag }) => hasVersions || (isLatest && etag))
     .filter(({ key }) => key.startsWith(prefix))

@@ -38,7 +38,8 @@ export function randomProgramsTest(name: string, suite: Suite): void {
 
 /** Prints each failure immediately, and adds it to `failures`. */
 async function runPrograms(name: string, suite: Suite, batch: SeedBatch, failures: string[]) {
-  const [{ engine }, { seeds }] = [suite, batch];
+  const { engine } = suite;
+  const { seeds } = batch;
   const plans = seeds.map((seed) => (
     { seed, engine, features: drawFeatures(seed, engine), requests: PROGRAM_REQUESTS }
   ));

@@ -11,7 +11,8 @@ import { importAll } from "../../support/copies/import_all.ts";
 import { openMemoryStore } from "../../support/stores/memory_store.ts";
 
 const encode = (text: string) => new TextEncoder().encode(text);
-const [RIGHT, WRONG] = [encode("abcdef"), encode("abcdeF")];
+const RIGHT = encode("abcdef");
+const WRONG = encode("abcdeF");
 const TARGET = { bucket: "one", key: "k" };
 const META = { headers: {}, user: {}, tags: {}, acl: "private" };
 const PARTS = [{ number: 1, size: 4 }, { number: 2, size: 2 }];

@@ -115,11 +115,9 @@ async function assertAllThere(
   assertEquals(await listNames(sink), [...contents.keys()].sort());
   for (const name of contents.keys()) {
     using object = await sink.open(targetOf(name));
-    const [{ info }, parts, bytes] = [
-      object,
-      await sink.findParts(targetOf(name)),
-      await bytesOf(object),
-    ];
+    const { info } = object;
+    const parts = await sink.findParts(targetOf(name));
+    const bytes = await bytesOf(object);
     assertEquals(info.meta.user, { colour: "red" });
     assertSameInfo(info, await store.head(targetOf(name)));
     assertEquals(parts, await store.findParts(targetOf(name)));

@@ -4,7 +4,9 @@ import { RemoteError } from "../../../src/copies/remote/remote_error.ts";
 import { StepTimers } from "../../support/step_timers.ts";
 
 function open(onWait = () => {}) {
-  const [timers, messages, { signal }] = [new StepTimers(), [], new AbortController()];
+  const timers = new StepTimers();
+  const messages = [];
+  const { signal } = new AbortController();
   const patience = new Patience((it) => (it && messages.push(it), onWait()), timers);
   const request = (answer: () => number) =>
     patience.retry(async () => {
@@ -39,7 +41,9 @@ Deno.test("a cancellation ends the wait", async () => {
 
 Deno.test("the pace follows a limit of 20 requests a second, and recovers after it", async () => {
   const { timers, request } = open();
-  let [limit, refused, left] = [20, 0, 5000];
+  let limit = 20;
+  let refused = 0;
+  let left = 5000;
   const admittedMs = [];
   const answer = () =>
     timers.now() - (admittedMs.at(-limit) ?? -Infinity) < 1000

@@ -38,7 +38,8 @@ Deno.test("the position after a folder passes over that folder alone", () => {
 });
 
 Deno.test("a changed or moved name does not decrypt, but can continue a listing", () => {
-  const [inner, outer] = [storedOf("a/b"), storedOf("a")];
+  const inner = storedOf("a/b");
+  const outer = storedOf("a");
   const moved = outer.replace(/[^/]*$/, inner.split("/").at(-1));
   for (const stored of [moved, `${inner}A`, `${inner}/`, ".zs3/buckets/other/name"]) {
     assert(names.open(stored).includes("?"), stored);

@@ -24,7 +24,8 @@ const strict: Quirk = (request, next) => {
 Deno.test("a copy on the target tries CopyObject, then parts, then a limited relay", async () => {
   await using target = await startProviderMock();
   await createRemoteBucket(target, "copy");
-  const [key, bytes] = ["a b+é", randomBytes(9 << 20)];
+  const key = "a b+é";
+  const bytes = randomBytes(9 << 20);
   let nowMs = 0;
   const timers = {
     elapsed: () => nowMs,

@@ -4,11 +4,17 @@ import { assert } from "@std/assert";
 import { KiB, MiB } from "../../../src/base/limits.ts";
 import { Uplink } from "../../../src/copies/remote/uplink.ts";
 
-const [STEP_MS, RESPONSE_MS, IDLE_MS, BUFFER_BYTES] = [50, 200, 60_000, 4 * MiB];
+const STEP_MS = 50;
+const RESPONSE_MS = 200;
+const IDLE_MS = 60_000;
+const BUFFER_BYTES = 4 * MiB;
 
 /** Runs 32 senders for five minutes. A write returns as soon as the rest fits in the buffer. */
 async function simulate(bitsPerSecond: number, size: number) {
-  let [nowMs, sentBytes, timeouts, uploadsMax] = [0, 0, 0, 0];
+  let nowMs = 0;
+  let sentBytes = 0;
+  let timeouts = 0;
+  let uploadsMax = 0;
   const uplink = new Uplink({ elapsed: () => nowMs });
   const uploads = new Set();
   const { signal } = new AbortController();

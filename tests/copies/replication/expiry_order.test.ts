@@ -16,7 +16,8 @@ import { systemTimers } from "../../../src/base/async/timers.ts";
 
 /** Returns the steps of an expiry up to `expiredMs`, for a bucket that was deleted at 100 ms. */
 async function listSteps(expiredMs: number): Promise<string[]> {
-  const [steps, done] = [[], Promise.withResolvers()];
+  const steps = [];
+  const done = Promise.withResolvers();
   const storage = {
     holdsPaths: true,
     read: () => encodeDocument({ sinceMs: 1, keepMs: 50 }),
@@ -52,7 +53,8 @@ Deno.test("a deleted bucket's horizon and manifest change before its records do"
 
 /** Returns the horizon that the copy has when an expiry up to 50 ms begins to list its keys. */
 async function findHorizonMs(uncounted: { text: string }[], outage?: string): Promise<number> {
-  let [record, horizonMs] = [encodeDocument({ sinceMs: 1, keepMs: 50, horizonMs: 1 }), undefined];
+  let record = encodeDocument({ sinceMs: 1, keepMs: 50, horizonMs: 1 });
+  let horizonMs = undefined;
   const storage = {
     read: () => record,
     write: (_name, bytes) => record = bytes,

@@ -11,8 +11,11 @@ async function simulate(
   endSecond: number,
   keyCount = 20_000,
 ) {
-  const [scan, whole, reported] = [new FileScan(), [], []];
-  let [second, isChanged] = [0, false];
+  const scan = new FileScan();
+  const whole = [];
+  const reported = [];
+  let second = 0;
+  let isChanged = false;
   const cursor = {
     findLapse: () => gap || whole.length < 2 ? "unwatched" : undefined,
     hasReports: () => isChanged,
@@ -53,7 +56,8 @@ Deno.test("only the attributes of covered files make the record of the folders d
   const tree = {
     listFolders: () => [{ prefix: "", mode: 0o755, isEmpty: false, files }],
   };
-  const [scan, past] = [new FileScan(), {}];
+  const scan = new FileScan();
+  const past = {};
   let nowMs = 0;
   const search = async () => {
     nowMs += 60_000;
@@ -82,7 +86,9 @@ Deno.test("a bucket that is not fully watched is searched at the stated interval
 
 Deno.test("a change whose path is unknown is never current, and waits a tenth as long", async () => {
   const scan = new FileScan();
-  let [second, reports, searched] = [0, 0, -1];
+  let second = 0;
+  let reports = 0;
+  let searched = -1;
   const cursor = {
     findLapse: () => searched < reports ? "overflow" : undefined,
     hasReports: () => searched < reports,

@@ -31,7 +31,8 @@ Deno.test("the manual's keys, names and records are those of zs3", () => {
   assertEquals(deriveKey(recoveryKey, "name mac").toHex(), vectors.macKey);
   assertEquals(deriveKey(recoveryKey, "name cipher").toHex(), vectors.cipherKey);
 
-  const [key, timeMs] = ["2026/é.txt", 1767225600000];
+  const key = "2026/é.txt";
+  const timeMs = 1767225600000;
   const origin = originOf({ name: "photos", createdMs: timeMs });
   const folder = new HistoryFolder({ isSealed: true }, "photos", origin);
   const info = { key, modifiedMs: timeMs, size: 5, etag: hash("md5", "hello"), meta: {} };

@@ -26,7 +26,8 @@ async function openKey() {
   const root = stack.use(openRemote(target, "copy"));
   const remote = stack.use(openRemote(target, `copy/${bucket}`, { sharesWith: root }));
   const storage = new RemotePast(root, remote, await store.findBucket(bucket));
-  const [{ folder }, address] = [storage, { bucket, key: "a" }];
+  const { folder } = storage;
+  const address = { bucket, key: "a" };
   const options = { store, address, remote, folder, copiesDeletions: true, isDeleted: () => true };
   const update = async (more = {}) => (await HistoryWriter.open({ ...options, ...more })).finish();
   await put("a", "first");

@@ -47,7 +47,8 @@ Deno.test("a hold that is still being stored survives an update, and can be acce
   const holds = new Holds({ store, timers: systemTimers, isOwn: () => true });
   await holds.update();
   const hold = unexplainedRemoval({ bucket: "photos", url: "/mirror" }, "a", 1);
-  const [earlier, confirming] = [holds.update(), holds.confirm(hold)];
+  const earlier = holds.update();
+  const confirming = holds.confirm(hold);
   const later = holds.update().then(() => holds.horizonOf("photos", 1000));
   const accepting = holds.accept("photos");
   await Promise.all([earlier, confirming, accepting]);
@@ -63,10 +64,12 @@ Deno.test("a node that has not read an answer yet holds only the changes that fo
     onFault() {},
   });
   const openHolds = () => new Holds({ store, timers: systemTimers, isOwn: () => true });
-  const [copying, answering] = [openHolds(), openHolds()];
+  const copying = openHolds();
+  const answering = openHolds();
   const removal = (key: string, ms: number) =>
     unexplainedRemoval({ bucket: "photos", url: "/mirror" }, key, ms);
-  const [earlier, later] = [removal("a", 1000), removal("b", Date.now() + 3_600_000)];
+  const earlier = removal("a", 1000);
+  const later = removal("b", Date.now() + 3_600_000);
   await copying.update();
   await answering.confirm(earlier);
   assertEquals(await answering.accept("photos"), [earlier.problem.message]);
@@ -88,7 +91,8 @@ Deno.test("an answer that release 0.6.0 dated too late covers no later change", 
   });
   const openHolds = () => new Holds({ store, timers: systemTimers, isOwn: () => true });
   await openHolds().update();
-  const [nowMs, byMs] = [Date.now(), 1e10];
+  const nowMs = Date.now();
+  const byMs = 1e10;
   const ahead = { fromMs: nowMs - 1000, untilMs: nowMs - 1000 + byMs, byMs };
   const accepted = [["unexplained-removal photos", ahead.untilMs]];
   const record = { clock: { nowMs, skips: [], ahead }, answers: 2, held: [], accepted };
@@ -109,7 +113,8 @@ Deno.test("an answer that release 0.6.0 dated too late covers no later change", 
 Deno.test("a hold that cannot be stored takes effect, but such an answer does not", async () => {
   const store = await openMemoryStore();
   const openHolds = () => new Holds({ store, timers: systemTimers, isOwn: () => true });
-  const [holds, restarted] = [openHolds(), openHolds()];
+  const holds = openHolds();
+  const restarted = openHolds();
   await holds.update();
   const hold = unexplainedRemoval({ bucket: "photos", url: "/mirror" }, "a", 1);
   store.put = () => Promise.reject(new Error("refused"));

@@ -11,7 +11,8 @@ Deno.test("a target without a past follows a deletion, but not the loss of a fil
     addedMs: 1,
     rules: [{ isEnabled: true, prefix: "", copiesDeletions: true }],
   };
-  const [progress, deleted] = [await loadProgress(store, bucket, target), []];
+  const progress = await loadProgress(store, bucket, target);
+  const deleted = [];
   const copy = (key: string, { mayDelete }) => {
     if (mayDelete) deleted.push(key);
     return { outcome: "gone", bytes: 0 };

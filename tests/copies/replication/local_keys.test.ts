@@ -26,7 +26,8 @@ Deno.test("a listing dismisses existing keys in any order, but no key without a 
 Deno.test("a listing that omits a key does not make its copy extra", async () => {
   await using source = await openLocalBucket();
   await using copy = await openLocalBucket();
-  const [{ store, bucket }, keys] = [source, ["a", "b", "extra"]];
+  const { store, bucket } = source;
+  const keys = ["a", "b", "extra"];
   for (const key of keys) await copy.put(key, key);
   for (const key of ["a", "b"]) await source.put(key, key);
   store.list = () => Promise.resolve({ entries: [] });

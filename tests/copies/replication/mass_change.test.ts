@@ -287,7 +287,8 @@ Deno.test("without a past, a mass change is shown for an hour and protects for a
   const { holds, clock } = world;
   await burst(world, 30, ago(1));
   assert(holds.horizonOf(bucket, 1000) !== AGELESS);
-  const [guarded, results] = [{ bucket, holds, counter: { settle: () => true } }, []];
+  const guarded = { bucket, holds, counter: { settle: () => true } };
+  const results = [];
   for (clock.aheadMs of [0, 2 * HOUR_MS, 8 * DAY_MS]) {
     results.push([holds.listProblems().length, !!await findUnanswered(guarded)]);
   }

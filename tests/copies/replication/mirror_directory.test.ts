@@ -11,7 +11,8 @@ import {
 import { TempDir } from "../../support/temp_dir.ts";
 
 Deno.test("a mirror is probed while it opens and closes, but not while it is idle", async () => {
-  const [opened, closed] = [Promise.withResolvers(), Promise.withResolvers()];
+  const opened = Promise.withResolvers();
+  const closed = Promise.withResolvers();
   const isOpening = Promise.withResolvers();
   const directory = new MirrorDirectory({
     path: "/mirror",
@@ -47,7 +48,8 @@ Deno.test("a mirror is probed while it opens and closes, but not while it is idl
 
 Deno.test("a crash between the writes of a serial raises no alarm, but a rollback does", async () => {
   await using temp = await TempDir.make();
-  const [dataDir, path] = [`${temp.path}/data`, `${temp.path}/mirror`];
+  const dataDir = `${temp.path}/data`;
+  const path = `${temp.path}/mirror`;
   const source = { dataDir, folders: [] };
   Deno.mkdirSync(`${dataDir}/.index`, { recursive: true });
   await createMirror(source, path);

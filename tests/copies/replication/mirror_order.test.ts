@@ -9,9 +9,11 @@ const refuse = () => Promise.reject(new Error("refused"));
 /** Returns a key with two versions, and a mirror of it that only records its changes. */
 async function openKey() {
   const local = await openLocalBucket({ versioning: "Enabled" });
-  const [{ store: source, bucket }, changes] = [local, []];
+  const { store: source, bucket } = local;
+  const changes = [];
   const address = { bucket, key: "a" };
-  const [old, current] = [await local.put("a", "old"), await local.put("a", "current")];
+  const old = await local.put("a", "old");
+  const current = await local.put("a", "current");
   const copies = new Map(await readVersions(source, address, true));
   const mirror = {
     readVersions: () => copies,

@@ -5,7 +5,8 @@ import { NO_META } from "../../../src/copies/import/remote_source.ts";
 import { nextBucketPast } from "../../../src/copies/replication/past/next_bucket_past.ts";
 import { needsRecord, nextKeyPast } from "../../../src/copies/replication/past/next_key_past.ts";
 
-const [origin, key] = ["o", "k"];
+const origin = "o";
+const key = "k";
 const asStored = (record) => JSON.parse(JSON.stringify(record));
 const objectAt = (modifiedMs) => ({ key, modifiedMs, etag: "e", size: 5, meta: NO_META });
 const copyAt = (fromMs) => ({ id: `${fromMs} e`, fromMs, bytes: 5 });

@@ -18,13 +18,16 @@ import { AGELESS, chooseKeepMs, thinTo } from "../../../src/copies/replication/p
 import { withSeed } from "../../support/seed.ts";
 import { expireKey } from "../../../src/copies/replication/past/expiry.ts";
 
-const [HOUR, DAY] = [3_600_000, 86_400_000];
-const [key, keepMs] = ["a", 10 * DAY];
+const HOUR = 3_600_000;
+const DAY = 86_400_000;
+const key = "a";
+const keepMs = 10 * DAY;
 
 class Crash extends Error {}
 
 function memoryCopy(mayCrash: () => void) {
-  const [documents, contents] = [new Map(), new Set()];
+  const documents = new Map();
+  const contents = new Set();
   const step = (change) => Promise.resolve().then(mayCrash).then(change);
   const copy = {
     ...{ documents, contents, step, info: undefined },
@@ -209,7 +212,8 @@ Deno.test("a deleted key that returns with an old object was absent until then",
   await keep(undefined, 10);
   copy.info = { ...copy.info, etag: "moved" };
   await keep("copied", DAY);
-  const [past, { current }] = [await findPast(copy, pastNameOf(key)), await copy.findKey()];
+  const past = await findPast(copy, pastNameOf(key));
+  const { current } = await copy.findKey();
   assertEquals([9, 15, DAY].map((ms) => stateAt(past, current, ms, 0).kind), [
     "present",
     "absent",
@@ -226,7 +230,8 @@ Deno.test("an old file is not dated by the change of its predecessor", async () 
     const keeping = { keepMs, nowMs: 2 * DAY, changesMs: [DAY], writtenMs, usage };
     await keepPast(copy, { key, next, isDestructive: true }, keeping);
     copy.info = next;
-    const [past, { current }] = [await findPast(copy, pastNameOf(key)), await copy.findKey()];
+    const past = await findPast(copy, pastNameOf(key));
+    const { current } = await copy.findKey();
     const kinds = [DAY - 1, DAY + HOUR, 2 * DAY].map((ms) => stateAt(past, current, ms, 0).kind);
     assertEquals(kinds, ["present", kind, "present"]);
   }

@@ -49,7 +49,8 @@ Deno.test("a change under a clock that is behind keeps its date, and follows ear
 });
 
 Deno.test("a small step back needs no answer, and the sequence follows it after a day", () => {
-  const [clock, later] = [clockAfter([999.99, 0]), clockAfter([999.99, 0], [1001.99, 2])];
+  const clock = clockAfter([999.99, 0]);
+  const later = clockAfter([999.99, 0], [1001.99, 2]);
   assertEquals([clock.nowMs / DAY, findUnansweredMs(clock), clock.doubt], [
     1000,
     undefined,
@@ -111,8 +112,12 @@ Deno.test("only the time of a clock that was behind by an unknown amount is in d
 Deno.test("no series of stops and wrong clocks reorders the past or expires it early", () =>
   withSeed(import.meta.url, (random) => {
     for (let round = 0; round < 2000; round++) {
-      let [trueMs, errorMs, clock, states] = [1000 * DAY, 0, clockAfter(), [{ fromMs: 0 }]];
-      const [endsMs, steps] = [[], []];
+      let trueMs = 1000 * DAY;
+      let errorMs = 0;
+      let clock = clockAfter();
+      let states = [{ fromMs: 0 }];
+      const endsMs = [];
+      const steps = [];
       const pass = (days: number, isRunning: boolean) => {
         steps.push(`${isRunning ? "run" : "stop"} ${days} error ${errorMs / DAY}`);
         trueMs += days * DAY;

@@ -38,7 +38,8 @@ function openStorage() {
 }
 
 async function openListed(keys = ["a", "b"]) {
-  const [storage, state] = [openStorage(), {}];
+  const storage = openStorage();
+  const state = {};
   const manifest = new PastManifest(state);
   await manifest.save(storage, 5);
   await storage.setHorizon(0);
@@ -91,7 +92,8 @@ Deno.test("an expiry during a check is no loss", async () => {
 });
 
 Deno.test("the records of a crash and of a failed write are listed", async () => {
-  const [{ storage, state }, saved] = [await openListed(), {}];
+  const { storage, state } = await openListed();
+  const saved = {};
   const crashed = new PastManifest(state, () => Promise.resolve(void Object.assign(saved, state)));
   await storage.add(crashed, "crash");
   const manifest = new PastManifest(saved);

@@ -15,7 +15,8 @@ Deno.test("a key's earlier failure does not hide the damage that verify reports"
     durability: "relaxed",
     onFault() {},
   });
-  const [target, keys] = [{ id: "id", addedMs: 1, changedMs: 1 }, ["waiting", "retried"]];
+  const target = { id: "id", addedMs: 1, changedMs: 1 };
+  const keys = ["waiting", "retried"];
   const progress = await loadProgress(store, "photos", target);
   const writer = new ProgressWriter(store, "photos", target.id);
   progress.failures = keys.map((key) => ({ ...failureOf(key, "busy"), attempts: 1 }));

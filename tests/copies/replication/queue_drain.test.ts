@@ -35,7 +35,8 @@ function drainOf(world, sync, moves?, scan?) {
 
 /** Changes a file at the first `changes` steps, and returns the seconds at which it is copied. */
 async function simulate(kind: string, size: number, stepSeconds: number, changes: number) {
-  const [world, copies] = [{ second: 0, queue: [] }, []];
+  const world = { second: 0, queue: [] };
+  const copies = [];
   const drain = drainOf(world, () => copies.push(world.second));
   for (; changes > 0 || world.queue.length > 0; world.second += stepSeconds) {
     const text = `${kind} ${world.second * 1000} ${size} 1`;
@@ -62,7 +63,8 @@ Deno.test("the new key of a move follows the old one, and its entries stay in or
   const others = Array.from({ length: REPLICATION_BATCH_MAX }, (_, at) => [`${at}`, "write"]);
   const queue = [["new", "found"], ...others, ["old", "missing"], ["new", "delete"]]
     .map(([key, kind], at) => ({ key, text: `${kind} ${at} 0`, sequencer: "1" }));
-  const [world, copies] = [{ second: 0, queue }, []];
+  const world = { second: 0, queue };
+  const copies = [];
   const moves = { listOldKeys: ({ key }) => key === "new" ? ["old"] : [], findNewKey() {} };
   const drain = drainOf(world, ({ key, changesMs }) => copies.push([key, ...changesMs]), moves);
   while (world.queue.length > 0) await drain.run();
@@ -72,7 +74,8 @@ Deno.test("the new key of a move follows the old one, and its entries stay in or
 Deno.test("the new key of a move also waits for the search that the old one needs", async () => {
   const queue = [["new", "found"], ["old", "missing"]]
     .map(([key, kind], at) => ({ key, text: `${kind} ${at} 0`, sequencer: `${at + 1}` }));
-  const [world, copies] = [{ second: 0, queue, searched: 1 }, []];
+  const world = { second: 0, queue, searched: 1 };
+  const copies = [];
   const moves = { listOldKeys: ({ key }) => key === "new" ? ["old"] : [], findNewKey() {} };
   const scan = { ensureSearched: ({ sequencer }) => Number(sequencer) <= world.searched };
   const drain = drainOf(world, ({ key }) => copies.push(key), moves, scan);
@@ -85,7 +88,9 @@ Deno.test("the new key of a move also waits for the search that the old one need
 Deno.test("a mirror's slots are refilled in batches, and other targets' one by one", async () => {
   for (const [sharesSyncs, expected] of [[true, [32, 32, 48]], [false, [33, 47, 48]]]) {
     const queue = Array.from({ length: 64 }, (_, at) => ({ key: `${at}`, text: "delete 0 0" }));
-    const [world, running, started] = [{ second: 0, queue, sharesSyncs }, [], []];
+    const world = { second: 0, queue, sharesSyncs };
+    const running = [];
+    const started = [];
     let count = 0;
     const sync = () => (count++, new Promise((resolve) => running.push(resolve)));
     const draining = drainOf(world, sync).run();

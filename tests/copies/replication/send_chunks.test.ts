@@ -6,11 +6,9 @@ import { chunksOf } from "../../../src/copies/remote/source_bytes.ts";
 import { CHUNK_BYTES, sendChunks } from "../../../src/copies/replication/format/send_chunks.ts";
 
 Deno.test("chunks are resumed only if their bytes are those that were sent", async () => {
-  const [bytes, streams, partial] = [
-    new Uint8Array(2 * CHUNK_BYTES + 1),
-    new Semaphore(3 * STREAM_UNITS),
-    {},
-  ];
+  const bytes = new Uint8Array(2 * CHUNK_BYTES + 1);
+  const streams = new Semaphore(3 * STREAM_UNITS);
+  const partial = {};
   const run = async (failing?: number): Promise<boolean[]> => {
     const resumed = [];
     const send = (index, _bytes, wasSent) =>

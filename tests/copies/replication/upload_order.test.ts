@@ -41,7 +41,8 @@ Deno.test("an upload is stored before its first part, and a part after it has ar
 });
 
 Deno.test("an upload is forgotten only after its completion or its abort", async () => {
-  const [POST, DELETE] = [new RemoteError("InvalidPart", "refused"), new Error("cut")];
+  const POST = new RemoteError("InvalidPart", "refused");
+  const DELETE = new Error("cut");
   const { remote, uploads, send } = openUpload({ POST, DELETE });
   await assertRejects(send, Error, "refused");
   assertEquals(uploads.all.length, 1);
@@ -52,17 +53,17 @@ Deno.test("an upload is forgotten only after its completion or its abort", async
 });
 
 Deno.test("a removed target that refuses an abort leaves one record of the upload", async () => {
-  const [PUT, DELETE] = [
-    new Error("cut"),
-    new RemoteError("AccessDenied", "refused", { status: 403 }),
-  ];
+  const PUT = new Error("cut");
+  const DELETE = new RemoteError("AccessDenied", "refused", { status: 403 });
   const { remote, uploads, send } = openUpload({ PUT, DELETE });
   await assertRejects(send, Error, "cut");
   await using temp = await TempDir.make();
   await using store = await openFileStore({ dataDir: temp.path, durability: "relaxed" });
   const destination = { remote, within: (_ms, work) => work, [Symbol.dispose]() {} };
-  const [target, notices] = [{ url: "http://127.0.0.1/copy" }, []];
-  const [sites, log] = [{ open: () => destination }, { notice: (line) => notices.push(line) }];
+  const target = { url: "http://127.0.0.1/copy" };
+  const notices = [];
+  const sites = { open: () => destination };
+  const log = { notice: (line) => notices.push(line) };
   await discardEndedUploads({ store, bucket: "photos", target, sites, log }, uploads.all);
   assertMatch(notices.join(), /may not delete there$/);
   assertEquals((await listLeftUploads(store, "photos")).map(({ key }) => key), ["a"]);

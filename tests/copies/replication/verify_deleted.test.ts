@@ -12,7 +12,9 @@ import { startSource } from "../../support/copies/whole_server.ts";
 
 Deno.test("only a whole run without a failure clears that of a deleted bucket", async () => {
   await using local = await openLocalBucket();
-  const [{ store }, url, bucket] = [local, "https://copy", { name: "gone", createdMs: 1 }];
+  const { store } = local;
+  const url = "https://copy";
+  const bucket = { name: "gone", createdMs: 1 };
   // These records fill more than one page.
   const names = Array.from({ length: 10_100 }, (_, at) => `past/${100_000 + at}`);
   let damaged: string | undefined;

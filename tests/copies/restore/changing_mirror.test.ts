@@ -17,7 +17,8 @@ for (const moment of ["before the listing of keys", "before its lookup", "before
       const storage = new MirrorPast({ store, files }, dataDir, await store.findBucket(bucket));
       const reach = async (point: string) => {
         if (point !== moment) return;
-        const [nowMs, usage] = [modifiedMs + 1, { objects: 0, bytes: 0 }];
+        const nowMs = modifiedMs + 1;
+        const usage = { objects: 0, bytes: 0 };
         const keeping = { keepMs: 60_000, nowMs, changesMs: [nowMs], isLost: true, usage };
         await keepPast(storage, { key: "a", next: undefined, isDestructive: true }, keeping);
         await store.delete({ bucket, key: "a" });

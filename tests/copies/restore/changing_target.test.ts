@@ -27,7 +27,8 @@ Deno.test("a key that moves into the past on S3 after its lookup is still restor
     const reach = async (point: string) => {
       if (point !== moment) return;
       const next = change === "replaced" ? await local.put(key, "later content") : undefined;
-      const [nowMs, usage] = [Date.now() + 1, { objects: 0, bytes: 0 }];
+      const nowMs = Date.now() + 1;
+      const usage = { objects: 0, bytes: 0 };
       const keeping = { keepMs: 60_000, nowMs, changesMs: [nowMs], usage };
       if (change !== "lost") await keepPast(writer, { key, next, isDestructive: true }, keeping);
       await (next ? copyObject(store, { bucket, key }, remote) : deleteBytes(remote, key));

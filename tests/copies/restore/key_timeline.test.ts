@@ -13,7 +13,8 @@ const stateOf = (info, fromMs: number) => ({
 });
 
 Deno.test("an old file that returns is dated by its return, also before a copy has it", async () => {
-  const [old, edited] = [objectOf("o", 10), objectOf("ee", 100)];
+  const old = objectOf("o", 10);
+  const edited = objectOf("ee", 100);
   const versions = new Map([[NULL_VERSION, { kind: "object", info: old }]]);
   const behind = [stateOf(edited, 100), stateOf(old, 10)];
   const current = [stateOf(old, 200), ...behind];

@@ -7,7 +7,8 @@ const object = { kind: "object", info };
 const older = { ...object, knownMs: 30 };
 const absent = { kind: "absent" };
 // The first version is dated later, as it is if a file with an old time has replaced it.
-const [first, third] = [{ versionId: "1", modifiedMs: 25 }, { versionId: "3", modifiedMs: 15 }];
+const first = { versionId: "1", modifiedMs: 25 };
+const third = { versionId: "3", modifiedMs: 15 };
 const originals = new Map([first, info, third].map((it, rank) => [writeIdOf(it), rank]));
 
 const at = { existing: "replace", atMs: 50 };

@@ -113,7 +113,8 @@ async function sumNodes(programs: readonly Program[]): Promise<void> {
   const [first, second] = programs;
   const total = programs.length;
   const send = await createCache(first);
-  const [one, two] = [endpointOf(first), endpointOf(second)];
+  const one = endpointOf(first);
+  const two = endpointOf(second);
   assertEquals(await send(one, "PUT", "entry", { body: ENTRY }), 200);
   assertEquals(await send(one, "GET", "entry"), 200);
   await until(async () => await send(two, "HEAD", "entry") === 200, () => "the second node");

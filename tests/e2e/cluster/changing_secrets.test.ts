@@ -20,7 +20,8 @@ import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
 import { ADMIN, clientOf, restoreAll } from "../../support/copies/whole_server.ts";
 
-const [OLD, NEW] = ["the-old-secret", "the-new-secret"];
+const OLD = "the-old-secret";
+const NEW = "the-new-secret";
 const SSE = { "x-amz-server-side-encryption": "AES256" };
 const database = IS_EXHAUSTIVE ? await openTestDatabase() : undefined;
 

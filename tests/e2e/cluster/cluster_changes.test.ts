@@ -72,10 +72,8 @@ for (const kind of database === undefined ? ["peers"] : ["peers", "PostgreSQL"])
           clientOf(url, { ...keys, secretAccessKey: keys.secretKey })
         );
       };
-      const [bob, ann] = [
-        await makeMember("bob", "trip/"),
-        await makeMember("ann", "trip/", "own/"),
-      ];
+      const bob = await makeMember("bob", "trip/");
+      const ann = await makeMember("ann", "trip/", "own/");
       const { headers } = await ann[0].must("PUT", "/shared/trip/a", "diary");
       const version = `/shared/trip/a?versionId=${new Headers(headers).get("x-amz-version-id")}`;
       for (const [from, to, status] of [["trip/a", "trip/b", 200], ["trip/b", "own/c", 403]]) {

@@ -19,7 +19,8 @@ const OBJECTS = environmentNumber("ZS3_TEST_OBJECTS", 20_000);
 
 const FAILURES_MAX = 100;
 const Bucket = "bucket";
-const [OLD, NEW] = [[0, 1, 2], [3, 4, 5]];
+const OLD = [0, 1, 2];
+const NEW = [3, 4, 5];
 const bootstrap = (index, port) => index === 0 ? [] : [`--bootstrap=127.0.0.1:${port}`];
 
 for (const [kind, flagsOf] of [["peers", bootstrap], ["PostgreSQL", () => [`--index=${url}`]]]) {

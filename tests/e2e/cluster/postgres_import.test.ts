@@ -26,7 +26,8 @@ Deno.test({
 }, async () => {
   await using scale = await Scale.start(1);
   await using dir = await TempDir.make();
-  const [from, to] = [`${dir.path}/from`, `${dir.path}/to`];
+  const from = `${dir.path}/from`;
+  const to = `${dir.path}/to`;
   const before = await withStore(from, async (store, program) => {
     await usersOf(program, "add", "ci");
     return await fill(store);
@@ -52,7 +53,8 @@ Deno.test({
   await using cluster = await LocalCluster.start({ nodes: 3 });
   await using scale = await Scale.start(1);
   await using dir = await TempDir.make();
-  const [single, node] = [`${dir.path}/single`, `${dir.path}/node`];
+  const single = `${dir.path}/single`;
+  const node = `${dir.path}/node`;
   await using store = new HttpStore(cluster.node(1).url, KEYS);
   const before = await fill(store);
   const from = `--from=${cluster.programs.map(({ dataDir }) => dataDir).join()}`;

@@ -65,7 +65,8 @@ Deno.test("a peer is lost while another one joins", async () => {
 Deno.test("one peer loses its id, and another its records", async () => {
   await using cluster = await openCluster(3);
   await cluster.kill(0, 1, 2);
-  const [idFile, damaged] = [`${cluster.dataDir(0)}/.node_id`, cluster.dataDir(2)];
+  const idFile = `${cluster.dataDir(0)}/.node_id`;
+  const damaged = cluster.dataDir(2);
   await Deno.rename(idFile, `${cluster.temp.path}/id`);
   for (const file of globSync(`${damaged}/.index/cluster.db*`)) {
     await Deno.writeTextFile(file, "damage".repeat(1000));

@@ -123,7 +123,8 @@ async function exists(path: string): Promise<boolean> {
 
 Deno.test("import creates a node's data directory and leaves the source unchanged", async () => {
   await using temp = await TempDir.make();
-  const [old, fresh] = [`${temp.path}/old`, `${temp.path}/new`];
+  const old = `${temp.path}/old`;
+  const fresh = `${temp.path}/new`;
   await fill(old);
   const parts = await addParts(old);
   const words = ["import", `--from=${old}`, `--data-dir=${fresh}`];
@@ -165,7 +166,8 @@ Deno.test("import creates a node's data directory and leaves the source unchange
 
 Deno.test("import preserves versions and their ids", async () => {
   await using temp = await TempDir.make();
-  const [old, fresh] = [`${temp.path}/old`, `${temp.path}/new`];
+  const old = `${temp.path}/old`;
+  const fresh = `${temp.path}/new`;
   const target = { Bucket: "kept", Key: "a" };
   const versions = async (client: AwsClient) => {
     const { Versions, DeleteMarkers } = await client.send(
@@ -199,7 +201,8 @@ Deno.test("import preserves versions and their ids", async () => {
 
 Deno.test("standalone and cluster modes reject each other's data directories", async () => {
   await using temp = await TempDir.make();
-  const [old, fresh] = [`${temp.path}/old`, `${temp.path}/new`];
+  const old = `${temp.path}/old`;
+  const fresh = `${temp.path}/new`;
   await fill(old);
   const usual = ["--host=127.0.0.1", "--port=0", "--discovery=off", "--distributed"];
   const misread = await runProgram([...usual, `--data-dir=${old}`]);

@@ -302,7 +302,8 @@ Deno.test("the testing API", async (t) => {
       body.set("file", new Blob(["text"]));
       return statusOf(fetch(url, { method: "POST", body }));
     };
-    const [old, oldForm] = [await sign(), await signForm()];
+    const old = await sign();
+    const oldForm = await signForm();
     const signingDate = await testing.advanceClock("2h");
     const links = [old, await sign(), await sign({ signingDate })];
     const statuses = () => Promise.all(links.map((link) => statusOf(fetch(link))));

@@ -76,7 +76,8 @@ Deno.test("browsers on the S3 port are redirected to the console, but S3 clients
 });
 
 Deno.test("behind a proxy, the configured S3 and console URLs are used", async () => {
-  const [console, s3] = ["https://console.example.com", "https://s3.example.com"];
+  const console = "https://console.example.com";
+  const s3 = "https://s3.example.com";
   await using program = await Program.start({
     flags: ["--console-port=0", `--console-url=${console}`, `--server-url=${s3}`],
   });

@@ -162,7 +162,8 @@ Deno.test("console: members", { ignore: chromium === undefined }, async (t) => {
     for (const [name, other] of [["ann", "bob/2026/bob"], ["bob", "ann/ann"]]) {
       const { accessKeyId, secretAccessKey: secretKey } = members.get(name);
       const user = new TestUser(endpointOf(visit.program), { accessKeyId, secretKey });
-      const [key, folder] = [`${other}-beach.png`, other.slice(0, 4)];
+      const key = `${other}-beach.png`;
+      const folder = other.slice(0, 4);
       const past = (route: string, path: string) =>
         user.s3("POST", `/_zs3/${route}`, JSON.stringify({ bucket: "family", path }), {
           "x-zs3-command": "1",

@@ -10,7 +10,9 @@ import { clientOf } from "../../support/copies/whole_server.ts";
 import { runProgram } from "../../support/programs/program.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 
-const [FIRST, CHOSEN, ANNS] = ["from the administrator", "bob's own password", "ann's password"];
+const FIRST = "from the administrator";
+const CHOSEN = "bob's own password";
+const ANNS = "ann's password";
 
 Deno.test("console: passwords", { ignore: chromium === undefined }, async (t) => {
   await using profile = await TempDir.make();

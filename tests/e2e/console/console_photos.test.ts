@@ -34,7 +34,8 @@ const VIDEO_BYTES = 64e6;
  */
 const VIDEO = new URL("../../fixtures/inputs/portrait.mp4", import.meta.url);
 /** The colors of a tile's corners and of its center, which is white only in a preview. */
-const [FROM_PREVIEW, FROM_PHOTO] = ["f00 0f0 00f ff0 fff", "f00 0f0 00f ff0 000"];
+const FROM_PREVIEW = "f00 0f0 00f ff0 fff";
+const FROM_PHOTO = "f00 0f0 00f ff0 000";
 
 for (const [name, options] of Object.entries(BROWSERS)) {
   Deno.test(`console: photos in ${name}`, { ignore: !options }, async (t) => {
@@ -184,7 +185,8 @@ async function writeFiles(page: Page, root: string): Promise<void> {
     Deno.mkdirSync(`${root}/${path.split("/")[0]}`, { recursive: true });
     Deno.writeFileSync(`${root}/${path}`, Buffer.concat([bytes], Math.max(size, bytes.length)));
   };
-  const [photo, preview] = [await draw(600, 400, "#000"), await draw(512, 341, "#fff")];
+  const photo = await draw(600, 400, "#000");
+  const preview = await draw(512, 341, "#fff");
   for (const n of ORIENTATIONS) {
     write(`previews/${n}.jpg`, withPreview(photo, preview, n));
     // A small file is read whole, so the browser applies the orientation itself.
@@ -205,7 +207,8 @@ async function writeFiles(page: Page, root: string): Promise<void> {
   write("unusable/missing.jpg", photo);
 
   const video = Buffer.from(Deno.readFileSync(VIDEO));
-  const [data, index] = [video.indexOf("mdat") - 4, video.indexOf("moov") - 4];
+  const data = video.indexOf("mdat") - 4;
+  const index = video.indexOf("moov") - 4;
   video.writeUInt32BE(VIDEO_BYTES - data, data);
   write("mixed/film.mp4", video.subarray(0, index), VIDEO_BYTES);
   Deno.writeFileSync(`${root}/mixed/film.mp4`, video.subarray(index), { append: true });

@@ -34,7 +34,8 @@ Deno.test("console: a restore outlives its browser", { ignore: !chromium }, asyn
   for (const key of KEYS) await visit.toggle(`Select ${key}`);
   await visit.press("Restore…");
   await visit.sees("adds 3 files");
-  const [{ open }, released] = [Store.prototype, Promise.withResolvers<void>()];
+  const { open } = Store.prototype;
+  const released = Promise.withResolvers<void>();
   Store.prototype.open = async function (address, ...rest) {
     if (address.key.includes("dog")) await released.promise;
     return await open.call(this, address, ...rest);

@@ -63,7 +63,8 @@ Deno.test("a file that SQLite can't open is named", async () => {
 Deno.test("a damaged page is reported until the catalog is restored from a backup", async () => {
   expectFaults(/malformed/, / 500 InternalError/);
   await using temp = await TempDir.make();
-  const [dataDir, backup] = [`${temp.path}/data`, `${temp.path}/backup`];
+  const dataDir = `${temp.path}/data`;
+  const backup = `${temp.path}/backup`;
   const remedy = /catalog\.db is damaged.* restore \S+\.index from a backup/;
   await writeObject(dataDir, 150);
   assertEquals((await runProgram(["backup", `--data-dir=${dataDir}`, `--to=${backup}`])).code, 0);

@@ -45,7 +45,8 @@ Deno.test("edits and decay in a served folder", { ignore: !canRunUnprivileged() 
   await t.step("an edit that the watcher sees is served and mirrored", async () => {
     await until(() => zs3.isWatching(), "the watch");
     for (const size of SIZES) {
-      const [key, bytes] = [`edit-${size}`, patternBytes(size, 2)];
+      const key = `edit-${size}`;
+      const bytes = patternBytes(size, 2);
       for (let read = 0; read < 4; read++) await zs3.get(key); // Fills the caches.
       overwriteKeepingTime(pathOf(key), bytes);
       await zs3.untilMirrored(key, md5(bytes));

@@ -89,7 +89,8 @@ Deno.test("status, doctor and verify name a key that was removed before rekey", 
 
   await server.restart(0, ["new"]);
   assertMatch(await server.listProblems(0), /^the master key old is missing.* cannot be read$/);
-  const [examined, verified] = [await doctor(), await verify()];
+  const examined = await doctor();
+  const verified = await verify();
   assertMatch(examined.output, /old is missing or different, and objects need it/);
   assertMatch(verified.output, /a: it cannot be decrypted, because the master key old is missing/);
   assertEquals([examined.code, verified.code], [1, 1]);
@@ -175,7 +176,8 @@ Deno.test("a rotation in the generated key file leaves no alarm", async () => {
   await using server = await openServers(() => []);
   await server.restart(0, []);
   const generated = await server.put(0, "a") ?? "";
-  const [path, line] = [`${server.dir}/0/.encryption-keys`, `new:${btoa("n".repeat(32))}\n`];
+  const path = `${server.dir}/0/.encryption-keys`;
+  const line = `new:${btoa("n".repeat(32))}\n`;
   Deno.writeTextFileSync(path, line + Deno.readTextFileSync(path));
   await server.restart(0, []);
   assertEquals((await server.run(0, "rekey", generated)).code, 0);

@@ -102,7 +102,8 @@ for (const place of [PLACES[0], PLACES[4]]) {
 }
 
 test("a read-only subfolder and an immutable file keep their versions", PLACES[0], async (it) => {
-  const [Bucket, VersioningConfiguration] = ["photos", { Status: "Enabled" }];
+  const Bucket = "photos";
+  const VersioningConfiguration = { Status: "Enabled" };
   await it.client.send(new s3.PutBucketVersioningCommand({ Bucket, VersioningConfiguration }));
   const keys = ["immutable", "originals/a"];
   for (const key of keys) await it.client.put("photos", key, "old");
@@ -275,7 +276,8 @@ test("a declared bucket with a link or versions waits for its directory", {
     assertEquals(await it.client.get("photos", "album/1"), "1\n");
   };
   await startWithout("ln -s unmounted/photos photos");
-  const [Bucket, VersioningConfiguration] = ["photos", { Status: "Enabled" }];
+  const Bucket = "photos";
+  const VersioningConfiguration = { Status: "Enabled" };
   await it.client.send(new s3.PutBucketVersioningCommand({ Bucket, VersioningConfiguration }));
   await startWithout("");
 });

@@ -60,7 +60,8 @@ async function readAll({ must }): Promise<string[]> {
 for (const kind of ["standalone", "peers", "postgres"]) {
   Deno.test(`rekey: ${kind}`, { ignore: kind === "postgres" && !database }, async () => {
     await using temp = await TempDir.make();
-    const [dataDir, mirror] = [`${temp.path}/data`, `${temp.path}/mirror`];
+    const dataDir = `${temp.path}/data`;
+    const mirror = `${temp.path}/mirror`;
     const port = findFreePorts(1);
     const flags = {
       standalone: [`--replicate=*=${mirror}`],

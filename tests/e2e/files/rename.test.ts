@@ -84,7 +84,8 @@ for (const isServed of [true, false]) {
       };
       const readAll = (folder: string) =>
         Promise.all(["letter", "link", "shared/plan"].map((name) => read(`${folder}/${name}`)));
-      const [objects, tree] = [await readAll("old"), describeTree(`${root}/old`, isServed)];
+      const objects = await readAll("old");
+      const tree = describeTree(`${root}/old`, isServed);
       assertEquals(await rename("old/", "new/"), 200);
       assertEquals(await keys(), ["new/letter", "new/link", "new/shared/plan"]);
       assertEquals(describeTree(`${root}/new`, isServed), tree);
@@ -190,7 +191,8 @@ for (const isServed of [true, false]) {
     await t.step("a Deny for one key refuses the whole folder", async () => {
       const denied = [["Get", "y/sub/own"], ["Delete", "y/sub/own"], ["Put", "z/sub/own"]];
       for (const [verb, key] of denied) {
-        const [Action, Resource] = [`s3:${verb}Object`, `arn:aws:s3:::home/${key}`];
+        const Action = `s3:${verb}Object`;
+        const Resource = `arn:aws:s3:::home/${key}`;
         const Statement = [{ Effect: "Deny", Principal: "*", Action, Resource }];
         await must("PUT", "/home?policy", JSON.stringify({ Version: "2012-10-17", Statement }));
         assertEquals(await rename("y/", "z/"), 403, verb);
@@ -308,7 +310,8 @@ Deno.test("no noncurrent version shares the file of a renamed object", async () 
   await must("PUT", "/home?versioning", VERSIONED);
   const put = async (key: string, text: string) =>
     (await must("PUT", `/home/${key}`, text)).headers.get("x-amz-version-id");
-  const [draft, moved] = [await put("old/a", "draft"), await put("old/a", "final")];
+  const draft = await put("old/a", "draft");
+  const moved = await put("old/a", "final");
   // A version that becomes current again retains its link in `.versions`.
   await put("old/promoted", "first");
   await must("DELETE", `/home/old/promoted?versionId=${await put("old/promoted", "second")}`);
@@ -327,7 +330,8 @@ Deno.test("a user who may not delete a version must copy it instead", async () =
   await using world = await openWorld(false);
   const { must, rename, keys } = world;
   await must("PUT", "/home/old/a", "a");
-  const [Action, Resource] = ["s3:DeleteObjectVersion", "arn:aws:s3:::home/*/a"];
+  const Action = "s3:DeleteObjectVersion";
+  const Resource = "arn:aws:s3:::home/*/a";
   const Statement = [{ Effect: "Deny", Principal: "*", Action, Resource }];
   await must("PUT", "/home?policy", JSON.stringify({ Version: "2012-10-17", Statement }));
   assertEquals(await rename("old/", "new/"), 200);
@@ -339,7 +343,8 @@ Deno.test("a user who may not set an object's ACL must copy it instead", async (
   await using world = await openWorld(false);
   const { must, rename, keys } = world;
   await must("PUT", "/home/a", "a", { "x-amz-acl": "public-read" });
-  const [Action, Resource] = ["s3:PutObjectAcl", "arn:aws:s3:::home/*"];
+  const Action = "s3:PutObjectAcl";
+  const Resource = "arn:aws:s3:::home/*";
   const Statement = [{ Effect: "Deny", Principal: "*", Action, Resource }];
   await must("PUT", "/home?policy", JSON.stringify({ Version: "2012-10-17", Statement }));
   assertEquals([await rename("a", "b"), await keys()], [501, ["a"]]);

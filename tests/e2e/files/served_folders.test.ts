@@ -94,7 +94,8 @@ async function exercise(client: ObjectClient, Bucket: string): Promise<void> {
 
 Deno.test("a folder with any name is a bucket, with versions, check and backup", async () => {
   await using temp = await TempDir.make();
-  const [folder, dataDir] = [`${temp.path}/My Photos, 2019`, `${temp.path}/data`];
+  const folder = `${temp.path}/My Photos, 2019`;
+  const dataDir = `${temp.path}/data`;
   write(folder, [...SERVED, ...IGNORED]);
   write(dataDir, ["notes.txt", "Old Stuff/a"]);
   const flags = [`--buckets=photos:dir=${folder.replace(",", "%2C")}`];
@@ -135,7 +136,8 @@ Deno.test("a folder with any name is a bucket, with versions, check and backup",
 
 Deno.test("a readonly folder is never changed", async () => {
   await using temp = await TempDir.make();
-  const [folder, dataDir] = [`${temp.path}/Photos`, `${temp.path}/data`];
+  const folder = `${temp.path}/Photos`;
+  const dataDir = `${temp.path}/data`;
   write(folder, SERVED);
   const before = snapshot(folder);
   const flags = [`--buckets=photos:dir=${folder}:readonly,other`];
@@ -165,7 +167,8 @@ Deno.test("a readonly folder is never changed", async () => {
 
 Deno.test("links in a served folder are logged, and need no attention", async () => {
   await using temp = await TempDir.make();
-  const [folder, dataDir] = [`${temp.path}/Photos`, `${temp.path}/data`];
+  const folder = `${temp.path}/Photos`;
+  const dataDir = `${temp.path}/data`;
   write(folder, ["a.jpg"]);
   for (let n = 0; n < 25; n++) await Deno.symlink(temp.path, `${folder}/link${n}`);
   const flags = [`--buckets=photos:dir=${folder}:readonly`];
@@ -185,7 +188,8 @@ Deno.test("links in a served folder are logged, and need no attention", async ()
 
 Deno.test("folders that overlap, are missing or hide a bucket are refused", async () => {
   await using temp = await TempDir.make();
-  const [a, dataDir] = [`${temp.path}/a`, `${temp.path}/data`];
+  const a = `${temp.path}/a`;
+  const dataDir = `${temp.path}/data`;
   write(temp.path, ["a/b/file", "data/old/file"]);
   await Deno.symlink(`${a}/b`, `${temp.path}/link`);
   const cases = [
@@ -332,7 +336,8 @@ Deno.test("a start leaves the temp files of another bucket's disk alone", async 
 
 Deno.test("new modification times in a readonly folder prevent no start and no repair", async () => {
   await using temp = await TempDir.make();
-  const [folder, keys] = [`${temp.path}/Music`, ["a.mp3", "b.mp3"]];
+  const folder = `${temp.path}/Music`;
+  const keys = ["a.mp3", "b.mp3"];
   write(folder, keys);
   const flags = [`--buckets=music:dir=${folder}:readonly`];
   for (const seconds of [1e9, 1.1e9]) {
@@ -418,7 +423,8 @@ Deno.test("a mirror on mergerfs works, or is refused with the cause", {
   await client.put("photos", "key", "text");
   await using mounts = new AsyncDisposableStack();
   for (const cache of ["off", "partial"]) {
-    const [disk, pool] = [`${temp.path}/disk-${cache}`, `${temp.path}/${cache}`];
+    const disk = `${temp.path}/disk-${cache}`;
+    const pool = `${temp.path}/${cache}`;
     for (const path of [disk, pool]) Deno.mkdirSync(path);
     await runTool(mergerfs, ["-o", `use_ino,cache.files=${cache},minfreespace=1M`, disk, pool]);
     mounts.defer(async () =>

@@ -67,7 +67,8 @@ Deno.test("a lost node can be replaced immediately", async () => {
     nodes: 2,
     flags: ["--gossip-interval-ms=500"],
   });
-  const [first, second] = [cluster.node(1), cluster.node(2)];
+  const first = cluster.node(1);
+  const second = cluster.node(2);
   const port = `--port=${findFreePorts(1)}`;
   const lost = await cluster.join(port);
   const address = new URL(lost.url).host;

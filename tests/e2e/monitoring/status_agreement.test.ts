@@ -87,7 +87,8 @@ Deno.test("injected faults raise no problem", async () => {
 Deno.test("a restart with a mirror is clean, and a missing disk is one problem", async () => {
   expectFaults(/directory is missing/);
   await using temp = await TempDir.make();
-  const [disk, mirror] = [`${temp.path}/${AWKWARD}`, `${temp.path}/mirror`];
+  const disk = `${temp.path}/${AWKWARD}`;
+  const mirror = `${temp.path}/mirror`;
   for (const path of [disk, mirror]) Deno.mkdirSync(path);
   const flags = [
     `--buckets=own:dir=${disk},one,two,three,four,five,six`,

@@ -136,7 +136,8 @@ Deno.test("a bucket's own disk is reported before any write to it", {
   ignore: !canMount,
 }, async () => {
   await using disk = await SmallDisk.mount("tmpfs", 16);
-  const [dataDir, bucket] = [`${disk.path}/data`, `${disk.path}/data/videos`];
+  const dataDir = `${disk.path}/data`;
+  const bucket = `${disk.path}/data/videos`;
   await Deno.mkdir(bucket, { recursive: true });
   await mount("-t", "tmpfs", "-o", "size=20m", "zs3-test", bucket); // Unmounted with its parent.
   await Deno.writeFile(`${bucket}/a.mp4`, new Uint8Array(18.25 * 2 ** 20));

@@ -49,7 +49,8 @@ const { paths, workload, dataBytes, nights, copyFlags }: Plan = JSON.parse(Deno.
 /** The acknowledged content of the bucket `jobs`. */
 const stored = new Map<string, Uint8Array>();
 const originals = new Map<string, Uint8Array>();
-let [night, uploads] = [0, 0];
+let night = 0;
+let uploads = 0;
 
 // The calendar ends before today, because a backup expires nothing after its catalog's real time.
 const clock = simulateClock();
@@ -88,7 +89,8 @@ function fail(text: string): never {
 
 /** Counts the drills in progress, whose signed requests would not survive a skipped day. */
 function countDrills(): { readonly running: number } {
-  const [{ update }, drills] = [Drills.prototype, { running: 0 }];
+  const { update } = Drills.prototype;
+  const drills = { running: 0 };
   Drills.prototype.update = function (active) {
     drills.running++;
     return update.call(this, active).finally(() => drills.running--);
@@ -116,7 +118,8 @@ async function readStatus() {
 async function run(...words: string[]): Promise<string[]> {
   const lines: string[] = [];
   const print = (line: string) => void lines.push(line);
-  const [config, log] = [parseConfig(words, ENVIRONMENT), lineLog("text", print)];
+  const config = parseConfig(words, ENVIRONMENT);
+  const log = lineLog("text", print);
   const running = words[0] === "backup"
     ? backup(config, log, print)
     : runReplicationCommand({ config, log, print });

@@ -27,7 +27,8 @@ export async function backUp(owner: Owner): Promise<void> {
 /** Runs a backup that is killed, or during which the owner works or starts a second backup. */
 export async function backUpDisturbed(owner: Owner, random: SeededRandom): Promise<void> {
   const { machine } = owner;
-  const [words, before] = [backupWords(owner), owner.objects()];
+  const words = backupWords(owner);
+  const before = owner.objects();
   const how = random.pick(["SIGINT", "SIGKILL", "work", "twice"] as const);
   const second = how === "twice" ? machine.launch(words) : undefined;
   const first = await launchUntilWriting(owner, random, words, `${machine.root}/disk3/backups`);

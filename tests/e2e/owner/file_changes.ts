@@ -44,7 +44,8 @@ const upload: Draw = (owner, random) => {
 };
 
 const copy: Draw = (owner, random) => {
-  const [from, to] = [pickFile(owner.tree, random), newPath(owner, random, ".jpg")];
+  const from = pickFile(owner.tree, random);
+  const to = newPath(owner, random, ".jpg");
   return {
     script: `mkdir -p ${posix.dirname(to)}; cp ${from} ${to}`,
     request: { kind: "copy", from, to, send: (machine) => copyObject(machine, from, to) },

@@ -49,10 +49,8 @@ export function changeByHand(owner: Owner, random: SeededRandom): Promise<void> 
 /** Writes an object of the ordinary bucket. Those named `secret` are encrypted. */
 export async function storeDocument(owner: Owner, random: SeededRandom): Promise<void> {
   const isSecret = random.oneIn(2);
-  const [key, text] = [
-    `${isSecret ? "secret" : "plain"}${random.below(4)}`,
-    newText(owner, random),
-  ];
+  const key = `${isSecret ? "secret" : "plain"}${random.below(4)}`;
+  const text = newText(owner, random);
   const headers = isSecret ? { "x-amz-server-side-encryption": "AES256" } : {};
   const { code, text: answer } = await owner.machine.send("PUT", `docs/${key}`, headers, text);
   owner.note(`PUT docs/${key} → ${code}`);
@@ -61,7 +59,8 @@ export async function storeDocument(owner: Owner, random: SeededRandom): Promise
 }
 
 async function applyChange(owner: Owner, { script, request }: Change): Promise<void> {
-  const [share, twin] = [owner.machine.share, `${owner.machine.root}/twin`];
+  const share = owner.machine.share;
+  const twin = `${owner.machine.root}/twin`;
   // A new twin for each change keeps one fault from causing findings in all later steps.
   shell(share, `rm -rf "$1"; mkdir -m 755 "$1"; cp -a [a-z]* "$1"; cd "$1"; ${script}`, [twin]);
   if (request === undefined) shell(share, script);
@@ -105,7 +104,8 @@ function checkAccess(owner: Owner, { kind, from, to }: Request, trees: Trees): v
     owner.expectNone("a move between folders with the same access changes nothing", changed);
   }
   const gains = results.flatMap((path) => {
-    const [source, result] = [before.get(from + path.slice(to.length)), after.get(path)];
+    const source = before.get(from + path.slice(to.length));
+    const result = after.get(path);
     // No mode restricts a file's owner, who can change it.
     const mayRead = (user: UserName) =>
       source?.readers.includes(user) || source?.owner === USERS[user].uid;

@@ -68,7 +68,8 @@ export class Owner {
   /** Takes `tree` as the wanted state of the share. */
   accept(tree: Tree): void {
     for (const path of new Set([...this.tree.keys(), ...tree.keys()])) {
-      const [old, now] = [this.tree.get(path), tree.get(path)];
+      const old = this.tree.get(path);
+      const now = tree.get(path);
       if (!old || !now || !sameContent(old, now) || !sameAccess(old, now)) this.#count(path, 1);
     }
     this.tree = tree;

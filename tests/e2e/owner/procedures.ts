@@ -135,7 +135,8 @@ async function checkWithoutKey(owner: Owner, isRekeyed: boolean): Promise<void> 
     const { replication = [] } = await owner.machine.status();
     return replication.every(({ state }) => state !== "unknown");
   }, "the state of the mirror");
-  const [status, verified] = [await owner.run("status"), await owner.run(...VERIFY, "--read")];
+  const status = await owner.run("status");
+  const verified = await owner.run(...VERIFY, "--read");
   const unreadable = await findUnserved(owner, documents);
   if (status.code === 0) owner.expectNone("status reports a missing key", unreadable.values());
   if (verified.code !== 0) return;

@@ -24,12 +24,14 @@ const CHANGES = [changeThroughS3, changeThroughS3, changeThroughS3, changeByHand
 const ROUTINES = [backUp, backUp, backUpDisturbed, verify, restart];
 const PROCEDURES = [goBack, goBack, loseFiles, loseFiles, moveShare, rotateKey];
 const DISASTERS = [recoverFromBackup, recoverFromMirror];
-const [ROUNDS, CHANGES_PER_ROUND] = [2, 12];
+const ROUNDS = 2;
+const CHANGES_PER_ROUND = 12;
 
 export async function runProgram(seed: number, options: RunOptions = {}): Promise<Run> {
   const { main, isShort = false } = options;
   const random = new SeededRandom(seed);
-  const [isPrivileged, hasPast] = [random.oneIn(4), !random.oneIn(3)];
+  const isPrivileged = random.oneIn(4);
+  const hasPast = !random.oneIn(3);
   const steps = drawSteps(random);
   await using machine = await Machine.open({ main, isPrivileged });
   shell(machine.share, drawShare(random));

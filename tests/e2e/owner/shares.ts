@@ -3,7 +3,8 @@
 import type { SeededRandom } from "../../support/seed.ts";
 import { FAMILY, USERS, WORK } from "./tree.ts";
 
-const [ALICE, CAROL] = [USERS.alice.uid, USERS.carol.uid];
+const ALICE = USERS.alice.uid;
+const CAROL = USERS.carol.uid;
 
 /** An owner and group, a mode, and ACL entries. Each admits the server, which is user 0. */
 type Access = readonly [owner: string, mode: string, acl?: string];

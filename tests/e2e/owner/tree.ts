@@ -18,7 +18,8 @@ export type Likeness = (first: Entry, second: Entry) => boolean;
 
 /** A file in the share whose arrival in the mirror shows that earlier changes were noticed. */
 export const CLOCK_FILE = "Clock.txt";
-export const [FAMILY, WORK] = [4321, 4322];
+export const FAMILY = 4321;
+export const WORK = 4322;
 /** Each user's primary group has the user's id. The kernel needs no accounts for them. */
 export const USERS = {
   alice: { uid: 5001, groups: [FAMILY] },
@@ -97,7 +98,8 @@ export function findDifferences(
   alike: Likeness,
 ): string[] {
   return [...new Set(paths)].flatMap((path) => {
-    const [wanted, found] = [expected.get(path), actual.get(path)];
+    const wanted = expected.get(path);
+    const found = actual.get(path);
     if (wanted && found ? alike(wanted, found) : wanted === found) return [];
     return [`${path} is ${describeEntry(found)} instead of ${describeEntry(wanted)}`];
   });

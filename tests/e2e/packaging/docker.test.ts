@@ -79,7 +79,8 @@ Deno.test("the image in Docker and Compose", async (t) => {
   await t.step("20 concurrent uploads of 8 MiB fit into 256 MiB and half a core", async () => {
     const flags = ["--memory=256m", "--memory-swap=256m", "--cpus=0.5"];
     await using container = await run({ flags });
-    const [url, file] = [await urlOf(container), `${engine.dir}/part`];
+    const url = await urlOf(container);
+    const file = `${engine.dir}/part`;
     await assertStores(url);
     await Deno.writeFile(file, new Uint8Array(8 * 1024 * 1024).fill(7));
     // The server may answer SlowDown.

@@ -63,7 +63,8 @@ for (const deployment of DEPLOYMENTS) {
       const find = await render(values);
       await using stack = new AsyncDisposableStack();
       const pods = await startPods(find, stack);
-      const [first, last] = [pods[0], pods.at(-1)];
+      const first = pods[0];
+      const last = pods.at(-1);
       assert(first !== undefined && last !== undefined);
       const [container] = find("StatefulSet").spec.template.spec.containers;
       for (const { url } of pods) {

@@ -20,7 +20,9 @@ interface Image {
   run(options: RunOptions): Promise<Container>;
 }
 
-const [mcTool, minio, curl] = [findMc(), findMinio(), findTool("curl")];
+const mcTool = findMc();
+const minio = findMinio();
+const curl = findTool("curl");
 const ROOT = { MINIO_ROOT_USER: "someone", MINIO_ROOT_PASSWORD: "a-long-secret" };
 const URL = "http://127.0.0.1:9000";
 /** The tests run the health check themselves, so that it does not appear among the processes. */
@@ -237,7 +239,8 @@ const SET_UPS: Record<string, (t: Deno.TestContext, image: Image, dir: string) =
   },
 
   async "a Kubernetes pod with TLS and secrets that only root can read"(t, image, dir) {
-    const [certs, secrets] = [await makeVolume(dir, "certs"), await makeVolume(dir, "secrets")];
+    const certs = await makeVolume(dir, "certs");
+    const secrets = await makeVolume(dir, "secrets");
     const { certificate, privateKey } = makeCertificate();
     await Deno.writeTextFile(`${certs}/public.crt`, certificate);
     await Deno.writeTextFile(`${certs}/private.key`, privateKey, { mode: 0o400 });

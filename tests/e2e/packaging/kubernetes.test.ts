@@ -136,7 +136,8 @@ async function install(kubernetes: Kubernetes, changes: object, secrets = {}) {
       `${user}:${values.secrets[secret]}`,
       ...flags,
     );
-  const [asAdmin, asLoki] = [as("admin", "secret-key"), as("loki", "user-loki")];
+  const asAdmin = as("admin", "secret-key");
+  const asLoki = as("loki", "user-loki");
   const readLogs = async () =>
     (await kubernetes.tryRun("cat /var/log/pods/*/zs3/*.log | cut -d' ' -f4-")).stdout;
   const describe = async (error: Error) => {

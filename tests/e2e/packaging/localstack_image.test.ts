@@ -18,7 +18,8 @@ const PARTS = `${KIT}/../localstack`;
 const SESSIONS = fileURLToPath(new URL("../../support/localstack/testcontainers", import.meta.url));
 const isInstalled = existsSync(`${PARTS}/base.complete`) ||
   skipUnlessRequired("the LocalStack image, because .ci/install_localstack has not run");
-const [node, java] = [findTool("node"), findTool("java", ["-version"])];
+const node = findTool("node");
+const java = findTool("java", ["-version"]);
 
 /**
  * The stand-in already has the packages that the Dockerfile installs, so its installers do

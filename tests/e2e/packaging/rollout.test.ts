@@ -55,7 +55,9 @@ Deno.test("a rollout of three peers with an outdated DNS cache fails no request"
   /** The nodes to which the Service sends requests. */
   const endpoints = new Set(NODES);
   const failures = [];
-  let [uploads, rounds, isDone] = [0, 0, false];
+  let uploads = 0;
+  let rounds = 0;
+  let isDone = false;
   async function write(): Promise<void> {
     for (; !isDone; rounds++) {
       for (const node of endpoints) {

@@ -129,7 +129,8 @@ for (const kind of KINDS) {
 Deno.test("a single PUT with a SHA checksum continues, and is restored with that checksum", async () => {
   await using world = await openLineWorld("plain");
   const bytes = VIDEO.subarray(0, 18 * MiB);
-  const [name, checksum] = ["x-amz-checksum-sha256", checksumOf("SHA256", bytes)];
+  const name = "x-amz-checksum-sha256";
+  const checksum = checksumOf("SHA256", bytes);
   const put = await world.server.must("PUT", "/photos/video", bytes, { [name]: checksum });
   await Promise.all([refuseLast(world), world.add()]);
   await world.stop();

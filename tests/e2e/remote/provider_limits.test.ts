@@ -99,7 +99,8 @@ for (const kind of ["plain", "encrypted"] as const) {
     await step("its progress has the total", async () => {
       const request = { bucket: "photos", path: "", isDryRun: false };
       const words = ["restore", "photos", `--from=${url}`, `--to=${path}/counted`];
-      const [config, totals] = [parseConfig(words, world.environment), new Set()];
+      const config = parseConfig(words, world.environment);
+      const totals = new Set();
       const emit = (it) => Promise.resolve(it.kind === "progress" && totals.add(it.totalBytes));
       await restoreFiles(
         { config, target: config.remote.target },
@@ -151,7 +152,9 @@ Deno.test("the archived chunks of an encrypted copy are named, and not sent agai
   await world.write("photo", PHOTO);
   await world.add();
   await world.settle();
-  let [archived, isReadable, uploads] = [/\/versions\//, true, 0];
+  let archived = /\/versions\//;
+  let isReadable = true;
+  let uploads = 0;
   world.provider.faults.add(async (request, next) => {
     if (!archived.test(request.key)) return await next(request);
     if (request.method === "PUT") uploads++;

@@ -51,10 +51,12 @@ Deno.test("an upload may stay silent while the kernel is still sending it", asyn
 Deno.test("no request is sent before the time in Retry-After", async () => {
   await using target = await startProviderMock();
   await createRemoteBucket(target.direct, "copy");
-  const [delays, timesMs] = [["1"], []];
+  const delays = ["1"];
+  const timesMs = [];
   target.faults.add(async (request, next) => {
     timesMs.push(performance.now());
-    const [reply, delay] = [errorReply(503, "SlowDown"), delays.shift()];
+    const reply = errorReply(503, "SlowDown");
+    const delay = delays.shift();
     return delay ? { ...reply, headers: { "retry-after": delay } } : await next(request);
   });
   using remote = openRemote(target, "copy");

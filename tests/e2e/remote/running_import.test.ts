@@ -23,7 +23,8 @@ async function describe({ must, send }) {
 
 Deno.test("a running server is imported, and the last pass copies what has changed", async () => {
   await using temp = await TempDir.make();
-  const [from, dataDir] = [`${temp.path}/server`, `${temp.path}/node`];
+  const from = `${temp.path}/server`;
+  const dataDir = `${temp.path}/node`;
   const run = async (...flags: string[]) => {
     const words = ["import", `--from=${from}`, `--data-dir=${dataDir}`, ...flags];
     const { code, output } = await runInProcess(words);

@@ -31,7 +31,8 @@ Deno.test("a move that is a copy and a deletion takes the past along", async (t)
     const { keys } = await makeUserAs(root, endpoint, name, ...Statement);
     return clientOf(server.url, { ...keys, secretAccessKey: keys.secretKey });
   };
-  const [bob, ann] = [await makeMember("bob", "trip/"), await makeMember("ann", "trip/", "own/")];
+  const bob = await makeMember("bob", "trip/");
+  const ann = await makeMember("ann", "trip/", "own/");
   const ask = async (user, path: string, fields: object) => {
     const body = JSON.stringify(fields);
     const { text } = await user.must("POST", `/_zs3/${path}`, body, { "x-zs3-command": "1" });

@@ -21,7 +21,8 @@ Deno.test("the past of a moved file needs permission for its new key", async (t)
   await using temp = await TempDir.make();
   await using target = await startProviderMock();
   for (const name of ["copy", "plain"]) await createRemoteBucket(target.direct, name);
-  const [dataDir, mirror] = [`${temp.path}/data`, `${temp.path}/mirror`];
+  const dataDir = `${temp.path}/data`;
+  const mirror = `${temp.path}/mirror`;
   const flags = [`--replicate=${bothCopies(target, mirror)}`];
   await using server = await startSource({ dataDir, buckets: ["home"], flags });
   const endpoint = endpointOf(server);
@@ -31,10 +32,8 @@ Deno.test("the past of a moved file needs permission for its new key", async (t)
     const { keys } = await makeUserAs(root, endpoint, name, allow("s3:List*", ARN), ...objects);
     return clientOf(server.url, { ...keys, secretAccessKey: keys.secretKey });
   };
-  const [guest, owner] = [
-    await makeMember("guest", "trip"),
-    await makeMember("owner", "trip", "own"),
-  ];
+  const guest = await makeMember("guest", "trip");
+  const owner = await makeMember("owner", "trip", "own");
   const ask = async (user, path: string, fields: object) => {
     const body = JSON.stringify({ bucket: "home", ...fields });
     const { text } = await user.must("POST", `/_zs3/${path}`, body, { "x-zs3-command": "1" });

@@ -75,13 +75,15 @@ Deno.test("the cost of copying a served folder", async ({ step }) => {
   await using temp = await TempDir.make();
   await using target = await startProviderMock();
   await createRemoteBucket(target, "copy");
-  const [folder, mirror] = [`${temp.path}/folder`, `${temp.path}/mirror`];
+  const folder = `${temp.path}/folder`;
+  const mirror = `${temp.path}/mirror`;
   Deno.mkdirSync(`${folder}/m`, { recursive: true });
   for (const [name, size] of [...Object.entries(LARGE), ...SMALL]) {
     Deno.writeFileSync(`${folder}/m/${name}`, randomBytes(size));
   }
   const gate = Promise.withResolvers<void>();
-  let [uploaded, refused] = [0, ""];
+  let uploaded = 0;
+  let refused = "";
   target.faults.add(async (request, next) => {
     if (request.key === "own/m/photo") await gate.promise;
     if (request.body.length > 64 * KiB) uploaded += request.body.length;
@@ -174,7 +176,8 @@ Deno.test("the cost of copying a served folder", async ({ step }) => {
   });
 
   await step("a copied SSE-C object is reported as completed", async () => {
-    const [key, name] = [randomBytes(32), "x-amz-server-side-encryption-customer"];
+    const key = randomBytes(32);
+    const name = "x-amz-server-side-encryption-customer";
     const headers = {
       [`${name}-algorithm`]: "AES256",
       [`${name}-key`]: key.toString("base64"),

@@ -38,7 +38,8 @@ Deno.test("the schedule and the budget of drills", async ({ step }) => {
   for (const { bucket, target } of places) {
     using remote = openRemote(server, `copy/${bucket}`);
     for (let index = 0; index < 10; index++) {
-      const [key, body] = [`k${index}`, ReadableStream.from([patternBytes(1000)])];
+      const key = `k${index}`;
+      const body = ReadableStream.from([patternBytes(1000)]);
       await store.put({ bucket, key, body, finalize: () => META });
       await copyObject(store, { bucket, key }, remote);
     }
@@ -146,7 +147,8 @@ Deno.test("a damaged copy is found and sent again", async ({ step }) => {
     );
   const report = async (source: Program) =>
     JSON.parse((await run(source, "status", "--json")).output)[0];
-  const [bytes, path] = [patternBytes(200_000), `${temp.path}/target/copy/k`];
+  const bytes = patternBytes(200_000);
+  const path = `${temp.path}/target/copy/k`;
   const isRepaired = async (source: Program) =>
     findBytes(path)?.[0] === bytes[0] && (await report(source)).failedObjects === 0;
   await Deno.mkdir(`${temp.path}/source/photos`, { recursive: true });

@@ -56,7 +56,8 @@ Deno.test("a restore from a server whose HEAD has no partNumber", async ({ step 
   };
   for (const [index, [name, put]] of Object.entries(cases).entries()) {
     await step(`verifies ${name}, and refuses it with a flipped bit`, async () => {
-      const [key, path] = [`key${index}`, `copy/${index}`];
+      const key = `key${index}`;
+      const path = `copy/${index}`;
       using remote = openRemote(mock, path);
       await put(key, CONTENT);
       const info = await store.head({ bucket, key });

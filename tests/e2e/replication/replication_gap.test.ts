@@ -10,7 +10,8 @@ import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
 import { ADMIN, clientOf, restoreAll, startSource } from "../../support/copies/whole_server.ts";
 
-const [older, newer] = [await findRelease("0.3.0"), await findRelease("0.4.0")];
+const older = await findRelease("0.3.0");
+const newer = await findRelease("0.4.0");
 const VERSIONING = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
 
 Deno.test(

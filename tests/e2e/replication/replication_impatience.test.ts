@@ -18,7 +18,8 @@ async function openWorld(files = 0) {
   const { path } = stack.use(await TempDir.make());
   const target = stack.use(await startProviderMock());
   await createRemoteBucket(target.direct, "copy");
-  const [mirror, folder] = [`${path}/mirror`, `${path}/folder`];
+  const mirror = `${path}/mirror`;
+  const folder = `${path}/folder`;
   Deno.mkdirSync(folder);
   for (let at = 0; at < files; at++) Deno.writeTextFileSync(`${folder}/${at}`, `file ${at}`);
   const buckets = [`photos:dir=${folder}`];
@@ -50,7 +51,8 @@ Deno.test("--delete-extra spares what a restore or an empty server still needs",
 
   await t.step("during a restore, and after it was canceled", async () => {
     for (const name of "012") Deno.removeSync(`${folder}/${name}`);
-    const [started, gate] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const started = Promise.withResolvers<void>();
+    const gate = Promise.withResolvers<void>();
     target.faults.add(async (request, next) => {
       if (request.method !== "GET" || !/^\d$/.test(request.key) || "tagging" in request.query) {
         return await next(request);

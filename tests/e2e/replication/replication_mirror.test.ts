@@ -55,7 +55,8 @@ async function openMirrored(init: Partial<BucketInit> = {}, limits?) {
   const root = stack.use(await TempDir.make()).path;
   const local = stack.use(await openLocalBucket(init, `${root}/data`));
   const { store, dataDir } = local;
-  const [disk, path] = [`${root}/disk`, `${root}/disk/mirror`];
+  const disk = `${root}/disk`;
+  const path = `${root}/disk/mirror`;
   await Deno.mkdir(disk);
   const counts = { opened: 0, open: 0 };
   const spec = { url: path, accessKeyId: "", secretKey: "", rules: RULES };
@@ -282,7 +283,8 @@ Deno.test("a mirror whose worker is blocked is down, and resumes when the call r
   await it.put("before", LARGE);
   await it.settle();
   // Opening a named pipe blocks until it has a writer.
-  const [mark, pipe] = [`${it.path}/.index/mirror.json`, `${it.root}/pipe`];
+  const mark = `${it.path}/.index/mirror.json`;
+  const pipe = `${it.root}/pipe`;
   await runTool(findTool("mkfifo"), [pipe]);
   await Deno.link(mark, `${it.root}/mark`);
   await Deno.link(pipe, `${it.root}/blocker`);

@@ -47,7 +47,8 @@ async function openWorld(keepMs = 86_400_000, kinds = ["mirror", "S3"]) {
   const { path } = stack.use(await TempDir.make());
   const remote = stack.use(await startZs3());
   await createRemoteBucket(remote, "copy");
-  const [dataDir, mirror] = [`${path}/data`, `${path}/mirror`];
+  const dataDir = `${path}/data`;
+  const mirror = `${path}/mirror`;
   for (const folder of [dataDir, mirror]) await Deno.mkdir(folder);
   const openStore = (dataDir, files?) =>
     openFileStore({ dataDir, ...(files && { files }), durability: "relaxed", onFault() {} });
@@ -63,10 +64,8 @@ async function openWorld(keepMs = 86_400_000, kinds = ["mirror", "S3"]) {
       secretKey: remote.secretKey,
     },
   ].filter(({ url }) => kinds.includes(url === mirror ? "mirror" : "S3"));
-  const [cipher, secrets] = [
-    new SecretCipher(ADMIN, undefined),
-    new ConfiguredSecrets(ADMIN, undefined),
-  ];
+  const cipher = new SecretCipher(ADMIN, undefined);
+  const secrets = new ConfiguredSecrets(ADMIN, undefined);
   const timers: Timers = { ...systemTimers, after: (ms, run) => systemTimers.after(ms / 5, run) };
   const openJob = (options = {}) =>
     new Replication({
@@ -334,7 +333,8 @@ for (const kind of ["mirror", "S3"]) {
     await store.updateBucket(bucket, { versioning: "Enabled" });
     const put = (text: string) =>
       store.put({ bucket, key: "a", body: new Blob([text]).stream(), finalize: () => NO_META });
-    const [deleted, lost] = [await put("1"), await put("22")];
+    const deleted = await put("1");
+    const lost = await put("22");
     {
       await using job = world.openJob();
       await world.settle(job);

@@ -285,9 +285,11 @@ Deno.test("a real server copies a small range, and its ETag proves the content",
   await using target = await (findTarget("MinIO") ?? startZs3)();
   await createRemoteBucket(target, "copy");
   using remote = openRemote(target, "copy");
-  const [key, bytes] = ["a", randomBytes(1000)];
+  const key = "a";
+  const bytes = randomBytes(1000);
   await putBytes(remote, key, bytes);
-  const [object, range] = [await remote.head(key), bytes.subarray(10, 500)];
+  const object = await remote.head(key);
+  const range = bytes.subarray(10, 500);
   const copy = (start) => copyRange({ remote, key }, object, remote.locate("b"), start, range);
   assertEquals([await copy(11), await copy(10)], [false, true]);
   assert(range.equals(await findBytes(remote, "b")));

@@ -37,7 +37,8 @@ async function start(dataDir: string, ...flags: string[]): Promise<[Program, Aws
 
 Deno.test("backup replaces an unused backup, but not a used backup or other files", async () => {
   await using temp = await TempDir.make();
-  const [dataDir, to] = [`${temp.path}/data`, `${temp.path}/backups/today`];
+  const dataDir = `${temp.path}/data`;
+  const to = `${temp.path}/backups/today`;
   {
     const [program, client] = await start(dataDir);
     await using _program = program;
@@ -92,7 +93,8 @@ Deno.test("backup replaces an unused backup, but not a used backup or other file
 
 Deno.test("a copy that lost its mtimes is not served until it is repaired", async () => {
   await using temp = await TempDir.make();
-  const [dataDir, to] = [`${temp.path}/data`, `${temp.path}/backup`];
+  const dataDir = `${temp.path}/data`;
+  const to = `${temp.path}/backup`;
   {
     const [program, client] = await start(dataDir);
     await using _program = program;
@@ -154,7 +156,8 @@ async function copyTree(from: string, to: string): Promise<void> {
 
 Deno.test("a backup includes the generated master key", async () => {
   await using temp = await TempDir.make();
-  const [dataDir, to] = [`${temp.path}/data`, `${temp.path}/backup`];
+  const dataDir = `${temp.path}/data`;
+  const to = `${temp.path}/backup`;
   {
     const [program, client] = await start(dataDir);
     await using _program = program;
@@ -172,7 +175,8 @@ Deno.test("a backup includes the generated master key", async () => {
 
 Deno.test("a backup of a running node is a valid node data directory", async () => {
   await using temp = await TempDir.make();
-  const [dataDir, to] = [`${temp.path}/data`, `${temp.path}/copy`];
+  const dataDir = `${temp.path}/data`;
+  const to = `${temp.path}/copy`;
   const flags = ["--distributed", "--discovery=off"];
   const large = new TextDecoder("latin1").decode(patternBytes(3_000_000).map((byte) => byte & 127));
   {

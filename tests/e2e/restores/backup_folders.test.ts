@@ -53,7 +53,8 @@ Deno.test("a backup follows the empty folders of a served folder", async () => {
 
 Deno.test("a backup omits the lost+found of a bucket's disk", async () => {
   await using temp = await TempDir.make();
-  const [dataDir, to] = [`${temp.path}/data`, `${temp.path}/backup`];
+  const dataDir = `${temp.path}/data`;
+  const to = `${temp.path}/backup`;
   await using _source = await startSource({ dataDir, buckets: ["photos"] });
   fill(`${dataDir}/photos`, ["lost+found/", "empty/"]);
   await backUp(dataDir, to);
@@ -65,7 +66,8 @@ Deno.test("empty folders take no name from a file on exFAT", {
 }, async () => {
   await using temp = await TempDir.make();
   await using disk = await SmallDisk.mount("exfat", 16);
-  const [dataDir, to] = [`${temp.path}/data`, `${disk.path}/backup`];
+  const dataDir = `${temp.path}/data`;
+  const to = `${disk.path}/backup`;
   await using _source = await startSource({ dataDir, buckets: ["photos"] });
   fill(`${dataDir}/photos`, ["trip/", "Trip/a", "notes/", "Notes", "12:30/", "empty/"]);
   for (let night = 0; night < 2; night++) {

@@ -179,7 +179,8 @@ Deno.test("every field of a record survives every kind of copy", async ({ step }
   await step(
     "a served mirror that lacks the times of arrival",
     async () => {
-      const [{ sync }, synced] = [diskFiles, []];
+      const { sync } = diskFiles;
+      const synced = [];
       diskFiles.sync = (path, ...rest) => {
         if (statMark(copies.mirror)) synced.push(path);
         return sync(path, ...rest);

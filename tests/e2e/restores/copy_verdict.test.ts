@@ -39,7 +39,8 @@ async function openWorld(kind: "plain" | "encrypted", ...flags: string[]) {
   const source = stack.use(await startSource({ dataDir: `${path}/data`, buckets: ["photos"] }));
   const { accessKey: accessKeyId, secretKey: secretAccessKey } = target;
   const provider = clientOf(target.url, { accessKeyId, secretAccessKey });
-  const [url, isSealed] = [`${target.url}/copy`, kind === "encrypted"];
+  const url = `${target.url}/copy`;
+  const isSealed = kind === "encrypted";
   const run = (...words: string[]) =>
     runInProcess(words, {
       ...remoteCredentials(target),
@@ -278,7 +279,8 @@ Deno.test("the files of a bucket that only lost states name survive a take-over"
 
 Deno.test("a mirror whose catalog lacks a later bucket fails the restore", async () => {
   await using temp = await TempDir.make();
-  const [dataDir, mirror] = [`${temp.path}/data`, `${temp.path}/mirror`];
+  const dataDir = `${temp.path}/data`;
+  const mirror = `${temp.path}/mirror`;
   const environment = { ZS3_ACCESS_KEY: ADMIN.accessKeyId, ZS3_SECRET_KEY: ADMIN.secretAccessKey };
   let catalog;
   for (const bucket of ["photos", "later"]) {
@@ -301,7 +303,8 @@ Deno.test("a restore fails if the manifests have outlived the newer states", asy
   await using world = await openWorld("plain");
   const { source, provider } = world;
   await source.close();
-  const [states, [root]] = [await world.list(/state\//), await world.list(/manifest\/\d+-/)];
+  const states = await world.list(/state\//);
+  const [root] = await world.list(/manifest\/\d+-/);
   const copy = async (from: string, to: string) =>
     provider.must("PUT", `/copy/${to}`, (await provider.must("GET", `/copy/${from}`)).bytes);
   await copy(states[0], ".zs3/state/0000000001-20200101T000000.000Z");

@@ -84,7 +84,8 @@ Deno.test("the sheet alone restores the server", async ({ step }) => {
   });
   const countWrites = () =>
     target.requests.filter((it) => it.method === "PUT" && it.key.includes(".zs3/")).length;
-  let [key, command] = ["", ""];
+  let key = "";
+  let command = "";
 
   await step("a terminal must type the end of the new key back", async () => {
     using terminal = new DisposableStack();
@@ -137,7 +138,8 @@ Deno.test("the sheet alone restores the server", async ({ step }) => {
   });
 
   await step("a file that changes while it is sent leaves no chunks behind", async () => {
-    const [path, start] = [`${dir}/family/edited`, target.requests.length];
+    const path = `${dir}/family/edited`;
+    const start = target.requests.length;
     const listChunks = (method: string) =>
       target.requests.slice(start).filter((it) =>
         it.method === method && it.key.includes("/versions/")
@@ -399,9 +401,11 @@ Deno.test("a changed, swapped, truncated or replayed record is damage", async ({
   }
   await expect(add, 0, /is encrypted/, WITH_KEY);
   await world.server.settle();
-  const [[a], [b]] = [await list(sealedNameOf("a")), await list(sealedNameOf("b"))];
+  const [a] = await list(sealedNameOf("a"));
+  const [b] = await list(sealedNameOf("b"));
   const [first, second] = await list("/versions/");
-  const [earlier, chunk] = [await read(a), await read(first)];
+  const earlier = await read(a);
+  const chunk = await read(first);
   await world.server.must("PUT", "/family/a", "second");
   await world.server.settle();
   // Adding the target again writes a new manifest.

@@ -54,7 +54,8 @@ Deno.test(
       `--encryption-keys=first:${new Uint8Array(32).fill(9).toBase64()}`,
     ];
     await using cluster = await LocalCluster.start({ nodes: 3, flags });
-    const [url, source] = [`${target.url}/copy`, clientOf(cluster.programs[0].url)];
+    const url = `${target.url}/copy`;
+    const source = clientOf(cluster.programs[0].url);
     const { key } = await writeSample(source, target, url);
     const words = ["restore", "--all", "--detached", `--from=${url}`, `--data-dir=${temp.path}`];
     const { code, output } = await runInProcess(words, {

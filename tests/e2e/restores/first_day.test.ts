@@ -11,7 +11,8 @@ import { until } from "../../support/until.ts";
 Deno.test("a restore to the time before a folder was first served", async (t) => {
   await using temp = await TempDir.make();
   const root = temp.path;
-  const [folder, mirror] = [`${root}/folder`, `${root}/mirror`];
+  const folder = `${root}/folder`;
+  const mirror = `${root}/mirror`;
   Deno.mkdirSync(folder);
   Deno.writeTextFileSync(`${folder}/old`, "good");
   Deno.utimeSync(`${folder}/old`, 1e9, 1e9);

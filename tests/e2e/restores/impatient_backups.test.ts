@@ -452,7 +452,8 @@ for (const flags of [[], ["--distributed", "--discovery=off"]]) {
     LINUX_ONLY,
     async () => {
       await using temp = await TempDir.make();
-      const [root, dataDir] = [temp.path, `${temp.path}/data`];
+      const root = temp.path;
+      const dataDir = `${temp.path}/data`;
       const options = { dataDir, flags: ["--buckets=photos", ...flags] };
       const connect = ({ url }: Program) =>
         clientOf(url, { accessKeyId: "minioadmin", secretAccessKey: "minioadmin" });

@@ -28,7 +28,8 @@ async function open(kind?: DiskKind, flags: string[] = [], isServerDisk = false)
   await using stack = new AsyncDisposableStack();
   const { path: root } = stack.use(await TempDir.make());
   const disk = kind ? stack.use(await SmallDisk.mount(kind, isServerDisk ? 64 : 16)).path : root;
-  const [dataDir, to] = [`${isServerDisk ? disk : root}/data`, `${disk}/backup`];
+  const dataDir = `${isServerDisk ? disk : root}/data`;
+  const to = `${disk}/backup`;
   const { must, url } = stack.use(await startSource({ dataDir, buckets: ["photos"], flags }));
   const held = stack.move();
   let uploads = 0;
@@ -181,7 +182,8 @@ Deno.test("the next backup finishes an interrupted removal of the earlier one", 
   await using world = await open();
   await world.put("b");
   await keepOne(world);
-  const [{ remove }, old] = [Deno, `${world.to}.zs3-replaced`];
+  const { remove } = Deno;
+  const old = `${world.to}.zs3-replaced`;
   Deno.remove = async (path, options) => {
     if (!String(path).startsWith(old)) return await remove(path, options);
     await remove(`${old}/.index`, { recursive: true });
@@ -240,7 +242,8 @@ Deno.test("a backup ends, and names the dropped file, if a full disk refuses ren
 
 Deno.test("kept files are synced in their new place before the old backup goes", async () => {
   await using world = await open();
-  const [{ sync }, synced] = [diskFiles, [] as string[]];
+  const { sync } = diskFiles;
+  const synced = [] as string[];
   diskFiles.sync = (path) => {
     if (existsSync(`${world.to}.zs3-replaced`) && existsSync(`${path}/a`)) synced.push(path);
     return sync(path);

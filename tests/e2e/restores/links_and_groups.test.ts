@@ -14,7 +14,8 @@ import { findTool, runTool } from "../../support/clients/tools.ts";
 import { openRestoreWorld } from "../../contract/restore_world.ts";
 import { until } from "../../support/until.ts";
 
-const [MEMBER, STRANGER] = [4321, 4322];
+const MEMBER = 4321;
+const STRANGER = 4322;
 const LINKS = { "team/file": "plan", "team/folder": "../other", "team/dangling": "/no/such/file" };
 const setpriv = Deno.uid() === 0 && findTool("setpriv");
 
@@ -57,7 +58,8 @@ function assertRestored(root: string, { text }: { text: string }): void {
 
 Deno.test("a copy of a folder with links and groups", { ignore: !setpriv }, async (t) => {
   await using temp = await TempDir.make();
-  const [folder, mirror] = [`${temp.path}/folder`, `${temp.path}/mirror`];
+  const folder = `${temp.path}/folder`;
+  const mirror = `${temp.path}/mirror`;
   await fill(folder);
   const server = command([
     ...["--host=127.0.0.1", "--port=0", "--threads=1", `--data-dir=${temp.path}/data`],

@@ -148,7 +148,8 @@ Deno.test("a terminal is asked before a take-over and a restore", async () => {
   await home.start();
   await using terminal = new DisposableStack();
   const questions = [];
-  let [answer, isPiped] = [false, false];
+  let answer = false;
+  let isPiped = false;
   const fakes = [
     [Deno.stdin, "isTerminal", () => true],
     [Deno.stdout, "isTerminal", () => !isPiped],

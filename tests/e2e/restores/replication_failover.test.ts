@@ -49,7 +49,8 @@ async function describe(server: Program) {
 
 Deno.test("a mirror replaces a server that was killed", async ({ step }) => {
   await using temp = await TempDir.make();
-  const [dataDir, mirror] = [`${temp.path}/data`, `${temp.path}/mirror`];
+  const dataDir = `${temp.path}/data`;
+  const mirror = `${temp.path}/mirror`;
   const flags = [`--replicate=*=${mirror}`];
   await using source = await Program.start({ dataDir, flags: [`--buckets=${Bucket}`] });
   using client = new ObjectClient(source);
@@ -91,7 +92,8 @@ Deno.test("a mirror replaces a server that was killed", async ({ step }) => {
   await step(
     "verify finds damaged users and a lost master key, which are written again",
     async () => {
-      const [users, keys] = [`${mirror}/.zs3/identities.json`, `${mirror}/.encryption-keys`];
+      const users = `${mirror}/.zs3/identities.json`;
+      const keys = `${mirror}/.encryption-keys`;
       const intact = await Deno.readTextFile(users);
       for (const scope of ["--all", Bucket]) {
         await flipByte(users, 20);
@@ -170,7 +172,8 @@ Deno.test("a server on the mirror takes over the S3 target for --all", async () 
   await using temp = await TempDir.make();
   await using target = await startProviderMock();
   await createRemoteBucket(target, "backup");
-  const [url, mirror] = [`${target.url}/backup`, `${temp.path}/mirror`];
+  const url = `${target.url}/backup`;
+  const mirror = `${temp.path}/mirror`;
   const flags = [`--replicate=*=${mirror}`];
   const add = ["add", "--all", `--to=${url}`];
   {

@@ -18,7 +18,8 @@ const SAMPLED = 201;
 
 /** Counts the calls that look at the files below a path. Searches rest in the meantime. */
 async function countStats(path: string, work: () => Promise<void>): Promise<number> {
-  const [{ lstatSync, statSync }, { runIfDue }] = [Deno, FileScan.prototype];
+  const { lstatSync, statSync } = Deno;
+  const { runIfDue } = FileScan.prototype;
   let calls = 0;
   const counting = (stat) => (file) => (calls += Number(`${file}`.startsWith(path)), stat(file));
   Object.assign(Deno, { lstatSync: counting(lstatSync), statSync: counting(statSync) });
@@ -34,7 +35,8 @@ async function assertReadsOnlyChanges(idle: number): Promise<void> {
   await using temp = await TempDir.make();
   await using target = await startProviderMock();
   await createRemoteBucket(target, "copy");
-  const [folder, mirror] = [`${temp.path}/folder`, `${temp.path}/mirror`];
+  const folder = `${temp.path}/folder`;
+  const mirror = `${temp.path}/mirror`;
   for (const name of ["idle", "work"]) Deno.mkdirSync(`${folder}/${name}`, { recursive: true });
   const work = (name: string) => `${folder}/work/${name}`;
   const names = ["edited", "removed", "opened"];
@@ -100,7 +102,8 @@ for (const idle of [10, 200]) {
 
 Deno.test("a restore to a time undoes an overwrite that keeps the size and the time", async () => {
   await using temp = await TempDir.make();
-  const [dataDir, flags] = [`${temp.path}/data`, [`--replicate=*=${temp.path}/mirror`]];
+  const dataDir = `${temp.path}/data`;
+  const flags = [`--replicate=*=${temp.path}/mirror`];
   const fileOf = (name: string) => `${dataDir}/own/${name}`;
   Deno.mkdirSync(fileOf(""), { recursive: true });
   for (let at = 0; at < SAMPLED; at++) Deno.writeTextFileSync(fileOf(`a${at}`), "");

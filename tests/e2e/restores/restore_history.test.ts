@@ -19,7 +19,8 @@ const VERSIONING = "<VersioningConfiguration><Status>Enabled</Status></Versionin
 
 Deno.test("the history of a server's objects", async (t) => {
   await using temp = await TempDir.make();
-  const [disk, mirror] = [`${temp.path}/disk`, `${temp.path}/mirror`];
+  const disk = `${temp.path}/disk`;
+  const mirror = `${temp.path}/mirror`;
   Deno.mkdirSync(`${disk}/docs`, { recursive: true });
   Deno.writeTextFileSync(`${disk}/docs/old`, "ancient");
   Deno.utimeSync(`${disk}/docs/old`, 1e9, 1e9);
@@ -104,7 +105,8 @@ Deno.test("the history of a server's objects", async (t) => {
   });
 
   await t.step("--delete is previewed, and can be undone", async () => {
-    const [before, path] = [await settle(), `${disk}/docs/new.locked`];
+    const before = await settle();
+    const path = `${disk}/docs/new.locked`;
     await must("PUT", "/disk/docs/new.locked", "garbage");
     const after = await settle();
     const preview = await restore("disk", before, "--delete", "--dry-run");
@@ -169,7 +171,9 @@ Deno.test("the history of a server's objects", async (t) => {
       return (await list("years/", "level", "bkt", atMs)).flatMap((it) => it.key ?? []).sort()
         .join();
     });
-    const [old, both, last] = ["years/old/", "years/new/,years/old/", "years/new/"];
+    const old = "years/old/";
+    const both = "years/new/,years/old/";
+    const last = "years/new/";
     assertEquals(found, ["", old, both, last, last, both]);
   });
 

@@ -21,7 +21,8 @@ const NAMES = ["a", "m", "z"];
 /** Makes restores wait before they write a key that ends in "/m". */
 function holdWrites() {
   const { rewrite } = Store.prototype;
-  const [reached, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const reached = Promise.withResolvers<void>();
+  const released = Promise.withResolvers<void>();
   Store.prototype.rewrite = async function (info, ...rest) {
     if (info.key.endsWith("/m")) {
       reached.resolve();
@@ -129,7 +130,8 @@ Deno.test("a restore is a job of the server", async (t) => {
       "z",
       "z.locked",
     ]);
-    const [status, lines] = [await server.status(), []];
+    const status = await server.status();
+    const lines = [];
     showStatus(status, false, (line) => lines.push(line));
     assertMatch(lines.join("\n"), /the restore in bkt .* is running, with 2 of 6 files changed/);
     assertNotMatch(JSON.stringify(status.restores), /private/);

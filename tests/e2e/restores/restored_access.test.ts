@@ -58,7 +58,8 @@ for (const isMirror of [true, false]) {
     await world.start();
     /** Waits until the copy has recorded the changes by hand. */
     const recorded = async (): Promise<string> => {
-      let [at, count] = ["", 0];
+      let at = "";
+      let count = 0;
       await until(async () => {
         at = await world.settle();
         const to = `${root}/out-${Date.now()}-${count++}`;

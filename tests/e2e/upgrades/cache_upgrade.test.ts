@@ -22,7 +22,8 @@ Deno.test("the reads that 0.3.0 has saved protect an object after the upgrade", 
   ignore: released === undefined,
 }, async () => {
   await using temp = await TempDir.make();
-  const [port, environment] = [findFreePorts(1), { ZS3_CLUSTER_SECRET: crypto.randomUUID() }];
+  const port = findFreePorts(1);
+  const environment = { ZS3_CLUSTER_SECRET: crypto.randomUUID() };
   const start = (main?: string) =>
     Program.start({
       main,

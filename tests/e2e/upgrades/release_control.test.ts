@@ -41,7 +41,8 @@ if (IS_EXHAUSTIVE) {
 function controlTest(name: string, topology: Topology): void {
   const batches = seedBatches(firstSeeds(12, 0), topology.engine);
   Deno.test(`what worked in the last release still works: ${name}`, { ignore: !main }, async () => {
-    let [programs, compared] = [0, 0];
+    let programs = 0;
+    let compared = 0;
     for (const batch of batches) {
       for await (const requests of compareBatch(name, topology, batch)) {
         programs++;

@@ -21,7 +21,9 @@ const BYTES = Uint8Array.of(1, 2, 3);
 
 /** Makes a backup as on another disk. It must be durable before the earlier one is deleted. */
 async function backUp(disk: DurableView): Promise<void> {
-  const [to, { link }, { remove }] = [`${disk.path}/backup`, diskFiles, Deno];
+  const to = `${disk.path}/backup`;
+  const { link } = diskFiles;
+  const { remove } = Deno;
   diskFiles.link = () => false;
   Deno.remove = (path, options) => {
     if (path.startsWith(`${to}.zs3-replaced`)) disk.assertDurable(to);
@@ -32,7 +34,8 @@ async function backUp(disk: DurableView): Promise<void> {
     const { code, output } = await runInProcess(["backup", ...flags]);
     assertEquals(code, 0, output);
   } finally {
-    [diskFiles.link, Deno.remove] = [link, remove];
+    diskFiles.link = link;
+    Deno.remove = remove;
   }
   disk.assertDurable(to);
 }

@@ -217,8 +217,10 @@ Deno.test("content that a repair or a restore sets aside is durable", async () =
 Deno.test("the file of a superseded write stays until its successor is durable", async () => {
   await using world = await openStore();
   const countSyncs = () => world.disk.synced.filter((path) => path.endsWith("-wal")).length;
-  const [syncsAtCommit, wereSynced] = [new Map<string, number>(), new Set<boolean>()];
-  const [{ add }, { discardInBackground }] = [JournalEntries.prototype, TempFiles.prototype];
+  const syncsAtCommit = new Map<string, number>();
+  const wereSynced = new Set<boolean>();
+  const { add } = JournalEntries.prototype;
+  const { discardInBackground } = TempFiles.prototype;
   world.defer(() => {
     JournalEntries.prototype.add = add;
     TempFiles.prototype.discardInBackground = discardInBackground;

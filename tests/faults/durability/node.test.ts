@@ -15,7 +15,8 @@ import { openDiskContent } from "../../../src/cluster/peers/records/disk_content
 import { DurableView } from "../../support/disks/durable_view.ts";
 
 /** The values of `PRAGMA synchronous`. */
-const [NORMAL, FULL] = [1, 2];
+const NORMAL = 1;
+const FULL = 2;
 const BYTES = Uint8Array.of(1, 2, 3);
 
 Deno.test("a node's records and blocks are durable", async () => {
@@ -33,7 +34,8 @@ Deno.test("a node's records and blocks are durable", async () => {
 
 Deno.test("the folders of an extra disk are durable before it takes blocks", async () => {
   await using disk = await DurableView.make("data", "extra");
-  const [dataDir, extra] = [`${disk.path}/data`, `${disk.path}/extra`];
+  const dataDir = `${disk.path}/data`;
+  const extra = `${disk.path}/extra`;
   // The model cannot see the thread of an extra disk.
   const sync = (path: string) =>
     Deno.open(path).then((file) => file.sync().finally(() => file.close()));
@@ -75,7 +77,8 @@ Deno.test("the ledger commits its mark of buffered leases with an fsync", async 
 
 Deno.test("a damaged block is copied aside before it is dropped", async () => {
   await using disk = await DurableView.make();
-  const [files, hash] = [{ ...diskFiles, link: () => false }, blake3Hex(BYTES)];
+  const files = { ...diskFiles, link: () => false };
+  const hash = blake3Hex(BYTES);
   await using content = await openDiskContent({ dataDir: disk.path, durability: "strict", files });
   await content.blocks.write(hash, BYTES);
   Deno.writeTextFileSync(`${disk.path}/.cas/${hash.slice(0, 2)}/${hash}.blob`, "bad");
@@ -88,7 +91,8 @@ Deno.test("a damaged block is copied aside before it is dropped", async () => {
 Deno.test("a node shows its mark only when that is stored", async () => {
   const stored = Promise.withResolvers();
   const marks = new RunMarks({ getValue() {}, setValue: () => stored.promise }, systemRandom);
-  const [advancing, shown] = [marks.advance(), () => marks.countsFor("a".repeat(40))[0]];
+  const advancing = marks.advance();
+  const shown = () => marks.countsFor("a".repeat(40))[0];
   assertEquals(shown(), 0);
   stored.resolve();
   await advancing;

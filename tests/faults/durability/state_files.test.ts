@@ -113,7 +113,8 @@ Deno.test("the losing side of a conflict is durable once the returned paths are 
 
 Deno.test("a disk's thread syncs a file as a part of copying it", async () => {
   await using disk = await DurableView.make();
-  const [from, to] = [`${disk.path}/from`, `${disk.path}/to`];
+  const from = `${disk.path}/from`;
+  const to = `${disk.path}/to`;
   Deno.writeFileSync(from, BYTES);
   await serveCalls(callsFor(to), () => {})({ data: [1, [0, "copyFile", from, to]] });
   assertEquals(disk.synced, [to]);

@@ -164,7 +164,8 @@ export const CONTENT_SPOILERS: readonly Spoiler[] = [
     return refused(header.join(": ").slice(0, 60), serialize(signed(put)));
   },
   (random) => {
-    const [name, value] = [random.pick(["prefix", "uploadId", "x", "tagging"]), oddText(random)];
+    const name = random.pick(["prefix", "uploadId", "x", "tagging"]);
+    const value = oddText(random);
     const request = random.pick(validRequests());
     const query: readonly Header[] = [...(request.query ?? []), [name, value]];
     const isTwice = request.query?.some((pair) => pair[0] === name) ?? false;

@@ -87,7 +87,8 @@ function changeCatalog(dataDir, sql) {
 function test(name, work) {
   Deno.test(name, async () => {
     await using temp = await TempDir.make();
-    const [data, backup] = [`${temp.path}/data`, `${temp.path}/backup`];
+    const data = `${temp.path}/data`;
+    const backup = `${temp.path}/backup`;
     await work({ data, backup, to: `--to=${backup}`, ...await fill(data) });
   });
 }
@@ -110,7 +111,8 @@ test("each item has one outcome", async ({ data, to, versionId, uploadId }) => {
   }
   await Deno.writeTextFile(`${data}/${BUCKET}/hand`, "by hand");
   await Deno.mkdir(`${data}/No Bucket`);
-  const [gone, version] = ["bucket/b", `bucket/a (version ${versionId})`];
+  const gone = "bucket/b";
+  const version = `bucket/a (version ${versionId})`;
   const common = {
     verified: 0,
     "bucket/a": "failed",

@@ -125,7 +125,8 @@ Deno.test("a writer does not wait for a slow first listing", async () => {
   const hurried = { ...systemTimers, after: (ms, run) => systemTimers.after(ms / 100, run) };
   await using cache = await openCache({ bytes: 20 }, {}, hurried);
   const { store } = cache;
-  const [list, listing] = [store.listVersions.bind(store), Promise.withResolvers<void>()];
+  const list = store.listVersions.bind(store);
+  const listing = Promise.withResolvers<void>();
   store.listVersions = (...query) => listing.promise.then(() => list(...query));
   for (const key of "abc") await cache.put(key, TEN);
   await cache.read("a");
@@ -194,7 +195,8 @@ Deno.test("the parts of an upload count until it ends", async () => {
 
 Deno.test("a corrupt or outdated table is rebuilt from a listing", async () => {
   await using cache = await openCache({ bytes: 100 });
-  const [files, table] = [`${cache.dataDir}/photos`, `${cache.folder}/photos@uses.db`];
+  const files = `${cache.dataDir}/photos`;
+  const table = `${cache.folder}/photos@uses.db`;
   for (const key of "abc") await cache.put(key, TEN);
   const corrupt = (from: number) => async () =>
     await Deno.writeFile(table, (await Deno.readFile(table)).fill(0x55, from));
@@ -285,7 +287,8 @@ Deno.test("an eviction waits for the copies, and deletes the current version las
   const copies = { open: () => ({ findHold: () => hold, [Symbol.asyncDispose]() {} }) };
   await using cache = await openCache({ bytes: 100 }, { versioning: "Enabled" }, undefined, copies);
   const versions = [await cache.put("a", TEN), await cache.put("a", TEN)];
-  const [deleted, remove] = [[], cache.store.delete.bind(cache.store)];
+  const deleted = [];
+  const remove = cache.store.delete.bind(cache.store);
   cache.store.delete = (
     target,
     ...rest

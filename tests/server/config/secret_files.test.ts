@@ -43,7 +43,8 @@ Deno.test("a missing or empty secret file is an error instead of enabling the de
 
 Deno.test("zs3 config names a _FILE variable only if its file supplied the value", async () => {
   await using temp = await TempDir.make();
-  const [secret, env] = [`${temp.path}/secret`, `${temp.path}/env`];
+  const secret = `${temp.path}/secret`;
+  const env = `${temp.path}/env`;
   await Deno.writeTextFile(secret, "from-secret-file\n");
   await Deno.writeTextFile(env, "MINIO_ROOT_PASSWORD=from-env-file\n");
   const credentials = { MINIO_ROOT_USER: "root", MINIO_ROOT_PASSWORD: "from-variable" };

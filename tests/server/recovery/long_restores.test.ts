@@ -40,7 +40,9 @@ for (const [name, loop] of Object.entries(LOOPS)) {
     await Promise.all(KEYS.map((key) => put(store, key, "x")));
     const config = { dataDir: temp.path, encryptionKeys: [] };
     const server = { store, config, replication: { refresh: allow, report: () => [] } };
-    let [turn, hasTurned, laterSteps] = [undefined, false, 0];
+    let turn = undefined;
+    let hasTurned = false;
+    let laterSteps = 0;
     await loop(server, () => {
       if (turn === undefined) {
         Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, BLOCKED_MS);

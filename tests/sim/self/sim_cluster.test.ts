@@ -118,7 +118,8 @@ Deno.test("clock skew survives restarts, and new machines bootstrap from earlier
   toys.cluster.stepClock("n1", -90_000);
   toys.cluster.crash("n1", "reset");
   toys.cluster.start("n1");
-  const [n1, n2] = [partsOf(toys, "n1"), partsOf(toys, "n2")];
+  const n1 = partsOf(toys, "n1");
+  const n2 = partsOf(toys, "n2");
   assertEquals(n1.timers.now() - n2.timers.now(), -90_000);
   assertEquals(n1.bootstrap, ["n2:9000"]);
   await toys.cluster.loop.run(1);

@@ -103,7 +103,8 @@ Deno.test("machines share no memory", async () => {
 
 Deno.test("identify returns the node at an address", async () => {
   const world = new World();
-  const [a, b] = [world.machine("a"), world.machine("b")];
+  const a = world.machine("a");
+  const b = world.machine("b");
   const found = a.port.transport.identify(b.contact.address, TIMEOUT_MS);
   assertEquals(await world.loop.drive(found), b.contact);
 });
@@ -122,7 +123,8 @@ Deno.test("a handler's error reaches the caller", async () => {
 
 Deno.test("a call reaches only the intended node, and only with the right secret", async () => {
   const world = new World();
-  const [a, b] = [world.machine("a"), world.machine("b")];
+  const a = world.machine("a");
+  const b = world.machine("b");
   const stranger = world.machine("s", undefined, "another secret");
   await world.assertFails(a, stranger, "stranger");
   await world.assertFails(stranger, a, "stranger");
@@ -133,7 +135,9 @@ Deno.test("a call reaches only the intended node, and only with the right secret
 
 Deno.test("a call to a killed process fails immediately, and a call to a powered-off machine times out", async () => {
   const world = new World();
-  const [a, b, c] = [world.machine("a"), world.machine("b"), world.machine("c")];
+  const a = world.machine("a");
+  const b = world.machine("b");
+  const c = world.machine("c");
   b.port.unplug("reset");
   c.port.unplug("silent");
   assert((await world.assertFails(a, b, "unreachable")).tookMs < TIMEOUT_MS);
@@ -156,7 +160,8 @@ Deno.test("a process killed during a call sends no reply, and its connections ar
 
 Deno.test("a suspended process queues calls and handles them after it resumes", async () => {
   const world = new World();
-  const [a, b] = [world.machine("a"), world.machine("b")];
+  const a = world.machine("a");
+  const b = world.machine("b");
   b.timers.stop();
   await world.assertFails(a, b, "timeout");
   assertEquals(b.received.length, 0);
@@ -167,7 +172,8 @@ Deno.test("a suspended process queues calls and handles them after it resumes", 
 
 Deno.test("a one-way cut delivers the request but drops the reply", async () => {
   const world = new World();
-  const [a, b] = [world.machine("a"), world.machine("b")];
+  const a = world.machine("a");
+  const b = world.machine("b");
   world.network.cut(b.contact.address, a.contact.address);
   await world.assertFails(a, b, "timeout");
   assertEquals(b.received.length, 1);
@@ -179,7 +185,8 @@ Deno.test("a one-way cut delivers the request but drops the reply", async () => 
 
 Deno.test("cutting a link drops messages in flight", async () => {
   const world = new World();
-  const [a, b] = [world.machine("a"), world.machine("b")];
+  const a = world.machine("a");
+  const b = world.machine("b");
   world.loop.after(0.1, () => world.network.cut(a.contact.address, b.contact.address));
   await world.assertFails(a, b, "timeout");
   assertEquals(b.received.length, 0);
@@ -187,8 +194,10 @@ Deno.test("cutting a link drops messages in flight", async () => {
 
 Deno.test("a partition separates only its groups, until it heals", async () => {
   const world = new World();
-  const [a, b] = [world.machine("a"), world.machine("b")];
-  const [c, d] = [world.machine("c"), world.machine("d")];
+  const a = world.machine("a");
+  const b = world.machine("b");
+  const c = world.machine("c");
+  const d = world.machine("d");
   world.network.partition([[a.contact.address, b.contact.address], [c.contact.address]]);
   await world.call(a, b);
   await world.call(c, d);
@@ -200,7 +209,8 @@ Deno.test("a partition separates only its groups, until it heals", async () => {
 
 Deno.test("loss affects requests and replies, and a call is delivered at most once", async () => {
   const world = new World(5);
-  const [a, b] = [world.machine("a"), world.machine("b")];
+  const a = world.machine("a");
+  const b = world.machine("b");
   world.network.faults = { ...GOOD_NETWORK, lossOneIn: 4 };
   const calls = Array.from(
     { length: 400 },
@@ -216,7 +226,8 @@ Deno.test("loss affects requests and replies, and a call is delivered at most on
 
 Deno.test("a late message is handled after its timeout and after newer messages", async () => {
   const world = new World();
-  const [a, b] = [world.machine("a"), world.machine("b")];
+  const a = world.machine("a");
+  const b = world.machine("b");
   world.network.faults = { ...GOOD_NETWORK, lateOneIn: 1, lateMsMax: 100_000 };
   await world.assertFails(a, b, "timeout");
   world.network.faults = GOOD_NETWORK;
@@ -228,7 +239,8 @@ Deno.test("a late message is handled after its timeout and after newer messages"
 Deno.test("traces are equal for equal seeds and differ for different seeds", async () => {
   const digest = async (seed: number) => {
     const world = new World(seed);
-    const [a, b] = [world.machine("a"), world.machine("b")];
+    const a = world.machine("a");
+    const b = world.machine("b");
     world.network.faults = { ...GOOD_NETWORK, lossOneIn: 5 };
     for (let n = 0; n < 20; n++) await world.call(a, b).catch(() => {});
     return world.trace.digest();

@@ -4,7 +4,8 @@ import { Buffer } from "node:buffer";
 
 /** Inserts an Exif segment with an orientation and a preview at the start of `photo`. */
 export function withPreview(photo: Uint8Array, preview: Uint8Array, orientation = 1): Uint8Array {
-  const [secondDirectory, previewOffset] = [26, 56];
+  const secondDirectory = 26;
+  const previewOffset = 56;
   // A directory has a count, entries (a tag, a type, a count and a value), and the next offset.
   const tiff = words(
     ...[0x4d4d, 42, 0, 8],

@@ -41,7 +41,8 @@ export class PythonForks implements AsyncDisposable {
 
   async run(words: readonly string[], { environment = {}, cwd }: ToolOptions): Promise<ToolRun> {
     const { path } = this.#temp;
-    const [stdout, stderr] = [`${path}/stdout`, `${path}/stderr`];
+    const stdout = `${path}/stdout`;
+    const stderr = `${path}/stderr`;
     const run = { words, environment, cwd: cwd ?? path, stdout, stderr };
     await this.#runs.write(`${JSON.stringify(run)}\n`);
     const { value } = await this.#codes.read();

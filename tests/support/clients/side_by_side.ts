@@ -6,7 +6,8 @@ import { findMinio, startMinio } from "../services/other_servers.ts";
 import { Program } from "../programs/program.ts";
 import { TempDir } from "../temp_dir.ts";
 
-const [mcTool, minioTool] = [findMc(), findMinio()];
+const mcTool = findMc();
+const minioTool = findMinio();
 export const canRunSideBySide = mcTool !== undefined && minioTool !== undefined;
 
 /** One of the two servers, with an mc whose alias for it is `s`. */

@@ -100,7 +100,8 @@ export async function untilRepaired({ url }: Program, nodes: number): Promise<vo
 
 /** Writes objects in the background, and deletes every third one again. */
 export function startWriter(pick: (turn: number) => Program) {
-  const [kept, deleted]: string[][] = [[], []];
+  const kept: string[] = [];
+  const deleted: string[] = [];
   let isStopped = false;
   const running = (async () => {
     for (let turn = 0; !isStopped; turn++) {

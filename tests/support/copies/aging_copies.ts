@@ -12,7 +12,9 @@ import { TempDir } from "../temp_dir.ts";
 import { until } from "../until.ts";
 import { ADMIN, startSource } from "./whole_server.ts";
 
-export const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];
+export const MINUTE = 60_000;
+export const HOUR = 3_600_000;
+export const DAY = 86_400_000;
 
 export async function openAgingCopies() {
   const stack = new AsyncDisposableStack();
@@ -51,7 +53,9 @@ export async function openAgingCopies() {
     notice: (key: string) => world.server.send("HEAD", `/photos/${key}`),
     /** Lets time pass until the status meets the condition, and returns that status. */
     async until(isMet: (status) => unknown, what: string) {
-      let [status, polls, idlePolls] = [undefined, 0, Infinity];
+      let status = undefined;
+      let polls = 0;
+      let idlePolls = Infinity;
       await until(async () => {
         // Later steps are longer, because some retries wait for an hour. The longest steps wait for
         // a pause, so that slow work does not count as a lag.

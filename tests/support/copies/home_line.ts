@@ -189,7 +189,8 @@ export class HomeLine implements AsyncDisposable {
   ): Promise<Buffer> {
     const length = await from.read(buffer);
     if (length === null) throw new Error("the connection has ended");
-    const [nowMs, { bytesPerSecond }] = [performance.now(), this.conditions];
+    const nowMs = performance.now();
+    const { bytesPerSecond } = this.conditions;
     direction.bytes += length;
     direction.freeMs = Math.max(direction.freeMs, nowMs) + 1000 * length / bytesPerSecond;
     await pause(direction.freeMs - nowMs - QUEUE_MS, signal);
@@ -197,7 +198,8 @@ export class HomeLine implements AsyncDisposable {
   }
 
   #findRefusal({ method }: LineRequest): typeof SLOW_DOWN | typeof CAP | undefined {
-    const [nowMs, { requestsPerSecond, capBytes }] = [performance.now(), this.conditions];
+    const nowMs = performance.now();
+    const { requestsPerSecond, capBytes } = this.conditions;
     this.#admittedMs = this.#admittedMs.filter((ms) => nowMs - ms < 1000);
     if (this.#admittedMs.length >= requestsPerSecond) return SLOW_DOWN;
     this.#admittedMs.push(nowMs);

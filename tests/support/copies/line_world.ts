@@ -19,7 +19,8 @@ export async function openLineWorld(kind: LineCopy, hasLock = false) {
   const provider = stack.use(await startProviderMock());
   await createRemoteBucket(provider.direct, "copy", hasLock);
   const line = stack.use(new HomeLine(provider.url));
-  const [folder, url] = [`${path}/folder`, `${line.url}/copy`];
+  const folder = `${path}/folder`;
+  const url = `${line.url}/copy`;
   Deno.mkdirSync(folder);
   const environment = {
     ...remoteCredentials(provider),

@@ -55,7 +55,8 @@ export class MirroredFolder implements AsyncDisposable {
   async send(method: string, path: string, body?: Uint8Array<ArrayBuffer>, more = {}) {
     const init = { method, body, headers: { connection: "close", "x-zs3-command": "1", ...more } };
     const response = await fetch(await signer.sign(this.url + path, init));
-    const [{ status, headers }, bytes] = [response, await response.bytes()];
+    const { status, headers } = response;
+    const bytes = await response.bytes();
     return { status, headers, hash: md5(bytes), text: new TextDecoder().decode(bytes) };
   }
 

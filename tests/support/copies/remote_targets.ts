@@ -17,7 +17,8 @@ const MINIO_KMS = { MINIO_KMS_SECRET_KEY: `test:${new Uint8Array(32).fill(7).toB
 
 /** Starts zs3 in this process, with the testing API. */
 export async function startZs3(options: Parameters<typeof startServer>[0] = {}) {
-  const [accessKey, secretKey] = ["target-access", "target-secret"];
+  const accessKey = "target-access";
+  const secretKey = "target-secret";
   const server = await startServer({
     accessKeyId: accessKey,
     secretAccessKey: secretKey,

@@ -49,7 +49,8 @@ export class DurableView implements AsyncDisposable {
   /** Returns whether the path, or its absence, would survive. */
   hasDurableName(path: string): boolean {
     if (path === this.path) return true;
-    const [parent, start] = [dirname(path), `${basename(path)}/`];
+    const parent = dirname(path);
+    const start = `${basename(path)}/`;
     const find = (entries = []) => entries.find((entry) => entry.startsWith(start));
     return find(this.#states.get(lstatSync(parent).ino)) === find(readState(parent)) &&
       this.hasDurableName(parent);
@@ -74,7 +75,8 @@ export class DurableView implements AsyncDisposable {
     for (const name of ["sync", "syncData", "syncSync", "syncDataSync"]) {
       const sync = file[name].bind(file);
       file[name] = () => {
-        const [{ ino }, state] = [file.statSync(), readState(path)];
+        const { ino } = file.statSync();
+        const state = readState(path);
         const record = () => {
           this.#states.set(ino, state);
           this.synced.push(path);

@@ -150,7 +150,8 @@ export class MemoryFiles implements Files {
   }
 
   space() {
-    const [totalBytes, freeBytes] = [2 ** 40, 2 ** 39];
+    const totalBytes = 2 ** 40;
+    const freeBytes = 2 ** 39;
     return { totalBytes, freeBytes, totalFiles: Infinity, freeFiles: Infinity };
   }
 

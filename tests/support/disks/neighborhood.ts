@@ -133,10 +133,8 @@ export class Neighborhood implements AsyncDisposable {
     if (disk === "ext4") return await add("ext4", 600); // A smaller one may lack creation times.
     // A pool shows the times of its first disk, and creates files on the one with more room.
     const disks = [await add("tmpfs", 64), this.#lastDisk = await add("tmpfs", 128)];
-    const [root, album] = [
-      `${this.#temp}/mount`,
-      `${kind === "a served folder" ? "" : "data/"}photos/album`,
-    ];
+    const root = `${this.#temp}/mount`;
+    const album = `${kind === "a served folder" ? "" : "data/"}photos/album`;
     for (const path of [root, ...disks.map((it) => `${it}/${album}`)]) {
       Deno.mkdirSync(path, { recursive: true });
     }

@@ -74,7 +74,8 @@ export async function readTree(dir: string): Promise<Map<string, string>> {
 
 /** Throws an error that lists the first few differences, if the trees differ. */
 export async function assertSameTree(actualDir: string, expectedDir: string): Promise<void> {
-  const [actual, expected] = [await readTree(actualDir), await readTree(expectedDir)];
+  const actual = await readTree(actualDir);
+  const expected = await readTree(expectedDir);
   const differences: string[] = [];
   for (const [path, content] of expected) {
     const other = actual.get(path);

@@ -95,7 +95,8 @@ export async function openKubernetes() {
 async function saveImages(archive: string) {
   await using engine = await Engine.open();
   if (!engine) return undefined;
-  const [zs3, pause] = [await buildImage(engine), engine.makeName()];
+  const zs3 = await buildImage(engine);
+  const pause = engine.makeName();
   const files = `${engine.dir}/pause.tar`;
   await runTool({ path: "tar", version: "" }, [
     "-cf",

@@ -8,7 +8,8 @@ import { WatchThread } from "../../../src/base/disk/watch_thread.ts";
 export const SPEED = 60;
 
 if (import.meta.main) {
-  const [now, later] = [performance.now.bind(performance), setTimeout];
+  const now = performance.now.bind(performance);
+  const later = setTimeout;
   let hurriedMs = Infinity;
   Deno.addSignalListener("SIGUSR2", () => hurriedMs = now());
   performance.now = () => now() + Math.max(0, now() - hurriedMs) * (SPEED - 1);
@@ -19,7 +20,8 @@ if (import.meta.main) {
   for (const name of ["isStalled", "findStallMs"]) {
     const method = WatchThread.prototype[name];
     WatchThread.prototype[name] = function () {
-      [performance.now, globalThis.setTimeout] = [now, later];
+      performance.now = now;
+      globalThis.setTimeout = later;
       try {
         return method.call(this);
       } finally {

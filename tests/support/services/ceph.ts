@@ -23,7 +23,8 @@ export function hasCeph(): boolean {
 export async function startCeph(): Promise<OtherServer> {
   await using stack = new AsyncDisposableStack();
   const { path } = stack.use(await TempDir.make());
-  const [port, id] = [findFreePorts(2), crypto.randomUUID()];
+  const port = findFreePorts(2);
+  const id = crypto.randomUUID();
   const monitor = `[v2:127.0.0.1:${port + 1}]`;
   const environment = {
     HOME: path,
@@ -71,7 +72,8 @@ export async function startCeph(): Promise<OtherServer> {
   await run("ceph-osd", "--mkfs", "--id=0", `--osd-uuid=${id}`);
   await start("ceph-osd", ["--id=0"], /done with init/);
   await start("radosgw", [], /starting handler: beast/);
-  const [accessKey, secretKey] = ["ceph-access", "ceph-secret"];
+  const accessKey = "ceph-access";
+  const secretKey = "ceph-secret";
   const keys = [`--access-key=${accessKey}`, `--secret-key=${secretKey}`];
   await run("radosgw-admin", "user", "create", "--uid=test", "--display-name=test", ...keys);
   const url = `http://127.0.0.1:${port}`;

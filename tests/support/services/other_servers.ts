@@ -77,7 +77,8 @@ export async function startSeaweed(tool: Tool): Promise<OtherServer> {
     ...["-master.volumeSizeLimitMB=64", "-volume.max=100"],
     ...["s3", "filer"].map((name) => `-${name}.localSocket=${path}/${name}.sock`),
   ];
-  const [accessKey, secretKey] = ["seaweed-access", "seaweed-secret"];
+  const accessKey = "seaweed-access";
+  const secretKey = "seaweed-secret";
   const environment = {
     HOME: path,
     AWS_ACCESS_KEY_ID: accessKey,
@@ -132,7 +133,8 @@ export async function createGarageKey(
   environment: Environment,
 ): Promise<Pick<OtherServer, "accessKey" | "secretKey">> {
   const garage = (...words: string[]) => runTool(tool, words, { environment });
-  const [accessKey, secretKey] = [`GK${"1".repeat(24)}`, "2".repeat(64)];
+  const accessKey = `GK${"1".repeat(24)}`;
+  const secretKey = "2".repeat(64);
   await garage("key", "import", "--yes", accessKey, secretKey);
   await garage("key", "allow", "--create-bucket", accessKey);
   return { accessKey, secretKey };

@@ -176,7 +176,8 @@ export function removeKeys(
 ): void {
   if (isDisabled(user) && user.keys.every(isRemoved)) {
     for (const key of keysOf(identities, user).filter(({ isActive }) => isActive)) {
-      [key.isActive, key.isSuspended] = [false, true];
+      key.isActive = false;
+      key.isSuspended = true;
     }
   }
   user.keys = user.keys.filter((key) => !isRemoved(key));
@@ -185,7 +186,10 @@ export function removeKeys(
 /** Adds an access key of the user's own, and resumes the accounts that `removeKeys` suspended. */
 export function addKey(identities: Identities, user: User, added: AccessKey): void {
   for (const key of user.keys.length === 0 ? keysOf(identities, user) : []) {
-    if (key.isSuspended) [key.isActive, key.isSuspended] = [true, undefined];
+    if (key.isSuspended) {
+      key.isActive = true;
+      key.isSuspended = undefined;
+    }
   }
   user.keys.push(added);
 }

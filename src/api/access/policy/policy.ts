@@ -198,7 +198,8 @@ function readVariables(
 
 /** Parses either the field `name` or its `Not` form. Exactly one of the two must be present. */
 function either<T>(statement: Fields, name: string, parse: (value: unknown) => T): Except<T> {
-  const [own, opposite] = [statement[name], statement[`Not${name}`]];
+  const own = statement[name];
+  const opposite = statement[`Not${name}`];
   if ((own === undefined) === (opposite === undefined)) {
     throw malformed(`Missing required field ${name}`);
   }

@@ -151,7 +151,8 @@ function parseGrant(element: XmlElement): Grant {
 
 function parseGrantee(element: XmlElement): string {
   if (element.findValue("EmailAddress") !== undefined) throw emailGrantee();
-  const [id, uri] = [element.findText("ID"), element.findValue("URI")];
+  const id = element.findText("ID");
+  const uri = element.findValue("URI");
   if (uri === undefined ? id === undefined : id?.trim()) throw new S3Error("MalformedACLError");
   return uri === undefined ? (id ?? "").trim() : checkGroup(uri);
 }

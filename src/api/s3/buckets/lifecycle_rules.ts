@@ -88,7 +88,8 @@ export const LIFECYCLE: Setting = {
   async PutBucketLifecycleConfiguration({ operation, request, payload, services }) {
     const body = await readSmallBody(payload);
     const turn = new TimeSlice();
-    const [rules, echoes]: [LifecycleRule[], Xml[]] = [[], []];
+    const rules: LifecycleRule[] = [];
+    const echoes: Xml[] = [];
     for (const sent of readRules(body)) {
       if (turn.isOver) await turn.rest();
       const normal = normalize(sent);

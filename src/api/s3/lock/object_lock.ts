@@ -27,7 +27,8 @@ export const RETENTION: ObjectSetting = {
   async PutObjectRetention(call) {
     const root = parseXml(await readSmallBody(call.payload), "Retention");
     root.allow("Mode", "RetainUntilDate");
-    const [mode, until] = [root.findText("Mode"), root.findText("RetainUntilDate")];
+    const mode = root.findText("Mode");
+    const until = root.findText("RetainUntilDate");
     const isRemoval = mode === undefined && until === undefined;
     const retention = isRemoval ? null : parseRetention(wordOf(mode, call), until?.trim());
     if (retention === undefined) throw malformed("A Retention needs Mode and RetainUntilDate.");

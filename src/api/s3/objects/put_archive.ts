@@ -94,7 +94,8 @@ async function storeObjects(
   store: ObjectStore,
 ): Promise<void> {
   const batch = new Map<string, PutRequest>();
-  let [batchBytes, weight] = [0, 0];
+  let batchBytes = 0;
+  let weight = 0;
   const flush = async () => {
     await allSettled(Array.from(batch.values(), (put) => store.put(put)));
     batch.clear();

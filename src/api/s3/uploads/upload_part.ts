@@ -94,7 +94,8 @@ function checkPartAlgorithm(
 ): void {
   if (expected === undefined || sent === expected.algorithm) return;
   if (sent === undefined && expected.type === "FULL_OBJECT") return;
-  const [wanted, actual] = [expected.algorithm.toLowerCase(), sent?.toLowerCase() ?? "null"];
+  const wanted = expected.algorithm.toLowerCase();
+  const actual = sent?.toLowerCase() ?? "null";
   throw invalidRequest(
     `Checksum Type mismatch occurred, expected checksum Type: ${wanted}, actual checksum Type: ${actual}`,
   );

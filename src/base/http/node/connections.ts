@@ -96,7 +96,10 @@ export class Connections {
     let longestMs: number = EVICTABLE_IDLE_MS_MIN;
     for (const connection of this.#open) {
       const { idleMs = 0 } = connection;
-      if (idleMs > longestMs) [longest, longestMs] = [connection, idleMs];
+      if (idleMs > longestMs) {
+        longest = connection;
+        longestMs = idleMs;
+      }
     }
     if (longest !== undefined) this.#close(longest, "full");
     return longest !== undefined;

@@ -117,7 +117,8 @@ class UserReader {
     }
     const safe = users.map((user) => this.#withSafeKey(user, groups));
     const sessionCount = await this.#reportUnread();
-    const [policies, skipped] = [this.#policies, this.#skipped];
+    const policies = this.#policies;
+    const skipped = this.#skipped;
     return { users: safe, groups, accounts, policies, skipped, sessionCount };
   }
 

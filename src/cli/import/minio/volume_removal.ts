@@ -210,7 +210,8 @@ async function compare<Blob>(
     return { outcome: "leftOut", reason };
   }
   if (original.value !== copy.value) return { outcome: "failed", reason: "the copy differs" };
-  const [{ meta }, { meta: theirs }] = [await store.head(version.object), version.object];
+  const { meta } = await store.head(version.object);
+  const { meta: theirs } = version.object;
   const isSame = await hasVersion(store, version) &&
     hasSameFields(meta, theirs, ["headers", "user"]) &&
     Object.keys(changesOf(meta, theirs)).length === 0;

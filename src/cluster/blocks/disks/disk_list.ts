@@ -99,7 +99,8 @@ export async function writeMarker(
   nodeId: string,
   files: Files,
 ): Promise<void> {
-  const [queued, temp] = [new QueuedFiles(files), `${path}/${MARKER}.new`];
+  const queued = new QueuedFiles(files);
+  const temp = `${path}/${MARKER}.new`;
   await files.discard(temp); // A crash may have left it behind.
   await queued.writeNew(temp, new TextEncoder().encode(`node ${nodeId}\ndisk ${id}\n`), true);
   await queued.rename(temp, `${path}/${MARKER}`);

@@ -119,7 +119,8 @@ function rate(probability: number): number {
 
 /** Returns the least positive input at which a nondecreasing function reaches `target`. */
 function solve(increasing: (input: number) => number, target: number): number {
-  let [low, high] = [2 ** -128, 2];
+  let low = 2 ** -128;
+  let high = 2;
   for (let step = 0; step < 48; step++) {
     const middle = Math.sqrt(low * high);
     if (increasing(middle) < target) low = middle;

@@ -74,7 +74,8 @@ export async function visitBlocks(
   };
   const referenced = await references.find(hashes);
   const { epoch } = placement;
-  const [listed, held] = [ledger.findListed(hashes), findHeld(blocks, hashes)];
+  const listed = ledger.findListed(hashes);
+  const held = findHeld(blocks, hashes);
   const all = hashes.map((hash): Block => ({
     hash,
     entry: listed.has(hash) ? ledger.find(hash) : undefined,

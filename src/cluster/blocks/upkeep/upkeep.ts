@@ -243,7 +243,8 @@ export class Upkeep {
     // With a local index, a comparison of the two lists shows which blocks are in order.
     const referenced = references.list(after, BATCH_BLOCKS);
     const [last] = [held, referenced].flatMap((page) => page[BATCH_BLOCKS - 1] ?? []).sort();
-    const [isHeld, isReferenced] = [new Set(held), new Set(referenced)];
+    const isHeld = new Set(held);
+    const isReferenced = new Set(referenced);
     const listed = ledger.findListed(held);
     const isInOrder = (hash: string) =>
       isReferenced.has(hash) && !listed.has(hash) &&
@@ -256,7 +257,9 @@ export class Upkeep {
   /** Returns the scan in progress, or a new one if that is outdated or another is due. */
   #findScan(): Scan | undefined {
     const { timers } = this.#options;
-    const [scan, layout, requests] = [this.#scan, this.#layout, this.#scanRequests];
+    const scan = this.#scan;
+    const layout = this.#layout;
+    const requests = this.#scanRequests;
     if (scan?.layout === layout && scan.requests === requests) return scan;
     if (this.#scannedLayout !== layout) this.#scannedLayout = undefined;
     if (scan?.isPartial === false) this.requestRoutineScan(); // A routine scan was interrupted.

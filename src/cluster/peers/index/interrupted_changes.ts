@@ -40,7 +40,8 @@ export class InterruptedChanges {
 
   async round(): Promise<void> {
     const due = this.#due?.values() ?? this.#lastChanged();
-    [this.#due, this.#recent] = [this.#recent, new Map()];
+    this.#due = this.#recent;
+    this.#recent = new Map();
     let hasFailed = false;
     for (const name of due) {
       const key = this.#options.records.find(name);

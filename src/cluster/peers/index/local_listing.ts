@@ -120,7 +120,8 @@ function scanVersions(
   for (let count = limit + 1;; count *= 2) {
     const scan = (kind: "object" | "version") =>
       scanHeads({ kind, bucket, from: start, before: to }, count);
-    const [objects, versions] = [scan("object"), scan("version")];
+    const objects = scan("object");
+    const versions = scan("version");
     // A key's records are scanned from oldest to newest. The last key of a full scan may therefore
     // lack its newest versions, and is left for a larger scan.
     const cuts = [objects, versions].flatMap((found) =>

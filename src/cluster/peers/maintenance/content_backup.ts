@@ -108,7 +108,8 @@ export class ContentBackup {
     for (let after: string | undefined = ""; after !== undefined;) {
       const page = view.references(after, REFERENCE_BATCH);
       await eachLimited(page, BACKUP_CONCURRENCY, async ({ hash }) => {
-        const [from, to] = [blockPath(previous, hash), blockPath(target, hash)];
+        const from = blockPath(previous, hash);
+        const to = blockPath(target, hash);
         const stat = files.stat(to) === undefined ? files.stat(from) : undefined;
         if (stat === undefined) return;
         files.makeDirectory(parentOf(to));

@@ -144,7 +144,8 @@ export class CloneDetector {
   /** Throws PeerFault if the view would connect an unconfirmed copy with a live cluster. */
   async admit(from: Contact, view: View, data: JsonObject): Promise<void> {
     const { stages, contact } = this.#options.membership;
-    const [doubt, doubtId] = [findDoubtKind(data["doubt"]), String(data["doubtId"])];
+    const doubt = findDoubtKind(data["doubt"]);
+    const doubtId = String(data["doubtId"]);
     if (this.#doubt && data["confirms"] === this.#doubt.id) await this.#endDoubt();
     if (this.#doubt?.kind === "apart" && !doubt && view.stages.size > 1) throw unconfirmed(contact);
     const { movesUntilMs } = data;

@@ -101,11 +101,13 @@ export class Discovery {
    */
   async watch(address: string): Promise<void> {
     const { self, transport, membership, discoveryMs } = this.#options;
-    const [last, timeoutMs] = [this.#occupants.get(address), discoveryMs / 2];
+    const last = this.#occupants.get(address);
+    const timeoutMs = discoveryMs / 2;
     if (last === self.id) return;
     // The probe is cheaper than a hello, and also alerts an emptied node that has kept its id.
     const member = membership.staying().find((member) => nodeOf(member) === last);
-    const [known, probe] = [member && membership.contactOf(member), livenessProbe(membership.self)];
+    const known = member && membership.contactOf(member);
+    const probe = livenessProbe(membership.self);
     if (known && await succeeds(transport.call(known, probe, timeoutMs))) return;
     const found = await transport.identify(address, timeoutMs).catch(ignoreUnavailable);
     if (!found || found.id === last) return;

@@ -135,7 +135,8 @@ export class RunMarks {
 
   /** Remembers the mark in a view that is not outdated. Returns whether it starts a new run. */
   remember(sender: MemberKey, { marks = [], loneRuns }: JsonObject): boolean {
-    const [mark, known] = [parseHistory(marks).at(-1), this.#seen.get(nodeOf(sender))];
+    const mark = parseHistory(marks).at(-1);
+    const known = this.#seen.get(nodeOf(sender));
     if (mark === undefined || (!known && this.#seen.size >= LIMITS.membersEverMax)) return false;
     const incarnation = incarnationOf(sender);
     this.#seen.set(nodeOf(sender), { ...mark, incarnation, ...parseLoneRuns(loneRuns) });

@@ -88,7 +88,8 @@ export function findCopySign(
  * its eviction.
  */
 export function isBlankClone(records: RecordStore, directory: string, address: string): boolean {
-  const [last, view] = [findSavedOrigin(records), findSavedView(records)];
+  const last = findSavedOrigin(records);
+  const view = findSavedView(records);
   if (last?.address === undefined || view === undefined) return false;
   if (view.cluster.phase === "used" || describeRecords(records) === "more") return false;
   // An exact image of a machine learns that it is one when it meets its original.

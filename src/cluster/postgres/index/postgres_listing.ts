@@ -153,7 +153,8 @@ async function scanVersions(
   folding: readonly unknown[],
 ): Promise<ListedVersion[]> {
   const start = from.kind === "after" ? from.place : { key: from.key, order: PAST_PLACES };
-  const [key, end] = [encodeKey(start.key), upperKey(to)];
+  const key = encodeKey(start.key);
+  const end = upperKey(to);
   if (Buffer.compare(key, end) >= 0) return [];
   // A skip scan can start only at the beginning of a key.
   const rows = await database.read(

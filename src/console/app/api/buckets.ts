@@ -40,7 +40,8 @@ export async function readTotals(signal?: AbortSignal): Promise<ReadonlyMap<stri
     const lines = text.matchAll(new RegExp(`^zs3_${name}(?:{bucket="(.*)"})? (\\S+)$`, "gm"));
     return new Map(Array.from(lines, ([, bucket = "", value]) => [bucket, Number(value)]));
   };
-  const [bytes, noncurrent] = [read("bucket_bytes"), read("bucket_older_bytes")];
+  const bytes = read("bucket_bytes");
+  const noncurrent = read("bucket_older_bytes");
   const ageSeconds = read("counted_age_seconds").get("") ?? 0;
   const isLowerBound = ["indexing_folders", "cluster_records_behind"].some((it) =>
     read(it).get("")

@@ -21,7 +21,8 @@ export function findTimeBeforeRemoval(histories: readonly (readonly State[])[]):
   const moves: number[] = [];
   for (const history of histories) {
     const index = history.findIndex(({ isDeleted }) => !isDeleted);
-    const [content, end] = [history[index], history[index - 1]];
+    const content = history[index];
+    const end = history[index - 1];
     if (content === undefined) continue;
     boundaryMs = Math.max(boundaryMs, content.modified.getTime());
     if (end) (content.movedTo === undefined ? deletions : moves).push(end.modified.getTime());

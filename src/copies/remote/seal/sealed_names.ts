@@ -18,7 +18,8 @@ const HASH_BYTES = 16;
  * The folders of a key that become folders on the target, and the length of their tags. Both keep
  * names short, because Garage on LMDB refuses a key of more than 479 bytes.
  */
-const [KEY_FOLDERS_MAX, TAG_BYTES] = [8, 9];
+const KEY_FOLDERS_MAX = 8;
+const TAG_BYTES = 9;
 /** The end of the position that follows all names of a folder. */
 const FOLDER_END = "\u{10fffd}";
 /**
@@ -30,7 +31,8 @@ const LAST = "~";
 /** Precedes a part of a stored name that does not decrypt. No name of zs3 contains it. */
 const FOREIGN = "?";
 /** The bytes that separate the two uses of the MAC. */
-const [SYNTHETIC_IV, FOLDER_TAG] = ["\x00", "\x01"];
+const SYNTHETIC_IV = "\x00";
+const FOLDER_TAG = "\x01";
 const BLOCK_BYTES = 16;
 const PADDING = 0x80;
 const SLASH = 0x2f;
@@ -79,7 +81,8 @@ export class SealedNames {
 
   /** Reverses `seal`. A name that zs3 did not make keeps its folder, and is no valid name there. */
   open(stored: string): string {
-    let [name, parent] = ["", ""];
+    let name = "";
+    let parent = "";
     for (const component of stored.split(/(?<=\/)/)) {
       const isKeyed = KEYED.test(name);
       const opened = isKeyed

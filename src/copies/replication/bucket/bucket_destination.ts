@@ -138,7 +138,8 @@ export class BucketDestination implements Destination<RangeListing> {
     const page = await this.remote.listPage(prefix, token);
     const covered = page.objects.map(({ key }) => key).filter(covers);
     const keys = await withoutListed(this.#store, bucket, prefix, covered);
-    const [found, foreign] = [new Set<string>(), new Set<string>()];
+    const found = new Set<string>();
+    const foreign = new Set<string>();
     const own = keys.length > 0 && originOf(await requireBucket(this.#store, bucket));
     await eachLimited(keys, INSPECT_CONCURRENCY, async (key) => {
       if (isKey(key) && await findObject(this.#store, { bucket, key, isBackground: true })) return;

@@ -136,7 +136,8 @@ async function describeContent(
   path: string,
   isGone: boolean,
 ): Promise<Pick<EraseReport, "currentObjects" | "remaining">> {
-  let [currentObjects, noncurrent] = [0, 0];
+  let currentObjects = 0;
+  let noncurrent = 0;
   const query = { prefix: path, skipsHashing: true };
   for await (const versions of isGone ? [] : allVersions(store, bucket, query)) {
     const key = versions[0] && infoOf(versions[0]).key;

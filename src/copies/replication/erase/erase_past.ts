@@ -227,10 +227,8 @@ async function eraseUploads(erasure: Erasure): Promise<void> {
   if (s3 === undefined) return;
   const progress = open &&
     ((await open.wake())?.progress ?? await loadProgress(open.store, open.bucket, open.target));
-  const [url, folder] = [
-    open?.target.url ?? bucketUrlOf(result, bucket),
-    storage?.folder?.place.path,
-  ];
+  const url = open?.target.url ?? bucketUrlOf(result, bucket);
+  const folder = storage?.folder?.place.path;
   const left = (await listLeftUploads(store, bucket))
     .filter((it) => it.url === url && (it.kind === "parts" || (it.folder ?? folder) === folder));
   const uploads = [...progress?.uploads ?? [], ...left];
@@ -259,7 +257,8 @@ async function awaitQueue(
   { store, bucket, target, timers }: ErasedTarget,
   path: string,
 ): Promise<void> {
-  const [startMs, endMs] = [timers.now(), timers.elapsed() + QUEUE_MS_MAX];
+  const startMs = timers.now();
+  const endMs = timers.elapsed() + QUEUE_MS_MAX;
   for (; timers.elapsed() < endMs; await sleep(timers, REPLICATION_RETRY_MS)) {
     const queued = await readQueue(store, bucket, target);
     const { outage, failures } = await loadProgress(store, bucket, target);

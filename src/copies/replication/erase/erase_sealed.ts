@@ -33,7 +33,8 @@ export async function eraseEarlierHistories(
   isDryRun: boolean,
 ): Promise<ErasedVersions> {
   const { folder, folder: { place: { root, path } } } = storage;
-  const [name, present] = [path + folder.nameOf(key), await folder.find(key)];
+  const name = path + folder.nameOf(key);
+  const present = await folder.find(key);
   if (present === "damaged") throw new Error("its history is damaged");
   const earlier = (await readEarlier(storage, versions, name)).flatMap((it) => it.versions);
   const unused = new Map(earlier.filter(isSaved).map((it) => [recordedIdOf(it), it]));

@@ -67,7 +67,8 @@ export async function eraseUpload(
     return remote !== undefined && await multipartOf(remote, upload).abort();
   }
   if (!storage?.folder || await findUse(storage, upload) === "unknown") return false;
-  const [folder, { id, size }] = [storage.folder, upload];
+  const folder = storage.folder;
+  const { id, size } = upload;
   if (!await folder.deleteChunks(upload)) return false;
   for (const { key } of versions.isVersioned ? folder.chunksById(id, size) : []) {
     const erasure = { isNeeded: false, isDryRun: false };

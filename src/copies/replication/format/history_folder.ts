@@ -194,7 +194,8 @@ export class HistoryFolder {
     using _stream = size > SMALL_BYTES_MAX
       ? await streams.acquire(streamUnitsOf(size), signal)
       : undefined;
-    const [id, { key, modifiedMs }] = [recordedIdOf(version), version.info];
+    const id = recordedIdOf(version);
+    const { key, modifiedMs } = version.info;
     uploads?.backoff.requireRoom(size);
     const upload = uploads?.find(id) ??
       uploads?.add({ kind: "chunks", folder: this.place.path, id, key, modifiedMs, size });

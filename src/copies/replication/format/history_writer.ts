@@ -130,7 +130,8 @@ export class HistoryWriter {
   /** Writes the history, after the ordinary copy has been updated or `isRefused`. */
   async finish(isRefused = false): Promise<void> {
     const { store, address, remote, folder, copiesDeletions, isDeleted, past } = this.#options;
-    const [{ key }, { isVersioned }] = [address, this.#options];
+    const { key } = address;
+    const { isVersioned } = this.#options;
     const copy = await findCopy(remote, key);
     const existing: RecordedVersion[] = [];
     try {

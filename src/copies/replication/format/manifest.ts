@@ -182,7 +182,8 @@ async function* inPages(keys: AsyncIterable<LocalKey>): AsyncGenerator<ManifestE
     versions += local.versions.size;
     if (versions < PAGE_VERSIONS_MAX && crc32(local.key) % PAGE_KEYS_MEAN !== 0) continue;
     yield page;
-    [page, versions] = [[], 0];
+    page = [];
+    versions = 0;
   }
   if (page.length > 0) yield page;
 }

@@ -39,7 +39,8 @@ export function findFolderEnd(folder: string): string | undefined {
 
 /** The content follows the document uncompressed, so that its size reveals nothing about it. */
 export function encodeSealedHistory(document: unknown, content: Uint8Array = Buffer.of()): Buffer {
-  const [length, encoded] = [Buffer.alloc(LENGTH_BYTES), encodeDocument(document)];
+  const length = Buffer.alloc(LENGTH_BYTES);
+  const encoded = encodeDocument(document);
   length.writeUInt32BE(encoded.length);
   return Buffer.concat([length, encoded, content]);
 }

@@ -68,13 +68,16 @@ async function* divide(
   unused: Uint8Array<ArrayBuffer>[],
 ): AsyncGenerator<Chunk> {
   let buffer = new Uint8Array(Math.min(size, CHUNK_BYTES));
-  let [index, filled, total] = [0, 0, 0];
+  let index = 0;
+  let filled = 0;
+  let total = 0;
   for await (let bytes of body) {
     if ((total += bytes.length) > size) throw sourceDamaged();
     while (bytes.length > 0) {
       if (filled === buffer.length) {
         yield [index++, buffer];
-        [buffer, filled] = [unused.pop() ?? new Uint8Array(CHUNK_BYTES), 0];
+        buffer = unused.pop() ?? new Uint8Array(CHUNK_BYTES);
+        filled = 0;
       }
       const piece = bytes.subarray(0, buffer.length - filled);
       buffer.set(piece, filled);

@@ -16,7 +16,8 @@ export const SETUP_KEY = "setup.json";
 let user: FileOwner | undefined;
 
 export function describeSetup(dataDir: string): ServerSetup {
-  const [uid, gid] = [Deno.uid(), Deno.gid()];
+  const uid = Deno.uid();
+  const gid = Deno.gid();
   if (uid === null || gid === null) return { dataDir };
   user ??= identifyUser({ uid, gid });
   return { dataDir, user };

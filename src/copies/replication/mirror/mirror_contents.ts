@@ -59,7 +59,8 @@ export class MirrorContents {
 
   /** Creates or updates the bucket. `old` is its present state in the mirror. */
   async writeBucket(wanted: api.BucketInfo, old: api.BucketInfo | undefined): Promise<void> {
-    const [{ index }, { name }] = [this.#store, wanted];
+    const { index } = this.#store;
+    const { name } = wanted;
     if (old === undefined || old.isMissing) {
       if (name !== SYSTEM_BUCKET) await this.setIncomplete(name, true);
       await this.setCompleteMs(name, undefined);

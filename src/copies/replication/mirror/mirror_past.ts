@@ -139,7 +139,8 @@ export async function measureFolders(
   files: Files,
   [...folders]: readonly string[],
 ): Promise<number> {
-  const [shared, turn] = [new Set<unknown>(), new TimeSlice()];
+  const shared = new Set<unknown>();
+  const turn = new TimeSlice();
   let bytes = 0;
   for (const folder of folders) {
     for await (const entry of files.readDirectory(folder)) {
@@ -377,7 +378,8 @@ export class MirrorPast implements PastStorage {
 
   /** Links the file `original` if that is possible, and writes the body otherwise. */
   async #writeFile(name: string, open: () => Body | Uint8Array, original?: string): Promise<void> {
-    const [files, path] = [this.#files, this.path + name];
+    const files = this.#files;
+    const path = this.path + name;
     const temp = `${path}.new`;
     await this.#makeFolder(parentOf(path));
     // Removing a missing file throws internally, which costs more than writing a small one.

@@ -41,7 +41,8 @@ export class MirrorReceipt {
 
   /** Reads the record's file only if it has changed. */
   async find(): Promise<Receipt | undefined> {
-    const [{ store }, key] = [this.#options, this.#key];
+    const { store } = this.#options;
+    const key = this.#key;
     const info = await store.findBucket(SYSTEM_BUCKET) &&
       await findObject(store, { bucket: SYSTEM_BUCKET, key });
     if (info?.etag !== this.#record?.etag) this.#record = await findRebuildable(store, key);

@@ -121,7 +121,8 @@ export class MirrorSite implements ServerSite {
   }
 
   open({ bucket, target }: BucketTarget, signal?: AbortSignal): Promise<Destination> {
-    const [{ store }, mirror] = [this.#context, this.#mirror];
+    const { store } = this.#context;
+    const mirror = this.#mirror;
     const rate = this.#rateOf(target.bytesPerSecond);
     return Promise.resolve(new MirrorDestination({ store, bucket, mirror, rate, signal }));
   }
@@ -146,7 +147,8 @@ export class MirrorSite implements ServerSite {
   }
 
   async sharesFileSystem(bucket: string): Promise<boolean> {
-    const [{ store, dataDir }, { device }] = [this.#context, this.#mirror.disk];
+    const { store, dataDir } = this.#context;
+    const { device } = this.#mirror.disk;
     const path = store.index.tree?.findServedFolder(bucket)?.path ?? `${dataDir}/${bucket}`;
     return device !== undefined && device === await queryDevice(path);
   }

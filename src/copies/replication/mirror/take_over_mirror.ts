@@ -52,7 +52,8 @@ export async function listReplaced(
           "It is copied again, and its present copy takes space until --keep has passed",
       );
     }
-    const [ours, theirs] = [settingsOf(withInheritedPolicy(local, copied)), settingsOf(copied)];
+    const ours = settingsOf(withInheritedPolicy(local, copied));
+    const theirs = settingsOf(copied);
     const names = Object.keys({ ...ours, ...theirs })
       .filter((name) =>
         !OWN_SETTINGS.includes(name) && !isDeepStrictEqual(ours[name], theirs[name])

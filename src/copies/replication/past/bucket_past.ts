@@ -156,7 +156,8 @@ export async function updateFolders(
   scope?: FolderScope,
 ): Promise<Folders | undefined> {
   const folders: Record<string, readonly FolderState[]> = {};
-  const [old, isFirst] = [recorded ?? {}, recorded === undefined];
+  const old = recorded ?? {};
+  const isFirst = recorded === undefined;
   const isSmall = sizeOf(Object.values(old).flat()) <= UNTHINNED_MAX;
   const keep = (states: readonly FolderState[]): FolderState[] =>
     isSmall
@@ -224,9 +225,11 @@ export function findChangedAttributes(
   folders: Folders,
   atMs: number,
 ): { keys: string[]; prefixes: string[] } {
-  const [keys, prefixes]: [string[], string[]] = [[], []];
+  const keys: string[] = [];
+  const prefixes: string[] = [];
   for (const [prefix, states] of Object.entries(folders)) {
-    const [then, now = then] = [folderAt(states, atMs), states[0]];
+    const then = folderAt(states, atMs);
+    const now = states[0] ?? then;
     const hasSameRule = hasAccess(usualAccessIn(then), usualAccessIn(now));
     if (!hasSameRule || findBeforeGap(states, atMs)) prefixes.push(prefix);
     for (const { key } of then === now ? [] : [...then.files, ...now.files]) {

@@ -43,7 +43,8 @@ const SKIPS_MAX = 200;
 /** Takes a reading of the system clock, after the server has run for `ranMs`. */
 export function observeClock(clock: PastClock, readMs: number, ranMs: number): PastClock {
   const expectedMs = clock.nowMs + ranMs;
-  const [byMs, old] = [expectedMs - readMs, clock.isBehind ? clock.behind : undefined];
+  const byMs = expectedMs - readMs;
+  const old = clock.isBehind ? clock.behind : undefined;
   if (byMs <= TOLERANCE_MS) {
     const skip = { fromMs: expectedMs, untilMs: readMs };
     const skips = -byMs > DAY_MS ? [...clock.skips, skip].slice(-SKIPS_MAX) : clock.skips;

@@ -191,7 +191,8 @@ export async function replacePast(
   past: KeyPast,
   keeping: Keeping,
 ): Promise<void> {
-  const [{ usage }, id] = [keeping, pastNameOf(past.key).slice(-16)];
+  const { usage } = keeping;
+  const id = pastNameOf(past.key).slice(-16);
   const counted = usage.unconfirmed?.[id] ?? shareOf(old);
   scheduleExpiry(keeping, past);
   await writePast(storage, old, past, keeping).catch((error) => {

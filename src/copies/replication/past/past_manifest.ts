@@ -200,7 +200,8 @@ async function extend(
       if (seen.add(`${serial} ${key}`) && changedMs > expiredMs) yield entry;
     }
   }
-  const [pages, recent]: [string[], ListedRecord[]] = [[], []];
+  const pages: string[] = [];
+  const recent: ListedRecord[] = [];
   for await (const page of inBatches(listKept(), PAGE_RECORDS)) {
     if (page.length < PAGE_RECORDS) recent.push(...page);
     else pages.push(await writePage(storage, page, old));

@@ -179,10 +179,12 @@ export class HistoryDestination implements Destination<Listing> {
     // Without the bucket, `work` reports the failure.
     const bucket = this.#lastBucket ?? await this.#findBucket().catch(() => undefined);
     if (bucket === undefined) return await work();
-    const [{ root }, path] = [this.#options, bucketFolderOf(bucket.name, originOf(bucket))];
+    const { root } = this.#options;
+    const path = bucketFolderOf(bucket.name, originOf(bucket));
     using held = new DisposableStack();
     for (const key of keys) {
-      const [folders, history] = [foldersOf(key), path + historyNameOf(key)];
+      const folders = foldersOf(key);
+      const history = path + historyNameOf(key);
       held.use(this.#ordinary.remote.hold(key, folders));
       held.use(root.hold(path + pastNameOf(key), folders.map((it) => path + pastPrefixOf(it))));
       // The name of a history is a hash, whose first digit selects a sixteenth of them.
@@ -225,7 +227,8 @@ export class HistoryDestination implements Destination<Listing> {
    * content type that the target has preserved before.
    */
   async #isSufficient(versions: readonly RecordedVersion[]): Promise<boolean> {
-    const [{ remote }, [version]] = [this.#ordinary, versions];
+    const { remote } = this.#ordinary;
+    const [version] = versions;
     if (version?.kind !== "object" || !isPlain(versions)) return false;
     if ((await remote.features()).origin !== undefined) return true;
     const { key, meta: { user, headers: { "content-type": type, ...others } } } = version.info;

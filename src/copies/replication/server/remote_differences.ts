@@ -74,7 +74,8 @@ async function compareHistory(
   reader: CopyReader,
   history: KeyHistory,
 ): Promise<Difference | undefined> {
-  const [{ key }, versions] = [history, existingVersions(history)];
+  const { key } = history;
+  const versions = existingVersions(history);
   const [current] = versions;
   if (current === undefined || (current.kind === "object" && !isSaved(current))) return undefined;
   const copy = await findCopy(remote, key);

@@ -434,7 +434,9 @@ export class RemotePast implements PastStorage {
   }
 
   #infoOf(key: string, copy: RemoteObject, versionId: string | undefined): ObjectInfo {
-    const [bucket, { size }, { modifiedMs, etag }] = [this.#bucket, copy, copy.marker ?? copy];
+    const bucket = this.#bucket;
+    const { size } = copy;
+    const { modifiedMs, etag } = copy.marker ?? copy;
     return { bucket, key, size, modifiedMs, etag, versionId, meta: NO_META, partCount: undefined };
   }
 
@@ -446,7 +448,8 @@ export class RemotePast implements PastStorage {
     const history = copy === undefined || identityOf(copy) === stored?.copy ? stored : undefined;
     const [newest] = existingVersions(history);
     if (newest !== undefined && isSaved(newest) && !isInCopy(newest.info, copy)) {
-      const [saved, { modifiedMs, size }] = [savedVersionOf(newest), newest.info];
+      const saved = savedVersionOf(newest);
+      const { modifiedMs, size } = newest.info;
       return {
         id: stateIdOf(newest.info),
         writtenMs: stored?.writtenMs,

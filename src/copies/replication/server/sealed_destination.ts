@@ -100,7 +100,8 @@ export class SealedDestination implements Destination<Listing> {
     // Without the bucket, `work` reports the failure.
     const bucket = this.#lastBucket ?? await this.#findBucket().catch(() => undefined);
     if (bucket === undefined) return await work();
-    const [{ root, store }, path] = [this.#options, bucketFolderOf(bucket.name, originOf(bucket))];
+    const { root, store } = this.#options;
+    const path = bucketFolderOf(bucket.name, originOf(bucket));
     using held = new DisposableStack();
     for (const key of keys) {
       // In a cluster, no listing proves an absence, because another node may have written since.

@@ -68,7 +68,8 @@ export class TargetSettings {
         }
       }
     }
-    const [servers, former] = [await serverTargets.list(), await listFormerTargets(store)];
+    const servers = await serverTargets.list();
+    const former = await listFormerTargets(store);
     if (isOwn(SYSTEM_BUCKET)) {
       for (const server of servers) await serverTargets.renewCredentials(server);
       for (const server of former) await serverTargets.renewCredentials(server, FORMER_TARGETS_KEY);

@@ -64,7 +64,8 @@ async function discardWithRecord(
   uploads: PartialUploads,
   upload: PartialChunks,
 ): Promise<boolean> {
-  const [{ folder }, { id, key, size }] = [storage, upload];
+  const { folder } = storage;
+  const { id, key, size } = upload;
   if (folder === undefined) return false;
   // The first chunk is sent alone, and may have arrived although its response did not.
   const [first] = folder.chunksById(id, size);

@@ -78,7 +78,8 @@ export class ChangeCounter {
   async #countBatch(bucket: string): Promise<boolean> {
     const { store, ensureSearched } = this.#options;
     const queue = queueOf(bucket, COUNTED_QUEUE.id);
-    const [handled, losses]: [QueuedEvent[], QueuedEvent[]] = [[], []];
+    const handled: QueuedEvent[] = [];
+    const losses: QueuedEvent[] = [];
     for (const event of await store.index.listEvents(queue, REPLICATION_BATCH_MAX)) {
       const isMissing = parseEntry(event).kind === "missing";
       if (isMissing && !await ensureSearched(event)) break;
@@ -116,7 +117,8 @@ export class ChangeCounter {
     }
     let known = unstored ? undefined : findMassChange(bucket, counts);
     const report = async (): Promise<void> => {
-      const [hold, last] = [findMassChange(bucket, counts), counts.found.at(-1)];
+      const hold = findMassChange(bucket, counts);
+      const last = counts.found.at(-1);
       if (!hold || !last || hold.problem.message === known?.problem.message) return;
       await holds.report(known = hold, targets.some(({ keepMs }) => keepMs));
       last.isListed = true;

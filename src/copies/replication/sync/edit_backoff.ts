@@ -31,7 +31,8 @@ export class EditBackoff {
 
   /** Doubles the pause, unless the file has rested for its longest pause after the last one. */
   noteCopy(key: string, entry: QueueEntry | undefined, nowMs: number): void {
-    const [last, longestMs] = [this.#copies.get(key), entry ? longestPauseMs(entry) : 0];
+    const last = this.#copies.get(key);
+    const longestMs = entry ? longestPauseMs(entry) : 0;
     if (longestMs === 0) return void this.#copies.delete(key);
     const isRepeated = last !== undefined && nowMs - last.timeMs < last.pauseMs + longestMs;
     const pauseMs = Math.min(longestMs, isRepeated ? 2 * last.pauseMs : FIRST_PAUSE_MS);

@@ -75,7 +75,8 @@ export class FileScan {
 
   /** The real delay and its reason, if the bucket is not watched. */
   get note(): string | undefined {
-    const [gap, restMs] = [this.#gap, this.#restMs(false)];
+    const gap = this.#gap;
+    const restMs = this.#restMs(false);
     const seconds = count(Math.round(restMs / 1000), "second");
     const delay = `changes by other programs are searched for every ${seconds}`;
     if (gap?.kind === "failed") return `${delay}, because the bucket is not watched: ${gap.reason}`;
@@ -109,7 +110,8 @@ export class FileScan {
     const cursor = this.#cursor ??= fileChanges?.openCursor(bucket, holdsVersions(target)) ??
       UNWATCHED;
     this.#gap = fileChanges ? fileChanges.findWatchGap(bucket) : { kind: "paused" };
-    const [lapse, startedMs] = [cursor.findLapse(), timers.elapsed()];
+    const lapse = cursor.findLapse();
+    const startedMs = timers.elapsed();
     const isAwaited = this.#awaited > this.#searched;
     const isWatched = lapse === undefined || lapse === "routine";
     const isLinkDue = startedMs >= this.#folders.hardLinks.unresolvedMs + REPORTED_REST_MS;
@@ -149,12 +151,14 @@ export class FileScan {
   ): Promise<void> {
     const { store: { index: { fileChanges, moves } }, bucket, target, timers, signal } = context;
     const isComplete = searched !== undefined;
-    const [timeMs, reports = 0] = [timers.now(), fileChanges?.countReports(bucket)];
+    const timeMs = timers.now();
+    const reports = fileChanges?.countReports(bucket) ?? 0;
     if (isComplete) this.#wasAwaited = this.#awaited > this.#searched;
     const keys = new Set(scope?.keys).difference(
       new Set(scope?.trees.map((it) => it.slice(0, -1))),
     );
-    [this.#isRepeated, this.#lastKeys] = [!keys.isDisjointFrom(this.#lastKeys), keys];
+    this.#isRepeated = !keys.isDisjointFrom(this.#lastKeys);
+    this.#lastKeys = keys;
     const own = commonPrefix(target);
     try {
       this.#isSearching = true;

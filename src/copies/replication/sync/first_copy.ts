@@ -28,7 +28,8 @@ export async function countObjects(
       sums.totalObjects++;
       sums.totalBytes += entry.object.size;
       if (compareUtf8(entry.object.key, done) > 0) continue;
-      [sums.objects, sums.bytes] = [sums.totalObjects, sums.totalBytes];
+      sums.objects = sums.totalObjects;
+      sums.bytes = sums.totalBytes;
     }
     after = page.next;
     if (after !== undefined) await yieldToEventLoop();
@@ -45,7 +46,8 @@ export function advance(
 ): FirstCopy {
   const [current] = versions.values();
   if (current?.kind !== "object") return old;
-  const [objects, bytes] = [old.objects + 1, old.bytes + current.info.size];
+  const objects = old.objects + 1;
+  const bytes = old.bytes + current.info.size;
   const totalObjects = Math.max(objects, old.totalObjects);
   const totalBytes = Math.max(bytes, old.totalBytes);
   const done = (objects - start.objects) * OBJECT_COST_BYTES + bytes - start.bytes;

@@ -33,7 +33,8 @@ export class HardLinks {
   /** Replaces the links in `scope`, or else all of them, with those that a read has found. */
   update(found: Map<string, string>, scope: FolderScope | undefined, nowMs: number): void {
     if (scope === undefined) {
-      [this.#ids, this.#unresolved] = [found, new Map()];
+      this.#ids = found;
+      this.#unresolved = new Map();
       return;
     }
     const removed = new Map<string, string>();

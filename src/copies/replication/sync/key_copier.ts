@@ -300,7 +300,8 @@ export class KeyCopier {
 
   /** Runs the transfer, and keeps only those uploads of the key that can be continued. */
   async #resume(work: DirtyKey): Promise<void> {
-    const [{ store, bucket }, { uploads }] = [this.#context, this];
+    const { store, bucket } = this.#context;
+    const { uploads } = this;
     const discard = async (isAll: boolean): Promise<void> => {
       for (const upload of uploads.all.filter(({ key }) => key === work.key)) {
         if (!isAll && await isResumable(store, bucket, upload)) continue;

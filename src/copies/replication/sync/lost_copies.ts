@@ -40,7 +40,8 @@ export async function resendLost(
   if (!findings.some(isLost)) return findings;
   const queued = await readQueue(store, bucket, target);
   const { isBehind, comparison } = await loadProgress(store, bucket, target);
-  const [changing, pending] = [new Set<string>(), new Set<string>()];
+  const changing = new Set<string>();
+  const pending = new Set<string>();
   const failures: Failure[] = [];
   await eachLimited(findings, INSPECT_CONCURRENCY, async (found) => {
     if (found.kind === "verified" || !isLost(found)) return;

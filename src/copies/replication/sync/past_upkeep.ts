@@ -79,7 +79,8 @@ function isExpiryDue(
   holds: Holds,
 ): boolean {
   if (past === undefined) return false;
-  const [{ expiredMs, keepMs }, { nowMs }] = [past, holds.clock];
+  const { expiredMs, keepMs } = past;
+  const { nowMs } = holds.clock;
   if (expiredMs === undefined || past.revision !== holds.revision) return true;
   if (expiredMs < comparedMs && comparedMs <= nowMs) return true;
   // A run starts after the window opens, so a full day would skip every other opening.
@@ -224,7 +225,8 @@ export class PastUpkeep {
     await this.#writeRecord(storage).catch(() => past.hasNewCoverage = true);
     // Concurrent changes set `dueMs` again. Without `expiredMs`, an interrupted run is repeated.
     past.dueMs = past.expiredMs = undefined;
-    const [{ transfers }, { removedBytes = 0 }] = [copier, past];
+    const { transfers } = copier;
+    const { removedBytes = 0 } = past;
     await expireKeys(storage, expiry);
     await this.#options.destination.deleteAbandoned?.(expiry.exclusively);
     await this.#saveManifest(storage, true);

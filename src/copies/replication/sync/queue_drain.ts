@@ -112,7 +112,8 @@ export class QueueDrain {
   async run(): Promise<void> {
     const { timers, signal } = this.#options;
     for (let hasStarted = true; hasStarted && !signal.aborted;) {
-      const [startMs, waiting] = [timers.elapsed(), new Set<string>()];
+      const startMs = timers.elapsed();
+      const waiting = new Set<string>();
       hasStarted = await this.#sweep(waiting);
       const leftMs = hasStarted ? startMs + REPLICATION_SWEEP_MS_MIN - timers.elapsed() : 0;
       const restMs = Math.max(leftMs, Math.floor(waiting.size * WAITING_KEY_REST_MS));
@@ -168,7 +169,8 @@ export class QueueDrain {
         this.#backoff.isDue(key, events.map(parseEntry), timers.elapsed());
       if (isDue) hasStarted = await this.#start(key, events);
     }
-    [this.#postponed, this.#waiting] = [postponed, waiting];
+    this.#postponed = postponed;
+    this.#waiting = waiting;
     return hasStarted;
   }
 
@@ -236,7 +238,8 @@ export class QueueDrain {
    * each needs its own commits and directory syncs.
    */
   async #takeSlots(count: number): Promise<Disposable> {
-    const [{ destination, signal }, slots] = [this.#options, this.#slots];
+    const { destination, signal } = this.#options;
+    const slots = this.#slots;
     const taken = slots.tryAcquire(count);
     if (taken !== undefined) return taken;
     if (destination.sharesSyncs) (await slots.acquire(slots.total / 2, signal))[Symbol.dispose]();

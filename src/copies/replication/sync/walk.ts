@@ -77,14 +77,17 @@ export async function* inBatches(
   bytesMax: number,
 ): AsyncGenerator<LocalKey[]> {
   let batch: LocalKey[] = [];
-  let [versions, bytes] = [0, 0];
+  let versions = 0;
+  let bytes = 0;
   for await (const local of keys) {
     batch.push(local);
     versions += local.versions.size;
     bytes += sizeOf(local);
     if (versions < LIMITS.listKeysMax && bytes < bytesMax) continue;
     yield batch;
-    [batch, versions, bytes] = [[], 0, 0];
+    batch = [];
+    versions = 0;
+    bytes = 0;
   }
   if (batch.length > 0) yield batch;
 }

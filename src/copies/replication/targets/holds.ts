@@ -180,7 +180,8 @@ export class Holds {
     const clock = bucket === undefined ? this.#listClockProblems() : [];
     let ended: Hold[] = [];
     await this.#change((old) => {
-      const [held, answers] = [this.#list(LAPSE_MS), old.answers + 1];
+      const held = this.#list(LAPSE_MS);
+      const answers = old.answers + 1;
       ended = held.filter(({ problem }) => problem.subject === (bucket ?? problem.subject));
       const accepted = new Map(old.accepted);
       for (const hold of ended) accepted.set(answerIdOf(hold), hold.untilMs ?? this.clock.nowMs);

@@ -132,7 +132,8 @@ export async function inheritPolicies(
 /** Returns `local` itself, unless it was rebuilt and has no policy yet. */
 export function withInheritedPolicy(local: BucketInfo, copied: BucketInfo): BucketInfo {
   if (!isRebuilt(local) || local.policy !== undefined) return local;
-  const [settings, saved] = [{ ...local.settings }, copied.settings];
+  const settings = { ...local.settings };
+  const saved = copied.settings;
   for (const name of ["policyPrincipals", "publicAccess", "minioAccess"] as const) {
     if (saved?.[name] !== undefined) settings[name] ??= saved[name];
   }

@@ -182,7 +182,8 @@ async function countAtStart(
   nowMs: number,
 ): Promise<number> {
   // Both sums are upper bounds: the first includes new objects, and the second backdated edits.
-  let [all, old] = [period.deleted, period.objects];
+  let all = period.deleted;
+  let old = period.objects;
   for await (const { modifiedMs } of allObjects(store, bucket)) {
     await pollIfDue(); // Cached list pages need no I/O, and would keep requests waiting.
     all++;
@@ -213,7 +214,8 @@ function extendMoments({ moments = [] }: ChangeCounts, running: Period, timeMs: 
 /** Extends the last period that begins by this time, or starts one after a pause or a step. */
 function placeInPeriod(periods: Period[], timeMs: number, replacedMs: number): void {
   const at = periods.findLastIndex(({ sinceMs }) => sinceMs - SKEW_MS <= timeMs);
-  const [last, next] = [periods[at], periods[at + 1]];
+  const last = periods[at];
+  const next = periods[at + 1];
   const endMs = last?.endMs ?? -Infinity;
   if (next) next.pauseMs = Math.min(next.pauseMs ?? Infinity, next.sinceMs - timeMs);
   if (last && timeMs - endMs < PAUSE_MS && timeMs - last.sinceMs < PERIOD_STEP_MS) {
@@ -239,7 +241,8 @@ function thin(periods: Period[]): void {
   );
   gaps[weights.indexOf(Math.max(...weights))] = Infinity;
   const at = gaps.indexOf(Math.min(...gaps));
-  const [dropped, next] = [periods.splice(at, 1)[0], periods[at]];
+  const dropped = periods.splice(at, 1)[0];
+  const next = periods[at];
   // The pause must stay known, or two bursts would pass for one.
   if (next && (next.pauseMs ?? 0) < PAUSE_MS) {
     next.pauseMs = Math.min(dropped?.pauseMs ?? 0, PAUSE_MS);

@@ -74,7 +74,8 @@ export function serverProgressKeyOf(targetId: string): string {
 
 /** Returns the token, or the whole record if that is not for the recovery key of `root`. */
 export async function findOwner(root: RemoteBucket): Promise<string | undefined> {
-  const [text, start] = [(await findBytes(root, OWNER_KEY))?.toString(), ownerStartOf(root)];
+  const text = (await findBytes(root, OWNER_KEY))?.toString();
+  const start = ownerStartOf(root);
   return text?.startsWith(start) ? text.slice(start.length) : text;
 }
 

@@ -223,7 +223,8 @@ export class ProgressWriter {
    */
   save(progress: Progress): Promise<void> {
     return this.#saves.run("", async () => {
-      const [store, key] = [this.#store, this.#key];
+      const store = this.#store;
+      const key = this.#key;
       // The ETag suffices while nothing changes, so an idle replicator reads no file.
       let etag = this.#saved &&
         (await findObject(store, { bucket: SYSTEM_BUCKET, key }).catch(() => undefined))?.etag;

@@ -205,7 +205,8 @@ export class ServerTargetStore {
    * Finds the longest past that an earlier target has left at the URL, which must not expire early.
    */
   async #findLongestKeep(url: string): Promise<KeepSettings | undefined> {
-    let [keepMs, expiresRemovals] = [0, true];
+    let keepMs = 0;
+    let expiresRemovals = true;
     for (const { name, settings } of await this.#store.listBuckets()) {
       const id = targetIdOf(bucketUrlOf({ url }, name));
       const earlier = targetsOf(settings).find((target) => target.id === id) ??

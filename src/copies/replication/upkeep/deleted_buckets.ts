@@ -76,7 +76,8 @@ export class DeletedBuckets implements AsyncDisposable {
 
   /** Returns whether the queue is that of a deleted bucket whose copy has not been examined yet. */
   async needsQueue(servers: readonly ServerTarget[], queue: EventQueue): Promise<boolean> {
-    const [{ store, sites }, { bucket, target }] = [this.#options, queue];
+    const { store, sites } = this.#options;
+    const { bucket, target } = queue;
     const server = servers.find((it) =>
       queueOf(bucket, deriveTarget(it, bucket, 0).id).target === target
     );
@@ -152,7 +153,8 @@ export class DeletedBuckets implements AsyncDisposable {
     if (last?.state === state) return last.bytes;
     const covered = (await store.listBuckets()).filter((bucket) => covers(server, bucket));
     const findOthers = () => sites.ofServer(server).findOthers?.([...covered, ...deleted]);
-    const [others, { length }] = [await findOthers(), deleted];
+    const others = await findOthers();
+    const { length } = deleted;
     for (const bucket of others?.buckets ?? []) await visit(bucket, true);
     const bytes = (deleted.length > length ? await findOthers() : others)?.bytes ?? 0;
     this.#others.set(server.url, { state, bytes });

@@ -162,7 +162,8 @@ export class Replicators implements AsyncDisposable {
       // The queue is about to wake a replicator that is not running.
       if (replicator === undefined) return true;
       if (!asked.has(progress)) {
-        const [past, timeMs] = [progress.past, timers.now()];
+        const past = progress.past;
+        const timeMs = timers.now();
         past.changedFolders = past.foldersChangedMs ? undefined : scope && { ...scope, timeMs };
         past.foldersChangedMs = timeMs;
       }
@@ -322,7 +323,8 @@ export class Replicators implements AsyncDisposable {
 
   async #wakeAndStop(queued: ReadonlySet<string>): Promise<void> {
     const { timers } = this.#options;
-    const [elapsedMs, nowMs] = [timers.elapsed(), timers.now()];
+    const elapsedMs = timers.elapsed();
+    const nowMs = timers.now();
     const awake: Replica[] = [];
     const waiting: Replica[] = [];
     const isQueued = (replica: Replica): boolean =>

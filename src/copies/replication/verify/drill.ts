@@ -115,7 +115,9 @@ async function drawSample(
 ): Promise<Sample> {
   const sample: Candidate[] = [];
   const remaining: UnrestorableCopy[] = [];
-  let [seen, tooLarge, isEarly] = [0, 0, false];
+  let seen = 0;
+  let tooLarge = 0;
+  let isEarly = false;
   for (const place of places) {
     const { bucket, target } = place;
     const progress = await loadProgress(store, bucket, target);

@@ -98,7 +98,9 @@ const TARGET_POSITION = "../";
 /** Precedes the name of a record of the past in a position. */
 const PAST_POSITION = "../../";
 /** The state of `verify --read`, which only increases. It is the first character of a position. */
-const [NOTHING_READ, PASSING, FAILED] = [0, 1, 2];
+const NOTHING_READ = 0;
+const PASSING = 1;
+const FAILED = 2;
 const EMPTY_BUCKET = { reason: "the bucket is empty on this server", isDoubt: true } as const;
 const FOREIGN = { reason: "another server or an earlier bucket copied it", isDoubt: true } as const;
 const REPAIRED = ". It was sent again, and is now intact";
@@ -111,7 +113,8 @@ const QUEUE_MS_MAX = 10_000;
 /** The attempts that a repair waits for, so that a transient failure does not end it. */
 const REPAIR_ATTEMPTS = 3;
 /** The patience with a repair: the time for it to start, and its lowest speed. */
-const [REPAIR_START_MS_MAX, REPAIR_BYTES_PER_MS_MIN] = [60_000, 100];
+const REPAIR_START_MS_MAX = 60_000;
+const REPAIR_BYTES_PER_MS_MIN = 100;
 
 /** Has lost copies sent again. At the depth "bytes", also records the result in the proof. */
 export async function verifyBatch(

@@ -32,7 +32,8 @@ interface Copies {
 }
 
 /** The first character of a position, which tells whether an earlier page of the run has failed. */
-const [PASSING, FAILED] = ["1", "2"];
+const PASSING = "1";
+const FAILED = "2";
 
 /** Returns the deleted buckets of all server-wide targets, or of the one with this id or URL. */
 export function listDeleted(copies: Copies, name: string | undefined): Promise<DeletedBucket[]> {

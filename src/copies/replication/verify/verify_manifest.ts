@@ -30,7 +30,8 @@ export async function verifyManifest(
   try {
     const isIntact = await destination.usePast?.(async (storage) => {
       if (saved?.manifest === undefined || !(storage instanceof RemotePast)) return true;
-      const [{ root }, account] = [storage.folder.place, new Account()];
+      const { root } = storage.folder.place;
+      const account = new Account();
       const reader = { isComplete: await storage.folder.isComplete() };
       const copy = { root, reader, bucket: saved, isOwn: true } as const;
       await checkCompleteness({ ...copy, scope: "manifest" }, account);

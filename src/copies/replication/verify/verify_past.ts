@@ -74,7 +74,8 @@ export async function verifyPastPage(
   } = {},
 ): Promise<PastPage> {
   const findings: KeyFinding[] = [];
-  let [records, bytes] = [0, 0];
+  let records = 0;
+  let bytes = 0;
   const admit = (size: number): boolean => {
     bytes += size;
     return true;

@@ -127,7 +127,8 @@ function planMatch(wanted: WriteIdentity, present: Present, { isSuperseded }: Po
 }
 
 function planOriginal({ kind, info: wanted }: Original, present: Present, policy: Policy): Step {
-  const [id, presentId] = [writeIdOf(wanted), writeIdOf(present)];
+  const id = writeIdOf(wanted);
+  const presentId = writeIdOf(present);
   const saves = !present.hasContent || present.isDamaged === true;
   const write = { action: "write", saves } as const;
   if (id === presentId && present.hasContent) {

@@ -124,7 +124,8 @@ export class Source implements AsyncDisposable {
    * other keys may have changed without getting a later time.
    */
   async findChanged(reader: CheckedReader, add: (key: string) => void): Promise<boolean> {
-    const [{ path, atMs }, { unsent }] = [this.#selection, this.#copy];
+    const { path, atMs } = this.#selection;
+    const { unsent } = this.#copy;
     if (atMs === undefined || !unsent?.isRecorded || !reader.record?.keepMs) return false;
     return await this.#unlessDown(async () => {
       await (this.#searching ??= this.#findLostRecords());
@@ -232,7 +233,8 @@ export class Source implements AsyncDisposable {
 
   /** Returns the losses of records that concern this time, or the reason why there may be some. */
   async checkRecords(atMs: number): Promise<AccountItem[]> {
-    const [{ reader, url }, { bucket, path }] = [this, this.#selection];
+    const { reader, url } = this;
+    const { bucket, path } = this.#selection;
     if (!reader?.record?.keepMs) return [];
     const { sinceMs = Infinity, records = [], shortfall } = await reader.findLosses(path) ?? {};
     const lost = records.filter(([key]) => isSelected(path, key));
@@ -268,11 +270,13 @@ export class Source implements AsyncDisposable {
 
   async #check(reader: CheckedReader): Promise<void> {
     const { bucket, path } = this.#selection;
-    const [account, doubt] = [new Account(), this.#findDoubt()];
+    const account = new Account();
+    const doubt = this.#findDoubt();
     this.completeAsOf = await reader.check?.(account);
     await (this.#searching ??= this.#findLostRecords());
     const { items: named, failed, notVerified, leftOut } = account.toJSON();
-    const [items, others] = [[...named], failed + notVerified + leftOut - named.length];
+    const items = [...named];
+    const others = failed + notVerified + leftOut - named.length;
     // Without a running server, nothing else names the files that a first copy has not reached.
     const isShort = !reader.isComplete && path === "" && this.#copy.unsent === undefined;
     const outcome = isShort ? "leftOut" : "notVerified";

@@ -213,7 +213,8 @@ export class Sources implements AsyncDisposable {
       store.index.find({ bucket, key }).then((it) => it?.kind, () => "object");
     // A file that is named by itself is always read, because it may have decayed unnoticed.
     if (path !== "" && await find(path)) add(path);
-    const [folders, { tree, fileChanges }] = [source.watchedFolders, store.index];
+    const folders = source.watchedFolders;
+    const { tree, fileChanges } = store.index;
     const reported = fileChanges?.findReported(bucket, atMs);
     const folder = path === "" || path.endsWith("/") ? path : `${path}/`;
     let objects = 0;
@@ -270,7 +271,8 @@ export class Sources implements AsyncDisposable {
   }
 
   async #findLocal(key: string): Promise<ObjectOffer | undefined> {
-    const [store, { bucket, atMs }] = [this.#versions, this.#selection];
+    const store = this.#versions;
+    const { bucket, atMs } = this.#selection;
     if (store === undefined || atMs === undefined) return undefined;
     const version = (await readVersions(store, { bucket, key }, true)).entries()
       .find(([id, { info }]) =>
@@ -301,7 +303,8 @@ async function compareFiles(
   let objects = 0;
   for await (const [entry] of allVersions(store, bucket, { prefix, skipsHashing: true })) {
     if (entry === undefined) continue;
-    const [info, isObject] = [infoOf(entry), entry.kind === "object"];
+    const info = infoOf(entry);
+    const isObject = entry.kind === "object";
     if (isObject) objects++;
     if (info.modifiedMs > atMs || (isObject && await isSuspect(store, info, atMs))) add(info.key);
   }

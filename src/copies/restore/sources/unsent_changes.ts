@@ -48,7 +48,8 @@ export async function findUnsentChanges(
   atMs: number,
 ): Promise<UnsentChanges> {
   const covers = (key: string): boolean => isSelected(path, key);
-  const [keys, pending] = [new Map<string, UnsentKey>(), new Set<string>()];
+  const keys = new Map<string, UnsentKey>();
+  const pending = new Set<string>();
   const add = (key: string, kind: ChangeKind, timeMs: number): void => {
     if (kind === "update" || timeMs > atMs || !covers(key)) return;
     const old = keys.get(key);

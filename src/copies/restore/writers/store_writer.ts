@@ -109,7 +109,8 @@ export class StoreWriter implements Writer {
     const { store, checkKey } = this.#options;
     const { info, info: { bucket, key } } = wanted;
     const find = (versionId?: string) => store.index.find({ bucket, key, versionId });
-    const [id, isMatch] = [versionIdOf(info), policy.existing === "match"];
+    const id = versionIdOf(info);
+    const isMatch = policy.existing === "match";
     const hasVersions = this.#options.bucket.versioning !== undefined || id !== NULL_VERSION;
     // Proving an absence is slow, and `preserve` does that before the commit anyway.
     const isFree = !hasVersions && await store.index.tree?.mayExist(info) === false;
@@ -164,7 +165,8 @@ export class StoreWriter implements Writer {
     isCurrent: boolean,
   ): Promise<string | undefined> {
     const { store, trustsRecords } = this.#options;
-    const [{ info, evidence }, recorded] = [object, hashStateOf(old)];
+    const { info, evidence } = object;
+    const recorded = hashStateOf(old);
     const isTrusted = trustsRecords && !await store.isDamaged(old);
     if (isTrusted && recorded === findExpected(object)?.hash) return undefined;
     if (isCurrent && recorded === UNPROVEN && info.meta.contentHash !== UNPROVEN) {
@@ -184,7 +186,8 @@ export class StoreWriter implements Writer {
 
   /** Hashes a local version in the source's form. Throws if it contradicts the evidence. */
   async #readLocal(old: ObjectInfo, object: SourceObject): Promise<ContentCheck> {
-    const [{ store }, check] = [this.#options, new ContentCheck(object)];
+    const { store } = this.#options;
+    const check = new ContentCheck(object);
     const isStored = object.info.meta.encryption?.bytes !== undefined;
     using local = await store[isStored ? "openStored" : "open"]({ ...old, isBackground: true });
     await check.drain(() => local.body());
@@ -206,7 +209,8 @@ export class StoreWriter implements Writer {
   ): Promise<Pick<Present, "lacksAttributes"> & Pick<Place, "doubt">> {
     const path = await this.#options.store.index.tree?.findPath(old);
     if (path === undefined || file?.mode === undefined) return {};
-    const [stat, access] = [await queryStat(path), await queryAccess(path)];
+    const stat = await queryStat(path);
+    const access = await queryAccess(path);
     const lacksTime = stat && Math.abs(stat.mtimeMs - file.mtimeMs) > MTIME_STEP_MS;
     if (access === undefined) return { lacksAttributes: lacksTime };
     // A write grants new rights only to the owner.

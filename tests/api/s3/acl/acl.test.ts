@@ -147,7 +147,8 @@ for (const path of RESOURCES) {
 
   Deno.test(`a grantee with READ_ACP and WRITE_ACP on ${path} may read and write its ACL`, async () => {
     const server = await openWorld();
-    const [alice, bob] = [server.as("alice"), server.as("bob")];
+    const alice = server.as("alice");
+    const bob = server.as("bob");
     assertEquals((await bob("GET", `${path}?acl`)).code, "AccessDenied");
     const headers = { "x-amz-grant-read-acp": "id=BOBKEY", "x-amz-grant-write-acp": "id=BOBKEY" };
     await alice("PUT", `${path}?acl`, { headers });
@@ -232,11 +233,9 @@ Deno.test("a grantee can list the parts of and abort only its own multipart uplo
   await server.as("alice")("PUT", "/bkt?acl", { headers });
   const target = async (who: Who) =>
     `/bkt/big?uploadId=${encode(await createUpload(server.as(who), "/bkt/big"))}`;
-  const [bobs, alices, nobodys] = [
-    await target("bob"),
-    await target("alice"),
-    await target("anonymous"),
-  ];
+  const bobs = await target("bob");
+  const alices = await target("alice");
+  const nobodys = await target("anonymous");
   for (const method of ["GET", "DELETE"]) {
     const statuses = async (who: Who) => {
       const replies = [];

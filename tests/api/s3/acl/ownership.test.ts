@@ -42,7 +42,8 @@ const OWNERS: readonly [ownership: string | undefined, plain: string, given: str
 for (const [ownership, plain, given] of OWNERS) {
   Deno.test(`with ${ownership ?? "no"} controls a writer's object is ${plain}'s`, async () => {
     const server = await openWorld(ownership);
-    const [alice, bob] = [server.as("alice"), server.as("bob")];
+    const alice = server.as("alice");
+    const bob = server.as("bob");
     const body = new TextEncoder().encode("x");
     await bob("PUT", "/bkt/put", { body });
     await bob("PUT", "/bkt/given", { body, headers: GIVEN });
@@ -65,7 +66,9 @@ for (const [ownership, plain, given] of OWNERS) {
 
 Deno.test("a bucket policy grants no access to objects that their writers own", async () => {
   const server = await openWorld("ObjectWriter");
-  const [Effect, Principal, Action] = ["Allow", "*", "s3:GetObject"];
+  const Effect = "Allow";
+  const Principal = "*";
+  const Action = "s3:GetObject";
   const Statement = [{ Effect, Principal, Action, Resource: "arn:aws:s3:::bkt/*" }];
   await server.as("alice")("PUT", "/bkt?policy", { body: JSON.stringify({ Statement }) });
   for (const who of ["alice", "bob"] as const) {
@@ -92,7 +95,8 @@ Deno.test("ACLs can be disabled only if the bucket ACL is private", async () => 
 
 Deno.test("a bucket with ACLs disabled accepts only owner-only ACLs", async () => {
   const server = await openWorld("ObjectWriter");
-  const [alice, bob] = [server.as("alice"), server.as("bob")];
+  const alice = server.as("alice");
+  const bob = server.as("bob");
   await bob("PUT", "/bkt/key", { body: "x", headers: { "x-amz-acl": "public-read" } });
   await alice("PUT", "/bkt?acl", { headers: { "x-amz-acl": "private" } });
   await alice("PUT", "/bkt?ownershipControls", controls("BucketOwnerEnforced"));

@@ -174,7 +174,8 @@ Deno.test("a response to a request without an Origin varies by Origin", async ()
 Deno.test("without rules, credentials are allowed unless a proxy might accept them", async () => {
   const server = await openWorld();
   const link = server.presign("admin", "GET", "/bkt/key");
-  const [cookie, proxy] = [{ cookie: "session=1" }, { "x-forwarded-for": "203.0.113.1" }];
+  const cookie = { cookie: "session=1" };
+  const proxy = { "x-forwarded-for": "203.0.113.1" };
   const asks = (method: string) => ({ "access-control-request-method": method });
   const signs = { "access-control-request-headers": "Authorization" };
   const table: readonly [string, string, Record<string, string>, boolean][] = [

@@ -124,7 +124,8 @@ Deno.test("only requests for the source bucket are logged to the target", async 
 
 Deno.test("a copy's read is logged in the source bucket without the destination", async () => {
   const server = await openWorld(enabled("logs"));
-  const [alice, bob] = [server.as("alice"), server.as("bob")];
+  const alice = server.as("alice");
+  const bob = server.as("bob");
   await alice("PUT", "/site/a%20b", { body: "x", headers: { "x-amz-acl": "public-read" } });
   const headers = { "x-amz-copy-source": "/site/a%20b" };
   assertEquals((await bob("PUT", "/bobs/hidden", { headers })).status, 200);

@@ -4,7 +4,8 @@ import { openTestServer, textOf, texts } from "../../../support/clients/s3_clien
 
 Deno.test("the policy of a public bucket can be read and permanently deleted", async () => {
   const server = await openTestServer();
-  const [alice, stranger] = [server.as("alice"), server.as("anonymous")];
+  const alice = server.as("alice");
+  const stranger = server.as("anonymous");
   await alice("PUT", "/bkt");
   await alice("PUT", "/bkt/key", { body: "x" });
   await server.store.updateBucket("bkt", { policy: publicPolicy("bkt") });
@@ -232,7 +233,8 @@ Deno.test("a bucket with ACLs disabled rejects new ACLs and ignores existing one
 
 Deno.test("a caller who is denied listing cannot tell that a key is missing", async () => {
   const { server, alice, put } = await openWorld();
-  const [Effect, Principal] = ["Deny", { AWS: ["READERKEY", "ALICEKEY"] }];
+  const Effect = "Deny";
+  const Principal = { AWS: ["READERKEY", "ALICEKEY"] };
   await put({ Effect, Principal, Action: "s3:ListBucket", Resource: BKT });
   for (const who of ["reader", "alice"] as const) {
     assertEquals((await server.as(who)("GET", "/bkt/out")).text, "out");
@@ -246,7 +248,8 @@ Deno.test("a caller who is denied listing cannot tell that a key is missing", as
 
 Deno.test("a caller learns that a key is missing only below a prefix that it may list", async () => {
   const { stranger, put } = await openWorld();
-  const [Effect, Principal] = ["Allow", "*"];
+  const Effect = "Allow";
+  const Principal = "*";
   const Condition = { StringLike: { "s3:prefix": "in/*" } };
   await put(
     { Effect, Principal, Action: "s3:GetObject", Resource: `${BKT}/*` },

@@ -204,7 +204,8 @@ Deno.test("a multipart upload completed during a usage scan is counted", async (
   const { headers } = await send("PUT", `${upload}&partNumber=1`, { body: TEN.repeat(3) });
   const part = `<Part><PartNumber>1</PartNumber><ETag>${headers.get("etag")}</ETag></Part>`;
   const body = `<CompleteMultipartUpload>${part}</CompleteMultipartUpload>`;
-  const [listUploads, listVersions] = [store.listUploads, store.listVersions];
+  const listUploads = store.listUploads;
+  const listVersions = store.listVersions;
   const completing =
     <Query extends unknown[], Page>(list: (...query: Query) => Promise<Page>) =>
     async (...query: Query) => {
@@ -223,7 +224,8 @@ Deno.test("a multipart upload completed during a usage scan is counted", async (
 
 Deno.test("a bucket's owner can read its quota but not remove it", async () => {
   const { as } = await openTestServer();
-  const [admin, alice] = [as("admin"), as("alice")];
+  const admin = as("admin");
+  const alice = as("alice");
   await alice("PUT", "/hers");
   const limitTo = (bytes: number) => ({
     body: `<Quota><StorageQuota>${bytes}</StorageQuota></Quota>`,

@@ -133,7 +133,8 @@ Deno.test("a copy can change the encryption key or remove encryption", async () 
 
 Deno.test("an object can be copied onto itself to make any change of its encryption", async () => {
   const { send } = await openServer();
-  const [first, second] = [customer(1), customer(2)];
+  const first = customer(1);
+  const second = customer(2);
   const changes = [
     { from: first, asked: {}, kind: null },
     { from: first, asked: second, kind: null },

@@ -57,7 +57,8 @@ Deno.test("a bad lock configuration changes nothing", async () => {
 Deno.test("retention and legal hold are set, read and refused as S3 does", async () => {
   const { alice } = await openLocking();
   await alice("PUT", "/bkt/key", { body: "x" });
-  const [retention, hold] = ["/bkt/key?retention", "/bkt/key?legal-hold"];
+  const retention = "/bkt/key?retention";
+  const hold = "/bkt/key?legal-hold";
   for (const target of [retention, hold]) {
     assertEquals((await alice("GET", target)).code, "NoSuchObjectLockConfiguration");
     assertEquals((await alice("PUT", target, { body: "<Nothing/>" })).code, "MalformedXML");

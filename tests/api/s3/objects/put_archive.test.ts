@@ -185,10 +185,8 @@ Deno.test("invalid entries can be skipped, but other archive errors cannot", asy
 
 Deno.test("skipped entries count against the entry limit", async () => {
   const { put, keys } = await openArchives();
-  const [link, file] = [
-    await pack({ name: "a", type: "symlink", linkname: "b" }),
-    await pack({ name: "a" }),
-  ];
+  const link = await pack({ name: "a", type: "symlink", linkname: "b" });
+  const file = await pack({ name: "a" });
   const header = 512;
   const links = new Uint8Array((LIMITS.archiveEntriesMax + 1) * header);
   for (let at = 0; at < links.length; at += header) links.set(link.subarray(0, header), at);

@@ -55,7 +55,8 @@ Deno.test("a new connection replaces the one that has been idle longest", async 
 
 Deno.test("a connection waits while all are busy, also on another thread", async () => {
   const { timers, first, second } = setUp();
-  const [a, b] = [connect(first).request(), connect(first).request()];
+  const a = connect(first).request();
+  const b = connect(first).request();
   const added = connect(second);
   await timers.pass(5 * SECOND);
   assertEquals(added.state, "waiting");
@@ -74,7 +75,8 @@ Deno.test("the queue of waiting connections is bounded, and closing leaves nothi
 
 Deno.test("the reply timeout grows with the length, and spares unanswered requests", async () => {
   const { timers, counts, first } = setUp();
-  const [slow, unanswered] = [connect(first).request(), connect(first).request()];
+  const slow = connect(first).request();
+  const unanswered = connect(first).request();
   slow.connection.onReply(5 * LIMITS.replyBytesPerSecondMin);
   await timers.pass(14 * SECOND);
   assertEquals(slow.state, "open");

@@ -115,7 +115,8 @@ Deno.test("an object whose ETag is not a valid header value is not imported", as
 
 Deno.test("symbolic links are not followed", POSIX_ONLY, async () => {
   await using temp = await TempDir.make();
-  const [root, outside] = [`${temp.path}/minio`, `${temp.path}/outside`];
+  const root = `${temp.path}/minio`;
+  const outside = `${temp.path}/outside`;
   await Deno.mkdir(outside);
   await Deno.writeFile(`${outside}/part.1`, CONTENT);
   for (const key of ["file", "folder"]) await writeObject(root, key);

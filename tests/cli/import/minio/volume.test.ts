@@ -187,7 +187,8 @@ Deno.test("rm-minio deletes nothing if the copy is damaged, even with --force", 
 Deno.test("rm-minio records its verification before the first deletion", async () => {
   await using temp = await TempDir.make();
   await writeVolume(temp.path);
-  const [{ dataDir }, original] = [await open(temp.path), Deno.remove];
+  const { dataDir } = await open(temp.path);
+  const original = Deno.remove;
   Deno.remove = (path, options) =>
     path === `${temp.path}/bkt` ? Promise.reject(new Error("stopped")) : original(path, options);
   await assertRejects(

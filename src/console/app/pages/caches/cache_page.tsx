@@ -138,7 +138,10 @@ function ClearDialog({ bucket, action, onChange }: ClearProps) {
   const { verb, effect } = CLEAR_TEXTS[action];
   const submit = async ({ signal, report }: Task) => {
     let batch: Batch | undefined;
-    let [objects, bytes, locked, text] = [0, 0, 0, ""];
+    let objects = 0;
+    let bytes = 0;
+    let locked = 0;
+    let text = "";
     const warnings: string[] = [];
     do {
       signal.throwIfAborted();

@@ -188,7 +188,8 @@ async function findPublicWarnings(
   const [fromPolicy, toPolicy] = await Promise.all(
     [sources.bucket, targets.bucket].map(findPolicy),
   );
-  const [from, to] = [listPublicPaths(fromPolicy, sources), listPublicPaths(toPolicy, targets)];
+  const from = listPublicPaths(fromPolicy, sources);
+  const to = listPublicPaths(toPolicy, targets);
   const ended = vacated.map((prefix) => `${sources.bucket}/${prefix}`);
   const left = from.filter((path) => !to.includes(path) && !ended.includes(path));
   return [

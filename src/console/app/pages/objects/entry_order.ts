@@ -22,10 +22,12 @@ export function sortEntries(
   entries: readonly Entry[],
   { by, isDescending }: EntryOrder,
 ): readonly Entry[] {
-  const [value, sign] = [VALUES[by], isDescending ? -1 : 1];
+  const value = VALUES[by];
+  const sign = isDescending ? -1 : 1;
   return entries.toSorted((a, b) => {
     if (a.isFolder !== b.isFolder) return a.isFolder ? -1 : 1;
-    const [left, right] = [value(a), value(b)];
+    const left = value(a);
+    const right = value(b);
     return left === right ? 0 : left < right ? -sign : sign;
   });
 }

@@ -22,7 +22,9 @@ const PAUSE_MS_MAX = 120_000;
 const SCALE_MS_MAX = 60_000;
 
 /** Browsers open six connections to a server. A decoded photo takes about 50 MB. */
-const [heads, files, sharpenings] = [createQueue(6), createQueue(3), createQueue(1)];
+const heads = createQueue(6);
+const files = createQueue(3);
+const sharpenings = createQueue(1);
 let pause: Promise<unknown> | undefined;
 let worker: Worker | undefined;
 

@@ -76,9 +76,11 @@ function useSwipe(onSwipe: (isLeftward: boolean) => void): void {
       : undefined;
   });
   useWindowEvent("touchend", ({ changedTouches }) => {
-    const [from, to] = [start.current, changedTouches[0]];
+    const from = start.current;
+    const to = changedTouches[0];
     if (from === undefined || to === undefined) return;
-    const [right, down] = [to.clientX - from.clientX, to.clientY - from.clientY];
+    const right = to.clientX - from.clientX;
+    const down = to.clientY - from.clientY;
     if (Math.abs(right) > Math.max(SWIPE_PIXELS_MIN, Math.abs(down))) onSwipe(right < 0);
   });
 }

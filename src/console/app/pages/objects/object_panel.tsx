@@ -51,7 +51,8 @@ export function ObjectPanel(given: Omit<ObjectPanelProps, "may">) {
   const title = useRef<HTMLHeadingElement>(null);
   const past = useLoad(() => readHistory(bucket, key), [key], revision);
   const { history = [], problems = [] } = past.value ?? {};
-  const [state, last] = [at && findStateAt(history, at), findLastState(history)];
+  const state = at && findStateAt(history, at);
+  const last = findLastState(history);
   const { value: details, error, reload } = useLoad<Shown | undefined>(
     async () => {
       if (at === undefined) return { ...await readDetails(bucket, { key }), versionId: undefined };

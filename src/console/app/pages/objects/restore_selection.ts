@@ -26,7 +26,8 @@ export async function restoreSelection(
   signal: AbortSignal,
   onProgress?: (files: number) => void,
 ): Promise<Outcome> {
-  const [lines, remarks] = [new Array<string>(), new Set<string>()];
+  const lines = new Array<string>();
+  const remarks = new Set<string>();
   let files = 0;
   for await (const events of readEvents("restore", await requestOf(order), signal)) {
     for (const event of events) {

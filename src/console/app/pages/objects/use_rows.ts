@@ -79,7 +79,8 @@ export function useRows(count: number, layoutOf: (widthPixels: number) => Layout
     event.preventDefault();
     moveTo(Math.max(0, Math.min(next, count - 1)), (event.target as Element).localName);
   };
-  const [first, end] = [Math.max(0, Math.min(seen.first, count)), Math.min(seen.end, count)];
+  const first = Math.max(0, Math.min(seen.first, count));
+  const end = Math.min(seen.end, count);
   const rendered = Math.max(first, Math.min(current, end - 1));
   return { ref, first, end, columns, rowPixels, current: rendered, setCurrent, moveTo, onKeyDown };
 }

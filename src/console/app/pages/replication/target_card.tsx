@@ -150,8 +150,10 @@ function factsOf(target: CardProps["target"], buckets: CardProps["buckets"]) {
   const { state, past, provedAt, hasFailedDrill, bytesPerSecond } = target;
   const sum = (valueOf: (report: TargetReport) => number | undefined) =>
     buckets.reduce((total, report) => total + (valueOf(report) ?? 0), 0);
-  const [failed, copied] = [sum((it) => it.failedObjects), sum((it) => it.copiedObjects)];
-  const [done, total] = [sum((it) => it.firstCopy?.bytes), sum((it) => it.firstCopy?.totalBytes)];
+  const failed = sum((it) => it.failedObjects);
+  const copied = sum((it) => it.copiedObjects);
+  const done = sum((it) => it.firstCopy?.bytes);
+  const total = sum((it) => it.firstCopy?.totalBytes);
   const proved = provedAt ? formatDateTime(new Date(provedAt)) : "Not yet";
   return {
     State: state === "current" && failed > 0 ? "Incomplete" : STATES[state],

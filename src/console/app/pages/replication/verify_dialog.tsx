@@ -24,7 +24,9 @@ export function VerifyDialog({ url, hasSettings, buckets }: VerifyDialogProps) {
       client.readAdmin<Result>("replication/verify", signal, { ...query, read: "true" });
     const settings = hasSettings ? await ask<Settings>({ all: "true", id: url }) : {};
     const problems = settings.states?.flatMap(({ problem }) => problem ?? []) ?? [];
-    let [objects, states, text] = [0, 0, "Verified 0 objects"];
+    let objects = 0;
+    let states = 0;
+    let text = "Verified 0 objects";
     for (const { bucket, url: id, origin } of [...buckets, ...settings.deletedBuckets ?? []]) {
       let after: string | undefined;
       do {

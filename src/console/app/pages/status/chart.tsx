@@ -137,7 +137,8 @@ function findIsolated(plot: uPlot, series: number): number[] {
 }
 
 function shownTimes(times: ArrayLike<number>, periodMin: number): [from: number, to: number] {
-  const [first, last] = [times[0] ?? 0, times[times.length - 1] ?? 0];
+  const first = times[0] ?? 0;
+  const last = times[times.length - 1] ?? 0;
   return [Math.min(first, last - periodMin), last];
 }
 

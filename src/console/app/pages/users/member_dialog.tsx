@@ -125,7 +125,8 @@ function AddFolderDialog({ onAdd }: { readonly onAdd: (folder: MemberFolder) => 
   const submit = async () => {
     if (folder === undefined) return;
     pathOf(folder.bucket, folder.prefix); // Throws for a name that a URL cannot express.
-    const [{ bucket }, isWritable] = [folder, access === "write"];
+    const { bucket } = folder;
+    const isWritable = access === "write";
     const permitted = await client.readAdmin<FolderPermissions>("permissions", undefined, {
       bucket,
     });
