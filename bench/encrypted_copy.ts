@@ -181,7 +181,9 @@ async function openZs3(
       const [, key] = /^recovery key +(\S+)/m.exec(added ?? "") ?? [];
       const { accessKey, secretKey } = source.credentials;
       const environment = {
-        ...{ ...REMOTE_ENVIRONMENT, ZS3_ACCESS_KEY: accessKey, ZS3_SECRET_KEY: secretKey },
+        ...REMOTE_ENVIRONMENT,
+        ZS3_ACCESS_KEY: accessKey,
+        ZS3_SECRET_KEY: secretKey,
         ...(key && { ZS3_RECOVERY_KEY: key }),
       };
       const words = ["restore", "--all", "--detached", `--from=${url}`, `--data-dir=${to}`];

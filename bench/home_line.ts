@@ -43,9 +43,15 @@ interface Contestant {
 
 export const benchmark: Benchmark = {
   flags: {
-    ...{ ...BUILD_FLAGS, only: "", rounds: 1, photos: 500, mebibytes: 1024 },
+    ...BUILD_FLAGS,
+    only: "",
+    rounds: 1,
+    photos: 500,
+    mebibytes: 1024,
     // `disconnect` is the interval in seconds, or 0 for a line that stays up.
-    ...{ megabits: 300, delay: 80, disconnect: 60 },
+    megabits: 300,
+    delay: 80,
+    disconnect: 60,
   },
   pages: { "bench/README.md": [caption, comparisonTable] },
   async measure(run): Promise<string> {
@@ -158,7 +164,9 @@ async function openZs3(
       const { accessKey, secretKey } = source.credentials;
       const words = ["restore", BUCKET, `--from=${url}`, `--to=${dir}/restored/${BUCKET}`];
       return runMeasured([...command, ...words], {
-        ...{ ...REMOTE_ENVIRONMENT, ZS3_ACCESS_KEY: accessKey, ZS3_SECRET_KEY: secretKey },
+        ...REMOTE_ENVIRONMENT,
+        ZS3_ACCESS_KEY: accessKey,
+        ZS3_SECRET_KEY: secretKey,
         ...(key && { ZS3_RECOVERY_KEY: key }),
       });
     },

@@ -180,8 +180,16 @@ export class RestoreJobs implements RestoreRegistry, AsyncDisposable {
     const { bucket, path } = order;
     const mayWrite = await access.mayWrite(path) || await access.mayWrite(`${path}/`);
     const job: RestoreJob = {
-      ...{ id, owner, bucket, path, isPartial: order.entries !== undefined, nodeId: this.#nodeId },
-      ...{ state: "running", startedMs: nowMs, updatedMs: nowMs, changedFiles: 0 },
+      id,
+      owner,
+      bucket,
+      path,
+      isPartial: order.entries !== undefined,
+      nodeId: this.#nodeId,
+      state: "running",
+      startedMs: nowMs,
+      updatedMs: nowMs,
+      changedFiles: 0,
       isOfUser: !access.isAdmin,
       isOfReader: !mayWrite,
     };

@@ -42,8 +42,11 @@ const SECRET_WORDS = ["folder", "by hand", "uploaded", "traceless", "garbage", "
 const ADMIN = { accessKeyId: "minioadmin", secretAccessKey: "minioadmin" };
 const ENVIRONMENT = {
   ...RELEASE_ENVIRONMENT,
-  ...{ ZS3_REMOTE_ACCESS_KEY: ADMIN.accessKeyId, ZS3_REMOTE_SECRET_KEY: ADMIN.secretAccessKey },
-  ...{ ZS3_HOST: "127.0.0.1", ZS3_DURABILITY: "relaxed", ZS3_THREADS: "1" },
+  ZS3_REMOTE_ACCESS_KEY: ADMIN.accessKeyId,
+  ZS3_REMOTE_SECRET_KEY: ADMIN.secretAccessKey,
+  ZS3_HOST: "127.0.0.1",
+  ZS3_DURABILITY: "relaxed",
+  ZS3_THREADS: "1",
 };
 
 export async function openRestoreWorld(kind: CopyKind) {
@@ -76,7 +79,11 @@ export async function openRestoreWorld(kind: CopyKind) {
   let server;
   stack.defer(() => server?.close());
   const world = {
-    ...{ root, url, from: `--from=${url}`, at: "", client: undefined },
+    root,
+    url,
+    from: `--from=${url}`,
+    at: "",
+    client: undefined,
     copyDir: `${root}/${kind.isMirror ? "mirror" : "offsite"}`,
     /** Returns the path of the one file that records the past of a key in `folder`. */
     findPastFile(key: string): string {

@@ -30,7 +30,10 @@ export const TARGET_KINDS = [
 
 export const SEALED_KIND = {
   name: "the whole server on S3, encrypted",
-  ...{ isDirectory: false, isWhole: true, holdsVersions: true, isSealed: true },
+  isDirectory: false,
+  isWhole: true,
+  holdsVersions: true,
+  isSealed: true,
 };
 
 export type TargetKind = (typeof TARGET_KINDS)[number] & {
@@ -74,7 +77,10 @@ export async function openTargetWorld({ isDirectory, isWhole, isSealed, line }: 
   const run = (...words: string[]) =>
     runInProcess(["replication", ...words, `--port=${new URL(source.url).port}`], environment);
   return {
-    ...{ source, remote, dataDir, copyDir },
+    source,
+    remote,
+    dataDir,
+    copyDir,
     /** Waits for the file of the copy that holds this content. */
     findCopy: (content: string) =>
       findFile(copyDir, content, isSealed ? (bytes) => openFirstChunk(bytes) : undefined),

@@ -32,8 +32,13 @@ Deno.test("the job visits no bucket while all targets are server-wide", async ()
   await using local = await openLocalBucket();
   // Another node is responsible for everything, so this one sends no request.
   await using job = new Replication({
-    ...{ store: local.store, isOwn: () => false, timers: systemTimers, log: silentLog },
-    ...{ declared: [], isAlone: false, cipher: { encrypt: () => Promise.resolve("sealed") } },
+    store: local.store,
+    isOwn: () => false,
+    timers: systemTimers,
+    log: silentLog,
+    declared: [],
+    isAlone: false,
+    cipher: { encrypt: () => Promise.resolve("sealed") },
   });
   const spec = { url: "http://127.0.0.1:1/backup", rules: [] };
   let visits = 0;

@@ -30,7 +30,8 @@ async function openWorld(bucket: string) {
   await world.settle();
   const environment = {
     ...remoteCredentials(world.target),
-    ...{ ZS3_ACCESS_KEY: ADMIN.accessKeyId, ZS3_SECRET_KEY: ADMIN.secretAccessKey },
+    ZS3_ACCESS_KEY: ADMIN.accessKeyId,
+    ZS3_SECRET_KEY: ADMIN.secretAccessKey,
   };
   return Object.assign(world, {
     at,

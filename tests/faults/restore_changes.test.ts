@@ -24,7 +24,8 @@ async function openWorld(keys: readonly string[]) {
       const port = `--port=${new URL(world.server.url).port}`;
       const { code, output } = await runInProcess([...line.split(" "), port], {
         ...remoteCredentials(world.target),
-        ...{ ZS3_ACCESS_KEY: ADMIN.accessKeyId, ZS3_SECRET_KEY: ADMIN.secretAccessKey },
+        ZS3_ACCESS_KEY: ADMIN.accessKeyId,
+        ZS3_SECRET_KEY: ADMIN.secretAccessKey,
       });
       assertEquals(code, 0, output);
       return output;

@@ -7,8 +7,15 @@ import { createServerLog } from "../../src/server/log/server_log.ts";
 import { assertNoInternalErrors, expectFaults, watchLogLine } from "../support/internal_errors.ts";
 
 const REQUEST = {
-  ...{ requestId: "ID", timeMs: 0, method: "GET", operation: "GetObject", durationMs: 1 },
-  ...{ bucket: "photos", key: 'a "b" 500 c', accessKeyId: "key", clientAddress: "127.0.0.1" },
+  requestId: "ID",
+  timeMs: 0,
+  method: "GET",
+  operation: "GetObject",
+  durationMs: 1,
+  bucket: "photos",
+  key: 'a "b" 500 c',
+  accessKeyId: "key",
+  clientAddress: "127.0.0.1",
 };
 
 const LOGS = {

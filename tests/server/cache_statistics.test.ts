@@ -52,8 +52,16 @@ class Node {
 
   count(record = {}) {
     this.threads[this.#turn++ % 2].count({
-      ...{ timeMs: this.timers.now(), durationMs: 0, method: "GET", operation: "GetObject" },
-      ...{ bucket: "ci", key: "k", accessKeyId: "ann", status: 200, sentBytes: 10, ...record },
+      timeMs: this.timers.now(),
+      durationMs: 0,
+      method: "GET",
+      operation: "GetObject",
+      bucket: "ci",
+      key: "k",
+      accessKeyId: "ann",
+      status: 200,
+      sentBytes: 10,
+      ...record,
     });
   }
 

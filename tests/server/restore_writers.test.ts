@@ -41,7 +41,11 @@ async function openWorld() {
   });
   const path = `${dataDir}/${bucket}/a`;
   return {
-    ...{ ...local, atMs, path, saved, inPlace },
+    ...local,
+    atMs,
+    path,
+    saved,
+    inPlace,
     read: () => Deno.readTextFileSync(path),
     write(text: string, mtimeMs: number) {
       Deno.mkdirSync(`${dataDir}/${bucket}`, { recursive: true });

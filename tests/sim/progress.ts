@@ -67,9 +67,14 @@ export async function simulateProgress(
   const doors = () => cluster.doors().filter(({ node }) => truth.connected.includes(node));
   const workload = new Workload({
     ...USUAL_WORKLOAD,
-    ...{ seed, doors, timers: new VirtualTimers(cluster.loop) },
-    ...{ clients: 2, stepsEach: 12, thinkMsMax: evictionMs / 6 },
-    ...{ bodySizes: [5_000], bodyVariants: "unlimited" },
+    seed,
+    doors,
+    timers: new VirtualTimers(cluster.loop),
+    clients: 2,
+    stepsEach: 12,
+    thinkMsMax: evictionMs / 6,
+    bodySizes: [5_000],
+    bodyVariants: "unlimited",
   });
   const world = { ...times, cluster, truth, workload, node: (name) => cluster.node(name).peer };
   const live = async () => {

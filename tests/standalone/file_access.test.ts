@@ -172,7 +172,9 @@ for (const isReplacing of [false, true]) {
   const target = isReplacing ? "that replaces a readable file" : "with a new name";
   test(`a copy ${target} has the access of its private source`, async (store, folder) => {
     const copies: Record<string, Upload> = {
-      ...{ small: UPLOADS.smallCopy, large: UPLOADS.largeCopy, hashed: UPLOADS.hashedCopy },
+      small: UPLOADS.smallCopy,
+      large: UPLOADS.largeCopy,
+      hashed: UPLOADS.hashedCopy,
       linkedParts: (store, key) => uploadPart(store, key, 1, "large"),
       copiedParts: (store, key) => uploadPart(store, key, 3, "large"),
     };

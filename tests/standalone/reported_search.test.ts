@@ -47,7 +47,10 @@ async function openWatched(keys: readonly string[], time?: Date) {
   const store = stack.use(await openFileStore(options));
   let skippedMs = 0;
   const context = {
-    ...{ store, bucket: BUCKET, signal: new AbortController().signal, progress: { past: {} } },
+    store,
+    bucket: BUCKET,
+    signal: new AbortController().signal,
+    progress: { past: {} },
     target: { rules: [{ prefix: "", isEnabled: true }] },
     timers: { now: Date.now, elapsed: () => skippedMs },
   };
@@ -75,7 +78,14 @@ async function openWatched(keys: readonly string[], time?: Date) {
   const settle = () => searchUntil(() => equal(readCatalog(), readFolder()), "all changes");
   await searchUntil(() => scan.hasScanned, "the watch");
   return {
-    ...{ store, folder, write, touched, isOutdated, settle, searchUntil, readCatalog },
+    store,
+    folder,
+    write,
+    touched,
+    isOutdated,
+    settle,
+    searchUntil,
+    readCatalog,
     past: context.progress.past,
     [Symbol.asyncDispose]: () => stack.disposeAsync(),
   };

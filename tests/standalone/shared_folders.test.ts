@@ -37,7 +37,9 @@ async function openShare(rootMode = 0o2775) {
     await startSource({ dataDir: `${path}/data`, buckets: [`share:dir=${root}`] }),
   );
   return {
-    ...{ root, make, must: server.must },
+    root,
+    make,
+    must: server.must,
     modeOf: (name) => (Deno.statSync(`${root}/${name}`).mode & 0o7777).toString(8),
     accessOf: (name) => getfacl(`${root}/${name}`),
     readers: (name) => readersOf(`${root}/${name}`),

@@ -17,7 +17,10 @@ Deno.test("the catalog's shared snapshot shows each commit and blocks no checkpo
   const logBytesMax = 256 * 1024;
   const connections = [];
   const catalog = Catalog.open({
-    ...{ path, logBytesMax, durability: "relaxed", files: diskFiles },
+    path,
+    logBytesMax,
+    durability: "relaxed",
+    files: diskFiles,
     openDatabase: () => connections[connections.push(openDatabase(path)) - 1],
   });
   await using _closing = { [Symbol.asyncDispose]: () => catalog.close() };

@@ -120,7 +120,10 @@ Deno.test("a worker's upload that ends like an encrypted file is encrypted", asy
 Deno.test("the location of a refused part is released only once", async () => {
   await withThreads(async ({ main }) => {
     const { uploadId } = await main.createUpload({
-      ...{ bucket: BUCKET, key: "key", initiator: undefined, checksum: undefined },
+      bucket: BUCKET,
+      key: "key",
+      initiator: undefined,
+      checksum: undefined,
       meta: { headers: {}, user: {}, tags: {}, acl: "private" },
     });
     const upload = { bucket: BUCKET, key: "key", uploadId };

@@ -105,7 +105,8 @@ function parseOrder(fields: Fields): RestoreOrder {
   const place = parsePlace(fields);
   const atMs = fields.integer("atMs", 0, DATE_MS_MAX);
   const order = {
-    ...{ ...place, atMs },
+    ...place,
+    atMs,
     entries: parseEntries(fields.take("entries"), { ...place, atMs }),
     removes: fields.boolean("removes"),
     trustsVersions: fields.boolean("trustsVersions"),

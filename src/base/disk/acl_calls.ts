@@ -18,8 +18,15 @@ export function createAclCalls() {
   const TAGS = ["u", "u+", "g", "g+", "m", "o"];
   /** The values of errno on x86-64 and ARM64 that say more than that there is no ACL to read. */
   const FAILURES: Record<number, string> = {
-    ...{ 5: "EIO", 12: "ENOMEM", 28: "ENOSPC", 107: "ENOTCONN", 110: "ETIMEDOUT" },
-    ...{ 112: "EHOSTDOWN", 116: "ESTALE", 117: "EUCLEAN", 122: "EDQUOT" },
+    5: "EIO",
+    12: "ENOMEM",
+    28: "ENOSPC",
+    107: "ENOTCONN",
+    110: "ETIMEDOUT",
+    112: "EHOSTDOWN",
+    116: "ESTALE",
+    117: "EUCLEAN",
+    122: "EDQUOT",
   };
   const toC = (text: string) => new TextEncoder().encode(`${text}\0`);
   const names = {

@@ -550,7 +550,9 @@ export function errorCodeOf(error: unknown): unknown {
 function toAccess(info: ReturnType<SystemCalls["inodeSync"]>): FileAccess {
   const { mode, uid, gid, acl, defaultAcl } = info;
   return {
-    ...{ mode: (mode ?? 0) & 0o7777, uid: uid ?? 0, gid: gid ?? 0 },
+    mode: (mode ?? 0) & 0o7777,
+    uid: uid ?? 0,
+    gid: gid ?? 0,
     ...(acl !== undefined && { acl }),
     ...(defaultAcl !== undefined && { defaultAcl }),
   };

@@ -133,7 +133,10 @@ export function assembleNode(options: ClusterNodeOptions, onChange: () => void):
   const dht = new Kademlia({ self, transport: relayed, timers, random, loops: options.loops });
   const core = new NodeCore({
     ...options,
-    ...{ membership, placement, blocks, rules },
+    membership,
+    placement,
+    blocks,
+    rules,
     recheckMsMax: options.gossipIntervalMs * REPAIR_EVERY_ROUNDS,
     dht: announcingMisplaced({ dht, membership, placement }),
     references: recordReferences(records, () => sync.catchUp()),

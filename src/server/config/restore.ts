@@ -34,7 +34,11 @@ export function parseRestore([operand]: readonly string[], settings: Settings) {
     throw new UsageError("--cancel cannot be combined with --at, --to, --list or --dry-run");
   }
   return {
-    ...{ bucket, path, isListing, isCanceling, removes },
+    bucket,
+    path,
+    isListing,
+    isCanceling,
+    removes,
     /** The operand, if it is a path on disk. Only the server can map it to a bucket and a key. */
     file,
     /** The directory for plain files, or undefined to restore in place. */

@@ -66,7 +66,9 @@ export function destinationOf(store: Store<unknown>, dataDir: string): ImportDes
   const replaced = new ReplacedObjects(store, resolveAbsolute(dataDir), files);
   const recovery = findRecovery(store);
   return {
-    ...{ store, files: recovery, preserve: replaced.preserve.bind(replaced) },
+    store,
+    files: recovery,
+    preserve: replaced.preserve.bind(replaced),
     // The store would accept the write, and then fail to complete it.
     async requireWritable(target) {
       const folder = await recovery?.findUnwritable(target);

@@ -108,7 +108,11 @@ export async function restoreOnline(
     isWithheld,
   );
   const restore = {
-    ...{ request, sources, emit, store: bucket.isMissing ? undefined : store, trustsVersions },
+    request,
+    sources,
+    emit,
+    store: bucket.isMissing ? undefined : store,
+    trustsVersions,
     admits: isAdmin ? undefined : mayRead,
   };
   if (isDownload) {
@@ -141,7 +145,9 @@ async function restoreInPlace(
   const { preserve, ...destination } = destinationOf(store, dataDir);
   let savedPath: string | undefined;
   const options: StoreWriterOptions = {
-    ...{ ...destination, bucket, checkKey: createKeyCheck(dataDir, encryptionKeys, diskFiles) },
+    ...destination,
+    bucket,
+    checkKey: createKeyCheck(dataDir, encryptionKeys, diskFiles),
     preserve: async (...change) => savedPath = await preserve?.(...change) ?? savedPath,
   };
   const folder = recovery && (recovery.findServed(name)?.path ?? `${dataDir}/${name}`);

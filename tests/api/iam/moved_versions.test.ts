@@ -92,7 +92,10 @@ Deno.test("a policy on the headers of uploads does not refuse the deletion of a 
   ) {
     const { admin, ann, bob, read } = await openWorld();
     const Statement = [{
-      ...{ Effect: "Deny", Principal: "*", Action: "s3:PutObject", Resource: "arn:aws:s3:::bkt/*" },
+      Effect: "Deny",
+      Principal: "*",
+      Action: "s3:PutObject",
+      Resource: "arn:aws:s3:::bkt/*",
       Condition: { Null: { [`s3:${name}`]: "true" } },
     }];
     await admin.s3("PUT", "/bkt?policy", JSON.stringify({ Version: "2012-10-17", Statement }));

@@ -73,7 +73,10 @@ Deno.test("a token may come in the URL of a GET, as GDAL sends it", async () => 
   await using _provider = provider;
   const WebIdentityToken = await provider.sign({ repository: "a/b" });
   const answer = await job.actInUrl("AssumeRoleWithWebIdentity", {
-    ...{ Version: "2011-06-15", RoleSessionName: "gdal", RoleArn, WebIdentityToken },
+    Version: "2011-06-15",
+    RoleSessionName: "gdal",
+    RoleArn,
+    WebIdentityToken,
   });
   assertEquals(answer.status, 200, answer.text);
   assertEquals((await sessionOf(server, answer.text).s3("PUT", "/jobs/a/b/log", "x")).status, 200);

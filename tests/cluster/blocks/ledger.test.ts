@@ -56,8 +56,14 @@ class Node {
       return page;
     };
     this.upkeep = new Upkeep({
-      ...{ ledger, timers, leases: this.leases, counters: new Counters(), rules: { isGarbage } },
-      ...{ gcGraceMs: GRACE_MS, recheckMs: 60_000, signal: new AbortController().signal },
+      ledger,
+      timers,
+      leases: this.leases,
+      counters: new Counters(),
+      rules: { isGarbage },
+      gcGraceMs: GRACE_MS,
+      recheckMs: 60_000,
+      signal: new AbortController().signal,
       membership: { self: "self" },
       placement: { homes: () => ["self"], epoch: 1, isSettled: true },
       dht: { announce: () => {} },

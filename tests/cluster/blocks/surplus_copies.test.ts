@@ -14,8 +14,13 @@ async function isDropped(lease: (placement) => string[]): Promise<boolean> {
   const placement = { epoch: 1, isSettled: true, homes: () => ["home"] };
   const held = new Set([HASH]);
   await visitBlocks({
-    ...{ ledger, placement, leases: new Leases(ledger, 1e9), gcGraceMs: 1e9 },
-    ...{ timers: systemTimers, counters: new Counters(), unreachable: new Set() },
+    ledger,
+    placement,
+    leases: new Leases(ledger, 1e9),
+    gcGraceMs: 1e9,
+    timers: systemTimers,
+    counters: new Counters(),
+    unreachable: new Set(),
     membership: { self: "self" },
     references: { find: (hashes) => new Set(hashes) },
     blocks: {
@@ -27,7 +32,9 @@ async function isDropped(lease: (placement) => string[]): Promise<boolean> {
       missingOn: (_home, _hashes, mode) => Promise.resolve(mode === "peek" ? [] : lease(placement)),
     },
     spares: { isCutOff: () => false },
-    ...{ dht: { announce() {} }, queue: { update() {} }, rechecks: { plan: () => 1 } },
+    dht: { announce() {} },
+    queue: { update() {} },
+    rechecks: { plan: () => 1 },
   }, [HASH]);
   return held.size === 0;
 }

@@ -113,7 +113,12 @@ export class Bench {
       index,
     );
     return new Upkeep({
-      ...{ membership, placement, exchange, blocks, leases, counters },
+      membership,
+      placement,
+      exchange,
+      blocks,
+      leases,
+      counters,
       references: { ...recordReferences(records, () => sync.catchUp()), ...references },
       dht: NO_DHT,
       timers: this.timers,

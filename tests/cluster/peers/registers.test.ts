@@ -212,7 +212,9 @@ Deno.test("the rollback of a refused write spares another writer's record", asyn
     },
     clock: new HybridClock(systemTimers, "0".repeat(40), { getValue() {}, async setValue() {} }),
     rules: { isBucketDeleted: () => false },
-    ...{ membership: { epoch: 0 }, timers: systemTimers, random: systemRandom },
+    membership: { epoch: 0 },
+    timers: systemTimers,
+    random: systemRandom,
   });
   await assertRejects(() => registers.change(NAME, [], () => ({ record: other })), S3Error);
   assertEquals(current.isDeleted, false);

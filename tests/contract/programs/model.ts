@@ -254,7 +254,13 @@ function read({ contents, features }: World, state: State, call: Call & { do: "g
   return {
     errors: [call.range !== undefined && call.range[0] >= size && "InvalidRange"],
     expected: {
-      ...{ version, etag, size, label, isEncrypted, isHeld, isRetained },
+      version,
+      etag,
+      size,
+      label,
+      isEncrypted,
+      isHeld,
+      isRetained,
       ...call.version === undefined && { expires },
     },
   };

@@ -28,7 +28,9 @@ async function openTarget(hasLock = false) {
   const root = open();
   const manifests = new Manifests(root, { name: "photos", createdMs: 1 });
   return {
-    ...{ target, root, open },
+    target,
+    root,
+    open,
     write: (timeMs: number, keys: string[]) => manifests.write({ timeMs, keys: localKeys(keys) }),
     read: async (name: ManifestName, prefix?: string) =>
       (await Array.fromAsync(manifests.read(name, prefix))).flat().map(({ key }) => key),

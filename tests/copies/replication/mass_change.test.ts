@@ -35,8 +35,14 @@ async function openBucket(objects: number, settings = {}) {
   };
   await Promise.all(Array.from({ length: objects }, (_, key) => put(key)));
   const server = {
-    ...{ id: "id", url: "/mirror", sealed: "", isDeclared: false, addedMs: 1 },
-    ...{ copiesDeletions: false, excluded: [], included: [] },
+    id: "id",
+    url: "/mirror",
+    sealed: "",
+    isDeclared: false,
+    addedMs: 1,
+    copiesDeletions: false,
+    excluded: [],
+    included: [],
   };
   const target = deriveTarget(server, bucket, 1);
   const replication = JSON.stringify([target]);
@@ -50,7 +56,12 @@ async function openBucket(objects: number, settings = {}) {
   const timers = { ...systemTimers, now: () => Date.now() + clock.aheadMs };
   const holds = new Holds({ store, timers, isOwn: () => true });
   return {
-    ...{ store, put, holds, clock, target, counts: noCounts() },
+    store,
+    put,
+    holds,
+    clock,
+    target,
+    counts: noCounts(),
     async check(nowMs = Date.now()) {
       const events = await store.index.listEvents(queueOf(bucket, COUNTED_QUEUE.id), 500);
       countChanges(this.counts, events.map(parseEntry));

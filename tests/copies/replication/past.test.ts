@@ -30,7 +30,10 @@ function memoryCopy(mayCrash: () => void) {
   const contents = new Set();
   const step = (change) => Promise.resolve().then(mayCrash).then(change);
   const copy = {
-    ...{ documents, contents, step, info: undefined },
+    documents,
+    contents,
+    step,
+    info: undefined,
     read: (name) => Promise.resolve(documents.get(name)),
     write: (name, bytes) => step(() => documents.set(name, bytes)),
     delete: (name) => step(() => documents.delete(name)),
@@ -71,7 +74,10 @@ Deno.test("a key's past has every full hour and day, is bounded, and expires", (
     const expire = (atMs) =>
       retry(() =>
         expireKey(copy, key, {
-          ...{ keepMs, usage, count: { objects: 0, bytes: 0 }, nowMs: atMs },
+          keepMs,
+          usage,
+          count: { objects: 0, bytes: 0 },
+          nowMs: atMs,
           horizon: () => ({ expiredMs: atMs - keepMs, dailyMs: atMs - 2 * DAY }),
         })
       );

@@ -15,7 +15,9 @@ const origin = "origin";
 function openStorage() {
   const objects = new Map<string, Uint8Array>();
   const storage = {
-    ...{ objects, origin, onListed: () => {} },
+    objects,
+    origin,
+    onListed: () => {},
     read: (name: string) => Promise.resolve(objects.get(name)),
     write: (name: string, bytes: Uint8Array) => Promise.resolve(void objects.set(name, bytes)),
     delete: (name: string) => Promise.resolve(void objects.delete(name)),

@@ -17,7 +17,9 @@ function drainOf(world, sync, moves?, scan?) {
     removeEvents: (events) => world.queue = world.queue.filter((it) => !events.includes(it)),
   };
   return new QueueDrain({
-    ...{ store: { index }, bucket: "own", target: { id: "id", url: "/mirror", rules: [] } },
+    store: { index },
+    bucket: "own",
+    target: { id: "id", url: "/mirror", rules: [] },
     progress: { failures: world.failures ?? [] },
     save: world.save,
     destination: { sharesSyncs: world.sharesSyncs },

@@ -5,7 +5,9 @@ Deno.test("a restore that is canceled within a large file does not blame the cop
   const bytes = new Uint8Array(5 << 20);
   const info = { bucket: "bkt", key: "video", size: bytes.length, etag: "", meta: {} };
   const object = {
-    ...{ info, evidence: { kind: "none", reason: "" }, [Symbol.dispose]() {} },
+    info,
+    evidence: { kind: "none", reason: "" },
+    [Symbol.dispose]() {},
     body: () => ReadableStream.from([bytes]),
   };
   const blamed = [];

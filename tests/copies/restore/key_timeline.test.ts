@@ -4,11 +4,17 @@ import { mergeStates } from "../../../src/copies/restore/key_timeline.ts";
 import { NULL_VERSION } from "../../../src/store/version_id.ts";
 
 const objectOf = (etag: string, modifiedMs: number) => ({
-  ...{ bucket: "b", key: "k", etag, modifiedMs, size: etag.length },
+  bucket: "b",
+  key: "k",
+  etag,
+  modifiedMs,
+  size: etag.length,
   meta: { headers: {}, user: {}, tags: {} },
 });
 const stateOf = (info, fromMs: number) => ({
-  ...{ id: stateIdOf(info), fromMs, atMs: fromMs },
+  id: stateIdOf(info),
+  fromMs,
+  atMs: fromMs,
   describe: () => Promise.resolve({ info }),
 });
 

@@ -24,8 +24,10 @@ Deno.test("restored peers harm neither the running cluster nor its target", asyn
   await using target = await Program.start({ flags: ["--buckets=copy"] });
   await using live = await NodeGroup.start(3, flagsOf);
   await using trial = Object.assign(new NodeGroup(), {
-    ...{ flagsOf, environment: live.environment },
-    ...{ port: findFreePorts(3), temp: await TempDir.make() },
+    flagsOf,
+    environment: live.environment,
+    port: findFreePorts(3),
+    temp: await TempDir.make(),
   });
   using client = new ObjectClient(live.nodes[0], { maxAttempts: 10 });
   using copies = new ObjectClient(target);

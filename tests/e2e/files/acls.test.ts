@@ -46,7 +46,11 @@ async function serve(program: readonly string[]) {
   const credentials = { accessKeyId: "minioadmin", secretAccessKey: "minioadmin" };
   const { must, send } = clientOf((await output.ready)[1], credentials);
   return {
-    ...{ path, root, must, send, output },
+    path,
+    root,
+    must,
+    send,
+    output,
     async doctor(): Promise<string> {
       const { stdout } = await command([...program, "doctor", ...flags]).output();
       return new TextDecoder().decode(stdout);

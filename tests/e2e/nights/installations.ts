@@ -32,25 +32,40 @@ const LOSES_ORIGINAL = /^the original \w+ is lost/;
 // exFAT has no hard links, so no release can repeat a backup that takes over half of it.
 export const INSTALLATIONS: readonly Installation[] = [
   {
-    ...{ disk: "the server's disk", percent: 40, data: "rotating 1 of 4", isRoot: true },
+    disk: "the server's disk",
+    percent: 40,
+    data: "rotating 1 of 4",
+    isRoot: true,
     nightsInCi: 7,
     failures: FILLS_SERVER,
   },
   {
-    ...{ disk: "exFAT", percent: 40, data: "replaced", isRoot: false },
+    disk: "exFAT",
+    percent: 40,
+    data: "replaced",
+    isRoot: false,
     nightsInCi: 3,
     failures: { "0.9.0": /^backup failed: .*is full/s },
   },
   {
-    ...{ disk: "the server's disk", percent: 40, data: "replaced", isRoot: true },
+    disk: "the server's disk",
+    percent: 40,
+    data: "replaced",
+    isRoot: true,
     failures: FILLS_SERVER,
   },
   {
-    ...{ disk: "the server's disk", percent: 80, data: "rotating 1 of 16", isRoot: false },
+    disk: "the server's disk",
+    percent: 80,
+    data: "rotating 1 of 16",
+    isRoot: false,
     failures: FILLS_SERVER,
   },
   {
-    ...{ disk: "the server's disk", percent: 80, data: "cleaned up", isRoot: true },
+    disk: "the server's disk",
+    percent: 80,
+    data: "cleaned up",
+    isRoot: true,
     failures: FILLS_SERVER,
   },
   { disk: "a second disk", percent: 40, data: "replaced in many files", isRoot: true },
@@ -58,7 +73,10 @@ export const INSTALLATIONS: readonly Installation[] = [
   { disk: "a second disk", percent: 80, data: "rotating 1 of 16", isRoot: true },
   { disk: "exFAT", percent: 40, data: "cleaned up", isRoot: true },
   {
-    ...{ disk: "a second disk", percent: 40, data: "overwritten photos", isRoot: true },
+    disk: "a second disk",
+    percent: 40,
+    data: "overwritten photos",
+    isRoot: true,
     failures: { "1.0.0-rc.1": LOSES_ORIGINAL, "0.8.0": LOSES_ORIGINAL },
   },
 ];

@@ -25,8 +25,12 @@ Deno.test("npm start in a fresh clone serves the README's example", {
   );
   const env = {
     ...Object.fromEntries(inherited),
-    ...{ ZS3_PORT: "0", ZS3_CONSOLE_PORT: "off", AWS_EC2_METADATA_DISABLED: "true" },
-    ...{ DENO_DIR: `${temp.path}/deno`, DENO_NO_UPDATE_CHECK: "1", NO_UPDATE_NOTIFIER: "1" },
+    ZS3_PORT: "0",
+    ZS3_CONSOLE_PORT: "off",
+    AWS_EC2_METADATA_DISABLED: "true",
+    DENO_DIR: `${temp.path}/deno`,
+    DENO_NO_UPDATE_CHECK: "1",
+    NO_UPDATE_NOTIFIER: "1",
   };
   const options = { cwd, env, clearEnv: true, stdout: "piped", stderr: "piped" } as const;
   const server = new Deno.Command(npm.path, { ...options, args: ["start"], detached: true })

@@ -102,7 +102,12 @@ async function openWorld(it: Case) {
   `);
   const resources = stack.move();
   return {
-    ...{ ...it, shell, target, settings, program, url: `http://127.0.0.1:${port}` },
+    ...it,
+    shell,
+    target,
+    settings,
+    program,
+    url: `http://127.0.0.1:${port}`,
     from: it.copy === "mirror" ? "/home/mirror" : `${target.url}/copy`,
     run: (user: string, script: string) => shell(`${as(user)} sh -ec "$1"`, script),
     /** Runs a script on a terminal, and answers two questions. */
@@ -197,8 +202,11 @@ async function followSheet(world: World, sheet: string): Promise<string> {
   const { kind, by, target, copy } = world;
   if (copy === undefined) assertMatch(sheet, /^printed +\d{4}-\d\d-\d\d by zs3 \d/m);
   const blanks = {
-    ...{ "access key": target.accessKey, "secret key": target.secretKey, "database URL": database },
-    ...{ "new name": NEW_ADMIN.accessKeyId, "new secret": NEW_ADMIN.secretAccessKey },
+    "access key": target.accessKey,
+    "secret key": target.secretKey,
+    "database URL": database,
+    "new name": NEW_ADMIN.accessKeyId,
+    "new secret": NEW_ADMIN.secretAccessKey,
   };
   const lines = sheet.replace(/<(.*?)>/g, (_, name) => `'${blanks[name]}'`).split("\n");
   const setUp = lines.filter((line) => /^(export|mkdir) /.test(line)).join("\n") + "\n" +

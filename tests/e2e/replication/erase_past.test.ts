@@ -31,15 +31,13 @@ async function openWorld(flags: readonly string[] = []) {
       (await server.status()).replication.every(({ state }) => state === "current")
     );
   return {
-    ...{
-      path,
-      target,
-      direct,
-      server,
-      settle,
-      mirror: `${path}/mirror`,
-      url: `${target.url}/copy`,
-    },
+    path,
+    target,
+    direct,
+    server,
+    settle,
+    mirror: `${path}/mirror`,
+    url: `${target.url}/copy`,
     run: (...words: string[]) => server.replication(target, ...words),
     /** Writes the objects, or deletes those without content, and waits for the copies. */
     async change(objects: Record<string, string | undefined>) {

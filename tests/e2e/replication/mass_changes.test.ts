@@ -33,7 +33,10 @@ async function openWorld(settings: object = { keepMs: DAY_MS }) {
   const clock = { stepMs: 0 };
   const openJob = () =>
     new Replication({
-      ...{ store, log: silentLog, isOwn: () => true, isAlone: true },
+      store,
+      log: silentLog,
+      isOwn: () => true,
+      isAlone: true,
       timers: {
         ...systemTimers,
         now: () => Date.now() + clock.stepMs,
@@ -53,7 +56,11 @@ async function openWorld(settings: object = { keepMs: DAY_MS }) {
       return current.length === 2 && (await store.index.listEventQueues()).length === 0;
     }, "current copies");
   return {
-    ...{ store, dataDir, mirrors, clock, settle },
+    store,
+    dataDir,
+    mirrors,
+    clock,
+    settle,
     async fill(length: number) {
       const keys = Array.from({ length }, (_, at) => `trip/${at}`);
       for (const key of keys) {

@@ -58,7 +58,10 @@ Deno.test("the schedule and the budget of drills", async ({ step }) => {
         new BucketDestination(store, place, openRemote(server, `${path}/${place.bucket}`)),
       );
     await using drills = new Drills({
-      ...{ store, sites: { open, proveState }, log: silentLog, isOwn: () => true },
+      store,
+      sites: { open, proveState },
+      log: silentLog,
+      isOwn: () => true,
       timers: { ...systemTimers, now: () => nowMs },
       drill: { intervalMs, bytesMax },
     });

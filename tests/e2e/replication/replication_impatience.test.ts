@@ -26,7 +26,12 @@ async function openWorld(files = 0) {
   const server = stack.use(await startSource({ dataDir: `${path}/data`, buckets }));
   const isCurrent = ({ replication }) => replication.every(({ state }) => state === "current");
   return {
-    ...{ path, target, mirror, folder, server, url: `${target.url}/copy` },
+    path,
+    target,
+    mirror,
+    folder,
+    server,
+    url: `${target.url}/copy`,
     run: (...words: string[]) => server.replication(target, ...words),
     restore: (...words: string[]) =>
       runInProcess(["restore", ...words, `--port=${new URL(server.url).port}`], {

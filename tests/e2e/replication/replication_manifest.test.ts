@@ -47,7 +47,11 @@ async function openWorld(target: OtherServer, hasLock = false) {
   for (const text of ["one", "two"]) await source.must("PUT", "/docs/a", text);
   for (const name of "abcde") await source.must("PUT", `/photos/2023/${name}`, name);
   return {
-    ...{ source, direct, start, url, temp },
+    source,
+    direct,
+    start,
+    url,
+    temp,
     async copy(...words: string[]) {
       const added = await source.replication(target, "add", "--all", `--to=${url}`, ...words);
       assertEquals(added.code, 0, added.output);

@@ -74,7 +74,12 @@ async function openMirrored(init: Partial<BucketInit> = {}, limits?) {
     ((place) => directoryInWorker({ config, place, log: silentLog }, limits));
   const openJob = (declared = []) =>
     new Replication({
-      ...{ store, timers: FAST, log: silentLog, cipher: CIPHER, declared, isAlone: true },
+      store,
+      timers: FAST,
+      log: silentLog,
+      cipher: CIPHER,
+      declared,
+      isAlone: true,
       isOwn: () => true,
       mirroring: { dataDir, folders: [], openStore, inWorker },
     });
@@ -92,7 +97,13 @@ async function openMirrored(init: Partial<BucketInit> = {}, limits?) {
   const settle = () => awaitReport((it) => it.state === "current" && it.failedObjects === 0);
   return {
     ...local,
-    ...{ root, disk, path, spec, counts, awaitReport, settle },
+    root,
+    disk,
+    path,
+    spec,
+    counts,
+    awaitReport,
+    settle,
     job: () => job,
     async add(options = {}) {
       using _request = openMirrorRequest(path);

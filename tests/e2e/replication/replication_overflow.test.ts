@@ -69,16 +69,14 @@ async function openWorld(keepMs = 86_400_000, kinds = ["mirror", "S3"]) {
   const timers: Timers = { ...systemTimers, after: (ms, run) => systemTimers.after(ms / 5, run) };
   const openJob = (options = {}) =>
     new Replication({
-      ...{
-        store,
-        timers,
-        cipher,
-        secrets,
-        declared,
-        log: silentLog,
-        isOwn: () => true,
-        isAlone: true,
-      },
+      store,
+      timers,
+      cipher,
+      secrets,
+      declared,
+      log: silentLog,
+      isOwn: () => true,
+      isAlone: true,
       mirroring: { dataDir, folders: [], openStore },
       ...options,
     });
@@ -252,7 +250,10 @@ Deno.test("a copy without a past drops only the versions whose deletion was reco
   const { store } = world;
   const put = (key: string, size: number) =>
     store.put({
-      ...{ bucket, key, body: new Blob(["x".repeat(size)]).stream(), finalize: () => NO_META },
+      bucket,
+      key,
+      body: new Blob(["x".repeat(size)]).stream(),
+      finalize: () => NO_META,
       ...(key === "encrypted" && { encryption: { kind: "aws:kms" } }),
     });
   // The fates of the versions of sizes 1 and 2, and the sizes that the copies must then have.

@@ -63,7 +63,14 @@ async function openWorld(kind: "plain" | "encrypted", ...flags: string[]) {
   await source.settle();
   let runs = 0;
   return {
-    ...{ path, url, source, provider, replication, list, remove, run },
+    path,
+    url,
+    source,
+    provider,
+    replication,
+    list,
+    remove,
+    run,
     openRoot: () =>
       new RemoteBucket({
         url,

@@ -33,7 +33,11 @@ async function openWorld({ isEncrypted = true } = {}) {
   const url = `${target.url}/copy/home`;
   const { accessKey: accessKeyId, secretKey: secretAccessKey } = target;
   const world = {
-    ...{ dir, target, url, server: undefined, secret: ADMIN.secretAccessKey },
+    dir,
+    target,
+    url,
+    server: undefined,
+    secret: ADMIN.secretAccessKey,
     provider: clientOf(target.direct.url, { accessKeyId, secretAccessKey }),
     async start(dataDir = "data", flags = []) {
       const buckets = [`family:dir=${dir}/family`];
@@ -46,9 +50,13 @@ async function openWorld({ isEncrypted = true } = {}) {
     },
     zs3: (line: string, environment = {}) =>
       runInProcess(line.split(" "), {
-        ...{ ZS3_ACCESS_KEY: ADMIN.accessKeyId, ZS3_SECRET_KEY: world.secret },
-        ...{ ZS3_PORT: world.server ? new URL(world.server.url).port : "0", ZS3_HOST: "127.0.0.1" },
-        ...{ ...remoteCredentials(target), ZS3_DURABILITY: "relaxed", ...environment },
+        ZS3_ACCESS_KEY: ADMIN.accessKeyId,
+        ZS3_SECRET_KEY: world.secret,
+        ZS3_PORT: world.server ? new URL(world.server.url).port : "0",
+        ZS3_HOST: "127.0.0.1",
+        ...remoteCredentials(target),
+        ZS3_DURABILITY: "relaxed",
+        ...environment,
       }).catch((error) => {
         if (!/^(Start|Usage)Error$/.test(error.constructor.name)) throw error;
         return { code: 1, output: error.message };
@@ -80,7 +88,9 @@ Deno.test("the sheet alone restores the server", async ({ step }) => {
   });
   const admin = administrator(endpointOf(world.server), { ...ADMIN, secretKey: world.secret });
   const { keys } = await makeUserAs(admin, endpointOf(world.server), "grandmother", {
-    ...{ Effect: "Allow", Action: "s3:GetObject", Resource: "arn:aws:s3:::family/*" },
+    Effect: "Allow",
+    Action: "s3:GetObject",
+    Resource: "arn:aws:s3:::family/*",
   });
   const countWrites = () =>
     target.requests.filter((it) => it.method === "PUT" && it.key.includes(".zs3/")).length;

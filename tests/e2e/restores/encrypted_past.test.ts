@@ -102,11 +102,9 @@ for (const flags of [[], ["--deletions"]]) {
     const environment = { ...remoteCredentials(target), ZS3_RECOVERY_KEY: RECOVERY_KEY };
     const words = ["replication", "add", "--all", `--to=${target.url}/copy`, ...flags];
     await runInProcess([...words, `--port=${new URL(server.url).port}`], {
-      ...{
-        ...environment,
-        ZS3_ACCESS_KEY: ADMIN.accessKeyId,
-        ZS3_SECRET_KEY: ADMIN.secretAccessKey,
-      },
+      ...environment,
+      ZS3_ACCESS_KEY: ADMIN.accessKeyId,
+      ZS3_SECRET_KEY: ADMIN.secretAccessKey,
     });
     const keys = ["small", "large"].flatMap((size) => [`${size}/replaced`, `${size}/deleted`]);
     for (const key of keys) {

@@ -34,7 +34,12 @@ async function open(kind?: DiskKind, flags: string[] = [], isServerDisk = false)
   const held = stack.move();
   let uploads = 0;
   return {
-    ...{ root, disk, dataDir, to, must, port: new URL(url).port },
+    root,
+    disk,
+    dataDir,
+    to,
+    must,
+    port: new URL(url).port,
     put: (key: string, sizeMiB = 0.1) =>
       must("PUT", `/photos/${key}`, new Uint8Array(Math.round(sizeMiB * MiB)).fill(++uploads)),
     remove: (...keys: string[]) => Promise.all(keys.map((it) => must("DELETE", `/photos/${it}`))),

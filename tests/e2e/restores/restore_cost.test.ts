@@ -60,7 +60,8 @@ async function assertReadsOnlyChanges(idle: number): Promise<void> {
     const port = `--port=${new URL(source.url).port}`;
     const { code, output } = await runInProcess(["restore", "own", "--delete", port, ...flags], {
       ...remoteCredentials(target),
-      ...{ ZS3_ACCESS_KEY: ADMIN.accessKeyId, ZS3_SECRET_KEY: ADMIN.secretAccessKey },
+      ZS3_ACCESS_KEY: ADMIN.accessKeyId,
+      ZS3_SECRET_KEY: ADMIN.secretAccessKey,
     });
     assertEquals(code, 0, output);
     return output;

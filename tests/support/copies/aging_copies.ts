@@ -25,7 +25,13 @@ export async function openAgingCopies() {
   const [dataDir, mirror, folder] = ["data", "mirror", "folder"].map((name) => `${path}/${name}`);
   await Deno.mkdir(folder);
   const world = {
-    ...{ clock, target, dataDir, mirror, folder, stack, server: undefined },
+    clock,
+    target,
+    dataDir,
+    mirror,
+    folder,
+    stack,
+    server: undefined,
     copies: [mirror, `${target.url}/copy`],
     async start() {
       world.server = await startSource({ dataDir, buckets: [`photos:dir=${folder}`] });

@@ -47,7 +47,10 @@ interface Exchange {
 }
 
 const PERFECT_LINE: LineConditions = {
-  ...{ delayMs: 0, bytesPerSecond: Infinity, requestsPerSecond: Infinity, capBytes: Infinity },
+  delayMs: 0,
+  bytesPerSecond: Infinity,
+  requestsPerSecond: Infinity,
+  capBytes: Infinity,
   isDown: false,
   faultOf: () => undefined,
 };

@@ -24,12 +24,19 @@ export async function openLineWorld(kind: LineCopy, hasLock = false) {
   Deno.mkdirSync(folder);
   const environment = {
     ...remoteCredentials(provider),
-    ...{ ZS3_ACCESS_KEY: ADMIN.accessKeyId, ZS3_SECRET_KEY: ADMIN.secretAccessKey },
+    ZS3_ACCESS_KEY: ADMIN.accessKeyId,
+    ZS3_SECRET_KEY: ADMIN.secretAccessKey,
     ...(kind === "encrypted" && { ZS3_RECOVERY_KEY: RECOVERY_KEY }),
   };
   const { accessKey: accessKeyId, secretKey: secretAccessKey } = provider;
   const world = {
-    ...{ path, folder, url, line, provider, environment, server: undefined },
+    path,
+    folder,
+    url,
+    line,
+    provider,
+    environment,
+    server: undefined,
     scope: kind === "single-bucket" ? "photos" : "--all",
     /** A client of the provider that bypasses the line. */
     direct: clientOf(provider.direct.url, { accessKeyId, secretAccessKey }),

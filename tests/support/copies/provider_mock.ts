@@ -79,7 +79,13 @@ export async function startProviderMock(
   const { region, accessKey, secretKey } = direct;
   return {
     url: `http://${hasName ? "s3.localhost" : "127.0.0.1"}:${port}`,
-    ...{ region, accessKey, secretKey, direct, quirks, faults, requests },
+    region,
+    accessKey,
+    secretKey,
+    direct,
+    quirks,
+    faults,
+    requests,
     ...(quirks.has("temporaryCredentials") && { sessionToken: SESSION_TOKEN }),
     async [Symbol.asyncDispose]() {
       const closed = once(server.close(), "close");
@@ -114,7 +120,11 @@ async function isSigned(
   const isOmitted = (name: string) => name.startsWith("x-amz-") && !signed.includes(name);
   if (signature === undefined || Object.keys(headers).some(isOmitted)) return false;
   const signer = new AwsV4Signer({
-    ...{ method, region, service: "s3", accessKeyId: accessKey, secretAccessKey: secretKey },
+    method,
+    region,
+    service: "s3",
+    accessKeyId: accessKey,
+    secretAccessKey: secretKey,
     url: `http://${headers.host}/?${search}`,
     headers: signed.filter((name) => name !== "host").map((name) => [name, `${headers[name]}`]),
     datetime: `${headers["x-amz-date"]}`,

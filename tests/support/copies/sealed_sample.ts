@@ -89,7 +89,9 @@ export async function testSealedCopy(target: ProviderMock, bucket: string, hasLo
   await source.close();
   const restore = async (...words: string[]) => {
     const { code, output } = await runInProcess(["restore", ...words, `--from=${url}`], {
-      ...{ ...remoteCredentials(target), ZS3_RECOVERY_KEY: key, ZS3_DURABILITY: "relaxed" },
+      ...remoteCredentials(target),
+      ZS3_RECOVERY_KEY: key,
+      ZS3_DURABILITY: "relaxed",
     });
     assertEquals(code, 0, output);
   };

@@ -21,7 +21,13 @@ export async function describeServer(client) {
       const object = await send(s3.GetObjectCommand, { Key, VersionId });
       const { ETag, LastModified, ContentType, Metadata, ServerSideEncryption } = object;
       versions.push({
-        ...{ Key, VersionId, IsLatest, ETag, LastModified, ContentType, Metadata },
+        Key,
+        VersionId,
+        IsLatest,
+        ETag,
+        LastModified,
+        ContentType,
+        Metadata,
         ServerSideEncryption,
         legalHold: object.ObjectLockLegalHoldStatus,
         sha256: createHash("sha256").update(await object.Body.transformToByteArray()).digest("hex"),

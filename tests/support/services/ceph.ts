@@ -43,8 +43,14 @@ export async function startCeph(): Promise<OtherServer> {
     // The gateway would otherwise insist on encryption, which needs authentication.
     ms_mon_client_mode: "crc",
     // These would otherwise be paths of the machine.
-    ...{ admin_socket: '""', log_file: '""', mon_cluster_log_file: '""', keyring: `${path}/none` },
-    ...{ run_dir: path, crash_dir: path, mon_data: `${path}/mon`, osd_data: `${path}/osd` },
+    admin_socket: '""',
+    log_file: '""',
+    mon_cluster_log_file: '""',
+    keyring: `${path}/none`,
+    run_dir: path,
+    crash_dir: path,
+    mon_data: `${path}/mon`,
+    osd_data: `${path}/osd`,
     rgw_data: path,
     plugin_dir: `${LIBRARIES}/ceph`,
     erasure_code_dir: `${LIBRARIES}/ceph/erasure-code`,

@@ -447,7 +447,10 @@ async function deleteLeftovers(
   // A gap makes a restore leave an existing file alone, whereas an absence lets --delete remove it.
   const before = live.length > 0 ? older.filter(isKept) : [{ fromMs: 0, untilMs: fromMs }];
   const erased: KeyPast = {
-    ...{ origin: past.origin, key, copy: current?.id, states: [present, ...before] },
+    origin: past.origin,
+    key,
+    copy: current?.id,
+    states: [present, ...before],
     isUnlisted: live.length > 0 ? past.isUnlisted : undefined,
     copyBytes: current && past.copyBytes,
   };

@@ -373,7 +373,11 @@ function nextState(last: FolderState | undefined, folder: ListedFolder): FolderS
   const { mode, extras = [] } = folder;
   const removedLinks = nextRemovedLinks(last ?? USUAL, folder);
   return {
-    ...{ fromMs, mode, content, fileMode, files: [...files.values()] },
+    fromMs,
+    mode,
+    content,
+    fileMode,
+    files: [...files.values()],
     ...grantsOf(folder),
     ...(fileGid !== undefined && { fileGid }),
     ...(fileUid !== undefined && { fileUid }),

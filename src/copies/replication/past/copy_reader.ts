@@ -122,7 +122,10 @@ export async function openCopyReader(
   const search = (prefix: string): Promise<Losses | undefined> =>
     searches.getOrInsertComputed(prefix, () => findLosses(storage, prefix));
   return {
-    ...{ reachMs, isComplete, record, findLosses: search },
+    reachMs,
+    isComplete,
+    record,
+    findLosses: search,
     async measure(prefix) {
       if (prefix === "") return await storage.measure(true);
       if (storage.measureCopies === undefined) return Infinity;
@@ -239,7 +242,9 @@ function readKey(
           atMs: isTooEarly ? uncertainMs - 1 : fromMs,
           describe,
           untilMs: state.untilMs,
-          ...{ move: state.move, isMoved: state.isMoved, isLost: state.isLost },
+          move: state.move,
+          isMoved: state.isMoved,
+          isLost: state.isLost,
         };
       });
     },

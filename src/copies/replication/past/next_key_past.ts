@@ -76,7 +76,11 @@ export function nextKeyPast(change: KeyChange, facts: KeyFacts, causes: Causes):
   states = retain(states.filter((state, at) => at === 0 || isReadable(state, current)), AGELESS);
   if (saved !== undefined) states = withSaved(states, id, saved);
   return {
-    ...{ origin, key, copy: current?.id, isUnlisted: isUnlisted || undefined, states },
+    origin,
+    key,
+    copy: current?.id,
+    isUnlisted: isUnlisted || undefined,
+    states,
     copyBytes: id === undefined && !isDestructive ? current?.bytes : undefined,
     removed: removed?.length === 0 ? undefined : removed ?? old?.removed,
   };

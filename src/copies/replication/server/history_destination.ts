@@ -132,7 +132,11 @@ export class HistoryDestination implements Destination<Listing> {
       ((next?: ObjectInfo) => keepPast(storage, { key, next, isDestructive: true }, keeping));
     const openWriter = () =>
       HistoryWriter.open({
-        ...{ store, address, copiesDeletions, isDeleted, remote: this.#ordinary.remote },
+        store,
+        address,
+        copiesDeletions,
+        isDeleted,
+        remote: this.#ordinary.remote,
         folder: storage.folder,
         isVersioned: bucket.versioning !== undefined,
         describeCopy: () => describeCopy(storage, key),

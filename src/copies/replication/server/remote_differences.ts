@@ -81,7 +81,9 @@ async function compareHistory(
   const copy = await findCopy(remote, key);
   if (copy !== undefined && identityOf(copy) !== history.copy) return undefined;
   const found = await compareKey(store, {
-    ...{ bucket: local.name, key, versions },
+    bucket: local.name,
+    key,
+    versions,
     isOfEarlierBucket: originOf(local) !== originOf(copied),
     hasBytesOf: async (info: ObjectInfo) =>
       isSaved(current) && await hasSavedBytes(store, info, current),

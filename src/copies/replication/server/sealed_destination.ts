@@ -196,7 +196,12 @@ export class SealedDestination implements Destination<Listing> {
     const bucket = await this.#findBucket();
     const storage = new RemotePast(root, remote, bucket);
     const writer = await HistoryWriter.open({
-      ...{ store, remote, isDeleted, isResend, folder: storage.folder, uploads: options.uploads },
+      store,
+      remote,
+      isDeleted,
+      isResend,
+      folder: storage.folder,
+      uploads: options.uploads,
       address: { bucket: bucket.name, key },
       copiesDeletions: mayDelete || copiesDeletions(target),
       isVersioned: bucket.versioning !== undefined,

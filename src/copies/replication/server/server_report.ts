@@ -58,7 +58,14 @@ export function reportServerTarget(
     problems = [unknownState(url, name, "the target has not been checked recently")];
   } else problems = summarize(url, name, buckets);
   return {
-    ...{ id, url, region, bytesPerSecond, isDeclared, copiesDeletions, excluded, included },
+    id,
+    url,
+    region,
+    bytesPerSecond,
+    isDeclared,
+    copiesDeletions,
+    excluded,
+    included,
     state: WORST_FIRST.find((state) => states.has(state)) ?? "current",
     buckets: buckets.length,
     ...(server.isEncrypted && { isEncrypted: true }),

@@ -42,7 +42,9 @@ export function sumPasts(
     pasts.reduce((total, past) => total + past[field], 0);
   return {
     reachesBackTo: pasts.flatMap(({ reachesBackTo }) => reachesBackTo ?? []).sort()[0] ?? null,
-    ...{ objects: sum("objects"), bytes: sum("bytes"), removedBytes: sum("removedBytes") },
+    objects: sum("objects"),
+    bytes: sum("bytes"),
+    removedBytes: sum("removedBytes"),
     storedBytes: deleted.reduce((total, { bytes }) => total + bytes, sum("storedBytes")),
     deletedBuckets: deleted.flatMap(({ name, bytes }) => name === "" ? [] : { name, bytes }),
     otherBytes: deleted.find(({ name }) => name === "")?.bytes,

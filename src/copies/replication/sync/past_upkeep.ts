@@ -176,7 +176,12 @@ export class PastUpkeep {
     const folders = (isUnchanged && old?.folders) ||
       await this.#walkFolders(old?.folders, changed, keepMs && nowMs - horizonMs, nowMs);
     const record = nextBucketPast(old, {
-      ...{ origin: storage.origin, keepMs, nowMs, horizonMs, coverage, folders },
+      origin: storage.origin,
+      keepMs,
+      nowMs,
+      horizonMs,
+      coverage,
+      folders,
       syncedMs: placeReading(clock, progress.syncedMs),
       doubt: clock.doubt,
       hasRecord: found !== undefined,

@@ -49,7 +49,11 @@ export class Replicator implements AsyncDisposable {
     const settleMs = options.isAlone ? 0 : REPLICATION_SETTLE_MS;
     const catchUp = new CatchUp({ ...context, copier, settleMs });
     const drain = this.#drain = new QueueDrain({
-      ...{ ...context, copier, catchUp, background, save: this.save },
+      ...context,
+      copier,
+      catchUp,
+      background,
+      save: this.save,
       scan: options.isAlone ? options.scan : undefined,
     });
     options.progress.outage = undefined;

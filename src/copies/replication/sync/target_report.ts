@@ -94,7 +94,13 @@ export function reportTarget(
   const lockDays = progress.lockDays ?? target.capabilities?.lockDays;
   const isGovernance = progress.isGovernance ?? target.capabilities?.["isGovernance"];
   const report = {
-    ...{ bucket, id, url, region, bytesPerSecond, isDeclared, rules },
+    bucket,
+    id,
+    url,
+    region,
+    bytesPerSecond,
+    isDeclared,
+    rules,
     ...(target.serverTargetId !== undefined && { serverTargetId: target.serverTargetId }),
     ...(target.keepMs !== undefined && { keepMs: target.keepMs }),
     ...(target.expiresRemovals && { expiresRemovals: true }),
@@ -158,8 +164,19 @@ export function reportLostTarget({ bucket, id, url }: LostTarget): TargetReport 
   const message = `replication of ${bucket} to ${url} has stopped, because ${reason}`;
   const remedy = "Use zs3 replication add to resume it, or zs3 replication remove to end it";
   return {
-    ...{ bucket, id, url, isDeclared: false, rules: [], state: "down", reason, isBehind: true },
-    ...{ backlog: 0, lagSeconds: 0, copiedObjects: 0, copiedBytes: 0, failedObjects: 0 },
+    bucket,
+    id,
+    url,
+    isDeclared: false,
+    rules: [],
+    state: "down",
+    reason,
+    isBehind: true,
+    backlog: 0,
+    lagSeconds: 0,
+    copiedObjects: 0,
+    copiedBytes: 0,
+    failedObjects: 0,
     failures: [],
     ...reportProblems([{ kind: "target-lost", subject: `${bucket} to ${url}`, message, remedy }]),
   };

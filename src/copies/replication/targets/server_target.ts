@@ -129,7 +129,14 @@ export function deriveTarget(
   const url = bucketUrlOf(server, bucket);
   const id = targetIdOf(url);
   return {
-    ...{ id, url, region, bytesPerSecond, sealed, isDeclared: false, addedMs, changedMs: addedMs },
+    id,
+    url,
+    region,
+    bytesPerSecond,
+    sealed,
+    isDeclared: false,
+    addedMs,
+    changedMs: addedMs,
     rules: [{ id: `${id}-all`, priority: 0, prefix: "", copiesDeletions, isEnabled: true }],
     ...(capabilities && { capabilities }),
     ...(server.keepMs !== undefined && { keepMs: server.keepMs }),

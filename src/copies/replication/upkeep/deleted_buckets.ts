@@ -195,7 +195,11 @@ export class DeletedBuckets implements AsyncDisposable {
         await storage.write(BUCKET_PAST, encodeDocument(expired)).catch(unlessFull);
       }
       await expireKeys(storage, {
-        ...{ keepMs, expiresRemovals, horizon, confirm, nowMs: holds.clock.nowMs },
+        keepMs,
+        expiresRemovals,
+        horizon,
+        confirm,
+        nowMs: holds.clock.nowMs,
         usage: { objects: 0, bytes: 0 },
         count: { objects: 0, bytes: 0 },
         signal: this.#background.signal,

@@ -94,8 +94,11 @@ export class StoreWriter implements Writer {
     // Damage that no record shows may be the reason for the restore.
     const isRead = !trustsRecords && (object !== undefined || isReplaceable);
     const present: Present = {
-      ...{ modifiedMs: old.modifiedMs, size: old.size, acl: old.meta.acl },
-      ...{ hasContent, lacksAttributes },
+      modifiedMs: old.modifiedMs,
+      size: old.size,
+      acl: old.meta.acl,
+      hasContent,
+      lacksAttributes,
       isDamaged: isRead && await this.#showsDamage(store.verify(address)),
       isRepairable: object && canRepair(old, object.info),
       lacksMetadata: object &&
@@ -148,8 +151,14 @@ export class StoreWriter implements Writer {
         : store.verify(old).then(() => undefined));
     const isDamaged = reading && await this.#showsDamage(reading);
     const present: Present = {
-      ...{ versionId: found.info.versionId, modifiedMs: found.info.modifiedMs, isMarker: !old },
-      ...{ size: old?.size ?? 0, acl: old?.meta.acl, hasContent, lacksMetadata, isDamaged },
+      versionId: found.info.versionId,
+      modifiedMs: found.info.modifiedMs,
+      isMarker: !old,
+      size: old?.size ?? 0,
+      acl: old?.meta.acl,
+      hasContent,
+      lacksMetadata,
+      isDamaged,
       isNoncurrent,
     };
     return { present, apply, doubt, unproved: reading && !isDamaged ? await reading : undefined };
