@@ -111,7 +111,8 @@ export async function changeSystemRecord<Value>(
     const old = await find(store, key);
     try {
       const value = edit(old?.value, old?.isStamped ?? true);
-      return void await writeSystemRecord(store, key, value, old?.etag);
+      await writeSystemRecord(store, key, value, old?.etag);
+      return;
     } catch (error) {
       if (attempt === ATTEMPTS_MAX || !hasCode(error, "PreconditionFailed", "NoSuchKey")) {
         throw error;

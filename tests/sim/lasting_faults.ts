@@ -108,7 +108,8 @@ function inject(cluster: SimCluster, fault: LastingFault): void {
     case "deadDisk":
       return cluster.disk(node).blocks.fail();
     case "fullDisk":
-      return void (cluster.disk(node).blocks.isFull = true);
+      cluster.disk(node).blocks.isFull = true;
+      return;
     case "slowDisk":
       return cluster.setDiskFactor(node, 50);
     default:

@@ -172,7 +172,10 @@ export class Disk implements Disposable {
   }
 
   setSeparate(isSeparate: boolean): void {
-    if (isSeparate) return void separate.add(this);
+    if (isSeparate) {
+      separate.add(this);
+      return;
+    }
     if (separate.delete(this)) endSpares();
   }
 

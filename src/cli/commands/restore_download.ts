@@ -50,7 +50,10 @@ export async function download(
         return;
       }
       if (event.kind === "progress") return await emit({ ...event, totalBytes });
-      if (event.kind === "file") return void arrivals.set(event.file.key, receive(to, event.file));
+      if (event.kind === "file") {
+        arrivals.set(event.file.key, receive(to, event.file));
+        return;
+      }
       if (event.kind !== "bytes" && event.kind !== "end") return await emit(event);
       const arrival = arrivals.get(event.key);
       if (event.kind === "bytes") {

@@ -77,7 +77,10 @@ export class LossSearch {
 
   /** Schedules a search for blocks that may have lost their last copy. */
   suspect(hashes: readonly string[]): void {
-    if (!this.#isResponsible) return void this.#requests++;
+    if (!this.#isResponsible) {
+      this.#requests++;
+      return;
+    }
     for (const hash of hashes) {
       if (!this.#options.blocks.has(hash)) this.#suspects.set(hash, ++this.#notices);
     }

@@ -226,7 +226,8 @@ export class Restore {
     if (step.action === "update") this.updated++;
     if (!("saves" in step) || step.action === "update") {
       this.#unchangedBytes += size;
-      return void totals.unchanged++;
+      totals.unchanged++;
+      return;
     }
     const action = present === undefined ? "added" : "replaced";
     const freedBytes = present === undefined || present.keptIn === "versions" ? 0 : present.size;

@@ -177,14 +177,16 @@ async function openDestination(
   if (old?.isMissing && copy !== undefined) {
     const remedy =
       shell`mount it, or start the server and run zs3 restore ${name} to fill a new one`;
-    return void run.account.add("failed", name, `its disk is missing: ${remedy}`);
+    run.account.add("failed", name, `its disk is missing: ${remedy}`);
+    return undefined;
   }
   const wasRebuilt = name !== SYSTEM_BUCKET && isRebuilt(old);
   const isSurvivor = isSuccession &&
     (await claimFolder(destination, name) || (wasRebuilt && !destination.files?.findServed(name)));
   const writer = await openBucket(destination, info, createBucket, run, totals);
   if (isSuccession && hasOtherAccess(await destination.store.findBucket(name), info)) {
-    return void run.account.add("failed", name, OTHER_ACCESS);
+    run.account.add("failed", name, OTHER_ACCESS);
+    return undefined;
   }
   return { writer, isLater, wasRebuilt, isSurvivor };
 }

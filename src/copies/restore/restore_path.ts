@@ -192,7 +192,10 @@ async function isExplained({ readers }: ListedKey): Promise<boolean> {
 function deferRemoval(task: Task, unwanted: ScratchSet | undefined): Task {
   async function* offers(): AsyncGenerator<Offer> {
     for await (const it of task.offers) {
-      if (it.kind === "absent" && it.knownMs === undefined) return void unwanted?.add(task.key);
+      if (it.kind === "absent" && it.knownMs === undefined) {
+        unwanted?.add(task.key);
+        return;
+      }
       yield it;
     }
   }

@@ -198,7 +198,8 @@ export class Repair {
     if (file !== undefined) {
       if (!this.#failures.has(entry)) log.notice(describeProblem(undecidedFile(entry, file)));
       // A retry would only wake the disk. The store notices by itself if the file changes.
-      return void this.#failures.set(entry, { message: UNDECIDED, retries: 0, retryMs: Infinity });
+      this.#failures.set(entry, { message: UNDECIDED, retries: 0, retryMs: Infinity });
+      return;
     }
     if (!isIntact && await dropEntry(store, object.info) && !await this.#find(entry)) {
       integrity.damaged.remove(entry);

@@ -219,8 +219,14 @@ export class Eviction {
       await Promise.all(group.map(async (candidate, index) => {
         const { use } = candidate;
         const hold = holds[index];
-        if (bytes <= 0) return void (candidates.length = 0);
-        if (hold !== undefined) return void kept.set(use, { use, hold });
+        if (bytes <= 0) {
+          candidates.length = 0;
+          return;
+        }
+        if (hold !== undefined) {
+          kept.set(use, { use, hold });
+          return;
+        }
         bytes -= use.bytes;
         await this.#remove(candidate, goal).catch((error) => {
           const isKept = error instanceof S3Error && KEPT_ERRORS.has(error.code);

@@ -57,7 +57,10 @@ function addEntry(targets: DeclaredTarget[], entry: DeclaredTarget): void {
     bucket === entry.bucket && url === entry.url
   );
   const earlier = targets[index];
-  if (earlier === undefined) return void targets.push(entry);
+  if (earlier === undefined) {
+    targets.push(entry);
+    return;
+  }
   const rules = [...earlier.rules, ...entry.rules];
   const merged = { ...earlier, rules };
   const isDistinct = new Set(rules.map(({ prefix }) => prefix)).size === rules.length;

@@ -54,7 +54,10 @@ export class UsageCounter {
     const counts = this.#buckets.get(bucket) ?? this.#addBucket(bucket);
     if (counts === undefined) return;
     counts.lastMs = record.timeMs + record.durationMs;
-    if (record.isCacheRefusal) return void counts.refused++;
+    if (record.isCacheRefusal) {
+      counts.refused++;
+      return;
+    }
     counts.accessKeys.count(record);
     if (record.operation !== "GetObject" || key === undefined) return;
     if (!isMissing) counts.servedBytes += record.sentBytes ?? 0;

@@ -218,7 +218,8 @@ async function openBucket(
     // A directory that the catalog lacks becomes a new bucket, which orphans its past.
     const pasts = reader.record ? [] : await listDeletedBuckets(store, diskFiles, path);
     if (pasts.some((it) => it.name === name && !findDeletion(path, it))) {
-      return void account.add("failed", name, UNCATALOGED);
+      account.add("failed", name, UNCATALOGED);
+      return;
     }
     const timeMs = findCompleteMs(path, name);
     return timeMs === undefined ? void account.add("notVerified", name, UNDATED) : timeOf(timeMs);

@@ -88,7 +88,10 @@ export class Channel<Remote extends Methods<keyof Remote>> {
   }
 
   #receive(message: Message): void {
-    if ("name" in message) return void this.#answer(message.id, message.name, message.args);
+    if ("name" in message) {
+      this.#answer(message.id, message.name, message.args);
+      return;
+    }
     const answer = this.#waiting.get(message.to);
     this.#waiting.delete(message.to);
     if ("error" in message) answer?.reject(unpackError(message.error));

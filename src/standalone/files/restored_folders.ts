@@ -136,7 +136,10 @@ export function makeUsualFolder(files: Files, path: string): boolean {
  */
 function makeFolder(files: Files, path: string, folder: Folder): void {
   const { mode } = folder;
-  if (mode === undefined) return void makeUsualFolder(files, path);
+  if (mode === undefined) {
+    makeUsualFolder(files, path);
+    return;
+  }
   const temp = `${parentOf(path)}/${BUCKET_TEMP}.folder`;
   files.removeDirectory(temp);
   files.makeDirectory(temp);

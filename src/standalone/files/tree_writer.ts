@@ -255,7 +255,10 @@ export class TreeWriter {
     if (kind !== "file" && kind !== "symlink") return;
     names.preservingMtime(absolute, () => this.#moveToTrash(bucket, absolute, change));
     change.touched.push(parentOf(absolute));
-    if (isDeep(parentOf(path))) return void (change.emptied = parentOf(path));
+    if (isDeep(parentOf(path))) {
+      change.emptied = parentOf(path);
+      return;
+    }
     for (const parent of parentsOf(path).reverse()) {
       const folder = this.#tree.absolute(bucket, parent);
       if (isInUse(parent) || !removeUnused(this.#tree, folder)) return;

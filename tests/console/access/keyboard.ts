@@ -201,7 +201,10 @@ function keyAt(index: number): string {
 function answerEndlessListing(request): void {
   if (request.interceptResolutionState().action === "disabled") return;
   const { searchParams, pathname } = new URL(request.url());
-  if (pathname !== "/endless" || !searchParams.has("list-type")) return void request.continue();
+  if (pathname !== "/endless" || !searchParams.has("list-type")) {
+    request.continue();
+    return;
+  }
   const first = Number(searchParams.get("continuation-token") ?? 0);
   const details = "<Size>1</Size><LastModified>2026-01-02T03:04:05.000Z</LastModified>";
   const keys = Array.from(

@@ -216,7 +216,8 @@ export class HomeLine implements AsyncDisposable {
     const sizes = this.#stored.getOrInsert(pathname, new Map());
     if (method === "PUT") {
       const name = uploadId ? `${uploadId} ${searchParams.get("partNumber")}` : "";
-      return void sizes.set(name, this.#stored.get(copySource ?? "")?.get("") ?? size);
+      sizes.set(name, this.#stored.get(copySource ?? "")?.get("") ?? size);
+      return;
     }
     const ended = [...sizes].filter(([name]) => name.split(" ")[0] === (uploadId ?? ""));
     for (const [name] of ended) sizes.delete(name);

@@ -109,7 +109,10 @@ export class NodePort {
     // A socket error means that the client has gone, and is followed by "close".
     socket.on("error", () => {});
     const { remoteAddress: hostname, remotePort: port } = socket;
-    if (hostname === undefined || port === undefined) return void socket.destroy();
+    if (hostname === undefined || port === undefined) {
+      socket.destroy();
+      return;
+    }
     this.#connections.accept({
       close: () => socket.destroy(),
       serve: (connection) => {
@@ -129,7 +132,10 @@ export class NodePort {
 
   #onHandshake(socket: ServerTlsSocket): void {
     const client = this.#clients.get(socket._parent);
-    if (client === undefined) return void socket.destroy();
+    if (client === undefined) {
+      socket.destroy();
+      return;
+    }
     const { connection, info } = client;
     connection.onHandshake(() => socket.destroy());
     correctTlsSocket(socket);
@@ -156,7 +162,10 @@ export class NodePort {
     expectsContinue: boolean,
   ): void {
     const client = this.#clients.get(incoming.socket);
-    if (client === undefined) return void incoming.socket.destroy();
+    if (client === undefined) {
+      incoming.socket.destroy();
+      return;
+    }
     client.latest = incoming;
     client.connection.enqueue((completed, complete) => {
       outgoing.once("finish", complete);

@@ -25,7 +25,10 @@ const USE_HTTPS = "Client sent an HTTP request to an HTTPS server. Use https:// 
 export function refusePlainHttp(socket: Socket, startTls: () => void): void {
   socket.once("readable", () => {
     const first: Buffer | null = socket.read();
-    if (first === null) return void socket.destroy();
+    if (first === null) {
+      socket.destroy();
+      return;
+    }
     if (first[0] === HANDSHAKE_RECORD) {
       socket.unshift(first);
       return startTls();

@@ -75,7 +75,10 @@ export class QueuedFiles {
   }
 
   async makeDirectory(path: string): Promise<void> {
-    if (findDisk(path) === undefined) return void this.#files.makeDirectory(path);
+    if (findDisk(path) === undefined) {
+      this.#files.makeDirectory(path);
+      return;
+    }
     await call(path, "mkdirSync", path, {}).catch(async (error) => {
       const isTaken = error instanceof Deno.errors.AlreadyExists;
       if (!isTaken || (await this.stat(path))?.kind !== "directory") throw error;

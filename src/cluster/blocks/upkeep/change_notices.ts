@@ -81,7 +81,8 @@ export class ChangeNotices {
         for (let start = 0; start < hashes.length; start += NOTICE_HASHES_MAX) {
           const data = { hashes: hashes.slice(start, start + NOTICE_HASHES_MAX) };
           if (live.has(member) && await this.#send(member, data)) continue;
-          return void this.#behind.add(member);
+          this.#behind.add(member);
+          return;
         }
       }),
     );

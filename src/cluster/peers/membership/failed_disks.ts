@@ -20,7 +20,10 @@ export class FailedDisks {
 
   /** Records the state that the member has reported in its view. */
   record(member: MemberKey, hasFailed: boolean): void {
-    if (!hasFailed) return void this.#failures.delete(member);
+    if (!hasFailed) {
+      this.#failures.delete(member);
+      return;
+    }
     const lastMs = this.#timers.elapsed();
     this.#failures.set(member, { firstMs: this.#failures.get(member)?.firstMs ?? lastMs, lastMs });
   }

@@ -135,7 +135,10 @@ export async function readTags(bucket: string, key: string, versionId?: string):
 
 export async function writeTags(bucket: string, key: string, tags: Pairs): Promise<void> {
   const request = { path: pathOf(bucket, key), query: { tagging: "" } };
-  if (tags.length === 0) return void await client.send({ ...request, method: "DELETE" });
+  if (tags.length === 0) {
+    await client.send({ ...request, method: "DELETE" });
+    return;
+  }
   const set = tags.map(([name, value]) => element("Tag", leaf("Key", name), leaf("Value", value)));
   const body = element("Tagging", element("TagSet", ...set));
   await client.send({ ...request, method: "PUT", body });

@@ -301,7 +301,8 @@ export class RemotePast implements PastStorage {
   /** Spares the chunks that the key's history still uses. */
   async discard(saved: SavedObject): Promise<void> {
     if (saved.savedHash === undefined) {
-      return void await deleteBytes(this.#root, this.#fileOf(saved));
+      await deleteBytes(this.#root, this.#fileOf(saved));
+      return;
     }
     const history = await this.folder.find(saved.info.key);
     const isUsed = history === "damaged" ||

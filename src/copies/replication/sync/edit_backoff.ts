@@ -33,7 +33,10 @@ export class EditBackoff {
   noteCopy(key: string, entry: QueueEntry | undefined, nowMs: number): void {
     const last = this.#copies.get(key);
     const longestMs = entry ? longestPauseMs(entry) : 0;
-    if (longestMs === 0) return void this.#copies.delete(key);
+    if (longestMs === 0) {
+      this.#copies.delete(key);
+      return;
+    }
     const isRepeated = last !== undefined && nowMs - last.timeMs < last.pauseMs + longestMs;
     const pauseMs = Math.min(longestMs, isRepeated ? 2 * last.pauseMs : FIRST_PAUSE_MS);
     this.#copies.set(key, { timeMs: nowMs, pauseMs });

@@ -47,7 +47,10 @@ export async function resendLost(
     if (found.kind === "verified" || !isLost(found)) return;
     const { key, reason, needsBytes } = found;
     const awaitsCatchUp = isBehind && compareUtf8(key, comparison?.after ?? "") > 0;
-    if (awaitsCatchUp && !needsBytes) return void pending.add(key);
+    if (awaitsCatchUp && !needsBytes) {
+      pending.add(key);
+      return;
+    }
     if (queued.has(key) || await hasChanged(open, found, needsBytes)) changing.add(key);
     else failures.push(failureOf(key, reason, needsBytes));
   });

@@ -224,7 +224,10 @@ export class QueueDrain {
     this.#busy.add(key);
     background.run("replication copies", async () => {
       using _slot = slot;
-      if (!await copier.sync(dirty)) return void this.#busy.delete(key);
+      if (!await copier.sync(dirty)) {
+        this.#busy.delete(key);
+        return;
+      }
       this.#backoff.noteCopy(key, entries.at(-1), timers.elapsed());
       this.#finished.push(...events);
       this.#latestMs = Math.max(this.#latestMs, ...entries.map(({ timeMs }) => timeMs));

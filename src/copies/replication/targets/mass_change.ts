@@ -107,7 +107,8 @@ export async function detectMassChange(
   if (info === undefined) return;
   const quota = info.settings?.quota;
   if (quota !== undefined && parseQuota(quota).whenFull === "evict") {
-    return void counts.periods.splice(0);
+    counts.periods.splice(0);
+    return;
   }
   const size = await countAtStart(store, bucket, period, nowMs);
   counts.size = { objects: size, measuredMs: period.lastMs };

@@ -332,7 +332,8 @@ async function settleExtras(
     if (deletesExtra && objections.every(({ isDoubt }) => isDoubt && isConfirmed)) {
       const remaining = await deleteExtra(open, key, depth);
       if (remaining?.kind !== "newer") deleted.push(key);
-      return void findings.push(...remaining ? [remaining] : []);
+      findings.push(...remaining ? [remaining] : []);
+      return;
     }
     findings.push({ ...found, reason: found.reason + advise(bucket, objections, deletesExtra) });
   });

@@ -257,7 +257,8 @@ export class StoreWriter implements Writer {
       : { ifMatch: old.etag, ifMatchModifiedMs: old.modifiedMs };
     try {
       if (object === undefined) {
-        return void await save().then(() => store.delete(address, condition, { by: "restore" }));
+        await save().then(() => store.delete(address, condition, { by: "restore" }));
+        return;
       }
       const isStored = object.info.meta.encryption?.bytes !== undefined;
       if (action === "repair" && old !== undefined) {
