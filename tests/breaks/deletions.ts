@@ -340,7 +340,7 @@ export const DELETIONS: readonly Break[] = [
     row: "An expired or evicted version",
     name: "an object is evicted before it is replicated",
     file: "jobs/quotas/eviction.ts",
-    change: ["if (hold !== undefined) return void", "if (false) return void"],
+    change: ["if (hold !== undefined) {", "if (false) {"],
     caughtBy: [
       "jobs/quotas/cache.test.ts",
       "an eviction waits for the copies, and deletes the current version last",

@@ -369,7 +369,7 @@ export const ORDERS: readonly Break[] = [
   {
     name: "a restored folder gets its name before its access",
     file: "standalone/files/restored_folders.ts",
-    change: ["if (mode === undefined) return void make", "if (true) return void make"],
+    change: ["if (mode === undefined) {", "if (true) {"],
     caughtBy: [
       "standalone/restored_folders.test.ts",
       "a folder never has its name without its access",
