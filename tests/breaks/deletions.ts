@@ -482,7 +482,7 @@ export const DELETIONS: readonly Break[] = [
     file: "copies/replication/verify/verify_batch.ts",
     change: [" && objections.every(({ isDoubt }) => isDoubt && isConfirmed)", ""],
     caughtBy: [
-      "e2e/replication/replication_impatience.test.ts",
+      "e2e/replication/replication_command_guards.test.ts",
       "--delete-extra waits for the answer to a mass change",
     ],
   },

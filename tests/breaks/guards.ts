@@ -13,7 +13,7 @@ export const GUARDS: readonly Break[] = [
     name: "a large repair takes all of the headroom",
     file: "cluster/blocks/exchange/local_blocks.ts",
     change: [" - this.#borrowedBytes", ""],
-    caughtBy: ["cluster/peers/rest.test.ts", "a nearly full peer"],
+    caughtBy: ["cluster/peers/idle_work.test.ts", "a nearly full peer"],
   },
   {
     name: "a drain leaves no headroom for uploads",

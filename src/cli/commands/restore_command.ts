@@ -28,7 +28,7 @@ import { UNSEEN_ATTRIBUTES } from "../../store/folder_tree.ts";
 import type { Transfer } from "../print.ts";
 import { callAdminEndpoint, postCommand, streamAdminEndpoint } from "./admin_client.ts";
 import { listStates } from "./restore_list.ts";
-import { withPatience } from "../../copies/remote/patience.ts";
+import { withOutageRetries } from "../../copies/remote/outage_retries.ts";
 import { ProgressView } from "../../base/progress_view.ts";
 
 /** The number of changes that are listed before the question. `--dry-run` lists all. */
@@ -132,7 +132,7 @@ async function run(config: Config, restore: RestoreConfig, emit: Emit): Promise<
       "../../server/recovery/restore.ts"
     );
     const remark = (message: string): Promise<void> => emit({ kind: "remark", message });
-    const copy = { config, target: withPatience(config.remote.target, remark) };
+    const copy = { config, target: withOutageRetries(config.remote.target, remark) };
     requireSeparate(copy, to);
     // A busy server never closes its mirror, so only that server can read it.
     const isServed = isInUse(copy) && await isServersTarget(config, request);

@@ -7,7 +7,7 @@ import { StartError } from "../../base/start_error.ts";
 import type { FileOwner } from "../../base/system_users.ts";
 import type { ImportDestination } from "../../jobs/import_contract.ts";
 import type { ImportRun } from "../../copies/import/import_report.ts";
-import { withPatience } from "../../copies/remote/patience.ts";
+import { withOutageRetries } from "../../copies/remote/outage_retries.ts";
 import { recordDetachment } from "../../copies/replication/targets/removed_targets.ts";
 import { describeCompleteness } from "../../copies/restore/plan/restore_contract.ts";
 import type { Config } from "../../server/config/config.ts";
@@ -45,7 +45,7 @@ export async function restoreInto(transfer: Transfer, bucket: string | undefined
       afterClosing.defer(() => giveRecords(config, owner));
       return opened = await open(config, ownedFiles(diskFiles, owner));
     };
-    const copy = { config, target: withPatience(remote.target, run.print), adoptSetup };
+    const copy = { config, target: withOutageRetries(remote.target, run.print), adoptSetup };
     const totals = await kindOf(copy.target).restore(copy, bucket, openForOwner, run);
     const isDetached = wholeServer?.isDetached || run.account.exitCode !== 0;
     if (opened && bucket === undefined && isDetached) await recordDetachment(opened.store);

@@ -30,7 +30,7 @@ import { closeToOthers } from "../../server/recovery/destination.ts";
 import { importServer } from "./server_import.ts";
 import { importInto, runImport } from "./import_run.ts";
 import type { Transfer } from "../print.ts";
-import { withPatience } from "../../copies/remote/patience.ts";
+import { withOutageRetries } from "../../copies/remote/outage_retries.ts";
 
 /** Copies the whole store into a standalone data directory. Returns the exit code. */
 export async function exportStore(kind: DeploymentKind, transfer: Transfer): Promise<number> {
@@ -59,7 +59,7 @@ export async function importData(transfer: Transfer): Promise<number> {
     const { importRemote } = await import("./import_remote.ts");
     return await importInto(
       transfer,
-      (open, run) => importRemote(withPatience(target, run.print), open, run),
+      (open, run) => importRemote(withOutageRetries(target, run.print), open, run),
     );
   }
   const kind = await findDeploymentKind(config);

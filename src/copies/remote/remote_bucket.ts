@@ -21,7 +21,7 @@ import type { ProbedCapability } from "./round_trip.ts";
 import { TargetKnowledge } from "./target_knowledge.ts";
 import { parseTargetUrl } from "./target_url.ts";
 import { Throttle } from "./throttle.ts";
-import type { Patience } from "./patience.ts";
+import type { OutageRetries } from "./outage_retries.ts";
 import { STREAM_UNITS } from "./overlapped.ts";
 
 const REMOTE_STREAM_CONCURRENCY = 4; // objects of at least 4 MiB per target
@@ -35,7 +35,7 @@ export interface RemoteTarget extends Credentials {
   /** The key of an encrypted copy, in its canonical form. It must never be logged. */
   readonly recoveryKey?: string | undefined;
   /** Present during a restore or an import. */
-  readonly patience?: Patience | undefined;
+  readonly outageRetries?: OutageRetries | undefined;
 }
 
 export interface RemoteOptions {

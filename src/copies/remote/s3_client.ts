@@ -35,7 +35,7 @@ import type { Seal } from "./seal/seal.ts";
 import { type Credentials, encodeQuery, RequestSigner } from "./sign_request.ts";
 import type { Throttle } from "./throttle.ts";
 import { Uplink } from "./uplink.ts";
-import type { Patience } from "./patience.ts";
+import type { OutageRetries } from "./outage_retries.ts";
 
 const REMOTE_IDLE_MS = 60_000; // a connection without any traffic for this long has failed
 /** The largest XML response. A list page of 1,000 percent-encoded keys takes up to 4 MiB. */
@@ -57,7 +57,7 @@ export interface Endpoint extends Credentials {
   readonly throttle?: Throttle | undefined;
   /** Returns whether the server may reorder two quick writes of one name. */
   readonly reordersWrites?: () => boolean;
-  readonly patience?: Patience | undefined;
+  readonly outageRetries?: OutageRetries | undefined;
 }
 
 /** The deviations of a server that a client has learned from its responses. */
@@ -115,7 +115,7 @@ export class S3Client implements Disposable {
   readonly #idleMs: number;
   readonly #isInsecure: boolean;
   readonly #reordersWrites: () => boolean;
-  readonly #patience: Patience | undefined;
+  readonly #outageRetries: OutageRetries | undefined;
   #agent: http.Agent | undefined;
   /** Aborts each running request. In Deno 2.9, destroying the agent misses reused connections. */
   readonly #running = new Set<(reason: Error) => void>();
@@ -131,7 +131,7 @@ export class S3Client implements Disposable {
     this.#idleMs = idleMs;
     this.#isInsecure = endpoint.isInsecure === true;
     this.#reordersWrites = endpoint.reordersWrites ?? (() => false);
-    this.#patience = endpoint.patience;
+    this.#outageRetries = endpoint.outageRetries;
     this.dialect = dialect ?? {
       route: firstRoute(this.#url.host, endpoint.region),
       uplink: new Uplink(systemTimers),
@@ -202,7 +202,7 @@ export class S3Client implements Disposable {
   #retry<T>({ isSingleAttempt }: RemoteRequest, attempt: () => Promise<T>): Promise<T> {
     if (isSingleAttempt) return attempt();
     const { signal } = this.#closing;
-    return this.#retryBriefly(() => this.#patience?.retry(attempt, signal) ?? attempt());
+    return this.#retryBriefly(() => this.#outageRetries?.retry(attempt, signal) ?? attempt());
   }
 
   async #retryBriefly<T>(attempt: () => Promise<T>): Promise<T> {
@@ -220,7 +220,7 @@ export class S3Client implements Disposable {
   }
 
   #isTransient(error: unknown): boolean {
-    if (!(error instanceof RemoteError) || this.#patience?.hasEnded) return false;
+    if (!(error instanceof RemoteError) || this.#outageRetries?.hasEnded) return false;
     if (error.code !== "Unreachable") {
       return TRANSIENT_STATUSES.includes(error.status ?? 0) || error.code === "RequestTimeout";
     }
@@ -316,7 +316,7 @@ export class S3Client implements Disposable {
     for (let attempt = 1;; attempt++) {
       const { route } = dialect;
       const send = () => this.#send(request, route, turn?.drainMs ?? 0);
-      const response = await (this.#patience?.pace(send, signal) ?? send()).catch((error) => {
+      const response = await (this.#outageRetries?.pace(send, signal) ?? send()).catch((error) => {
         pacing.noteSent(request);
         throw error;
       });

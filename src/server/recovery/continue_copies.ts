@@ -6,7 +6,7 @@ import { messageOf } from "../../base/errors.ts";
 import { shell } from "../../base/shell.ts";
 import type { ImportRun } from "../../copies/import/import_report.ts";
 import { SiteClients } from "../../copies/replication/bucket/site_clients.ts";
-import { findLaterWork } from "../../copies/replication/setup/later_work.ts";
+import { findRemoteOnlyChange } from "../../copies/replication/setup/remote_only_change.ts";
 import { inheritMirror, statMark } from "../../copies/replication/mirror/mirror_identity.ts";
 import { listMirrorTargets, mirrorPathsOf } from "../../copies/replication/mirror/server_files.ts";
 import { allowOwner, findOwner } from "../../copies/replication/targets/ownership.ts";
@@ -53,7 +53,7 @@ export async function continueCopies(
       const owner = await findOwner(root);
       const openBucket = (name: string) =>
         clients.open({ ...server, url: bucketUrlOf(server, name) });
-      const later = await findLaterWork({ ...succession, root, openBucket, secrets });
+      const later = await findRemoteOnlyChange({ ...succession, root, openBucket, secrets });
       if (later !== undefined) {
         const reason =
           `this copy is not continued, because it has later content than the mirror, ` +

@@ -26,7 +26,7 @@ import type { BucketInfo } from "../../store/object_store.ts";
 import type { ReplicationTarget } from "../../store/rules/replication_targets.ts";
 import type { Store } from "../../store/store.ts";
 import type { Config } from "../config/config.ts";
-import type { Patience } from "../../copies/remote/patience.ts";
+import type { OutageRetries } from "../../copies/remote/outage_retries.ts";
 import type { ServerSetup } from "../../copies/replication/format/server_setup.ts";
 
 /** The copy that `--from` names, and the settings of the command. */
@@ -57,7 +57,7 @@ export interface OwnCopy {
   /** The time up to which the target has received all selected changes. */
   readonly sentMs: number;
   readonly signal?: AbortSignal | undefined;
-  readonly patience?: Patience | undefined;
+  readonly outageRetries?: OutageRetries | undefined;
 }
 
 /** Returns the destination for one run. It saves whatever it replaces in the data directory. */

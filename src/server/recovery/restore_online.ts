@@ -23,7 +23,7 @@ import {
   targetsOf,
 } from "../../store/rules/replication_targets.ts";
 import { destinationOf, findRecovery, type OwnCopy, type RunningServer } from "./destination.ts";
-import { describeLongerPast } from "./longer_past.ts";
+import { suggestOtherCopy } from "./suggest_other_copy.ts";
 import { refill, restoreWithVersions } from "./refill.ts";
 import { kindOf } from "./restore.ts";
 import { Restore } from "../../copies/restore/restore.ts";
@@ -41,7 +41,7 @@ import { requireBucket } from "../../store/find_object.ts";
 import { limitCopy, limitDownload, limitWriter } from "./user_limits.ts";
 import { formatBytes } from "../../base/quantities.ts";
 import { queryStat } from "../../base/disk/disk_queries.ts";
-import { Patience } from "../../copies/remote/patience.ts";
+import { OutageRetries } from "../../copies/remote/outage_retries.ts";
 
 export interface OnlineOptions extends Pick<PathRestore, "trustsVersions"> {
   readonly access: PastAccess;
@@ -74,13 +74,13 @@ export async function restoreOnline(
     // The remedy names a path only for a missing disk, which was refused above for other users.
     throw refusal(`${name} is served readonly: ${remedy}`);
   }
-  const { emit, patience } = reportWaits(send);
-  let copies = await listCopies(server, bucket, request, patience);
+  const { emit, outageRetries } = reportWaits(send);
+  let copies = await listCopies(server, bucket, request, outageRetries);
   const isWatched = copies[0]?.unsent?.isWatched;
   if (recovery !== undefined && !bucket.isMissing && request.atMs !== undefined && !isWatched) {
     // A listing queues the changes by hand that no search has found yet, which the copies lack.
     for await (const _ of allVersions(store, name, { prefix: request.path, skipsHashing: true }));
-    copies = await listCopies(server, bucket, request, patience);
+    copies = await listCopies(server, bucket, request, outageRetries);
   }
   const hasVersions = bucket.versioning !== undefined && !bucket.isMissing && !targetId;
   if (copies.length === 0 && !hasVersions) {
@@ -92,7 +92,7 @@ export async function restoreOnline(
     throw refusal("Enable versioning first, so that the current versions are kept.");
   }
   if (isAdmin && request.atMs === undefined && !bucket.isMissing && !targetId) {
-    const message = describeLongerPast(copies, await server.replication.report(name));
+    const message = suggestOtherCopy(copies, await server.replication.report(name));
     if (message !== undefined) await emit({ kind: "remark", message });
   }
   const viewer = { store, bucket: name, access: options.access };
@@ -124,11 +124,13 @@ export async function restoreOnline(
 }
 
 /** Repeats the last progress during each wait, because only an event notices a cancellation. */
-function reportWaits(send: Emit): { emit: Emit; patience: Patience } {
+function reportWaits(send: Emit): { emit: Emit; outageRetries: OutageRetries } {
   let progress: RestoreEvent = { kind: "progress", bytes: 0 };
   return {
     emit: (event) => send(event.kind === "progress" ? progress = event : event),
-    patience: new Patience((message) => send(message ? { kind: "remark", message } : progress)),
+    outageRetries: new OutageRetries((message) =>
+      send(message ? { kind: "remark", message } : progress)
+    ),
   };
 }
 
@@ -268,13 +270,13 @@ async function findAlias(folder: string, key: string): Promise<string | undefine
 
 /**
  * Returns the copies in the order of their use, with those last that lack unknown changes. Only the
- * last working copy on S3 gets `patience`, because the next copy takes over from any other.
+ * last working copy on S3 gets `outageRetries`, because the next copy takes over from any other.
  */
 export async function listCopies(
   server: RunningServer,
   info: BucketInfo,
   request: Omit<FolderRequest, "isDryRun">,
-  patience?: Patience,
+  outageRetries?: OutageRetries,
 ): Promise<Copy[]> {
   const { bucket, path, targetId, atMs = Infinity } = request;
   const askedMs = Math.min(Date.now(), atMs);
@@ -289,7 +291,7 @@ export async function listCopies(
     const report = reportOf(target);
     const unsent = await findUnsentChanges(server.store, { bucket, target, report }, path, atMs);
     const sentMs = unsent.keys.values().reduce((ms, it) => Math.min(ms, it.firstMs - 1), askedMs);
-    const waiting = target === awaited && { patience };
+    const waiting = target === awaited && { outageRetries };
     const copy = copyOf({ server, info, target, sentMs, ...waiting }, request);
     (unsent.hasOthers ? behind : current).push({ ...copy, unsent });
   }

@@ -128,7 +128,7 @@ export async function readRemote(
 }
 
 export async function readOwnRemote(
-  { server: { cipher, store, replication }, info, target, signal, patience }: OwnCopy,
+  { server: { cipher, store, replication }, info, target, signal, outageRetries }: OwnCopy,
   selection: Selection,
   cleanup: AsyncDisposableStack,
 ): Promise<CheckedReader> {
@@ -136,7 +136,7 @@ export async function readOwnRemote(
   const server = (await replication.serverTargets.list()).find(({ id }) => id === serverTargetId);
   // These clients share nothing with replication, which must not see retained versions.
   const clients = new SiteClients(server?.url ?? url, cipher);
-  const unthrottled = { ...target, bytesPerSecond: undefined, patience };
+  const unthrottled = { ...target, bytesPerSecond: undefined, outageRetries };
   const remote = cleanup.use(await clients.open(unthrottled, signal));
   if (server === undefined) return await openBucketCopy(remote, selection);
   const root = cleanup.use(await clients.open({ ...unthrottled, url: server.url }, signal));

@@ -202,7 +202,7 @@ async function startOnSmallDisks(group, mounted) {
   return (size) => Promise.all(disks.map((disk) => disk.remount(`size=${size}`)));
 }
 
-/** In CI, cluster/peers/rest.test.ts covers this in virtual time. */
+/** In CI, cluster/peers/idle_work.test.ts covers this in virtual time. */
 async function catchUpWithLittleRoom(url) {
   await using group = await StockedGroup.create(url);
   await Deno.mkdir(group.dataDir(2));

@@ -15,7 +15,7 @@ type TargetAccess =
     ReplicationTarget,
     "url" | "region" | "bytesPerSecond" | "sealed" | "capabilities"
   >
-  & Pick<RemoteTarget, "patience">;
+  & Pick<RemoteTarget, "outageRetries">;
 
 const UNREADABLE = "the target's credentials are encrypted with an earlier secret key of the " +
   "administrator, or an earlier cluster secret: restart with that value in ZS3_PREVIOUS_SECRET, " +
@@ -45,7 +45,10 @@ export class SiteClients {
     const sharesWith = this.#shared.get(settings) ??
       new RemoteBucket({ ...access, url: this.#url }, { bytesPerSecond });
     this.#shared.set(settings, sharesWith);
-    return new RemoteBucket({ ...access, patience: target.patience }, { signal, sharesWith });
+    return new RemoteBucket({ ...access, outageRetries: target.outageRetries }, {
+      signal,
+      sharesWith,
+    });
   }
 }
 

@@ -112,7 +112,7 @@ const STUCK = {
 const QUEUE_MS_MAX = 10_000;
 /** The attempts that a repair waits for, so that a transient failure does not end it. */
 const REPAIR_ATTEMPTS = 3;
-/** The patience with a repair: the time for it to start, and its lowest speed. */
+/** The limits of a repair: the time for it to start, and its lowest speed. */
 const REPAIR_START_MS_MAX = 60_000;
 const REPAIR_BYTES_PER_MS_MIN = 100;
 

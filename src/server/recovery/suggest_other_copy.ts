@@ -8,7 +8,7 @@ import type { TargetReport } from "../../copies/replication/sync/target_report.t
 import type { Copy } from "../../copies/restore/sources/source.ts";
 
 /** Returns a remark that names another copy which may have such files. */
-export function describeLongerPast(
+export function suggestOtherCopy(
   [nearest]: readonly Copy[],
   reports: readonly TargetReport[],
 ): string | undefined {

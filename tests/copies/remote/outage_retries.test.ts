@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { Patience, PATIENCE_MS } from "../../../src/copies/remote/patience.ts";
+import { OUTAGE_MS_MAX, OutageRetries } from "../../../src/copies/remote/outage_retries.ts";
 import { RemoteError } from "../../../src/copies/remote/remote_error.ts";
 import { StepTimers } from "../../support/step_timers.ts";
 
@@ -7,10 +7,13 @@ function open(onWait = () => {}) {
   const timers = new StepTimers();
   const messages = [];
   const { signal } = new AbortController();
-  const patience = new Patience((it) => (it && messages.push(it), onWait()), timers);
+  const outageRetries = new OutageRetries((it) => (it && messages.push(it), onWait()), timers);
   const request = (answer: () => number) =>
-    patience.retry(async () => {
-      const { status } = await patience.pace(() => Promise.resolve({ status: answer() }), signal);
+    outageRetries.retry(async () => {
+      const { status } = await outageRetries.pace(
+        () => Promise.resolve({ status: answer() }),
+        signal,
+      );
       if (status !== 200) throw new RemoteError("Failed", `status ${status}`, { status });
     }, signal);
   return { timers, messages, request };
@@ -27,7 +30,7 @@ Deno.test("only an outage after the first success is waited for", async () => {
 Deno.test("a long outage is reported once a minute, and ends all requests", async () => {
   const { timers, messages, request } = open();
   await request(() => 200);
-  await Promise.all([assertRejects(() => request(() => 502)), timers.pass(PATIENCE_MS + 5000)]);
+  await Promise.all([assertRejects(() => request(() => 502)), timers.pass(OUTAGE_MS_MAX + 5000)]);
   assertEquals(messages.length, 15);
   assertEquals(messages[0], "waiting and retrying for up to 15 minutes, because status 502");
   await assertRejects(() => request(() => 502));

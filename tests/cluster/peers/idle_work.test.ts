@@ -40,7 +40,7 @@ function countCalls({ blocks, records }) {
   return calls;
 }
 
-Deno.test("rest: an idle, healthy peer examines no block and no record", async () => {
+Deno.test("an idle, healthy peer examines no block and no record", async () => {
   await using bench = await openWith(3, 30, { goneAfterMs: 900_000 });
   await bench.sleep(30_000); // The hourly purge of tombstones first runs in the second gossip round.
   const calls = bench.contents.map(countCalls);
@@ -55,7 +55,7 @@ Deno.test("rest: an idle, healthy peer examines no block and no record", async (
   assertEquals([visited() - before, bench.node(1).status().garbageWaitingBlocks], [1, 1]);
 });
 
-Deno.test("rest: the daily scan finds a block that no change has reported", async () => {
+Deno.test("the daily scan finds a block that no change has reported", async () => {
   await using bench = await openWith(1, 1, { gcGraceMs: 8_000 });
   const { blocks } = bench.content(0);
   await bench.drive(blocks.write(blake3Hex("stray"), new TextEncoder().encode("stray")));
@@ -67,7 +67,7 @@ Deno.test("rest: the daily scan finds a block that no change has reported", asyn
   assertEquals(blocks.list("", 10), [blake3Hex(textOf(0))]);
 });
 
-Deno.test("rest: a copy that a peer's read finds damaged is repaired without a scan", async () => {
+Deno.test("a copy that a peer's read finds damaged is repaired without a scan", async () => {
   await using bench = await openWith(3, 1);
   const { blocks } = bench.content(1);
   blocks.damageBlock(blake3Hex(textOf(0)));

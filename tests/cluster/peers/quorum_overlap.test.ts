@@ -12,7 +12,7 @@ function sets(count: number, size: number): number[] {
   return found;
 }
 
-Deno.test("rules: every read quorum intersects every write quorum", () => {
+Deno.test("every read quorum intersects every write quorum", () => {
   let tried = 0;
   for (let nodes = 1; nodes <= 5; nodes++) {
     for (let replicas = 1; replicas <= 3; replicas++) {
@@ -41,14 +41,14 @@ Deno.test("rules: every read quorum intersects every write quorum", () => {
   assert(tried > 500, `${tried}`);
 });
 
-Deno.test("rules: three replicas with quorums of two tolerate one failed node", () => {
+Deno.test("three replicas with quorums of two tolerate one failed node", () => {
   const terms = { replicas: 3, writeQuorum: 2, readQuorum: 2 };
   assertEquals(CLUSTER_RULES.writesNeeded(terms, 3), 2);
   assertEquals(CLUSTER_RULES.readsNeeded(terms, 3, 3), 2);
   assertEquals(CLUSTER_RULES.writesNeeded(terms, 1), 1);
 });
 
-Deno.test("rules: a block is garbage only when every condition for deletion holds", () => {
+Deno.test("a block is garbage only when every condition for deletion holds", () => {
   for (let bits = 0; bits < 8; bits++) {
     const [isLeased, isPastGrace, isSynced] = [1, 2, 4].map((bit) => (bits & bit) !== 0);
     const facts = { isLeased: !!isLeased, isPastGrace: !!isPastGrace, isSynced: !!isSynced };

@@ -21,7 +21,7 @@ export interface Comparison {
 }
 
 /** Returns an example of what only the copy has, and received after the mirror. */
-export async function findLaterWork(comparison: Comparison): Promise<string | undefined> {
+export async function findRemoteOnlyChange(comparison: Comparison): Promise<string | undefined> {
   const { store, mirror, from, root, secrets } = comparison;
   const state = await findNewestState(root, secrets);
   if (state === undefined) return undefined;

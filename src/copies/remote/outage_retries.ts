@@ -12,7 +12,7 @@ import { RemoteError } from "./remote_error.ts";
 export type OnWait = (message: string | undefined) => Promise<void> | void;
 
 /** The time for which one request is retried. It covers the restart of a router or a server. */
-export const PATIENCE_MS = 15 * 60_000;
+export const OUTAGE_MS_MAX = 15 * 60_000;
 const RETRY_MS_MIN = 50;
 const RETRY_MS_MAX = 3_200;
 const MESSAGE_INTERVAL_MS = 60_000;
@@ -23,15 +23,18 @@ const RATE = { min: 5, first: 100, max: 1000, step: 0.5 };
 /** Status 500 is absent, because servers also use it for one damaged object. */
 const OUTAGE_STATUSES = [408, 429, 502, 503, 504];
 
-/** Returns the target with a patience of its own, whose messages go to `print`. */
-export function withPatience<Target extends object>(
+/** Returns the target with retries of its own, whose messages go to `print`. */
+export function withOutageRetries<Target extends object>(
   target: Target,
   print: (message: string) => Promise<void> | void,
-): Target & { readonly patience: Patience } {
-  return { ...target, patience: new Patience((message) => message ? print(message) : undefined) };
+): Target & { readonly outageRetries: OutageRetries } {
+  return {
+    ...target,
+    outageRetries: new OutageRetries((message) => message ? print(message) : undefined),
+  };
 }
 
-export class Patience {
+export class OutageRetries {
   readonly #onWait: OnWait;
   readonly #timers: Timers;
   /** Whether a request has succeeded, which rules out a wrong address or wrong credentials. */
@@ -62,7 +65,7 @@ export class Patience {
       } catch (error) {
         if (signal.aborted || !(error instanceof RemoteError && this.#mayPass(error))) throw error;
         const nowMs = this.#timers.elapsed();
-        endMs ??= nowMs + PATIENCE_MS;
+        endMs ??= nowMs + OUTAGE_MS_MAX;
         this.#hasEnded ||= nowMs >= endMs;
         if (!this.#hasEnded) await this.#report(error, endMs).catch(() => this.#hasEnded = true);
         if (this.#hasEnded) throw error;

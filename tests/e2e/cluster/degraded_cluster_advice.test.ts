@@ -1,6 +1,6 @@
 // Tags: soak
 
-/** Brings clusters into odd states, and follows the advice of their status. */
+/** Degrades clusters in several ways, and follows the advice of their status. */
 
 import { assertEquals, assertMatch, assertNotMatch, assertRejects } from "@std/assert";
 import { DEFAULT_KEY_PAIR } from "../../../src/api/auth/keyring.ts";
