@@ -1,5 +1,5 @@
 /**
- * The least that a program on `Deno.serve` must do for `jobs` and `sdk`, with one thread per core.
+ * A minimal server on `Deno.serve` for the loads of `jobs` and `sdk`, with one thread per core.
  * It verifies signatures, payload hashes and signed chunks, computes ETags, and syncs each file
  * and its directory before it responds. It has no metadata, no users, and no handling of errors or
  * concurrent writes. Parts must have s5cmd's default size.

@@ -15,6 +15,7 @@ import { EventDelivery } from "../../../src/jobs/events/delivery.ts";
 import type { Webhook } from "../../../src/jobs/events/webhook.ts";
 import type { RequestRecord } from "../../../src/base/log.ts";
 import { AccessLogs } from "../../../src/api/s3/access_log/access_logs.ts";
+import type { RequestSettings } from "../../../src/api/s3/call.ts";
 import { Expirations } from "../../../src/api/s3/expirations.ts";
 import { LIMITS } from "../../../src/base/limits.ts";
 import type { RequestInfo } from "../../../src/base/http/http_port.ts";
@@ -80,7 +81,8 @@ export interface TestServer {
   presign(who: Exclude<Who, "anonymous">, method: string, target: string, expires?: number): string;
 }
 
-export interface TestServerOptions {
+/** The options of a test server. Every request setting is one, and reaches the handlers. */
+export interface TestServerOptions extends Partial<RequestSettings> {
   readonly openId?: OpenIdConfig;
   readonly region?: string;
   readonly signedRegion?: string;
@@ -88,7 +90,6 @@ export interface TestServerOptions {
   readonly bodyMemoryBytesMax?: number;
   /** Resolves when responses count as sent. By default they do so immediately. */
   readonly completed?: Promise<void>;
-  readonly allowsKeysOverHttp?: boolean;
   readonly domains?: readonly string[];
   readonly websiteDomains?: readonly string[];
   readonly store?: ObjectStore;
@@ -97,8 +98,6 @@ export interface TestServerOptions {
   readonly webhooks?: readonly Webhook[];
   readonly admin?: ServerOptions["admin"];
   readonly testing?: ServerOptions["testing"];
-  /** Whether the server refuses harmless input that AWS refuses, as with `--testing`. */
-  readonly isTesting?: boolean;
   readonly remoteAddr?: Deno.NetAddr;
   /** The accepted credentials. The default is KEY_PAIRS. */
   readonly pairs?: readonly KeyPair[];
@@ -116,7 +115,7 @@ const EMPTY_SHA256 = sha256("");
 
 export async function openTestServer(options: TestServerOptions = {}): Promise<TestServer> {
   const { region = "us-east-1", domains = [], random = systemRandom } = options;
-  const { signedRegion, usesDefaultKeys = false, allowsKeysOverHttp = false } = options;
+  const { signedRegion, usesDefaultKeys = false } = options;
   const { websiteDomains = [], admin, remoteAddr = DELIVERY.remoteAddr } = options;
   const time = { nowMs: START_MS };
   const clock = { now: () => time.nowMs };
@@ -157,7 +156,8 @@ export async function openTestServer(options: TestServerOptions = {}): Promise<T
     random,
     ...identities,
     usesDefaultKeys,
-    settings: { allowsKeysOverHttp, isTesting: options.isTesting ?? false },
+    // Tests are not type-checked, so a list of the settings would silently drop a new one.
+    settings: options,
     region,
     signedRegion,
     webhooks,
