@@ -13,7 +13,7 @@ import { startOldCluster } from "../../support/releases/upgraded_cluster.ts";
 import { until } from "../../support/until.ts";
 
 const [, REFUSAL] = /:9000 (runs a release .*?)\. Nothing was changed/
-  .exec(readManual("upgrades").replace(/\s+/g, " "));
+  .exec(readManual("old_releases").replace(/\s+/g, " "));
 const RELEASES = VERSIONS.slice(0, VERSIONS.indexOf("0.9.0")).reverse()
   .slice(0, IS_EXHAUSTIVE ? undefined : 1);
 const url = await openTestDatabase();
