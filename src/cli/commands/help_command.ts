@@ -67,8 +67,10 @@ function searchPages(pages: ReadonlyMap<string, string>, phrase: string): string
     if (mentions === 0 || topic === "index") return [];
     const headings = page.match(/(?<=^#+ ).*/gm) ?? [];
     const heading = headings.find((text) => text.match(pattern));
-    return { row: [topic, heading ?? headings[0] ?? ""], inHeading: heading ? 1 : 0, mentions };
-  }).sort((a, b) => b.inHeading - a.inHeading || b.mentions - a.mentions)
+    // A guide's section has the main path, so it precedes a section of the reference.
+    const rank = heading === undefined ? 0 : topic.endsWith("_reference") ? 1 : 2;
+    return { row: [topic, heading ?? headings[0] ?? ""], rank, mentions };
+  }).sort((a, b) => b.rank - a.rank || b.mentions - a.mentions)
     .slice(0, MATCHES_MAX).map(({ row }) => row);
 }
 
