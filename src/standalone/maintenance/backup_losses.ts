@@ -174,10 +174,12 @@ export class BackupLosses {
     const kept = `${previous.tree.dataDir}/${KEPT_FOLDER}`;
     const hasKept = listStamps(files, previous.tree.dataDir)
       .some((stamp) => files.stat(`${kept}/${stamp}/${bucket}`) !== undefined);
+    const share = total === 1 ? "the only file" : `${lost} of the ${total} files`;
+    const them = lost === 1 ? "it" : "them";
     return new StartError(
-      `${bucket} has lost ${lost} of the ${total} files that the earlier backup has, so that ` +
-        `backup was not replaced: get them back with \`${copy}\`, or add ${accept} if you ` +
-        "removed them on purpose" +
+      `${bucket} has lost ${share} that the earlier backup has, so that ` +
+        `backup was not replaced: get ${them} back with \`${copy}\`, or add ${accept} if you ` +
+        `removed ${them} on purpose` +
         (hasKept ? `. Files that earlier runs have dropped are in ${kept}` : ""),
     );
   }

@@ -157,5 +157,5 @@ test("a backup keeps a bucket whose directory the start has created again", asyn
   await it.server[Symbol.asyncDispose]();
   await it.shell(`rm -r ${it.dataDir}/other`);
   await using _later = await startSource({ dataDir: it.dataDir, buckets: it.buckets });
-  assertMatch(await it.backUp(), /other has lost 1 of the 1 files/);
+  assertMatch(await it.backUp(), /other has lost the only file that .* get it back/);
 });
