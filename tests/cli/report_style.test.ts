@@ -53,10 +53,13 @@ Deno.test("a terminal shows local times, also with an empty or unnamed TZ", asyn
 });
 
 Deno.test("a terminal says if completeness is known only for an earlier time than asked", () => {
-  const note = `complete as of ${TERMINAL_STYLE.time(TIME_MS)}`;
+  const note = (later) =>
+    `checked for missing files up to ${
+      TERMINAL_STYLE.time(TIME_MS)
+    }; the copy's ${later} are included`;
   const notes = [TIME_MS, TIME_MS + 1000, undefined].map((atMs) =>
     noteCompleteness(TERMINAL_STYLE, TIME, atMs)
   );
-  assertEquals(notes, ["", note, note]);
+  assertEquals(notes, ["", note("changes up to the requested time"), note("later changes")]);
   assertEquals([noteCompleteness(TERMINAL_STYLE), noteCompleteness(EXACT_STYLE, TIME)], ["", ""]);
 });

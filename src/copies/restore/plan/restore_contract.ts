@@ -154,7 +154,9 @@ export function describeCompleteness(asOf: string | undefined, atMs = Infinity):
 /** Returns the short form of `describeCompleteness`, which a brief summary includes. */
 export function noteCompleteness(style: ReportStyle, asOf?: string, atMs = Infinity): string {
   const ms = Date.parse(asOf ?? "");
-  return style.isBrief && ms < atMs ? `complete as of ${style.time(ms)}` : "";
+  if (!(style.isBrief && ms < atMs)) return "";
+  const later = atMs === Infinity ? "later changes" : "changes up to the requested time";
+  return `checked for missing files up to ${style.time(ms)}; the copy's ${later} are included`;
 }
 
 /** Returns the clause of a summary that counts the files with an earlier state, if any. */
