@@ -11,6 +11,7 @@ import {
   explainFailure,
 } from "./catalog/catalog.ts";
 import { catalogPath, lockDataDir, requireStandalone } from "../base/disk/data_dir.ts";
+import { findUnsupportedError } from "../base/disk/data_dir_support.ts";
 import type { DiskNames } from "../base/disk/disk_names.ts";
 import { DiskReserve } from "../base/disk/disk_reserve.ts";
 import { type FileBlob, FileBlobs } from "./objects/file_blobs.ts";
@@ -112,7 +113,8 @@ export async function openFileStore(options: FileStoreOptions): Promise<FileStor
     });
   } catch (error) {
     lock[Symbol.dispose]();
-    throw explainFailure(error, catalogPath(dataDir));
+    throw await findUnsupportedError(error, files, dataDir) ??
+      explainFailure(error, catalogPath(dataDir));
   }
 }
 

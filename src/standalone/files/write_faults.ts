@@ -8,6 +8,7 @@
 import { backoffMs } from "../../base/async/backoff.ts";
 import { accessDenied, S3Error } from "../../base/errors.ts";
 import type { FileTree } from "./file_tree.ts";
+import { findForeignOwner, type ForeignOwner } from "./foreign_owner.ts";
 import { changeDenied, isProtected } from "./protected_files.ts";
 import { errorCodeOf, isDiskFull, isMissing } from "../../base/disk/files.ts";
 import type { Outages } from "../../base/disk/outages.ts";
@@ -83,7 +84,9 @@ export class WriteFaults {
       !isProtected(this.#tree, bucket, [...fault.waiting].at(-1) ?? "");
     const isRefused = fault.isBucketBlocked ||
       (fault.waiting.has(key) ? action === "write" : isAtLimit);
-    if (isRefused) throw refusal(fault.error);
+    if (!isRefused) return;
+    const { error, isBucketBlocked } = fault;
+    throw refusal(error, isBucketBlocked ? findForeignOwner(this.#tree, bucket, error) : undefined);
   }
 
   /**
@@ -113,7 +116,9 @@ export class WriteFaults {
       }
       this.#full.delete(bucket);
       // A missing directory is not a fault here. The journal creates it or reports the failure.
-      if (!isMissing(error)) this.#recordFault(bucket, error).isBucketBlocked = true;
+      if (isMissing(error)) return undefined;
+      const foreign = findForeignOwner(this.#tree, bucket, error);
+      this.#recordFault(bucket, error, foreign).isBucketBlocked = true;
     }
     return undefined;
   }
@@ -157,7 +162,7 @@ export class WriteFaults {
     this.#end(bucket);
   }
 
-  #recordFault(bucket: string, error: unknown): BucketFault {
+  #recordFault(bucket: string, error: unknown, foreign?: ForeignOwner): BucketFault {
     const now = performance.now();
     const fault = this.#faults.get(bucket) ??
       { waiting: new Set(), isBucketBlocked: false, error, retries: 0, retryAtMs: now };
@@ -167,11 +172,12 @@ export class WriteFaults {
       const delayMs = backoffMs(fault.retries++, MATERIALIZE_RETRY_MS, MATERIALIZE_RETRY_MS_MAX);
       fault.retryAtMs = now + delayMs;
     }
-    const reason = error instanceof Error ? error.message || error.name : String(error);
+    const reason = foreign?.fact ??
+      (error instanceof Error ? error.message || error.name : String(error));
     this.#outages.begin(
       outageOf(bucket),
       `files of the bucket ${bucket} cannot be materialized: ${reason}; affected writes are refused until this is fixed`,
-      "Check the disk and the permissions of the bucket's directory",
+      foreign?.remedy ?? "Check the disk and the permissions of the bucket's directory",
     );
     return fault;
   }
@@ -195,11 +201,12 @@ function outageOf(bucket: string): string {
   return `writes to ${bucket}`;
 }
 
-function refusal(cause: unknown): S3Error {
+function refusal(cause: unknown, foreign: ForeignOwner | undefined): S3Error {
   if (isDiskFull(cause)) return new S3Error("StorageFull", { cause });
   const system = errorCodeOf(cause);
   const reason = typeof system === "string" ? ` (${system})` : "";
+  const explanation = foreign === undefined ? "." : `: ${foreign.fact}. ${foreign.clientRemedy}`;
   const message =
-    `The server currently cannot write to the directory of this bucket or key${reason}.`;
+    `The server currently cannot write to the directory of this bucket or key${reason}${explanation}`;
   return new S3Error("ServiceUnavailable", { message, cause });
 }

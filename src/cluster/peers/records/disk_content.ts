@@ -8,6 +8,7 @@ import { LEDGER_BYTES_PER_BLOCK } from "../../blocks/ledger/ledger.ts";
 import { emptyTemp } from "../../blocks/disks/block_files.ts";
 import type { ContentStore } from "./content_store.ts";
 import { clusterPath, lockDataDir, requireClusterNode } from "../../../base/disk/data_dir.ts";
+import { findUnsupportedError } from "../../../base/disk/data_dir_support.ts";
 import type { Database } from "../../../base/disk/database.ts";
 import { explainDatabaseFailure } from "../../../base/disk/database_failure.ts";
 import { type DisksOptions, type NodeDisks, openDisks } from "../../blocks/disks/open_disks.ts";
@@ -47,7 +48,8 @@ export async function openDiskContent(options: DiskContentOptions): Promise<Disk
     requireClusterNode(dataDir, files);
     return await openLocked({ ...options, files }, opened);
   } catch (error) {
-    throw explainDatabaseFailure(error, recordsFile(dataDir));
+    throw await findUnsupportedError(error, files, dataDir) ??
+      explainDatabaseFailure(error, recordsFile(dataDir));
   }
 }
 
