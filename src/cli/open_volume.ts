@@ -2,11 +2,8 @@
 
 import type { Log } from "../base/log.ts";
 import type { Config } from "../server/config/config.ts";
-import {
-  hasVolumeFolder,
-  isMinioVolume,
-  MINIO_VOLUME_FOLDER,
-} from "../server/deployments/minio_volume.ts";
+import { MINIO_VOLUME_FOLDER } from "../server/config/minio/volume_folder.ts";
+import { hasVolumeFolder, isMinioVolume } from "../server/deployments/minio_volume.ts";
 
 /** Returns the configuration for a command. It changes only if zs3's folder already exists. */
 export async function withVolumeFolder(config: Config): Promise<Config> {

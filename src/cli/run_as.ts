@@ -7,7 +7,8 @@ import { StartError, systemReason } from "../base/start_error.ts";
 import type { Config } from "../server/config/config.ts";
 import type { SystemUser } from "../server/config/flags/values.ts";
 import { pathExists } from "../server/config/paths.ts";
-import { isMinioVolume, MINIO_VOLUME_FOLDER } from "../server/deployments/minio_volume.ts";
+import { MINIO_VOLUME_FOLDER } from "../server/config/minio/volume_folder.ts";
+import { isMinioVolume } from "../server/deployments/minio_volume.ts";
 import { readTls, type TlsFiles } from "../server/ports/tls_files.ts";
 
 /** The user `nonroot` of the image. */

@@ -96,6 +96,7 @@ Deno.test("zs3 takes over MinIO's volume", { ignore: !minio || !mcTool }, async 
   {
     await using server = await openMinio();
     await fill(server.url, mcFor("old", server.url));
+    await send(server.url, "PUT", "/spare");
     expected = await readAll(server.url);
   }
   const files = await readMinioFiles();
@@ -167,6 +168,21 @@ Deno.test("zs3 takes over MinIO's volume", { ignore: !minio || !mcTool }, async 
       (await send(zs3.url, "GET", "/replica/docs/new")).text === "new";
     await until(isReplicated, "the imported replication rule to copy an object");
     await zs3.stop();
+  });
+
+  await step("a folder that is made in the volume is named, with a remedy that works", async () => {
+    await Deno.mkdir(`${volume}/later`);
+    await using zs3 = await openZs3();
+    const status = async () => (await runProgram(["status", `--port=${port}`])).stdout;
+    assertStringIncludes(zs3.stdout + zs3.stderr, `${volume}/later is not served`);
+    // MinIO's folder of a deleted bucket is not a new one.
+    assertEquals((await send(zs3.url, "DELETE", "/spare")).status, 204);
+    const notes = [...(await status()).matchAll(/is not served.*run: (.*)/g)];
+    assertEquals(notes.map(([, command]) => command), [`mv ${volume}/later ${folder}/`]);
+    await new Deno.Command("sh", { args: ["-c", notes[0][1]] }).output();
+    assertEquals((await send(zs3.url, "PUT", "/later/key", { body: "text" })).status, 200);
+    assert(!(await status()).includes("is not served"));
+    await send(zs3.url, "PUT", "/spare");
   });
 
   await step(

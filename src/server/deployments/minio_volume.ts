@@ -2,10 +2,8 @@
 
 import { catalogPath } from "../../base/disk/data_dir.ts";
 import type { Config } from "../config/config.ts";
+import { MINIO_VOLUME_FOLDER } from "../config/minio/volume_folder.ts";
 import { exists } from "./data_dir.ts";
-
-/** MinIO ignores this folder, because a bucket name cannot begin with a dot. */
-export const MINIO_VOLUME_FOLDER = ".zs3-data";
 
 /** Returns whether the server was started with MinIO's command, or on MinIO's volume. */
 export function replacesMinio({ minio, dataDir }: Pick<Config, "minio" | "dataDir">): boolean {

@@ -10,7 +10,7 @@ import { realPath, resolveAbsolute } from "../../base/disk/system_paths.ts";
 import { StartError, systemReason } from "../../base/start_error.ts";
 import type { Config } from "../config/config.ts";
 import { exists, isDataDir } from "./data_dir.ts";
-import { MINIO_VOLUME_FOLDER } from "./minio_volume.ts";
+import { MINIO_VOLUME_FOLDER } from "../config/minio/volume_folder.ts";
 
 type Settings = Pick<Config, "dataDir" | "requiresDataDir" | "dataDirMarker">;
 

@@ -7,7 +7,7 @@ import { count } from "../../../base/quantities.ts";
 import { StartError, systemReason } from "../../../base/start_error.ts";
 import { exists, findDataDir, findMinioFormat } from "../../../server/deployments/data_dir.ts";
 import { openSnapshot } from "../../../server/deployments/standalone.ts";
-import { MINIO_VOLUME_FOLDER } from "../../../server/deployments/minio_volume.ts";
+import { MINIO_VOLUME_FOLDER } from "../../../server/config/minio/volume_folder.ts";
 import { Account, type AccountItem } from "../../../jobs/account.ts";
 import { nameOf, settingsOf } from "../../../copies/import/import_report.ts";
 import { infoOf } from "../../../store/all_versions.ts";
