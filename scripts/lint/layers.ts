@@ -23,9 +23,10 @@ const BLOCK_PARTS = [
 const BLOCKS = [...BLOCK_PARTS, "cluster/blocks/node"];
 const ENGINES = [...BLOCKS, "cluster/peers", "cluster/postgres", "standalone"];
 const AUTH = [...COPIES, "api/protocol", "api/auth"];
-/** The only file of the server that browser code may import. */
+/** The only file and folder of the server that browser code may import. */
 const MEMBER_USERS = "api/access/member_users.ts";
-const ACCESS = [...AUTH, "api/access", MEMBER_USERS];
+const ACTION_NAMES = "api/access/actions";
+const ACCESS = [...AUTH, "api/access", MEMBER_USERS, ACTION_NAMES];
 const OPERATIONS = [...ACCESS, "api/s3", "api/iam"];
 const ADMIN = [...OPERATIONS, "api/admin"];
 const PARTS = [...ADMIN, "api/admission", "api/localstack", "api/testing"];
@@ -57,7 +58,8 @@ const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   "api/protocol": JOBS,
   "api/auth": [...JOBS, "api/protocol"],
   "api/admission": AUTH,
-  "api/access": AUTH,
+  "api/access": [...AUTH, ACTION_NAMES],
+  [ACTION_NAMES]: [],
   [MEMBER_USERS]: [],
   "api/s3": ACCESS,
   "api/iam": ACCESS,
@@ -69,7 +71,7 @@ const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   "api/console": STATE,
   "api/minio": STATE,
   "console": ["base", ...API.filter((layer) => !COPIES.includes(layer))],
-  "console/app": [MEMBER_USERS],
+  "console/app": [MEMBER_USERS, ACTION_NAMES],
   "manual": [],
   "server": [...ENGINES, ...API, "console"],
   "cli": [...ENGINES, ...API, "server", "manual"],

@@ -69,7 +69,7 @@ async function dispatch(command: ClientCommand, loaded: Loaded): Promise<number 
     case "user":
     case "key":
     case "policy":
-      return (await import("./commands/user_commands.ts")).runUserCommand(command, config, print);
+      return (await import("./commands/user_commands.ts")).runUserCommand(command, transfer);
     default:
       return command satisfies never;
   }

@@ -1,7 +1,7 @@
 /** Sends the same policy documents to the real MinIO and to zs3, and compares what they accept. */
 
 import { assertEquals } from "@std/assert";
-import { allActions } from "../../src/api/access/policy/actions.ts";
+import { allActions } from "../../src/api/access/actions/action_names.ts";
 import { startServer } from "../../src/mod.ts";
 import { administrator, endpointOf } from "../support/clients/actions.ts";
 import { adminClient } from "../support/clients/minio_admin.ts";

@@ -7,7 +7,7 @@ import { S3Error } from "../../base/errors.ts";
 import { isJsonObject } from "../../base/json.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { checkDocument } from "./policy/check_document.ts";
-import { allActions, kindOfAction } from "./policy/actions.ts";
+import { allActions, kindOfAction } from "./actions/action_names.ts";
 import { grantsSts, NO_EFFECT, respellDocument } from "./policy/minio_spelling.ts";
 import { matchesAction } from "./policy/evaluate.ts";
 import type { Fields } from "../protocol/json_body.ts";

@@ -97,6 +97,8 @@ export interface IdentityPolicies {
   readonly session: readonly string[] | undefined;
   /** The permissions boundary of the user or role; undefined if it has none. */
   readonly boundary: readonly string[] | undefined;
+  /** Names the stored policy that has one of these documents, as in "the policy readonly". */
+  readonly findTitle?: (document: string) => string | undefined;
 }
 
 /** The sender of a request that is signed with a password. */

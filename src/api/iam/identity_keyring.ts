@@ -20,6 +20,7 @@ import {
   type AccessKey,
   boundaryOf,
   documentsOf,
+  findPolicyTitle,
   type Holder,
   type Identities,
   idsOf,
@@ -89,6 +90,7 @@ export class IdentityKeyring implements Keyring {
         own: now.user === undefined ? [] : this.#policiesOf(identities, now.user),
         session: now.account?.policy && [now.account.policy.document],
         boundary: now.user && boundaryOf(identities, now.user),
+        findTitle: (document) => findPolicyTitle(identities, now.user, document),
       };
     });
     const role = user === undefined ? this.#configured.find(parent.id)?.role : undefined;
@@ -221,6 +223,7 @@ export class IdentityKeyring implements Keyring {
             : this.#policiesOf(identities, holder),
           session: session.policies,
           boundary: holder && boundaryOf(identities, holder),
+          findTitle: (document) => findPolicyTitle(identities, holder, document),
         };
       },
     );

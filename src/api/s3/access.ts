@@ -30,7 +30,7 @@ import {
   type Verdict,
 } from "../access/policy/evaluate.ts";
 import { findPolicy, mergeOwnPolicies } from "../access/policy/policy_cache.ts";
-import { type Policy, S3_ARN } from "../access/policy/policy.ts";
+import { type Policy, S3_ARN, type Statement } from "../access/policy/policy.ts";
 import { isRebuilt } from "../../store/rules/rebuilt_buckets.ts";
 
 /**
@@ -75,6 +75,17 @@ export interface Access {
   readonly isPast?: boolean;
   readonly written?: FactSources["written"];
   readonly taggingAlias?: string | undefined;
+  /** The list that receives the verdicts of the policies, from which a refusal is explained. */
+  readonly rulings?: Ruling[];
+}
+
+/** The verdict on one action by the bucket policy, or by one list of the caller's policies. */
+export interface Ruling {
+  readonly source: "identity" | "bucket";
+  readonly action: string;
+  readonly verdict: Verdict;
+  /** The statement that denies the action, if any. */
+  readonly denial: Statement | undefined;
 }
 
 /** Whether an access is allowed. A string is a refusal with a specific reason for the log. */
@@ -194,7 +205,7 @@ export async function evaluateIdentityPolicies(
   const { caller } = asking;
   if (caller.kind === "anonymous" || caller.identity === undefined) return "silent";
   const evaluateAll = (texts: readonly string[]) =>
-    evaluateAccess(mergeOwnPolicies(texts), asking, access);
+    evaluateAccess(mergeOwnPolicies(texts), "identity", asking, access);
   return await evaluateIdentity(caller.identity, evaluateAll);
 }
 
@@ -209,7 +220,7 @@ function evaluateBucketPolicy(
   principals?: string,
 ): Promise<Verdict> {
   const ids: PrincipalIds | undefined = principals && JSON.parse(principals);
-  return evaluateAccess(findPolicy(text, access.bucket), asking, access, ids);
+  return evaluateAccess(findPolicy(text, access.bucket), "bucket", asking, access, ids);
 }
 
 /** Returns the multipart upload that the `uploadId` parameter names, if it exists. */
@@ -224,6 +235,7 @@ async function findUpload(
 
 async function evaluateAccess(
   policy: Policy | undefined,
+  source: Ruling["source"],
   asking: AuthorizationContext,
   access: Access,
   ids?: PrincipalIds,
@@ -258,12 +270,22 @@ async function evaluateAccess(
     : S3_ARN + (key === undefined ? bucket : `${bucket}/${key}`);
   while (turn?.isOver) await turn.rest();
   const isProvisional = isPerKey || written === UNKNOWN;
-  const ask = (name: string) =>
-    evaluatePolicy(policy, { caller, action: `s3:${name}`, resource, facts, ids, isProvisional });
-  const verdicts = actions.map((name) => {
+  let denial: Statement | undefined;
+  const onDeny = (statement: Statement) => denial = statement;
+  const ask = (name: string) => {
+    const action = `s3:${name}`;
+    return evaluatePolicy(policy, { caller, action, resource, facts, ids, isProvisional, onDeny });
+  };
+  const askWithAlias = (name: string): Verdict => {
     if (taggingAlias === undefined || !name.endsWith("BucketTagging")) return ask(name);
     const both = [ask(name), ask(taggingAlias)];
     return both.includes("deny") ? "deny" : both.includes("allow") ? "allow" : "silent";
+  };
+  const verdicts = actions.map((action) => {
+    denial = undefined;
+    const verdict = askWithAlias(action);
+    access.rulings?.push({ source, action, verdict, denial });
+    return verdict;
   });
   if (isPerKey) return verdicts.includes("allow") ? "allow" : "silent";
   if (verdicts.includes("deny")) return "deny";

@@ -13,6 +13,7 @@ import {
   isOwner,
 } from "./access.ts";
 import { mayFollowMove } from "./authorize_moved.ts";
+import { explainRefusal } from "./explain_refusal.ts";
 import { TimeSlice } from "../../base/async/concurrency.ts";
 import { ACCOUNT } from "../auth/keyring.ts";
 import { accessDenied, invalidRequest, S3Error } from "../../base/errors.ts";
@@ -313,18 +314,14 @@ async function requireCreation(
     ...(hasTags ? ["PutBucketTagging"] : []),
   ];
   const taggingAlias = TAGGING_ALIASES[name];
-  const own = await evaluateIdentityPolicies(asking, {
-    need: "own",
-    actions,
-    bucket,
-    written,
-    taggingAlias,
-  });
+  const access: Access = { need: "own", actions, bucket, written, taggingAlias, rulings: [] };
+  const own = await evaluateIdentityPolicies(asking, access);
   if (own === "allow" || (own === "silent" && grantsByRole(asking.caller, "create"))) return;
-  throw refusal(actions, own === "deny" && DENIED_BY_IDENTITY);
+  throw await refusal(asking, access, own === "deny" && DENIED_BY_IDENTITY);
 }
 
-async function require(asking: AuthorizationContext, access: Access): Promise<void> {
+async function require(asking: AuthorizationContext, requested: Access): Promise<void> {
+  const access: Access = { ...requested, rulings: [] };
   let decision = await decideAccess(asking, access);
   const { need, bucket, key, versionId } = access;
   if (decision === true && need === "read" && key !== undefined && versionId !== undefined) {
@@ -332,13 +329,16 @@ async function require(asking: AuthorizationContext, access: Access): Promise<vo
   }
   if (decision === true) return;
   if (decision === false && asking.caller.kind === "anonymous") throw new S3Error("AccessDenied");
-  throw refusal(access.actions, decision);
+  throw await refusal(asking, access, decision);
 }
 
 /** Returns AccessDenied with a cause that only the log shows, because it describes the policies. */
-function refusal(actions: readonly string[], reason: string | false): S3Error {
-  const names = actions.map((name) => `s3:${name}`).join(", ");
-  return new S3Error("AccessDenied", { cause: `${names}: ${reason || "not granted"}` });
+async function refusal(
+  { caller }: AuthorizationContext,
+  access: Access,
+  reason: string | false,
+): Promise<S3Error> {
+  return new S3Error("AccessDenied", { cause: await explainRefusal(caller, access, reason) });
 }
 
 /**

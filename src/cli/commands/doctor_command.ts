@@ -5,8 +5,10 @@
 
 import type { Loaded } from "../../server/config/load.ts";
 import { examineDataDir } from "../doctor/data_dir.ts";
+import { examineDatabaseSupport } from "../doctor/database_support.ts";
 import { findingLine } from "../doctor/finding.ts";
 import { describeVersions, examineLinux, examineMachine } from "../doctor/machine.ts";
+import { examinePolicies } from "../doctor/policies.ts";
 import { oneLine } from "../../base/one_line.ts";
 import { count } from "../../base/quantities.ts";
 import type { Print } from "../print.ts";
@@ -19,6 +21,8 @@ export async function examine({ config, settings }: Loaded, print: Print): Promi
     describeVersions(),
     ...await examineLinux(),
     ...findings,
+    ...await examineDatabaseSupport(config.dataDir),
+    ...examinePolicies(config.dataDir),
     ...await examineMachine(config, settings.value("config"), isInUse),
   ];
   for (const finding of all) print(oneLine(findingLine(finding)));

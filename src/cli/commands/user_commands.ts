@@ -19,11 +19,12 @@ import {
   memberPolicy,
   pathOfFolder,
 } from "../../api/access/member_users.ts";
+import { describeUnknownActions } from "../../api/access/actions/unknown_actions.ts";
 import { canonicalQueryText } from "../../api/auth/uri_encoding.ts";
 import { callAdminEndpoint, callIamAction, readFromS3 } from "./admin_client.ts";
 import { dropLineEnd, readTextFile } from "../../base/text.ts";
 import { JsonError, parseJsonText } from "../../base/json_syntax.ts";
-import type { Print } from "../print.ts";
+import type { Print, Transfer } from "../print.ts";
 
 /** The rows of a command's result, printed in a table or as JSON. All rows have the same fields. */
 type Rows = readonly Readonly<Record<string, string>>[];
@@ -60,13 +61,15 @@ const COMMANDS = {
 /** Runs the action that `config.operands` names. Throws StartError if the action fails. */
 export async function runUserCommand(
   noun: keyof typeof COMMANDS,
-  config: Config,
-  print: Print,
+  { config, log, print }: Transfer,
 ): Promise<void> {
   const [action = "", first = "", second = "", third = ""] = config.operands;
   const commands: Readonly<Record<string, Command>> = COMMANDS[noun];
   const ask: Ask = async (name, parameters = {}) => {
     const text = await callIamAction(config, name, parameters);
+    for (const warning of describeUnknownActions(parameters["PolicyDocument"] ?? "")) {
+      log.notice(oneLine(warning));
+    }
     return parseXml(new TextEncoder().encode(text), `${name}Response`);
   };
   if (config.memberFolders.length > 0) return await createMember(ask, first, config, print);

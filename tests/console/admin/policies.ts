@@ -30,7 +30,10 @@ export async function testPolicies(screens: AdminVisit): Promise<void> {
     await type("Description", MARKUP);
     await page.keyboard.press("Enter");
     await visit.sees("Replace the placeholder BUCKET");
+    await type("Document", JSON.stringify(policy(allow("s3:ListObjects"))));
+    await visit.sees('Did you mean "s3:ListBucket"?');
     await type("Document", JSON.stringify(LISTING));
+    await visit.seesNo("Did you mean");
     await press("Create");
     await visit.sees("Attached users");
     await visit.sees(MARKUP);
@@ -57,6 +60,8 @@ export async function testPolicies(screens: AdminVisit): Promise<void> {
     await press("Save policy");
     await page.waitForSelector("dialog .fault");
     assertEquals(await listVersions(), ["v5", "v4", "v3", "v2", "v1"]);
+    await type("Document", JSON.stringify(policy(allow("s3:GetObjects"))));
+    await visit.sees('"s3:GetObjects" is not an S3 action');
     await type("Document", JSON.stringify(policy(allow("s3:GetObject"))));
     await press("Save policy");
     await visit.sees("Saved");

@@ -4,6 +4,7 @@ import { assert, assertEquals, assertMatch, assertNotEquals, assertNotMatch } fr
 import { AwsClient } from "aws4fetch";
 import { runCacheCommand } from "../../../src/cli/commands/cache_command.ts";
 import { share } from "../../../src/cli/commands/share_command.ts";
+import { silentLog } from "../../../src/base/log.ts";
 import { runUserCommand } from "../../../src/cli/commands/user_commands.ts";
 import { parseConfig } from "../../../src/server/config/config.ts";
 import { startServer } from "../../../src/server/start_server.ts";
@@ -32,7 +33,7 @@ class Client {
         ? await runCacheCommand(config, print, () => {})
         : config.command === "share"
         ? await share(config, print, () => {})
-        : await runUserCommand(config.command, config, print);
+        : await runUserCommand(config.command, { config, log: silentLog, print });
       return (code ? `${code} ` : "") + lines.join("\n");
     } catch (error) {
       return `error: ${error.message}`;

@@ -250,6 +250,28 @@ export function policiesOf(identities: Identities, holder: Holder): readonly str
   ]);
 }
 
+/**
+ * Names the policy of a holder or of its groups that has this document. A caller without a holder,
+ * such as the user of an identity provider, may have any managed policy.
+ */
+export function findPolicyTitle(
+  identities: Identities,
+  holder: Holder | undefined,
+  document: string,
+): string | undefined {
+  const groups = identities.groups.filter(({ members }) => holder && members.includes(holder.id));
+  const holders = holder === undefined ? [] : [holder, ...groups];
+  for (const { name, inline } of holders) {
+    const policy = inline.find((each) => each.document === document);
+    if (policy !== undefined) return `the inline policy ${policy.name} of ${name}`;
+  }
+  const arns = holder === undefined
+    ? identities.policies.map(policyArn)
+    : holders.flatMap(({ attached, boundary }) => attached.concat(boundary ?? []));
+  const arn = arns.find((each) => documentsOf(identities, [each]).includes(document));
+  return arn && `the policy ${findManagedPolicy(identities, arn)?.name}`;
+}
+
 /** Returns the documents of a permissions boundary. A deleted policy allows nothing. */
 export function boundaryOf(identities: Identities, { boundary }: Holder): string[] | undefined {
   return boundary === undefined ? undefined : documentsOf(identities, [boundary]);

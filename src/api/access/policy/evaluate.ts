@@ -36,6 +36,8 @@ export interface PolicyRequest {
   readonly isAllowedByOwn?: boolean;
   /** The IDs that the policy's principals had when the policy was written. */
   readonly ids?: PrincipalIds | undefined;
+  /** Receives the statement that causes the verdict "deny". */
+  readonly onDeny?: ((statement: Statement) => void) | undefined;
 }
 
 /** The result of an evaluation. "silent" means that no statement applies (an implicit deny). */
@@ -53,7 +55,10 @@ export function evaluatePolicy(policy: Policy, question: PolicyRequest): Verdict
   for (const statement of policy.statements) {
     const match = matchesStatement(statement, question);
     const applies = match === UNKNOWN ? statement.isAllow === isProvisional : match;
-    if (applies && !statement.isAllow) return "deny";
+    if (applies && !statement.isAllow) {
+      question.onDeny?.(statement);
+      return "deny";
+    }
     isAllowed ||= applies;
   }
   return isAllowed ? "allow" : "silent";

@@ -7,7 +7,12 @@ import { S3Error } from "../../../base/errors.ts";
 import { isJsonObject } from "../../../base/json.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { escapeUserName } from "../identities/names.ts";
-import { type ActionKind, allActions, kindOfAction } from "./actions.ts";
+import {
+  type ActionKind,
+  allActions,
+  kindOfAction,
+  MINIO_ACTIONS,
+} from "../actions/action_names.ts";
 import { type Condition, isOperator, isValueOf } from "./conditions.ts";
 import { isClaimName, isFactName, normalised } from "./facts.ts";
 import { matchesText, variablesOf } from "./wildcards.ts";
@@ -73,11 +78,6 @@ const STATEMENT_FIELDS = {
   trust: PRINCIPAL_FIELDS,
 } as const satisfies Record<PolicyScope["kind"], readonly string[]>;
 
-/** MinIO's own actions. zs3 lacks their operations, or does not ask a bucket policy about them. */
-const MINIO_ACTIONS = [
-  ...["ForceDeleteBucket", "HeadBucket", "ListAllMyBuckets", "ListenNotification"],
-  ...["PutObjectFanOut", "ResetBucketReplicationState"],
-];
 /** Matches the object actions of AWS that MinIO does not have. */
 const UNKNOWN_TO_MINIO = /(?:Acl|Torrent)$|^(?:ObjectOwner|Initiate|Update)/;
 

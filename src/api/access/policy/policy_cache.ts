@@ -4,7 +4,7 @@ import { LRUCache } from "lru-cache";
 import { S3Error, unlessThrown } from "../../../base/errors.ts";
 import type { SignedCaller } from "../../auth/keyring.ts";
 import { evaluateIdentity, type Verdict } from "./evaluate.ts";
-import { parsePolicy, type Policy, type PolicyScope } from "./policy.ts";
+import { parsePolicy, type Policy, type PolicyScope, type Statement } from "./policy.ts";
 
 const POLICIES_CACHED_MAX = 1000;
 
@@ -14,6 +14,13 @@ const cache = new LRUCache<string, { readonly policy: Policy | undefined }>({
 
 /** The merged form of each list. The keyring creates a new list whenever an identity changes. */
 const merged = new WeakMap<readonly string[], Policy | undefined>();
+
+/** The text from which each statement was parsed, because a merged policy does not show that. */
+const documents = new WeakMap<Statement, string>();
+
+export function findDocumentOf(statement: Statement): string | undefined {
+  return documents.get(statement);
+}
 
 /** Returns a parsed bucket policy, or undefined if this version of zs3 cannot parse it. */
 export function findPolicy(text: string, bucket: string): Policy | undefined {
@@ -46,6 +53,7 @@ function find(name: string, text: string, scope: PolicyScope): Policy | undefine
   let found = cache.get(name);
   if (found === undefined) {
     cache.set(name, found = { policy: unlessThrown(S3Error, () => parsePolicy(text, scope)) });
+    for (const statement of found.policy?.statements ?? []) documents.set(statement, text);
   }
   return found.policy;
 }

@@ -1,6 +1,7 @@
 /** Finds common mistakes in a bucket policy as the user types. The server validates it on save. */
 
 import { parse, type ParseError, printParseErrorCode } from "jsonc-parser";
+import { describeUnknownActions } from "../../../../api/access/actions/unknown_actions.ts";
 import type { Statement } from "./public_folders.ts";
 
 const KNOWN = [
@@ -34,6 +35,7 @@ export function findPolicyFaults(text: string, bucket: string): readonly string[
       const found = isObject(statement) ? statementFaults(statement, bucket) : ["must be { … }."];
       return found.map((fault) => place + fault);
     }),
+    ...describeUnknownActions(text),
   ];
 }
 

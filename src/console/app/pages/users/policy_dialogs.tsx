@@ -10,7 +10,13 @@ import { useLoad } from "../../parts/use_load.ts";
 import { PLACEHOLDERS, requireCompleted } from "../settings/placeholders.ts";
 import { Checklist } from "./checklist.tsx";
 import { DeleteSection, DetailsDialog } from "./details_dialog.tsx";
-import { FOLDER_TEMPLATE, formatPolicy, PolicyEditor, TEMPLATES } from "./policy_editor.tsx";
+import {
+  findActionFault,
+  FOLDER_TEMPLATE,
+  formatPolicy,
+  PolicyEditor,
+  TEMPLATES,
+} from "./policy_editor.tsx";
 
 export interface CreateProps {
   readonly onCreated: (name: string) => void;
@@ -42,7 +48,13 @@ export function CreatePolicy({ onCreated }: CreateProps) {
         hint={"Choosing a template replaces the document. " +
           `Replace ${PLACEHOLDERS.bucket} and ${PLACEHOLDERS.folder} in it.`}
       />
-      <Field label="Document" value={document} onChange={setDocument} rows={12} />
+      <Field
+        label="Document"
+        value={document}
+        onChange={setDocument}
+        rows={12}
+        fault={findActionFault(document)}
+      />
     </Dialog>
   );
 }

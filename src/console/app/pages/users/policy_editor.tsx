@@ -2,6 +2,7 @@
 
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
+import { describeUnknownActions } from "../../../../api/access/actions/unknown_actions.ts";
 import { memberPolicy } from "../../../../api/access/member_users.ts";
 import { messageOf } from "../../api/server_error.ts";
 import { Button } from "../../parts/button.tsx";
@@ -54,7 +55,7 @@ export function PolicyEditor({ label, document, onSave, children }: PolicyEditor
   };
   return (
     <section>
-      <Field label={label} value={text} onChange={edit} rows={12} />
+      <Field label={label} value={text} onChange={edit} rows={12} fault={findActionFault(text)} />
       <div class="buttons">
         <Button onPress={save}>Save policy</Button>
         {children}
@@ -64,6 +65,11 @@ export function PolicyEditor({ label, document, onSave, children }: PolicyEditor
       </div>
     </section>
   );
+}
+
+/** Names the misspelled actions. They do not prevent saving, because the server accepts them. */
+export function findActionFault(document: string): string | undefined {
+  return describeUnknownActions(document).join("\n") || undefined;
 }
 
 /** Indents a document that was stored on one line. Any other document keeps its layout. */

@@ -1,0 +1,39 @@
+/** Tests the search for misspelled actions in a policy. */
+
+import { assertEquals } from "@std/assert";
+import { describeUnknownActions } from "../../../src/api/access/actions/unknown_actions.ts";
+import { memberPolicy } from "../../../src/api/access/member_users.ts";
+import { CANNED_POLICIES } from "../../../src/api/access/named_policies.ts";
+
+const suggest = (Statement) =>
+  describeUnknownActions(JSON.stringify({ Statement })).map((it) => /mean "(.*)"/.exec(it)[1]);
+
+Deno.test("a misspelled action and the name of an operation get the action that was meant", () => {
+  const meant = {
+    "s3:DeleteObjects": "s3:DeleteObject",
+    "s3:DelteObject": "s3:DeleteObject",
+    "S3:putobjectacls": "s3:PutObjectAcl",
+    "s3:GetObject ": "s3:GetObject",
+    "s3:HeadObject": "s3:GetObject",
+    "s3:ListObjectsV2": "s3:ListBucket",
+    "s3:ListBuckets": "s3:ListAllMyBuckets",
+  };
+  assertEquals(suggest([{ Action: Object.keys(meant) }]), Object.values(meant));
+  assertEquals(suggest({ notaction: "s3:GetObjects" }), ["s3:GetObject"]);
+});
+
+Deno.test("actions of AWS and MinIO, wildcards and other services are not typos", () => {
+  const Action = [
+    ...["s3:CreateAccessPoint", "s3:PutAccountPublicAccessBlock", "s3:ListJobs", "s3:getobject"],
+    ...["s3:ForceDeleteBucket", "s3:ListAllMyBuckets", "s3:ReplicateObject"],
+    ...["*", "s3:*", "s3:Get*", "s3:Describe*", "s3:???Object", "iam:Nothing", "s3express:Other"],
+  ];
+  assertEquals(suggest([{ Action }]), []);
+  const member = memberPolicy([{ bucket: "bkt", prefix: "", isWritable: true }]);
+  assertEquals([member, ...CANNED_POLICIES.values()].flatMap(describeUnknownActions), []);
+});
+
+Deno.test("a malformed policy is left to the parser", () => {
+  const documents = ["", "{", "null", "7", '{"Statement":[null,{"Action":[1,{}]}]}'];
+  assertEquals(documents.flatMap(describeUnknownActions), []);
+});
