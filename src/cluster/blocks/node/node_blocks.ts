@@ -6,6 +6,7 @@
 import { emptyTemp } from "../disks/block_files.ts";
 import { type DisksOptions, type NodeDisks, openDisks } from "../disks/open_disks.ts";
 import { databaseIdPath, lockDataDir, requireDatabaseNode } from "../../../base/disk/data_dir.ts";
+import { findUnsupportedError } from "../../../base/disk/data_dir_support.ts";
 import { LEDGER_BYTES_PER_BLOCK } from "../ledger/ledger.ts";
 import { DiskReserve } from "../../../base/disk/disk_reserve.ts";
 import { diskFiles } from "../../../base/disk/files.ts";
@@ -38,7 +39,10 @@ export async function openNodeBlocks(options: NodeBlocksOptions): Promise<NodeBl
   await emptyTemp(`${dataDir}/.tmp`, diskFiles);
   let countBlocks = () => 0;
   const reserve = new DiskReserve(diskFiles, dataDir, () => countBlocks() * LEDGER_BYTES_PER_BLOCK);
-  const blocks = opened.use(await openDisks({ ...options, files: diskFiles, reserve }));
+  const blocks = await openDisks({ ...options, files: diskFiles, reserve }).catch(async (error) => {
+    throw await findUnsupportedError(error, diskFiles, dataDir) ?? error;
+  });
+  opened.use(blocks);
   countBlocks = () => blocks.stats().blocks;
   return Object.assign(opened.move(), { blocks });
 }
