@@ -27,6 +27,7 @@ import { pathToKey } from "../../standalone/files/key_path.ts";
 import { UNSEEN_ATTRIBUTES } from "../../store/folder_tree.ts";
 import type { Transfer } from "../print.ts";
 import { callAdminEndpoint, postCommand, streamAdminEndpoint } from "./admin_client.ts";
+import { explainEarlyTime } from "./past_start.ts";
 import { listStates } from "./restore_list.ts";
 import { withOutageRetries } from "../../copies/remote/outage_retries.ts";
 import { ProgressView } from "../../base/progress_view.ts";
@@ -66,7 +67,11 @@ export async function runRestoreCommand(transfer: Transfer): Promise<number> {
   using view = new RestoreView(transfer, restore);
   if (restore.to === undefined && !restore.isDryRun && !isConfirmed) {
     const plan = await run(config, { ...restore, isDryRun: true }, view.follow(PREVIEW_LINES_MAX));
-    view.printReport(plan, true);
+    const code = view.printReport(plan, true);
+    const isEmpty = plan.added + plan.replaced + plan.removed === 0 && Deno.stdin.isTerminal();
+    const explanation = isEmpty ? await explainEarlyTime(transfer, restore) : undefined;
+    for (const line of explanation ?? []) transfer.print(oneLine(line));
+    if (explanation !== undefined) return code;
     requireConsent(config, "Restore?", "add --yes to restore without a question");
   }
   const isJob = restore.to === undefined && !restore.isDryRun;

@@ -4,6 +4,7 @@ import { resolve } from "node:path";
 import { shell } from "../../base/shell.ts";
 import type { Config } from "../config/config.ts";
 import type { ClusterConfig } from "../config/cluster.ts";
+import { describeUnservedFolders } from "../config/minio/volume_folder.ts";
 import { isWellKnown } from "../../api/auth/keyring.ts";
 import { joinAddress } from "../../cluster/transport/address.ts";
 import { failuresSurvived } from "../../cluster/members/quorum_terms.ts";
@@ -55,9 +56,10 @@ export function bannerLines(
 }
 
 /** Lists the limits of this set-up that the banner and the status state without an alarm. */
-export function listNotes({ buckets }: Config): string[] {
+export function listNotes(config: Config): string[] {
+  const { buckets } = config;
   const unread = buckets.some(({ folder }) => folder !== undefined) && describeUnreadAcls();
-  return unread ? [`ACLs are ${unread}`] : [];
+  return [...unread ? [`ACLs are ${unread}`] : [], ...describeUnservedFolders(config)];
 }
 
 export function warningLines(config: Config): string[] {
