@@ -20,7 +20,7 @@ async function main(args: readonly string[]): Promise<number> {
   try {
     const commandLine = await parseCommandLine(args);
     dataDir = commandLine.dataDir;
-    return commandLine.kind === "serve" ? await serve(commandLine) : await commandLine.run();
+    return await commandLine.run(serve);
   } catch (error) {
     if (error instanceof Deno.errors.BrokenPipe) return 0; // For example, `zs3 index | head`.
     printLine(Deno.stderr, `zs3: ${explainFailure(error, dataDir)}`);

@@ -1,8 +1,10 @@
 /** Parses the command line into the settings of a server, or into a command to run. */
 
 import { UNTRACKED } from "../base/async/run_record.ts";
+import { DataDirInUse } from "../base/disk/data_dir.ts";
 import type { Config } from "../server/config/config.ts";
 import { type Loaded, readEnvironment } from "../server/config/load.ts";
+import { exists } from "../server/deployments/data_dir.ts";
 import { checkDataDir } from "../server/deployments/required_data_dir.ts";
 import { limitMemory } from "../server/memory/limit_memory.ts";
 import { withVolumeFolder } from "./open_volume.ts";
@@ -10,13 +12,14 @@ import { runCommand } from "./run_command.ts";
 import { checkRuntime } from "./runtime.ts";
 import { loadWithService } from "./service_settings.ts";
 
-/** The data directory is known early, so that the message of a failure can name it. */
-export type CommandLine =
-  & { readonly dataDir: string | undefined }
-  & (ServerSettings | { readonly kind: "command"; run(): Promise<number> });
+export interface CommandLine {
+  /** The data directory, which is known early so that the message of a failure can name it. */
+  readonly dataDir: string | undefined;
+  /** Runs the command, or passes the settings of a server to `serve`. Returns the exit code. */
+  run(serve: (settings: ServerSettings) => Promise<number>): Promise<number>;
+}
 
 export interface ServerSettings {
-  readonly kind: "serve";
   /** Checks the data directory, and applies `--run-as`. */
   prepare(): Promise<{ readonly loaded: Loaded; readonly isNewDataDir: boolean }>;
   /** Reads the settings again, for a reload. */
@@ -29,27 +32,51 @@ export async function parseCommandLine(args: readonly string[]): Promise<Command
   // The image's `mc` has a syntax of its own, and reads none of the settings.
   if (args[0] === "mc") {
     const { runMc } = await import("./mc/run_mc.ts");
-    return {
-      kind: "command",
-      dataDir: undefined,
-      run: () => runMc(args.slice(1), readEnvironment()),
-    };
+    return { dataDir: undefined, run: () => runMc(args.slice(1), readEnvironment()) };
   }
   const load = () => loadWithService(args, readEnvironment());
   const given = await load();
-  const { command, dataDir } = given.config;
-  const prepare = async () => {
-    // This precedes --run-as and the takeover of a MinIO volume, which both create directories.
-    const isNewDataDir = mayCreateDataDir(given.config) && await checkDataDir(given.config);
-    return { loaded: await applyRunAs(given), isNewDataDir };
-  };
-  if (command === "serve") return { kind: "serve", dataDir, prepare, load };
-  const run = async (): Promise<number> => {
-    const { loaded } = await prepare();
+  const chosen = await withNodeDir(given);
+  const { command, dataDir } = chosen.config;
+  const run: CommandLine["run"] = async (serve) => {
+    if (command === "serve") {
+      return await serve({ prepare: () => prepare(chosen), load }).catch(async (error) => {
+        // Nodes that start concurrently in a new folder all choose `data`, and only one locks it.
+        if (!(error instanceof DataDirInUse && choosesNodeDir(given))) throw error;
+        const again = await withNodeDir(given);
+        return await serve({ prepare: () => prepare(again), load });
+      });
+    }
+    const { loaded } = await prepare(chosen);
     using _memory = limitMemory({ ...loaded.config, threads: 1 }, UNTRACKED);
     return await runCommand(command, { ...loaded, config: await withVolumeFolder(loaded.config) });
   };
-  return { kind: "command", dataDir, run };
+  return { dataDir, run };
+}
+
+/** Returns whether the port decides between `data` and `data-PORT`. */
+function choosesNodeDir({ config: { command, cluster, port }, settings }: Loaded): boolean {
+  if (settings.find("data-dir") !== undefined || port === 0 || cluster?.index) return false;
+  if (command === "doctor") return settings.find("port") !== undefined;
+  return cluster !== undefined && (command === "serve" || command === "config");
+}
+
+async function withNodeDir(loaded: Loaded): Promise<Loaded> {
+  if (!choosesNodeDir(loaded)) return loaded;
+  const { config, config: { warnings, port } } = loaded;
+  const dataDir = await (await import("./node_dir.ts")).chooseNodeDir(config);
+  if (dataDir === config.dataDir) return loaded;
+  if (await exists(dataDir)) return { ...loaded, config: { ...config, dataDir } };
+  const warning =
+    `./${config.dataDir} belongs to another node, so port ${port} gets a new node in ` +
+    `${dataDir}. To move an existing node to this port instead, pass its --data-dir`;
+  return { ...loaded, config: { ...config, dataDir, warnings: [...warnings, warning] } };
+}
+
+async function prepare(given: Loaded): ReturnType<ServerSettings["prepare"]> {
+  // This precedes --run-as and the takeover of a MinIO volume, which both create directories.
+  const isNewDataDir = mayCreateDataDir(given.config) && await checkDataDir(given.config);
+  return { loaded: await applyRunAs(given), isNewDataDir };
 }
 
 /** An import or a restore into a PostgreSQL cluster uses the directories of the running nodes. */

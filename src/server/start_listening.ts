@@ -8,6 +8,8 @@ import { LIMITS } from "../base/limits.ts";
 import { hasHostName } from "../cluster/transport/address.ts";
 import { openMonitoring } from "./background/monitoring.ts";
 import { type ObservedParts, observeProblems, type RunningParts } from "./server_status.ts";
+import type { Config } from "./config/config.ts";
+import { DEFAULT_CONSOLE_PORT } from "./config/console.ts";
 import type { ServerHandler } from "./create_handler.ts";
 import { retryUnavailable } from "./deployments/retry_unavailable.ts";
 import { baseUrl } from "./log/banner.ts";
@@ -17,7 +19,13 @@ import { CacheStatistics } from "./metrics/cache_statistics.ts";
 import type { UsageBatch } from "./metrics/usage_counter.ts";
 import { openConsole } from "./ports/console_port.ts";
 import { drain } from "./ports/drain.ts";
-import { listen, type OpenPort, type Serve } from "./ports/listen.ts";
+import {
+  isPortTaken,
+  listen,
+  type OpenPort,
+  type PortOptions,
+  type Serve,
+} from "./ports/listen.ts";
 import { followLoad } from "./workers/follow_load.ts";
 import { Workers } from "./workers/workers.ts";
 
@@ -59,8 +67,10 @@ export async function startListening(
   await using opened = new AsyncDisposableStack();
   opened.use(handler.opened);
   const serving = { serve, handler: gate.handle, onFault };
-  const main = await listen(config, { ...serving, counts: load.connections, loops: log.loops });
+  const main = await openS3Port(config, { ...serving, counts: load.connections, loops: log.loops });
   const { port } = main.http.addr;
+  const url = baseUrl(config, port);
+  const { scheme, authority } = splitUrl(url);
   const workers = startWorkers(handler, main, followsLoad, opened);
   handler.state.running = watchServer(handler, main, workers, opened);
   opened.defer(async () => {
@@ -68,8 +78,18 @@ export async function startListening(
     const timeout = `the shutdown timeout of ${LIMITS.drainMsMax} ms`;
     onFault(new Error(`requests were cut off because they did not finish within ${timeout}`));
   });
-  const consolePort = config.console &&
-    await openConsole(config, config.console, port, api.findDocuments, keyring, serve, onFault);
+  const consolePort = config.console && await openConsole(config, config.console, {
+    s3Port: port,
+    findDocuments: api.findDocuments,
+    configured: keyring,
+    serve,
+    onFault,
+    onMoved(newPort) {
+      console.port = newPort;
+      const moved = `the console has moved to ${console.find(scheme, authority)}`;
+      log.notice(`${moved}, because another node needs port ${DEFAULT_CONSOLE_PORT}`);
+    },
+  });
   if (consolePort !== undefined) console.port = consolePort.http.addr.port;
   opened.defer(async () => {
     void restores.interrupt();
@@ -90,19 +110,31 @@ export async function startListening(
   ready.catch(() => {}); // A server that is closed before it is ready may have no caller waiting.
   const resources = opened.move();
   const close = () => closing ??= resources.disposeAsync();
-  const url = baseUrl(config, port);
-  const { scheme, authority } = splitUrl(url);
   const ports = [main, workers, ...(consolePort === undefined ? [] : [consolePort])];
   handler.reloads?.attach({ keyring, threads: workers, ports });
   return {
     url,
-    consoleUrl: console.find(scheme, authority),
+    get consoleUrl() {
+      return console.find(scheme, authority);
+    },
     testing,
     ready,
     findObstacle: () => deployment.findObstacle?.(),
     close,
     [Symbol.asyncDispose]: close,
   };
+}
+
+/** A cluster node claims its port if the default console of another node may hold it. */
+async function openS3Port(config: Config, options: PortOptions): Promise<OpenPort> {
+  const open = () => listen(config, options);
+  try {
+    return await open();
+  } catch (error) {
+    const mayClaim = config.cluster !== undefined && config.port === DEFAULT_CONSOLE_PORT;
+    if (!mayClaim || !isPortTaken(error)) throw error;
+    return await (await import("./ports/console_claim.ts")).claimPort(config, open);
+  }
 }
 
 function startWorkers(

@@ -373,8 +373,10 @@ export function watchFile(
  */
 function prepare(database: Database, options: GroupCommitOptions): OpenFile | undefined {
   const isStrict = options.durability === "strict";
+  // A reader in another process locks the database briefly if it is the first to open it.
+  database.exec("PRAGMA busy_timeout = 2000; PRAGMA journal_mode = WAL; PRAGMA busy_timeout = 0");
   // With NORMAL, SQLite syncs only around checkpoints. `#syncLog` syncs each group.
-  database.exec(`PRAGMA journal_mode = WAL; PRAGMA synchronous = ${isStrict ? "NORMAL" : "OFF"}`);
+  database.exec(`PRAGMA synchronous = ${isStrict ? "NORMAL" : "OFF"}`);
   // On macOS only F_FULLFSYNC flushes the drive's cache. Other systems ignore these settings.
   if (isStrict) database.exec("PRAGMA fullfsync = ON; PRAGMA checkpoint_fullfsync = ON");
   const logPages = Math.min(

@@ -29,6 +29,7 @@ function findDefault(name: FlagName, config: Config): string | undefined {
   const { host, usesDefaultKeys, cluster } = config;
   const dependent: Partial<Record<FlagName, string | undefined>> = {
     "host": host,
+    "data-dir": config.dataDir,
     "access-key": usesDefaultKeys ? DEFAULT_KEY_PAIR.accessKeyId : undefined,
     "secret-key": usesDefaultKeys ? DEFAULT_KEY_PAIR.secretKey : undefined,
     "discovery": cluster?.discovery ?? flagOf("discovery").fallback,

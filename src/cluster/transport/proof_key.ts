@@ -18,6 +18,7 @@ export type ProofPurpose =
   | "link"
   | "linkKey"
   | "fingerprint"
+  | "port"
   | "beacon";
 
 // This label changes with the authenticated format, so that incompatible nodes fail authentication

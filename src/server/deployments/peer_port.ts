@@ -188,7 +188,8 @@ function requireThisMachine(address: string): void {
   throw new PeerError("unreachable", `${address} ${REMOTE_NODE_ADVICE}`);
 }
 
-function clusterKey(config: Config, { clusterSecret }: ClusterConfig): ProofKey {
+/** Derives the key from the settings, which blocks the thread for about 70 ms. */
+export function clusterKey(config: Config, { clusterSecret }: ClusterConfig): ProofKey {
   if (clusterSecret !== undefined) {
     return deriveClusterKey({ kind: "secret", secret: clusterSecret });
   }

@@ -39,6 +39,8 @@ export interface PortOptions {
   readonly serve?: Serve;
   readonly counts?: ConnectionCounts;
   readonly loops?: LoopTracker;
+  /** Whether a port without TLS keeps out a server that binds it at the same moment. */
+  readonly isExclusive?: boolean;
 }
 
 /** The operations that both listeners provide. */
@@ -116,17 +118,24 @@ export async function listen(config: PortConfig, options: PortOptions): Promise<
   }
 }
 
+/** Returns whether `listen` has failed because the port is in use. */
+export function isPortTaken(error: unknown): boolean {
+  return error instanceof StartError && error.cause instanceof Deno.errors.AddrInUse;
+}
+
 function openDenoListener(
   { host, port }: PortConfig,
   tls: TlsPem | undefined,
-  { handler, onFault, serve = Deno.serve }: PortOptions,
+  { handler, onFault, serve = Deno.serve, isExclusive }: PortOptions,
 ): Listener {
-  const common = { hostname: host, reusePort: CAN_SHARE_PORT, onListen: () => {} };
+  // A new certificate needs a second server on the port.
+  const isShared = CAN_SHARE_PORT && !(isExclusive && tls === undefined);
+  const common = { hostname: host, reusePort: isShared, onListen: () => {} };
   const http = new HttpPort({
     serve: (port, signal, handler) => serve({ ...common, port, signal, ...tls }, handler),
     port,
     handler,
-    isShared: CAN_SHARE_PORT,
+    isShared,
     onFault,
     timers: systemTimers,
   });

@@ -114,15 +114,14 @@ Deno.test("a busy console port fails the startup only if it was set explicitly",
   const findDocuments = () => fail("the console has no single sign-on");
   const onFault = (error: unknown) => fail(String(error));
   const open = (port: number, isPortChosen: boolean) =>
-    openConsole(
-      config,
-      { ...wanted, port, isPortChosen },
-      9000,
+    openConsole(config, { ...wanted, port, isPortChosen }, {
+      s3Port: 9000,
       findDocuments,
-      createKeyring(config.keyPairs),
-      Deno.serve,
+      configured: createKeyring(config.keyPairs),
+      serve: Deno.serve,
       onFault,
-    );
+      onMoved: () => fail("a single server keeps its console"),
+    });
   // The same arguments open a free port, so only the busy port explains the results below.
   const { http } = await open(0, false);
   assertEquals((await fetch(`http://127.0.0.1:${http.addr.port}`).then(drained)).status, 200);

@@ -46,6 +46,16 @@ export class ContentView implements Disposable {
    * corrupt or from a newer release.
    */
   static open(dataDir: string, files: Files): ContentView {
+    return ContentView.#open(dataDir, () => openDiskViews(dataDir, files));
+  }
+
+  /** Works like `open`, but shows no blocks, and touches none of their disks or indexes. */
+  static openRecords(dataDir: string): ContentView {
+    const none = { isListed: false, present: [], absent: [], [Symbol.dispose]() {} };
+    return ContentView.#open(dataDir, () => none);
+  }
+
+  static #open(dataDir: string, openDisks: () => DiskViews): ContentView {
     const path = clusterPath(dataDir);
     const database = openDatabaseToRead(
       path,
@@ -54,7 +64,7 @@ export class ContentView implements Disposable {
       RECORDS_MIGRATIONS,
     );
     try {
-      return new ContentView(database, openDiskViews(dataDir, files));
+      return new ContentView(database, openDisks());
     } catch (error) {
       database.close();
       throw error;

@@ -1,0 +1,82 @@
+/**
+ * Chooses the default data directory of a peer, so that several nodes can share one working
+ * directory. `data` belongs to the port on which its node last ran, and the others use `data-PORT`.
+ */
+
+import { sleep, systemTimers } from "../base/async/timers.ts";
+import { catalogPath, isDataDirLocked } from "../base/disk/data_dir.ts";
+import { unlessThrown } from "../base/errors.ts";
+import { hostOf, isThisMachine } from "../base/http/this_machine.ts";
+import { findSavedOrigin } from "../cluster/peers/membership/origin.ts";
+import { findSavedView } from "../cluster/peers/membership/saved_view.ts";
+import { ContentView } from "../cluster/peers/records/content_view.ts";
+import type { Config } from "../server/config/config.ts";
+import { exists, hasOnlyBlocks, isPeerDataDir } from "../server/deployments/data_dir.ts";
+
+/** The node of a data directory, as of its last start. */
+interface Owner {
+  readonly port: number;
+  /** Whether the node has neither joined a cluster nor started one. */
+  readonly isWaiting: boolean;
+}
+
+/** How long a node that has locked a new directory may take to save its address. */
+const START_MS_MAX = 10_000;
+const START_POLL_MS = 100;
+
+/** Returns `config.dataDir`, which must be the default, or `data-PORT`. Creates neither. */
+export async function chooseNodeDir({ dataDir, port, cluster }: Config): Promise<string> {
+  const ownDir = `${dataDir}-${port}`;
+  const hasOwnDir = await isPeer(ownDir);
+  const owner = hasOwnDir ? findOwner(dataDir) : await awaitOwner(dataDir);
+  const ownPort = cluster?.advertise === undefined ? port : portOf(cluster.advertise);
+  if (owner?.port === ownPort) return dataDir;
+  if (hasOwnDir) return ownDir;
+  if (owner === undefined || cluster === undefined) return dataDir;
+  // Without a sign of a second node, this is the owner, and its port has changed.
+  const localPorts = cluster.bootstrap.filter((each) => isThisMachine(hostOf(each))).map(portOf);
+  const isShared = localPorts.includes(owner.port) ||
+    ((localPorts.length > 0 || owner.isWaiting) && isDataDirLocked(dataDir)) ||
+    hasOtherNodeDirs(dataDir);
+  return isShared ? ownDir : dataDir;
+}
+
+/** Finds the owner, and waits for one that is starting for the first time. */
+async function awaitOwner(dir: string): Promise<Owner | undefined> {
+  const deadlineMs = performance.now() + START_MS_MAX;
+  for (;;) {
+    const isLocked = isDataDirLocked(dir);
+    const owner = findOwner(dir);
+    if (owner !== undefined || !isLocked || performance.now() > deadlineMs) return owner;
+    if (await exists(catalogPath(dir)) || await hasOnlyBlocks(dir)) return undefined;
+    await sleep(systemTimers, START_POLL_MS);
+  }
+}
+
+/** Returns undefined if no peer has run in the directory, or if its records are unreadable. */
+function findOwner(dir: string): Owner | undefined {
+  return unlessThrown(Error, () => {
+    using records = ContentView.openRecords(dir);
+    const address = findSavedOrigin(records)?.address;
+    if (address === undefined) return undefined;
+    const phase = findSavedView(records)?.cluster.phase ?? "new";
+    return { port: portOf(address), isWaiting: phase === "new" };
+  });
+}
+
+/** Ignores a directory that only has such a name, such as a backup in `data-2027`. */
+function hasOtherNodeDirs(dataDir: string): boolean {
+  const entries = unlessThrown(Error, () => [...Deno.readDirSync(".")]) ?? [];
+  return entries.some(({ name }) =>
+    name.startsWith(`${dataDir}-`) && name === `${dataDir}-${findOwner(name)?.port ?? 0}`
+  );
+}
+
+/** Counts a directory that cannot be examined, so that opening it reports the cause. */
+function isPeer(dir: string): Promise<boolean> {
+  return isPeerDataDir(dir).catch(() => true);
+}
+
+function portOf(address: string): number {
+  return Number(address.slice(address.lastIndexOf(":") + 1));
+}
