@@ -1,3 +1,4 @@
+import { listWebhookArns } from "../api/minio/webhook_arns.ts";
 import type { Print } from "./print.ts";
 import { bannerLines, readyLine, warningLines } from "../server/log/banner.ts";
 import type { Config } from "../server/config/config.ts";
@@ -34,6 +35,8 @@ export async function announce(
     ? warningLines(config)
     : bannerLines(config, server.url, server.consoleUrl, isNewDataDir);
   for (const line of lines) print(format(line));
+  const arns = listWebhookArns(config.webhooks, config.region);
+  if (arns.length > 0 && !minio?.isQuiet) print(format(`SQS ARNs: ${arns.join(" ")}`));
   if (minio?.isQuiet === false) {
     // Test libraries wait for this line. Older versions of MinIO print it on stdout and newer ones
     // on stderr, and each library watches only one of the two.

@@ -88,6 +88,27 @@ Deno.test("the stand-in has mc's exit codes, output and effects", { ignore: !fou
       /`public`/,
     );
   });
+  await t.step("ls prints what mc prints, and ping can fail", async () => {
+    for (const [key, bytes] of [["a/b c+d", 1500], ["a/deep/e", 20_000], ["top", 3_000_000]]) {
+      const path = `/site/${key.split("/").map(encodeURIComponent).join("/")}`;
+      await clientOf(ours.url, KEYS).send("PUT", path, "x".repeat(bytes));
+    }
+    const withoutTimes = (text: string) => text.replace(/^\[[\d: -]{19} \w+\]/gm, "").split("\n");
+    const paths = ["", "/site", "/site/a", "/site/a/", "/site/to", "/site/none", "/absent"];
+    for (const line of [...paths.map((path) => `ls old${path}`), "ls -r old/site/a"]) {
+      const expected = await real.try("-C", `${temp.path}/.mc`, ...line.split(" "));
+      const { code, stdout } = await standIn(line);
+      assertEquals(
+        [code, withoutTimes(stdout)],
+        [expected.code, withoutTimes(expected.stdout)],
+        line,
+      );
+    }
+    assertEquals((await standIn("ping old --exit")).code, 0);
+    assertMatch((await standIn("ping old -c 2 -i 0")).stdout, /^1: .*=ok.*\n2: .*=ok.*\n$/);
+    const MC_HOST_down = `http://127.0.0.1:${findFreePorts(1)}`;
+    assertEquals((await runProgram(["mc", "ping", "down", "-c", "1"], { MC_HOST_down })).code, 1);
+  });
   await t.step("anything else names an alternative", async () => {
     for (const line of ["admin user add z a b", "mb --json z/other"]) {
       const { code, stderr } = await standIn(line);

@@ -76,6 +76,17 @@ Deno.test("mc admin trace", { ignore: tool === undefined }, async (t) => {
     });
   }
 
+  for (const name of ["s3.PutObjectPart", "s3.UploadPart", "s3.Upload*"]) {
+    await t.step(`--funcname=${name} matches a part`, async () => {
+      const part = (key = "first") => admin.s3("PUT", `/bkt/${key}?uploadId=a&partNumber=1`, "a");
+      await using trace = await startTrace(mc, `--funcname=${name} z`, part);
+      await deny("other");
+      await part("last");
+      await trace.until("/bkt/last");
+      assertNotMatch(trace.text, /other/);
+    });
+  }
+
   await t.step("runs on every thread, and frees its place when the client leaves", async () => {
     const url = program.url + await admin.presign("/minio/admin/v3/trace?s3=true");
     for (const endpoint of Array(4).fill(threads.endpoints).flat()) {

@@ -15,7 +15,8 @@ fi
 
 # The entry point of MinIO's client image is mc. zs3 has `config` and `policy` too.
 case "$(printf '%s\n' "$@" | grep -v '^-' | tr '\n' ' ')" in
-  "mb "* | "alias "* | "anonymous "* | "ready "* | "config host "* | "policy set "*) exec mc "$@" ;;
+  "mb "* | "ls "* | "ping "* | "ready "*) exec mc "$@" ;;
+  "alias "* | "anonymous "* | "config host "* | "policy set "*) exec mc "$@" ;;
 esac
 
 # Bitnami's image also runs any other program that is given as the command.

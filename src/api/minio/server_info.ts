@@ -4,6 +4,7 @@ import { S3Error } from "../../base/errors.ts";
 import { formatDuration } from "../../base/quantities.ts";
 import type { Status } from "../admin/status.ts";
 import type { AdminCall } from "./call.ts";
+import { listWebhookArns } from "./webhook_arns.ts";
 
 const STALE_MS = 10_000; // the age from which the totals are marked as stale
 
@@ -20,9 +21,11 @@ export async function getServerInfo({ operator, request, services }: AdminCall):
   const note = error === undefined ? "" : ` (${error})`;
   const uptimeSeconds = Math.floor(performance.now() / 1000);
   const own = { address: request.headers.get("host"), isReachable: true, version, uptimeSeconds };
+  const arns = listWebhookArns(services.webhooks, services.signedRegion);
   return {
     mode: isReady ? "online" : "initializing",
     region: services.region,
+    ...(arns.length > 0 && { sqsARN: arns }),
     buckets: { count: status.buckets ?? (await services.store.listBuckets()).length },
     objects: total("count", objects ?? 0),
     versions: total("count", olderVersions === 0 ? 0 : (objects ?? 0) + olderVersions),

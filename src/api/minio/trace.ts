@@ -14,6 +14,7 @@ import { findToken, requireCredentials } from "../auth/authenticate.ts";
 import { errorMessage, toS3Error } from "../protocol/error_reply.ts";
 import { Reply } from "../protocol/reply.ts";
 import { type AdminCall, invalidAdminArgument } from "./call.ts";
+import { traceName } from "./trace_names.ts";
 
 const POLL_MS = 100;
 const TRACES_MAX = 8;
@@ -146,7 +147,7 @@ function describe(record: RequestRecord, nodename: string): object {
   const outputbytes = method === "HEAD" ? 0 : record.sentBytes;
   const user = record.userName ?? record.keyGroup ?? record.accessKeyId;
   const type = typeOf(record);
-  const funcname = `${type}.${record.operation ?? "Unknown"}`;
+  const funcname = traceName(type, record.operation ?? "Unknown");
   const custom = {
     requestId,
     user: user && oneLine(user),

@@ -8,8 +8,17 @@ export interface Alias {
   readonly secretKey: string;
 }
 
+/** The alias that the real mc defines by default. */
+const LOCAL: Alias = { url: "http://localhost:9000", accessKey: "", secretKey: "" };
+
 /** Throws for an unknown alias, which the real mc would take for a local directory. */
 export function requireAlias(name: string, dir: string, environment: Environment): Alias {
+  const alias = findAlias(name, dir, environment);
+  if (alias === undefined) throw new Error(`there is no alias '${name}': run mc alias set first`);
+  return alias;
+}
+
+export function findAlias(name: string, dir: string, environment: Environment): Alias | undefined {
   const variable = environment[`MC_HOST_${name}`];
   if (variable) {
     const [, scheme, accessKey = "", secretKey = "", host] =
@@ -17,7 +26,7 @@ export function requireAlias(name: string, dir: string, environment: Environment
     return { url: parseOrigin(`${scheme}://${host}`), accessKey, secretKey };
   }
   const alias = new Map(Object.entries(readAliases(dir))).get(name);
-  if (alias === undefined) throw new Error(`there is no alias '${name}': run mc alias set first`);
+  if (alias === undefined) return name === "local" ? LOCAL : undefined;
   return { ...alias, url: parseOrigin(alias.url) };
 }
 

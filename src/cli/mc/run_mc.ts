@@ -8,8 +8,10 @@ import { S3Client } from "../../copies/remote/s3_client.ts";
 import type { Environment } from "../../server/config/flags/flag.ts";
 import { send } from "../commands/admin_client.ts";
 import { printLine, printOut } from "../print.ts";
-import { type Alias, parseOrigin, requireAlias, saveAlias } from "./aliases.ts";
+import { type Alias, findAlias, parseOrigin, requireAlias, saveAlias } from "./aliases.ts";
 import { withAccess } from "./anonymous_policy.ts";
+import { listBuckets, listObjects } from "./listing.ts";
+import { makeLocalBucket } from "./local_bucket.ts";
 
 interface Call {
   readonly flags: Readonly<Record<string, string | boolean | undefined>>;
@@ -34,11 +36,15 @@ const FLAGS = {
   "with-lock": { type: "boolean", short: "l" },
   "with-versioning": { type: "boolean" },
   "cluster-read": { type: "boolean" },
+  "count": { type: "string", short: "c" },
+  "error-count": { type: "string", short: "e" },
+  "interval": { type: "string", short: "i" },
+  "exit": { type: "boolean", short: "x" },
 } as const;
 
 const UNSUPPORTED =
-  "mc: this stand-in supports only alias set, config host add, mb, anonymous set, " +
-  `policy set and ready, with the flags --${Object.keys(FLAGS).join(", --")}. As a health check, ` +
+  "mc: this stand-in supports only alias set, config host add, mb, ls, anonymous set, policy set, " +
+  `ping and ready, with the flags --${Object.keys(FLAGS).join(", --")}. As a health check, ` +
   "use `mc ready local`. Use zs3 user and zs3 policy instead of mc admin, and the AWS CLI, " +
   "rclone or the real mc for anything else.";
 const ACCESS = ["private", "download", "upload", "public"] as const;
@@ -58,7 +64,7 @@ export async function runMc(args: string[], environment: Environment): Promise<n
   if (steps === undefined) printLine(Deno.stderr, UNSUPPORTED);
   let code = steps === undefined ? 2 : 0;
   for (const step of steps ?? []) {
-    await step().then(printOut, (error) => {
+    await step().then((message) => message && printOut(message), (error) => {
       printLine(Deno.stderr, `mc: <ERROR> ${systemReason(error)}`);
       code = 1;
     });
@@ -66,11 +72,11 @@ export async function runMc(args: string[], environment: Environment): Promise<n
   return code;
 }
 
-/** Returns one step for each target, which resolves to the message of its success. */
+/** Returns one step for each target, which resolves to the message of its success, if any. */
 function planSteps(
   args: string[],
   environment: Environment,
-): (() => Promise<string>)[] | undefined {
+): (() => Promise<string | void>)[] | undefined {
   let parsed: { values: Call["flags"]; positionals: string[] };
   try {
     parsed = parseArgs({ args, options: FLAGS, allowPositionals: true });
@@ -92,6 +98,8 @@ function planSteps(
   if (oldAccess) return [() => setAccessAndWarn(oldAccess, call)];
   if (words.length < 2) return undefined;
   return after("mb")?.map((target) => () => makeBucket(target, call)) ??
+    after("ls")?.map((target) => () => list(target, call)) ??
+    after("ping")?.map((target) => () => ping(target, call)) ??
     after("ready")?.map((target) => () => waitUntilReady(target, call));
 }
 
@@ -112,8 +120,15 @@ async function setAlias(operands: readonly string[], { flags, dir }: Call): Prom
 }
 
 async function makeBucket(target: string, call: Call): Promise<string> {
+  const { flags, dir, environment } = call;
+  const success = `Bucket created successfully \`${target}\`.`;
+  if (findAlias(target.split("/")[0] ?? "", dir, environment) === undefined) {
+    if (flags["with-lock"] || flags["with-versioning"]) {
+      throw new Error(`${target} names no alias, which --with-lock and --with-versioning need`);
+    }
+    if (await makeLocalBucket(target, environment)) return success;
+  }
   const { alias, bucket, prefix } = parseTarget(target, call);
-  const { flags } = call;
   using client = openClient(alias, flags);
   const region = encodeURIComponent(flags["region"] ?? "us-east-1");
   const create = () =>
@@ -134,7 +149,18 @@ async function makeBucket(target: string, call: Call): Promise<string> {
     const body = xml("VersioningConfiguration", xml("Status", "Enabled"));
     await client.call({ method: "PUT", bucket, query: { versioning: "" }, body });
   }
-  return `Bucket created successfully \`${target}\`.`;
+  return success;
+}
+
+async function list(target: string, { flags, dir, environment }: Call): Promise<void> {
+  const [name = "", bucket, ...path] = target.split("/");
+  using client = openClient(requireAlias(name, dir, environment), flags);
+  const isRecursive = flags["recursive"] === true;
+  if (!bucket && isRecursive) throw new Error("ls --recursive needs the form ALIAS/BUCKET");
+  const lines = bucket
+    ? listObjects(client, bucket, path.join("/"), isRecursive)
+    : listBuckets(client);
+  for await (const line of lines) printOut(line);
 }
 
 async function retryUnreachable<T>(call: () => Promise<T>): Promise<T> {
@@ -176,17 +202,44 @@ async function setAccess([word, target, ...rest]: readonly string[], call: Call)
   return `Access permission for \`${target}\` is set to \`${shown}\``;
 }
 
-/** Waits indefinitely, as mc does. The request has no credentials, so any certificate will do. */
+/** Waits indefinitely, as mc does. */
 async function waitUntilReady(target: string, { flags, dir, environment }: Call): Promise<string> {
   const name = target.replace(/\/$/, "");
   const path = `/minio/health/cluster${flags["cluster-read"] ? "/read" : ""}`;
-  const url = new URL(path, withIpv4(requireAlias(name, dir, environment).url));
-  const probe = () => send({ url, method: "GET", headers: {}, isLocal: true }).catch(() => {});
-  while ((await probe())?.status !== 200) {
+  const alias = requireAlias(name, dir, environment);
+  while (!await probe(alias, path)) {
     printOut(`The cluster '${name}' is not ready`);
     await setTimeout(READY_POLL_MS);
   }
   return `The cluster '${name}' is ready`;
+}
+
+/** Unlike the real mc, fails if the last request has failed, so that a health check can fail. */
+async function ping(target: string, { flags, dir, environment }: Call): Promise<void> {
+  const alias = requireAlias(target.replace(/\/$/, ""), dir, environment);
+  const readNumber = (name: string, fallback: number): number => {
+    const value = Number(flags[name] ?? fallback);
+    if (value >= (name === "interval" ? 0 : 1)) return value;
+    throw new Error(`--${name} must be a positive number`);
+  };
+  const countMax = readNumber("count", Infinity);
+  const errorsMax = readNumber("error-count", Infinity);
+  const intervalMs = readNumber("interval", 1) * 1000;
+  let errors = 0;
+  for (let count = 1;; count++) {
+    errors = await probe(alias, "/minio/health/live") ? 0 : errors + 1;
+    printOut(`${count}: ${alias.url}   status=${errors === 0 ? "ok" : "failed"} errors=${errors}`);
+    if (count >= countMax || errors >= errorsMax || (flags["exit"] && errors === 0)) break;
+    await setTimeout(intervalMs);
+  }
+  if (errors > 0) throw new Error(`the server at ${alias.url} does not answer`);
+}
+
+/** Returns whether a health route answers 200. It needs no credentials, so any certificate will do. */
+function probe(alias: Alias, path: string): Promise<boolean> {
+  const url = new URL(path, withIpv4(alias.url));
+  return send({ url, method: "GET", headers: {}, isLocal: true })
+    .then(({ status }) => status === 200, () => false);
 }
 
 function parseTarget(target: string, call: Call): { alias: Alias; bucket: string; prefix: string } {

@@ -131,6 +131,14 @@ const WORKING: Record<string, Habit> = {
     },
     open: "made",
   },
+  "mc ping, and mc mb in the volume, as in Ente's quickstart": {
+    minio: {
+      healthcheck: check(
+        `mc ping local --count 1 && mc alias set h0 http://localhost:9000 ${KEYS} && cd /data && mc mb -p made && mc ls h0/made`,
+      ),
+    },
+    bucket: "made",
+  },
   "an mc container that stays alive": {
     minio: { healthcheck: check(["CMD", "mc", "ready", "local"]) },
     mc: {
@@ -176,8 +184,8 @@ const REFUSED: Record<string, [service: object, message: RegExp]> = {
   ],
   "mc admin": [{ entrypoint: "mc admin user add my app app-secret", command: [] }, /zs3 user/],
   "mc cp": [{ entrypoint: "mc cp -r /seed my/made", command: [] }, /rclone or the real mc/],
-  "mc ping as the health check": [
-    { entrypoint: "mc ping local --count 1", command: [] },
+  "mc admin info as the health check": [
+    { entrypoint: "mc admin info local", command: [] },
     /health check, use `mc ready local`/,
   ],
 };

@@ -6,7 +6,7 @@ import { LIMITS } from "../../../base/limits.ts";
 import { deleteWith, getWith, notConfigured, requireAvailableBucket } from "./bucket.ts";
 import type { BucketHandler, Setting } from "../call.ts";
 import { authorizeBody } from "../authorize.ts";
-import { noContent } from "../../protocol/reply.ts";
+import { noContent, Reply } from "../../protocol/reply.ts";
 import {
   checkTags,
   parseTaggingXml,
@@ -32,7 +32,8 @@ export const TAGGING: Setting = {
     );
     await authorizeBody(call, { requestTags: tags });
     await call.services.store.updateBucket(call.operation.bucket, { tags });
-    return noContent();
+    // MinIO answers 200, and minio-js rejects the 204 of S3.
+    return call.services.replacesMinio ? new Reply(null) : noContent();
   },
   DeleteBucketTagging: deleteWith({ tags: null }),
 };
