@@ -1,4 +1,4 @@
-import { listWebhookArns } from "../api/minio/webhook_arns.ts";
+import { listWebhookArns } from "../jobs/events/webhook_arns.ts";
 import type { Print } from "./print.ts";
 import { bannerLines, readyLine, warningLines } from "../server/log/banner.ts";
 import type { Config } from "../server/config/config.ts";

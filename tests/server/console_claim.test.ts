@@ -2,7 +2,7 @@
 
 import { assertEquals } from "@std/assert";
 import { parseConfig } from "../../src/server/config/config.ts";
-import { clusterKey } from "../../src/server/deployments/peer_port.ts";
+import { clusterKey } from "../../src/server/config/cluster_key.ts";
 import { answerClaims } from "../../src/server/ports/console_claim.ts";
 
 Deno.test("a console moves only for a fresh proof from a program on this machine", async () => {
@@ -16,7 +16,7 @@ Deno.test("a console moves only for a fresh proof from a program on this machine
       port: 1,
     });
   const challenge = (await post()).headers.get("x-zs3-challenge");
-  const key = clusterKey(config, config.cluster);
+  const key = clusterKey(config);
   const proof = { "x-zs3-proof": key.prove("port", [challenge]) };
 
   assertEquals((await post({ "x-zs3-proof": key.prove("port", ["another"]) })).status, 403);

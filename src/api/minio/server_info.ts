@@ -4,7 +4,7 @@ import { S3Error } from "../../base/errors.ts";
 import { formatDuration } from "../../base/quantities.ts";
 import type { Status } from "../admin/status.ts";
 import type { AdminCall } from "./call.ts";
-import { listWebhookArns } from "./webhook_arns.ts";
+import { listWebhookArns } from "../../jobs/events/webhook_arns.ts";
 
 const STALE_MS = 10_000; // the age from which the totals are marked as stale
 

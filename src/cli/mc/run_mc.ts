@@ -235,7 +235,7 @@ async function ping(target: string, { flags, dir, environment }: Call): Promise<
   if (errors > 0) throw new Error(`the server at ${alias.url} does not answer`);
 }
 
-/** Returns whether a health route answers 200. It needs no credentials, so any certificate will do. */
+/** Returns whether a health route answers 200. No secret is sent, so any certificate will do. */
 function probe(alias: Alias, path: string): Promise<boolean> {
   const url = new URL(path, withIpv4(alias.url));
   return send({ url, method: "GET", headers: {}, isLocal: true })

@@ -14,7 +14,7 @@ import type { Handler } from "../../base/http/http_port.ts";
 import { splitUrl } from "../../base/http/incoming_request.ts";
 import type { Log } from "../../base/log.ts";
 import { isPeerPath, joinAddress, LINK_PATH } from "../../cluster/transport/address.ts";
-import { deriveClusterKey } from "../../cluster/transport/cluster_key.ts";
+import { clusterKey } from "../config/cluster_key.ts";
 import {
   type Caller,
   createBootId,
@@ -63,7 +63,7 @@ export class PeerPort implements AsyncDisposable {
     const { replicas, writeQuorum, readQuorum, gcGraceMs } = cluster;
     this.#options = options;
     this.self = { id, bootId: createBootId(systemRandom), port: 0, advertise: cluster.advertise };
-    this.key = clusterKey(config, cluster);
+    this.key = clusterKey({ ...config, cluster });
     const common = {
       self: this.self,
       key: this.key,
@@ -186,19 +186,6 @@ export function rejectRemoteBootstrap(
 function requireThisMachine(address: string): void {
   if (isThisMachine(hostOf(address))) return;
   throw new PeerError("unreachable", `${address} ${REMOTE_NODE_ADVICE}`);
-}
-
-/** Derives the key from the settings, which blocks the thread for about 70 ms. */
-export function clusterKey(config: Config, { clusterSecret }: ClusterConfig): ProofKey {
-  if (clusterSecret !== undefined) {
-    return deriveClusterKey({ kind: "secret", secret: clusterSecret });
-  }
-  const root = config.keyPairs.find((pair) => pair.role === "admin");
-  if (root === undefined) {
-    throw new StartError("a cluster needs --cluster-secret or administrator credentials");
-  }
-  const { accessKeyId, secretKey } = root;
-  return deriveClusterKey({ kind: "rootKeyPair", accessKeyId, secretKey });
 }
 
 /** Returns the certificates that peers are verified with: this node's own, and that of --tls-ca. */

@@ -11,8 +11,7 @@ import { openRequest } from "../../base/http/open_request.ts";
 import { isFromThisMachine } from "../../base/http/this_machine.ts";
 import type { ProofKey } from "../../cluster/transport/proof_key.ts";
 import type { Config } from "../config/config.ts";
-import { requireCluster } from "../deployments/node_settings.ts";
-import { clusterKey } from "../deployments/peer_port.ts";
+import { clusterKey } from "../config/cluster_key.ts";
 import { baseUrl } from "../log/banner.ts";
 import { isPortTaken, type OpenPort } from "./listen.ts";
 
@@ -41,7 +40,7 @@ export function answerClaims(
     if (proof === null) {
       return new Response(null, { status: 401, headers: { [CHALLENGE_HEADER]: challenge } });
     }
-    key ??= clusterKey(config, requireCluster(config));
+    key ??= clusterKey(config);
     if (!key.isProof(proof, "port", [challenge])) return new Response(null, { status: 403 });
     challenge = crypto.randomUUID();
     await move();
@@ -53,7 +52,7 @@ export function answerClaims(
 export async function claimPort(config: Config, open: () => Promise<OpenPort>): Promise<OpenPort> {
   const signal = AbortSignal.timeout(CLAIM_MS_MAX);
   const url = new URL(PATH, baseUrl(config, config.port));
-  const key = clusterKey(config, requireCluster(config));
+  const key = clusterKey(config);
   for (;;) {
     // A connection fails if the console has just closed, or has not begun to listen.
     const isRefused = await sendClaim(url, key, signal).then((hasMoved) => !hasMoved, () => false);

@@ -6,7 +6,11 @@ async function describe(status: object) {
   const request = { headers: new Headers({ host: "here:1" }) };
   return JSON.parse(
     JSON.stringify(
-      await getServerInfo({ operator, request, services: { store: { listBuckets: () => [{}] } } }),
+      await getServerInfo({
+        operator,
+        request,
+        services: { webhooks: [], store: { listBuckets: () => [{}] } },
+      }),
     ),
   );
 }

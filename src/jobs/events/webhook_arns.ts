@@ -1,4 +1,4 @@
-import type { Webhook } from "../../jobs/events/webhook.ts";
+import type { Webhook } from "./webhook.ts";
 
 /** Returns the ARNs as MinIO lists them, with a region only if one is configured. */
 export function listWebhookArns(webhooks: readonly Webhook[], region = ""): string[] {
