@@ -110,3 +110,12 @@ for (const [words, remedy] of ONE_MACHINE) {
     assertEquals(text().includes(String(found)), false);
   });
 }
+
+Deno.test("a node that joins another suggests no secret of its own", () => {
+  for (const flags of [[], ["--host=0.0.0.0"]]) {
+    const config = parseConfig(["-d", "--bootstrap=localhost:9001", ...flags], {});
+    const text = bannerLines(config, "http://127.0.0.1:9000").join("\n");
+    assertMatch(text, /with the same --(?:access-key and --secret-key|cluster-secret)$/m);
+    assertEquals(/[0-9a-f]{32}/.test(text), false);
+  }
+});

@@ -114,7 +114,10 @@ function warnings(config: Config): string[] {
     ];
   }
   if (keyPairs.some(isWellKnown)) {
-    const secret = crypto.getRandomValues(new Uint8Array(16)).toHex();
+    // Only a node that joins no other suggests a secret, so that the operator sees just one.
+    const secret = cluster?.bootstrap.length
+      ? undefined
+      : crypto.getRandomValues(new Uint8Array(16)).toHex();
     return [
       ...keysWarning(config, secret),
       ...(cluster ? clusterWarning(config, cluster, secret) : []),
@@ -131,7 +134,7 @@ function warnings(config: Config): string[] {
 }
 
 /** Warns about the default credentials. `secret` is a random value that the operator can copy. */
-function keysWarning({ host, cluster, usesDefaultKeys }: Config, secret: string): string[] {
+function keysWarning({ host, cluster, usesDefaultKeys }: Config, secret?: string): string[] {
   const known = "the default credentials minioadmin/minioadmin are in use";
   if (!isLoopback(host)) {
     return [`${known}, and anyone who can reach this port can use them: ${SET_KEYS}`];
@@ -139,6 +142,8 @@ function keysWarning({ host, cluster, usesDefaultKeys }: Config, secret: string)
   if (!usesDefaultKeys) return [];
   const remedy = cluster === undefined
     ? SET_KEYS
+    : secret === undefined
+    ? "start every node with the same --access-key and --secret-key"
     : shell`start every node with --access-key=admin --secret-key=${secret}`;
   return [`${known}, so only this machine is served. To serve other machines, ${remedy}`];
 }
@@ -147,12 +152,12 @@ function keysWarning({ host, cluster, usesDefaultKeys }: Config, secret: string)
 function clusterWarning(
   { host, usesDefaultKeys }: Config,
   { isSecretKnown }: ClusterConfig,
-  secret: string,
+  secret?: string,
 ): string[] {
   if (!isSecretKnown || (usesDefaultKeys && isLoopback(host))) return [];
   return [
     "the cluster secret is derived from the default credentials, so only nodes on this machine can join. To add other machines, start every node with " +
-    shell`--cluster-secret=${secret}`,
+    (secret === undefined ? "the same --cluster-secret" : shell`--cluster-secret=${secret}`),
   ];
 }
 
