@@ -3,6 +3,7 @@
  * https://docs.aws.amazon.com/AmazonS3/latest/userguide/notification-how-to-event-types-and-destinations.html
  */
 
+import { unlessThrown } from "../base/errors.ts";
 import { minioMetadata } from "./minio_metadata.ts";
 import type { Change, KeyState, Rule, Stamp, Version } from "./model.ts";
 import type { Cause, KeyAddress, ObjectInfo, ObjectMeta } from "./object_store.ts";
@@ -84,6 +85,35 @@ export function matchesEvent(
   return isSubscribed && key.startsWith(prefix) && key.endsWith(suffix);
 }
 
+/**
+ * Returns the rules that an event matches. A filter matches as it is written, and also form-decoded,
+ * because S3 spells `year=2026/` as `year%3D2026/`. A target that has a rule in each spelling gets
+ * the event once.
+ */
+export function selectNotifications(
+  notifications: readonly Notification[],
+  event: Pick<ObjectEvent, "name" | "key">,
+): Notification[] {
+  const selected = notifications.filter((notification) => matchesEvent(notification, event));
+  for (const notification of notifications) {
+    const { prefix, suffix, target, isMinio } = notification;
+    // MinIO does not decode filters.
+    if (isMinio || !/[%+]/.test(prefix + suffix)) continue;
+    if (selected.some((other) => other.target === target)) continue;
+    const decoded = { ...notification, prefix: decodeFilter(prefix), suffix: decodeFilter(suffix) };
+    if (matchesEvent(decoded, event)) selected.push(notification);
+  }
+  return selected;
+}
+
+/** Form-decodes a prefix or suffix, and preserves the escapes that are not valid. */
+function decodeFilter(text: string): string {
+  return text.replaceAll("+", " ").replace(
+    /(?:%[0-9a-f]{2})+/gi,
+    (escapes) => unlessThrown(URIError, () => decodeURIComponent(escapes)) ?? escapes,
+  );
+}
+
 /** Serializes an event for the delivery queue of the rule that it matched. */
 export function formatSentEvent(
   event: ObjectEvent,
@@ -130,8 +160,7 @@ export function withEvents<Blob, Answer>(
     const event = findEvent(state, stamp, decision.change, name, cause);
     effects.event = event;
     if (event === undefined) return decision;
-    const events = parseNotifications(text)
-      .filter((notification) => matchesEvent(notification, event))
+    const events = selectNotifications(parseNotifications(text), event)
       .map((notification) => {
         const text = formatSentEvent(event, notification, changedObject(decision.change)?.meta);
         return { target: notification.target, text };

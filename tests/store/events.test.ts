@@ -2,9 +2,9 @@
 
 import { assertEquals, assertThrows } from "@std/assert";
 import { S3Error } from "../../src/base/errors.ts";
-import { eventRecord } from "../../src/jobs/events/message.ts";
+import { eventRecord, sqsMessage, webhookMessage } from "../../src/jobs/events/message.ts";
 import { parseNotificationXml } from "../../src/api/s3/notification/notification_rules.ts";
-import { type EventName, matchesEvent } from "../../src/store/events.ts";
+import { type EventName, matchesEvent, selectNotifications } from "../../src/store/events.ts";
 
 const ARN = "arn:minio:sqs::hook:webhook";
 
@@ -102,4 +102,53 @@ Deno.test("keys in events are form-encoded", () => {
   } as const;
   const record = eventRecord(event, { region: "r", notificationId: "n", sequencer: "01" });
   assertEquals(record.s3.object.key, "a+b/%C3%A4%2Bc");
+});
+
+Deno.test("a rule's filter matches as it is written, and as S3 spells it", () => {
+  const select = (key, ...rules) =>
+    selectNotifications(
+      rules.map((it) => ({
+        events: ["ObjectCreated:*"],
+        prefix: "",
+        suffix: "",
+        target: "t",
+        ...it,
+      })),
+      { name: "ObjectCreated:Put", key },
+    );
+  const cases = [
+    [{ prefix: "year%3D2026/" }, ["year=2026/a", "year%3D2026/a"], ["year=2025/a"]],
+    [{ prefix: "year=2026/" }, ["year=2026/a"], ["year%3D2026/a"]],
+    [{ prefix: "my+photos/" }, ["my photos/a", "my+photos/a"], ["myphotos/a"]],
+    [{ prefix: "c%2b%2B%2F", suffix: "+%C3%A4" }, ["c++/a ä"], ["c  /a ä", "c++/a"]],
+    [{ prefix: "100%+%FF" }, ["100%+%FF", "100% %FF"], ["100"]],
+    [{ prefix: "my+photos/", isMinio: true }, ["my+photos/a"], ["my photos/a"]],
+  ];
+  for (const [rule, matching, others] of cases) {
+    assertEquals(
+      [...matching, ...others].filter((key) => select(key, rule).length === 1),
+      matching,
+    );
+  }
+  const both = [{ id: "encoded", prefix: "a%3D" }, { id: "plain", prefix: "a=" }];
+  const selected = select("a=1", ...both, { id: "other", prefix: "a%3D", target: "u" });
+  assertEquals(selected.map(({ id }) => id), ["plain", "other"]);
+});
+
+Deno.test("a queue gets an IPv4 address or S3's name, and a webhook the address as it is", () => {
+  const context = { region: "r", notificationId: "n", sequencer: "01" };
+  const cases = [
+    ["10.0.0.1", "10.0.0.1"],
+    ["::ffff:10.0.0.1", "10.0.0.1"],
+    ["::1", "127.0.0.1"],
+    ["2001:db8::1", "0.0.0.0"],
+    [undefined, "s3.amazonaws.com"],
+  ];
+  for (const [address, expected] of cases) {
+    const event = { name: "ObjectCreated:Put", timeMs: 0, key: "k", cause: { address } };
+    const sent = [sqsMessage, webhookMessage].map((format) =>
+      JSON.parse(format(event, context)).Records[0].requestParameters.sourceIPAddress
+    );
+    assertEquals(sent, [expected, address ?? ""]);
+  }
 });

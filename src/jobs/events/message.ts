@@ -3,11 +3,15 @@
  * https://docs.aws.amazon.com/AmazonS3/latest/userguide/notification-content-structure.html
  */
 
+import { isIPv4 } from "node:net";
+import { plainAddress } from "../../base/http/client_address.ts";
 import { MINIO_EVENT_NAMES, type ObjectEvent, type SentEvent } from "../../store/events.ts";
 import { publicVersionId } from "../../store/version_id.ts";
 
 /** The stand-in for the opaque id of the host at AWS that handled a request. */
 const HOST_ID = "zs3";
+/** The principal and the address of an event that no client has caused. */
+const S3_ITSELF = "s3.amazonaws.com";
 
 export interface EventContext {
   readonly region: string;
@@ -59,9 +63,10 @@ export function minioWebhookMessage({ event, metadata }: SentEvent, context: Eve
 
 /** Returns the body of an SQS message, which has all of S3's fields and none of MinIO's. */
 export function sqsMessage(event: ObjectEvent, context: EventContext): string {
-  const cause = event.cause.by === "lifecycle"
-    ? { accessKeyId: "s3.amazonaws.com", address: "s3.amazonaws.com" }
-    : event.cause;
+  const { by, address } = event.cause;
+  const cause = by === "lifecycle" || !address
+    ? { ...event.cause, accessKeyId: event.cause.accessKeyId ?? S3_ITSELF, address: S3_ITSELF }
+    : { ...event.cause, address: toIpv4(address) };
   const record = eventRecord({ ...event, cause }, context);
   const responseElements = { ...record.responseElements, "x-amz-id-2": HOST_ID };
   return JSON.stringify({ Records: [{ ...record, responseElements }] });
@@ -106,6 +111,15 @@ export function eventRecord(
       object: { key: encodeKey(key), size, eTag: etag, versionId, sequencer },
     },
   };
+}
+
+/**
+ * Returns an IPv4 address for a client, because the Powertools parser for TypeScript rejects any
+ * other. An IPv6 client on another machine gets the unspecified address.
+ */
+function toIpv4(address: string): string {
+  const plain = address === "::1" ? "127.0.0.1" : plainAddress(address);
+  return isIPv4(plain) ? plain : "0.0.0.0";
 }
 
 /** Form-encodes a key, but preserves its slashes. */
