@@ -40,6 +40,8 @@ import {
 import { serveWebsite } from "./s3/website/website.ts";
 import { applyListenerWorkarounds } from "./listener_workarounds.ts";
 import { withImpliedDomain } from "./localstack/hosts.ts";
+import { mayBeSqsCall } from "./localstack/sqs/recognize.ts";
+import type { SqsUpstream } from "./localstack/sqs/sqs_upstream.ts";
 import { isLocalBucketHost } from "./local_hosts.ts";
 import { isObjectRequest, isProbe } from "./shared_paths.ts";
 import type { ServerOptions, ServerState } from "./server_state.ts";
@@ -98,22 +100,38 @@ function dispatch(state: ServerState, exchange: Exchange): Response | Promise<Re
     return serveWebsite({ ...state, ...exchange, bucket, admit });
   }
 
-  // 2. With the default credentials, every API refuses a host name that could be rebound.
+  // 2. SQS, which applies the rule of the next step itself, to report it in its own format.
+  if (state.openSqs !== undefined && mayBeSqsCall(raw)) {
+    return dispatchSqs(state, exchange, state.openSqs());
+  }
+
+  // 3. With the default credentials, every API refuses a host name that could be rebound.
   if (services.usesDefaultKeys && hasForeignHost(raw.url, state.domains)) {
     refuseForeignHost(state, exchange);
   }
 
-  // 3. IAM, STS and S3, which share authentication and admission. IAM and STS are the operation
+  // 4. IAM, STS and S3, which share authentication and admission. IAM and STS are the operation
   // "Action" in the table of operations.
   if (!OTHER_APIS.test(raw.url)) return answerS3(state, exchange, false);
 
-  // 4. The requests between nodes, which the transport authenticates with the cluster secret.
+  // 5. The requests between nodes, which the transport authenticates with the cluster secret.
   if (workerHandles !== undefined) needMainThread();
   const cluster = admin?.cluster;
   if (cluster !== undefined && isPeerRequest(state, raw)) return cluster.answerPeer(raw, info);
 
-  // 5. The other APIs.
+  // 6. The other APIs.
   return answerOtherApi(state, exchange);
+}
+
+async function dispatchSqs(
+  state: ServerState,
+  exchange: Exchange,
+  upstream: Promise<SqsUpstream>,
+): Promise<Reply | Response> {
+  const { answerSqs } = await import("./answer_sqs.ts");
+  const result = await answerSqs(state, exchange, await upstream);
+  if (result instanceof Reply) return result;
+  return await dispatch({ ...state, openSqs: undefined }, { ...exchange, raw: result });
 }
 
 /** Throws AccessDenied, except for load balancers and nodes, which may use any name. */

@@ -10,6 +10,7 @@ import type { SharedLoad } from "./admission/shared_load.ts";
 import type { RequestBatches } from "./admission/request_batches.ts";
 import { UnsignedForms } from "./admission/unsigned_forms.ts";
 import { UserRequests } from "./admission/user_shares.ts";
+import type { SqsUpstream } from "./localstack/sqs/sqs_upstream.ts";
 import type { Services } from "./s3/call.ts";
 import type { Recognized } from "./s3/recognize.ts";
 import type { TestingApi } from "./testing/testing_api.ts";
@@ -48,6 +49,8 @@ export interface ServerOptions {
   readonly workerHandles?: (recognized: Recognized, request: IncomingRequest) => boolean;
   /** Present only with `--testing`. */
   readonly testing?: TestingApi | undefined;
+  /** Returns the service that gets SQS's calls. Present only in `zs3 localstack --sqs-endpoint`. */
+  readonly openSqs?: (() => Promise<SqsUpstream>) | undefined;
   /** Whether the listener uses TLS. */
   readonly isTls?: boolean;
   /** The domains for virtual-hosted-style requests, in lowercase and without a port. */

@@ -124,6 +124,12 @@ export const LIMITS = {
   listenersMax: 200,
   listenMsMax: 3_600_000,
 
+  // The SQS calls that `zs3 localstack` passes on.
+  sqsRequestBytesMax: 8 * MiB, // 1 MiB of messages, which JSON's escapes can make six times as long
+  sqsResponseBytesMax: 64 * MiB, // ten such messages
+  sqsCallMsMax: 30_000, // a long poll takes up to 20 seconds
+  sqsStartMsMax: 30_000, // how long after the server's start a call waits for the service to start
+
   // Replication.
   replicationTargetsMax: 8, // per bucket; each target adds a queue entry to every write
   replicationServerTargetsMax: 32, // targets of `zs3 replication add --all`

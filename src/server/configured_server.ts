@@ -3,6 +3,7 @@
  */
 
 import { type Clock, systemClock, systemRandom } from "../base/async/clock.ts";
+import { needMainThread } from "../base/main_thread_needed.ts";
 import { splitBodyMemory } from "../base/memory.ts";
 import { blockBytesFor } from "../cluster/blocks/blobs/block_sizes.ts";
 import { OPEN_KEYRING, type ReplaceableKeyring } from "../api/auth/keyring.ts";
@@ -19,7 +20,7 @@ import { ObjectStatuses } from "../copies/replication/sync/object_status.ts";
 import { replacesMinio } from "./deployments/minio_volume.ts";
 
 export interface ConfiguredServerOptions
-  extends Pick<ServerOptions, "load" | "workerHandles" | "admin" | "testing"> {
+  extends Pick<ServerOptions, "load" | "workerHandles" | "admin" | "testing" | "openSqs"> {
   readonly config: Config;
   readonly clock?: Clock | undefined;
   /** The credentials from the configuration. */
@@ -57,8 +58,11 @@ export function createConfiguredServer(
     clock,
     log,
   });
+  // A worker has no connection to the SQS service, so it forwards those calls.
+  const openSqs = localstack && config.sqs && (options.openSqs ?? needMainThread);
   const server = createServer({
     ...options,
+    openSqs,
     services: {
       ...services,
       ...identity,
@@ -92,6 +96,7 @@ export function createConfiguredServer(
   const handle = localstack === undefined ? server : withLocalStackRoutes(server, {
     store,
     log,
+    openSqs,
     initStatusFile: localstack.initStatusFile,
     domains: [...domains, ...config.websiteDomains],
     isWorker: options.workerHandles !== undefined,

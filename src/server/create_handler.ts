@@ -2,12 +2,17 @@
 
 import { RequestGate } from "../api/admission/request_gate.ts";
 import { createKeyring, type ReplaceableKeyring } from "../api/auth/keyring.ts";
+import type { SqsUpstream } from "../api/localstack/sqs/sqs_upstream.ts";
 import { ConsoleAddress } from "../api/protocol/console_address.ts";
+import type { Services } from "../api/s3/call.ts";
+import type { ServerOptions } from "../api/server_state.ts";
 import type { TestingApi } from "../api/testing/testing_api.ts";
 import { systemClock } from "../base/async/clock.ts";
+import { systemTimers } from "../base/async/timers.ts";
 import { reportStalls } from "../base/disk/disk.ts";
 import { ignoreCodes } from "../base/errors.ts";
 import { declareCaches } from "./caches.ts";
+import { DEFAULT_REGION } from "./config/config.ts";
 import { createConfiguredServer } from "./configured_server.ts";
 import type { OpenDeployment } from "./open_deployment.ts";
 import type { RunningParts } from "./server_status.ts";
@@ -62,12 +67,14 @@ export async function createHandler(
     countInFlight: (): number => gate.inFlight,
     isForWorker: (request) => isForWorker(request, deployment),
   });
+  const { sqs, openSqs } = createSqsServices(opened, (): AbortSignal => gate.closing);
   const api = createConfiguredServer({
     config,
     clock: testingMode?.clock,
     testing,
     configured: keyring,
     load,
+    openSqs,
     admin: { keyring, operator, cluster, isStarted: () => state.isStarted },
     services: {
       store,
@@ -78,7 +85,7 @@ export async function createHandler(
       readEvents: jobs.events,
       loadReplication: () => jobs.replication.load(),
       webhooks: config.webhooks,
-      sqs: config.sqs && jobs.events.sender,
+      sqs,
     },
   });
   if (config.localstack !== undefined) await api.identities.store.startEmulating();
@@ -90,6 +97,35 @@ export async function createHandler(
   if (cluster === undefined) await declareUsers(opened, api);
   const gate = new RequestGate(meter.moving(api.handle), config.requestsMax, load.requests);
   return { opened, gate, api, keyring, meter, console, reloads, testing, state, refreshUsers };
+}
+
+/**
+ * Connects the request path to `--sqs-endpoint`. Only `zs3 localstack` passes calls on, and it loads
+ * the code for that on first use.
+ */
+function createSqsServices(
+  { config, log, jobs: { events: { sender } } }: OpenDeployment,
+  findClosing: () => AbortSignal,
+): Pick<Services, "sqs"> & Pick<ServerOptions, "openSqs"> {
+  const { sqs: service, localstack, region = DEFAULT_REGION } = config;
+  if (service === undefined) return {};
+  if (localstack === undefined) return { sqs: sender };
+  const startMs = systemTimers.elapsed();
+  let upstream: Promise<SqsUpstream> | undefined;
+  const openSqs = (): Promise<SqsUpstream> =>
+    upstream ??= import("../api/localstack/sqs/sqs_upstream.ts").then(({ SqsUpstream }) =>
+      new SqsUpstream({ service, region, sender, log, startMs, closing: findClosing() })
+    );
+  return {
+    openSqs,
+    sqs: {
+      // An init script may begin with a rule for a queue that the service creates at its start.
+      async sendToQueue(queue, message) {
+        await (await openSqs()).awaitStart();
+        return await sender.sendToQueue(queue, message);
+      },
+    },
+  };
 }
 
 async function declareUsers(

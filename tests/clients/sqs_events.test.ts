@@ -1,89 +1,15 @@
-/**
- * Sends events to moto's SQS. To use ElasticMQ instead, set ZS3_TEST_ELASTICMQ to the class path of
- * `org.elasticmq:elasticmq-server_2.13` and its dependencies.
- */
+/** Sends events to moto's SQS. */
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { parse } from "@std/yaml/parse";
-import { AwsClient } from "aws4fetch";
 import { administrator, endpointOf } from "../support/clients/actions.ts";
-import { ENVIRONMENT, findTool, runTool } from "../support/clients/tools.ts";
-import { readManual } from "../support/manual_text.ts";
-import { findFreePorts } from "../support/programs/free_ports.ts";
 import { Program } from "../support/programs/program.ts";
+import { findMoto, SqsService } from "../support/services/sqs_service.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { until } from "../support/until.ts";
 
-const ELASTICMQ = Deno.env.get("ZS3_TEST_ELASTICMQ");
-const tool = ELASTICMQ ? findTool("java") : findTool("moto_server", ["--help"]);
-const aws = findTool("aws");
+const tool = findMoto();
 const KEYS = { accessKeyId: "minioadmin", secretKey: "minioadmin" };
 const REGION = "us-east-1";
-const DUMMY = {
-  AWS_ACCESS_KEY_ID: "test",
-  AWS_SECRET_ACCESS_KEY: "test",
-  AWS_EC2_METADATA_DISABLED: "true",
-};
-
-/** An SQS service that loses its queues when it stops. */
-class Sqs implements AsyncDisposable {
-  readonly #port = findFreePorts(1);
-  readonly url = `http://127.0.0.1:${this.#port}`;
-  readonly #client = new AwsClient({
-    accessKeyId: "test",
-    secretAccessKey: "test",
-    service: "sqs",
-    region: REGION,
-    retries: 0,
-  });
-  #process: Deno.ChildProcess | undefined;
-
-  async start(): Promise<void> {
-    const args = ELASTICMQ
-      ? [
-        "-XX:TieredStopAtLevel=1",
-        "-Drest-stats.enabled=false",
-        "-Drest-sqs.bind-hostname=127.0.0.1",
-        `-Drest-sqs.bind-port=${this.#port}`,
-        `--class-path=${ELASTICMQ}`,
-        "org.elasticmq.server.Main",
-      ]
-      : ["--host=127.0.0.1", `--port=${this.#port}`];
-    const options = { args, env: { ...ENVIRONMENT, ...DUMMY }, clearEnv: true };
-    this.#process = new Deno.Command(tool.path, { ...options, stdout: "null", stderr: "null" })
-      .spawn();
-    await until(() => this.call("ListQueues", {}).then(() => true, () => false), "SQS");
-  }
-
-  async call(action: string, fields: object) {
-    const response = await this.#client.fetch(this.url, {
-      headers: {
-        "content-type": "application/x-amz-json-1.0",
-        "x-amz-target": `AmazonSQS.${action}`,
-      },
-      body: JSON.stringify(fields),
-    });
-    return await response.json();
-  }
-
-  async receive(QueueName: string) {
-    return await this.receiveFrom((await this.call("GetQueueUrl", { QueueName })).QueueUrl);
-  }
-
-  async receiveFrom(QueueUrl: string) {
-    const fields = { QueueUrl, VisibilityTimeout: 600, WaitTimeSeconds: 1 };
-    let message;
-    await until(async () => {
-      message = (await this.call("ReceiveMessage", fields)).Messages?.[0];
-      return message !== undefined;
-    }, "a message");
-    return JSON.parse(message.Body);
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.#process?.[Symbol.asyncDispose]();
-  }
-}
 
 function subscribe(program: Program, queue: string, { others = "", headers = {} } = {}) {
   const rule = `<Id>new</Id><Queue>arn:aws:sqs:${REGION}:000000000000:${queue}</Queue>` +
@@ -107,9 +33,9 @@ function untilProblems(program: Program, pattern: RegExp): Promise<void> {
   }, () => `${pattern} in ${problems}`);
 }
 
-Deno.test("events reach an SQS queue", { ignore: !tool || !aws }, async (t) => {
+Deno.test("events reach an SQS queue", { ignore: !tool }, async (t) => {
   await using temp = await TempDir.make();
-  await using sqs = new Sqs();
+  await using sqs = new SqsService(tool);
   const flags = ["--buckets=bkt", `--sqs-endpoint=${sqs.url}`];
   const options = { dataDir: `${temp.path}/data`, flags };
   await sqs.start();
@@ -174,21 +100,5 @@ Deno.test("events reach an SQS queue", { ignore: !tool || !aws }, async (t) => {
     await sqs.call("CreateQueue", { QueueName: "other" });
     assertEquals((await subscribe(after, "other", { others })).status, 200);
     assertEquals((await sqs.receive("other")).Event, "s3:TestEvent");
-  });
-
-  await t.step("an upload reaches the worker of the manual's Compose file", async () => {
-    const page = readManual("localstack").replaceAll("http://sqs:9324", sqs.url);
-    const [, compose, script] = /## Events for SQS.*?```yaml\n(.*?)```.*?```bash\n(.*?)```/s
-      .exec(page);
-    const { localstack, worker } = parse(compose).services;
-    const variables = Object.fromEntries(localstack.environment.map((line) => line.split("=")));
-    await using server = await Program.start({ flags: ["localstack"], environment: variables });
-    const awslocal = `awslocal() { aws --endpoint-url ${server.url} "$@"; }\n`;
-    const environment = { ...variables, HOME: temp.path, AWS_EC2_METADATA_DISABLED: "true" };
-    await runTool({ path: "bash" }, ["-ec", awslocal + script], { environment });
-    const receive = () => sqs.receiveFrom(worker.environment.QUEUE_URL);
-    assertEquals((await receive()).Event, "s3:TestEvent");
-    await send(server, "PUT", "/uploads/job", "1");
-    assertEquals((await receive()).Records[0].s3.object.key, "job");
   });
 });

@@ -3,6 +3,9 @@ import { assert, assertEquals } from "@std/assert";
 const ROOT = new URL("../../", import.meta.url);
 const STATIC_IMPORT = /^(?:import|export) (?!type )[^;]*?from "(\.[^"]+)"/gm;
 const LOADED_ON_DEMAND = [
+  "src/api/answer_sqs.ts",
+  "src/api/localstack/sqs/calls.ts",
+  "src/api/localstack/sqs/sqs_upstream.ts",
   "src/api/cache/cache_request.ts",
   "src/api/minio/trace.ts",
   "src/jobs/events/sqs_client.ts",

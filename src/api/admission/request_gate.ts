@@ -13,6 +13,7 @@ export class RequestGate {
   readonly #handle: Handler;
   readonly #requests: InFlightRequests;
   readonly #idle = Promise.withResolvers<void>();
+  readonly #closing = new AbortController();
   #isClosing = false;
 
   /** `total` is the in-flight counter that all threads share. */
@@ -24,6 +25,11 @@ export class RequestGate {
   /** The number of requests, across all threads, whose responses are not fully sent. */
   get inFlight(): number {
     return this.#requests.total;
+  }
+
+  /** The signal that aborts when `close` is called, for requests that would otherwise wait. */
+  get closing(): AbortSignal {
+    return this.#closing.signal;
   }
 
   readonly handle: Handler = (request, info) => {
@@ -38,6 +44,7 @@ export class RequestGate {
   /** Starts rejecting new requests with 503. Resolves when the last response has been sent. */
   close(): Promise<void> {
     this.#isClosing = true;
+    this.#closing.abort();
     this.#onEnd();
     return this.#idle.promise;
   }

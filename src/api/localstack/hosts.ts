@@ -8,9 +8,9 @@ const REGION = String.raw`[a-z]{2}(?:-[a-z]+)+-\d`;
 const S3_HOST = new RegExp(
   String.raw`^(?:.+\.)?(s3(?:-accelerate|-fips)?(?:\.dualstack)?(?:[.-]${REGION})?\.(.+))$`,
 );
-/** Matches AWS's names for IAM, KMS and STS. */
+/** Matches AWS's names for IAM, KMS, SQS and STS. */
 const AWS_ACTIONS = new RegExp(
-  String.raw`^(?:iam|kms|sts)(?:\.${REGION})?\.amazonaws\.com(?:\.cn)?$`,
+  String.raw`^(?:iam|kms|sqs|sts)(?:\.${REGION})?\.amazonaws\.com(?:\.cn)?$`,
 );
 const AWS = /^amazonaws\.com(?:\.cn)?$/;
 

@@ -20,9 +20,10 @@ export function findService({ headers }: Request): string | undefined {
 
 /** Returns the error in the format of the request's protocol, so that the SDK shows its message. */
 export function refuseService(service: string, { method, headers }: Request): Reply {
-  const error = notImplemented(
-    `zs3 provides S3, but not the service ${service}. Send this call to another emulator.`,
-  );
+  const remedy = service === "sqs"
+    ? "Run a queue service such as ElasticMQ, and set ZS3_SQS_ENDPOINT to its URL."
+    : "Send this call to another emulator.";
+  const error = notImplemented(`zs3 provides S3, but not the service ${service}. ${remedy}`);
   if (headers.get("content-type")?.startsWith("application/x-www-form-urlencoded")) {
     return errorReply(error, { id: "", method, resource: "/", isAction: true });
   }

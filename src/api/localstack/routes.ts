@@ -13,6 +13,7 @@ import { hasForeignHost } from "../s3/web_pages.ts";
 import { withImpliedDomain } from "./hosts.ts";
 import { type InitStatus, readInitStatus, STAGES } from "./init_status.ts";
 import { findService, ORDINARY_SERVICES, refuseService } from "./other_services.ts";
+import type { SqsUpstream } from "./sqs/sqs_upstream.ts";
 
 export interface RouteOptions {
   readonly store: Pick<ObjectStore, "findOutage">;
@@ -22,9 +23,15 @@ export interface RouteOptions {
   /** Whether LocalStack would have started S3 without an init script. */
   readonly isRunning: boolean;
   readonly initStatusFile: string | undefined;
+  /** Returns the service that gets SQS's calls, if the operator has named one. */
+  readonly openSqs?: (() => Promise<SqsUpstream>) | undefined;
 }
 
-type Describe = (init: InitStatus, options: RouteOptions, used: ReadonlySet<string>) => object;
+type Describe = (
+  init: InitStatus,
+  options: RouteOptions,
+  used: ReadonlySet<string>,
+) => object | Promise<object>;
 
 const SERVICES: readonly string[] = ["iam", "kms", "s3", "s3control", "sts"];
 const ABOUT = { edition: "community", version: `zs3 ${VERSION}` };
@@ -45,7 +52,7 @@ const ROUTES: ReadonlyMap<string, Describe> = new Map<string, Describe>([
 
 /**
  * Answers LocalStack's routes, with 503 while zs3 is unhealthy. Answers calls to KMS, refuses
- * those to other services, and passes on the remaining requests.
+ * those to the services that zs3 lacks, and passes the remaining requests to `handle`.
  */
 export function withLocalStackRoutes(handle: Handler, options: RouteOptions): Handler {
   const health = new HealthCheck(options.store);
@@ -56,6 +63,10 @@ export function withLocalStackRoutes(handle: Handler, options: RouteOptions): Ha
     const service = findService(request);
     const describe = findRoute(request, options.domains);
     if (service !== undefined && SERVICES.includes(service)) used.add(service);
+    if (service === "sqs" && options.openSqs !== undefined) {
+      used.add(service);
+      return await handle(request, info);
+    }
     if (service === "kms") {
       if (options.isWorker) needMainThread();
       const { createKmsHandler } = await import("./kms_handler.ts");
@@ -71,7 +82,7 @@ export function withLocalStackRoutes(handle: Handler, options: RouteOptions): Ha
     const { method } = request;
     const reply = await health.answer({ method, rawPath: "/_zs3/health", rawQuery: "" });
     if (reply.status !== 200) return reply.toResponse(info.createResponse);
-    const document = describe(await readInitStatus(options.initStatusFile), options, used);
+    const document = await describe(await readInitStatus(options.initStatusFile), options, used);
     return new Response(method === "HEAD" ? null : toPythonJson(document), {
       headers: { "content-type": "application/json", "cache-control": "no-store" },
     });
@@ -97,23 +108,25 @@ function findRoute(request: Request, domains: readonly string[]): Describe | und
 
 /**
  * Reports the states for which health checks search. A service of LocalStack is `available` until
- * its first request, which usually comes from an init script, and `running` afterward.
+ * its first request, which usually comes from an init script, and `running` afterward. SQS is in
+ * the state `error` while its service does not answer.
  */
-function describeHealth(
+async function describeHealth(
   { completed, scripts }: InitStatus,
-  { isRunning }: RouteOptions,
+  { isRunning, openSqs }: RouteOptions,
   used: ReadonlySet<string>,
-): object {
+): Promise<object> {
   const hasScripts = scripts.some(({ stage }) => stage === "READY");
   // A check for `running` must not pass while the scripts are still creating buckets.
   const wasUsed = (name: string): boolean =>
     completed["READY"] === true && (used.has(name) || (name === "s3" && hasScripts));
-  const states = SERVICES.map((
-    name,
-  ) => [name, isRunning || wasUsed(name) ? "running" : "available"]);
+  const stateOf = (name: string): string => isRunning || wasUsed(name) ? "running" : "available";
+  const services = Object.fromEntries(SERVICES.map((name) => [name, stateOf(name)]));
+  const sqs = await openSqs?.();
+  if (sqs !== undefined) services["sqs"] = await sqs.isAnswering() ? stateOf("sqs") : "error";
   // LocalStack reported the scripts in `features` before version 2.
   const features = { initScripts: completed["READY"] ? "initialized" : "initializing" };
-  return { services: Object.fromEntries(states), features, ...ABOUT };
+  return { services, features, ...ABOUT };
 }
 
 /** Puts a space after each separator, because health checks use `grep '"s3": "running"'`. */

@@ -30,7 +30,7 @@ export interface Failure {
  */
 const REFUSALS: ReadonlySet<number> = new Set([400, 409, 410, 413, 415, 422]);
 
-/** Both methods resolve to the failure, or to undefined on success. */
+/** `send` and `sendToQueue` resolve to the failure, or to undefined on success. */
 export class EventSender implements Disposable {
   readonly #options: SenderOptions;
   readonly #signal: AbortSignal;
@@ -62,7 +62,7 @@ export class EventSender implements Disposable {
       const body = isMinio
         ? minioWebhookMessage(sent, context)
         : webhookMessage(sent.event, context);
-      const response = await this.#post(url, headers, body);
+      const response = await this.post(url, headers, body);
       await response.body?.cancel();
       if (response.ok) return undefined;
       const { status } = response;
@@ -78,7 +78,7 @@ export class EventSender implements Disposable {
     const { sqs } = this.#options;
     if (sqs === undefined) return unreachable("--sqs-endpoint is not set");
     const { sendToQueue } = await import("./sqs_client.ts");
-    const reason = await sendToQueue(sqs, queue, message, this.#post)
+    const reason = await sendToQueue(sqs, queue, message, this.post)
       .catch(() => "--sqs-endpoint cannot be reached");
     return reason === undefined ? undefined : unreachable(reason);
   }
@@ -87,14 +87,20 @@ export class EventSender implements Disposable {
     this.#tlsClient?.close();
   }
 
-  readonly #post = (url: string, headers: HeadersInit, body: string): Promise<Response> =>
+  /** Posts to an address that the operator has configured. `signal` replaces the timeout. */
+  readonly post = (
+    url: string,
+    headers: HeadersInit,
+    body: string,
+    signal?: AbortSignal,
+  ): Promise<Response> =>
     fetch(url, {
       ...(/^https:/i.test(url) && { client: this.#tlsClient ??= openTrustingClient() }),
       method: "POST",
       headers,
       body,
       redirect: "manual", // a redirect could lead to an address that is not configured
-      signal: AbortSignal.any([this.#signal, AbortSignal.timeout(EVENT_REQUEST_MS)]),
+      signal: signal ?? AbortSignal.any([this.#signal, AbortSignal.timeout(EVENT_REQUEST_MS)]),
     });
 }
 

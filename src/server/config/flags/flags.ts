@@ -270,7 +270,8 @@ const STORAGE_FLAGS = {
     isSecret: true,
   },
   "sqs-endpoint": {
-    help: "The SQS service that receives the events of notification rules with an SQS ARN.",
+    help:
+      "The SQS service that receives the events of notification rules with an SQS ARN. zs3 localstack also passes SQS's calls to it.",
     placeholder: "URL",
     parse: values.parseSqsEndpoint,
   },

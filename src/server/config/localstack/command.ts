@@ -96,16 +96,20 @@ export function translateLocalStackCommand(
 /** Throws UsageError for a setting that the command would otherwise have to ignore. */
 export function checkLocalStackSettings(settings: Settings, environment: Environment): void {
   const find = (name: string): string | undefined => findVariable(name, environment);
+  const provided = settings.value("sqs-endpoint") === undefined ? SERVICES : [...SERVICES, "sqs"];
   // Before 0.11, each entry could have a port of its own, as in `s3:4572`.
   const others = (find("SERVICES") ?? "").toLowerCase().split(/[\s,]+/)
     .map((entry) => entry.replace(/:\d*$/, "")).filter((name) =>
-      name !== "" && !SERVICES.includes(name)
+      name !== "" && !provided.includes(name)
     );
   if (others.length > 0) {
     throw new UsageError(
       `zs3 provides only S3, but SERVICES also names ${others.join(", ")}: ` +
-        "set SERVICES=s3, and run the other services elsewhere" +
-        (others.includes("sqs") ? ". ZS3_SQS_ENDPOINT sends S3's events to that SQS" : ""),
+        `set SERVICES=${provided.includes("sqs") ? "s3,sqs" : "s3"}, ` +
+        "and run the other services elsewhere" +
+        (others.includes("sqs")
+          ? ". To keep sqs, set ZS3_SQS_ENDPOINT to the URL of a queue service such as ElasticMQ"
+          : ""),
     );
   }
   const conflicts = [
