@@ -64,7 +64,8 @@ export async function answerSqs(
 
   const payload = openPayload(request, UNVERIFIED, { idleMsMax: state.bodyIdleMsMax });
   const bytesMax = LIMITS.sqsRequestBytesMax;
-  using _memory = await state.memory.take(payload.length, UNVERIFIED.caller, bytesMax);
+  const length = payload.present ? payload.length : 0;
+  using _memory = await state.memory.take(length, UNVERIFIED.caller, bytesMax);
   const bytes = await readSmallBody(payload, bytesMax);
   const body = new TextDecoder().decode(bytes);
   if (!isCertain) {

@@ -100,8 +100,8 @@ export async function createHandler(
 }
 
 /**
- * Connects the request path to `--sqs-endpoint`. Only `zs3 localstack` passes calls on, and it loads
- * the code for that on first use.
+ * Connects the request path to `--sqs-endpoint`. Only `zs3 localstack` passes calls on, and it
+ * loads the code for that on first use.
  */
 function createSqsServices(
   { config, log, jobs: { events: { sender } } }: OpenDeployment,

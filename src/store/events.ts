@@ -86,9 +86,9 @@ export function matchesEvent(
 }
 
 /**
- * Returns the rules that an event matches. A filter matches as it is written, and also form-decoded,
- * because S3 spells `year=2026/` as `year%3D2026/`. A target that has a rule in each spelling gets
- * the event once.
+ * Returns the rules that an event matches. A filter matches as it is written, and also
+ * form-decoded, because S3 spells `year=2026/` as `year%3D2026/`. A target that has a rule in each
+ * spelling gets the event once.
  */
 export function selectNotifications(
   notifications: readonly Notification[],

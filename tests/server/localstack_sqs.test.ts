@@ -131,6 +131,34 @@ Deno.test("zs3 localstack with --sqs-endpoint", async (t) => {
     assertEquals(service.calls, []);
   });
 
+  await step(
+    "each queue gets an event once, whichever way its rules spell the prefix",
+    async () => {
+      service.answer = () => Response.json({ MessageId: "1" });
+      const rules = [["both", "a="], ["both", "a%3D"], ["encoded", "a%3d"]].map(([name, prefix]) =>
+        `<QueueConfiguration><Queue>arn:aws:sqs:us-east-1:000000000000:${name}</Queue>` +
+        "<Event>s3:ObjectCreated:*</Event><Event>s3:ObjectAccessed:*</Event><Filter><S3Key>" +
+        `<FilterRule><Name>prefix</Name><Value>${prefix}</Value></FilterRule>` +
+        "</S3Key></Filter></QueueConfiguration>"
+      );
+      const body = `<NotificationConfiguration>${rules.join("")}</NotificationConfiguration>`;
+      assertMatch(await send(server.url, "PUT /queue?notification", { body }), /^200/);
+      await send(server.url, "PUT /queue/a%3D1");
+      await send(server.url, "GET /queue/a%3D1");
+      const listSent = () =>
+        service.calls.flatMap(({ body }) =>
+          /\/(\w+)",.*(Object\w+):/.exec(body)?.slice(1).join(" ") ?? []
+        );
+      await until(() => listSent().length >= 4, () => `four events, not ${listSent()}`);
+      assertEquals(listSent().sort(), [
+        "both ObjectAccessed",
+        "both ObjectCreated",
+        "encoded ObjectAccessed",
+        "encoded ObjectCreated",
+      ]);
+    },
+  );
+
   await step("a redirect is not followed, and a web page is not passed on", async () => {
     service.answer = () => Response.redirect(`${service.url}/other`, 307);
     assertMatch(await call(server, "ListQueues"), /^503.*redirect/s);

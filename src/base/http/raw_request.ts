@@ -17,8 +17,9 @@ export function rawRequest(
   url: string,
   headers: Headers,
   source: BodySource | undefined,
+  openSignal?: () => AbortSignal,
 ): Request {
-  return new RawRequest(method, url, headers, source) as unknown as Request;
+  return new RawRequest(method, url, headers, source, openSignal) as unknown as Request;
 }
 
 /** Returns the source of a body that is already a stream. */
@@ -36,15 +37,24 @@ export function streamSource(stream: ByteStream): BodySource {
 
 class RawRequest {
   readonly #source: BodySource | undefined;
+  readonly #openSignal: (() => AbortSignal) | undefined;
   #stream: ByteStream | undefined;
+  #signal: AbortSignal | undefined;
 
   constructor(
     readonly method: string,
     readonly url: string,
     readonly headers: Headers,
     source: BodySource | undefined,
+    openSignal: (() => AbortSignal) | undefined,
   ) {
     this.#source = source;
+    this.#openSignal = openSignal;
+  }
+
+  /** The signal of the client's disconnect, if the request came from a listener on this thread. */
+  get signal(): AbortSignal | undefined {
+    return this.#signal ??= this.#openSignal?.();
   }
 
   get body(): ByteStream | null {

@@ -6,11 +6,11 @@ const LEGACY_WARNING = "Deno.serve: request.signal aborts on successful response
 let isWarningFiltered = false;
 
 /**
- * Resolves when the response has been sent or the client has disconnected. `Deno.serve` reports a
- * disconnect before the response only through the signal, which other requests lack.
+ * Resolves when the response has been sent or the client has disconnected. The listeners report a
+ * disconnect before the response only through the signal, which a forwarded request lacks.
  */
 export function whenAbandoned(
-  { signal }: Partial<Pick<Request, "signal">>,
+  { signal }: { readonly signal: AbortSignal | undefined },
   { completed }: Pick<RequestInfo, "completed">,
 ): Promise<void> {
   if (signal !== undefined) filterLegacyWarning();

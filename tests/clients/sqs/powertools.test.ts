@@ -1,4 +1,4 @@
-/** The Powertools parsers for Python and TypeScript accept every event that zs3 sends to a queue. */
+/** The Powertools parsers for Python and TypeScript accept every event for a queue. */
 
 import { assertEquals } from "@std/assert";
 import { sqsMessage } from "../../../src/jobs/events/message.ts";
@@ -39,7 +39,7 @@ async function collectEvents() {
       "localstack",
       "--testing",
       "--buckets=bkt,small:size=1M:evict",
-      "--trusted-proxies=127.0.0.1",
+      "--trusted-proxy=127.0.0.1",
       `--sqs-endpoint=http://127.0.0.1:${queue.addr.port}`,
     ],
   });

@@ -98,7 +98,7 @@ export function translateResponse(
   return JSON.stringify(fields);
 }
 
-/** Returns the queue's URL below `base`. A malformed URL is unchanged, for the service to reject. */
+/** Returns the queue's URL below `base`. A malformed URL is left for the service to reject. */
 function moveQueueUrl(url: string, base: string): string {
   const [, account = ACCOUNT, name] = QUEUE.exec(url) ?? [];
   return name === undefined ? url : `${base}/${account}/${name}`;

@@ -18,7 +18,18 @@ export function readRequest(incoming: IncomingMessage, options: RequestOptions):
   const hasBody = method !== "GET" && method !== "HEAD" &&
     (headers.has("content-length") || headers.has("transfer-encoding"));
   const url = `${options.scheme}://${authorityAndPath(incoming, headers.get("host"))}`;
-  return rawRequest(method, url, headers, hasBody ? new RequestBody(incoming, options) : undefined);
+  const body = hasBody ? new RequestBody(incoming, options) : undefined;
+  return rawRequest(method, url, headers, body, () => watchInput(incoming, options));
+}
+
+/** Returns a signal that aborts when the client closes its side, which leaves the socket open. */
+function watchInput({ socket }: IncomingMessage, { completed }: BodyOptions): AbortSignal {
+  if (socket.readableEnded) return AbortSignal.abort();
+  const controller = new AbortController();
+  const abort = (): void => controller.abort();
+  socket.once("end", abort);
+  void completed.then(() => socket.off("end", abort));
+  return controller.signal;
 }
 
 function authorityAndPath({ url = "/", socket }: IncomingMessage, host: string | null): string {
