@@ -3,6 +3,7 @@
 import { assertEquals } from "@std/assert";
 import { sqsMessage } from "../../../src/jobs/events/message.ts";
 import { EVENT_NAMES } from "../../../src/store/events.ts";
+import { administrator, endpointOf } from "../../support/clients/actions.ts";
 import { findTool, runTool } from "../../support/clients/tools.ts";
 import { send } from "../../support/localstack/send_requests.ts";
 import { Program } from "../../support/programs/program.ts";
@@ -95,12 +96,12 @@ async function collectEvents() {
     "<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter/>" +
       "<Expiration><Days>1</Days></Expiration></Rule></LifecycleConfiguration>",
   );
-  const advanced = await fetch(`${server.url}/_zs3/testing/advance-clock`, {
-    method: "POST",
-    headers: { "content-type": "application/json" },
-    body: '{"duration": "3d"}',
+  const admin = administrator(endpointOf(server), {
+    accessKeyId: "minioadmin",
+    secretKey: "minioadmin",
   });
-  assertEquals(advanced.status, 200, await advanced.text());
+  const advanced = await admin.s3("POST", "/_zs3/testing/advance-clock", '{"duration": "3d"}');
+  assertEquals(advanced.status, 200, advanced.text);
   for (const name of EVENT_NAMES) await expect(new RegExp(`"${name}"`));
   await expect(/"0\.0\.0\.0".*"ipv6"/);
   await server.stop();
