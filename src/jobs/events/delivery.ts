@@ -12,10 +12,10 @@ import type { Log } from "../../base/log.ts";
 import type { Problem } from "../../base/problem.ts";
 import {
   formatSentEvent,
-  matchesEvent,
   type Notification,
   type ObjectEvent,
   parseNotifications,
+  selectNotifications,
 } from "../../store/events.ts";
 import type { KeyIndex } from "../../store/key_index.ts";
 import type { Listeners } from "../../store/listeners.ts";
@@ -122,8 +122,7 @@ export class EventDelivery implements ReadEvents, AsyncDisposable {
     this.#options.listeners.notify(event);
     const { bucket, key, timeMs } = event;
     const sequencer = timeMs.toString(16).toUpperCase().padStart(16, "0");
-    for (const notification of this.#readRules.get(bucket) ?? []) {
-      if (!matchesEvent(notification, event)) continue;
+    for (const notification of selectNotifications(this.#readRules.get(bucket) ?? [], event)) {
       if (this.#sending >= READ_EVENTS_IN_FLIGHT_MAX || this.#options.isPaused?.()) {
         this.#counts.dropped++;
         continue;

@@ -10,6 +10,8 @@ import type { Log, RequestRecord } from "../../base/log.ts";
 import type { Deployment } from "../deployments/deployment.ts";
 import { EXTRACT_HEADER } from "../../api/s3/objects/archived_object.ts";
 import type { Recognized } from "../../api/s3/recognize.ts";
+import { mayBeSqsCall } from "../../api/localstack/sqs/recognize.ts";
+import { whenAbandoned } from "../../base/http/when_abandoned.ts";
 import { MainThreadNeeded } from "../../base/main_thread_needed.ts";
 import { Listeners } from "../../store/listeners.ts";
 import type { BucketSetting, BucketSettings } from "../../store/object_store.ts";
@@ -97,6 +99,7 @@ export function createWorkerHandler(
     return store.hasCurrentBuckets() &&
       isAllowedOnWorker(operation.name, store.knownSettings(operation.bucket));
   };
+  const passesSqs = config.localstack !== undefined && config.sqs !== undefined;
   const { handle } = createConfiguredServer({
     config,
     configured,
@@ -125,7 +128,10 @@ export function createWorkerHandler(
       } catch (error) {
         if (!(error instanceof MainThreadNeeded)) throw error;
         resolve();
-        return await forward(request, info);
+        if (!passesSqs || !mayBeSqsCall(request)) return await forward(request, info);
+        // The main thread must learn of a disconnect, so that it cancels a long poll.
+        const abandoned = whenAbandoned(request, info);
+        return await forward(request, { remoteAddr, tlsVersion, listener, completed: abandoned });
       }
     },
   };
