@@ -28,6 +28,8 @@ export interface Reach {
   readonly keepMs?: number;
   /** Whether the caller sees the past of every key. */
   readonly isAdmin: boolean;
+  /** The server's time, which selects the present state in a later restore. */
+  readonly nowMs?: number;
 }
 
 export interface PastRequest extends AdminRequest {
@@ -57,6 +59,7 @@ export async function reach(request: PastRequest, signer: Authentication): Promi
     keepMs: Math.max(0, ...covering.map(({ keepMs = 0 }) => keepMs)),
     reachMs: hasCopies ? await findReachMs(request, bucket) : undefined,
     isAdmin,
+    nowMs: request.services.clock.now(),
   };
 }
 

@@ -108,6 +108,7 @@ function parseOrder(fields: Fields): RestoreOrder {
     ...place,
     atMs,
     entries: parseEntries(fields.take("entries"), { ...place, atMs }),
+    undeletes: parseKeys(fields.take("undeletes")),
     removes: fields.boolean("removes"),
     trustsVersions: fields.boolean("trustsVersions"),
     isDryRun: fields.boolean("isDryRun") ?? false,
@@ -117,8 +118,19 @@ function parseOrder(fields: Fields): RestoreOrder {
   fields.refuseOthers();
   const { removes, resumeAt, isDownload } = order;
   if (resumeAt !== undefined && !isDownload) throw invalidArgument("resumeAt needs isDownload.");
+  if (order.undeletes && (atMs === undefined || removes || isDownload)) {
+    throw invalidArgument(
+      "undeletes needs atMs, and cannot be combined with removes or isDownload.",
+    );
+  }
   if (!removes || (atMs !== undefined && !isDownload)) return order;
   throw invalidArgument("removes needs atMs, and cannot be combined with isDownload.");
+}
+
+function parseKeys(input: unknown): ReadonlySet<string> | undefined {
+  if (input === undefined) return undefined;
+  if (Array.isArray(input) && input.every((key) => typeof key === "string")) return new Set(input);
+  throw invalidArgument("undeletes must be a list of keys.");
 }
 
 /** An entry's time is that in its version id, or else its `atMs`, or else that of the order. */

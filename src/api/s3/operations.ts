@@ -145,6 +145,7 @@ export const BUCKET_OPERATIONS: readonly Entry<BucketOperation>[] = [
     "marker", // For list-type=1.
     "fetch-owner",
     "metadata",
+    "x-zs3-file-time",
   ]),
   row("GET", "versions", "ListObjectVersions", "listAll", listObjectVersions, [
     ...LISTING,

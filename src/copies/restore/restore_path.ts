@@ -68,9 +68,8 @@ function planRun(options: PathRestore, begun: Restore | undefined): Run {
   const { request, emit, selectedBytes } = options;
   const { bucket, path, atMs = Infinity, isDryRun, isDownload, removes = false } = request;
   const restore = begun ?? new Restore({ bucket, isDryRun, emit, selectedBytes });
-  const policy: Policy = isDownload
-    ? PLAIN_FILES
-    : { existing: atMs === Infinity ? "keep" : "replace", atMs, removes };
+  const existing = request.undeletes ? "untouched" : atMs === Infinity ? "keep" : "replace";
+  const policy: Policy = isDownload ? PLAIN_FILES : { existing, atMs, removes };
   // A whole bucket in another directory replaces a disk, so it gets the tree as it last was.
   const omitsRemoved = isDownload && path === "" && atMs === Infinity;
   const treeMs = omitsRemoved ? LATEST_MS : atMs;
@@ -96,6 +95,7 @@ async function writeFiles(
   let isOneFile = false;
   await restore.run(files, keys, async (listed) => {
     const { key } = listed;
+    if (run.request.undeletes?.has(key) === false) return [];
     if (await run.admits?.(key) === false) return [];
     isOneFile ||= key === path && !path.endsWith("/");
     if (tree.wasLinkCreatedLater(key)) return [];

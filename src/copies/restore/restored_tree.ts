@@ -1,5 +1,6 @@
 /** Restores the folders and symbolic links of a path, which the copies record apart from files. */
 
+import { parentsOf } from "../../base/disk/paths.ts";
 import { isPublic, markPublic } from "../../base/public_reasons.ts";
 import type { FolderEntry, Link } from "../../store/folder_tree.ts";
 import type { Store } from "../../store/store.ts";
@@ -128,8 +129,9 @@ export class RestoredTree {
   }
 
   #noteExtras(folders: Folders): void {
-    const { request: { path }, policy: { existing }, treeMs } = this.#options;
+    const { request: { path, undeletes }, policy: { existing }, treeMs } = this.#options;
     for (const extra of extrasAt(folders, path, treeMs)) {
+      if (undeletes?.has(extra.key) === false) continue;
       const entry = existing === "replace" ? { ...extra, existing } : extra;
       if (isSelected(path, extra.key)) this.#extras.getOrInsert(extra.key, entry);
     }
@@ -160,11 +162,12 @@ export class RestoredTree {
   }
 
   async #makeFolders(recorded: Folders): Promise<void> {
-    const { request: { path }, restore, writer, treeMs } = this.#options;
+    const { request: { path, undeletes }, restore, writer, treeMs } = this.#options;
+    const needed = undeletes && enclosingPrefixes(undeletes);
     // The enclosing folders count too, because their permissions protect the files.
     const folders = foldersAt(recorded, "", treeMs)
       .filter(({ prefix }) => isSelected(path, prefix) || path.startsWith(prefix))
-      .filter(({ prefix }) => !this.#prefixes.has(prefix));
+      .filter(({ prefix }) => !this.#prefixes.has(prefix) && needed?.has(prefix) !== false);
     await restore.makeEntries(writer, folders);
     for (const { prefix } of folders) this.#prefixes.add(prefix);
   }
@@ -180,6 +183,11 @@ export class RestoredTree {
       group.getOrInsert(link.key, { ...link, existing: "keep" });
     }
   }
+}
+
+/** Returns the folders that contain the keys. A key that ends with a slash is a folder itself. */
+function enclosingPrefixes(keys: ReadonlySet<string>): ReadonlySet<string> {
+  return new Set(keys.values().flatMap(parentsOf).map((path) => `${path}/`)).add("");
 }
 
 /** Returns a writer that prints the link's target, because no copy may have recorded it yet. */

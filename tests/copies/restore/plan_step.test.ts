@@ -17,6 +17,7 @@ const to = { existing: "refuse" };
 const all = { existing: "keepNewer", originals };
 const served = { existing: "keep", originals };
 const match = { existing: "match", originals };
+const undo = { existing: "untouched", atMs: 50 };
 const repair = { existing: "repair" };
 
 const equal = { ...info, size: 1, hasContent: true, isRepairable: true, acl: "private" };
@@ -24,6 +25,10 @@ const other = { modifiedMs: 60, size: 1, hasContent: false, acl: "private" };
 const decayed = { ...equal, isDamaged: true };
 
 const CASES = [
+  ["an undo returns a missing file", object, undefined, undo, "write"],
+  ["an undo leaves a newer file", object, other, undo, "keep"],
+  ["an undo leaves even a damaged file", object, { ...other, isDamaged: true }, undo, "keep"],
+  ["an undo refuses an older state", older, undefined, undo, "fail"],
   ["a missing file returns", object, undefined, latest, "write"],
   ["an equal file stays", object, equal, at, "unchanged"],
   ["without a time, a newer file stays", object, other, latest, "keep"],

@@ -5,6 +5,7 @@ import { findQuery } from "../../../base/http/incoming_request.ts";
 import type { ListPage, ListPosition } from "../../../store/object_store.ts";
 import { findOwners, type OwnerOf } from "../buckets/bucket.ts";
 import { formatToken, parseToken } from "./list_token.ts";
+import { type FileTimeOf, findFileTimes } from "./listed_file_times.ts";
 import { concealLinks } from "./listed_links.ts";
 import { findListedMetadata, type ListedMetadata } from "./listed_metadata.ts";
 import { markup, text, type Xml, xmlDocument, xmlReply } from "../../protocol/xml.ts";
@@ -56,7 +57,7 @@ export const listObjectsV2: BucketHandler = async (call) => {
     ContinuationToken: token,
     NextContinuationToken: page.next && formatToken(page.next),
   };
-  const entries = entryElements(shown, terms, ownerOf, metadata);
+  const entries = entryElements(shown, terms, ownerOf, metadata, findFileTimes(call));
   return xmlReply(xmlDocument("ListBucketResult", head, entries));
 };
 
@@ -75,6 +76,7 @@ function entryElements(
   terms: ListTerms,
   ownerOf: OwnerOf,
   metadata?: ListedMetadata,
+  fileTimeOf?: FileTimeOf,
 ): readonly Xml[] {
   const objects: Xml[] = [];
   const prefixes: Xml[] = [];
@@ -83,7 +85,8 @@ function entryElements(
     else {
       const { object } = entry;
       const key = text(terms.name(object.key));
-      const facts = terms.objectElements(object, ownerOf(object)) + (metadata?.get(object) ?? "");
+      const facts = terms.objectElements(object, ownerOf(object)) + (metadata?.get(object) ?? "") +
+        (fileTimeOf?.(object) ?? "");
       objects.push(markup(`<Contents><Key>${key}</Key>${facts}</Contents>`));
     }
   }

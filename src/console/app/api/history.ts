@@ -19,9 +19,9 @@ export interface HistoryQuery extends ListRequest {
 export type History = readonly Version[];
 
 /** Returns what the copies offer the user at a key or a folder. */
-export function findPast(bucket: string, path: string): Promise<Reach> {
+export function findPast(bucket: string, path: string, signal?: AbortSignal): Promise<Reach> {
   const nothing = { hasCopies: false, isAdmin: false };
-  return client.readAdmin<Reach>("restore/reach", undefined, { bucket, path })
+  return client.readAdmin<Reach>("restore/reach", signal, { bucket, path })
     .catch((error) => hasCode(error, "403") ? nothing : Promise.reject(error));
 }
 

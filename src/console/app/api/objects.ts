@@ -11,6 +11,8 @@ export interface Entry extends VersionId {
   readonly isFolder: boolean;
   readonly sizeBytes: number;
   readonly modified: Date | undefined;
+  /** The earlier date that the object's file has kept through an upload or a restore. */
+  readonly fileDate?: Date | undefined;
   /** Whether the current version is a delete marker. */
   readonly isDeleted?: boolean;
   /** The key to which the object was moved afterwards, or "" if that key is unknown. */
@@ -44,6 +46,8 @@ export interface ListOptions {
   readonly prefix?: string;
   /** The delimiter. Defaults to "/"; an empty string lists recursively. */
   readonly delimiter?: string;
+  /** Whether the entries need their `fileDate`, which costs the server a lookup for each. */
+  readonly needsFileDates?: boolean;
   readonly token?: string | undefined;
   readonly signal?: AbortSignal | undefined;
 }
@@ -55,10 +59,16 @@ export interface VersionId {
   readonly stateId?: string | undefined;
 }
 
+export interface Refusal {
+  readonly key: string;
+  /** The key and the reason, as they are shown to the user. */
+  readonly message: string;
+}
+
 /** The query that keeps content out of the browser's HTTP cache, which outlives the session. */
 export const UNCACHED = { "response-cache-control": "no-store" };
 
-const KEYS_PER_REQUEST = 1000;
+export const KEYS_PER_REQUEST = 1000;
 
 export async function listObjects(order: ListOptions): Promise<EntryPage> {
   const { bucket, prefix = "", delimiter = "/", token, signal } = order;
@@ -71,6 +81,7 @@ export async function listObjects(order: ListOptions): Promise<EntryPage> {
       prefix,
       delimiter: delimiter || undefined,
       "continuation-token": token,
+      "x-zs3-file-time": order.needsFileDates ? "true" : undefined,
     },
     signal,
   });
@@ -105,7 +116,13 @@ export function folderEntry(key: string): Entry {
   return { key, isFolder: true, sizeBytes: 0, modified: undefined };
 }
 
+/** Returns the date by which an entry is shown and sorted. */
+export function dateOf({ fileDate, modified }: Entry): Date | undefined {
+  return fileDate ?? modified;
+}
+
 function versionOf(element: Element): Version {
+  const fileTime = textOf(element, "FileTime");
   return {
     key: decodeURIComponent(textOf(element, "Key")),
     versionId: textOf(element, "VersionId") || undefined,
@@ -113,6 +130,7 @@ function versionOf(element: Element): Version {
     isFolder: false,
     sizeBytes: Number(textOf(element, "Size")),
     modified: new Date(textOf(element, "LastModified")),
+    fileDate: fileTime === "" ? undefined : new Date(fileTime),
     isDeleted: element.localName === "DeleteMarker",
   };
 }
@@ -127,12 +145,12 @@ export async function* entryPages(options: ListOptions) {
   } while (token !== undefined);
 }
 
-/** Deletes objects in batches. Returns a "key: reason" string for each object that failed. */
+/** Deletes objects in batches. Returns those that the server refused. */
 export async function deleteObjects(
   bucket: string,
   versions: readonly VersionId[],
-): Promise<readonly string[]> {
-  const refused: string[] = [];
+): Promise<readonly Refusal[]> {
+  const refused: Refusal[] = [];
   for (let at = 0; at < versions.length; at += KEYS_PER_REQUEST) {
     const objects = versions.slice(at, at + KEYS_PER_REQUEST).map(({ key, versionId }) =>
       element("Object", leaf("Key", key), leaf("VersionId", versionId))
@@ -145,7 +163,8 @@ export async function deleteObjects(
       headers: { "content-type": "application/xml" },
     });
     for (const error of childrenOf(root, "Error")) {
-      refused.push(`${textOf(error, "Key")}: ${textOf(error, "Message")}`);
+      const key = textOf(error, "Key");
+      refused.push({ key, message: `${key}: ${textOf(error, "Message")}` });
     }
   }
   return refused;
@@ -165,7 +184,7 @@ export async function deleteFolders(bucket: string, prefixes: readonly string[])
 /** Deletes objects, and throws the first refusal. */
 export async function deleteAll(bucket: string, versions: readonly VersionId[]): Promise<void> {
   const [refused] = await deleteObjects(bucket, versions);
-  if (refused !== undefined) throw new Error(refused);
+  if (refused !== undefined) throw new Error(refused.message);
 }
 
 /** Creates a folder, which is an empty object whose key ends with "/". */

@@ -7,17 +7,38 @@ import { Icon } from "./icon.tsx";
 interface Notice {
   readonly text: string;
   readonly isError: boolean;
+  /** The handler of the notice's Undo button. */
+  readonly onUndo?: () => void;
 }
 
 const SHOWN_MS = 5_000;
 const ERROR_SHOWN_MS = 15_000;
+const UNDO_SHOWN_MS = 30_000;
 const SHOWN_MAX = 4;
 
 const notices = new Store<readonly Notice[]>([]);
 
-export function notify(text: string, isError = false): void {
+/** Shows a notice for a few seconds. Returns the function that removes it earlier. */
+export function notify(text: string, isError = false): () => void {
   const notice = show({ text, isError });
   setTimeout(() => dismiss(notice), isError ? ERROR_SHOWN_MS : SHOWN_MS);
+  return () => dismiss(notice);
+}
+
+/** Shows a notice with an Undo button, until `withdrawUndo` is called or its time is over. */
+export function notifyWithUndo(text: string, onUndo: () => void): void {
+  const notice = show({ text, isError: false, onUndo });
+  setTimeout(() => dismiss(notice), UNDO_SHOWN_MS);
+}
+
+export function withdrawUndo(): void {
+  notices.change((shown) => shown.filter(({ onUndo }) => onUndo === undefined));
+}
+
+/** Shows a notice until `work` has settled. */
+export function notifyDuring<Result>(text: string, work: Promise<Result>): Promise<Result> {
+  const notice = show({ text, isError: false });
+  return work.finally(() => dismiss(notice));
 }
 
 /** Shows a warning until the user dismisses it. */
@@ -47,6 +68,11 @@ export function Notices() {
       {shown.map((notice) => (
         <div key={notice} class={`notice${notice.isError ? " error" : ""}`}>
           <span>{notice.text}</span>
+          {notice.onUndo && (
+            <button type="button" class="undo" onClick={notice.onUndo}>
+              Undo
+            </button>
+          )}
           <button type="button" aria-label="Dismiss" onClick={() => dismiss(notice)}>
             <Icon name="close" />
           </button>

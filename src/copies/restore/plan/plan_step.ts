@@ -10,8 +10,9 @@ export interface Policy {
    * The treatment of an existing, different object. "repair" only replaces damaged bytes. "match"
    * makes an original equal to the source's, including its ACL, as an import does. With
    * `originals`, "keep" is for surviving files, which stay if they are newer and not empty.
+   * "untouched" leaves even a damaged object alone, and accepts no state from before `atMs`.
    */
-  readonly existing: "replace" | "keep" | "keepNewer" | "refuse" | "repair" | "match";
+  readonly existing: "replace" | "keep" | "keepNewer" | "refuse" | "repair" | "match" | "untouched";
   readonly atMs?: number | undefined;
   /**
    * The positions of the key's versions by `writeIdOf`, oldest first, if they return with their ids
@@ -78,6 +79,7 @@ const PREVIOUS = "it was damaged, and the copy has only its previous content";
 const STALE = "the surviving file was empty or not newer than its copy, which has replaced it";
 const STALE_READONLY = "it is empty or not newer than its copy, and is in a readonly folder: " +
   "remove it, or get the copy with zs3 restore BUCKET/KEY --from=COPY --to=DIR and put it there";
+const UNPROVED = "no copy is known to have its last content";
 const NEW_DIRECTORY = "restore into a new data directory";
 
 export function planStep(wanted: Wanted, present: Present | undefined, policy: Policy): Step {
@@ -106,6 +108,10 @@ function chooseStep(wanted: Wanted, present: Present | undefined, policy: Policy
     return present?.hasContent && present.isRepairable
       ? { action: "repair", saves: true }
       : { action: "fail", reason: "it changed during the repair" };
+  }
+  if (policy.existing === "untouched") {
+    if (present !== undefined) return { action: "keep" };
+    if (wanted.knownMs !== undefined) return { action: "fail", reason: UNPROVED };
   }
   if (present === undefined) return { action: "write", saves: false };
   if (policy.existing === "match") return planMatch(wanted.info, present, policy);

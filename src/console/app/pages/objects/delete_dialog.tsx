@@ -2,14 +2,19 @@
 
 import { readVersioning } from "../../api/bucket_settings.ts";
 import { findPast } from "../../api/history.ts";
-import { deleteFolders, deleteObjects } from "../../api/objects.ts";
-import { counted, formatSeconds } from "../../parts/format.ts";
+import { deleteFolders, deleteObjects, KEYS_PER_REQUEST, type Refusal } from "../../api/objects.ts";
+import { SERVER } from "../../api/server.ts";
+import { counted, formatCount, formatSeconds } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
 import { type Task, TaskDialog } from "../../parts/progress.tsx";
 import { useLoad } from "../../parts/use_load.ts";
+import { placeOf } from "./restore_selection.ts";
 import { objectPages, type Selection, type SelectionDialogProps } from "./selection.ts";
+import { reportDeletion } from "./undo_deletion.ts";
 
 const UNCERTAIN = "Deleted files can be restored only with versioning, or from a copy.";
+/** A slow copy must not delay a deletion, which then has no Undo. */
+const REACH_MS_MAX = 5_000;
 const DAY_MS = 86_400_000;
 /** The period from which a copy counts as keeping its past forever. */
 const FOREVER_DAYS = 36_500;
@@ -18,30 +23,12 @@ export function DeleteDialog({ selection, onChange }: SelectionDialogProps) {
   const { bucket, entries } = selection;
   const folders = entries.filter(({ isFolder }) => isFolder);
   const { value: recovery, error } = useLoad(() => describeRecovery(selection), []);
-  async function* pages() {
-    yield entries.filter(({ isFolder }) => !isFolder);
-    for (const { key } of folders) yield* objectPages({ bucket, prefix: key });
-  }
-  const submit = async ({ signal, report }: Task) => {
-    const refused: string[] = [];
-    let count = 0;
-    try {
-      for await (const page of pages()) {
-        signal.throwIfAborted();
-        refused.push(...await deleteObjects(bucket, page.map(({ key }) => ({ key }))));
-        count += page.length;
-        report({ text: `${counted(count - refused.length, "object")} deleted…` });
-      }
-      await deleteFolders(bucket, folders.map(({ key }) => key));
-    } finally {
-      onChange();
-    }
-    if (refused.length === 0) notify("Deleted");
-    else notify(`${counted(refused.length, "object")} could not be deleted. ${refused[0]}`, true);
-  };
+  const submit = (task: Task) => deleteSelection(selection, task).finally(onChange);
   return (
     <TaskDialog
-      title={entries.length === 1 ? "Delete this?" : `Delete ${entries.length} entries?`}
+      title={entries.length === 1
+        ? "Delete this?"
+        : `Delete ${formatCount(entries.length)} entries?`}
       action="Delete"
       isDanger
       onSubmit={submit}
@@ -55,9 +42,54 @@ export function DeleteDialog({ selection, onChange }: SelectionDialogProps) {
   );
 }
 
+/** Deletes the selection, and offers Undo for what was deleted, also after a failure or a stop. */
+async function deleteSelection(selection: Selection, { signal, report }: Task): Promise<void> {
+  const { bucket, entries } = selection;
+  const before = await findPast(bucket, placeOf(selection).path, AbortSignal.timeout(REACH_MS_MAX))
+    .catch(() => undefined);
+  const refused: Refusal[] = [];
+  const deleted = new Set<string>();
+  let count = 0;
+  let isComplete = false;
+  try {
+    for await (const page of keyPages(selection)) {
+      signal.throwIfAborted();
+      const refusals = await deleteObjects(bucket, page.map((key) => ({ key })));
+      refused.push(...refusals);
+      count += page.length - refusals.length;
+      if (count <= SERVER.limits.consoleObjectsMax) page.forEach((key) => deleted.add(key));
+      for (const { key } of refusals) deleted.delete(key);
+      report({ text: `${counted(count, "object")} deleted…` });
+    }
+    await deleteFolders(bucket, entries.filter(({ isFolder }) => isFolder).map(({ key }) => key));
+    isComplete = refused.length === 0;
+  } finally {
+    if (refused[0] !== undefined) {
+      notify(
+        `${counted(refused.length, "object")} could not be deleted. ${refused[0].message}`,
+        true,
+      );
+    }
+    const text = isComplete ? "Deleted" : `Deleted ${counted(count, "object")}`;
+    const keys = count > SERVER.limits.consoleObjectsMax ? [] : [...deleted];
+    if (isComplete || count > 0) reportDeletion(text, { selection, keys, before });
+  }
+}
+
+/** Yields the keys of the existing objects in the selection, one request's worth at a time. */
+async function* keyPages({ bucket, entries }: Selection): AsyncGenerator<readonly string[]> {
+  const files = entries.filter(({ isFolder, isDeleted }) => !isFolder && !isDeleted);
+  for (let at = 0; at < files.length; at += KEYS_PER_REQUEST) {
+    yield files.slice(at, at + KEYS_PER_REQUEST).map(({ key }) => key);
+  }
+  for (const { key: prefix } of entries.filter(({ isFolder }) => isFolder)) {
+    for await (const page of objectPages({ bucket, prefix })) yield page.map(({ key }) => key);
+  }
+}
+
 /** Says how long the selection stays restorable. */
-async function describeRecovery({ bucket, prefix, entries }: Selection): Promise<string> {
-  const path = entries.length === 1 ? entries[0]?.key ?? prefix : prefix;
+async function describeRecovery(selection: Selection): Promise<string> {
+  const { bucket, path } = placeOf(selection);
   const [{ keepMs = 0 }, versioning] = await Promise.all([
     findPast(bucket, path),
     readVersioning(bucket).catch(() => undefined),

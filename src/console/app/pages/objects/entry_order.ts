@@ -2,7 +2,7 @@
  * Sorts the entries of a folder. S3 lists only by name, so other orders need the complete listing.
  */
 
-import type { Entry } from "../../api/objects.ts";
+import { dateOf, type Entry } from "../../api/objects.ts";
 
 export type SortedBy = "name" | "size" | "time";
 
@@ -14,7 +14,7 @@ export interface EntryOrder {
 const VALUES = {
   name: ({ key }) => key,
   size: ({ sizeBytes }) => sizeBytes,
-  time: ({ modified }) => modified?.getTime() ?? 0,
+  time: (entry) => dateOf(entry)?.getTime() ?? 0,
 } satisfies Record<SortedBy, (entry: Entry) => string | number>;
 
 /** Sorts entries, always with folders before objects. */

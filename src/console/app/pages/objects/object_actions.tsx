@@ -12,6 +12,7 @@ import { chosenFiles } from "../../uploads/dropped_files.ts";
 import { addUploads } from "../../uploads/uploads.ts";
 import type { Action } from "./action_dialog.tsx";
 import type { Folder, Selection } from "./selection.ts";
+import type { Selector } from "./use_selection.ts";
 
 export interface FolderActionsProps extends Folder {
   readonly may: FolderPermissions;
@@ -96,16 +97,27 @@ export function UploadButtons({ bucket, prefix }: Folder) {
 export interface SelectionActionsProps {
   readonly may: FolderPermissions;
   readonly selection: Selection;
+  readonly extent: Selector["extent"];
   readonly onAction: (action: Action) => void;
   readonly onClear: () => void;
 }
 
-export function SelectionActions({ may, selection, onAction, onClear }: SelectionActionsProps) {
+export function SelectionActions(props: SelectionActionsProps) {
+  const { may, selection, extent, onAction, onClear } = props;
   const { bucket, entries, at } = selection;
   const only = entries.length === 1 ? entries[0] : undefined;
+  const count = formatCount(entries.length);
+  if (extent === "loading") {
+    return (
+      <div class="buttons selection">
+        <strong aria-busy>Selecting all… {count} so far</strong>
+        <Button kind="quiet" onPress={onClear}>Clear</Button>
+      </div>
+    );
+  }
   return (
     <div class="buttons selection">
-      <strong>{formatCount(entries.length)} selected</strong>
+      <strong>{extent === "loaded" ? `Only the first ${count}` : count} selected</strong>
       {only?.isFolder === false
         ? (
           <Button icon="download" onPress={() => startDownload(bucket, only)}>

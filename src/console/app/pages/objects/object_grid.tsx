@@ -8,7 +8,9 @@ import {
   type EntryProps,
   EntrySelector,
   type ObjectListProps,
+  rangeHandlers,
   RestoreButton,
+  SelectAll,
   useEntryRows,
 } from "./object_list.tsx";
 import { useThumbnail } from "./thumbnails.ts";
@@ -31,14 +33,19 @@ export function ObjectGrid(props: ObjectListProps) {
     paddingTop: `${Math.floor(first / columns) * rowPixels}px`,
   };
   return (
-    <div class="scroll grid" ref={rows.ref}>
-      <ul class="tiles" style={style}>
-        {entries.slice(first, end).map((entry, at) => (
-          <Tile key={entry.key} {...props} {...{ entry, rows }} index={first + at} />
-        ))}
-      </ul>
-      {!isComplete && onEnd && <p class="hint more" role="status">Loading more…</p>}
-    </div>
+    <>
+      <label class="select-all">
+        <SelectAll selector={props.selector} />Select all
+      </label>
+      <div class="scroll grid" ref={rows.ref}>
+        <ul class="tiles" style={style}>
+          {entries.slice(first, end).map((entry, at) => (
+            <Tile key={entry.key} {...props} {...{ entry, rows }} index={first + at} />
+          ))}
+        </ul>
+        {!isComplete && onEnd && <p class="hint more" role="status">Loading more…</p>}
+      </div>
+    </>
   );
 }
 
@@ -48,14 +55,15 @@ function layoutOf(widthPixels: number): Layout {
 }
 
 function Tile(props: EntryProps) {
-  const { bucket, prefix, entry, index, rows, selected, openKey } = props;
+  const { bucket, prefix, entry, index, rows, selector, openKey } = props;
   const { key, isDeleted } = entry;
   const icon = iconOf(entry);
   const thumbnail = useThumbnail(bucket, entry);
   return (
     <li
       data-index={index}
-      class={key === openKey || selected.has(key) ? "selected" : ""}
+      class={key === openKey || selector.keys.has(key) ? "selected" : ""}
+      {...rangeHandlers(props)}
       onFocusIn={() => rows.setCurrent(index)}
       onKeyDown={(event) => rows.onKeyDown(event, index)}
     >

@@ -2,7 +2,7 @@
 
 import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
-import type { Entry } from "../../api/objects.ts";
+import { dateOf, type Entry } from "../../api/objects.ts";
 import { formatBytes, formatDate, formatDateTime } from "../../parts/format.ts";
 import { describeAbsence } from "../../api/history.ts";
 import { Icon } from "../../parts/icon.tsx";
@@ -11,12 +11,12 @@ import type { EntryOrder, SortedBy } from "./entry_order.ts";
 import { iconOf } from "./file_kinds.ts";
 import type { Folder } from "./selection.ts";
 import { type Layout, useRows } from "./use_rows.ts";
+import type { Selector } from "./use_selection.ts";
 
 export interface ObjectListProps extends Folder {
   readonly entries: readonly Entry[];
   readonly isComplete: boolean;
-  readonly selected: ReadonlySet<string>;
-  readonly onSelect: (selected: ReadonlySet<string>) => void;
+  readonly selector: Selector;
   /** The key of the object whose details panel is open. */
   readonly openKey: string | undefined;
   /** Called when the last row of an incomplete listing becomes visible. */
@@ -39,23 +39,16 @@ const ROW_PIXELS = 40;
 const ROW_INDEX_OFFSET = 2;
 
 export function ObjectList(props: ObjectListProps) {
-  const { entries, isComplete, selected, onSelect, onEnd } = props;
+  const { entries, isComplete, selector, onEnd } = props;
   const rows = useEntryRows(props, () => ({ columns: 1, rowPixels: ROW_PIXELS, spareRows: 12 }));
   const { ref, first, end } = rows;
-  const isAll = selected.size === entries.length && entries.length > 0;
-  const allKeys = () => new Set(isAll ? [] : entries.map(({ key }) => key));
   return (
     <div class="scroll" ref={ref}>
       <table class="list objects" aria-rowcount={isComplete ? entries.length + 1 : -1}>
         <thead>
           <tr>
             <th class="check">
-              <input
-                type="checkbox"
-                aria-label="Select all"
-                checked={isAll}
-                onChange={() => onSelect(allKeys())}
-              />
+              <SelectAll selector={selector} />
             </th>
             <Heading {...props} by="name" text="Name" />
             <Heading {...props} by="size" text="Size" kind="number" />
@@ -72,6 +65,20 @@ export function ObjectList(props: ObjectListProps) {
       </table>
       {!isComplete && onEnd && <p class="hint more" role="status">Loading more…</p>}
     </div>
+  );
+}
+
+/** Renders the checkbox that selects the whole folder, including entries that are not loaded. */
+export function SelectAll({ selector }: Pick<ObjectListProps, "selector">) {
+  const { extent, selectAll, clear } = selector;
+  return (
+    <input
+      type="checkbox"
+      aria-label="Select all"
+      checked={extent === "all"}
+      indeterminate={extent !== "all" && extent !== "none"}
+      onChange={extent === "all" || extent === "loading" ? clear : selectAll}
+    />
   );
 }
 
@@ -116,14 +123,16 @@ function Gap({ rows }: { readonly rows: number }) {
 }
 
 function Row(props: EntryProps) {
-  const { prefix, openKey, selected, entry, index, rows } = props;
-  const { key, isFolder, sizeBytes, modified, isDeleted } = entry;
+  const { prefix, openKey, selector, entry, index, rows } = props;
+  const { key, isFolder, sizeBytes, isDeleted } = entry;
+  const modified = dateOf(entry);
   const date = modified && formatDate(modified);
   return (
     <tr
       data-index={index}
       aria-rowindex={index + ROW_INDEX_OFFSET}
-      class={key === openKey ? "open" : selected.has(key) ? "selected" : ""}
+      class={key === openKey ? "open" : selector.keys.has(key) ? "selected" : ""}
+      {...rangeHandlers(props)}
       onFocusIn={() => rows.setCurrent(index)}
       onKeyDown={(event) => rows.onKeyDown(event, index)}
     >
@@ -171,14 +180,14 @@ export function RestoreButton({ prefix, entry, index, rows, onRestore }: EntryPr
 }
 
 export function EntrySelector(props: EntryProps) {
-  const { prefix, selected, entry: { key }, index, rows } = props;
+  const { prefix, selector, entry: { key }, index, rows } = props;
   return (
     <input
       type="checkbox"
       aria-label={`Select ${key.slice(prefix.length)}`}
-      checked={selected.has(key)}
+      checked={selector.keys.has(key)}
       tabIndex={index === rows.current ? 0 : -1}
-      onChange={() => toggle(props)}
+      onClick={(event) => selector.pick(key, event.shiftKey)}
     />
   );
 }
@@ -188,7 +197,7 @@ export function EntryLink(props: EntryProps & { readonly children: ComponentChil
   const selectOnSpace = (event: KeyboardEvent) => {
     if (event.key !== " ") return;
     event.preventDefault();
-    toggle(props);
+    props.selector.pick(key, event.shiftKey);
   };
   return (
     <a
@@ -208,8 +217,17 @@ export function EntryLink(props: EntryProps & { readonly children: ComponentChil
   );
 }
 
-function toggle({ selected, onSelect, entry: { key } }: EntryProps): void {
-  const next = new Set(selected);
-  if (!next.delete(key)) next.add(key);
-  onSelect(next);
+/** Returns the handlers with which a Shift-click anywhere on an entry selects a range. */
+export function rangeHandlers({ selector, entry: { key }, index, rows }: EntryProps) {
+  return {
+    // The browser would otherwise select the text between the two clicks.
+    onMouseDown: (event: MouseEvent) => event.shiftKey && event.preventDefault(),
+    onClick: (event: MouseEvent) => {
+      if (!event.shiftKey) return;
+      rows.moveTo(index, "input");
+      if (event.target instanceof HTMLInputElement) return; // The checkbox has its own handler.
+      event.preventDefault(); // The link would open in a new window.
+      selector.pick(key, true);
+    },
+  };
 }

@@ -34,6 +34,8 @@ import { VersionList } from "./version_list.tsx";
 export interface ObjectPanelProps extends ObjectProps {
   /** The earlier time at which the object is shown. */
   readonly at: Date | undefined;
+  /** The object's entry in the list, if that has been loaded. */
+  readonly listed: Entry | undefined;
   /** The buttons that lead to other objects. */
   readonly children: ComponentChildren;
   readonly onClose: () => void;
@@ -103,7 +105,7 @@ export function ObjectPanel(given: Omit<ObjectPanelProps, "may">) {
             </Button>
           </div>
         )}
-        {details && <Facts details={details} />}
+        {details && <Facts details={details} listed={props.listed} />}
         {details && at === undefined && "etag" in details && (
           <>
             <MetadataEditor {...props} details={details} />
@@ -165,22 +167,39 @@ function Details(props: ObjectPanelProps & { readonly details: Shown }) {
   );
 }
 
-function Facts({ details }: { readonly details: Shown }) {
+function Facts(
+  { details, listed }: { readonly details: Shown } & Pick<ObjectPanelProps, "listed">,
+) {
+  const { isAdmin } = usePermissions();
   const { sizeBytes, modified, etag, encryption, lock }: Shown & Partial<ObjectDetails> = details;
+  // The list may be older than the details, and a header's time has no milliseconds.
+  const isListed = Math.abs(Number(listed?.modified) - Number(modified)) < 1000;
+  const fileDate = isListed ? listed?.fileDate : undefined;
   const facts = {
     Size: `${formatBytes(sizeBytes)}${
       sizeBytes < 1000 ? "" : ` (${sizeBytes.toLocaleString("en")} bytes)`
     }`,
-    Modified: formatDateTime(modified),
-    ETag: etag,
+    Modified: formatDateTime(fileDate ?? modified),
+    Stored: fileDate && formatDateTime(modified),
+    ETag: isAdmin ? etag : undefined,
     Encryption: encryption,
     Locked: lock,
   };
   return (
-    <dl class="facts">
-      {Object.entries(facts).map(([name, value]) =>
-        value && <Figure key={name} name={name} value={value} />
+    <>
+      <dl class="facts">
+        {Object.entries(facts).map(([name, value]) =>
+          value && <Figure key={name} name={name} value={value} />
+        )}
+      </dl>
+      {!isAdmin && etag && (
+        <details class="technical">
+          <summary>Technical details</summary>
+          <dl class="facts">
+            <Figure name="ETag" value={etag} />
+          </dl>
+        </details>
       )}
-    </dl>
+    </>
   );
 }

@@ -30,6 +30,8 @@ import type { Folder } from "./selection.ts";
 import { SortMenu } from "./sort_menu.tsx";
 import { Reach } from "./time_dialog.tsx";
 import { type EntryQuery, useEntries } from "./use_entries.ts";
+import { useListKeys } from "./use_list_keys.ts";
+import { useSelection } from "./use_selection.ts";
 
 export interface ObjectsPageProps extends Folder {
   /** The key of the object whose details panel is open. */
@@ -50,7 +52,7 @@ export function ObjectsPage({ bucket, prefix, at, openKey }: ObjectsPageProps) {
   const isWithDeleted = useStore(showsDeleted);
   const [isGrid, setGrid] = useState(() => localStorage.getItem(GRID_SETTING) === "true");
   const [order, setOrder] = useState<EntryOrder>({ by: "name", isDescending: false });
-  const [selected, setSelected] = useState<ReadonlySet<string>>(new Set());
+  const [isSelectingAll, setSelectingAll] = useState(false);
   const [dialog, setDialog] = useState<{ action: Action; entries: readonly Entry[] }>();
   const [changes, setChanges] = useState(0);
   const revision = changes + useDebounced(useStore(arrivals), RELOAD_AFTER_MS);
@@ -60,14 +62,19 @@ export function ObjectsPage({ bucket, prefix, at, openKey }: ObjectsPageProps) {
   // S3 lists in ascending order by name. Any other order needs the whole listing.
   const isSorted = order.by !== "name" || order.isDescending;
   const isPast = at !== undefined || isWithDeleted;
-  const scan = search !== "" ? "search" : isSorted ? "sort" : isPast ? "history" : undefined;
+  const viewScan = search !== "" ? "search" : isSorted ? "sort" : isPast ? "history" : undefined;
+  const scan = viewScan ?? (isSelectingAll ? "selection" : undefined);
   const list = useEntries(query, revision, scan !== undefined);
   // The past arrives in no particular order.
   const entries = useMemo(
     () => list.isComplete || isSorted || isPast ? sortEntries(list.entries, order) : list.entries,
     [list.entries, list.isComplete, order],
   );
-  const chosen = selected.size === 0 ? [] : entries.filter(({ key }) => selected.has(key));
+  const selector = useSelection({ entries, list, openKey, isSelectingAll, setSelectingAll });
+  const { chosen } = selector;
+  const askToDelete = (entries: readonly Entry[]) => setDialog({ action: "delete", entries });
+  const onDelete = may.delete && at === undefined ? askToDelete : undefined;
+  useListKeys({ entries, selector, openKey, onDelete });
 
   const { dropping, ...drop } = useDrop((data) => {
     if (at !== undefined) notifyError(new Error("Go back to the present to upload files."));
@@ -77,7 +84,7 @@ export function ObjectsPage({ bucket, prefix, at, openKey }: ObjectsPageProps) {
   const refresh = () => setChanges((count) => count + 1);
   const closePanel = () => goTo({ page: "objects", ...folder });
   const changed = () => {
-    setSelected(new Set());
+    selector.clear();
     refresh();
     const isOpenObject = dialog?.entries.some(({ key }) => key === openKey);
     if (isOpenObject && dialog?.action !== "copy") closePanel();
@@ -157,7 +164,8 @@ export function ObjectsPage({ bucket, prefix, at, openKey }: ObjectsPageProps) {
                 may={may}
                 selection={{ ...folder, entries: chosen }}
                 onAction={(action) => setDialog({ action, entries: chosen })}
-                onClear={() => setSelected(new Set())}
+                extent={selector.extent}
+                onClear={selector.clear}
               />
             )}
         </div>
@@ -175,10 +183,9 @@ export function ObjectsPage({ bucket, prefix, at, openKey }: ObjectsPageProps) {
           : (
             <>
               <Entries
-                {...{ ...folder, selected, openKey, entries, order }}
+                {...{ ...folder, selector, openKey, entries, order }}
                 isComplete={list.isComplete}
                 onSort={(by) => setOrder(nextOrder(order, by))}
-                onSelect={setSelected}
                 onRestore={may.write ? restore : undefined}
                 onEnd={scan === undefined ? list.loadMore : undefined}
               />
@@ -196,9 +203,11 @@ export function ObjectsPage({ bucket, prefix, at, openKey }: ObjectsPageProps) {
           key={openKey}
           {...{ bucket, at, revision }}
           objectKey={openKey}
+          listed={entries.find(({ key }) => key === openKey)}
           onClose={closePanel}
           onChange={refresh}
-          onAction={(action, entry) => setDialog({ action, entries: [entry] })}
+          onAction={(action, entry) =>
+            setDialog({ action, entries: [entry] })}
         >
           <Neighbors
             {...{ openKey, entries }}

@@ -33,7 +33,7 @@ export function SearchField({ value, onChange }: Pick<FieldProps, "value" | "onC
 export interface ListStatusProps {
   readonly list: Entries;
   /** The reason why the whole folder must be listed, if there is one. */
-  readonly scan: "search" | "sort" | "history" | undefined;
+  readonly scan: "search" | "sort" | "history" | "selection" | undefined;
 }
 
 /** Shows the number of entries, and whether a search or a sort order covers only some of them. */
@@ -44,6 +44,7 @@ export function ListStatus({ list, scan }: ListStatusProps) {
     search: `Found ${count} in the first ${formatCount(scanned)} names.`,
     sort: `Only the first ${count} by name are sorted so far.`,
     history: `Found ${count} so far.`,
+    selection: `The first ${count}`,
   };
   return (
     <div class="count">

@@ -115,7 +115,7 @@ async function* listStates(query: EntryQuery): AsyncGenerator<State, undefined> 
       const scanned = state.scanned + entries.length;
       state = { ...state, entries: [...state.entries, ...found], scanned, isComplete: isLast };
       if (isLast && query.isWithDeleted && query.at === undefined) {
-        const marked = await markDeletedFolders(query, state.entries);
+        const marked = await compareWithPresent(query, state.entries);
         state = { ...state, entries: marked };
       }
       yield state;
@@ -128,7 +128,7 @@ async function* listStates(query: EntryQuery): AsyncGenerator<State, undefined> 
 async function* listPages(query: EntryQuery, onProblem: (message: string) => void) {
   const { bucket, prefix, at, isRecursive, isWithDeleted } = query;
   if (at === undefined && !isWithDeleted) {
-    return yield* entryPages({ bucket, prefix, delimiter: isRecursive ? "" : "/" });
+    return yield* presentPages(query);
   }
   const depth = isRecursive ? "all" : "level";
   for await (const entries of objectPagesAt({ bucket, path: prefix, depth, onProblem }, at)) {
@@ -137,16 +137,29 @@ async function* listPages(query: EntryQuery, onProblem: (message: string) => voi
   yield { entries: [], isLast: true };
 }
 
-/** Marks the subfolders that only the past has. */
-async function markDeletedFolders(
-  { bucket, prefix, isRecursive }: EntryQuery,
+function presentPages({ bucket, prefix, isRecursive }: EntryQuery) {
+  return entryPages({ bucket, prefix, delimiter: isRecursive ? "" : "/", needsFileDates: true });
+}
+
+/** Marks the subfolders that only the past has, and gives the existing files their dates. */
+async function compareWithPresent(
+  query: EntryQuery,
   entries: readonly Entry[],
 ): Promise<readonly Entry[]> {
-  const absent = new Set(entries.filter(({ isFolder }) => isFolder).map(({ key }) => key));
-  if (isRecursive || absent.size === 0) return entries;
-  for await (const page of entryPages({ bucket, prefix })) {
-    for (const { key } of page.entries) absent.delete(key);
-    if (absent.size === 0) break;
+  const { bucket, isRecursive } = query;
+  const folders = isRecursive ? [] : entries.filter(({ isFolder }) => isFolder);
+  const absent = new Set(folders.map(({ key }) => key));
+  const dates = new Map<string, Date>();
+  try {
+    for await (const page of presentPages(query)) {
+      for (const { key, fileDate } of page.entries) {
+        absent.delete(key);
+        if (fileDate !== undefined) dates.set(key, fileDate);
+      }
+    }
+  } catch (error) {
+    // A user may be allowed to list only versions, and the dates are not worth a failure.
+    if (absent.size > 0) throw error;
   }
   const moved: string[] = [];
   for (const key of [...absent].slice(0, FOLDERS_EXAMINED_MAX)) {
@@ -155,7 +168,7 @@ async function markDeletedFolders(
   return entries.map((entry) =>
     absent.has(entry.key)
       ? { ...entry, isDeleted: true, ...(moved.includes(entry.key) && { movedTo: "" }) }
-      : entry
+      : { ...entry, fileDate: dates.get(entry.key) }
   );
 }
 

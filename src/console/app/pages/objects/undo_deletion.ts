@@ -1,0 +1,142 @@
+/**
+ * Offers to undo a deletion. Undo is a restore of the deleted keys to the time just before it. The
+ * server writes only keys that are still absent, so nothing newer is replaced.
+ */
+
+import type { Reach } from "../../../../api/admin/past_endpoints.ts";
+import { readVersioning } from "../../api/bucket_settings.ts";
+import { readEvents } from "../../api/restore.ts";
+import { messageOf } from "../../api/server_error.ts";
+import { counted, formatCount } from "../../parts/format.ts";
+import { notify, notifyDuring, notifyWithUndo, warn, withdrawUndo } from "../../parts/notices.tsx";
+import { arrivals } from "../../uploads/uploads.ts";
+import { handedOver } from "../restore_banners.tsx";
+import { placeOf } from "./restore_selection.ts";
+import type { Selection } from "./selection.ts";
+
+export interface Deletion {
+  readonly selection: Selection;
+  /** The keys whose deletion the server has confirmed. */
+  readonly keys: readonly string[];
+  /** The reach of the copies, and the server's time, as read just before the deletion. */
+  readonly before: Reach | undefined;
+}
+
+/** The server's counts of the keys that have returned, and of those that exist again. */
+interface Tally {
+  added: number;
+  newer: number;
+  /** The first reason why a key has not returned, or is not verified. */
+  fault?: string | undefined;
+}
+
+const PREVIEW_MS_MAX = 60_000;
+/** The size of one request's keys, which is below the server's limit of 2 MiB for the request. */
+const BATCH_BYTES_MAX = 1_500_000;
+/** The number of selected entries up to which the server visits each, and not their folder. */
+const VISITED_ENTRIES_MAX = 20;
+
+let preview: AbortController | undefined;
+
+/** Shows `text`, and adds Undo if a dry run confirms that the user can bring files back. */
+export async function reportDeletion(text: string, deletion: Deletion): Promise<void> {
+  // An earlier deletion's button could be mistaken for that of this one.
+  preview?.abort();
+  withdrawUndo();
+  preview = new AbortController();
+  const signal = AbortSignal.any([preview.signal, AbortSignal.timeout(PREVIEW_MS_MAX)]);
+  const dismiss = notify(text);
+  const count = await countRestorable(deletion, signal).catch(() => 0);
+  if (count === 0 || signal.aborted) return;
+  const { length } = deletion.keys;
+  const share = `${text}. Only ${formatCount(count)} of ${
+    counted(length, "file")
+  } can be restored.`;
+  dismiss();
+  notifyWithUndo(count < length ? share : text, () => undo(deletion));
+}
+
+async function countRestorable(deletion: Deletion, signal: AbortSignal): Promise<number> {
+  const { selection: { bucket }, before } = deletion;
+  if (before?.nowMs === undefined) return 0;
+  if (!before.keepMs) {
+    // A copy without a past still has the files, but only until the deletion reaches it.
+    const versioning = await readVersioning(bucket).catch(() => undefined);
+    const mayHaveVersions = versioning === undefined && !before.hasCopies;
+    if (versioning !== "Enabled" && !mayHaveVersions) return 0;
+  }
+  return (await undelete(deletion, true, signal)).added;
+}
+
+async function undo(deletion: Deletion): Promise<void> {
+  withdrawUndo();
+  try {
+    const { added, newer, fault } = await notifyDuring("Restoring…", undelete(deletion, false));
+    const missing = deletion.keys.length - added - newer;
+    const text = `${counted(added, "file")} restored`;
+    if (newer === 0 && missing <= 0 && fault === undefined) return void notify(text);
+    warn(
+      [
+        `${text}.`,
+        newer > 0 && `${counted(newer, "newer file")} with the same name stayed unchanged.`,
+        missing > 0 && `${counted(missing, "file")} could not be restored.`,
+        fault,
+      ].filter(Boolean).join(" "),
+    );
+  } catch (error) {
+    warn(`Undo did not finish. Check the folder with “Show deleted”. ${messageOf(error)}`);
+  } finally {
+    handedOver.change((count) => count + 1);
+    arrivals.change((count) => count + 1);
+  }
+}
+
+async function undelete(
+  { selection, keys, before }: Deletion,
+  isDryRun: boolean,
+  signal?: AbortSignal,
+): Promise<Tally> {
+  const order = {
+    ...placeOf(selection),
+    entries: findVisited(selection),
+    atMs: before?.nowMs,
+    trustsVersions: !before?.hasCopies,
+    isDryRun,
+  };
+  const tally: Tally = { added: 0, newer: 0 };
+  for (const undeletes of splitKeys(keys)) {
+    const subjects = new Set(undeletes.map((key) => `${selection.bucket}/${key}`));
+    for await (const events of readEvents("restore", { ...order, undeletes }, signal)) {
+      const report = events.find((event) => event.kind === "done")?.report;
+      if (report === undefined) continue;
+      const item = report.account.items.find(({ subject }) => subjects.has(subject));
+      tally.added += report.added;
+      tally.newer += report.newer;
+      tally.fault ??= item && `${item.subject}: ${item.reason}`;
+      break;
+    }
+  }
+  return tally;
+}
+
+/** Returns the entries of a small selection. A search can select a folder and the files in it. */
+function findVisited({ entries }: Selection): readonly { path: string }[] | undefined {
+  if (entries.length === 1 || entries.length > VISITED_ENTRIES_MAX) return undefined;
+  const isCovered = (path: string) =>
+    entries.some(({ key }) => key !== path && path.startsWith(key.replace(/\/?$/, "/")));
+  return entries.filter(({ key }) => !isCovered(key)).map(({ key }) => ({ path: key }));
+}
+
+function* splitKeys(keys: readonly string[]): Generator<string[]> {
+  const encoder = new TextEncoder();
+  const batch: string[] = [];
+  let bytes = 0;
+  for (const key of keys) {
+    batch.push(key);
+    bytes += encoder.encode(`${JSON.stringify(key)},`).length;
+    if (bytes < BATCH_BYTES_MAX) continue;
+    yield batch.splice(0);
+    bytes = 0;
+  }
+  if (batch.length > 0) yield batch;
+}

@@ -1,0 +1,306 @@
+// Tags: soak
+
+/**
+ * Selects, deletes and undeletes files, as a member and as the administrator. The soak tier adds
+ * Firefox, a cluster, and a folder of 20,000 files.
+ */
+
+import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import puppeteer from "puppeteer-core";
+import { findViolations } from "../../console/access/axe.ts";
+import { chromium, findFirefoxOptions, launchOptions } from "../../support/clients/browser.ts";
+import { DESKTOP, PHONE, stepsOf } from "../../support/clients/console_visit.ts";
+import { runTool } from "../../support/clients/tools.ts";
+import { clientOf } from "../../support/copies/whole_server.ts";
+import { IS_EXHAUSTIVE } from "../../support/exhaustive.ts";
+import { Program, programCommand } from "../../support/programs/program.ts";
+import { TempDir } from "../../support/temp_dir.ts";
+import { until } from "../../support/until.ts";
+
+const BROWSERS = {
+  Chromium: chromium && launchOptions(),
+  ...IS_EXHAUSTIVE && { Firefox: findFirefoxOptions() },
+};
+const ROOT = { accessKeyId: "root", secretAccessKey: "root-secret" };
+const ENVIRONMENT = { ZS3_ACCESS_KEY: ROOT.accessKeyId, ZS3_SECRET_KEY: ROOT.secretAccessKey };
+const SECRET_KEY = "the-secret-key-of-a-member";
+const NAMES = ["a.txt", "b.txt", "c.txt", "d.txt", "e.txt"];
+const MANY = IS_EXHAUSTIVE ? 20_000 : 1_100;
+const TAKEN = new Date(2019, 6, 14, 12);
+const VERSIONING = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
+const SHOTS = Deno.env.get("ZS3_TEST_SCREENSHOTS");
+
+for (const [name, options] of Object.entries(BROWSERS)) {
+  Deno.test(`console: the file list in ${name}`, { ignore: !options }, async (t) => {
+    const step = stepsOf(t);
+    await using temp = await TempDir.make();
+    const folder = `${temp.path}/family`;
+    const paths = [...NAMES.map((it) => `few/${it}`), "trip/private/x.txt", "trip/old.txt"];
+    const many = Array.from({ length: MANY }, (_, at) => `many/${at}.txt`);
+    for (const path of [...paths, ...many]) {
+      Deno.mkdirSync(`${folder}/${path.replace(/[^/]*$/, "")}`, { recursive: true });
+      Deno.writeTextFileSync(`${folder}/${path}`, path);
+    }
+    Deno.chmodSync(`${folder}/trip/private`, 0o700);
+    await using program = await Program.start({
+      flags: ["--console-port=0", "--durability=relaxed"],
+      environment: { ...ENVIRONMENT, ZS3_BUCKETS: `family:dir=${folder},plain,versions` },
+    });
+    const server = clientOf(program.url, ROOT);
+    await addMembers(program, "family,plain,versions");
+    await server.replication({}, "add", "family", `--to=${temp.path}/mirror`, "--keep=90d");
+    await using browser = await puppeteer.launch({ ...options, defaultViewport: DESKTOP });
+    const user = await visit(browser, program, name);
+    const { page, click, press, sees } = user;
+    await user.signIn("ann", SECRET_KEY);
+
+    for (const layout of ["grid", "list"]) {
+      await step(`ranges and "select all" in the ${layout}`, async () => {
+        await user.open("family/few/", "a.txt");
+        await click(`[aria-label="Show as a ${layout}"]`);
+        await user.select("b.txt");
+        await user.holding("Shift", () => user.select("e.txt"));
+        await user.hasSelected(NAMES.slice(1));
+        await user.holding("Shift", () => click('a[title="c.txt"]'));
+        await user.hasSelected(["b.txt", "c.txt"]);
+        assertEquals(await page.$(".panel"), null);
+        await user.look(`range-${layout}`);
+        if (name === "Chromium") assertEquals(await findViolations(page), []);
+        await click('[aria-label="Select all"]');
+        await user.hasSelected(NAMES);
+        await click('[aria-label="Select all"]');
+        await user.hasSelected([]);
+        await user.holding(layout === "grid" ? "Meta" : "Control", () => press("a"));
+        await user.hasSelected(NAMES);
+        await click("button::-p-text(Clear)");
+      });
+    }
+
+    await step("the keys leave text fields and dialogs alone", async () => {
+      await page.type("[type=search]", "txt");
+      await user.holding("Control", () => press("a"));
+      await press("Delete");
+      assertEquals(await page.$eval("[type=search]", (it) => it.value), "");
+      assertEquals(await page.$("dialog, .selection"), null);
+      await user.open("family/trip/", "old.txt");
+      await user.select("old.txt");
+      await press("Delete");
+      await sees("Delete this?");
+      await user.holding("Control", () => press("a"));
+      await press("Enter"); // The focus starts on Cancel.
+      await page.waitForSelector("dialog", { hidden: true });
+      await user.hasSelected(["old.txt"]);
+    });
+
+    await step("an upload is shown and sorted by its file's date", async () => {
+      Deno.writeTextFileSync(`${temp.path}/photo.txt`, "photo");
+      Deno.utimeSync(`${temp.path}/photo.txt`, TAKEN, TAKEN);
+      await user.open("family/few/", "a.txt");
+      await (await page.$("input[aria-label=Files]")).uploadFile(`${temp.path}/photo.txt`);
+      await sees("14 Jul 2019");
+      await click('[aria-label^="Sort"]');
+      await click(".menu ::-p-text(Oldest first)");
+      await page.waitForSelector('tbody tr:first-child [title="photo.txt"]');
+      const { text } = await server.must("GET", "/family?list-type=2&prefix=few/photo");
+      assert(!/FileTime|2019-07/.test(text), text);
+      const { headers } = await server.must("HEAD", "/family/few/photo.txt");
+      assert(new Date(headers.get("last-modified")) > TAKEN);
+    });
+
+    await step("a member sees the ETag only on request", async () => {
+      await page.reload();
+      await click('a[title="photo.txt"]');
+      await sees("Stored");
+      const panel = () => page.$eval(".panel", (it) => it.innerText);
+      assertStringIncludes(await panel(), "14 Jul 2019");
+      assert(!(await panel()).includes("ETag"));
+      await user.look("details");
+      await click("summary::-p-text(Technical details)");
+      await sees("ETag");
+      await press("Escape");
+    });
+
+    await step("Undo returns files from the mirror, and keeps a newer one", async () => {
+      await until(async () => (await server.status()).replication[0].state === "current");
+      for (const it of ["a.txt", "b.txt", "photo.txt"]) await user.select(it);
+      await user.remove();
+      await page.waitForSelector(".notice .undo");
+      await user.look("undo");
+      await server.must("PUT", "/family/few/a.txt", "newer");
+      await server.must("DELETE", "/family/few/c.txt");
+      await click(".notice .undo");
+      await sees("2 files restored. 1 newer file with the same name stayed unchanged.");
+      await sees("14 Jul 2019");
+      await user.look("undone");
+      assertEquals(Deno.readTextFileSync(`${folder}/few/a.txt`), "newer");
+      assertEquals(Deno.readTextFileSync(`${folder}/few/b.txt`), "few/b.txt");
+      assertEquals((await server.send("HEAD", "/family/few/c.txt")).status, 404);
+      await page.reload();
+      await click("label::-p-text(Show deleted)");
+      await page.waitForSelector('a[title="c.txt"]');
+      await sees("14 Jul 2019");
+    });
+
+    await step("Undo returns a folder with its mode, but no earlier deletion", async () => {
+      await server.must("DELETE", "/family/trip/old.txt");
+      await user.open("family/", "trip/");
+      await user.select("trip/");
+      await user.remove();
+      await click(".notice .undo");
+      await sees("1 file restored");
+      assertEquals(Deno.statSync(`${folder}/trip/private`).mode & 0o777, 0o700);
+      assertEquals(Deno.readDirSync(`${folder}/trip`).map((it) => it.name).toArray(), ["private"]);
+    });
+
+    await step("Ctrl+A, Delete and Undo cover a folder that is partly loaded", async () => {
+      const count = MANY.toLocaleString("en");
+      await user.open("family/many/", "0.txt");
+      await sees("The first 1,000 entries");
+      await user.holding("Control", () => press("a"));
+      await sees(`${count} selected`);
+      await user.look("all");
+      await user.remove();
+      await sees("This folder is empty");
+      await click(".notice .undo");
+      await sees(`${count} files restored`);
+      assertEquals(Deno.readDirSync(`${folder}/many`).toArray().length, MANY);
+    });
+
+    await step("a member undoes a deletion with versions", () => undoVersions(user, server));
+
+    await step("a reader's Delete key does nothing", async () => {
+      await user.signIn("bob", SECRET_KEY);
+      await user.open("family/few/", "a.txt");
+      await user.select("a.txt");
+      await press("Delete");
+      await user.select("b.txt");
+      await user.hasSelected(["a.txt", "b.txt"]);
+      assertEquals(await page.$("dialog"), null);
+    });
+
+    await step("there is no Undo without a version or a copy", async () => {
+      await user.signIn(ROOT.accessKeyId, ROOT.secretAccessKey);
+      await server.must("PUT", "/plain/a.txt", "a");
+      await user.open("plain/", "a.txt");
+      await click('a[title="a.txt"]');
+      await sees("ETag");
+      await user.remove();
+      await sees("Deleted");
+      await page.waitForSelector(".notice", { hidden: true });
+    });
+
+    await step("the administrator does so too", () => undoVersions(user, server));
+    assertEquals(user.faults, []);
+  });
+
+  const ignore = !options || !IS_EXHAUSTIVE;
+  Deno.test(`console: the file list of a cluster in ${name}`, { ignore }, async () => {
+    await using stack = new AsyncDisposableStack();
+    const flags = ["--distributed", "--discovery=off", "--threads=1", "--console-port=0"];
+    const environment = { ...ENVIRONMENT, ZS3_CLUSTER_SECRET: crypto.randomUUID() };
+    const first = stack.use(await Program.start({ flags, environment }));
+    flags.push(`--bootstrap=${new URL(first.url).host}`);
+    stack.use(await Program.start({ flags, environment }));
+    const third = stack.use(await Program.start({ flags, environment }));
+    const server = clientOf(first.url, ROOT);
+    const isSettled = ({ state }) => state === "settled";
+    await until(async () => (await server.status()).nodes.filter(isSettled).length === 3);
+    await server.must("PUT", "/versions");
+    await addMembers(third, "versions");
+    await using browser = await puppeteer.launch({ ...options, defaultViewport: DESKTOP });
+    const user = await visit(browser, third, `${name}-cluster`);
+    for (const credentials of [["ann", SECRET_KEY], Object.values(ROOT)]) {
+      await user.signIn(...credentials);
+      await undoVersions(user, server);
+    }
+    assertEquals(user.faults, []);
+  });
+}
+
+async function undoVersions(user, server): Promise<void> {
+  await server.must("PUT", "/versions?versioning", VERSIONING);
+  for (const name of NAMES) await server.must("PUT", `/versions/${name}`, name);
+  await user.open("versions/", "e.txt");
+  await user.select("a.txt");
+  await user.holding("Shift", () => user.select("c.txt"));
+  await user.remove();
+  await user.page.waitForSelector(".notice .undo");
+  await server.must("PUT", "/versions/a.txt", "newer");
+  await user.click(".notice .undo");
+  await user.sees("2 files restored. 1 newer file");
+  const read = async (name) => (await server.must("GET", `/versions/${name}`)).text;
+  assertEquals(await Promise.all(NAMES.map(read)), ["newer", ...NAMES.slice(1)]);
+}
+
+/** Adds ann, who may write to the buckets, and bob, who may read them. */
+async function addMembers(program: Program, buckets: string): Promise<void> {
+  const [path, ...words] = programCommand();
+  const port = `--port=${new URL(program.url).port}`;
+  for (const [name, right] of [["ann", "write"], ["bob", "read"]]) {
+    const commands = [
+      ["user", "add", name, `--can-${right}=${buckets}`],
+      ["key", "add", name, `${name}-key`, SECRET_KEY],
+    ];
+    for (const command of commands) {
+      const all = [...words, ...command, port];
+      await runTool({ path, version: "" }, all, { environment: ENVIRONMENT });
+    }
+  }
+}
+
+/** Drives the console with CSS selectors only, because Firefox lacks the accessible ones. */
+async function visit(browser, program: Program, label: string) {
+  const url = /^ {2}console +(\S+)$/m.exec(program.stdout)[1];
+  const page = await browser.newPage();
+  page.setDefaultTimeout(120_000);
+  const faults = [];
+  page.on("pageerror", (error) => faults.push(String(error)));
+  await page.goto(url);
+  const click = (selector) => page.locator(selector).click();
+  const text = () => page.$eval("body", (it) => it.innerText);
+  const sees = (wanted) =>
+    page.waitForFunction((it) => document.body.innerText.includes(it), { polling: 20 }, wanted)
+      .catch(async () => assertStringIncludes(await text(), wanted));
+  return {
+    page,
+    faults,
+    click,
+    sees,
+    press: (key) => page.keyboard.press(key),
+    select: (name) => click(`[aria-label="Select ${name}"]`),
+    async signIn(name, secretAccessKey) {
+      const accessKeyId = name === ROOT.accessKeyId ? name : `${name}-key`;
+      const session = JSON.stringify({ accessKeyId, secretAccessKey });
+      await page.evaluate((it) => sessionStorage.setItem("zs3-session", it), session);
+    },
+    /** Loads the page again, and waits for an entry and the user's permissions. */
+    async open(path, entry) {
+      await page.evaluate((it) => location.hash = `#/objects/${it}`, path);
+      await page.reload();
+      await page.waitForSelector(`a[title="${entry}"]`);
+      await sees("Show deleted");
+    },
+    async holding(key, action) {
+      await page.keyboard.down(key);
+      await action();
+      await page.keyboard.up(key);
+    },
+    async hasSelected(names) {
+      const read = (boxes) => boxes.map((it) => it.ariaLabel.replace("Select ", "")).join();
+      await until(async () => await page.$$eval("[data-index] :checked", read) === names.join());
+    },
+    async remove() {
+      await page.keyboard.press("Delete");
+      await click("dialog [type=submit]");
+      await page.waitForSelector("dialog", { hidden: true });
+    },
+    async look(name) {
+      if (!SHOTS) return;
+      for (const { width, height } of [PHONE, DESKTOP]) {
+        await page.setViewport({ width, height });
+        await page.evaluate(() => new Promise((it) => requestAnimationFrame(() => setTimeout(it))));
+        await page.screenshot({ path: `${SHOTS}/${label}-${name}-${width}.png` });
+      }
+    },
+  };
+}
