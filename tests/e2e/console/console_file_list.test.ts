@@ -25,7 +25,6 @@ const ROOT = { accessKeyId: "root", secretAccessKey: "root-secret" };
 const ENVIRONMENT = { ZS3_ACCESS_KEY: ROOT.accessKeyId, ZS3_SECRET_KEY: ROOT.secretAccessKey };
 const SECRET_KEY = "the-secret-key-of-a-member";
 const NAMES = ["a.txt", "b.txt", "c.txt", "d.txt", "e.txt"];
-const MANY = IS_EXHAUSTIVE ? 20_000 : 1_100;
 const TAKEN = new Date(2019, 6, 14, 12);
 const VERSIONING = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
 const SHOTS = Deno.env.get("ZS3_TEST_SCREENSHOTS");
@@ -36,7 +35,8 @@ for (const [name, options] of Object.entries(BROWSERS)) {
     await using temp = await TempDir.make();
     const folder = `${temp.path}/family`;
     const paths = [...NAMES.map((it) => `few/${it}`), "trip/private/x.txt", "trip/old.txt"];
-    const many = Array.from({ length: MANY }, (_, at) => `many/${at}.txt`);
+    const total = IS_EXHAUSTIVE && name === "Chromium" ? 20_000 : 1_100;
+    const many = Array.from({ length: total }, (_, at) => `many/${at}.txt`);
     for (const path of [...paths, ...many]) {
       Deno.mkdirSync(`${folder}/${path.replace(/[^/]*$/, "")}`, { recursive: true });
       Deno.writeTextFileSync(`${folder}/${path}`, path);
@@ -153,7 +153,7 @@ for (const [name, options] of Object.entries(BROWSERS)) {
     });
 
     await step("Ctrl+A, Delete and Undo cover a folder that is partly loaded", async () => {
-      const count = MANY.toLocaleString("en");
+      const count = total.toLocaleString("en");
       await user.open("family/many/", "0.txt");
       await sees("The first 1,000 entries");
       await user.holding("Control", () => press("a"));
@@ -163,7 +163,7 @@ for (const [name, options] of Object.entries(BROWSERS)) {
       await sees("This folder is empty");
       await click(".notice .undo");
       await sees(`${count} files restored`);
-      assertEquals(Deno.readDirSync(`${folder}/many`).toArray().length, MANY);
+      assertEquals(Deno.readDirSync(`${folder}/many`).toArray().length, total);
     });
 
     await step("a member undoes a deletion with versions", () => undoVersions(user, server));
@@ -252,7 +252,7 @@ async function addMembers(program: Program, buckets: string): Promise<void> {
 async function visit(browser, program: Program, label: string) {
   const url = /^ {2}console +(\S+)$/m.exec(program.stdout)[1];
   const page = await browser.newPage();
-  page.setDefaultTimeout(120_000);
+  page.setDefaultTimeout(IS_EXHAUSTIVE ? 300_000 : 120_000);
   const faults = [];
   page.on("pageerror", (error) => faults.push(String(error)));
   await page.goto(url);

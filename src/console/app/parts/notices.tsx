@@ -18,15 +18,14 @@ const SHOWN_MAX = 4;
 
 const notices = new Store<readonly Notice[]>([]);
 
-/** Shows a notice for a few seconds. Returns the function that removes it earlier. */
-export function notify(text: string, isError = false): () => void {
+export function notify(text: string, isError = false): void {
   const notice = show({ text, isError });
   setTimeout(() => dismiss(notice), isError ? ERROR_SHOWN_MS : SHOWN_MS);
-  return () => dismiss(notice);
 }
 
-/** Shows a notice with an Undo button, until `withdrawUndo` is called or its time is over. */
-export function notifyWithUndo(text: string, onUndo: () => void): void {
+/** Shows a notice with an Undo button, in place of any whose text is `replaced`. */
+export function notifyWithUndo(text: string, replaced: string, onUndo: () => void): void {
+  notices.change((shown) => shown.filter((notice) => notice.text !== replaced));
   const notice = show({ text, isError: false, onUndo });
   setTimeout(() => dismiss(notice), UNDO_SHOWN_MS);
 }

@@ -30,7 +30,9 @@ interface Tally {
   fault?: string | undefined;
 }
 
-const PREVIEW_MS_MAX = 60_000;
+const PREVIEW_MS_MAX = 30_000;
+/** The number of restorable files at which a dry run ends. Checking 20,000 takes half a minute. */
+const PREVIEW_FILES_MAX = 100;
 /** The size of one request's keys, which is below the server's limit of 2 MiB for the request. */
 const BATCH_BYTES_MAX = 1_500_000;
 /** The number of selected entries up to which the server visits each, and not their folder. */
@@ -45,15 +47,18 @@ export async function reportDeletion(text: string, deletion: Deletion): Promise<
   withdrawUndo();
   preview = new AbortController();
   const signal = AbortSignal.any([preview.signal, AbortSignal.timeout(PREVIEW_MS_MAX)]);
-  const dismiss = notify(text);
+  notify(text);
   const count = await countRestorable(deletion, signal).catch(() => 0);
   if (count === 0 || signal.aborted) return;
   const { length } = deletion.keys;
   const share = `${text}. Only ${formatCount(count)} of ${
     counted(length, "file")
   } can be restored.`;
-  dismiss();
-  notifyWithUndo(count < length ? share : text, () => undo(deletion));
+  notifyWithUndo(
+    count < Math.min(length, PREVIEW_FILES_MAX) ? share : text,
+    text,
+    () => undo(deletion),
+  );
 }
 
 async function countRestorable(deletion: Deletion, signal: AbortSignal): Promise<number> {
@@ -74,12 +79,14 @@ async function undo(deletion: Deletion): Promise<void> {
     const { added, newer, fault } = await notifyDuring("Restoring…", undelete(deletion, false));
     const missing = deletion.keys.length - added - newer;
     const text = `${counted(added, "file")} restored`;
-    if (newer === 0 && missing <= 0 && fault === undefined) return void notify(text);
+    if (newer === 0 && missing <= 0 && fault === undefined) return notify(text);
     warn(
       [
         `${text}.`,
         newer > 0 && `${counted(newer, "newer file")} with the same name stayed unchanged.`,
-        missing > 0 && `${counted(missing, "file")} could not be restored.`,
+        // The server restores symbolic links without counting them.
+        missing > 0 &&
+        `${counted(missing, "file")} could not be ${fault ? "restored" : "confirmed"}.`,
         fault,
       ].filter(Boolean).join(" "),
     );
@@ -104,9 +111,12 @@ async function undelete(
     isDryRun,
   };
   const tally: Tally = { added: 0, newer: 0 };
+  let previewed = 0;
   for (const undeletes of splitKeys(keys)) {
     const subjects = new Set(undeletes.map((key) => `${selection.bucket}/${key}`));
     for await (const events of readEvents("restore", { ...order, undeletes }, signal)) {
+      previewed += events.filter((it) => it.kind === "change" && it.action === "added").length;
+      if (isDryRun && previewed >= PREVIEW_FILES_MAX) return { added: previewed, newer: 0 };
       const report = events.find((event) => event.kind === "done")?.report;
       if (report === undefined) continue;
       const item = report.account.items.find(({ subject }) => subjects.has(subject));
