@@ -20,7 +20,7 @@ const DAY_MS = 86_400_000;
 const FOREVER_DAYS = 36_500;
 
 export function DeleteDialog({ selection, onChange }: SelectionDialogProps) {
-  const { bucket, entries } = selection;
+  const { entries } = selection;
   const folders = entries.filter(({ isFolder }) => isFolder);
   const { value: recovery, error } = useLoad(() => describeRecovery(selection), []);
   const submit = (task: Task) => deleteSelection(selection, task).finally(onChange);
