@@ -37,6 +37,8 @@ export interface FolderRequest extends Selection {
   readonly isDryRun: boolean;
   /** Whether the files that did not exist at `atMs` are removed. */
   readonly removes?: boolean | undefined;
+  /** The only keys to restore. Each returns only if it is absent, and only as it was at `atMs`. */
+  readonly undeletes?: ReadonlySet<string> | undefined;
   /** Whether the files are sent to the client instead of being restored in place. */
   readonly isDownload?: boolean;
   /** The least key that the client of a download lacks. */
