@@ -8,11 +8,8 @@ import { dirname, isAbsolute, join, relative, resolve, sep } from "node:path";
 import { catalogPath } from "../../base/disk/data_dir.ts";
 import type { Environment } from "../../server/config/flags/flag.ts";
 import { exists, isDataDir } from "../../server/deployments/data_dir.ts";
-import {
-  hasVolumeFolder,
-  isMinioVolume,
-  MINIO_VOLUME_FOLDER,
-} from "../../server/deployments/minio_volume.ts";
+import { MINIO_VOLUME_FOLDER } from "../../server/config/minio/volume_folder.ts";
+import { hasVolumeFolder, isMinioVolume } from "../../server/deployments/minio_volume.ts";
 import { isOperatorBucketName } from "../../store/names.ts";
 
 /**
