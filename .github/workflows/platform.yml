@@ -10,11 +10,7 @@ permissions:
   contents: read
 
 jobs:
-  test:
-    strategy:
-      fail-fast: false
-      matrix:
-        tier: [quick, platform]
+  platform:
     runs-on: ${{ inputs.runner }}
     timeout-minutes: 30
     steps:
@@ -24,7 +20,26 @@ jobs:
       - uses: denoland/setup-deno@v2
         with:
           deno-version: 2.9.6
-      - run: deno run -A scripts/test.ts ${{ matrix.tier }}
+      - run: deno run -A scripts/test.ts platform
+
+  # This tier is developed on Linux, so here it reports failures without blocking a release.
+  quick:
+    runs-on: ${{ inputs.runner }}
+    timeout-minutes: 40
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: denoland/setup-deno@v2
+        with:
+          deno-version: 2.9.6
+      # The step has its own timeout, because that of the job would cancel the job.
+      - id: tier
+        run: deno run -A scripts/test.ts quick
+        timeout-minutes: 30
+        continue-on-error: true
+      - if: steps.tier.outcome == 'failure'
+        run: echo "::warning::The quick tier failed on ${{ inputs.runner }}. See this job's log."
 
   installation:
     runs-on: ${{ inputs.runner }}

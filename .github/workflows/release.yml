@@ -88,8 +88,8 @@ jobs:
           path: ${{ runner.temp }}/images
           if-no-files-found: error
 
-  # Only the jobs below publish. Each needs the one before it, and a failed one can be rerun. npm is
-  # first, because it is the most likely to refuse a package.
+  # Only the jobs below publish. Each needs the one before it, and accepts a version that is
+  # already there with the same bytes. npm is first, because it is the most likely to refuse one.
   npm:
     needs: [ci, smoke, images]
     if: github.event_name == 'push'
@@ -117,15 +117,20 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     permissions:
+      contents: read
       id-token: write # For trusted publishing and attestations.
     steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
       - uses: actions/download-artifact@v7
         with:
           name: release
           path: release
-      # The action uploads every file in dist.
-      - run: cd release && sha256sum --check --quiet SHA256SUMS && install -D -t ../dist ./*.whl
-      - uses: pypa/gh-action-pypi-publish@release/v1
+      - run: scripts/release/publish.sh pypi "$GITHUB_REF_NAME" release dist
+      # The action uploads every file in dist, which does not exist if PyPI has the wheel.
+      - if: hashFiles('dist/*.whl') != ''
+        uses: pypa/gh-action-pypi-publish@release/v1
 
   ghcr:
     needs: pypi

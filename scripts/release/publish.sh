@@ -1,13 +1,18 @@
 #!/usr/bin/env bash
 # Publishes one part of a release. The caller must be logged in to the part's registry.
 #
-#   publish.sh images TAG DIR IMAGE        Pushes the images that build_images.sh saved in DIR.
 #   publish.sh npm TAG DIR                 Publishes the package that build.sh wrote to DIR.
+#   publish.sh pypi TAG DIR UPLOADS        Copies the wheel in DIR to UPLOADS, for PyPA's action.
+#   publish.sh images TAG DIR IMAGE        Pushes the images that build_images.sh saved in DIR.
 #   publish.sh github TAG DIR              Creates the GitHub release from all files in DIR.
+#
+# Every part is idempotent. It downloads what is already published under this version, skips it if
+# the bytes are the same, and fails if they differ. npm, PyPI and GitHub refuse to overwrite a
+# version, so a failed lookup there can safely count as a missing version.
 set -euo pipefail
 fail() { echo "$1" >&2 && exit "${2:-1}"; }
 
-readonly usage="usage: publish.sh images|npm|github TAG DIR [IMAGE]"
+readonly usage="usage: publish.sh npm|pypi|images|github TAG DIR [UPLOADS|IMAGE]"
 (($# >= 3)) || fail "$usage" 2
 root="$(cd "$(dirname "$0")/../.." && pwd)"
 readonly root part="$1" tag="$2" version="${2#v}"
@@ -20,14 +25,71 @@ if [[ "$version" == *-* ]]; then channel=next; fi
 # Testcontainers reads LocalStack's version from the tag, and expects other ports from an old one.
 readonly localstack=4.7.0-zs3
 
+downloads="$(mktemp -d)"
+trap 'rm -r "$downloads"' EXIT
+
+# Fails unless two files are equal: `require_same NAME OURS PUBLISHED`.
+require_same() {
+  cmp --silent "$2" "$3" || fail "$1 is already published with other bytes. Release a new version."
+  echo "$1 is already published with the same bytes."
+}
+
+publish_npm() {
+  local package=("$1"/*.tgz) name
+  name="$(tar -xOf "${package[0]}" package/package.json | node -p 'JSON.parse(fs.readFileSync(0)).name')"
+  if (cd "$downloads" && npm pack --silent --prefer-online "$name@$version" >/dev/null); then
+    require_same "$name@$version" "${package[0]}" "$downloads"/*.tgz
+  else
+    # npm reads a relative path such as release/zs3.tgz as the name of a GitHub repository.
+    npm publish "${package[0]}" --provenance --access public --tag "$channel"
+  fi
+}
+
+publish_pypi() {
+  local wheel=("$1"/*.whl)
+  if python3 -m pip download --no-deps --no-cache-dir --only-binary=:all: --dest "$downloads" \
+    "zs3==$version" &>/dev/null; then
+    require_same "zs3==$version" "${wheel[0]}" "$downloads"/*.whl
+  else
+    install -D --mode=644 --target-directory="$2" "${wheel[0]}"
+  fi
+}
+
+# Compares all images before the first push, because a registry lets a push overwrite a tag.
 publish_images() {
+  local missing=() arch source name
   for arch in amd64 arm64; do
     docker load --input "$1/$arch.tar"
-    docker tag "zs3:$version-$arch" "$2:$version-$arch"
-    docker tag "zs3-localstack:$version-$arch" "$2:$localstack.$version-$arch"
+    for source in zs3 zs3-localstack; do
+      name="$2:$version"
+      if [[ "$source" == zs3-localstack ]]; then name="$2:$localstack.$version"; fi
+      check_image "$source:$version-$arch" "$name" "$arch" || true
+      if check_image "$source:$version-$arch" "$name-$arch" "$arch"; then continue; fi
+      docker tag "$source:$version-$arch" "$name-$arch"
+      missing+=("$name-$arch")
+    done
   done
-  for name in "$2:"{,"$localstack."}"$version"-{amd64,arm64}; do docker push "$name"; done
+  for name in "${missing[@]}"; do docker push "$name"; done
   publish_manifest "$2"
+}
+
+# Returns 1 if the registry lacks an image, and exits if its image differs from ours or the lookup
+# fails: `check_image OURS PUBLISHED ARCH`.
+check_image() {
+  local output
+  if ! output="$(docker pull --quiet --platform "linux/$3" "$2" 2>&1)"; then
+    # GHCR may deny reads of a package that does not exist yet. If it does exist, a caller who
+    # cannot read it cannot overwrite it either.
+    local absent='manifest unknown|name unknown|not found|denied|403 Forbidden'
+    if [[ "$output" =~ $absent && "$output" != *"no match"* ]]; then return 1; fi
+    fail "Cannot compare $2 with this release: $output"
+  fi
+  # An image's id depends on the engine's image store, but the digests of its layers do not.
+  local inspect=(docker image inspect --format '{{json .RootFS.Layers}} {{json .Config}}')
+  "${inspect[@]}" "$1" >"$downloads/ours" || exit
+  "${inspect[@]}" "$2" >"$downloads/published" || exit
+  docker image rm "$2" >/dev/null || exit
+  require_same "$2 for $3" "$downloads/ours" "$downloads/published"
 }
 
 publish_manifest() {
@@ -39,25 +101,40 @@ publish_manifest() {
   docker buildx imagetools create "${tags[@]}" "$name-amd64" "$name-arm64"
 }
 
-publish_npm() {
-  # npm reads a relative path such as release/zs3.tgz as the name of a GitHub repository.
-  npm publish "$1"/*.tgz --provenance --access public --tag "$channel"
-}
-
 publish_github() {
+  if [[ "$(gh release view "$tag" --json isDraft --jq .isDraft 2>/dev/null)" == false ]]; then
+    complete_github_release "$1"
+    return
+  fi
   local flags=(--verify-tag --generate-notes --title "zs3 $version")
   if [[ "$channel" == next ]]; then flags+=(--prerelease); fi
   # gh uploads the files to a draft, and publishes it only when all of them are there.
   gh release create "$tag" "${flags[@]}" "$1"/*
 }
 
+# Uploads the files that an existing release lacks, if all of its other files are ours.
+complete_github_release() {
+  local missing=() assets path name
+  assets="$(gh release view "$tag" --json assets --jq '.assets[].name')"
+  for path in "$1"/*; do
+    name="${path##*/}"
+    if grep --quiet --fixed-strings --line-regexp "$name" <<<"$assets"; then
+      gh release download "$tag" --pattern "$name" --dir "$downloads"
+      require_same "$name of $tag" "$path" "$downloads/$name"
+    else
+      missing+=("$path")
+    fi
+  done
+  if ((${#missing[@]} > 0)); then gh release upload "$tag" "${missing[@]}"; fi
+}
+
 case "$part:$#" in
   # Image names must be lowercase, but GitHub's repository names need not be.
   images:4) publish_images "$3" "${4,,}" ;;
-  npm:3 | github:3)
+  npm:3 | pypi:4 | github:3)
     dir="$(cd "$3" && pwd)"
     (cd "$dir" && sha256sum --check --quiet SHA256SUMS)
-    "publish_$part" "$dir"
+    "publish_$part" "$dir" "${@:4}"
     ;;
   *) fail "$usage" 2 ;;
 esac

@@ -1,21 +1,16 @@
-/**
- * Tests the workflows and scripts/release. The scripts run in a small copy of the repository, where
- * stand-ins replace the compiler and every program that would publish.
- */
+/** Tests the workflows, and the scripts that build a release. publish.test.ts has the rest. */
 
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { parse } from "@std/yaml/parse";
-import { cp } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { TARGETS } from "../../../scripts/build/compile.ts";
 import { VERSION_NUMBER } from "../../../src/base/version.ts";
 import { GROUPS } from "../../groups.ts";
 import { programCommand, runProgram } from "../../support/programs/program.ts";
-import { TempDir } from "../../support/temp_dir.ts";
-import { ENVIRONMENT, findTool, runTool, tryTool } from "../../support/clients/tools.ts";
+import { BASH, makeRepository } from "../../support/releases/release_repository.ts";
+import { findTool, runTool } from "../../support/clients/tools.ts";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
-const BASH = { path: "bash", version: "" };
 const REPOSITORY = "https://git.example/Owner/zs3";
 const actionlint = findTool("actionlint", ["-version"], /\d/);
 const shellcheck = findTool("shellcheck");
@@ -23,53 +18,6 @@ const npm = findTool("npm");
 
 const read = (path) => Deno.readTextFile(ROOT + path);
 const jobsOf = async (name) => parse(await read(`.github/workflows/${name}.yml`)).jobs;
-
-/** Creates a repository with the given versions. */
-async function setUp(version, packageVersion = version) {
-  const temp = await TempDir.make();
-  const dir = temp.path;
-  for (
-    const path of [
-      "scripts/release",
-      "scripts/appliance",
-      "scripts/recover_encrypted_copy.py",
-      "README.md",
-      "src/base/version.ts",
-    ]
-  ) {
-    await cp(ROOT + path, `${dir}/${path}`, { recursive: true });
-  }
-  const source = (await read("src/base/version.ts")).replace(`"${VERSION_NUMBER}"`, `"${version}"`);
-  await Deno.writeTextFile(`${dir}/src/base/version.ts`, source);
-  const manifest = JSON.stringify({ name: "zs3", version: packageVersion, files: ["src"] });
-  await Deno.writeTextFile(`${dir}/package.json`, manifest);
-  await Deno.mkdir(`${dir}/bin`);
-  const standIn = (name, script = "") =>
-    Deno.writeTextFile(
-      `${dir}/bin/${name}`,
-      `#!/bin/sh\necho "${name} $*" >>${dir}/calls\n${script}`,
-      {
-        mode: 0o755,
-      },
-    );
-  for (const name of ["deno", "docker", "gh", "npm", "python3"]) await standIn(name);
-  return {
-    dir,
-    manifest,
-    standIn,
-    async run(script, ...words) {
-      await Deno.writeTextFile(`${dir}/calls`, "");
-      const environment = {
-        PATH: `${dir}/bin:${ENVIRONMENT.PATH}`,
-        npm_config_update_notifier: "false",
-      };
-      const all = [`scripts/release/${script}`, ...words];
-      const run = await tryTool(BASH, all, { environment, cwd: dir });
-      return { ...run, calls: await Deno.readTextFile(`${dir}/calls`) };
-    },
-    [Symbol.asyncDispose]: () => temp[Symbol.asyncDispose](),
-  };
-}
 
 Deno.test("actionlint accepts the workflows", { ignore: !actionlint }, async () => {
   const folder = ".github/workflows";
@@ -122,14 +70,40 @@ Deno.test("only a pushed tag publishes, and only after every test has passed", a
   assertEquals(Object.values(await jobsOf("ci")).filter((job) => job.if), []);
 });
 
+Deno.test("on Windows and macOS, only the quick tier may fail without blocking", async () => {
+  const tolerated = [];
+  for (const workflow of ["release", "ci", "platform", "smoke"]) {
+    for (const job of Object.values(await jobsOf(workflow))) {
+      const parts = [job, ...job.steps ?? []].filter((it) => it["continue-on-error"]);
+      tolerated.push(...parts.map(({ run }) => `${workflow}: ${run}`));
+    }
+  }
+  assertEquals(tolerated, ["platform: deno run -A scripts/test.ts quick"]);
+  const { platform, quick } = await jobsOf("platform");
+  assertEquals(platform.steps.at(-1), { run: "deno run -A scripts/test.ts platform" });
+  const [tier, report] = quick.steps.slice(-2);
+  assertEquals(tier["timeout-minutes"] < quick["timeout-minutes"], true);
+  assertEquals(report.if, `steps.${tier.id}.outcome == 'failure'`);
+  assertStringIncludes(report.run, "::warning::");
+});
+
+Deno.test("the first release's search finds every page that installs from a clone", async () => {
+  const [, search] = /^ +(git grep .*)$/m.exec(await read("scripts/README.md"));
+  const { stdout } = await runTool(BASH, ["-c", search], { cwd: ROOT });
+  for (const page of ["docker", "installation", "kubernetes", "minio", "python", "testing"]) {
+    assertStringIncludes(stdout, `src/manual/${page}.md:`);
+  }
+  assertMatch(stdout, /^README.md:/m);
+});
+
 Deno.test("a GitHub release is published once, with every executable tested", async () => {
-  await using repository = await setUp("1.2.3");
+  await using repository = await makeRepository("1.2.3");
   const out = `${repository.dir}/out`;
   const names = Object.values(TARGETS).join(" ");
   await runTool(BASH, ["-c", `mkdir ${out}; cd ${out}; touch ${names}; sha256sum * >SHA256SUMS`]);
   const testedBy = (job) => job.strategy.matrix.include.map(({ executable }) => executable).sort();
   const { calls } = await repository.run("publish.sh", "github", "v1.2.3", "out");
-  assertMatch(calls, /^gh release create [^\n]*\n$/);
+  assertMatch(calls, /^gh release view .*\ngh release create .*\n$/);
   const tested = testedBy((await jobsOf("release")).smoke);
   assertEquals(calls.match(/(?<=out\/)zs3-\S+/g).sort(), tested);
 });
@@ -139,7 +113,7 @@ Deno.test("the repository's own versions agree", async () => {
 });
 
 Deno.test("nothing is built or published unless the tag matches both versions", async () => {
-  await using repository = await setUp("1.2.3", "1.2.4");
+  await using repository = await makeRepository("1.2.3", "1.2.4");
   for (const [tag, file] of [["v1.2.3", "package.json"], ["v1.2.4", "src/base/version.ts"]]) {
     for (const words of [["build.sh", tag, REPOSITORY, "out"], ["publish.sh", "npm", tag, "."]]) {
       const { code, stderr, calls } = await repository.run(...words);
@@ -152,7 +126,7 @@ Deno.test("nothing is built or published unless the tag matches both versions", 
 Deno.test("a release has a stamped install script, both packages and checksums", {
   ignore: !npm,
 }, async () => {
-  await using repository = await setUp("1.2.3");
+  await using repository = await makeRepository("1.2.3");
   const { dir } = repository;
   await Deno.remove(`${dir}/bin/npm`);
   const script = (await read("scripts/release/build.sh")).replace(
@@ -193,43 +167,8 @@ Deno.test("a release has a stamped install script, both packages and checksums",
   assertMatch((await repository.run("build.sh", "v1.2.3", "a'b", "new")).stderr, /the form/);
 });
 
-Deno.test("a prerelease is never published as latest, nor a damaged file at all", async () => {
-  for (const [version, channel] of [["1.2.3", "latest"], ["1.2.3-rc.1", "next"]]) {
-    await using repository = await setUp(version);
-    const out = `${repository.dir}/out`;
-    await runTool(BASH, ["-c", `mkdir ${out}; cd ${out}; echo >a.tgz; sha256sum * >SHA256SUMS`]);
-    const publish = async (part, ...rest) =>
-      (await repository.run("publish.sh", part, `v${version}`, ...rest)).calls;
-    assertEquals(
-      await publish("npm", "out"),
-      `npm publish ${out}/a.tgz --provenance --access public --tag ${channel}\n`,
-    );
-    const github = await publish("github", "out");
-    assertStringIncludes(github, ` ${out}/SHA256SUMS ${out}/a.tgz\n`);
-    assertEquals(github.includes("--prerelease"), channel === "next");
-    const name = "registry.example/owner/zs3";
-    const localstack = `${name}:4.7.0-zs3.${version}`;
-    const stable = channel === "latest" ? `--tag ${name}:4.7.0-zs3 ` : "";
-    const images = await publish("images", "out", "registry.example/Owner/zs3");
-    assertStringIncludes(images, `tag zs3-localstack:${version}-arm64 ${localstack}-arm64\n`);
-    assertEquals(
-      images.match(/(?<=docker push ).*/g),
-      [`${name}:${version}`, localstack].flatMap((it) => [`${it}-amd64`, `${it}-arm64`]),
-    );
-    assertEquals(
-      images.slice(images.indexOf("docker buildx")),
-      `docker buildx imagetools create --tag ${name}:${version} --tag ${name}:${channel} ` +
-        `${name}:${version}-amd64 ${name}:${version}-arm64\n` +
-        `docker buildx imagetools create --tag ${localstack} ${stable}` +
-        `${localstack}-amd64 ${localstack}-arm64\n`,
-    );
-    await Deno.writeTextFile(`${out}/a.tgz`, "damaged");
-    assertEquals([await publish("npm", "out"), await publish("github", "out")], ["", ""]);
-  }
-});
-
 Deno.test("the images are saved only if both have the tag's version and work", async () => {
-  await using repository = await setUp("1.2.3");
+  await using repository = await makeRepository("1.2.3");
   const build = async (fault = "") => {
     await repository.standIn("docker", `case "$*" in ${fault} run*) echo zs3 1.2.3 ;; esac`);
     return await repository.run("build_images.sh", "v1.2.3", "arm64", "out");
