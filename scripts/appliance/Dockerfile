@@ -29,7 +29,7 @@ WORKDIR /opt/code/localstack
 # Testcontainers' module for Java calls the entry point by this path.
 COPY scripts/appliance/localstack /usr/local/bin
 COPY --from=build /zs3/dist/zs3 /usr/local/bin/zs3
-COPY --from=build /zs3/dist/LICENSES.txt /usr/share/doc/zs3/
+COPY --from=build /zs3/dist/LICENSES.txt /zs3/scripts/appliance/IMAGE_NOTICES.txt /usr/share/doc/zs3/
 ENV ZS3_DATA_DIR=/tmp/zs3-localstack/data ZS3_HOST=0.0.0.0 ZS3_RUN_AS=owner \
   AWS_EC2_METADATA_DISABLED=true
 VOLUME /var/lib/localstack
@@ -37,13 +37,21 @@ EXPOSE 4566
 HEALTHCHECK --interval=5s --timeout=5s --start-period=5m CMD ["/usr/local/bin/zs3-health"]
 ENTRYPOINT ["/usr/local/bin/docker-entrypoint.sh"]
 
+# This stage provides bash, and records the versions that IMAGE_NOTICES.txt refers to.
+FROM debian:13-slim AS shell
+RUN ["/bin/bash", "-c", "dpkg-query -W -f='${source:Package} ${source:Version}\\n' bash libtinfo6 >/debian-sources.txt"]
+
 # This base gets updates until a year after the release of Debian 14. Its /bin links to /usr/bin.
 # hadolint ignore=DL3007
 FROM gcr.io/distroless/cc-debian13:latest
 COPY --from=busybox:1.37-musl /bin/busybox /bin/busybox
 # In MinIO's images, sh is bash too. Compose files rely on its /dev/tcp and brace expansion.
-COPY --from=debian:13-slim /usr/bin/bash /usr/bin/
-COPY --from=debian:13-slim /usr/lib/*-linux-gnu/libtinfo.so.6* /usr/lib/
+COPY --from=shell /usr/bin/bash /usr/bin/
+COPY --from=shell /usr/lib/*-linux-gnu/libtinfo.so.6* /usr/lib/
+COPY --from=shell /usr/share/doc/bash/copyright /usr/share/doc/bash/
+COPY --from=shell /usr/share/doc/libtinfo6/copyright /usr/share/doc/libtinfo6/
+COPY --from=shell /usr/share/common-licenses /usr/share/common-licenses
+COPY --from=shell /debian-sources.txt /usr/share/doc/zs3/
 RUN ["/bin/bash", "-c", "/bin/busybox ln -s bash /bin/sh && /bin/busybox --install -s /bin"]
 # Any user can write to a new volume, because it inherits the mode of this directory.
 RUN ["/bin/sh", "-c", "mkdir -m 777 /data && chown 65532:65532 /data"]
@@ -53,7 +61,7 @@ RUN ["/bin/sh", "-c", "echo multi on >/etc/host.conf"]
 RUN ["/bin/sh", "-c", "mkdir -p /opt/bin && ln -s /usr/bin/minio /opt/bin"]
 COPY scripts/appliance/image /usr/bin
 COPY --from=build /zs3/dist/zs3 /usr/local/bin/zs3
-COPY --from=build /zs3/dist/LICENSES.txt /usr/share/doc/zs3/
+COPY --from=build /zs3/dist/LICENSES.txt /zs3/scripts/appliance/IMAGE_NOTICES.txt /usr/share/doc/zs3/
 ENV ZS3_DATA_DIR=/data ZS3_HOST=0.0.0.0 ZS3_RUN_AS=owner
 # These are the defaults of MinIO's image. Each names an optional file, and none is a secret.
 # hadolint ignore=DL3064

@@ -196,6 +196,16 @@ const SET_UPS: Record<string, (t: Deno.TestContext, image: Image, dir: string) =
         }
       },
     );
+    await t.step("bash and BusyBox come with their licenses and an offer of source", async () => {
+      const read = async (path) => (await container.exec("cat", path)).stdout;
+      const notices = await read("/usr/share/doc/zs3/IMAGE_NOTICES.txt");
+      assertMatch(notices, /^GNU Bash .*^BusyBox .*^Offer of source code$/ms);
+      const files = notices.match(/\/usr\/share\/(doc\/\w+|common-licenses)\/[\w.-]+/g);
+      assertEquals(new Set(files).size, 5);
+      for (const path of new Set(files)) assertMatch(await read(path), /\w/, `${path} is missing`);
+      const versions = await read("/usr/share/doc/zs3/debian-sources.txt");
+      assertMatch(versions, /^bash \d\S+\nncurses \d\S+\n$/);
+    });
     await t.step("curl and mc ready as health checks inside the container", async () => {
       const live = "http://localhost:9000/minio/health/live";
       const cases = [

@@ -17,7 +17,7 @@ const REPOSITORY = fileURLToPath(new URL("../../../", import.meta.url));
  */
 const BASES = {
   "gcr.io/distroless/cc-debian13": `
-    cp -a "$KIT"/libraries/. . && rm -rf usr/bin/* usr/sbin/* etc/host.conf
+    cp -a "$KIT"/libraries/. . && rm -rf usr/bin/* usr/sbin/* usr/share/common-licenses etc/host.conf
     printf '%s\\n' root:x:0:0::/root:/sbin/nologin nonroot:x:65532:65532::/home/nonroot:/sbin/nologin >etc/passwd
     printf '%s\\n' root:x:0: nonroot:x:65532: >etc/group
     install -d -o 65532 -g 65532 -m 700 home/nonroot
@@ -28,7 +28,10 @@ const BASES = {
   "busybox": `install -D "$KIT"/busybox/bin/busybox bin/busybox`,
   // Only the target `localstack` uses this base, and its test passes the contents.
   "python": "touch unused",
-  "debian": `cp -a "$KIT"/shell/. .`,
+  "debian": `
+    cp -a "$KIT"/libraries/. "$KIT"/shell/. .
+    cp -L --parents /usr/bin/dpkg-query /usr/lib/*/libmd.so.0 /usr/share/doc/{bash,libtinfo6}/copyright .
+    mkdir -p var/lib/dpkg && dpkg-query --status bash libtinfo6 >var/lib/dpkg/status`,
 };
 
 /** These keep the Deno that runs the bundle from writing a cache or checking for updates. */
