@@ -95,13 +95,14 @@ export function createSystemCalls(fs: Fs, acls: AclCalls) {
     },
     async copyFile(from: string, to: string): Promise<void> {
       await Deno.copyFile(from, to).catch(async (error) => {
-        if (error.code === "EINVAL") {
-          // This generic code also stands for a directory, which a file may have replaced again.
-          if ((await Deno.stat(from)).isFile) return await Deno.copyFile(from, to);
+        // Linux, macOS and Windows, in this order, report a directory with these codes.
+        if (!["EINVAL", "EISDIR", "EPERM"].includes(error.code)) throw error;
+        if (!(await Deno.stat(from)).isFile) {
           throw new Deno.errors.NotFound(`${from} is not a file`, { cause: error });
         }
+        // A file may have replaced the directory again.
+        if (error.code !== "EPERM") return await Deno.copyFile(from, to);
         // Deno also copies the mode, which only the owner of the copy may set.
-        if (error.code !== "EPERM") throw error;
         const { readable } = await Deno.open(from);
         await Deno.writeFile(to, readable, { create: false })
           .finally(() => readable.cancel().catch(() => {}));

@@ -16,7 +16,7 @@ export type WatchRequest =
 
 export interface PathChange {
   readonly how: Deno.FsEvent["kind"];
-  /** The path relative to the root. */
+  /** The path relative to the root, separated by "/". */
   readonly path: string;
   /** Whether the entry is a folder or was a covered one. Anything below it may have changed. */
   readonly isFolder: boolean;
@@ -178,7 +178,7 @@ export function runWatchProgram(
     };
     for await (const { kind, paths, flag } of watch.reader) {
       if (flag === "rescan" || paths.length === 0) return;
-      for (const path of paths.map((it) => isInotify ? it.replace(/^\/+/, "/") : it)) {
+      for (const path of paths.map(normalize)) {
         const change = lastKinds.get(path) === kind && kind === "modify"
           ? undefined
           : classify(watch, kind, path);
@@ -188,6 +188,11 @@ export function runWatchProgram(
         if (changes.push(change) === 1) setTimeout(send, BATCH_MS);
       }
     }
+  }
+
+  /** Spells a reported path like the covered folders: without padding, and with slashes. */
+  function normalize(path: string): string {
+    return Deno.build.os === "windows" ? path.replaceAll("\\", "/") : path.replace(/^\/+/, "/");
   }
 
   /** Returns undefined if only the times of a covered folder have changed. */
@@ -203,15 +208,15 @@ export function runWatchProgram(
     }
     if (folders.get(path) !== undefined) {
       for (const other of folders.keys()) {
-        const isBelow = other.startsWith(path) && /^[\\/]?$/.test(other.charAt(path.length));
-        if (isBelow) folders.set(other, undefined);
+        if (other === path || other.startsWith(`${path}/`)) folders.set(other, undefined);
       }
     }
     return changeOf(watch, how, path, true);
   }
 
   function changeOf({ root }: Watch, how: PathChange["how"], path: string, isFolder: boolean) {
-    return { how, path: path.slice(root.length + 1), isFolder };
+    // The root of a drive, such as "E:/", already ends with a slash.
+    return { how, path: path.slice(root.length).replace(/^\//, ""), isFolder };
   }
 
   function accessOf(path: string, { mode, uid, gid }: Deno.FileInfo): string {

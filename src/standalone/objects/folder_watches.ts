@@ -5,7 +5,6 @@
 
 import { LRUCache } from "lru-cache";
 import { folderPrefixOf, join, nameOf, parentsOf } from "../../base/disk/paths.ts";
-import { withSlashes } from "../../base/disk/system_paths.ts";
 import type { PathChange, WatchEvent } from "../../base/disk/watch_program.ts";
 import { type FolderWatch, WatchThread } from "../../base/disk/watch_thread.ts";
 import { systemReason } from "../../base/start_error.ts";
@@ -306,7 +305,7 @@ export class FolderWatches implements FileChanges, Disposable {
   }
 
   #notePath(bucket: string, watched: Watched, change: PathChange): void {
-    const path = withSlashes(change.path);
+    const { path } = change;
     const isIgnored = nameOf(path).startsWith(BUCKET_TEMP) || path === BUCKET_VERSIONS ||
       (this.#tree.places.folders.has(bucket) && isInSystemFolder(path));
     if (isIgnored) return;

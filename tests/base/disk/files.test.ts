@@ -25,10 +25,7 @@ Deno.test("the single inode of exFAT on macOS is no limit", () => {
   assertEquals([space.totalFiles, space.freeFiles], [Infinity, Infinity]);
 });
 
-Deno.test({
-  name: "a copy reports a directory as a missing file",
-  ignore: Deno.build.os !== "linux",
-}, async () => {
+Deno.test("a copy reports a directory as a missing file", async () => {
   await using temp = await TempDir.make();
   assert(isMissing(await assertRejects(() => diskFiles.copy(temp.path, `${temp.path}/copy`))));
 });

@@ -2,6 +2,7 @@
 
 import { assertEquals } from "@std/assert";
 import { WatchThread } from "../../../src/base/disk/watch_thread.ts";
+import { LINUX_ONLY } from "../../support/platform.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
 
@@ -27,8 +28,12 @@ async function openWatch(...names: string[]) {
 }
 
 Deno.test("a watch reports relative paths, removals, and a loss after a stall", async () => {
-  await using watch = await openWatch("ü");
-  const { root, thread, expect } = watch;
+  await using watch = await openWatch();
+  const { root, thread, expect, cover } = watch;
+  // Wine does not watch the folders that are older than the watch.
+  Deno.mkdirSync(`${root}/ü`);
+  await expect({ path: "ü" });
+  await cover("ü");
   Deno.writeTextFileSync(`${root}/ü/file`, "text");
   await expect({ path: "ü/file", isFolder: false });
   Deno.removeSync(`${root}/ü/file`);
@@ -50,7 +55,15 @@ Deno.test("a watch reports relative paths, removals, and a loss after a stall", 
   await until(() => events.includes("covered"), "a watch in the new worker");
 });
 
-Deno.test("a watch follows folders that are added, replaced and renamed", async () => {
+Deno.test("a watch reports a removed folder as a folder", async () => {
+  await using watch = await openWatch("a");
+  Deno.removeSync(`${watch.root}/a`);
+  const events = await watch.expect({ path: "a", how: "remove" });
+  assertEquals(events.at(-1).isFolder, true);
+});
+
+// Only Linux watches each folder separately, and reports exactly these kinds of events.
+Deno.test("a watch follows folders that are added, replaced and renamed", LINUX_ONLY, async () => {
   await using watch = await openWatch("a", "a/b");
   const { root, expect, cover } = watch;
   const expectWatched = async (folder: string) => {
@@ -74,9 +87,13 @@ Deno.test("a watch follows folders that are added, replaced and renamed", async 
   }
 });
 
-Deno.test("a watch reports the new mode of a folder, but not its new time", async () => {
-  await using watch = await openWatch("a", "b");
-  Deno.utimeSync(`${watch.root}/a`, 1, 1);
-  Deno.chmodSync(`${watch.root}/b`, 0o750);
-  assertEquals(await watch.expect({ path: "b" }), [{ how: "modify", path: "b", isFolder: true }]);
-});
+Deno.test(
+  "a watch reports the new mode of a folder, but not its new time",
+  LINUX_ONLY,
+  async () => {
+    await using watch = await openWatch("a", "b");
+    Deno.utimeSync(`${watch.root}/a`, 1, 1);
+    Deno.chmodSync(`${watch.root}/b`, 0o750);
+    assertEquals(await watch.expect({ path: "b" }), [{ how: "modify", path: "b", isFolder: true }]);
+  },
+);
