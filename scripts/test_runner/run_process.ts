@@ -75,8 +75,8 @@ export async function runProcess(
     marks,
     output: output.replace(/^.* \.\.\. ok \(.*\)\n/gm, "") + (signal ? `ended by ${signal}` : ""),
     passed: Math.max(0, count("passed") - marks.length - unsampled),
-    // A process that crashes or hangs prints no summary.
-    failed: Math.max(count("failed"), success || isCutShort ? 0 : 1),
+    // A process that crashes or hangs prints no summary. Under Wine, a killed one exits with 0.
+    failed: Math.max(count("failed"), (success && summary !== "") || isCutShort ? 0 : 1),
     ignored: count("ignored"),
     unsampled,
     isCutShort,

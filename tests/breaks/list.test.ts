@@ -4,6 +4,7 @@
 
 import { assert, assertEquals } from "@std/assert";
 import { readdirSync } from "node:fs";
+import { withSlashes } from "../../src/base/disk/system_paths.ts";
 import { groupOf } from "../groups.ts";
 import { TIERS } from "../tiers.ts";
 import { type Break, BREAKS } from "./breaks.ts";
@@ -41,7 +42,8 @@ Deno.test("every break names a file that CI always runs", () => {
 });
 
 Deno.test("every fsync has a break", () => {
-  const files = readdirSync(SOURCE, { recursive: true }).filter((file) => file.endsWith(".ts"));
+  const files = readdirSync(SOURCE, { recursive: true }).filter((file) => file.endsWith(".ts"))
+    .map(withSlashes);
   assertEquals(files.flatMap(listUnbrokenFsyncs), [], "add breaks for these lines to fsyncs.ts");
 });
 

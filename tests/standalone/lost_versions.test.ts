@@ -1,6 +1,7 @@
 /** Tests that the status names the noncurrent versions whose files have been removed. */
 
 import { assertEquals, assertMatch } from "@std/assert";
+import { existsSync } from "node:fs";
 import { cpSync } from "node:fs";
 import { openFileStore } from "../../src/standalone/file_store.ts";
 import { at, BUCKET, put } from "../contract/object_store/support.ts";
@@ -66,7 +67,9 @@ test("the loss of some versions counts, and their deletion ends it", async ({ op
   await put(store, "album/a", "new");
   await addVersions(store, "b", 1);
   assertEquals(await report(store), "");
-  Deno.removeSync(`${root}/album`, { recursive: true });
+  // A file system that ignores case has the folder below the portable names.
+  const album = [`${root}/album`, `${root}/%~@/album`].find((path) => existsSync(path));
+  Deno.removeSync(album, { recursive: true });
   await store.head(at("b")); // The status wakes no disk.
   assertMatch(await report(store), /has lost 1 noncurrent version, such as one of album\/a/);
   await store.delete({ ...at("album/a"), versionId });

@@ -1,6 +1,7 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { diskFiles } from "../../src/base/disk/files.ts";
 import { closeFolders, restoreEntries } from "../../src/standalone/files/restored_folders.ts";
+import { POSIX_ONLY } from "../support/platform.ts";
 import { TempDir } from "../support/temp_dir.ts";
 
 Deno.test("a restore opens a read-only folder until it is filled, and changes no other", {
@@ -64,11 +65,15 @@ Deno.test("a folder never has its name without its access", {
   assertEquals([[...seen], [...Deno.readDirSync(temp.path)].length], [[0], 2]);
 });
 
-Deno.test("a link that was replaced since the listing is not reported as removed", async () => {
-  await using temp = await TempDir.make();
-  Deno.symlinkSync("elsewhere", `${temp.path}/link`);
-  const listed = { key: "link", target: "nowhere", isUnwanted: true };
-  const [omission] = await restoreEntries(diskFiles, temp.path, [listed]);
-  assertMatch(omission.reason, /cannot be removed: it was replaced/);
-  assertEquals(Deno.readLinkSync(`${temp.path}/link`), "elsewhere");
-});
+Deno.test(
+  "a link that was replaced since the listing is not reported as removed",
+  POSIX_ONLY,
+  async () => {
+    await using temp = await TempDir.make();
+    Deno.symlinkSync("elsewhere", `${temp.path}/link`);
+    const listed = { key: "link", target: "nowhere", isUnwanted: true };
+    const [omission] = await restoreEntries(diskFiles, temp.path, [listed]);
+    assertMatch(omission.reason, /cannot be removed: it was replaced/);
+    assertEquals(Deno.readLinkSync(`${temp.path}/link`), "elsewhere");
+  },
+);

@@ -19,13 +19,14 @@ import {
   readText,
   targetOf,
 } from "../contract/object_store/support.ts";
+import { POSIX_ONLY } from "../support/platform.ts";
 import { TempDir } from "../support/temp_dir.ts";
 
 const KEYS = ["a", "b", "c"];
 
 /** Serves a folder whose renames and marker can be disturbed through `disk`. */
-function test(name: string, run: (fixture) => Promise<void>): void {
-  Deno.test(name, async () => {
+function test(name: string, run: (fixture) => Promise<void>, options = {}): void {
+  Deno.test(name, options, async () => {
     await using temp = await TempDir.make();
     const dataDir = `${temp.path}/data`;
     const path = `${temp.path}/photos`;
@@ -150,6 +151,7 @@ test("a multipart upload whose parts are cleaned away cannot continue", async (i
   assertEquals(await readText(store, "a"), "old");
 });
 
+// Wine and older versions of Windows cannot remove a folder that contains an open file.
 test("a part whose file is cleaned away during its transfer is not acknowledged", async (it) => {
   await using store = await it.open();
   await listNames(store);
@@ -163,7 +165,7 @@ test("a part whose file is cleaned away during its transfer is not acknowledged"
   }
   const upload = await createUpload(store, "a");
   await assertCode(putPart(store, upload, 1, body()), "ServiceUnavailable");
-});
+}, POSIX_ONLY);
 
 test("files that follow the marker stop a copied bucket that was idle meanwhile", async (it) => {
   await using store = await it.open();

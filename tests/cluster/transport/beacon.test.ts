@@ -18,7 +18,7 @@ import {
   TEST_GROUP,
 } from "../../support/cluster/beacons.ts";
 import { LONG_TIMEOUT_MS, PeerNode, testKey } from "../../support/cluster/peer_node.ts";
-import { LINUX_ONLY } from "../../support/platform.ts";
+import { LINUX_ONLY, POSIX_ONLY } from "../../support/platform.ts";
 import { LoopRecords } from "../../../src/base/async/run_record.ts";
 
 /** A beacon that records the addresses and errors that it reports. */
@@ -179,7 +179,8 @@ Deno.test("a socket error is reported once and is not fatal", async () => {
   }
 });
 
-Deno.test("a port that is in use is retried until it is free", async () => {
+// Windows has other rules for sharing a port.
+Deno.test("a port that is in use is retried until it is free", POSIX_ONLY, async () => {
   const port = freeUdpPort();
   // Without `reuseAddress`, this socket holds the port exclusively.
   const taken = Deno.listenDatagram({ transport: "udp", hostname: TEST_GROUP, port });

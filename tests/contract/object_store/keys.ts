@@ -122,10 +122,13 @@ export function keyTests(suite: Suite): void {
     (store) => assertDistinct(store, NASTY_KEYS),
   );
 
-  suite.testInBucket(
-    "keys with hundreds of levels are stored side by side with unusual keys",
-    (store) => assertDistinct(store, [...NASTY_KEYS, ...DEEP_KEYS]),
-  );
+  // Under Wine 8, this test takes about ten minutes.
+  if (!Deno.env.has("WINEPREFIX")) {
+    suite.testInBucket(
+      "keys with hundreds of levels are stored side by side with unusual keys",
+      (store) => assertDistinct(store, [...NASTY_KEYS, ...DEEP_KEYS]),
+    );
+  }
 
   suite.testInBucket("deleting keys in any order affects no other key", async (store) => {
     const keys = NASTY_KEYS.slice(0, 30);

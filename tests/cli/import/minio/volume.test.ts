@@ -11,6 +11,7 @@ import { openVolume, withVolumeFolder } from "../../../../src/cli/open_volume.ts
 import { loadConfig } from "../../../../src/server/config/load.ts";
 import { exists } from "../../../../src/server/deployments/data_dir.ts";
 import { startServer } from "../../../../src/server/start_server.ts";
+import { POSIX_ONLY } from "../../../support/platform.ts";
 import { TempDir } from "../../../support/temp_dir.ts";
 import { run, writeFiles } from "./support.ts";
 
@@ -77,28 +78,38 @@ Deno.test("rm-minio names a policy that the import has missed, and deletes nothi
   assertEquals(await exists(`${temp.path}/bkt/a`), true);
 });
 
-Deno.test("rm-minio names all that --force destroys, and keeps the folders in use", async () => {
-  await using temp = await TempDir.make();
-  const volume = temp.path;
-  await writeVolume(volume);
-  const { dataDir } = await open(volume);
-  const added = ["family/photos/a", "linked/a", "other/.index/catalog.db", "stray/a", "stray/b/c"];
-  await writeFiles(volume, Object.fromEntries(added.map((path) => [path, btoa("new")])));
-  await Deno.symlink(`${volume}/linked`, `${dataDir}/big`);
-  const flags = [`--data-dir=${dataDir}`, `--buckets=photos:dir=${volume}/family/photos`];
-  const { config } = await loadConfig(["--port=0", "--console-port=off", ...flags], {});
-  await (await startServer(config)).close();
-  await Deno.mkdir(`${volume}/.minio.sys/tmp`); // MinIO has started again.
+Deno.test(
+  "rm-minio names all that --force destroys, and keeps the folders in use",
+  POSIX_ONLY,
+  async () => {
+    await using temp = await TempDir.make();
+    const volume = temp.path;
+    await writeVolume(volume);
+    const { dataDir } = await open(volume);
+    const added = [
+      "family/photos/a",
+      "linked/a",
+      "other/.index/catalog.db",
+      "stray/a",
+      "stray/b/c",
+    ];
+    await writeFiles(volume, Object.fromEntries(added.map((path) => [path, btoa("new")])));
+    await Deno.symlink(`${volume}/linked`, `${dataDir}/big`);
+    const flags = [`--data-dir=${dataDir}`, `--buckets=photos:dir=${volume}/family/photos`];
+    const { config } = await loadConfig(["--port=0", "--console-port=off", ...flags], {});
+    await (await startServer(config)).close();
+    await Deno.mkdir(`${volume}/.minio.sys/tmp`); // MinIO has started again.
 
-  const lines = [];
-  const refusal = "may still be running, and only MinIO has 1 item";
-  await assertRejects(() => remove(volume, lines), StartError, refusal);
-  assertEquals(lines[0], "stray: zs3 does not have this bucket, whose folder has 2 files");
-  assertEquals(await remove(volume, lines, "--force"), 0);
-  assertArrayIncludes(lines, [`kept ${volume}/family, because it holds the bucket photos`]);
-  const left = await Promise.all([...added, "bkt"].map((path) => exists(`${volume}/${path}`)));
-  assertEquals(left, [true, true, true, false, false, false]);
-});
+    const lines = [];
+    const refusal = "may still be running, and only MinIO has 1 item";
+    await assertRejects(() => remove(volume, lines), StartError, refusal);
+    assertEquals(lines[0], "stray: zs3 does not have this bucket, whose folder has 2 files");
+    assertEquals(await remove(volume, lines, "--force"), 0);
+    assertArrayIncludes(lines, [`kept ${volume}/family, because it holds the bucket photos`]);
+    const left = await Promise.all([...added, "bkt"].map((path) => exists(`${volume}/${path}`)));
+    assertEquals(left, [true, true, true, false, false, false]);
+  },
+);
 
 Deno.test("a resumed rm-minio keeps a folder that it has not compared", async () => {
   await using temp = await TempDir.make();
