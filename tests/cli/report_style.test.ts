@@ -3,6 +3,7 @@ import { EXACT_STYLE, TERMINAL_STYLE } from "../../src/base/report_style.ts";
 import { noteCompleteness } from "../../src/copies/restore/plan/restore_contract.ts";
 import { Account } from "../../src/jobs/account.ts";
 import { parsePastTime } from "../../src/server/config/past_time.ts";
+import { POSIX_ONLY } from "../support/platform.ts";
 
 const TIME = "2026-07-01T12:34:56.000Z";
 const TIME_MS = Date.parse(TIME);
@@ -42,15 +43,20 @@ Deno.test("--at accepts the time that a terminal shows", () => {
   assertEquals(parsePastTime(TERMINAL_STYLE.instant(TIME_MS + 7), TIME_MS + 60_000), TIME_MS + 7);
 });
 
-Deno.test("a terminal shows local times, also with an empty or unnamed TZ", async () => {
-  const module = import.meta.resolve("../../src/base/report_style.ts");
-  const code = `console.log((await import("${module}")).TERMINAL_STYLE.instant(${TIME_MS}))`;
-  for (const [TZ, time] of [["", "12:34:56.000+00:00"], ["XYZ-3", "15:34:56.000+03:00"]]) {
-    const command = new Deno.Command(Deno.execPath(), { args: ["eval", code], env: { TZ } });
-    const { stdout } = await command.output();
-    assertEquals(new TextDecoder().decode(stdout), `2026-07-01T${time}\n`);
-  }
-});
+// Windows takes the time zone from its own settings.
+Deno.test(
+  "a terminal shows local times, also with an empty or unnamed TZ",
+  POSIX_ONLY,
+  async () => {
+    const module = import.meta.resolve("../../src/base/report_style.ts");
+    const code = `console.log((await import("${module}")).TERMINAL_STYLE.instant(${TIME_MS}))`;
+    for (const [TZ, time] of [["", "12:34:56.000+00:00"], ["XYZ-3", "15:34:56.000+03:00"]]) {
+      const command = new Deno.Command(Deno.execPath(), { args: ["eval", code], env: { TZ } });
+      const { stdout } = await command.output();
+      assertEquals(new TextDecoder().decode(stdout), `2026-07-01T${time}\n`);
+    }
+  },
+);
 
 Deno.test("a terminal says if completeness is known only for an earlier time than asked", () => {
   const note = (later) =>

@@ -19,6 +19,7 @@ import { benchmark as jobs } from "../../bench/jobs.ts";
 import { resultTables } from "../../bench/jobs/tables.ts";
 import { benchmark as sdk } from "../../bench/sdk.ts";
 import { UsageError } from "../../src/server/config/usage_error.ts";
+import { POSIX_ONLY } from "../support/platform.ts";
 
 const MARKER = "<!-- Written by deno task bench jobs --record -->\n\n";
 const readFile = (path: string) => Deno.readTextFileSync(new URL(`../../${path}`, import.meta.url));
@@ -133,7 +134,7 @@ Deno.test("the released tasks accept their flags", async () => {
   }
 });
 
-Deno.test("bad arguments are refused", async () => {
+Deno.test("bad arguments are refused", POSIX_ONLY, async () => {
   const refuses = (words, message) =>
     assertRejects(() => runBenchmark("jobs", jobs, words), UsageError, message);
   await refuses(["--round=1"], "unknown argument --round=1");
