@@ -5,7 +5,8 @@
 
 import { fileURLToPath } from "node:url";
 import { LIMITS } from "../src/base/limits.ts";
-import { PROBLEM_KINDS } from "../src/base/problem_kinds.ts";
+import { PROBLEM_HEADINGS } from "../src/base/problem_headings.ts";
+import { PROBLEM_KINDS, type ProblemKind } from "../src/base/problem_kinds.ts";
 import { MINIO_SETTINGS } from "../src/server/config/minio/table.ts";
 import { METRIC_GROUPS, typeOf } from "../src/server/metrics/descriptions.ts";
 
@@ -126,16 +127,17 @@ function describeMetrics(): string {
 
 function describeProblems(): string {
   const sections = Object.entries(PROBLEM_KINDS).map(([heading, kinds]) => {
-    const rows = Object.entries<readonly string[]>(kinds).map((
-      [kind, texts],
-    ) => [`\`${kind}\``, ...texts]);
-    return section(heading, ["Kind", "Meaning", "Remedy"], rows);
+    const rows = Object.entries<readonly string[]>(kinds).map(([kind, texts]) => {
+      const [title] = PROBLEM_HEADINGS[kind as ProblemKind];
+      return [`\`${kind}\``, title, ...texts];
+    });
+    return section(heading, ["Kind", "Title", "Meaning", "Remedy"], rows);
   });
   return page(
     "Kinds of problem",
     "Each problem in [`zs3 status --json`](monitoring.md#the-status-in-scripts) has one of these " +
-      "kinds. Later releases may add kinds, but do not rename them. The problem's own `remedy` " +
-      "has the details for its case.",
+      "kinds. Later releases may add kinds, but do not rename them. The problem's own title and " +
+      "actions have the details for its case.",
     sections,
   );
 }

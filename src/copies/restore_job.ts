@@ -1,6 +1,6 @@
 /** The record of a restore that a server runs in place, and the rules for a list of them. */
 
-import type { Problem } from "../base/problem.ts";
+import { advise, type Problem } from "../base/problem.ts";
 import { count } from "../base/quantities.ts";
 import { shell } from "../base/shell.ts";
 import type { PastAccess } from "./restore/past_access.ts";
@@ -124,7 +124,10 @@ export function listRestoreProblems(jobs: readonly RestoreStatus[]): Problem[] {
     kind: "restore-unfinished",
     subject: `${job.bucket} ${job.id}`,
     message: describeRestore(job),
-    remedy: shell`Run it again to finish it, or dismiss it with zs3 restore ${job.bucket} --cancel`,
+    ...advise([
+      "Run it again to finish it, or dismiss it with",
+      shell`zs3 restore ${job.bucket} --cancel`,
+    ]),
   }));
 }
 

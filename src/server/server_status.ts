@@ -5,7 +5,7 @@ import type { RequestGate } from "../api/admission/request_gate.ts";
 import { systemTimers, waitAtMost } from "../base/async/timers.ts";
 import { findDatabaseDamage } from "../base/disk/database_damage.ts";
 import { VERSION } from "../base/version.ts";
-import { type Problem, reportProblems } from "../base/problem.ts";
+import { advise, type Problem, reportProblems } from "../base/problem.ts";
 import { findUnrepairedProblems } from "../jobs/maintenance/check_state.ts";
 import { listRestoreProblems, statusOf } from "../copies/restore_job.ts";
 import {
@@ -139,7 +139,10 @@ function listOwnProblems(
       kind: "users-locked" as const,
       subject: "",
       message: keyringProblem,
-      remedy: "See zs3 help access",
+      ...advise({
+        label: "Put the previous secret key in ZS3_PREVIOUS_SECRET, and restart the server",
+        sentence: "See zs3 help access",
+      }),
     },
     running.findReloadProblem(),
     ...jobs.integrity.listProblems(),

@@ -2,6 +2,7 @@
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { ALERT_CHECK_MS, Alerts } from "../../src/jobs/alerts/alerts.ts";
+import { sendAlert } from "../../src/jobs/alerts/monitor_client.ts";
 import { AlertReceiver } from "../support/services/alert_receiver.ts";
 import { StepTimers } from "../support/step_timers.ts";
 import { TempDir } from "../support/temp_dir.ts";
@@ -69,6 +70,31 @@ Deno.test("a problem gets one message when it appears, and one when it is resolv
   assertEquals(world.receiver.heartbeats, 0);
   assertEquals(await world.pass(6), [`zs3 on nas: resolved\n- ${FULL(91)}. Act`]);
   assertEquals(world.receiver.heartbeats, 3);
+});
+
+Deno.test("an alert has the titles and actions of its problems, within ntfy's limit", async () => {
+  const bodies = [];
+  await using server = Deno.serve(
+    { hostname: "127.0.0.1", port: 0, onListen() {} },
+    async (request) => {
+      bodies.push(await request.text());
+      return new Response();
+    },
+  );
+  const full = { ...problem(FULL(91)), kind: "disk-space" };
+  for (const length of [0, 1, 50]) {
+    await sendAlert(
+      `http://127.0.0.1:${server.addr.port}`,
+      "text",
+      undefined,
+      Array(length).fill(full),
+    );
+  }
+  const [none, one, many] = bodies.map((body) => JSON.parse(body));
+  assertEquals(none, { text: "text", message: "text" });
+  assertEquals([one.title, one.problems[0].actions], ["A disk is nearly full", [{ label: "Act" }]]);
+  assertEquals(many.title, "A disk is nearly full (and 49 more)");
+  assert(bodies[2].length <= 4096 && many.problems.length > 1);
 });
 
 Deno.test("a flapping problem soon stays announced", async () => {

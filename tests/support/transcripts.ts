@@ -11,7 +11,8 @@ import { TempDir } from "./temp_dir.ts";
 
 const BLOCK = /^<!-- run: ([^\n]*) -->$|(?<=^```console\n).*?(?=^```$)/gms;
 const COMMAND = /^\$ ((?:.*\\\n)*.*)\n((?:(?!\$ ).*\n)*)/gm;
-const STYLED = /^(backup|check|restore|import|rm-minio|replication.(verify|restore))/;
+const STYLED =
+  /^(backup|check|restore|import|rm-minio|status|doctor|replication.(verify|restore|status))/;
 const READY = /^zs3 ready /m;
 
 /** The parts of an output that differ between runs. An MD5 is not among them. */

@@ -1,7 +1,7 @@
 /** The state of the disks in a node's `--block-dirs`, as the status and the metrics report it. */
 
 import { findSpaceProblem } from "./disk_usage.ts";
-import type { Problem } from "../problem.ts";
+import { advise, type Problem, seePage } from "../problem.ts";
 import type { DiskSpace } from "./files.ts";
 import { NO_RESPONSE } from "./disk.ts";
 
@@ -42,10 +42,13 @@ export function findDiskProblems(
       kind: disk.outage?.endsWith(NO_RESPONSE) ? "disk-hanging" : "disk-failed",
       subject: name,
       message: `${name} is out of service, because ${disk.outage}`,
-      remedy: disk.isDraining
-        ? "Mount it again, so that its drain can finish. To give it up, restart the node with it " +
-          "in --block-dirs, and then again without it"
-        : "Mount it again, replace it, or remove it from --block-dirs (see zs3 help disks)",
+      page: "disks",
+      ...advise(
+        disk.isDraining
+          ? "Mount it again, so that its drain can finish. To give it up, restart the node with it " +
+            "in --block-dirs, and then again without it"
+          : seePage("Mount it again, replace it, or remove it from --block-dirs", "disks"),
+      ),
     };
   });
 }

@@ -3,7 +3,7 @@
 import { unlessThrown } from "../errors.ts";
 import { formatBytes } from "../quantities.ts";
 import { diskFiles, type DiskSpace, unlessUnreadable } from "./files.ts";
-import type { Problem } from "../problem.ts";
+import { advise, type Problem } from "../problem.ts";
 import { callsFor } from "./disk.ts";
 
 /** Returns the capacity of the file system at `path`, or undefined if it cannot be measured. */
@@ -40,7 +40,7 @@ export function findSpaceProblem(
       kind: "disk-space-unknown",
       subject: disk,
       message: `the free space of ${disk} is unknown`,
-      remedy: "Check it with df",
+      ...advise(["Check it with", "df"]),
     };
   }
   // As in df, the reserved blocks count as neither used nor available.

@@ -1,6 +1,6 @@
 /** Tracks the current outages of a store, and logs the start and the end of each. */
 
-import { describeProblem, type Problem } from "../problem.ts";
+import { describeProblem, type Problem, type ProblemGuide } from "../problem.ts";
 
 export interface OutageLog {
   /**
@@ -25,9 +25,9 @@ export class Outages {
   }
 
   /** Starts an outage, unless it is already active. */
-  begin(subject: string, message: string, remedy: string): void {
+  begin(subject: string, message: string, remedy: string, guide?: Partial<ProblemGuide>): void {
     if (this.#problems.has(subject)) return;
-    const problem: Problem = { kind: "directory-outage", subject, message, remedy };
+    const problem: Problem = { kind: "directory-outage", subject, message, remedy, ...guide };
     this.#problems.set(subject, problem);
     this.#log.onFault?.(describeProblem(problem));
   }

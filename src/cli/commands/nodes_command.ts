@@ -21,7 +21,7 @@ export async function runNodesCommand(transfer: Transfer): Promise<number> {
   if (action === "hand-over") {
     return await (await import("../hand_over/hand_over.ts")).handOver(node, transfer);
   }
-  await removeNode(config, node, print);
+  await removeNode(transfer, node);
   return 0;
 }
 

@@ -3,13 +3,14 @@
 import type { Status } from "../../api/admin/status.ts";
 import { sleep, systemTimers } from "../../base/async/timers.ts";
 import { oneLine } from "../../base/one_line.ts";
-import { describeProblem } from "../../base/problem.ts";
+import { reportProblems } from "../../base/problem.ts";
 import { count } from "../../base/quantities.ts";
 import { StartError } from "../../base/start_error.ts";
 import { hasName } from "../../cluster/members/named_node.ts";
 import type { Removal, RemovalProgress } from "../../cluster/members/removal.ts";
 import type { Config } from "../../server/config/config.ts";
-import type { Print } from "../print.ts";
+import type { Print, Transfer } from "../print.ts";
+import { problemLines } from "../problem_lines.ts";
 import { callAdminEndpoint, postCommand } from "./admin_client.ts";
 import { nodeRow } from "./status_command.ts";
 
@@ -19,7 +20,8 @@ const REPORT_MS = 5_000; // the shortest interval between two lines of progress
 const SILENCE_MS_MAX = 10_000; // how long a draining node may fail to answer
 
 /** Throws StartError if the removal is refused, or if the node stops with the last copy of data. */
-export async function removeNode(config: Config, name: string, print: Print): Promise<void> {
+export async function removeNode(transfer: Transfer, name: string): Promise<void> {
+  const { config, print } = transfer;
   const asks = !config.isConfirmed && Deno.stdin.isTerminal() && Deno.stdout.isTerminal();
   if (asks) await confirmRemoval(config, name, print);
   const first = await requestRemoval<Removal | { readonly removed: null }>(config, name, {
@@ -49,11 +51,11 @@ export async function removeNode(config: Config, name: string, print: Print): Pr
       "has been re-replicated",
   );
   if (removal.warning !== undefined) print(oneLine(`! ${removal.warning}`));
-  await reportLostKeys(config, print);
+  await reportLostKeys(transfer);
 }
 
 /** Prints the master keys that objects need and the server lacks, once it has searched for them. */
-async function reportLostKeys(config: Config, print: Print): Promise<void> {
+async function reportLostKeys({ config, print, style }: Transfer): Promise<void> {
   const fetchLost = async () => {
     const { problemDetails = [] } = await fetchStatus(config);
     return problemDetails.filter(({ kind }) => kind === "master-key-lost");
@@ -63,7 +65,7 @@ async function reportLostKeys(config: Config, print: Print): Promise<void> {
     const isSearching = () => lost.some(({ isExpected }) => isExpected);
     if (isSearching()) print("  checking whether objects need a missing master key");
     for (; isSearching(); lost = await fetchLost()) await sleep(systemTimers, POLL_MS);
-    for (const problem of lost) print(oneLine(`! ${describeProblem(problem)}`));
+    for (const line of problemLines(reportProblems(lost), style)) print(oneLine(line));
   } catch (error) {
     if (!(error instanceof StartError)) throw error;
     print(oneLine(`! the remaining nodes were not checked: ${error.message}. Run zs3 status`));

@@ -2,6 +2,7 @@
  * `zs3 replication`: manages the replication targets of a running server, and restores from one.
  */
 
+import { reportProblems } from "../../base/problem.ts";
 import { oneLine } from "../../base/one_line.ts";
 import { shell } from "../../base/shell.ts";
 import type { Config } from "../../server/config/config.ts";
@@ -21,6 +22,7 @@ import { diskFiles } from "../../base/disk/files.ts";
 import { type Omission, UNSEEN_ATTRIBUTES } from "../../store/folder_tree.ts";
 import { findLocalPath } from "../../store/rules/replication_targets.ts";
 import type { Print, Transfer } from "../print.ts";
+import { problemLines } from "../problem_lines.ts";
 import { runEraseCommand } from "./erase_command.ts";
 import { openMirrorRequest } from "./mirror_command.ts";
 import {
@@ -52,6 +54,15 @@ const KEEP_ELSEWHERE = [
 const DEFAULT_KEYS = "this server has the default credentials, so anyone who can read the target " +
   "can decrypt its users and settings: set ZS3_ACCESS_KEY and ZS3_SECRET_KEY";
 
+/** The problems that `accept` answers, which the operator should know before shortening a past. */
+const AWAITS_ACCEPTANCE = [
+  "mass-change",
+  "unexplained-removal",
+  "holds-lost",
+  "clock-behind",
+  "catalog-lost",
+];
+
 /** The field of each action's response, and the line for each of its items. */
 const CHANGES = {
   remove: ["removed", (url: string) => `removed ${url}; the objects there were not deleted`],
@@ -79,13 +90,13 @@ interface AddedTarget {
 
 /** Runs the action that `config.operands` names, and returns the exit code. */
 export async function runReplicationCommand(transfer: Transfer): Promise<number> {
-  const { config } = transfer;
+  const { config, style } = transfer;
   const { operands: [action, bucket], remote } = config;
   const print: Print = (line) => transfer.print(config.check.isJson ? line : oneLine(line));
   if (remote !== undefined && action === "restore") {
     return await (await import("../import/restore_into.ts")).restoreInto(transfer, bucket);
   }
-  if (remote !== undefined) return await addOrReplace(config, remote, print);
+  if (remote !== undefined) return await addOrReplace({ ...transfer, print }, remote);
   if (action === "erase") return await runEraseCommand(transfer);
   if (action === "sheet") return await printSheets(config, print);
   if (action === "check-key") return await checkKey(config, print);
@@ -102,14 +113,16 @@ export async function runReplicationCommand(transfer: Transfer): Promise<number>
   const { targets, serverTargets, problems } = overview;
   if (config.check.isJson) print(JSON.stringify(targets));
   else if (targets.length + serverTargets.length === 0) print("there is no replication target");
-  else (action === "list" ? listLines : statusLines)(overview).forEach((line) => print(line));
+  else if (action === "list") listLines(overview).forEach((line) => print(line));
+  else statusLines(overview, style).forEach((line) => print(line));
   return action === "status" && problems.length > 0 ? 1 : 0;
 }
 
-async function addOrReplace(config: Config, remote: RemoteConfig, print: Print): Promise<number> {
+async function addOrReplace(transfer: Transfer, remote: RemoteConfig): Promise<number> {
+  const { config, print, style } = transfer;
   const { target, ...rule } = remote;
   const { excluded, included, takesOver, encrypts } = config.wholeServer ?? {};
-  const shortening = await confirmShortening(config, remote, print);
+  const shortening = await confirmShortening(transfer, remote);
   const path = findLocalPath(target);
   using _request = path === undefined ? undefined : openMirrorRequest(path);
   const access = path === undefined ? { ...target, takesOver } : { url: path };
@@ -126,7 +139,7 @@ async function addOrReplace(config: Config, remote: RemoteConfig, print: Print):
   const added = await call<AddedTarget>(config, "POST", "/add", {}, fields, timeoutMs);
   const isDown = !path && config.wholeServer !== undefined && added.target.state === "down";
   const lines = path === undefined ? remoteLines(added, remote) : mirrorLines(added, path, config);
-  if (isDown) lines.push(...added.target.problems.map((problem) => `! ${problem}`));
+  if (isDown) lines.push(...problemLines(added.target, style));
   if (config.check.isJson) print(JSON.stringify({ ...added, takeOver, shortening }));
   else for (const line of lines) if (line) print(line);
   const { sheet = [], hasNewKey } = added;
@@ -171,9 +184,8 @@ async function confirmTakeOver(
 
 /** Shows what a shorter --keep deletes, asks on a terminal, and returns that preview. */
 async function confirmShortening(
-  config: Config,
+  { config, print, style }: Transfer,
   { target, keepMs }: RemoteConfig,
-  print: Print,
 ): Promise<string | undefined> {
   if (keepMs === undefined) return undefined;
   const overview = await readOverview(config, target.url);
@@ -185,9 +197,8 @@ async function confirmShortening(
   const asks = mayAsk(config);
   if (config.check.isJson && !asks) return preview;
   print(preview);
-  for (const { message, remedy } of overview.problemDetails) {
-    if (remedy.includes("replication accept")) print(`! ${message}. ${remedy}`);
-  }
+  const holds = overview.problemDetails.filter(({ kind }) => AWAITS_ACCEPTANCE.includes(kind));
+  for (const line of problemLines(reportProblems(holds), style)) print(line);
   if (!asks || confirm("Delete that?")) return preview;
   throw new StartError("nothing was changed");
 }

@@ -1,6 +1,8 @@
 /** Formats the reports of replication for `zs3 replication list` and the two status commands. */
 
 import { LIMITS } from "../../base/limits.ts";
+import type { ReportStyle } from "../../base/report_style.ts";
+import { problemLines, withLocalTimes } from "../problem_lines.ts";
 import { shell } from "../../base/shell.ts";
 import type { Omission } from "../../store/folder_tree.ts";
 import { alignColumns } from "../../base/one_line.ts";
@@ -34,7 +36,7 @@ export function listLines(overview: ReplicationOverview): string[] {
   ];
 }
 
-export function statusLines(overview: ReplicationOverview): string[] {
+export function statusLines(overview: ReplicationOverview, style?: ReportStyle): string[] {
   const { targets, serverTargets, bucketsWithoutTarget, problems } = overview;
   const heading = ["bucket", "target", "state", "waiting", "lag", "copied", "failed"];
   const rows = targets.map((target) => [
@@ -50,22 +52,29 @@ export function statusLines(overview: ReplicationOverview): string[] {
   const notes = new Set(targets.flatMap(({ drillNote }) => drillNote ?? []));
   return [
     ...alignColumns([[...heading, "proved restorable"], ...rows]),
-    ...serverTargets.map(describeServerTarget),
-    ...uncopiedLines(bucketsWithoutTarget),
-    ...pastLines(targets, serverTargets),
-    ...sharedDiskLines(targets),
-    ...searchLines(targets),
+    ...[
+      ...serverTargets.map((server) => describeServerTarget(server, style)),
+      ...uncopiedLines(bucketsWithoutTarget, style),
+      ...pastLines(targets, serverTargets, style),
+      ...sharedDiskLines(targets),
+      ...searchLines(targets),
+    ].map((line) => style?.isBrief ? withLocalTimes(line, "minute") : line),
     ...Array.from(notes, (note) => `last restore drill: ${note}`),
-    ...(problems.length === 0 ? ["nothing needs attention"] : problems.map((it) => `! ${it}`)),
+    ...(problems.length === 0 ? ["nothing needs attention"] : problemLines(overview, style)),
     ...targets.flatMap(({ bucket, failures }) =>
       failures.map(({ key, reason }) => `  ${bucket}/${key}: ${reason}`)
     ),
   ];
 }
 
-export function describeServerTarget(server: ServerTargetReport): string {
+/** A terminal says "copy" throughout. Scripts may depend on the other wording. */
+export function nameCopy(source: string, url: string, style?: ReportStyle): string {
+  return style?.isBrief ? `the copy of ${source} in ${url}` : `replication of ${source} to ${url}`;
+}
+
+export function describeServerTarget(server: ServerTargetReport, style?: ReportStyle): string {
   const { url, state, buckets, savedAt } = server;
-  return `replication of the server to ${url}: ${state}, ${count(buckets, "bucket")}, ` +
+  return `${nameCopy("the server", url, style)}: ${state}, ${count(buckets, "bucket")}, ` +
     (savedAt === null ? "" : `users and settings last copied at ${savedAt}, `) +
     `proved restorable: ${describeProof(server)}`;
 }
@@ -134,21 +143,26 @@ function describeEarlier({ objects, bytes }: Pick<PastReport, "objects" | "bytes
 export function pastLines(
   targets: readonly TargetReport[],
   servers: readonly ServerTargetReport[],
+  style?: ReportStyle,
 ): string[] {
+  const describeSize = (past: PastReport): string =>
+    style?.isBrief
+      ? `${style.amount(past.objects, "object", past.bytes)} in its past`
+      : describeEarlier(past);
   const own = targets.filter((it) => !servers.some(({ id }) => id === it.serverTargetId));
   return [...servers, ...own].flatMap((copy) => {
     const { url, keepMs, past } = copy;
     const target = "bucket" in copy ? copy : targets.find((it) => it.serverTargetId === copy.id);
     const lock = describeLock(target ?? {}).map((line) => `  ${line}`);
     const name = `the copy of ${"bucket" in copy ? copy.bucket : "the server"} in ${url}`;
-    const left = past?.bytes ? `, but still has ${describeEarlier(past)}` : "";
+    const left = past?.bytes ? `, but still has ${describeSize(past)}` : "";
     if (!keepMs || past === undefined) return [`${name} keeps no past${left}`, ...lock];
     const reach = past.reachesBackTo === null ? "" : `, and reaches back to ${past.reachesBackTo}`;
     const { storedBytes, removedBytes, deletedBuckets = [], otherBytes = 0 } = past;
     const keptBytes = deletedBuckets.reduce((sum, { bytes }) => sum + bytes, removedBytes);
     const scope = "bucket" in copy ? copy.bucket : "--all";
     return [
-      `${name} keeps the past ${formatKeep(keepMs)}${reach}: ${describeEarlier(past)}`,
+      `${name} keeps the past ${formatKeep(keepMs)}${reach}: ${describeSize(past)}`,
       ...lock,
       ...deletedBuckets.map((it) =>
         `  the deleted bucket ${it.name} takes ${formatBytes(it.bytes)}`
@@ -179,10 +193,9 @@ export function searchLines(targets: readonly TargetReport[]): string[] {
   return Array.from(notes, ([bucket, note]) => `${bucket}: ${note}`);
 }
 
-export function uncopiedLines(buckets: readonly string[]): string[] {
-  return buckets.length === 0
-    ? []
-    : [`buckets without a replication target: ${listNames(buckets)}`];
+export function uncopiedLines(buckets: readonly string[], style?: ReportStyle): string[] {
+  const missing = style?.isBrief ? "a copy" : "a replication target";
+  return buckets.length === 0 ? [] : [`buckets without ${missing}: ${listNames(buckets)}`];
 }
 
 function listNames(buckets: readonly string[]): string {

@@ -3,7 +3,7 @@
 import type { NodeStatus, Status } from "../../api/admin/status.ts";
 import { sleep, systemTimers } from "../../base/async/timers.ts";
 import { count, formatBytes, formatDuration } from "../../base/quantities.ts";
-import { formatLocalTime } from "../../base/report_style.ts";
+import type { ReportStyle } from "../../base/report_style.ts";
 import type { ProblemReport } from "../../base/problem.ts";
 import { alignColumns, oneLine } from "../../base/one_line.ts";
 import type { RunStatus } from "../../base/async/run_record.ts";
@@ -13,9 +13,11 @@ import { describeRestore } from "../../copies/restore_job.ts";
 import type { PassStatus, ScrubStatus } from "../../jobs/maintenance/integrity.ts";
 import { describeProof, type TargetReport } from "../../copies/replication/sync/target_report.ts";
 import type { Print } from "../print.ts";
+import { problemLines, withLocalTimes } from "../problem_lines.ts";
 import {
   describeServerTarget,
   isNotable,
+  nameCopy,
   pastLines,
   searchLines,
   sharedDiskLines,
@@ -47,14 +49,19 @@ export function isPending({ problemDetails = [] }: Partial<ProblemReport>): bool
 }
 
 /** Returns 1 if something needs attention. Any field may be missing on an older server. */
-export function showStatus(status: Partial<Status>, isJson: boolean, print: Print): number {
+export function showStatus(
+  status: Partial<Status>,
+  isJson: boolean,
+  print: Print,
+  style?: ReportStyle,
+): number {
   const { problems = [NO_REPORT] } = status;
   if (isJson) print(JSON.stringify(status));
-  else for (const line of statusLines(status, problems)) print(oneLine(line));
+  else for (const line of statusLines({ ...status, problems }, style)) print(oneLine(line));
   return problems.length === 0 ? 0 : 1;
 }
 
-function statusLines(status: Partial<Status>, problems: readonly string[]): string[] {
+function statusLines(status: Partial<Status>, style: ReportStyle | undefined): string[] {
   const { version = "of an unknown version", nodes, members = [], jobs = [] } = status;
   const { replication = [], serverTargets = [], restores = [] } = status;
   const { failuresSurvived, zonesSurvived, waitingNodes = [] } = status;
@@ -72,27 +79,19 @@ function statusLines(status: Partial<Status>, problems: readonly string[]): stri
     ...alignColumns(nodes?.flatMap(diskRows) ?? []),
     ...alignColumns(jobs.filter((job) => job.backlog > 0 || job.lastError !== null).map(jobRow)),
     ...loopLines(status.loops ?? []),
-    ...serverTargets.map(describeServerTarget),
-    ...alignColumns(replication.filter(isNotable).map(targetRow)),
-    ...pastLines(replication, serverTargets),
+    ...serverTargets.map((server) => describeServerTarget(server, style)),
+    ...alignColumns(replication.filter(isNotable).map((target) => targetRow(target, style))),
+    ...pastLines(replication, serverTargets, style),
     ...sharedDiskLines(replication),
     ...searchLines(replication),
-    ...uncopiedLines(status.bucketsWithoutTarget ?? []),
+    ...uncopiedLines(status.bucketsWithoutTarget ?? [], style),
     ...status.notes ?? [],
   ];
   return [
     `zs3 ${version}${nodes === undefined ? "" : `, a cluster of ${count(nodes.length, "node")}`}`,
-    ...details.map((line) => `  ${withLocalTimes(line)}`),
-    ...(problems.length === 0 ? ["nothing needs attention"] : problems.map((text) => `! ${text}`)),
+    ...details.map((line) => `  ${withLocalTimes(line, "minute")}`),
+    ...(status.problems?.length === 0 ? ["nothing needs attention"] : problemLines(status, style)),
   ];
-}
-
-/** Shows times to the minute, in this machine's zone. The commands in remedies need exact ones. */
-function withLocalTimes(line: string): string {
-  return line.replace(/(?<= )\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z/g, (text) => {
-    const ms = Date.parse(text);
-    return Number.isNaN(ms) ? text : formatLocalTime(ms).slice(0, 16).replace("T", " ");
-  });
 }
 
 function describeSurvival(failures: number): string {
@@ -195,9 +194,9 @@ function diskRows({ address, disks = [] }: NodeStatus): string[][] {
   ]);
 }
 
-function targetRow(target: TargetReport): string[] {
+function targetRow(target: TargetReport, style: ReportStyle | undefined): string[] {
   const { bucket, url, state, backlog, lagSeconds, failedObjects } = target;
-  const name = `replication of ${bucket} to ${url}`;
+  const name = nameCopy(bucket, url, style);
   const isLost = state === "down" && target.rules.length === 0; // Its figures were lost too.
   if (isLost || state === "unknown") return [name, state];
   return [

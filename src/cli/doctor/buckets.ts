@@ -9,7 +9,6 @@ import { systemReason } from "../../base/start_error.ts";
 import { CatalogView } from "../../standalone/catalog/catalog_view.ts";
 import { catalogPath } from "../../base/disk/data_dir.ts";
 import { diskFiles, ifOwner } from "../../base/disk/files.ts";
-import { describeProblem } from "../../base/problem.ts";
 import { SkippedFiles } from "../../standalone/files/skipped_files.ts";
 import { BUCKET_TEMP } from "../../standalone/files/temp_files.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
@@ -54,7 +53,7 @@ export function examineBuckets(dataDir: string): Finding {
 export async function examineFiles(dataDir: string): Promise<Finding[]> {
   const problems = await new SkippedFiles(diskFiles, dataDir).list(DOCTOR_WALK_ENTRIES_MAX);
   const { ok, bad } = about("files");
-  if (problems.length > 0) return problems.map(describeProblem).map(bad);
+  if (problems.length > 0) return problems.map((problem) => bad([problem]));
   const sample = `a sample of up to ${DOCTOR_WALK_ENTRIES_MAX} can be opened`;
   return [ok(`${sample}; only zs3 check verifies their contents`)];
 }
@@ -64,8 +63,8 @@ export function examineKnownDamage(dataDir: string): Finding[] {
   const { size } = new DamagedObjects(dataDir);
   const damaged = `${count(size, "object is", "objects are")} damaged: zs3 status names them`;
   const unrepaired = findUnrepairedProblems(dataDir);
-  return [size === 0 ? undefined : damaged, unrepaired && describeProblem(unrepaired)]
-    .filter((text) => text !== undefined).map(about("damage").bad);
+  return [size === 0 ? undefined : damaged, unrepaired && [unrepaired]]
+    .filter((found) => found !== undefined).map(about("damage").bad);
 }
 
 /**

@@ -75,7 +75,7 @@ export async function examineDataDir(config: Config): Promise<DataDirReport> {
     path,
     (file) => hasDamagedPage(file) && !listWithStaleLog(path, diskFiles).includes(file),
   );
-  if (damage !== undefined) findings.push(about("damage").bad(describeProblem(damage)));
+  if (damage !== undefined) findings.push(about("damage").bad([damage]));
   findings.push(...examineKnownDamage(path), ...examinePublicAcls(path));
   findings.push(...examineMasterKeys(path, config.encryptionKeys));
   return { findings, isInUse };

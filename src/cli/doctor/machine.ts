@@ -22,7 +22,6 @@ import { findRuntimeWarning } from "../runtime.ts";
 import { readSystemFile } from "./file_system.ts";
 import { about, type Finding } from "./finding.ts";
 import { findCgroupLimit, memoryLimit } from "../../base/memory.ts";
-import { describeProblem } from "../../base/problem.ts";
 
 /** The recommended limit, which covers connections, open objects and the catalog. */
 const OPEN_FILES_ENOUGH = 4096;
@@ -92,10 +91,10 @@ function examineTls({ tls }: Config): Finding[] {
 
 export function judgeChain(chain: readonly Validity[], nowMs: number): Finding {
   const { ok, note, bad } = about("certificate");
-  const problems = listCertificateProblems(chain, nowMs).map(describeProblem);
+  const problems = listCertificateProblems(chain, nowMs);
   if (problems.length > 0) {
     const isValid = chain.every(({ fromMs, untilMs }) => fromMs <= nowMs && nowMs <= untilMs);
-    return (isValid ? note : bad)(problems.join("; "));
+    return (isValid ? note : bad)(problems);
   }
   const expiryMs = findExpiryMs(chain) ?? NaN;
   const date = new Date(expiryMs).toISOString().slice(0, 10);

@@ -6,11 +6,23 @@ import type { QuorumTerms } from "./quorum_terms.ts";
 import { type DiskStatus, findDiskProblems } from "../../base/disk/disk_status.ts";
 import { findSpaceProblem } from "../../base/disk/disk_usage.ts";
 import { count, formatDuration } from "../../base/quantities.ts";
-import { outageProblem, type Problem } from "../../base/problem.ts";
+import {
+  type Advice,
+  advise,
+  outageProblem,
+  type Problem,
+  seePage,
+  type Step,
+} from "../../base/problem.ts";
 import type { DiskSpace } from "../../base/disk/files.ts";
 
-/** The name of a member in its own `repairWaits`, because a peer may not know its address. */
-export const REPORTING_NODE = "a nearly full node";
+/** The refusal of a member that has only its headroom left. */
+export const NO_ROOM = "the remaining space is reserved for uploads (free some, or add a node)";
+/**
+ * The entry of `repairWaits` with which a member reports its own lack of room, because a peer may
+ * not know its address. It is part of the protocol, so its wording must not change.
+ */
+export const OWN_ROOM_WAIT = describeRoomWait("a nearly full node");
 
 /** The fields of a member's report from which problems are derived. */
 interface ReportedState extends Partial<DiskSpace>, Partial<DrainProgress> {
@@ -91,59 +103,101 @@ export interface JoiningView {
   }[];
 }
 
-/** Explains why the node has not joined, as the rest of a sentence that starts with "this node". */
+/** The reason why a node has not joined its cluster. */
+export interface Obstacle {
+  /** The rest of a sentence that starts with "this node". */
+  readonly cause: string;
+  /** The way out, if it needs a command. */
+  readonly advice?: Advice;
+}
+
+export function describeObstacle({ cause, advice }: Obstacle): string {
+  return advice === undefined ? cause : `${cause}. ${advice.remedy}`;
+}
+
+/**
+ * Describes another node's refusal. The protocol carries that as one string, so a last sentence
+ * with a command is split off here, and nothing is printed after the command.
+ */
+export function quoteRefusal(text: string): Obstacle {
+  const [, cause = text, lead, command] = /^(.*)\. (.*:) (zs3 .*)$/.exec(text) ?? [];
+  return lead && command ? { cause, advice: advise([lead, command]) } : { cause };
+}
+
 export function findObstacle(
   { isEstablished, dataDir, hasNewQuorums, unanswered, rejections = [], others }: JoiningView,
-): string {
+): Obstacle {
   if (rejections.length > 0) {
-    return `cannot join its cluster yet. ${[...new Set(rejections)].join(". ")}`;
+    return quoteRefusal(`cannot join its cluster yet. ${[...new Set(rejections)].join(". ")}`);
   }
   if (hasNewQuorums) {
-    return "is waiting for every node, because --replicas or --write-quorum has changed. " +
-      "If a node will not return, restore the earlier values and remove that node first";
+    return {
+      cause: "is waiting for every node, because --replicas or --write-quorum has changed. " +
+        "If a node will not return, restore the earlier values and remove that node first",
+    };
   }
   const unreachable = others.filter(({ isSilent }) => isSilent).map(({ address }) => address);
   const [lost] = unreachable;
   const addresses = unreachable.join(", ");
   const replaced = others.filter(({ isReplaced }) => isReplaced).map(({ address }) => address);
   if (replaced.length > 1 && replaced.length >= others.length / 2) {
-    const rescue = isEstablished
-      ? adviseImport(dataDir)
-      : "import the remaining data directories into a new cluster (see zs3 help import)";
-    return `cannot reach a majority, because the members at ${replaced.join(", ")} were replaced ` +
-      `by new nodes. To keep the data, ${rescue}. To start over, empty the data directories of all nodes`;
+    const cause =
+      `cannot reach a majority, because the members at ${replaced.join(", ")} were replaced ` +
+      "by new nodes";
+    const rescue = isEstablished ? adviseImport("To keep the data,", dataDir) : seePage(
+      "To keep the data, import the remaining data directories into a new cluster",
+      "import",
+    );
+    const advice = advise(rescue, "To start over, empty the data directories of all nodes");
+    return isEstablished ? { cause, advice } : { cause: describeObstacle({ cause, advice }) };
   }
   const member = others.find(({ isSilent, isJoined }) => isJoined && !isSilent);
   // A removal needs a majority. The reachable member may itself lack one.
   const hasMajority = 2 * unreachable.length < others.length + (isEstablished ? 1 : 0);
   if (member !== undefined && !hasMajority) {
-    return `has found its cluster, but a majority of it is unreachable. Start ${addresses}. If they are lost for good, import the remaining data into a new cluster (see zs3 help import)`;
+    return {
+      cause:
+        `has found its cluster, but a majority of it is unreachable. Start ${addresses}. If they are lost for good, import the remaining data into a new cluster (see zs3 help import)`,
+    };
   }
   if (member !== undefined) {
-    if (lost === undefined) return "has found its cluster and is joining it";
+    if (lost === undefined) return { cause: "has found its cluster and is joining it" };
     const command = nodesCommand(`remove ${lost}`, member.address);
-    return `has found its cluster, and will join it when ${addresses} is reachable again or ` +
-      `evicted (--gone-after). If it will not return, run: ${command}`;
+    return {
+      cause: `has found its cluster, and will join it when ${addresses} is reachable again or ` +
+        "evicted (--gone-after)",
+      advice: advise(["If it will not return, run:", command]),
+    };
   }
   if (unreachable.length > others.length / 2) {
-    return `is waiting for ${addresses}. If they are permanently lost, ${adviseImport(dataDir)}`;
+    const advice = advise(adviseImport("If they are permanently lost,", dataDir));
+    return { cause: `is waiting for ${addresses}`, advice };
   }
-  if (unanswered.length === 0) return "is looking for other nodes";
-  return "is waiting for other nodes, because a new cluster forms only when all bootstrap nodes " +
-    `are running: ${unanswered.join("; ")}`;
+  if (unanswered.length === 0) return { cause: "is looking for other nodes" };
+  return {
+    cause:
+      "is waiting for other nodes, because a new cluster forms only when all bootstrap nodes " +
+      `are running: ${unanswered.join("; ")}`,
+  };
 }
 
-function adviseImport(dataDir: string): string {
-  return "stop all nodes, and create a new first node from this data directory and those of any " +
-    shell`other surviving members: zs3 import --from=${dataDir} ` +
-    shell`--data-dir=${`${dataDir}-new`}`;
+function adviseImport(lead: string, dataDir: string): Step {
+  return [
+    `${lead} stop all nodes, and create a new first node from this data directory and those of any ` +
+    "other surviving members:",
+    shell`zs3 import --from=${dataDir} --data-dir=${`${dataDir}-new`}`,
+  ];
 }
 
 /** Returns the command that runs an action of `zs3 nodes` on the node at `asked`. */
 export function nodesCommand(action: string, asked: string): string {
+  return commandAt(["nodes", ...action.split(" ")], asked);
+}
+
+function commandAt(words: readonly string[], asked: string): string {
   const [, host = "", port = ""] = /^(.*):(\d+)$/.exec(asked) ?? [];
   return [
-    shell`zs3 nodes ${action.split(" ")}`,
+    shell`zs3 ${words}`,
     ...(host === "" ? [] : [shell`--host=${host.replace(/^\[(.*)\]$/, "$1")}`]),
     ...(port === DEFAULT_PORT ? [] : [shell`--port=${port}`]),
   ].join(" ");
@@ -199,33 +253,33 @@ export function findProblems(members: readonly MemberView[], terms: ClusterTerms
   const canEvict = !terms.needsMajority || 2 * reachable > voters.length;
   const silent = members.filter(({ report }) => report === undefined).length;
   const mayLoseData = silent >= terms.replicas || members.some(({ report }) => report?.lostBlocks);
-  const advise = (address: string): string | undefined =>
+  const removalOf = (address: string): Step | undefined =>
     canEvict ? adviseRemoval(address, mayLoseData, terms) : undefined;
   return [
     ...members.flatMap((member) =>
       member.report === undefined
-        ? explainSilence(member, advise(member.address), terms)
+        ? explainSilence(member, removalOf(member.address), terms)
         : [...findNodeProblems(member.address, member.report, terms)]
     ),
-    ...(terms.evicted ?? []).map((address) => explainEviction(address, advise(address))),
+    ...(terms.evicted ?? []).map((address) => explainEviction(address, removalOf(address))),
     ...findBrokenLinks(members),
     ...findClusterProblems(members, terms),
   ];
 }
 
-/** Returns the sentence that gives the command for a lost node. */
-function adviseRemoval(address: string, mayLoseData: boolean, terms: ClusterTerms): string {
+/** Returns the step with the command for a lost node. */
+function adviseRemoval(address: string, mayLoseData: boolean, terms: ClusterTerms): Step {
   const action = `remove ${address}${mayLoseData ? " --lose-data" : ""}`;
   const condition = mayLoseData
     ? "It may have the last copies of some objects. If it is lost for good, give those up with"
     : "If it will not return, run";
-  return `${condition}: ${nodesCommand(action, terms.ownAddress)}`;
+  return [`${condition}:`, nodesCommand(action, terms.ownAddress)];
 }
 
 /** `removal` is the advice of `adviseRemoval`, or undefined if a removal would be refused. */
 function explainSilence(
   { address, silentMs, rejection, hasHeartbeat }: MemberView,
-  removal: string | undefined,
+  removal: Step | undefined,
   { goneAfterMs, nowMs, needsMajority, keepsMembers, dataDir = "DIR" }: ClusterTerms,
 ): Problem {
   if (rejection !== undefined) {
@@ -250,22 +304,27 @@ function explainSilence(
     return {
       ...identity,
       message: `${silence}, and cannot be evicted without a majority of the nodes`,
-      remedy: "Bring the unreachable nodes back. If their disks are lost, restore the cluster " +
-        `(see zs3 help backup), or ${adviseImport(dataDir)}`,
+      ...advise(
+        "Bring the unreachable nodes back",
+        adviseImport(
+          "If their disks are lost, restore the cluster (see zs3 help backup), or",
+          dataDir,
+        ),
+      ),
     };
   }
   if (keepsMembers) {
     return {
       ...identity,
       message: `${silence}, and stays a member, because no other node could take its share`,
-      remedy: `Start it again, or add a new node. ${removal}`,
+      ...advise("Start it again, or add a new node", removal),
     };
   }
   if (!needsMajority && silentMs >= goneAfterMs) {
     return {
       ...identity,
       message: `${silence}, so its share of the data now belongs to the other nodes`,
-      remedy: `Start it again. ${removal}`,
+      ...advise("Start it again", removal),
     };
   }
   const evictionTime = new Date(nowMs + goneAfterMs - silentMs).toISOString();
@@ -274,18 +333,18 @@ function explainSilence(
   return {
     ...identity,
     message: `${silence}. ${when} the other nodes will start to re-replicate its data`,
-    remedy: `Start it again. ${removal}`,
+    ...advise("Start it again", removal),
   };
 }
 
 /** Continues the problem of the unreachable node, so that one failure raises one alert. */
-function explainEviction(address: string, removal: string | undefined): Problem {
+function explainEviction(address: string, removal: Step | undefined): Problem {
   return {
     kind: "node-unreachable",
     subject: address,
     message: `${address} has failed and was evicted, so its share of the data now belongs to ` +
       "the other nodes",
-    remedy: `Start it again, and it rejoins${removal === undefined ? "" : `. ${removal}`}`,
+    ...advise("Start it again, and it rejoins", removal),
   };
 }
 
@@ -303,7 +362,11 @@ function* findNodeProblems(
       kind: "node-damage",
       subject: address,
       message: `${address} has found damage in ${damaged.join(", ")}`,
-      remedy: "Run zs3 status on that node for the details",
+      ...advise({
+        label: "For the details, ask that node",
+        command: commandAt(["status"], address),
+        sentence: "Run zs3 status on that node for the details",
+      }),
     };
   }
   yield* findDiskProblems(address, report.disks ?? [], diskAlertPercent);
@@ -349,7 +412,7 @@ function* findClusterProblems(
       subject: "",
       message: `each object is on ${members.length} of ${replicas} nodes, so a disk failure can ` +
         `lose data until ${others} joined and copied the existing data`,
-      remedy: "Add nodes (see zs3 help clusters)",
+      ...advise(seePage("Add nodes", "clusters")),
     };
   }
   // Several members usually miss the same blocks, so their counts cannot be added up.
@@ -368,7 +431,7 @@ function* findClusterProblems(
       subject: "",
       message: `at least ${count(lost, "block")} of object data cannot be found on any ` +
         "reachable node, so reads of the affected objects fail with 503",
-      remedy: steps.filter(Boolean).join(". "),
+      ...advise(...steps),
     };
   }
   const copies = members.reduce((sum, { report }) => sum + (report?.underReplicatedBlocks ?? 0), 0);
@@ -397,16 +460,23 @@ function* findClusterProblems(
       kind: "mixed-versions",
       subject: "",
       message: `the nodes run different versions of zs3: ${[...versions].sort().join(", ")}`,
-      remedy: "Finish the upgrade (see zs3 help upgrades)",
+      ...advise(seePage("Finish the upgrade", "upgrades")),
     };
   }
+}
+
+/** Describes a repair's wait for the member at `address`, which has only its headroom left. */
+export function describeRoomWait(address: string): string {
+  return `room on ${address}, where ${NO_ROOM}`;
 }
 
 /** Describes the repair, as the rest of a sentence whose subject is "the nodes". */
 function describeRepair(members: readonly MemberView[]): string {
   const waits = new Set(
     members.flatMap(({ address, report }) =>
-      report?.repairWaits?.map((wait) => wait.replace(REPORTING_NODE, address)) ?? []
+      report?.repairWaits?.map((wait) =>
+        wait === OWN_ROOM_WAIT ? describeRoomWait(address) : wait
+      ) ?? []
     ),
   );
   if (waits.size > 0) return `are waiting for ${[...waits].sort().join(", and for ")}`;

@@ -1,6 +1,7 @@
 /** One node of a cluster of peers, as the server and the other nodes use it. */
 
 import type { Problem } from "../../base/problem.ts";
+import { describeObstacle, type Obstacle } from "../members/problems.ts";
 import type { StopVerdict } from "../blocks/node/stop_check.ts";
 import type { JobStatus } from "../../jobs/scheduler.ts";
 import type { Store } from "../../store/store.ts";
@@ -300,8 +301,14 @@ export class ClusterNode implements AsyncDisposable {
   }
 
   /** The reason why this node has not joined, or undefined if it has. */
-  get obstacle(): string | undefined {
+  get joinObstacle(): Obstacle | undefined {
     return findJoinObstacle(this.#parts);
+  }
+
+  /** That reason with its remedy, as the rest of a sentence that starts with "this node". */
+  get obstacle(): string | undefined {
+    const { joinObstacle } = this;
+    return joinObstacle && describeObstacle(joinObstacle);
   }
 
   /** The report of another used cluster that this node has recently met, if any. */

@@ -2,10 +2,10 @@
 
 import { blake3Hex } from "../../base/hashes/blake3.ts";
 import type { JsonObject } from "../../base/json.ts";
-import { describeProblem } from "../../base/problem.ts";
+import { advise, describeProblem } from "../../base/problem.ts";
 import { count } from "../../base/quantities.ts";
 import { type MemberKey, nodeOf } from "../members/member.ts";
-import { findObstacle, nodesCommand } from "../members/problems.ts";
+import { findObstacle, nodesCommand, type Obstacle, quoteRefusal } from "../members/problems.ts";
 import { describeRemoved } from "../members/removal.ts";
 import { succeeds } from "../members/unavailable.ts";
 import { hasReached } from "./membership/cluster_id.ts";
@@ -114,50 +114,71 @@ export async function reportSelf(parts: NodeParts, isProbe: boolean): Promise<Js
 }
 
 /** Returns the reason why this node has not joined, or undefined if it has. */
-export function findJoinObstacle(parts: NodeParts): string | undefined {
+export function findJoinObstacle(parts: NodeParts): Obstacle | undefined {
   const { membership, discovery, joining } = parts;
   if (joining.isReady) return undefined;
   const drain = describeDrain(parts);
   if (drain && membership.removals.stepOf(membership.contact.id) === "released") {
-    return describeRemoved(drain);
+    return { cause: describeRemoved(drain) };
   }
   const conflict = parts.conflicts.isHalted ? parts.conflicts.find() : undefined;
-  if (conflict !== undefined) return `does not serve: ${describeProblem(conflict)}`;
+  if (conflict !== undefined) return { cause: `does not serve: ${describeProblem(conflict)}` };
   const { diskFailure } = membership;
-  if (diskFailure !== undefined) return `cannot join its cluster, because ${diskFailure}`;
+  if (diskFailure !== undefined) {
+    return { cause: `cannot join its cluster, because ${diskFailure}` };
+  }
   const { divergence } = parts.gossip;
   const { isChecked } = parts.standing;
-  if (divergence !== undefined && !isChecked) return `cannot join its cluster: ${divergence}`;
+  if (divergence !== undefined && !isChecked) {
+    return quoteRefusal(`cannot join its cluster: ${divergence}`);
+  }
   const staying = new Set(membership.staying());
   const joined = new Set(membership.complete());
   const others = membership.list().filter(({ member }) => staying.has(member));
   if (membership.hasForeignRecords && joined.size === 0 && discovery.rejections.length === 0) {
-    return "has the records of another node. Put that node's .node_id file back, or name a " +
-      "member of its cluster in --bootstrap to join it as a new node";
+    return {
+      cause: "has the records of another node. Put that node's .node_id file back, or name a " +
+        "member of its cluster in --bootstrap to join it as a new node",
+    };
   }
   if (parts.copies.isCopy && others.some(({ address }) => address === "")) {
-    return "runs on a copy of a data directory at a new address, so it joins only other copies. " +
-      "Start them on the same LAN, or name them in --bootstrap. If this node alone has moved, " +
-      `run: ${nodesCommand("confirm", membership.contact.address)}`;
+    return {
+      cause:
+        "runs on a copy of a data directory at a new address, so it joins only other copies. " +
+        "Start them on the same LAN, or name them in --bootstrap",
+      advice: advise([
+        "If this node alone has moved, run:",
+        nodesCommand("confirm", membership.contact.address),
+      ]),
+    };
   }
   const { unanswered, rejections } = discovery;
   // A copy forgets the addresses of its members, and a confirmation does not bring them back.
   if (others.length > 0 && rejections.length === 0 && others.every(({ address }) => !address)) {
-    return "does not know the addresses of the other members. Start them on the same LAN, or " +
-      "restart this node with a running member in --bootstrap";
+    return {
+      cause: "does not know the addresses of the other members. Start them on the same LAN, or " +
+        "restart this node with a running member in --bootstrap",
+    };
   }
   if (membership.isSettled && others.length + rejections.length === 0 && unanswered.length > 0) {
-    return `is waiting for the nodes in --bootstrap: ${unanswered.join("; ")}. To serve without ` +
-      "them, remove their addresses from --bootstrap";
+    return {
+      cause:
+        `is waiting for the nodes in --bootstrap: ${unanswered.join("; ")}. To serve without ` +
+        "them, remove their addresses from --bootstrap",
+    };
   }
   if (!hasReached(membership.cluster, "founded") && rejections.length + unanswered.length === 0) {
     const { missingNodes, pending } = discovery;
     if (missingNodes > 0) {
-      return `is waiting for ${count(missingNodes, "more node")}, because --expect-nodes is ` +
-        `${parts.options.expectNodes}. Start all nodes with the same secret. If they are running, ` +
-        "they cannot discover each other: give each node the addresses of all in --bootstrap";
+      return {
+        cause: `is waiting for ${count(missingNodes, "more node")}, because --expect-nodes is ` +
+          `${parts.options.expectNodes}. Start all nodes with the same secret. If they are running, ` +
+          "they cannot discover each other: give each node the addresses of all in --bootstrap",
+      };
     }
-    if (pending.length > 0) return `is waiting for ${pending.join(", ")}, which it has discovered`;
+    if (pending.length > 0) {
+      return { cause: `is waiting for ${pending.join(", ")}, which it has discovered` };
+    }
   }
   // Other new nodes cannot make up a majority of an existing cluster.
   const established = establishedNodes(membership.stages);

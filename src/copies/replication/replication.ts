@@ -243,8 +243,8 @@ export class Replication implements AsyncDisposable {
   }
 
   /** Returns the operator's choices for a copy that another server, or a lost one, has written. */
-  adviseChoice(url: string, conflict: Conflict, bucket?: string): Promise<string> {
-    return adviseChoice(this.#options, url, conflict, bucket);
+  async adviseChoice(url: string, conflict: Conflict, bucket?: string): Promise<string> {
+    return (await adviseChoice(this.#options, url, conflict, bucket)).remedy;
   }
 
   /** Returns the description of a server-wide target with the recovery key that it must use. */
@@ -424,7 +424,7 @@ export class Replication implements AsyncDisposable {
     } catch (error) {
       if (!(error instanceof S3Error)) throw error;
       const lost = isAlone ? await findLostRecords(this.#options).catch(() => {}) : undefined;
-      return reportProblems([lost ?? unknownState("", "replication", reasonOf(error))]);
+      return reportProblems([lost ?? unknownState("", reasonOf(error))]);
     }
   }
 

@@ -1,7 +1,7 @@
 /** Collects the reports of all targets. Any node can answer. */
 
 import { LIMITS } from "../../base/limits.ts";
-import { type ProblemReport, reportProblems } from "../../base/problem.ts";
+import { advise, type ProblemReport, reportProblems, type Step } from "../../base/problem.ts";
 import type { EventQueue } from "../../store/model.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
@@ -23,11 +23,12 @@ import type { ServerHealth } from "./targets/site.ts";
 import { longestPauseMs } from "./sync/edit_backoff.ts";
 import type { Sites, SitesOptions } from "./sites.ts";
 import {
+  ASK_AGAIN,
   type Backlog,
+  describeCopying,
   reportLostTarget,
   reportTarget,
   type TargetReport,
-  UNKNOWN_REMEDY,
 } from "./sync/target_report.ts";
 import type { DeclaredTarget } from "./targets/target_store.ts";
 import type { Holds } from "./targets/holds.ts";
@@ -92,8 +93,8 @@ export async function describeReplication(sources: ReportSources): Promise<Repli
   const unapplied = declared.filter((one) => !isApplied(one)).map((one) => ({
     kind: "target-not-started" as const,
     subject: `${one.bucket} to ${one.url}`,
-    message: `replication of ${one.bucket} to ${one.url} is configured but has not started`,
-    remedy: adviseStart(sources, one),
+    ...describeCopying(one.bucket, one.url, "is configured but has not started"),
+    ...advise(adviseStart(sources, one)),
   }));
   const lostCatalog = await findLostCatalog(sources, buckets);
   // The lost catalog is the one problem of all the targets that it holds up.
@@ -221,10 +222,10 @@ function listExpectedTargets(
   });
 }
 
-function adviseStart(sources: ReportSources, { bucket, encryption }: DeclaredTarget): string {
+function adviseStart(sources: ReportSources, { bucket, encryption }: DeclaredTarget): Step {
   if (encryption === "undecided" && bucket === ALL_BUCKETS) return CHOOSE_ENCRYPTION;
   if (sources.isUnattached?.()) {
     return "It starts when this node stores data, or when another node joins it";
   }
-  return bucket === ALL_BUCKETS ? UNKNOWN_REMEDY : "Check that the bucket exists";
+  return bucket === ALL_BUCKETS ? ASK_AGAIN : "Check that the bucket exists";
 }

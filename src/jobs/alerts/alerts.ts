@@ -9,7 +9,7 @@ import { type Background, storeBackground } from "../../base/async/background.ts
 import type { Timers } from "../../base/async/timers.ts";
 import type { Log } from "../../base/log.ts";
 import { count } from "../../base/quantities.ts";
-import type { Problem } from "../../base/problem.ts";
+import { advise, describeProblem, type Problem } from "../../base/problem.ts";
 import { CHECK_FORMAT, CheckStateFile } from "../maintenance/check_state.ts";
 import { sendAlert, sendHeartbeat } from "./monitor_client.ts";
 import {
@@ -59,6 +59,8 @@ export class Alerts implements AsyncDisposable {
   /** The state survives a restart, so that no problem is announced twice or left unresolved. */
   readonly #file: CheckStateFile<AlertState>;
   readonly #state: AlertState;
+  /** The problems that the waiting messages announce. A restart leaves only the texts. */
+  readonly #announced = new Map<string, Problem[]>();
   #savedText: string;
   #beatMs = -Infinity;
   #alertFailure: string | undefined;
@@ -96,7 +98,7 @@ export class Alerts implements AsyncDisposable {
       isComplete = false;
       const message = `the status cannot be determined: ${error}`;
       return {
-        own: [{ kind: "status-unknown", subject: "", message, remedy: "Run zs3 status" }],
+        own: [{ kind: "status-unknown", subject: "", message, ...advise(["Run", "zs3 status"]) }],
         shared: [],
         isSpeaker: false,
       };
@@ -107,7 +109,7 @@ export class Alerts implements AsyncDisposable {
       this.#enqueue([
         trackProblems(own, now.own, timers.now(), isComplete),
         ...now.isSpeaker ? [sharedChanges] : [],
-      ]);
+      ], [...now.own, ...now.shared]);
       await this.#deliver(alertUrl);
     }
     const isWell = now.own.length + now.shared.length === 0 && this.#alertFailure === undefined;
@@ -127,7 +129,7 @@ export class Alerts implements AsyncDisposable {
         kind: "monitor-unreachable",
         subject: "--alert-url",
         message: `${waiting} cannot be delivered to --alert-url, because ${this.#alertFailure}`,
-        remedy: "Check it with zs3 alert test",
+        ...advise(["Check it with", "zs3 alert test"]),
       });
     }
     if (this.#heartbeatFailure !== undefined) {
@@ -145,22 +147,29 @@ export class Alerts implements AsyncDisposable {
     await this.#background[Symbol.asyncDispose]();
   }
 
-  #enqueue(changes: readonly ProblemChanges[]): void {
+  #enqueue(changes: readonly ProblemChanges[], present: readonly Problem[]): void {
     const { name, timers } = this.#options;
     const { waiting } = this.#state;
     const time = new Date(timers.now()).toISOString().slice(0, 16).replace("T", " ");
     for (const [kind, title] of TITLES) {
-      const lines = changes.flatMap((change) => change[kind]).map((text) => `- ${text}`);
+      const texts = changes.flatMap((change) => change[kind]);
+      if (texts.length === 0) continue;
       const heading = `zs3 on ${name}: ${title} (${time} UTC)`;
-      if (lines.length > 0) waiting.push([heading, ...lines].join("\n"));
+      const message = [heading, ...texts.map((text) => `- ${text}`)].join("\n");
+      waiting.push(message);
+      this.#announced.set(message, present.filter((it) => texts.includes(describeProblem(it))));
     }
     waiting.splice(0, waiting.length - WAITING_MESSAGES_MAX);
+    for (const message of this.#announced.keys()) {
+      if (!waiting.includes(message)) this.#announced.delete(message);
+    }
   }
 
   async #deliver(url: string): Promise<void> {
     const { waiting } = this.#state;
     for (this.#save(); waiting[0] !== undefined; this.#save()) {
-      const failure = await sendAlert(url, waiting[0], this.#background.signal);
+      const problems = this.#announced.get(waiting[0]);
+      const failure = await sendAlert(url, waiting[0], this.#background.signal, problems);
       if (failure !== undefined && this.#alertFailure === undefined) {
         this.#options.log.notice(`an alert was not delivered and will be retried: ${failure}`);
       }

@@ -1,5 +1,6 @@
 /** Sends alerts and heartbeats. Their URLs are secrets, so no result or error contains them. */
 
+import { explainProblem, type Problem } from "../../base/problem.ts";
 import { openTrustingClient } from "../../base/http/trusting_client.ts";
 
 const REQUEST_MS_MAX = 15_000;
@@ -7,27 +8,41 @@ const REQUEST_MS_MAX = 15_000;
 const ANSWER_CHARS = 2_048;
 /** Discord accepts 2,000 characters, Slack 4,000, and ntfy 4,096 bytes for both copies. */
 const MESSAGE_BYTES_MAX = 1_900;
+const BODY_BYTES_MAX = 4_096;
 
 /**
  * Posts a message as `{"text": …}`, which is the format of Slack's webhooks. The headers make ntfy
  * 2.10 and later show that field, and Gotify reads a copy in `message`.
+ * Both show `title` as the headline. `problems` has as many of the problems as fit in the body.
  * Returns the reason if the message was not accepted.
  */
 export function sendAlert(
   url: string,
   message: string,
   signal?: AbortSignal,
+  announced: readonly Problem[] = [],
 ): Promise<string | undefined> {
   // Problems name files and keys, which Slack must not read as mentions or links.
   const inert = message.replaceAll("<", "‹").replaceAll(">", "›").replaceAll("@", "@\u200b");
   const { read } = new TextEncoder().encodeInto(inert, new Uint8Array(MESSAGE_BYTES_MAX));
   const text = read < inert.length ? `${inert.slice(0, read)}… (see zs3 status)` : inert;
+  const problems = announced.map(explainProblem).map(({ message: _, remedy: _remedy, ...guide }) =>
+    guide
+  );
+  const [first, ...others] = problems;
+  const title = first && first.title + (others.length > 0 ? ` (and ${others.length} more)` : "");
   const headers = {
     "content-type": "application/json",
     "x-template": "yes",
     "x-message": "{{.text}}",
+    ...(title && { "x-title": "{{.title}}" }),
   };
-  const body = JSON.stringify({ text, message: text });
+  const format = (): string =>
+    JSON.stringify({ text, message: text, ...(title && { title, problems }) });
+  while (problems.length > 0 && new TextEncoder().encode(format()).length > BODY_BYTES_MAX) {
+    problems.pop();
+  }
+  const body = format();
   return request(url, { method: "POST", headers, body }, signal);
 }
 

@@ -4,7 +4,8 @@
  */
 
 import { count } from "../../base/quantities.ts";
-import type { Problem } from "../../base/problem.ts";
+import { advise, type Problem } from "../../base/problem.ts";
+import { shell } from "../../base/shell.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import { readJsonFile, replaceFile } from "../../base/disk/small_files.ts";
 import type { AccountReport } from "../account.ts";
@@ -59,7 +60,11 @@ export function findUnrepairedProblems(dataDir: string): Problem | undefined {
     kind: "check-finding",
     subject: first?.subject ?? "",
     message: `the check of ${new Date(endedMs).toISOString()} found a problem${problem}${more}`,
-    remedy: "After you fix it, run zs3 check again",
+    ...advise({
+      label: "After you fix it, run",
+      command: shell`zs3 check --data-dir=${dataDir}`,
+      sentence: "After you fix it, run zs3 check again",
+    }),
   };
 }
 

@@ -12,7 +12,7 @@ import { ignoreCodes, messageOf, S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Log } from "../../base/log.ts";
 import { count } from "../../base/quantities.ts";
-import { describeProblem, type Problem } from "../../base/problem.ts";
+import { advise, describeProblem, type Problem, type Step } from "../../base/problem.ts";
 import { shell } from "../../base/shell.ts";
 import { dropEntry } from "../../store/cache_entries.ts";
 import type { Pass } from "../scheduler.ts";
@@ -160,7 +160,13 @@ export class Repair {
         : `It cannot be repaired, because ${failure}. ${advice}`;
       const subject = describeObject(entry);
       const message = `${subject} is damaged: ${entry.reason}`;
-      return { kind: "object-damaged" as const, subject, message, remedy };
+      const guide = failure === undefined
+        ? { actions: [{ label: "Wait for the repair, which zs3 attempts by itself" }] }
+        : {
+          explanation: `${message}. It cannot be repaired, because ${failure}`,
+          actions: [{ label: advice }],
+        };
+      return { kind: "object-damaged" as const, subject, message, remedy, ...guide };
     });
     const others = damaged.size - named.length;
     if (others === 0) return named;
@@ -273,15 +279,22 @@ function undecidedFile(
 ): Problem {
   const subject = `${bucket}/${key}`;
   const command = shell`zs3 repair ${subject}`;
-  const restoring = isReadOnly
+  const keeping = `${command} --keep=file`;
+  const restoring: Step = isReadOnly
     ? "Otherwise copy an intact file over it, because zs3 may not write to this folder"
-    : `To restore it from a mirror or another replication target, run: ${command} --keep=copy`;
+    : ["To restore it from a mirror or another replication target, run:", `${command} --keep=copy`];
+  const explanation = `${subject} is damaged or was edited: ${reason}`;
+  const safety = `zs3 has changed neither the file ${path} nor its copies`;
   return {
     kind: "undecided-file",
     subject,
-    message: `${subject} is damaged or was edited: ${reason}. ` +
-      `zs3 has changed neither the file ${path} nor its copies`,
-    remedy: `To keep the file as it is, run: ${command} --keep=file (this updates the copies). ` +
-      restoring,
+    message: `${explanation}. ${safety}`,
+    explanation,
+    safety,
+    ...advise({
+      label: "To keep the file as it is, and update the copies, run",
+      command: keeping,
+      sentence: `To keep the file as it is, run: ${keeping} (this updates the copies)`,
+    }, restoring),
   };
 }

@@ -6,7 +6,7 @@
 import type { Timers } from "../../base/async/timers.ts";
 import type { Log } from "../../base/log.ts";
 import { count } from "../../base/quantities.ts";
-import type { Problem } from "../../base/problem.ts";
+import { advise, type Problem } from "../../base/problem.ts";
 import type { KeyCheck } from "../../store/encryption/key_file.ts";
 import { Account, type AccountReport } from "../account.ts";
 import type { Pass } from "../scheduler.ts";
@@ -145,7 +145,7 @@ export class Scrub {
       kind: "scrub-finding",
       subject: "",
       message: `the scrub found a problem with ${pass.firstUnrepairable}${more}`,
-      remedy: "After you fix it, run zs3 scrub",
+      ...advise(["After you fix it, run", "zs3 scrub"]),
     }];
   }
 

@@ -6,7 +6,8 @@ import { diskFiles } from "../../base/disk/files.ts";
 import { removeDatabase } from "../../base/disk/rebuildable_database.ts";
 import type { Log } from "../../base/log.ts";
 import { formatBytes } from "../../base/quantities.ts";
-import type { Problem } from "../../base/problem.ts";
+import { advise, type Problem } from "../../base/problem.ts";
+import { shell } from "../../base/shell.ts";
 import type { FileChanges, FileSearch } from "../../store/key_index.ts";
 import type { ObjectInfo, UploadAddress } from "../../store/object_store.ts";
 import {
@@ -86,7 +87,11 @@ export class Quotas implements QuotaTracker, AsyncDisposable {
         kind: "cache-full",
         subject: bucket,
         message: `${bucket} is full and refuses writes: ${refusal}`,
-        remedy: "See zs3 replication status, or raise the quota",
+        ...advise({
+          label: "Raise the quota, or find out why its copy is behind",
+          command: shell`zs3 replication status ${bucket}`,
+          sentence: "See zs3 replication status, or raise the quota",
+        }),
       }
     );
   }

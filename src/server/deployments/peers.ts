@@ -10,7 +10,7 @@ import type { Log } from "../../base/log.ts";
 import { byLabel, type Exposition } from "../../base/metrics/exposition.ts";
 import { shell } from "../../base/shell.ts";
 import { StartError } from "../../base/start_error.ts";
-import { outageProblem, type Problem } from "../../base/problem.ts";
+import { advise, outageProblem, type Problem } from "../../base/problem.ts";
 import { openLedgerFile } from "../../cluster/blocks/ledger/ledger.ts";
 import { NodeRoom } from "../../cluster/blocks/node/node_room.ts";
 import { nodeOf } from "../../cluster/members/member.ts";
@@ -19,6 +19,7 @@ import {
   findFailuresLeft,
   findProblems,
   findZonesSurvived,
+  type Obstacle,
 } from "../../cluster/members/problems.ts";
 import { findWrongClocks } from "../../cluster/members/wrong_clocks.ts";
 import type { RemovalProgress } from "../../cluster/members/removal.ts";
@@ -271,7 +272,9 @@ async function open(config: Config, log: Log): Promise<Deployment> {
       port.endLinks();
     },
     async status() {
-      if (!isStarted) return { isReady: false, problems: [notReadyProblem("is starting")] };
+      if (!isStarted) {
+        return { isReady: false, problems: [notReadyProblem({ cause: "is starting" })] };
+      }
       // The totals come last, because the reports make this node catch up.
       const status = await describeNode(node, port.address, { ...config, dataDir });
       return { ...status, ...describeTotals(await findTotals()) };
@@ -350,7 +353,8 @@ async function describeNode(
     : [outageProblem("", `this node refuses writes: ${outage}`)];
   const apart = [node.copies.problem, node.conflict].flatMap((one) => one ?? []);
   const keepsMembers = !node.gainsFromEviction(reports.filter(({ report }) => report).length);
-  const problems = node.obstacle === undefined
+  const { joinObstacle } = node;
+  const problems = joinObstacle === undefined
     ? [
       ...refusal,
       ...apart,
@@ -362,7 +366,7 @@ async function describeNode(
         evicted: node.listFailed(),
       }),
     ]
-    : [node.isHalted && node.conflict || notReadyProblem(node.obstacle, node.removal)];
+    : [node.isHalted && node.conflict || notReadyProblem(joinObstacle, node.removal)];
   return {
     ...status,
     ...(node.knownMissing !== undefined && { underReplicatedBlocks }),
@@ -388,13 +392,16 @@ async function describeNode(
   };
 }
 
-function notReadyProblem(obstacle: string, removal?: RemovalProgress): Problem {
+function notReadyProblem({ cause, advice }: Obstacle, removal?: RemovalProgress): Problem {
   const fallback = removal?.isComplete
     ? "Switch it off"
     : "If this lasts, check that the other nodes are running and reachable";
-  // Nothing may follow a command, or a copy of the line would not run.
-  const [, cause = obstacle, remedy = fallback] = /^(.*)\. (.*: zs3 .*)$/.exec(obstacle) ?? [];
-  return { kind: "not-ready", subject: "", message: `this node ${cause}`, remedy };
+  return {
+    kind: "not-ready",
+    subject: "",
+    message: `this node ${cause}`,
+    ...advice ?? advise(fallback),
+  };
 }
 
 function exposeMembers(metrics: Exposition, node: ClusterNode, content: DiskContent): void {

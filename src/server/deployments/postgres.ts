@@ -13,7 +13,7 @@ import type { Log } from "../../base/log.ts";
 import { StartError } from "../../base/start_error.ts";
 import { VERSION } from "../../base/version.ts";
 import { storeBackground } from "../../base/async/background.ts";
-import { describeProblem, outageProblem } from "../../base/problem.ts";
+import { advise, describeProblem, outageProblem } from "../../base/problem.ts";
 import { createPace, type PaceOptions } from "../../jobs/maintenance/scrub_pace.ts";
 import { markChanged, TargetStore } from "../../copies/replication/targets/target_store.ts";
 import { NO_BLOCKS } from "../../cluster/blocks/block.ts";
@@ -289,7 +289,7 @@ async function open(config: Config, log: Log): Promise<Deployment> {
           ...(outage === undefined || node.awaitsImport ? [] : [
             {
               ...outageProblem("", left ? `this node ${describeRemoved(left)}` : outage),
-              ...(left && left.isComplete && { remedy: "Switch it off" }),
+              ...(left && left.isComplete && advise("Switch it off")),
             },
           ]),
           ...(node.isReady ? node.marks.holds.map((hold) => holdProblem(hold, port.address)) : []),

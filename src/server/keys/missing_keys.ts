@@ -5,7 +5,7 @@ import { systemTimers, waitAtMost } from "../../base/async/timers.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import { resolveAbsolute } from "../../base/disk/system_paths.ts";
 import { messageOf, unlessThrown } from "../../base/errors.ts";
-import type { Problem } from "../../base/problem.ts";
+import { advise, type Problem, quotedStep, type Step } from "../../base/problem.ts";
 import { shell } from "../../base/shell.ts";
 import { systemReason } from "../../base/start_error.ts";
 import { keyFilePath, readKeyFile } from "../../store/encryption/key_file.ts";
@@ -116,7 +116,11 @@ export class MissingKeys implements AsyncDisposable {
     const waiting = await describe(pending, "the server is checking whether objects need it");
     return [
       ...await describe(left.absent.filter(isNeeded)),
-      ...waiting.map((it) => ({ ...it, remedy: "Wait for the result", isExpected: true as const })),
+      ...waiting.map((it) => ({
+        ...it,
+        ...advise("Wait for the result"),
+        isExpected: true as const,
+      })),
     ];
   }
 
@@ -214,19 +218,22 @@ export class MissingKeys implements AsyncDisposable {
       return {
         ...identity,
         message: `no reachable member has the master key ${entry.name}, ${effect}`,
-        remedy: "Copy its line from the settings of the stopped or removed node to " +
-          "ZS3_ENCRYPTION_KEYS on all nodes, and restart them one by one. " +
-          (fromCopy ?? "If the key is gone for good, delete those objects"),
+        ...advise(
+          "Copy its line from the settings of the stopped or removed node to " +
+            "ZS3_ENCRYPTION_KEYS on all nodes, and restart them one by one",
+          ...fromCopy ?? ["If the key is gone for good, delete those objects"],
+        ),
       };
     }
     if (!entry.flags.includes("generated")) {
       return {
         ...identity,
         message: `the master key ${entry.name} is missing or different, ${effect}`,
-        remedy:
-          "Add its line to ZS3_ENCRYPTION_KEYS or its file, and restart. To retire the key, " +
-          shell`then run \`zs3 rekey ${entry.name}\`. ` +
-          (fromCopy ?? "If it is gone for good, delete those objects"),
+        ...advise(
+          "Add its line to ZS3_ENCRYPTION_KEYS or its file, and restart",
+          quotedStep("To retire the key, then run", shell`zs3 rekey ${entry.name}`),
+          ...fromCopy ?? ["If it is gone for good, delete those objects"],
+        ),
       };
     }
     const dataDir = resolveAbsolute(this.#config.dataDir);
@@ -234,32 +241,55 @@ export class MissingKeys implements AsyncDisposable {
     const buckets = await this.#store.listBuckets().catch(() => []);
     const mirror = buckets.flatMap(({ settings }) => targetsOf(settings)).find(isDirectory);
     // The server may have generated another key since, which a copy of the file would overwrite.
-    const returning = mirror !== undefined && diskFiles.stat(path) === undefined
-      ? shell`Run \`cp -p ${keyFilePath(mirror.url)} ${path}\``
-      : `Add the key ${identity.subject}`.trim() + " to that file from a backup or a mirror";
+    const restart = isInMemory ? "" : ", and restart the server";
+    const copy = mirror && diskFiles.stat(path) === undefined &&
+      shell`cp -p ${keyFilePath(mirror.url)} ${path}`;
+    const returning: Step = copy
+      ? {
+        label: `Copy the file back from the mirror${restart}`,
+        command: copy,
+        sentence: `Run \`${copy}\`${restart}`,
+      }
+      : `Add the key ${identity.subject}`.trim() +
+        ` to that file from a backup or a mirror${restart}`;
     const ifGone = isInMemory
       ? "If the key has no copy, download those objects before you stop the server"
       : `If the key is gone for good, delete ${keyRecordPath(dataDir)} before the restart`;
     return {
       ...identity,
       message: `the master key ${identity.subject}`.trim() + ` in ${path} was lost, ${effect}`,
-      remedy: `${returning}${isInMemory ? "" : ", and restart the server"}. ${fromCopy ?? ifGone}`,
+      ...advise(returning, ...fromCopy ?? [ifGone]),
     };
   }
 
   /** Says how to get a key back from an encrypted copy, if the server has or had one. */
-  async #adviseCopy(): Promise<string | undefined> {
+  async #adviseCopy(): Promise<Step[] | undefined> {
     const lists = [listServerTargets, listFormerTargets].map((list) =>
       list(this.#store).catch(() => [])
     );
     const copy = (await Promise.all(lists)).flat().find(({ isEncrypted }) => isEncrypted);
     if (copy === undefined) return undefined;
-    const steps = this.#config.cluster === undefined
-      ? "stop the server, and run the sheet's zs3 restore with the server's credentials"
-      : "restore a small bucket with its recovery key and `zs3 replication restore BUCKET " +
-        shell`--from=${copy.url} --data-dir=NEW\`, and read ${keyFilePath("NEW")}`;
-    return `The encrypted copy at ${copy.url} has every key that the server had while it wrote ` +
-      `there. To get them back, run \`zs3 replication sheet\`, ${steps}`;
+    const fact =
+      `The encrypted copy at ${copy.url} has every key that the server had while it wrote there`;
+    const sheet = "zs3 replication sheet";
+    const printing = {
+      label: `${fact}. To get them back, first print its recovery sheet`,
+      command: sheet,
+    };
+    const lead = `${fact}. To get them back, run \`${sheet}\``;
+    if (this.#config.cluster === undefined) {
+      const next = "stop the server, and run the sheet's zs3 restore with the server's credentials";
+      return [printing, { label: `Then ${next}`, sentence: `${lead}, ${next}` }];
+    }
+    const command = shell`zs3 replication restore BUCKET --from=${copy.url} --data-dir=NEW`;
+    const keys = keyFilePath("NEW");
+    return [printing, {
+      label:
+        `Then restore any small BUCKET into a NEW directory with the recovery key, and read ${keys}`,
+      command,
+      sentence:
+        `${lead}, restore a small bucket with its recovery key and \`${command}\`, and read ${keys}`,
+    }];
   }
 }
 

@@ -25,6 +25,7 @@ import {
 import { destinationOf, findRecovery, type OwnCopy, type RunningServer } from "./destination.ts";
 import { suggestOtherCopy } from "./suggest_other_copy.ts";
 import { refill, restoreWithVersions } from "./refill.ts";
+import { findUndoneBursts } from "./undone_bursts.ts";
 import { kindOf } from "./restore.ts";
 import { Restore } from "../../copies/restore/restore.ts";
 import { type PathRestore, restorePath } from "../../copies/restore/restore_path.ts";
@@ -47,6 +48,8 @@ export interface OnlineOptions extends Pick<PathRestore, "trustsVersions"> {
   readonly access: PastAccess;
   /** Receives the number of files that will change, before the first one does. */
   readonly onPlan: ((files: number) => void) | undefined;
+  /** Whether a preview compares the records alone, instead of reading the files. */
+  readonly trustsRecords?: boolean;
 }
 
 /** Throws StartError, before any change, if the request cannot be served. */
@@ -120,7 +123,37 @@ export async function restoreOnline(
     const writer = plainWriter(sendFiles(request, emit), masterKeys);
     return await restorePath({ ...restore, writer: limitDownload(writer, options.access) });
   }
-  return await restoreInPlace(server, bucket, restore, options);
+  const report = await restoreInPlace(server, bucket, restore, options);
+  // The restore has succeeded even if the status cannot say so.
+  await recordUndo(server, request, report, emit, options.access).catch(() => {});
+  return report;
+}
+
+/** Lets the status say which bursts of a mass change this restore has undone. */
+async function recordUndo(
+  server: RunningServer,
+  request: FolderRequest,
+  report: RestoreReport,
+  emit: Emit,
+  access: PastAccess,
+): Promise<void> {
+  const { bucket, path, atMs, isDryRun } = request;
+  if (isDryRun || path !== "" || atMs === undefined || !access.isAdmin) return;
+  const { holds } = server.replication;
+  await holds.read();
+  // Only an event notices a cancellation.
+  const poll: Emit = ({ kind }) =>
+    kind === "progress"
+      ? emit({ kind, bytes: report.bytes, totalBytes: report.bytes })
+      : Promise.resolve();
+  const options = { access, onPlan: undefined, trustsRecords: true };
+  const undone = await findUndoneBursts(
+    holds.listBursts(bucket),
+    atMs,
+    report,
+    (atMs) => restoreOnline(server, { bucket, path, atMs, isDryRun: true }, poll, options),
+  );
+  if (undone.length > 0) await holds.recordUndone(bucket, undone);
 }
 
 /** Repeats the last progress during each wait, because only an event notices a cancellation. */
@@ -138,7 +171,7 @@ async function restoreInPlace(
   server: RunningServer,
   bucket: BucketInfo,
   restore: Omit<PathRestore, "writer"> & { readonly emit: Emit },
-  { access, onPlan }: OnlineOptions,
+  { access, onPlan, trustsRecords = false }: OnlineOptions,
 ): Promise<RestoreReport> {
   const { store, config: { dataDir, encryptionKeys } } = server;
   const { request, emit } = restore;
@@ -149,6 +182,7 @@ async function restoreInPlace(
   const options: StoreWriterOptions = {
     ...destination,
     bucket,
+    trustsRecords,
     checkKey: createKeyCheck(dataDir, encryptionKeys, diskFiles),
     preserve: async (...change) => savedPath = await preserve?.(...change) ?? savedPath,
   };

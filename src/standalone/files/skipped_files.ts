@@ -6,7 +6,8 @@
 
 import type { Files } from "../../base/disk/files.ts";
 import { join, parentOf } from "../../base/disk/paths.ts";
-import type { Problem } from "../../base/problem.ts";
+import { advise, type Problem } from "../../base/problem.ts";
+import { shell } from "../../base/shell.ts";
 import { BucketPlaces, type BucketRoot } from "./bucket_places.ts";
 import {
   classifyEntry,
@@ -68,8 +69,12 @@ export class SkippedFiles {
       problems.set(subject, { kind: "not-served", subject, message: sentence, remedy: REMEDY });
       if (problems.size < SKIPPED_ENTRIES_NAMED_MAX) continue;
       const message = "more files may be affected";
-      const remedy = "Run zs3 check for the complete list";
-      return [...problems.values(), { kind: "not-served", subject: "", message, remedy }];
+      const advice = advise({
+        label: "For the complete list, run",
+        command: shell`zs3 check --data-dir=${this.#dataDir}`,
+        sentence: "Run zs3 check for the complete list",
+      });
+      return [...problems.values(), { kind: "not-served", subject: "", message, ...advice }];
     }
     return [...problems.values()];
   }

@@ -7,7 +7,7 @@ import { withoutStalling } from "../../base/disk/disk.ts";
 import { unlessUnavailable } from "../../base/disk/files.ts";
 import { askEach, glance, look, LOOKUP_BATCH } from "../../base/disk/lookups.ts";
 import { nextTurn } from "../../base/async/concurrency.ts";
-import type { Problem } from "../../base/problem.ts";
+import { advise, type Problem } from "../../base/problem.ts";
 import { count } from "../../base/quantities.ts";
 import { shell } from "../../base/shell.ts";
 import type { VersionRow } from "../../store/rows/catalog_rows.ts";
@@ -126,15 +126,24 @@ export class LostVersions {
     if (first === undefined) return undefined;
     const amount = `${isWhole ? "" : "at least "}${count(lost.length, "noncurrent version")}`;
     const root = versions.rootOf(bucket);
+    const copy = shell`cp -an ${`BACKUP/.versions/${bucket}/.`} ${root}`;
     return {
       kind: "versions-lost",
       subject: bucket,
       message: `the bucket ${bucket} has lost ${amount}, such as one of ${first.key}: ` +
         `a program such as rsync may have removed their files from ${root}`,
-      remedy: shell`To get them back from a copy, run zs3 restore ${bucket}. From a backup, run ` +
-        shell`cp -an ${`BACKUP/.versions/${bucket}/.`} ${root} with its path in place of BACKUP. ` +
-        "To give them up, stop the server and run " +
-        shell`zs3 check --repair --data-dir=${tree.dataDir}`,
+      ...advise(
+        ["To get them back from a copy, run", shell`zs3 restore ${bucket}`],
+        {
+          label: "To get them from a backup, put its path in place of BACKUP, and run",
+          command: copy,
+          sentence: `From a backup, run ${copy} with its path in place of BACKUP`,
+        },
+        [
+          "To give them up, stop the server and run",
+          shell`zs3 check --repair --data-dir=${tree.dataDir}`,
+        ],
+      ),
     };
   }
 }

@@ -15,7 +15,7 @@ import { SYSTEM_BUCKET } from "../../store/names.ts";
 import type { Outages } from "../../base/disk/outages.ts";
 import { DiskReserve } from "../../base/disk/disk_reserve.ts";
 import { findDevice } from "../../base/disk/disk_usage.ts";
-import type { Problem } from "../../base/problem.ts";
+import { advise, type Problem, type Step } from "../../base/problem.ts";
 import type { WriteFaults } from "../files/write_faults.ts";
 import type { FolderWatches } from "./folder_watches.ts";
 import { look, requireAnswers } from "../../base/disk/lookups.ts";
@@ -33,6 +33,10 @@ export interface BucketFoldersOptions {
   readonly outages: Outages;
   readonly watches: FolderWatches;
 }
+
+const HIDDEN_BY_MOUNT = "If a disk was mounted there after the first start, it hides the " +
+  "bucket's files: stop zs3, mount the disk elsewhere, copy the folder's contents to it with " +
+  "cp -a, and mount it back";
 
 export class BucketFolders {
   readonly #options: BucketFoldersOptions;
@@ -94,64 +98,86 @@ export class BucketFolders {
     const { catalog, outages } = this.#options;
     catalog.requireWriter();
     this.#options.watches.noteChange(bucket);
-    const [state, remedy] = this.#explainMissing(bucket);
+    const { state, hints = [], steps } = this.#explainMissing(bucket);
     requireAnswers();
-    outages.begin(bucket, `the directory of the bucket ${bucket} ${state}`, remedy);
+    const explanation = `the directory of the bucket ${bucket} ${state}`;
+    const message = hints.length === 0 ? explanation : `${explanation}. ${advise(...hints).remedy}`;
+    const { actions } = advise(...hints, ...steps);
+    outages.begin(bucket, message, advise(...steps).remedy, { explanation, actions });
   }
 
-  #explainMissing(bucket: string): [state: string, remedy: string] {
+  /** `hints` are the steps that belong to the problem's `message` instead of its `remedy`. */
+  #explainMissing(bucket: string): { state: string; hints?: Step[]; steps: Step[] } {
     const { files, tree } = this.#options;
     const path = tree.bucketPath(bucket);
-    const mark = shell`run mkdir -p ${tree.temps.marker(bucket)} as the server's user`;
+    const restore = shell`zs3 restore ${bucket}`;
+    const markIf = (condition: string): Step =>
+      runAs(condition, shell`mkdir -p ${tree.temps.marker(bucket)}`, "the server's user");
     if (unlessUnavailable(() => tree.isEmptied(bucket))) {
-      return [
-        `has lost its marker and most of its files: its requests get 503, so that no copy loses them`,
-        `If you removed them on purpose or have copied all of them back, ${mark}. To get them ` +
-        `back from a copy, move what is left out of ${path}, and run ` +
-        shell`zs3 restore ${bucket}`,
-      ];
+      return {
+        state:
+          "has lost its marker and most of its files: its requests get 503, so that no copy loses them",
+        steps: [
+          markIf("If you removed them on purpose or have copied all of them back"),
+          [`To get them back from a copy, move what is left out of ${path}, and run`, restore],
+        ],
+      };
     }
     if (tree.places.folders.has(bucket)) {
+      const state = `is missing: its requests get 503 until its disk is back at ${path}`;
+      const filling = "To fill a new disk from a copy";
+      if (tree.places.isReadOnly(bucket)) {
+        const serving = "To serve that folder although it lacks some of the files, run";
+        return {
+          state,
+          hints: [[serving, shell`rm ${tree.records.stampPath(bucket)}`]],
+          steps: [runAs(filling, restore + shell` --to=${path}`, "the folder's owner")],
+        };
+      }
       const isOtherDisk = ![undefined, findDevice(tree.dataDir)].includes(findDevice(path));
-      const hidden = isOtherDisk
-        ? ". If a disk was mounted there after the first start, it hides the bucket's files: " +
-          "stop zs3, mount the disk elsewhere, copy the folder's contents to it with cp -a, and " +
-          "mount it back"
-        : "";
       const unmarked = unlessUnavailable(() => tree.findAnyFile(bucket))
         ? ". That path has files but no marker, which a program such as rsync may have removed"
         : "";
-      const remedy = tree.places.isReadOnly(bucket)
-        ? ". To serve that folder although it lacks some of the files, run " +
-          shell`rm ${tree.records.stampPath(bucket)}`
-        : `${unmarked}${hidden}. Only if that path already holds the complete folder, ${mark}`;
-      return [
-        `is missing: its requests get 503 until its disk is back at ${path}${remedy}`,
-        shell`To fill a new disk from a copy, run zs3 restore ${bucket}` +
-        (tree.places.isReadOnly(bucket) ? shell` --to=${path} as the folder's owner` : ""),
-      ];
+      return {
+        state: state + unmarked,
+        hints: [
+          { label: "If the disk is not mounted, mount it" },
+          ...isOtherDisk ? [HIDDEN_BY_MOUNT] : [],
+          markIf("Only if that path already holds the complete folder"),
+        ],
+        steps: [[`${filling}, run`, restore]],
+      };
     }
     const former = this.#findFormerFolder(bucket);
     if (former !== undefined) {
-      return [
-        `is missing: its requests get 503, because --buckets no longer names ${former.path}`,
-        `Add ${formatFolderEntry(bucket, former)} to --buckets, and restart. If you removed it ` +
-        "on purpose, see zs3 help files",
-      ];
+      return {
+        state: `is missing: its requests get 503, because --buckets no longer names ${former.path}`,
+        steps: [
+          `Add ${formatFolderEntry(bucket, former)} to --buckets, and restart`,
+          ["If you removed it on purpose, see", "zs3 help files"],
+        ],
+      };
     }
-    return this.isMountPoint(bucket) && unlessUnavailable(() => files.stat(path, true))
-      ? [
-        "isn't mounted: its requests get 503 until it is",
-        `If you have moved its files into the mount point, ${mark}. ` +
-        "If they are gone for good, remove the mount point and delete the bucket",
-      ]
-      : [
-        "is missing: its requests get 503 until it is back",
+    if (this.isMountPoint(bucket) && unlessUnavailable(() => files.stat(path, true))) {
+      return {
+        state: "isn't mounted: its requests get 503 until it is",
+        steps: [
+          { label: `Mount its disk at ${path}` },
+          markIf("If you have moved its files into the mount point"),
+          "If they are gone for good, remove the mount point and delete the bucket",
+        ],
+      };
+    }
+    return {
+      state: "is missing: its requests get 503 until it is back",
+      steps: [
+        { label: `Put the directory back at ${path}` },
         bucket === SYSTEM_BUCKET
           ? "It holds the users and the replication targets. If it is gone for good, restore it " +
             "from a copy, or create the directory again to continue without them"
           : "If it is gone for good, delete the bucket",
-      ];
+      ],
+    };
   }
 
   /** Returns the folder that the settings have dropped, unless the bucket has another place now. */
@@ -305,4 +331,9 @@ export class BucketFolders {
     this.#reserves.delete(bucket);
     this.#options.faults.recheck(bucket);
   }
+}
+
+function runAs(condition: string, command: string, user: string): Step {
+  const sentence = `${condition}, run ${command} as ${user}`;
+  return { label: `${condition}, run as ${user}`, command, sentence };
 }

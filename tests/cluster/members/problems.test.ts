@@ -1,5 +1,6 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import {
+  describeObstacle,
   findFailuresLeft,
   findObstacle,
   findProblems,
@@ -108,7 +109,8 @@ const OBSTACLES: readonly [view: Partial<JoiningView>, text: RegExp][] = [
 
 for (const [view, text] of OBSTACLES) {
   Deno.test(`a node that has not joined reports ${text}`, () => {
-    assertMatch(findObstacle({ dataDir: "/srv/s3", unanswered: [], others: [], ...view }), text);
+    const obstacle = findObstacle({ dataDir: "/srv/s3", unanswered: [], others: [], ...view });
+    assertMatch(describeObstacle(obstacle), text);
   });
 }
 

@@ -160,8 +160,8 @@ async function undo(files: FileVisit, server: Server): Promise<void> {
   }
   await until(isCopied, "the damage");
   await files.open("status", "Status");
-  await visit.press("Undo…");
-  assertMatch(await files.page.$eval(".health", (it) => it.innerText), /--at=\d{4}-\S+Z/);
+  await visit.press("Undo 20 changes…");
+  assertMatch(await files.page.$eval(".problems textarea", (it) => it.value), /--at=\d{4}-\S+Z/);
   await visit.sees("adds 20 files");
   await visit.toggle("Also delete objects that did not exist then");
   await visit.sees("It removes 20");
@@ -173,5 +173,5 @@ async function undo(files: FileVisit, server: Server): Promise<void> {
   await files.look("status");
   await visit.press("Accept…");
   await files.confirm("Accept");
-  await visit.seesNo("unusually large share");
+  await visit.seesNo("mass change in papers");
 }

@@ -3,7 +3,7 @@
  * without any gets `MINIO_ACCESS`, and is not searched again.
  */
 
-import type { Problem } from "../../../base/problem.ts";
+import { advise, type Problem } from "../../../base/problem.ts";
 import { shell } from "../../../base/shell.ts";
 import type { Pass } from "../../../jobs/scheduler.ts";
 import { allUploads, allVersions } from "../../../store/all_versions.ts";
@@ -57,8 +57,11 @@ export class PublicAclSurvey {
           ? `The bucket ${bucket} has not been searched yet for public ACLs that MinIO would have ignored`
           : `The bucket ${bucket} has public ACLs that MinIO would have ignored, for ` +
             `example on ${example}`,
-        remedy: shell`End that access with: aws s3api put-public-access-block --bucket ${bucket} ` +
+        ...advise([
+          "End that access with:",
+          shell`aws s3api put-public-access-block --bucket ${bucket} ` +
           `--public-access-block-configuration ${blockFlags(this.#store.knownSettings(bucket))}`,
+        ]),
       }));
   }
 

@@ -7,11 +7,10 @@ import { eachLimited } from "../../../base/async/concurrency.ts";
 import { S3Error } from "../../../base/errors.ts";
 import type { Counters } from "../../members/counters.ts";
 import type { MemberKey, Members } from "../../members/member.ts";
-import { REPORTING_NODE } from "../../members/problems.ts";
+import { describeRoomWait, NO_ROOM, OWN_ROOM_WAIT } from "../../members/problems.ts";
 import { ignoreUnavailable, isStorageFull } from "../../members/unavailable.ts";
 import { PeerError } from "../../transport/transport.ts";
 import { type BlockStore, hashToBytes } from "../block.ts";
-import { NO_ROOM } from "../exchange/block_exchange.ts";
 import type { Leases } from "../ledger/leases.ts";
 import type { Ledger } from "../ledger/ledger.ts";
 import { REPAIR_CONCURRENCY } from "../ledger/lost_blocks.ts";
@@ -195,8 +194,7 @@ export class RepairQueue {
     if (this.#spares.isCutOff(member)) return ROOM;
     const { exchange, membership } = this.#options;
     if (await exchange.refusalOn(member).catch(ignoreUnavailable) !== NO_ROOM) return ROOM;
-    const name = member === membership.self ? REPORTING_NODE : this.#addressOf(member);
-    return `room on ${name}, where ${NO_ROOM}`;
+    return member === membership.self ? OWN_ROOM_WAIT : describeRoomWait(this.#addressOf(member));
   }
 
   #addressOf(member: MemberKey): string {

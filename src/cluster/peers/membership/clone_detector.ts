@@ -6,7 +6,7 @@
 import type { Random } from "../../../base/async/clock.ts";
 import type { Timers } from "../../../base/async/timers.ts";
 import type { JsonObject } from "../../../base/json.ts";
-import { describeProblem, type Problem } from "../../../base/problem.ts";
+import { advise, describeProblem, type Problem } from "../../../base/problem.ts";
 import { DAY_MS } from "../../../base/quantities.ts";
 import { nodeOf } from "../../members/member.ts";
 import { nodesCommand } from "../../members/problems.ts";
@@ -251,8 +251,10 @@ function pausedProblem({ address }: Contact): Problem {
     subject: "",
     message: "this cluster runs on copied data directories, so replication, event delivery and " +
       "lifecycle rules are paused",
-    remedy: "If it is the original cluster or replaces it, start all nodes and run: " +
+    ...advise([
+      "If it is the original cluster or replaces it, start all nodes and run:",
       nodesCommand("confirm", address),
+    ]),
   };
 }
 

@@ -5,7 +5,7 @@
 
 import type { Timers } from "../../../base/async/timers.ts";
 import { LIMITS } from "../../../base/limits.ts";
-import { describeProblem, type Problem } from "../../../base/problem.ts";
+import { advise, describeProblem, type Problem, type Step } from "../../../base/problem.ts";
 import { count } from "../../../base/quantities.ts";
 import { shell } from "../../../base/shell.ts";
 import { nodesCommand } from "../../members/problems.ts";
@@ -107,25 +107,32 @@ export class Conflicts {
     const command = this.#handOver(address);
     return conflictProblem(
       `${message}. This node has stopped serving, and keeps its data`,
-      `${KEEP_BOTH}. If the other store is gone for good, run: ${confirm}. ` +
+      [KEEP_BOTH, ["If the other store is gone for good, run:", confirm], [
         "Otherwise, copy this node's objects into the other store, and then start this node with " +
-        `an empty data directory. To copy them, run on this machine: ${command}`,
+        "an empty data directory. To copy them, run on this machine:",
+        command,
+      ]],
     );
   }
 }
 
 /** Two clusters that keep serving both offer to yield, because neither knows which is wanted. */
-function findRemedy(own: Side, other: Side, handOver: string): string {
+function findRemedy(own: Side, other: Side, handOver: string): Step[] {
   if (other.isLone && (!other.isServing || mustHalt(other, own))) {
-    return `${other.address} has stopped serving. Run zs3 status on it, which prints the command ` +
-      "that copies its objects into this store";
+    return [
+      `${other.address} has stopped serving. Run zs3 status on it, which prints the command ` +
+      "that copies its objects into this store",
+    ];
   }
-  return `${KEEP_BOTH}. To give this cluster up, stop its nodes, and copy its data into the other. ` +
-    `Add the data directories of its other nodes with --from, and run: ${handOver}`;
+  return [KEEP_BOTH, [
+    "To give this cluster up, stop its nodes, and copy its data into the other. " +
+    "Add the data directories of its other nodes with --from, and run:",
+    handOver,
+  ]];
 }
 
-function conflictProblem(message: string, remedy: string): Problem {
-  return { kind: "cluster-conflict", subject: "", message, remedy };
+function conflictProblem(message: string, steps: readonly Step[]): Problem {
+  return { kind: "cluster-conflict", subject: "", message, ...advise(...steps) };
 }
 
 function describeSide({ address, id, members }: Side): string {

@@ -1,7 +1,7 @@
 /** Stores the conditions that all nodes report until the operator runs `zs3 nodes confirm`. */
 
 import { blake3Hex } from "../../../base/hashes/blake3.ts";
-import type { Problem } from "../../../base/problem.ts";
+import { advise, type Problem, type Step } from "../../../base/problem.ts";
 import { StartError } from "../../../base/start_error.ts";
 import { SYSTEM_BUCKET } from "../../../store/names.ts";
 import { nodesCommand } from "../../members/problems.ts";
@@ -28,20 +28,20 @@ const TEXTS = {
   "database-rolled-back": [
     "the database was rolled back, by a restore or by a failover that lost commits",
     "If a later state of the database exists, put it in place. Otherwise, count and give up the " +
-    "data that the database does not know with: ",
+    "data that the database does not know with:",
   ],
   "cluster-unconfirmed": [
     "no running node has used this database before, so this cluster may be a copy of another one",
-    "Start one of the earlier nodes. If they are gone and this is not a trial, run: ",
+    "Start one of the earlier nodes. If they are gone and this is not a trial, run:",
   ],
   "commits-unverified": [
     "a node stopped around a failover or restore of the database, which may have lost its last " +
     "commits. Garbage collection is paused",
-    "If a later state of the database exists, put it in place. Otherwise, run: ",
+    "If a later state of the database exists, put it in place. Otherwise, run:",
   ],
   "import-unfinished": [
     "has not finished",
-    "If it was interrupted, run it again, or accept the incomplete data with: ",
+    "If it was interrupted, run it again, or accept the incomplete data with:",
   ],
 } as const;
 const PAUSED = ". Garbage collection, lifecycle rules, events and replication are paused";
@@ -111,9 +111,15 @@ export function holdProblem(
 ): Problem {
   const [text, advice] = TEXTS[kind] ?? [`a later release reports ${kind}`];
   const command = nodesCommand(`confirm${kind === "import-unfinished" ? " --force" : ""}`, address);
-  const remedy = advice === undefined ? "Ask an upgraded node" : advice + command;
+  const step: Step = advice === undefined ? "Ask an upgraded node" : [advice, command];
   const effects = (pausesJobs ? PAUSED : "") + (refusesClients ? REFUSED : "");
-  return { kind, subject, message: `${subject} ${text}${effects}`.trim(), remedy };
+  return {
+    kind,
+    subject,
+    message: `${subject} ${text}${effects}`.trim(),
+    page: "postgresql",
+    ...advise(step),
+  };
 }
 
 function keyOf({ kind, subject }: DatabaseHold): string {

@@ -4,7 +4,7 @@ import type { Status } from "../../../api/admin/status.ts";
 import { formatCount } from "../parts/format.ts";
 import { linkTo } from "../parts/route.ts";
 import { isRefusal, useReport } from "../parts/use_polling.ts";
-import { withLocalTimes } from "./status/time.tsx";
+import { listProblems, summarize } from "./status/problem_card.tsx";
 
 const EVERY_MS = 30_000;
 
@@ -12,16 +12,17 @@ const EVERY_MS = 30_000;
 export function StatusBanner() {
   const { value, error } = useReport<Status>("status", EVERY_MS);
   if (value === undefined || isRefusal(error)) return null;
-  const unexpected = value.problems.filter((_, at) => !value.problemDetails[at]?.isExpected);
+  const all = listProblems(value);
+  const unexpected = all.filter(({ isExpected }) => !isExpected);
   const isExpected = error === undefined && unexpected.length === 0;
   const [first, ...others] = error === undefined
-    ? (isExpected ? value.problems : unexpected)
+    ? (isExpected ? all : unexpected).map((it) => it.title || summarize(it))
     : ["The status cannot be read, so the state of the server is unknown."];
   if (first === undefined) return null;
   return (
     <div class={isExpected ? "banner expected" : "banner"} role={isExpected ? "status" : "alert"}>
       <strong>{isExpected ? "In progress" : "Needs attention"}</strong>
-      <span>{withLocalTimes(first)}</span>
+      <span>{first}</span>
       <a href={linkTo({ page: "status" })}>
         {others.length === 0 ? "Details" : `${formatCount(others.length)} more`}
       </a>

@@ -1,9 +1,20 @@
 /** Describes the server-wide targets, and the buckets that have no target, for the operator. */
 
-import { type Problem, type ProblemReport, reportProblems } from "../../../base/problem.ts";
+import {
+  type Advice,
+  advise,
+  type Problem,
+  type ProblemReport,
+  reportProblems,
+} from "../../../base/problem.ts";
 import { count } from "../../../base/quantities.ts";
 import type { ServerHealth } from "../targets/site.ts";
-import { outageRemedyOf, type TargetReport, unknownState } from "../sync/target_report.ts";
+import {
+  adviseOutage,
+  describeCopying,
+  type TargetReport,
+  unknownState,
+} from "../sync/target_report.ts";
 import type { BucketChoice, ServerTarget } from "../targets/server_target.ts";
 import { type DeletedPast, type PastReport, sumPasts } from "../sync/past_report.ts";
 import type { TargetSummary } from "../../../store/rules/replication_targets.ts";
@@ -29,6 +40,7 @@ export interface ServerTargetReport extends ProblemReport, TargetSummary, Bucket
   readonly past?: PastReport | undefined;
 }
 
+const SOURCE = "the server";
 const WORST_FIRST = ["down", "behind", "unknown", "copying"] as const;
 /** The number of buckets in the same state that are named individually. */
 const NAMED_MAX = 5;
@@ -38,7 +50,7 @@ export function reportServerTarget(
   health: ServerHealth,
   reports: readonly TargetReport[],
   deleted: readonly DeletedPast[],
-  advice?: string,
+  advice?: Advice,
 ): ServerTargetReport {
   const { id, url, region, bytesPerSecond, isDeclared, copiesDeletions, excluded, included } =
     server;
@@ -47,16 +59,23 @@ export function reportServerTarget(
   const own = stateOf(health);
   const states = new Set([own, ...buckets.map(({ state }) => state)]);
   const pasts = buckets.flatMap(({ past }) => past ?? []);
-  const name = `replication of the server to ${url}`;
   const waiting = count(buckets.reduce((sum, { backlog }) => sum + backlog, 0), "change");
   let problems: Problem[];
   if (own === "down") {
-    const message = `${name} is interrupted, with ${waiting} waiting: ${outage}`;
-    const remedy = advice ?? outageRemedyOf(server, outage);
-    problems = [{ kind: "target-down", subject: url, message, remedy }];
+    const facts = describeCopying(
+      SOURCE,
+      url,
+      `is interrupted, with ${waiting} waiting: ${outage}`,
+    );
+    problems = [{
+      kind: "target-down",
+      subject: url,
+      ...facts,
+      ...advice ?? adviseOutage(server, outage),
+    }];
   } else if (own === "unknown") {
-    problems = [unknownState(url, name, "the target has not been checked recently")];
-  } else problems = summarize(url, name, buckets);
+    problems = [unknownState(url, "the target has not been checked recently", SOURCE, url)];
+  } else problems = summarize(url, buckets);
   return {
     id,
     url,
@@ -87,16 +106,22 @@ function stateOf({ mayWrite, outage, isSaved }: ServerHealth): TargetReport["sta
 }
 
 /** Returns the problems of the buckets, with one line for many buckets in the same state. */
-function summarize(url: string, name: string, buckets: readonly TargetReport[]): Problem[] {
+function summarize(url: string, buckets: readonly TargetReport[]): Problem[] {
   const troubled = buckets.filter(({ problems }) => problems.length > 0);
   return [...Map.groupBy(troubled, ({ state }) => state)].flatMap(([state, group]) => {
     const named = group.slice(0, NAMED_MAX).flatMap(({ problemDetails }) => problemDetails);
     if (group.length <= NAMED_MAX) return named;
     const others = count(group.length - NAMED_MAX, "more bucket");
-    const message = `${name} needs attention for ${others}`;
-    const remedy = "See zs3 replication status";
+    const facts = describeCopying(SOURCE, url, `needs attention for ${others}`);
+    const advice = advise(["See", "zs3 replication status"]);
     const isExpected = group.flatMap((it) => it.problemDetails).every((it) => it.isExpected);
     const kind = `more-buckets-${state}` as const;
-    return [...named, { kind, subject: url, message, remedy, ...(isExpected && { isExpected }) }];
+    return [...named, {
+      kind,
+      subject: url,
+      ...facts,
+      ...advice,
+      ...(isExpected && { isExpected }),
+    }];
   });
 }

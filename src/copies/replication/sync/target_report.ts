@@ -1,7 +1,14 @@
 /** Describes the state of a target for the operator. A report never contains credentials. */
 
 import { count, formatBytes, formatDuration } from "../../../base/quantities.ts";
-import { type Problem, type ProblemReport, reportProblems } from "../../../base/problem.ts";
+import {
+  type Advice,
+  advise,
+  type Problem,
+  type ProblemReport,
+  reportProblems,
+  type Step,
+} from "../../../base/problem.ts";
 import { shell } from "../../../base/shell.ts";
 import {
   countFailures,
@@ -126,7 +133,11 @@ export function reportTarget(
 }
 
 const RETRY_REMEDY = "Remove that cause, and zs3 tries again by itself";
-export const UNKNOWN_REMEDY = "Run zs3 status again in a minute";
+export const ASK_AGAIN: Step = {
+  label: "Wait a minute, and then check again",
+  command: "zs3 status",
+  sentence: "Run zs3 status again in a minute",
+};
 
 const BEHIND_REASONS = {
   overflow: "the queue is full, and a comparison will follow when it drains",
@@ -136,33 +147,75 @@ const BEHIND_REASONS = {
 const SHORTER_KEEP = "run zs3 replication add again with a shorter --keep. After a mass change, " +
   "that frees nothing until you run zs3 replication accept";
 
-export function unknownState(subject: string, name: string, reason: string | undefined): Problem {
-  const message = `the state of ${name} is unknown: ${reason}`;
-  return { kind: "target-unknown", subject, message, remedy: UNKNOWN_REMEDY };
+/** Describes the copy of `source` in `url`, or without them all copies. */
+export function unknownState(
+  subject: string,
+  reason: string | undefined,
+  source?: string,
+  url?: string,
+): Problem {
+  const [name, copy] = source
+    ? [`replication of ${source} to ${url}`, `the copy of ${source} in ${url}`]
+    : ["replication", "the copies"];
+  return {
+    kind: "target-unknown",
+    subject,
+    message: `the state of ${name} is unknown: ${reason}`,
+    explanation: `the state of ${copy} is unknown: ${reason}`,
+    ...advise(ASK_AGAIN),
+  };
 }
 
-export function outageRemedyOf(
+/** Words a fact about a target. People read of a copy, as everywhere else in the status. */
+export function describeCopying(
+  source: string,
+  url: string,
+  text: string,
+): Pick<Problem, "message" | "explanation"> {
+  const rest = `${source} to ${url} ${text}`;
+  return { message: `replication of ${rest}`, explanation: `copying ${rest}` };
+}
+
+export function adviseOutage(
   target: TargetSummary & { readonly bucket?: string },
   reason = "",
-): string {
-  return isFullReason(reason) ? fullRemedyOf(target) : RETRY_REMEDY;
+): Advice {
+  return isFullReason(reason) ? adviseFull(target) : advise(RETRY_REMEDY);
 }
 
-function fullRemedyOf(target: TargetSummary & { readonly bucket?: string }): string {
+function adviseFull(target: TargetSummary & { readonly bucket?: string }): Advice {
   const { keepMs, bucket = "BUCKET" } = target;
   if (isDirectory(target)) {
-    return keepMs === undefined ? RETRY_REMEDY : `Add space, or ${SHORTER_KEEP}`;
+    return advise(keepMs === undefined ? RETRY_REMEDY : `Add space, or ${SHORTER_KEEP}`);
   }
-  return "Add space, or delete the files that need no copy and run " +
-    shell`zs3 replication erase ${bucket}/PATH for them` +
-    (keepMs ? `. To drop the oldest past instead, ${SHORTER_KEEP}` : "");
+  const lead = "Add space, or delete the files that need no copy and";
+  const command = shell`zs3 replication erase ${bucket}/PATH`;
+  return advise(
+    {
+      label: `${lead} erase each of them from the copy`,
+      command,
+      sentence: `${lead} run ${command} for them`,
+    },
+    !!keepMs && `To drop the oldest past instead, ${SHORTER_KEEP}`,
+  );
 }
 
 /** Reports a target whose rules and credentials were lost with the catalog. */
 export function reportLostTarget({ bucket, id, url }: LostTarget): TargetReport {
   const reason = "its rules were lost with the bucket's settings";
-  const message = `replication of ${bucket} to ${url} has stopped, because ${reason}`;
-  const remedy = "Use zs3 replication add to resume it, or zs3 replication remove to end it";
+  const problem: Problem = {
+    kind: "target-lost",
+    subject: `${bucket} to ${url}`,
+    ...describeCopying(bucket, url, `has stopped, because ${reason}`),
+    remedy: "Use zs3 replication add to resume it, or zs3 replication remove to end it",
+    actions: [
+      {
+        label: "To resume it, run this with the target's credentials and your earlier options",
+        command: shell`zs3 replication add ${bucket} --to=${url}`,
+      },
+      { label: "To end it, run", command: shell`zs3 replication remove ${bucket} --to=${url}` },
+    ],
+  };
   return {
     bucket,
     id,
@@ -178,7 +231,7 @@ export function reportLostTarget({ bucket, id, url }: LostTarget): TargetReport 
     copiedBytes: 0,
     failedObjects: 0,
     failures: [],
-    ...reportProblems([{ kind: "target-lost", subject: `${bucket} to ${url}`, message, remedy }]),
+    ...reportProblems([problem]),
   };
 }
 
@@ -219,34 +272,33 @@ function* problemsOf(
   const { comparison, lostDeletions, past } = progress;
   const { bucket, url, state, reason, backlog, lagSeconds, failedObjects, failures } = report;
   const subject = `${bucket} to ${url}`;
-  const name = `replication of ${subject}`;
   const problem = (
     kind: Problem["kind"],
     text: string,
-    remedy = outageRemedyOf(report, text),
+    advice = adviseOutage(report, text),
   ): Problem => {
-    return { kind, subject, message: `${name} ${text}`, remedy };
+    return { kind, subject, ...describeCopying(bucket, url, text), ...advice };
   };
   const expected = isExpected && { isExpected };
   const waiting = `${count(backlog, "change")} waiting`;
   if (state === "down") {
-    const remedy = outageRemedyOf(report, reason);
-    yield problem("target-down", `is interrupted, with ${waiting}: ${reason}`, remedy);
+    const advice = adviseOutage(report, reason);
+    yield problem("target-down", `is interrupted, with ${waiting}: ${reason}`, advice);
   } else if (state === "behind") {
-    const remedy = "Keep the server running until it has caught up";
-    yield { ...problem("target-behind", `is behind: ${reason}`, remedy), ...expected };
-  } else if (state === "unknown") yield unknownState(subject, name, reason);
+    const advice = advise("Keep the server running until it has caught up");
+    yield { ...problem("target-behind", `is behind: ${reason}`, advice), ...expected };
+  } else if (state === "unknown") yield unknownState(subject, reason, bucket, url);
   if (state !== "down" && isOverdue) {
     const text = `lags by ${formatDuration(lagSeconds * 1000)}, with ${waiting}`;
-    const remedy = "If the lag grows, check the target's speed and --bandwidth";
-    yield { ...problem("target-lag", text, remedy), ...expected };
+    const advice = advise("If the lag grows, check the target's speed and --bandwidth");
+    yield { ...problem("target-lag", text, advice), ...expected };
   }
   if (comparison?.error !== undefined) {
     yield problem("target-comparison", `cannot compare: ${comparison.error}`);
   }
   if (past?.keepMs && progress.failures.some(({ isFull }) => isFull)) {
     const text = `has filled its target, where the past takes ${formatBytes(past.bytes)}`;
-    yield problem("target-full", text, fullRemedyOf(report));
+    yield problem("target-full", text, adviseFull(report));
   }
   if (past?.error !== undefined) {
     yield problem("past-upkeep", `cannot record folders or expire old content: ${past.error}`);
@@ -254,7 +306,7 @@ function* problemsOf(
   if (past?.hasTooManyFolders) {
     const text =
       `no longer records modes and empty folders, because more than ${ATTRIBUTES_MAX} are unusual`;
-    yield problem("past-folders", text, "Divide the bucket");
+    yield problem("past-folders", text, advise("Divide the bucket"));
   }
   if (failedObjects > 0) {
     const [first] = failures;
@@ -262,12 +314,21 @@ function* problemsOf(
     yield problem(
       "copy-failed",
       `could not copy ${count(failedObjects, "object")}${example}`,
-      outageRemedyOf(report, first?.reason),
+      adviseOutage(report, first?.reason),
     );
   }
   if (lostDeletions > 0) {
-    const remedy =
-      "zs3 replication verify names the objects, and adding the target again clears this message";
-    yield problem("deletions-dropped", `dropped ${count(lostDeletions, "deletion")}`, remedy);
+    const advice = {
+      remedy:
+        "zs3 replication verify names the objects, and adding the target again clears this message",
+      actions: [
+        {
+          label: "To name the objects, run",
+          command: shell`zs3 replication verify ${bucket} --to=${url}`,
+        },
+        { label: "To clear this message, add the target again" },
+      ],
+    };
+    yield problem("deletions-dropped", `dropped ${count(lostDeletions, "deletion")}`, advice);
   }
 }

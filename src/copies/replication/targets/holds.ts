@@ -5,7 +5,7 @@
 
 import { KeyedQueue } from "../../../base/async/keyed_queue.ts";
 import type { Timers } from "../../../base/async/timers.ts";
-import type { Problem } from "../../../base/problem.ts";
+import { advise, type Problem } from "../../../base/problem.ts";
 import { count, DAY_MS, formatDuration, HOUR_MS } from "../../../base/quantities.ts";
 import { shell } from "../../../base/shell.ts";
 import { SYSTEM_BUCKET } from "../../../store/names.ts";
@@ -19,6 +19,7 @@ import {
   timeAtAge,
 } from "../past/past_clock.ts";
 import { AGELESS, type Horizon, HOURLY_MS } from "../past/retention.ts";
+import { guideHold } from "./hold_guide.ts";
 import { findProgress, listProgress } from "./progress.ts";
 import {
   changeSystemRecord,
@@ -26,9 +27,22 @@ import {
   type SystemRecord,
 } from "../../../jobs/system_record.ts";
 
+/** A time to which the bucket can return, because it precedes a burst of changes. */
+export interface Burst {
+  readonly undoMs: number;
+  /** The objects that existed at that time, and were replaced by this burst or a later one. */
+  readonly objects: number;
+  /** Whether the burst precedes the mass change, and is no part of it. */
+  readonly isEarlier?: boolean;
+  /** Whether the last restore of the whole bucket has undone it. */
+  readonly isUndone?: boolean;
+}
+
 export interface Hold {
   readonly sinceMs: number;
   readonly problem: Problem;
+  /** The bursts of a mass change, oldest first. They only inform, and are absent before 1.0.0-rc.3. */
+  readonly bursts?: readonly Burst[];
   /** The copy that an answer is limited to, if the problem does not concern all of them. */
   readonly scope?: string;
   /** The end of a mass change. A node of release 0.9.0 needs it as the time of the answer. */
@@ -160,6 +174,23 @@ export class Holds {
     });
   }
 
+  /** Returns the bursts of each unanswered mass change in the bucket. */
+  listBursts(bucket: string): (readonly Burst[])[] {
+    return this.#record.held.flatMap(({ problem, bursts }) =>
+      problem.subject === bucket && bursts ? [bursts] : []
+    );
+  }
+
+  /** Records the bursts that a restore has undone, by their `undoMs`. Their holds stay in force. */
+  async recordUndone(bucket: string, timesMs: readonly number[]): Promise<void> {
+    const mark = (hold: Hold): Hold => {
+      const bursts = hold.bursts?.map((it) => ({ ...it, isUndone: timesMs.includes(it.undoMs) }));
+      const isUndone = hold.problem.subject === bucket && bursts?.some((it) => it.isUndone);
+      return bursts && isUndone ? { ...hold, bursts } : hold;
+    };
+    await this.#change(({ held }) => ({ held: held.map(mark) }));
+  }
+
   /** Returns whether the owner has accepted a removal. If not, holds the problem's bucket. */
   async confirm(hold: Hold): Promise<boolean> {
     const isAccepted = ({ accepted }: HoldsRecord): boolean =>
@@ -207,7 +238,7 @@ export class Holds {
       kind: "clock-behind",
       subject: "",
       message: `the clock went back by ${formatDuration(behindMs)}, so no copy's past expires`,
-      remedy: "Set the clock. If it is right now, run zs3 replication accept",
+      ...advise("Set the clock", ["If it is right now, run", "zs3 replication accept"]),
     }];
   }
 
@@ -283,7 +314,13 @@ function describeHold(hold: Hold, at: number, all: readonly Hold[]): Problem {
   // Another subject gives each further mass change its own alert.
   const earlier = all.slice(0, at).filter((it) => idOf(it) === idOf(hold)).length;
   if (earlier > 0) subject += earlier === 1 ? " again" : ` again ${earlier}`;
-  return { ...problem, subject, message, remedy };
+  return {
+    ...problem,
+    ...guideHold({ ...hold, problem: { ...problem, message } }, all),
+    subject,
+    message,
+    remedy,
+  };
 }
 
 function answerIdOf(hold: Hold): string {

@@ -3,7 +3,14 @@
  * between restoring the copy and taking it over.
  */
 
-import type { Problem } from "../../../base/problem.ts";
+import {
+  type Advice,
+  advise,
+  type Problem,
+  quotedStep,
+  seePage,
+  type Step,
+} from "../../../base/problem.ts";
 import { shell } from "../../../base/shell.ts";
 import { allObjects, allVersions } from "../../../store/all_versions.ts";
 import { IDENTITIES_KEY, SYSTEM_BUCKET } from "../../../store/names.ts";
@@ -36,6 +43,7 @@ export interface AdviceContext {
 /** The `addedMs` of outdated copies by URL. Adding a target again makes its entry obsolete. */
 type Outdated = Readonly<Record<string, number>>;
 
+const ACCEPT = "zs3 replication accept";
 const OUTDATED_KEY = "outdated_copies.json";
 /** The number of objects of one bucket that `--take-over` names. It counts the others. */
 export const NAMED_MAX = 10_000;
@@ -76,7 +84,7 @@ export async function findLostRecords(context: AdviceContext): Promise<Problem |
     kind: "records-lost",
     subject: "",
     message: `nothing is copied, because ${SYSTEM_BUCKET} is missing, with the users and targets`,
-    remedy: await adviseRestore(context, serverUrlOf(nearest)),
+    ...advise(await adviseRestore(context, serverUrlOf(nearest))),
   };
 }
 
@@ -93,25 +101,33 @@ export async function findLostCatalog(
       subject: "",
       message: `the restore did not return the settings of ${names.join(", ")}, which only ` +
         "administrators can therefore use",
-      remedy: "Set the bucket policies again, and run `zs3 replication accept`",
+      title: "A restore did not return the settings of some buckets",
+      safety: "The objects are not affected, and the buckets stay closed to users until you accept",
+      ...advise(quotedStep("Set the bucket policies again, and run", ACCEPT)),
     };
   }
   const urls = (await listServerTargets(context.store)).map(({ url }) => url);
   const remote = urls.find((url) => !isDirectory({ url }));
   const nearest = urls.find((url) => isDirectory({ url })) ?? remote;
   const restoring = nearest === undefined
-    ? "If you have a backup or a copy, restore it (see zs3 help restoring)"
+    ? seePage("If you have a backup or a copy, restore it", "restoring")
     : await adviseRestore(context, nearest);
   // An off-site copy also has the policies of the buckets that it excludes.
   const source = remote ?? nearest;
-  const accepting = (source ? `run ${takeOverCommand(source)}. If that is refused, ` : "") +
-    "set the bucket policies again, and run `zs3 replication accept`";
+  const continuing = "To continue without what was lost,";
+  const accepting = `${
+    source ? "If that is refused," : continuing
+  } set the bucket policies again, and run`;
   return {
     kind: "catalog-lost",
     subject: "",
     message: "the catalog was lost, with the bucket settings and the objects' metadata. Until " +
       "you decide, only administrators can use the rebuilt buckets, and no copy is written to",
-    remedy: `${restoring}. To continue without what was lost, ${accepting}`,
+    ...advise(
+      restoring,
+      !!source && quotedStep(`${continuing} run`, takeOverCommand(source)),
+      quotedStep(accepting, ACCEPT),
+    ),
   };
 }
 
@@ -170,28 +186,34 @@ export async function adviseChoice(
   url: string,
   conflict: Conflict,
   bucket = "--all",
-): Promise<string> {
+): Promise<Advice> {
   const { store } = context;
-  const replacing = isDirectory({ url }) && conflict === FOREIGN_COPY
-    ? "mount the right disk or choose an empty directory"
-    : `replace the copy with this server's state: ${takeOverCommand(url, bucket)}`;
+  const replacing = (lead: string): Step =>
+    isDirectory({ url }) && conflict === FOREIGN_COPY
+      ? `${lead}mount the right disk or choose an empty directory`
+      : quotedStep(
+        `${lead}replace the copy with this server's state:`,
+        takeOverCommand(url, bucket),
+      );
   const outdated = (await findRebuildable<Outdated>(store, OUTDATED_KEY))?.value;
   if (outdated?.[url] === findAddedMs(await listServerTargets(store), url)) {
-    return `The copy may lack this server's latest work, so ${replacing}. A restore from the copy ` +
-      "would discard that work";
+    return advise(
+      replacing("The copy may lack this server's latest work, so "),
+      "A restore from the copy would discard that work",
+    );
   }
   const elsewhere = isDirectory({ url }) ? "" : "use another prefix, or ";
-  return `${await adviseRestore(context, url)}. Otherwise, ${elsewhere}${replacing}`;
+  return advise(await adviseRestore(context, url), replacing(`Otherwise, ${elsewhere}`));
 }
 
 function findAddedMs(servers: readonly ServerTarget[], url: string): number {
   return servers.find((server) => server.url === url)?.addedMs ?? 0;
 }
 
-async function adviseRestore({ store, mirroring }: AdviceContext, url: string): Promise<string> {
+async function adviseRestore({ store, mirroring }: AdviceContext, url: string): Promise<Step> {
   const command = shell`zs3 restore --all --from=${url}`;
   if (mirroring === undefined) {
-    return `To get the copy back, restore a new cluster with \`${command}\``;
+    return quotedStep("To get the copy back, restore a new cluster with", command);
   }
   const buckets = await store.listBuckets();
   const { dataDir } = mirroring;
@@ -202,8 +224,11 @@ async function adviseRestore({ store, mirroring }: AdviceContext, url: string): 
     ? `move everything except .encryption-keys out of ${dataDir} (and keep it, because the ` +
       "copy may lack some of it), "
     : "";
-  return `To restore from the copy, stop the server, ${move}and run this with the credentials ` +
-    `that wrote the copy: \`${user}${command} ${flags}\``;
+  return quotedStep(
+    `To restore from the copy, stop the server, ${move}and run this with the credentials ` +
+      "that wrote the copy:",
+    `${user}${command} ${flags}`,
+  );
 }
 
 /** Returns the flag that serves the same folders again, after a space, or else "". */
@@ -231,5 +256,5 @@ async function hasOwnState(
 }
 
 function takeOverCommand(url: string, bucket = "--all"): string {
-  return shell`\`zs3 replication add ${bucket} --take-over --to=${url}\``;
+  return shell`zs3 replication add ${bucket} --take-over --to=${url}`;
 }

@@ -129,7 +129,8 @@ export function findMassChange(bucket: string, counts: ChangeCounts): Hold | und
   const start = moments.findLast(({ sinceMs }) => sinceMs <= last.sinceMs) ?? last;
   // Nothing shows whether a neighboring burst is part of the mass change or the owner's own work.
   const isAlone = start === moments.at(-1) && (start.pauseMs ?? Infinity) >= HOUR_MS;
-  const offers = chooseOffers(moments, start).filter((it) => !isAlone || it !== start)
+  const offered = chooseOffers(moments, start);
+  const offers = offered.filter((it) => !isAlone || it !== start)
     .map((it) => `${timeOf(it)} (${count(it.objects, "object")})`).join(", ");
   const command = shell`stop its cause and run: zs3 restore ${bucket} --at=`;
   const problem = {
@@ -143,7 +144,12 @@ export function findMassChange(bucket: string, counts: ChangeCounts): Hold | und
       : "The changes came in several bursts, and some may be your own work. You can return to " +
         `${offers}. If a burst was not intended, ${command}TIME`,
   } as const;
-  return { sinceMs: last.sinceMs, untilMs: last.lastMs, problem };
+  const bursts = offered.filter(({ objects }) => objects > 0).map((
+    { sinceMs, undoMs, objects },
+  ) => (
+    { undoMs, objects, isEarlier: sinceMs < start.sinceMs }
+  ));
+  return { sinceMs: last.sinceMs, untilMs: last.lastMs, problem, bursts };
 }
 
 /**

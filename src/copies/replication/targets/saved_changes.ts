@@ -9,6 +9,7 @@ import { shell } from "../../../base/shell.ts";
 import { systemReason } from "../../../base/start_error.ts";
 import type { ObjectStore } from "../../../store/object_store.ts";
 import type { SavedChange } from "../format/server_state.ts";
+import { listAction } from "./hold_guide.ts";
 import { findHolds, type Hold, Holds } from "./holds.ts";
 import { deleteSystemRecord, findSystemRecord } from "../../../jobs/system_record.ts";
 
@@ -75,6 +76,12 @@ function holdOf(change: SavedChange): Hold {
     message: describe(change),
     remedy: shell`If the mass change was not intended, choose a time from zs3 restore ${bucket} ` +
       shell`--list, and run: zs3 restore ${bucket} --at=TIME`,
+    actions: [
+      listAction(
+        "If it was not intended, choose a time before it, and restore with that --at",
+        bucket,
+      ),
+    ],
   } as const;
   return { sinceMs, problem };
 }

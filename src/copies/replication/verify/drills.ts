@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { type Background, storeBackground } from "../../../base/async/background.ts";
-import { type Problem, reportProblems } from "../../../base/problem.ts";
+import { advise, type Problem, reportProblems } from "../../../base/problem.ts";
 import { count, formatDuration } from "../../../base/quantities.ts";
 import { shell } from "../../../base/shell.ts";
 import { admits, type DailyWindow, nextOpeningMs, windowFor } from "../../../jobs/daily_window.ts";
@@ -85,17 +85,20 @@ export class Drills implements AsyncDisposable {
       }
       const overdue = isFirst ? this.#findOverdue(proof, target.addedMs) : undefined;
       const subject = `${bucket} at ${target.url}`;
-      const problemOf = (kind: Problem["kind"], text: string | undefined, remedy: string) =>
-        text === undefined
-          ? []
-          : [{ kind, subject, message: `the copy of ${subject} ${text}`, remedy }];
+      const problemOf = (kind: Problem["kind"], text: string | undefined, lead: string) =>
+        text === undefined ? [] : [{
+          kind,
+          subject,
+          message: `the copy of ${subject} ${text}`,
+          ...advise([lead, verify]),
+        }];
       const verify = shell`zs3 replication verify ${
         target.serverTargetId ? "--all" : bucket
       } --read`;
-      const resend = `Damaged copies are sent again; then run ${verify}`;
+      const resend = "Damaged copies are sent again; then run";
       const problems = [
         ...problemOf("drill-failed", describeFailures(failures), resend),
-        ...problemOf("drill-overdue", overdue, `Run ${verify}`),
+        ...problemOf("drill-overdue", overdue, "Run"),
       ];
       return {
         ...report,

@@ -15,6 +15,7 @@ import {
   formatMoment,
   formatSeconds,
 } from "../../parts/format.ts";
+import { listProblems, ProblemCard, summarize } from "../status/problem_card.tsx";
 import { formatKeep } from "./add_rule_dialog.tsx";
 import { SheetDialog } from "./sheet_dialog.tsx";
 import { VerifyDialog } from "./verify_dialog.tsx";
@@ -65,9 +66,19 @@ export function TargetCard({ target, canChange, onChange }: TargetCardProps) {
   );
 }
 
-function Problems({ problems, problemDetails }: Pick<TargetReport, "problems" | "problemDetails">) {
-  const classOf = (at: number) => problemDetails[at]?.isExpected ? "hint" : "problem";
-  return <>{problems.map((text, at) => <p key={at} class={classOf(at)}>{text}</p>)}</>;
+function Problems(report: Pick<TargetReport, "problems" | "problemDetails">) {
+  const all = listProblems(report);
+  const problems = all.filter(({ isExpected }) => !isExpected);
+  return (
+    <>
+      {problems.length > 0 && (
+        <ul class="problems">{problems.map((it, at) => <ProblemCard key={at} problem={it} />)}</ul>
+      )}
+      {all.filter(({ isExpected }) => isExpected).map((it, at) => (
+        <p key={at} class="hint">{summarize(it)}</p>
+      ))}
+    </>
+  );
 }
 
 interface ServerTargetCardProps extends Omit<TargetCardProps, "target"> {

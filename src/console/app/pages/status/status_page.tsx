@@ -1,23 +1,17 @@
 /** The status screen: nodes, problems, storage usage, activity and background jobs. */
 
 import type { BucketDisk, HistoryPoint, Status } from "../../../../api/admin/status.ts";
-import type { Problem } from "../../../../base/problem.ts";
-import { client } from "../../api/client.ts";
-import { folderEntry } from "../../api/objects.ts";
-import { findCopies } from "../../api/restore.ts";
 import { messageOf } from "../../api/server_error.ts";
-import { ConfirmButton, DialogButton } from "../../parts/dialog.tsx";
 import { Figure } from "../../parts/figure.tsx";
 import { counted, formatBytes, formatCount } from "../../parts/format.ts";
 import { Icon } from "../../parts/icon.tsx";
 import { Pending, Refused } from "../../parts/states.tsx";
-import { useLoad } from "../../parts/use_load.ts";
 import { isRefusal, useReport } from "../../parts/use_polling.ts";
-import { RestoreDialog } from "../objects/history_dialogs.tsx";
 import { Chart } from "./chart.tsx";
 import { Jobs, Scrub } from "./jobs.tsx";
 import { Nodes } from "./nodes.tsx";
-import { formatAge, RelativeTime, withLocalTimes } from "./time.tsx";
+import { listProblems, ProblemCard, summarize } from "./problem_card.tsx";
+import { formatAge, RelativeTime } from "./time.tsx";
 
 const EVERY_MS = 5_000;
 
@@ -56,7 +50,7 @@ export function StatusPage() {
 }
 
 function Problems({ status, onChange }: { status: Status; onChange: () => void }) {
-  const all = status.problemDetails.map((it, at) => ({ ...it, text: status.problems[at] ?? "" }));
+  const all = listProblems(status);
   const problems = all.filter(({ isExpected }) => !isExpected);
   return (
     <>
@@ -67,42 +61,18 @@ function Problems({ status, onChange }: { status: Status; onChange: () => void }
           </p>
         )
         : (
-          <ul class="health bad" aria-label="Problems">
+          <ul class="problems" aria-label="Problems">
             {problems.map((problem) => (
-              <li key={`${problem.kind} ${problem.subject}`}>
-                {withLocalTimes(problem.text)}
-                {problem.kind === "mass-change" && <MassChange {...{ problem, onChange }} />}
-              </li>
+              <ProblemCard key={`${problem.kind} ${problem.subject}`} {...{ problem, onChange }} />
             ))}
           </ul>
         )}
-      {all.filter(({ isExpected }) => isExpected).map(({ kind, subject, text }) => (
-        <p key={`${kind} ${subject}`} class="hint">In progress: {withLocalTimes(text)}</p>
+      {all.filter(({ isExpected }) => isExpected).map((problem) => (
+        <p key={`${problem.kind} ${problem.subject}`} class="hint">
+          In progress: {summarize(problem)}
+        </p>
       ))}
     </>
-  );
-}
-
-/** Renders the buttons that undo or accept a mass change. */
-function MassChange({ problem, onChange }: { problem: Problem; onChange: () => void }) {
-  // A stored problem has the time only in its command, and only if one time is suggested.
-  const [, bucket = "", time] = /zs3 restore (\S+) --at=(\S+Z)?/.exec(problem.remedy) ?? [];
-  const { value: copies = [] } = useLoad(() => findCopies(bucket), [bucket]);
-  if (copies.length === 0) return null;
-  const accept = () => client.command("replication/accept", undefined, { query: { bucket } });
-  const selection = { bucket, prefix: "", at: new Date(time ?? 0), entries: [folderEntry("")] };
-  const undo = <RestoreDialog {...{ selection, onChange }} />;
-  return (
-    <div class="buttons">
-      {time && <DialogButton kind="main" icon="history" dialog={undo}>Undo…</DialogButton>}
-      <ConfirmButton
-        text="Accept…"
-        question={`Accept ${bucket} as it is now?`}
-        onConfirm={() => accept().then(onChange)}
-      >
-        Its replaced and deleted files will expire from the copies after the usual time.
-      </ConfirmButton>
-    </div>
   );
 }
 

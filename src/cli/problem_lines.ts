@@ -1,0 +1,54 @@
+/** Formats problems: as blocks on a terminal, and as one line each for scripts and logs. */
+
+import { oneLine } from "../base/one_line.ts";
+import { explainProblem, type Problem, type ProblemReport } from "../base/problem.ts";
+import { type ReportStyle, TERMINAL_STYLE } from "../base/report_style.ts";
+import { wrap } from "../server/config/help.ts";
+
+const COLUMNS_MIN = 40;
+const COLUMNS_MAX = 100;
+const MARGIN = " ".repeat("  Details: ".length);
+const ISO_TIME = /(?<= )\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z/g;
+
+/** Servers before 0.5.0 send only sentences, which a terminal shows as they are. */
+export function problemLines(
+  { problems = [], problemDetails = [] }: Partial<ProblemReport>,
+  style: ReportStyle | undefined,
+): string[] {
+  if (!style?.isBrief || problemDetails.length !== problems.length) {
+    return problems.map((text) => `! ${text}`);
+  }
+  return problemDetails.map(explainProblem)
+    .flatMap((problem) => ["", `! ${oneLine(problem.title)}`, ...guideLines(problem)]);
+}
+
+/** Returns the lines below a title. A command is never wrapped, so that it can be copied. */
+export function guideLines(problem: Problem, indent = ""): string[] {
+  const width = Deno.stdout.isTerminal() && Deno.consoleSize().columns || COLUMNS_MAX;
+  const columns = Math.max(COLUMNS_MIN, Math.min(width, COLUMNS_MAX)) - (indent + MARGIN).length;
+  // The first word keeps its case, because it may be the name of a bucket or a file.
+  const paragraph = (text: string, end: string): string[] =>
+    wrap(withLocalTimes(text.replace(/\.$/, ""), "second") + end, columns);
+  const { explanation, safety, actions, page } = explainProblem(problem);
+  const steps = actions.flatMap(({ label, command }) =>
+    command === undefined ? paragraph(label, ".") : [...paragraph(label, ":"), `  ${command}`]
+  );
+  return [
+    ...section("Details", paragraph(explanation, ".")),
+    ...section("Data", safety === "" ? [] : paragraph(safety, ".")),
+    ...section("To do", steps),
+    ...section("Read", [`zs3 help ${page}`]),
+  ].map((line) => indent + oneLine(line));
+}
+
+/** Shows the times of a text in this machine's zone. The value of a flag stays exact. */
+export function withLocalTimes(text: string, unit: "minute" | "second"): string {
+  return text.replace(ISO_TIME, (time) => {
+    const ms = Date.parse(time);
+    return Number.isNaN(ms) ? time : TERMINAL_STYLE.time(ms).slice(0, unit === "minute" ? 16 : 19);
+  });
+}
+
+function section(name: string, lines: readonly string[]): string[] {
+  return lines.map((line, at) => (at === 0 ? `  ${name}:`.padEnd(MARGIN.length) : MARGIN) + line);
+}

@@ -1,0 +1,122 @@
+/** Shows one problem: its title, what is safe, and each action with its command and its button. */
+
+import type {
+  AcceptButton,
+  Action,
+  Problem,
+  ProblemGuide,
+  ProblemReport,
+  UndoButton,
+} from "../../../../base/problem.ts";
+import { client } from "../../api/client.ts";
+import { folderEntry } from "../../api/objects.ts";
+import { findCopies } from "../../api/restore.ts";
+import { CopyText } from "../../parts/copy_text.tsx";
+import { ConfirmButton, DialogButton } from "../../parts/dialog.tsx";
+import { counted, formatDateTime } from "../../parts/format.ts";
+import { useLoad } from "../../parts/use_load.ts";
+import { RestoreDialog } from "../objects/history_dialogs.tsx";
+import { withLocalTimes } from "./time.tsx";
+
+export type ShownProblem = Problem & ProblemGuide;
+
+interface CardProps {
+  readonly problem: ShownProblem;
+  /** Called after a button has changed something. */
+  readonly onChange?: () => void;
+}
+
+/** Completes the problems of a node that runs an earlier release, which sends only sentences. */
+export function listProblems({ problems, problemDetails }: ProblemReport): ShownProblem[] {
+  return problemDetails.map((problem, at) => ({
+    title: "",
+    explanation: problems[at] ?? "",
+    safety: "",
+    actions: [],
+    page: "troubleshooting",
+    ...problem,
+  }));
+}
+
+/** Returns the title and the explanation as one line. */
+export function summarize({ title, explanation }: ShownProblem): string {
+  return localize(title === "" ? explanation : `${title}: ${explanation}`);
+}
+
+export function ProblemCard({ problem, onChange = () => {} }: CardProps) {
+  const { title, explanation, safety, actions, page } = problem;
+  return (
+    <li class="problem-card">
+      {title !== "" && <h2>{title}</h2>}
+      <dl>
+        <dt>Details</dt>
+        <dd>{sentence(explanation, ".")}</dd>
+        {safety !== "" && (
+          <>
+            <dt>Data</dt>
+            <dd>{sentence(safety, ".")}</dd>
+          </>
+        )}
+        {actions.length > 0 && <dt>To do</dt>}
+        {actions.map((action) => (
+          <Step key={action.command ?? action.label} {...{ action, onChange }} />
+        ))}
+        <dt>Read</dt>
+        <dd>
+          <code>zs3 help {page}</code>
+        </dd>
+      </dl>
+    </li>
+  );
+}
+
+function Step({ action, onChange }: { action: Action; onChange: () => void }) {
+  const { label, command, button } = action;
+  return (
+    <dd class="step">
+      <p>{sentence(label, command === undefined ? "." : ":")}</p>
+      {button !== undefined && <ActionButton {...{ button, onChange }} />}
+      {command !== undefined && <CopyText label="Command" text={command} rows={1} />}
+    </dd>
+  );
+}
+
+/** Shows nothing to a user who may not restore or accept. */
+function ActionButton(
+  { button, onChange }: { button: UndoButton | AcceptButton; onChange: () => void },
+) {
+  const { bucket } = button;
+  const { value: copies = [] } = useLoad(() => findCopies(bucket), [bucket]);
+  if (copies.length === 0) return null;
+  if (button.kind === "undo") {
+    const selection = { bucket, prefix: "", at: new Date(button.atMs), entries: [folderEntry("")] };
+    return (
+      <DialogButton
+        kind="main"
+        icon="history"
+        dialog={<RestoreDialog {...{ selection, onChange }} />}
+      >
+        Undo {counted(button.objects, "change")}…
+      </DialogButton>
+    );
+  }
+  if (button.kind !== "accept") return null;
+  const accept = () => client.command("replication/accept", undefined, { query: { bucket } });
+  return (
+    <ConfirmButton
+      text="Accept…"
+      question={`Accept ${bucket} as it is now?`}
+      onConfirm={() => accept().then(onChange)}
+    >
+      Its replaced and deleted files will expire from the copies after the usual time.
+    </ConfirmButton>
+  );
+}
+
+function sentence(text: string, end: string): string {
+  return localize(text.replace(/\.$/, "")) + end;
+}
+
+function localize(text: string): string {
+  return withLocalTimes(text, formatDateTime);
+}

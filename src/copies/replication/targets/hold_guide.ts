@@ -1,0 +1,91 @@
+/** Tells the operator how to answer a hold: by undoing each burst of changes, or by accepting. */
+
+import type { Action, Problem, ProblemGuide } from "../../../base/problem.ts";
+import { count } from "../../../base/quantities.ts";
+import { shell } from "../../../base/shell.ts";
+import type { Burst, Hold } from "./holds.ts";
+
+const NO_PAST = "No copy keeps a past of this bucket, so the earlier content may be lost";
+
+/** `all` are the unanswered holds, because accepting ends all those of a bucket. */
+export function guideHold(hold: Hold, all: readonly Hold[]): Partial<ProblemGuide> {
+  const { problem: { kind, subject: bucket }, bursts, reportedMs } = hold;
+  if (kind === "holds-lost") {
+    const label = "Check your buckets, restore what you need, and then run";
+    return { actions: [{ label, command: "zs3 replication accept" }] };
+  }
+  if (kind !== "mass-change") {
+    const label = "If you need them, find them in the copy's history, and restore them";
+    return { actions: [listAction(label, bucket), acceptAction("To let them go, run", bucket)] };
+  }
+  const safety = reportedMs !== undefined && { safety: NO_PAST };
+  const title = `Many objects in ${bucket} were overwritten or deleted`;
+  const accept = acceptAction(`To keep ${bucket} as it is now, accept the change`, bucket);
+  if (bursts === undefined) {
+    return { title, ...safety, actions: [...storedActions(hold.problem), accept] };
+  }
+  const undone = bursts.find(({ isUndone }) => isUndone);
+  const open = bursts.filter(({ isUndone }) => !isUndone);
+  const undos = open.toReversed().map((burst) => undoAction(bucket, burst, bursts));
+  if (undone === undefined) {
+    const several = bursts.filter(({ isEarlier }) => !isEarlier).length > 1
+      ? ". The changes came in several bursts, and some may be your own work"
+      : "";
+    const stop = { label: "If the change was not intended, first stop its cause" };
+    const explanation = hold.problem.message + several;
+    return { title, explanation, ...safety, actions: [stop, ...undos, accept] };
+  }
+  const restored = `a restore has returned ${count(undone.objects, "object")} in ${bucket} to ` +
+    `their state of ${new Date(undone.undoMs).toISOString()}`;
+  if (!isUndone(hold)) {
+    return {
+      title: `The mass change in ${bucket} was partly undone`,
+      explanation: `${restored}. The changes below are not undone, and may be your own work`,
+      ...safety,
+      actions: [...undos, accept],
+    };
+  }
+  const isLast = all.every((it) => it.problem.subject !== bucket || isUndone(it));
+  return {
+    title: `The mass change in ${bucket} was undone${isLast ? ": only accepting remains" : ""}`,
+    explanation: restored,
+    safety: "Everything that the mass change overwrote or deleted is back",
+    actions: isLast
+      ? [acceptAction("To end this message, accept the bucket as it is now", bucket)]
+      : [{
+        label: `Answer the other problems of ${bucket} first, because accepting ends them all`,
+      }],
+  };
+}
+
+function isUndone({ bursts }: Hold): boolean {
+  return bursts?.every(({ isEarlier, isUndone }) => isEarlier || isUndone) === true;
+}
+
+/** Counts only the objects that no restore to a later time has brought back. */
+function undoAction(bucket: string, burst: Burst, all: readonly Burst[]): Action {
+  const { undoMs: atMs } = burst;
+  const back = all.find(({ undoMs, isUndone }) => isUndone && undoMs > atMs)?.objects ?? 0;
+  // Two bursts can change the same objects, and then the difference says nothing.
+  const objects = burst.objects > back ? burst.objects - back : burst.objects;
+  const time = new Date(atMs).toISOString();
+  return {
+    label: `Undo the changes to ${count(objects, "object")} since ${time}`,
+    command: shell`zs3 restore ${bucket} --at=${time}`,
+    button: { kind: "undo", bucket, atMs, objects },
+  };
+}
+
+/** Presents a mass change whose bursts are unknown. An earlier release has them in its remedy. */
+function storedActions({ actions, remedy, subject }: Problem): readonly Action[] {
+  return actions ?? [{ label: remedy }, listAction("To see all times to return to, run", subject)];
+}
+
+export function listAction(label: string, bucket: string): Action {
+  return { label, command: shell`zs3 restore ${bucket} --list` };
+}
+
+function acceptAction(label: string, bucket: string): Action {
+  const command = shell`zs3 replication accept ${bucket}`;
+  return { label, command, button: { kind: "accept", bucket } };
+}

@@ -1,0 +1,131 @@
+/** Tests the titles and actions of problems, and their form on a terminal and in a pipe. */
+
+import { existsSync, globSync } from "node:fs";
+import { assert, assertEquals, assertMatch, assertNotMatch } from "@std/assert";
+import { explainProblem, reportProblems } from "../../src/base/problem.ts";
+import { PROBLEM_HEADINGS } from "../../src/base/problem_headings.ts";
+import { PROBLEM_KINDS } from "../../src/base/problem_kinds.ts";
+import { EXACT_STYLE, TERMINAL_STYLE } from "../../src/base/report_style.ts";
+import { problemLines } from "../../src/cli/problem_lines.ts";
+import { guideHold } from "../../src/copies/replication/targets/hold_guide.ts";
+import { findUndoneBursts } from "../../src/server/recovery/undone_bursts.ts";
+import { sampleProblems } from "../support/sample_problems.ts";
+
+const SOURCE = `${import.meta.dirname}/../../src`;
+const PLACEHOLDER = /(?<![\w$])[A-Z]{3,}(?![\w=])/g;
+const samples = (await sampleProblems()).map(explainProblem);
+const onTerminal = (problem) => problemLines(reportProblems([problem]), TERMINAL_STYLE);
+
+Deno.test("every kind has a short title, a statement about the data, and a page", () => {
+  for (const kind of Object.values(PROBLEM_KINDS).flatMap(Object.keys)) {
+    const [title, safety, page] = PROBLEM_HEADINGS[kind] ?? [];
+    assertMatch(title ?? "", /^[A-Z]\S*( \S+){2,11}$/, kind);
+    assert(safety && existsSync(`${SOURCE}/manual/${page}.md`), kind);
+  }
+});
+
+Deno.test("a terminal shows the title, local times, and each command on its own line", () => {
+  for (const problem of samples) {
+    const [, first, ...lines] = onTerminal(problem);
+    assertEquals(first, `! ${problem.title}`);
+    assert(problem.title.split(" ").length <= 12, problem.title);
+    const commands = problem.actions.flatMap(({ command }) => command ?? []);
+    assertEquals(lines.map((it) => it.trim()).filter((it) => commands.includes(it)), commands);
+    const prose = lines.filter((line) => !commands.includes(line.trim())).join("\n");
+    assertNotMatch(prose, /\d\.\d{3}Z|undefined|`/);
+  }
+});
+
+Deno.test("an action has a placeholder only for a value that the operator chooses", () => {
+  const found = samples.flatMap(({ kind, actions }) =>
+    actions.flatMap(({ command = "" }) =>
+      command.match(PLACEHOLDER)?.map((it) => `${kind} ${it}`) ?? []
+    )
+  );
+  assertEquals(found.filter((it) => !/^(target-full|copy-failed) PATH$/.test(it)), []);
+});
+
+Deno.test("no producer has a command with an unlisted placeholder", () => {
+  const found = globSync("**/*.ts", { cwd: SOURCE }).sort().flatMap((file) => {
+    const text = Deno.readTextFileSync(`${SOURCE}/${file}`);
+    if (!/import .*\b(advise|Action)\b.*problem\.ts/s.test(text)) return [];
+    return [...text.matchAll(/shell`(.*)|command: "(.*)"/g)].flatMap(([, template, plain]) =>
+      (template ?? plain).match(PLACEHOLDER)?.map((it) => `${file.replace(/.*[\\/]/, "")} ${it}`) ??
+        []
+    );
+  });
+  assertEquals(found, [
+    "target_report.ts PATH", // The files that need no copy.
+    "missing_keys.ts BUCKET", // Any small bucket, and a new directory.
+    "missing_keys.ts NEW",
+    "lost_versions.ts BACKUP",
+  ]);
+});
+
+Deno.test("a mass change has an undo for each burst, until only accepting remains", () => {
+  const states = samples.filter(({ kind }) => kind === "mass-change");
+  const buttonsOf = ({ actions }) =>
+    actions.flatMap(({ button }) => button ? button.objects ?? button.kind : []);
+  assertEquals(states.map(buttonsOf), [[100, 102, "accept"], [2, "accept"], ["accept"]]);
+  assertMatch(states[2].title, /was undone: only accepting remains$/);
+  assertEquals(new Set(states.map(({ message, remedy }) => message + remedy)).size, 1);
+});
+
+Deno.test("an undone mass change does not advise accepting while its bucket has another", () => {
+  const problem = { kind: "mass-change", subject: "photos" };
+  const [undone, open] = [true, false].map((isUndone) => ({
+    problem,
+    bursts: [{ undoMs: 1, objects: 30, isUndone }],
+  }));
+  const { title, actions } = guideHold(undone, [undone, open]);
+  assertEquals([title, actions.map((it) => it.command)], ["The mass change in photos was undone", [
+    undefined,
+  ]]);
+});
+
+Deno.test("a burst counts as undone only if its own undo has nothing left to do", async () => {
+  const account = { failed: 0, leftOut: 0, notVerified: 0 };
+  const clean = { added: 0, replaced: 0, newer: 0, older: 0, account };
+  const find = (atMs, report, left) =>
+    findUndoneBursts(
+      [[{ undoMs: 10 }, { undoMs: 20 }]],
+      atMs,
+      { ...clean, ...report },
+      () => Promise.resolve({ ...clean, ...left }),
+    );
+  assertEquals(await find(20, {}, {}), [20]);
+  assertEquals(await find(9, {}, {}), [10, 20]);
+  assertEquals(await find(10, {}, { replaced: 2 }), [10, 20]);
+  assertEquals(await find(10, { newer: 1 }, { replaced: 1 }), [10]);
+  assertEquals(await find(10, {}, { added: 1 }), [10]);
+  assertEquals(await find(1, {}, { added: 100 }), []);
+  assertEquals(await find(10, { account: { ...account, failed: 1 } }, {}), []);
+});
+
+Deno.test("a pipe gets one sentence for each problem", () => {
+  const report = reportProblems(samples);
+  assertEquals(problemLines(report, EXACT_STYLE), report.problems.map((text) => `! ${text}`));
+});
+
+Deno.test("problems of other releases are shown, and their text stays text", () => {
+  const old = { kind: "disk-space", subject: "", message: "a\x1b[2J\nb is full", remedy: "Act" };
+  const show = (problemDetails) =>
+    problemLines({ problems: ["sentence"], problemDetails }, TERMINAL_STYLE).join("\n");
+  assertMatch(
+    show([old]),
+    /! A disk is nearly full\n.* a\\u001b\[2J\\u000ab is full[^]*To do: +Act/,
+  );
+  assertMatch(show([{ ...old, kind: "constructor" }]), /! The server needs attention/);
+  assertEquals(show(undefined), "! sentence");
+  const stored = { problem: { ...old, kind: "mass-change", subject: "photos" } };
+  assertEquals(guideHold(stored, [stored]).actions.map((it) => it.command ?? it.label), [
+    "Act",
+    "zs3 restore photos --list",
+    "zs3 replication accept photos",
+  ]);
+});
+
+Deno.test("a node that lacks room is named by its address", () => {
+  const { message } = samples.find(({ kind }) => kind === "copies-missing");
+  assertMatch(message, /waiting for room on 10\.0\.0\.3:9000, where/);
+});
