@@ -305,7 +305,7 @@ export const PROBLEM_HEADINGS: Readonly<Record<ProblemKind, Heading>> = {
   ],
   "catalog-lost": [
     "The bucket settings and the objects' metadata were lost",
-    "The objects' files are still in their buckets, and zs3 does not write to the copies",
+    "The buckets were rebuilt from the files on the disk, and zs3 does not write to the copies",
     "restoring",
   ],
   "mirror-unfinished": [

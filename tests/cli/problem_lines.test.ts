@@ -85,15 +85,16 @@ Deno.test("an undone mass change does not advise accepting while its bucket has 
 
 Deno.test("a burst counts as undone only if its own undo has nothing left to do", async () => {
   const account = { failed: 0, leftOut: 0, notVerified: 0 };
-  const clean = { added: 0, replaced: 0, newer: 0, older: 0, account };
+  const clean = { added: 0, replaced: 0, unchanged: 30, newer: 0, older: 0, account };
   const find = (atMs, report, left) =>
     findUndoneBursts(
-      [[{ undoMs: 10 }, { undoMs: 20 }]],
+      [[{ undoMs: 10, objects: 30 }, { undoMs: 20, objects: 28 }]],
       atMs,
       { ...clean, ...report },
       () => Promise.resolve({ ...clean, ...left }),
     );
   assertEquals(await find(20, {}, {}), [20]);
+  assertEquals(await find(20, { unchanged: 27 }, {}), []);
   assertEquals(await find(9, {}, {}), [10, 20]);
   assertEquals(await find(10, {}, { replaced: 2 }), [10, 20]);
   assertEquals(await find(10, { newer: 1 }, { replaced: 1 }), [10]);

@@ -150,6 +150,7 @@ async function storeProblems() {
   const times = holds.listBursts("photos")[0].map(({ undoMs }) => undoMs);
   for (const undone of [times.slice(1), times]) {
     await holds.recordUndone("photos", undone);
+    await holds.read();
     problems.push(...holds.listProblems());
   }
   await holds.confirm(unexplainedRemoval({ bucket: "music", url: URL }, "a.mp3", NOW_MS));

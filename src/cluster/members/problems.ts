@@ -255,13 +255,18 @@ export function findProblems(members: readonly MemberView[], terms: ClusterTerms
   const mayLoseData = silent >= terms.replicas || members.some(({ report }) => report?.lostBlocks);
   const removalOf = (address: string): Step | undefined =>
     canEvict ? adviseRemoval(address, mayLoseData, terms) : undefined;
+  const risk = mayLoseData &&
+    { safety: "The missing nodes may have the only replicas of some objects, so keep their disks" };
   return [
     ...members.flatMap((member) =>
       member.report === undefined
-        ? explainSilence(member, removalOf(member.address), terms)
+        ? { ...explainSilence(member, removalOf(member.address), terms), ...risk }
         : [...findNodeProblems(member.address, member.report, terms)]
     ),
-    ...(terms.evicted ?? []).map((address) => explainEviction(address, removalOf(address))),
+    ...(terms.evicted ?? []).map((address) => ({
+      ...explainEviction(address, removalOf(address)),
+      ...risk,
+    })),
     ...findBrokenLinks(members),
     ...findClusterProblems(members, terms),
   ];

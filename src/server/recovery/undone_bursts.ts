@@ -19,14 +19,16 @@ export async function findUndoneBursts(
   if (nearest === undefined || !isWhole(report)) return [];
   const bursts = changes.find((it) => it.includes(nearest)) ?? [];
   const undone: number[] = [];
-  for (const { undoMs } of bursts.slice(bursts.indexOf(nearest))) {
-    if (undoMs !== atMs) {
-      const left = await preview(undoMs);
-      // Without newer keys, whatever differs has been returned to an earlier state on purpose.
-      const isEarlierState = undone.length > 0 && report.newer === 0;
-      if (!isWhole(left) || left.added > 0 || (left.replaced > 0 && !isEarlierState)) continue;
+  for (const { undoMs, objects } of bursts.slice(bursts.indexOf(nearest))) {
+    const left = undoMs === atMs ? undefined : await preview(undoMs);
+    // Without newer keys, whatever differs has been returned to an earlier state on purpose.
+    const isEarlierState = undone.length > 0 && report.newer === 0;
+    if (left && (!isWhole(left) || left.added > 0 || (left.replaced > 0 && !isEarlierState))) {
+      continue;
     }
-    undone.push(undoMs);
+    // A copy without a past offers fewer objects than the burst has changed.
+    const { added, replaced, unchanged } = left ?? report;
+    if (added + replaced + unchanged >= objects) undone.push(undoMs);
   }
   return undone;
 }

@@ -15,8 +15,8 @@ export function guideHold(hold: Hold, all: readonly Hold[]): Partial<ProblemGuid
     return { actions: [{ label, command: "zs3 replication accept" }] };
   }
   if (kind !== "mass-change") {
-    const label = "If you need them, find them in the copy's history, and restore them";
-    return { actions: [listAction(label, bucket), acceptAction("To let them go, run", bucket)] };
+    const { remedy, actions = [{ label: remedy }] } = hold.problem;
+    return { actions: [...actions, acceptAction("To let them go, run", bucket)] };
   }
   const safety = reportedMs !== undefined && { safety: NO_PAST };
   const title = `Many objects in ${bucket} were overwritten or deleted`;
@@ -35,8 +35,9 @@ export function guideHold(hold: Hold, all: readonly Hold[]): Partial<ProblemGuid
     const explanation = hold.problem.message + several;
     return { title, explanation, ...safety, actions: [stop, ...undos, accept] };
   }
-  const restored = `a restore has returned ${count(undone.objects, "object")} in ${bucket} to ` +
-    `their state of ${new Date(undone.undoMs).toISOString()}`;
+  const restored = `a restore has undone the changes in ${bucket} since ${
+    new Date(undone.undoMs).toISOString()
+  }`;
   if (!isUndone(hold)) {
     return {
       title: `The mass change in ${bucket} was partly undone`,
@@ -49,7 +50,7 @@ export function guideHold(hold: Hold, all: readonly Hold[]): Partial<ProblemGuid
   return {
     title: `The mass change in ${bucket} was undone${isLast ? ": only accepting remains" : ""}`,
     explanation: restored,
-    safety: "Everything that the mass change overwrote or deleted is back",
+    safety: "The objects of that time are back from the copies, and the restore found none missing",
     actions: isLast
       ? [acceptAction("To end this message, accept the bucket as it is now", bucket)]
       : [{

@@ -19,7 +19,7 @@ import {
   timeAtAge,
 } from "../past/past_clock.ts";
 import { AGELESS, type Horizon, HOURLY_MS } from "../past/retention.ts";
-import { guideHold } from "./hold_guide.ts";
+import { guideHold, listAction } from "./hold_guide.ts";
 import { findProgress, listProgress } from "./progress.ts";
 import {
   changeSystemRecord,
@@ -174,10 +174,10 @@ export class Holds {
     });
   }
 
-  /** Returns the bursts of each unanswered mass change in the bucket. */
+  /** Returns the bursts of each mass change that holds the bucket's past. */
   listBursts(bucket: string): (readonly Burst[])[] {
-    return this.#record.held.flatMap(({ problem, bursts }) =>
-      problem.subject === bucket && bursts ? [bursts] : []
+    return this.#record.held.flatMap(({ problem, bursts, reportedMs }) =>
+      problem.subject === bucket && bursts && reportedMs === undefined ? [bursts] : []
     );
   }
 
@@ -289,6 +289,14 @@ export function unexplainedRemoval(
     message: `only ${url} still has objects of ${name} whose deletion zs3 did not see, such as ` +
       JSON.stringify(key),
     remedy: "Restore them first if you need them",
+    actions: [
+      origin === undefined
+        ? listAction("If you need them, find them in the copy's past, and restore them", bucket)
+        : {
+          label: "If you need them, download them into a new folder",
+          command: shell`zs3 restore ${bucket} --from=${url} --to=${`${bucket}-restored`}`,
+        },
+    ],
   };
   return { sinceMs, problem, scope: [url, origin].join(" ") };
 }
