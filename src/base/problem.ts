@@ -1,6 +1,7 @@
 /**
- * Defines the conditions that `zs3 status` lists, the console shows and alerts announce. People read
- * the fields of `ProblemGuide`. Scripts and logs get `message` and `remedy`, whose wording is stable.
+ * Defines the conditions that `zs3 status` lists, the console shows and alerts announce. People
+ * read the fields of `ProblemGuide`. Scripts and logs get `message` and `remedy`, whose wording is
+ * stable.
  */
 
 import { PROBLEM_HEADINGS } from "./problem_headings.ts";

@@ -41,7 +41,7 @@ export function guideLines(problem: Problem, indent = ""): string[] {
   ].map((line) => indent + oneLine(line));
 }
 
-/** Shows the times of a text in this machine's zone. The value of a flag stays exact. */
+/** Shows the times in a string in this machine's zone. The value of a flag stays exact. */
 export function withLocalTimes(text: string, unit: "minute" | "second"): string {
   return text.replace(ISO_TIME, (time) => {
     const ms = Date.parse(time);

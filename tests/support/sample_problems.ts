@@ -20,10 +20,14 @@ import {
 } from "../../src/copies/replication/targets/mass_change.ts";
 import { listRestoreProblems } from "../../src/copies/restore_job.ts";
 import { systemTimers } from "../../src/base/async/timers.ts";
-import { diskFiles } from "../../src/base/disk/files.ts";
 import { listCertificateProblems } from "../../src/server/ports/certificate_expiry.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
-import { listConflictProblems } from "../../src/standalone/journal/replaced_content.ts";
+import {
+  CHECK_FORMAT,
+  CheckStateFile,
+  checkStatePath,
+  findUnrepairedProblems,
+} from "../../src/jobs/maintenance/check_state.ts";
 import { TempDir } from "./temp_dir.ts";
 
 const NOW_MS = Date.parse("2026-05-01T12:00:00.250Z");
@@ -161,11 +165,18 @@ async function storeProblems() {
   ) {
     await Deno.writeTextFile(`${dataDir}/${name}`, "");
   }
+  new CheckStateFile(checkStatePath(dataDir)).save({
+    format: CHECK_FORMAT,
+    endedMs: NOW_MS,
+    problemCount: 1,
+    repairedCount: 0,
+    problems: [{ subject: "photos/a.jpg", what: "its file cannot be read" }],
+  });
   await Deno.remove(`${dataDir}/music`, { recursive: true });
   return [
     ...problems,
     holds.listProblems().at(-1),
-    ...listConflictProblems(diskFiles, dataDir),
+    findUnrepairedProblems(dataDir),
     ...listIncompleteProblems(dataDir),
     ...await store.index.listProblems(),
   ];

@@ -1,6 +1,6 @@
 /** Tracks the current outages of a store, and logs the start and the end of each. */
 
-import { describeProblem, type Problem, type ProblemGuide } from "../problem.ts";
+import { advise, describeProblem, type Problem, type ProblemGuide } from "../problem.ts";
 
 export interface OutageLog {
   /**
@@ -49,11 +49,13 @@ const DATA_DIR = "";
 export function noteDataDir(outages: Outages, dataDir: string): (isGone: boolean) => void {
   return (isGone) => {
     if (!isGone) return outages.end(DATA_DIR, `the data directory ${dataDir} is back`);
-    outages.begin(
-      DATA_DIR,
-      `the data directory ${dataDir} was removed, moved away or replaced: requests get 503 until it is restored`,
+    const message = `the data directory ${dataDir} was removed, moved away or replaced: requests ` +
+      "get 503 until it is restored";
+    const { remedy, actions } = advise(
+      { label: `Mount its disk, or put it back at ${dataDir}` },
       "To serve a different directory, restart zs3",
     );
+    outages.begin(DATA_DIR, message, remedy, { actions });
   };
 }
 

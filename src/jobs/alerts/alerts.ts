@@ -59,7 +59,7 @@ export class Alerts implements AsyncDisposable {
   /** The state survives a restart, so that no problem is announced twice or left unresolved. */
   readonly #file: CheckStateFile<AlertState>;
   readonly #state: AlertState;
-  /** The problems that the waiting messages announce. A restart leaves only the texts. */
+  /** The problems that the waiting messages announce. They are not stored. */
   readonly #announced = new Map<string, Problem[]>();
   #savedText: string;
   #beatMs = -Infinity;

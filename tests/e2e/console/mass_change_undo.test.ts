@@ -1,5 +1,5 @@
 /**
- * Undoes the two bursts of a mass change in the console and on a terminal. Skipped without Chromium.
+ * Undoes the two bursts of a mass change in the console and on a terminal. Needs Chromium.
  */
 
 import { assert, assertEquals, assertMatch, assertNotMatch } from "@std/assert";

@@ -144,8 +144,6 @@ const BEHIND_REASONS = {
   comparison: "existing objects are being compared and copied",
   files: "files were changed by hand, and are being copied",
 };
-const SHORTER_KEEP = "run zs3 replication add again with a shorter --keep. After a mass change, " +
-  "that frees nothing until you run zs3 replication accept";
 
 /** Describes the copy of `source` in `url`, or without them all copies. */
 export function unknownState(
@@ -186,18 +184,27 @@ export function adviseOutage(
 function adviseFull(target: TargetSummary & { readonly bucket?: string }): Advice {
   const { keepMs, bucket = "BUCKET" } = target;
   if (isDirectory(target)) {
-    return advise(keepMs === undefined ? RETRY_REMEDY : `Add space, or ${SHORTER_KEEP}`);
+    return advise(keepMs === undefined ? RETRY_REMEDY : shortenKeep("Add space, or"));
   }
   const lead = "Add space, or delete the files that need no copy and";
   const command = shell`zs3 replication erase ${bucket}/PATH`;
   return advise(
     {
-      label: `${lead} erase each of them from the copy`,
+      label: `${lead} run this with the PATH of each`,
       command,
       sentence: `${lead} run ${command} for them`,
     },
-    !!keepMs && `To drop the oldest past instead, ${SHORTER_KEEP}`,
+    !!keepMs && shortenKeep("To drop the oldest past instead,"),
   );
+}
+
+function shortenKeep(lead: string): Step {
+  return {
+    label:
+      `${lead} add the target again with a shorter --keep. That frees nothing until you have accepted any mass change`,
+    sentence: `${lead} run zs3 replication add again with a shorter --keep. After a mass change, ` +
+      "that frees nothing until you run zs3 replication accept",
+  };
 }
 
 /** Reports a target whose rules and credentials were lost with the catalog. */
@@ -324,7 +331,9 @@ function* problemsOf(
       actions: [
         {
           label: "To name the objects, run",
-          command: shell`zs3 replication verify ${bucket} --to=${url}`,
+          command: shell`zs3 replication verify ${
+            report.serverTargetId ? "--all" : bucket
+          } --to=${url}`,
         },
         { label: "To clear this message, add the target again" },
       ],

@@ -41,7 +41,7 @@ export interface Burst {
 export interface Hold {
   readonly sinceMs: number;
   readonly problem: Problem;
-  /** The bursts of a mass change, oldest first. They only inform, and are absent before 1.0.0-rc.3. */
+  /** The bursts of a mass change, oldest first, for the status alone. Since 1.0.0-rc.3. */
   readonly bursts?: readonly Burst[];
   /** The copy that an answer is limited to, if the problem does not concern all of them. */
   readonly scope?: string;
