@@ -4,7 +4,7 @@ import type { Status } from "../../../api/admin/status.ts";
 import { formatCount } from "../parts/format.ts";
 import { linkTo } from "../parts/route.ts";
 import { isRefusal, useReport } from "../parts/use_polling.ts";
-import { listProblems, summarize } from "./status/problem_card.tsx";
+import { listProblems, summarize } from "./status/shown_problems.ts";
 
 const EVERY_MS = 30_000;
 
@@ -16,7 +16,7 @@ export function StatusBanner() {
   const unexpected = all.filter(({ isExpected }) => !isExpected);
   const isExpected = error === undefined && unexpected.length === 0;
   const [first, ...others] = error === undefined
-    ? (isExpected ? all : unexpected).map((it) => it.title || summarize(it))
+    ? (isExpected ? all : unexpected).map(summarize)
     : ["The status cannot be read, so the state of the server is unknown."];
   if (first === undefined) return null;
   return (

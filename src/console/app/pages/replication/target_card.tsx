@@ -15,7 +15,8 @@ import {
   formatMoment,
   formatSeconds,
 } from "../../parts/format.ts";
-import { listProblems, ProblemCard, summarize } from "../status/problem_card.tsx";
+import { ProblemCard } from "../status/problem_card.tsx";
+import { listProblems, summarize } from "../status/shown_problems.ts";
 import { formatKeep } from "./add_rule_dialog.tsx";
 import { SheetDialog } from "./sheet_dialog.tsx";
 import { VerifyDialog } from "./verify_dialog.tsx";

@@ -1,46 +1,23 @@
 /** Shows one problem: its title, what is safe, and each action with its command and its button. */
 
-import type {
-  AcceptButton,
-  Action,
-  Problem,
-  ProblemGuide,
-  ProblemReport,
-  UndoButton,
-} from "../../../../base/problem.ts";
+import type { AcceptButton, Action, UndoButton } from "../../../../base/problem.ts";
 import { client } from "../../api/client.ts";
 import { folderEntry } from "../../api/objects.ts";
 import { findCopies } from "../../api/restore.ts";
 import { CopyText } from "../../parts/copy_text.tsx";
 import { ConfirmButton, DialogButton } from "../../parts/dialog.tsx";
-import { counted, formatDateTime } from "../../parts/format.ts";
+import { counted } from "../../parts/format.ts";
 import { useLoad } from "../../parts/use_load.ts";
 import { RestoreDialog } from "../objects/history_dialogs.tsx";
-import { withLocalTimes } from "./time.tsx";
+import { localize, type ShownProblem } from "./shown_problems.ts";
 
-export type ShownProblem = Problem & ProblemGuide;
+/** Sizes a command's field in browsers without `field-sizing`. */
+const ROW_CHARACTERS = 40;
 
 interface CardProps {
   readonly problem: ShownProblem;
   /** Called after a button has changed something. */
   readonly onChange?: () => void;
-}
-
-/** Completes the problems of a node that runs an earlier release, which sends only sentences. */
-export function listProblems({ problems, problemDetails }: ProblemReport): ShownProblem[] {
-  return problemDetails.map((problem, at) => ({
-    title: "",
-    explanation: problems[at] ?? "",
-    safety: "",
-    actions: [],
-    page: "troubleshooting",
-    ...problem,
-  }));
-}
-
-/** Returns the title and the explanation as one line. */
-export function summarize({ title, explanation }: ShownProblem): string {
-  return localize(title === "" ? explanation : `${title}: ${explanation}`);
 }
 
 export function ProblemCard({ problem, onChange = () => {} }: CardProps) {
@@ -76,7 +53,13 @@ function Step({ action, onChange }: { action: Action; onChange: () => void }) {
     <dd class="step">
       <p>{sentence(label, command === undefined ? "." : ":")}</p>
       {button !== undefined && <ActionButton {...{ button, onChange }} />}
-      {command !== undefined && <CopyText label="Command" text={command} rows={1} />}
+      {command !== undefined && (
+        <CopyText
+          label="Command"
+          text={command}
+          rows={Math.ceil(command.length / ROW_CHARACTERS)}
+        />
+      )}
     </dd>
   );
 }
@@ -115,8 +98,4 @@ function ActionButton(
 
 function sentence(text: string, end: string): string {
   return localize(text.replace(/\.$/, "")) + end;
-}
-
-function localize(text: string): string {
-  return withLocalTimes(text, formatDateTime);
 }

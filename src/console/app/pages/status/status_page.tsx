@@ -10,7 +10,8 @@ import { isRefusal, useReport } from "../../parts/use_polling.ts";
 import { Chart } from "./chart.tsx";
 import { Jobs, Scrub } from "./jobs.tsx";
 import { Nodes } from "./nodes.tsx";
-import { listProblems, ProblemCard, summarize } from "./problem_card.tsx";
+import { ProblemCard } from "./problem_card.tsx";
+import { listProblems, summarize } from "./shown_problems.ts";
 import { formatAge, RelativeTime } from "./time.tsx";
 
 const EVERY_MS = 5_000;
