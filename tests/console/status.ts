@@ -158,7 +158,7 @@ export async function watchStatus(t: Deno.TestContext): Promise<void> {
     assertMatch(nodes.slice(nodes.indexOf(disk.path)), /^\S+ \S+\s+Online\s+\d.*\s+\d/);
     assertMatch(
       problems,
-      /At \d+ \w+ \d{4}, \d\d:\d\d:\d\d(\.\d{3})? (UTC|[+-]\d\d:\d\d) the other nodes/,
+      /At \d+ \w+ \d{4}, \d\d:\d\d:\d\d the other nodes/,
     );
     await page.goto("about:blank");
   });

@@ -1,6 +1,6 @@
 /** Finds the bursts of a mass change that a restore of the whole bucket has undone. */
 
-import type { Burst } from "../../copies/replication/targets/holds.ts";
+import type { Burst } from "../../copies/replication/targets/hold_guide.ts";
 import type { RestoreReport } from "../../copies/restore/plan/restore_contract.ts";
 
 /**

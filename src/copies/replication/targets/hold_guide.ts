@@ -3,12 +3,29 @@
 import type { Action, Problem, ProblemGuide } from "../../../base/problem.ts";
 import { count } from "../../../base/quantities.ts";
 import { shell } from "../../../base/shell.ts";
-import type { Burst, Hold } from "./holds.ts";
+
+/** A time to which the bucket can return, because it precedes a burst of changes. */
+export interface Burst {
+  readonly undoMs: number;
+  /** The objects that existed at that time, and were replaced by this burst or a later one. */
+  readonly objects: number;
+  /** Whether the burst precedes the mass change, and is no part of it. */
+  readonly isEarlier?: boolean;
+  /** Whether the last restore of the whole bucket has undone it. */
+  readonly isUndone?: boolean;
+}
+
+/** The fields of a hold that its guide depends on. */
+interface GuidedHold {
+  readonly problem: Problem;
+  readonly bursts?: readonly Burst[];
+  readonly reportedMs?: number | undefined;
+}
 
 const NO_PAST = "No copy keeps a past of this bucket, so the earlier content may be lost";
 
 /** `all` are the unanswered holds, because accepting ends all those of a bucket. */
-export function guideHold(hold: Hold, all: readonly Hold[]): Partial<ProblemGuide> {
+export function guideHold(hold: GuidedHold, all: readonly GuidedHold[]): Partial<ProblemGuide> {
   const { problem: { kind, subject: bucket }, bursts, reportedMs } = hold;
   if (kind === "holds-lost") {
     const label = "Check your buckets, restore what you need, and then run";
@@ -59,7 +76,7 @@ export function guideHold(hold: Hold, all: readonly Hold[]): Partial<ProblemGuid
   };
 }
 
-function isUndone({ bursts }: Hold): boolean {
+function isUndone({ bursts }: GuidedHold): boolean {
   return bursts?.every(({ isEarlier, isUndone }) => isEarlier || isUndone) === true;
 }
 

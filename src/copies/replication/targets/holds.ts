@@ -19,24 +19,13 @@ import {
   timeAtAge,
 } from "../past/past_clock.ts";
 import { AGELESS, type Horizon, HOURLY_MS } from "../past/retention.ts";
-import { guideHold, listAction } from "./hold_guide.ts";
+import { type Burst, guideHold, listAction } from "./hold_guide.ts";
 import { findProgress, listProgress } from "./progress.ts";
 import {
   changeSystemRecord,
   findRebuildable,
   type SystemRecord,
 } from "../../../jobs/system_record.ts";
-
-/** A time to which the bucket can return, because it precedes a burst of changes. */
-export interface Burst {
-  readonly undoMs: number;
-  /** The objects that existed at that time, and were replaced by this burst or a later one. */
-  readonly objects: number;
-  /** Whether the burst precedes the mass change, and is no part of it. */
-  readonly isEarlier?: boolean;
-  /** Whether the last restore of the whole bucket has undone it. */
-  readonly isUndone?: boolean;
-}
 
 export interface Hold {
   readonly sinceMs: number;
