@@ -43,10 +43,10 @@ async function dispatch(command: ClientCommand, loaded: Loaded): Promise<number 
     case "rm-minio":
       return (await import("./import/minio/volume_removal.ts")).removeMinioFiles(transfer);
     case "doctor":
-      return (await import("./commands/doctor_command.ts")).examine(loaded, print);
+      return (await import("./commands/doctor_command.ts")).examine(loaded, print, style);
     case "status": {
       const { readSettledStatus, showStatus } = await import("./commands/status_command.ts");
-      return showStatus(await readSettledStatus(config), isJson, print);
+      return showStatus(await readSettledStatus(config), isJson, print, style);
     }
     case "scrub":
       return startScrub(config);

@@ -6,15 +6,19 @@
 import type { Loaded } from "../../server/config/load.ts";
 import { examineDataDir } from "../doctor/data_dir.ts";
 import { examineDatabaseSupport } from "../doctor/database_support.ts";
-import { findingLine } from "../doctor/finding.ts";
+import { findingLines } from "../doctor/finding.ts";
 import { describeVersions, examineLinux, examineMachine } from "../doctor/machine.ts";
 import { examinePolicies } from "../doctor/policies.ts";
-import { oneLine } from "../../base/one_line.ts";
 import { count } from "../../base/quantities.ts";
+import type { ReportStyle } from "../../base/report_style.ts";
 import type { Print } from "../print.ts";
 
 /** Prints the report. Returns the exit code: 1 if any finding is "bad", and otherwise 0. */
-export async function examine({ config, settings }: Loaded, print: Print): Promise<number> {
+export async function examine(
+  { config, settings }: Loaded,
+  print: Print,
+  style?: ReportStyle,
+): Promise<number> {
   print("zs3 doctor");
   const { findings, isInUse } = await examineDataDir(config);
   const all = [
@@ -25,7 +29,7 @@ export async function examine({ config, settings }: Loaded, print: Print): Promi
     ...examinePolicies(config.dataDir),
     ...await examineMachine(config, settings.value("config"), isInUse),
   ];
-  for (const finding of all) print(oneLine(findingLine(finding)));
+  for (const line of all.flatMap((finding) => findingLines(finding, style))) print(line);
   const bad = all.filter(({ state }) => state === "bad").length;
   print(`${bad === 0 ? "no problems" : count(bad, "problem")} found`);
   return bad === 0 ? 0 : 1;

@@ -22,6 +22,7 @@ import {
 import { describeUnknownActions } from "../../api/access/actions/unknown_actions.ts";
 import { canonicalQueryText } from "../../api/auth/uri_encoding.ts";
 import { callAdminEndpoint, callIamAction, readFromS3 } from "./admin_client.ts";
+import { listMemberCaveats } from "./member_caveats.ts";
 import { dropLineEnd, readTextFile } from "../../base/text.ts";
 import { JsonError, parseJsonText } from "../../base/json_syntax.ts";
 import type { Print, Transfer } from "../print.ts";
@@ -132,8 +133,7 @@ async function createMember(ask: Ask, user: string, config: Config, print: Print
   for (const line of alignColumns([["access key", key], ["secret key", secret], ...rows])) {
     print(line);
   }
-  print("the user can also read files that were deleted from these folders, or moved away by hand");
-  print("to remove those from the copies, run `zs3 replication erase BUCKET/PATH`");
+  for (const line of await listMemberCaveats(config, Deno.stdout.isTerminal())) print(line);
   print(shell`to choose a password instead, run \`zs3 user password ${user}\``);
 }
 

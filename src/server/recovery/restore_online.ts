@@ -138,7 +138,8 @@ async function recordUndo(
   access: PastAccess,
 ): Promise<void> {
   const { bucket, path, atMs, isDryRun } = request;
-  if (isDryRun || path !== "" || atMs === undefined || !access.isAdmin) return;
+  const isWholeBucket = path === "" && request.undeletes === undefined;
+  if (isDryRun || !isWholeBucket || atMs === undefined || !access.isAdmin) return;
   const { holds } = server.replication;
   await holds.read();
   // Only an event notices a cancellation.

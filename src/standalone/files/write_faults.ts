@@ -11,6 +11,7 @@ import type { FileTree } from "./file_tree.ts";
 import { findForeignOwner, type ForeignOwner } from "./foreign_owner.ts";
 import { changeDenied, isProtected } from "./protected_files.ts";
 import { errorCodeOf, isDiskFull, isMissing } from "../../base/disk/files.ts";
+import { advise } from "../../base/problem.ts";
 import type { Outages } from "../../base/disk/outages.ts";
 import { DiskStalled, unlessStalled } from "../../base/disk/disk_channel.ts";
 import { glance } from "../../base/disk/lookups.ts";
@@ -174,10 +175,13 @@ export class WriteFaults {
     }
     const reason = foreign?.fact ??
       (error instanceof Error ? error.message || error.name : String(error));
+    const { remedy, actions } = foreign?.advice ??
+      advise("Check the disk and the permissions of the bucket's directory");
     this.#outages.begin(
       outageOf(bucket),
       `files of the bucket ${bucket} cannot be materialized: ${reason}; affected writes are refused until this is fixed`,
-      foreign?.remedy ?? "Check the disk and the permissions of the bucket's directory",
+      remedy,
+      { actions },
     );
     return fault;
   }

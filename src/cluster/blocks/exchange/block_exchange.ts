@@ -4,6 +4,7 @@
  * local copy is fetched again.
  */
 
+import { NO_ROOM } from "../../members/problems.ts";
 import { ignoreCodes, S3Error } from "../../../base/errors.ts";
 import type { JsonObject } from "../../../base/json.ts";
 import { count } from "../../../base/quantities.ts";
@@ -24,7 +25,6 @@ export type BlockExchangeOptions = SearchOptions & BlockPushesOptions & LocalBlo
   readonly placement: Pick<BlockPlacement, "isDraining">;
 };
 
-export const NO_ROOM = "the remaining space is reserved for uploads (free some, or add a node)";
 const PROBE = { hashes: [], isProbe: true };
 
 export class BlockExchange {
