@@ -17,6 +17,7 @@ import {
   newHolder,
   requireWithoutPolicies,
 } from "./entities.ts";
+import { invalid } from "./input.ts";
 import { page, requireNew, underPath } from "./results.ts";
 import { emptyList } from "./users.ts";
 
@@ -51,6 +52,13 @@ export const ROLE_ACTIONS: Actions = {
       role.description = input.get("Description") ?? role.description;
       const { sessionSecondsMax } = role;
       role.sessionSecondsMax = input.seconds("MaxSessionDuration", sessionSecondsMax, ROLE_SECONDS);
+      return {}; // The AWS SDK for Go requires the empty element UpdateRoleResult.
+    },
+    UpdateRoleDescription(role, { input }) {
+      const description = input.get("Description");
+      if (description === undefined) throw invalid("The parameter Description is missing.");
+      role.description = description;
+      return { Role: describeRole(role) };
     },
     UpdateAssumeRolePolicy(role, call) {
       Object.assign(role, requireTrust(call, "PolicyDocument"));
