@@ -9,6 +9,7 @@ import {
   isAsRequested,
   requireCustomerKey,
   usesMasterKey,
+  withSentForm,
 } from "./encryption/object_key.ts";
 import { hashStateOf, UNPROVEN } from "./etag_hash.ts";
 import type { StoredObject } from "./model.ts";
@@ -41,7 +42,9 @@ export async function copy<Blob>(
       using _reservation = await reserve();
       return await copyHashed(core, source, plan, request, encryption);
     }
-    const meta = old === undefined ? reusedMeta : { ...reusedMeta, encryption: old };
+    const meta = old === undefined
+      ? reusedMeta
+      : { ...reusedMeta, encryption: withSentForm(old, encryption) };
     const { from, to, condition, cause } = request;
     if (from.bucket === to.bucket && from.key === to.key) {
       const own = linkTarget === undefined ? meta : { ...meta, linkTarget };

@@ -73,6 +73,7 @@ export type BucketSetting =
   | "lifecycleUpdated"
   | "lock"
   | "logging"
+  | "mfaDelete"
   | "minioAccess"
   | "notification"
   | "ownership"
@@ -129,6 +130,11 @@ export interface ObjectMeta {
   /** The owner's access key, if that is not the bucket owner. See rules/object_owner.ts. */
   readonly owner?: string;
   readonly lock?: ObjectLock;
+  /**
+   * Whether the object was written with a legal hold of OFF, which is only read back. Unlike a
+   * released hold in `lock`, it does not make replication release the hold of a copy.
+   */
+  readonly isHoldOff?: true;
   readonly checksum?: Checksum;
   /** The encryption metadata, or undefined if the object is not encrypted. */
   readonly encryption?: Encryption;

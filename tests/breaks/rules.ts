@@ -6,7 +6,7 @@ export const RULES: readonly Break[] = [
   {
     name: "a multipart completion checks its condition early, but not at the commit",
     file: "store/rules/changes.ts",
-    change: ["putObject(draft, request.condition)", "putObject(draft, undefined)"],
+    change: ["putObject(draft, request.condition,", "putObject(draft, undefined,"],
     caughtBy: [
       "store/rules/changes.test.ts",
       "a completion checks its condition again at the commit",

@@ -9,6 +9,13 @@ export interface BucketEncryption {
   readonly standard?: Exclude<EncryptionRequest, { kind: "customer" }>;
   /** Whether SSE-C writes are rejected. */
   readonly blocksCustomerKeys?: true;
+  /** The parts of the client's document that have no effect, and are only read back. */
+  readonly sent?: {
+    /** The key's id, alias or ARN. */
+    readonly keyId?: string;
+    readonly usesBucketKey?: true;
+    readonly blockedTypes?: readonly string[];
+  };
 }
 
 /** Signals that a new object is not encrypted, although its bucket has a default by now. */

@@ -3,13 +3,21 @@
  * https://docs.aws.amazon.com/AmazonS3/latest/userguide/serv-side-encryption.html
  */
 
+/**
+ * The name in `alias/aws/s3`, AWS's own key for S3, which stands for the newest master key. No
+ * master key can have a slash in its name.
+ */
+export const DEFAULT_KEY_NAME = "aws/s3";
+
 /** The encryption requested for a new object. */
 export type EncryptionRequest =
-  | { readonly kind: "AES256" }
+  | { readonly kind: "AES256"; readonly usesBucketKey?: true }
   | {
     readonly kind: "aws:kms";
     /** The name of the master key, which defaults to the newest one. */
     readonly keyName?: string;
+    /** The ARN by which the client has named that key. */
+    readonly keyArn?: string;
     /** A KMS key id that is only stored and reported. */
     readonly keyLabel?: string;
     /** The client's encryption context. It is stored, but not used in the encryption. */
@@ -36,6 +44,8 @@ export interface Encryption {
   readonly wrappedKey: string;
   /** The KMS key id that responses report in place of `keyId`. */
   readonly keyLabel?: string;
+  /** The ARN by which the client has named the master key. `zs3 rekey` does not update it. */
+  readonly keyArn?: string | undefined;
   readonly context?: string;
   readonly usesBucketKey?: true;
   /** The sizes and ETags of an object. They are absent for an incomplete multipart upload. */

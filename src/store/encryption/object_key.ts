@@ -1,7 +1,12 @@
 /** Manages the per-object data keys, which are wrapped with a master key or an SSE-C key. */
 
 import { invalidRequest, S3Error } from "../../base/errors.ts";
-import type { CustomerKey, Encryption, EncryptionRequest } from "./encryption.ts";
+import {
+  type CustomerKey,
+  DEFAULT_KEY_NAME,
+  type Encryption,
+  type EncryptionRequest,
+} from "./encryption.ts";
 import { decryptChunk, encryptChunk } from "./chunk_format.ts";
 import { keyNotFound, type MasterKey, type MasterKeys } from "./master_keys.ts";
 import { hasName } from "./merge_keys.ts";
@@ -21,14 +26,16 @@ export async function makeObjectKey(
     return { kind: "customer", keyId: md5, wrappedKey: await wrap(bytes, wrapping) };
   }
   const { name, bytes: wrapping } = await findMasterKey(request, masterKeys);
-  const facts = { kind: request.kind, keyId: name, wrappedKey: await wrap(bytes, wrapping) };
+  const { kind, usesBucketKey } = request;
+  const wrappedKey = await wrap(bytes, wrapping);
+  const facts = { kind, keyId: name, wrappedKey, ...(usesBucketKey && { usesBucketKey }) };
   if (request.kind === "AES256") return facts;
-  const { keyLabel, context, usesBucketKey } = request;
+  const { keyLabel, keyArn, context } = request;
   return {
     ...facts,
     ...(keyLabel && { keyLabel }),
+    ...(keyArn && { keyArn }),
     ...(context && { context }),
-    ...(usesBucketKey && { usesBucketKey }),
   };
 }
 
@@ -59,6 +66,18 @@ export async function isAsRequested(
   return encryption.keyId === name &&
     (request.kind === "AES256" ||
       (encryption.context === request.context && encryption.keyLabel === request.keyLabel));
+}
+
+/** Replaces the fields that are only read back, for a copy that reuses the source's ciphertext. */
+export function withSentForm(
+  encryption: Encryption,
+  request: EncryptionRequest | undefined,
+): Encryption {
+  if (request === undefined || request.kind === "customer") return encryption;
+  const { keyArn: _, usesBucketKey: __, ...others } = encryption;
+  const { usesBucketKey } = request;
+  const keyArn = request.kind === "aws:kms" && request.keyArn;
+  return { ...others, ...(keyArn && { keyArn }), ...(usesBucketKey && { usesBucketKey }) };
 }
 
 /**
@@ -113,7 +132,8 @@ function findMasterKey(
   request: Exclude<EncryptionRequest, { kind: "customer" }>,
   masterKeys: MasterKeys,
 ): Promise<MasterKey> {
-  return masterKeys.choose(request.kind === "aws:kms" ? request.keyName : undefined);
+  const name = request.kind === "aws:kms" ? request.keyName : undefined;
+  return masterKeys.choose(name === DEFAULT_KEY_NAME ? undefined : name);
 }
 
 async function wrap(

@@ -25,6 +25,7 @@ interface StoredMeta {
   readonly a?: string;
   readonly o?: string;
   readonly l?: api.ObjectLock;
+  readonly f?: true;
   readonly x?: string;
   readonly k?: string;
 }
@@ -39,6 +40,7 @@ export function encodeMeta(meta: api.ObjectMeta, arrivedMs?: number): string {
     a: meta.acl === "private" ? undefined : meta.acl,
     o: meta.owner,
     l: meta.lock,
+    f: meta.isHoldOff,
     x: meta.contentHash,
     k: meta.linkTarget,
     r: arrivedMs,
@@ -78,11 +80,12 @@ export function decodeMeta(text: string): api.ObjectMeta {
 function decodeShared(text: string): api.ObjectMeta {
   if (lastDecoded?.text !== text) {
     const stored: StoredMeta = JSON.parse(text);
-    const { h = {}, u = {}, t = {}, a = "private", o, l, e, x, k } = stored;
+    const { h = {}, u = {}, t = {}, a = "private", o, l, f, e, x, k } = stored;
     const meta = { headers: h, user: u, tags: t, acl: a };
     const optional = {
       ...(o !== undefined && { owner: o }),
       ...(l && { lock: l }),
+      ...(f && { isHoldOff: f }),
       ...(e && { encryption: e }),
       ...(x !== undefined && { contentHash: x }),
       ...(k !== undefined && { linkTarget: k }),

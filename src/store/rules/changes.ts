@@ -20,15 +20,16 @@ export type Draft<Blob> = Omit<NewObject<Blob>, "kind" | "info"> & {
   readonly info: Omit<api.ObjectInfo, "modifiedMs" | "versionId">;
 };
 
-/** Returns the rule for PutObject and CopyObject. */
+/** Returns the rule for PutObject and CopyObject. `initiatedMs` is for a multipart upload. */
 export function putObject<Blob>(
   draft: Draft<Blob>,
   condition: api.WriteCondition | undefined,
+  initiatedMs?: number,
 ): Rule<Blob, api.ObjectInfo> {
   return (state, stamp) => {
     if (condition !== undefined) checkCondition(objectOf(state.newest), condition);
     const modifiedMs = stamp.timeMs;
-    const meta = metaOfNew(draft.info.meta, state.bucket, modifiedMs);
+    const meta = metaOfNew(draft.info.meta, state.bucket, modifiedMs, initiatedMs);
     const versionId = idOfNewVersion(state.bucket, draft.info.key, stamp);
     const info = { ...draft.info, meta, modifiedMs, versionId };
     return { change: { add: { ...draft, kind: "object", info } }, answer: info };
@@ -40,11 +41,11 @@ export function completeUpload<Blob>(
   draft: Draft<Blob>,
   request: api.CompleteRequest,
 ): Rule<Blob, api.ObjectInfo> {
-  const put = putObject(draft, request.condition);
   return (state, stamp) => {
     const completed = findRepeated(state.upload, request);
     if (completed !== undefined) return { change: {}, answer: completed };
     if (state.upload?.kind !== "open") throw new S3Error("NoSuchUpload");
+    const put = putObject(draft, request.condition, state.upload.upload.initiatedMs);
     const { change, answer } = put(state, stamp);
     return { change: { ...change, endsUpload: true }, answer };
   };
@@ -288,12 +289,18 @@ function metaOfNew(
   requested: api.ObjectMeta,
   bucket: api.BucketInfo,
   nowMs: number,
+  requestedMs?: number,
 ): api.ObjectMeta {
-  const lock = lockOfNew(requested.lock, bucket, nowMs);
-  if (lock === undefined && requested.owner === undefined) return requested;
-  const { owner: _, ...meta } = requested;
+  const lock = lockOfNew(requested.lock, bucket, nowMs, requestedMs);
+  if ((lock ?? requested.owner ?? requested.isHoldOff) === undefined) return requested;
+  const { owner: _, isHoldOff, ...meta } = requested;
   const owner = ownerOfNew(requested, bucket);
-  return { ...meta, ...(owner !== undefined && { owner }), ...(lock && { lock }) };
+  return {
+    ...meta,
+    ...(owner !== undefined && { owner }),
+    ...(lock && { lock }),
+    ...(isHoldOff && bucket.settings?.lock !== undefined && { isHoldOff }),
+  };
 }
 
 /** Returns the id for a new version, or undefined in an unversioned bucket. */

@@ -29,18 +29,22 @@ export function retentionMsOf(defaults: DefaultRetention): number {
   return "days" in defaults ? defaults.days * DAY_MS : defaults.years * YEAR_MS;
 }
 
-/** Returns the lock of a new version. Throws InvalidRequest or InvalidArgument. */
+/**
+ * Returns the lock of a new version. A requested date must be later than `requestedMs`. Throws
+ * InvalidRequest or InvalidArgument.
+ */
 export function lockOfNew(
   requested: ObjectLock | undefined,
   bucket: BucketInfo,
   nowMs: number,
+  requestedMs = nowMs,
 ): ObjectLock | undefined {
   const defaults = findDefaultRetention(bucket);
   if (defaults === undefined) {
     if (requested !== undefined) throw objectLockDisabled();
     return undefined;
   }
-  if (requested?.retention !== undefined) requireFuture(requested.retention, nowMs);
+  if (requested?.retention !== undefined) requireFuture(requested.retention, requestedMs);
   if (requested?.retention !== undefined || defaults === null) return requested;
   const lengthMs = retentionMsOf(defaults);
   return { ...requested, retention: { mode: defaults.mode, untilMs: nowMs + lengthMs } };

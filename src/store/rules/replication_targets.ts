@@ -62,6 +62,20 @@ export interface ReplicationRule {
   /** The ARNs from PutBucketReplication, which only GetBucketReplication uses. */
   readonly destination?: string;
   readonly role?: string;
+  readonly sent?: SentRule | undefined;
+}
+
+/** The parts of a rule in PutBucketReplication that have no effect, and are only read back. */
+export interface SentRule {
+  /** The rule's index in the document. */
+  readonly position: number;
+  /** Whether the rule has S3's first format, without a filter, a priority or deletions. */
+  readonly isLegacy: boolean;
+  readonly storageClass: string | undefined;
+  /** The `Status` of ExistingObjectReplication, and of each of the SourceSelectionCriteria. */
+  readonly existingObjects: string | undefined;
+  readonly replicaModifications: string | undefined;
+  readonly kmsObjects: string | undefined;
 }
 
 const NO_TARGETS: readonly ReplicationTarget[] = [];

@@ -7,10 +7,11 @@ import { hash } from "node:crypto";
 import { invalidArgument, invalidRequest, S3Error, unlessThrown } from "../../../base/errors.ts";
 import type { HeaderMap, IncomingRequest } from "../../../base/http/incoming_request.ts";
 import { isJsonObject } from "../../../base/json.ts";
-import type {
-  CustomerKey,
-  Encryption,
-  EncryptionRequest,
+import {
+  type CustomerKey,
+  DEFAULT_KEY_NAME,
+  type Encryption,
+  type EncryptionRequest,
 } from "../../../store/encryption/encryption.ts";
 import { isLoopback } from "../../../base/http/this_machine.ts";
 import { decodeKey } from "../../../store/encryption/master_keys.ts";
@@ -22,6 +23,8 @@ export const ENCRYPTION_HEADER = "x-amz-server-side-encryption";
 export const KMS_KEY = `${ENCRYPTION_HEADER}-aws-kms-key-id`;
 const KMS_CONTEXT = `${ENCRYPTION_HEADER}-context`;
 const BUCKET_KEY = `${ENCRYPTION_HEADER}-bucket-key-enabled`;
+/** Matches a key's ARN that a response header can hold. */
+const KEY_ARN = /^arn:[ -~]{1,2044}$/;
 
 interface KeyHeaders {
   readonly algorithm: string;
@@ -68,7 +71,7 @@ export function readEncryption(context: EncryptionContext): EncryptionRequest | 
       name,
     );
   }
-  if (kind === "AES256") return { kind };
+  if (kind === "AES256") return { kind, ...readBucketKey(headers) };
   if (kind === undefined) {
     return context.services.settings.autoEncrypts
       ? { kind: "aws:kms", isServerDefault: true }
@@ -86,12 +89,18 @@ function readKms(headers: HeaderMap, services: EmulatorContext): EncryptionReque
       KMS_CONTEXT,
     );
   }
+  const isLabel = isEmulator(services);
   return {
     kind: "aws:kms",
-    ...(keyName && parseKmsKey(keyName, isEmulator(services))),
+    ...(keyName && parseKmsKey(keyName, isLabel)),
+    ...(keyName && !isLabel && KEY_ARN.test(keyName) && { keyArn: keyName }),
     ...(context !== undefined && { context }),
-    ...(headers.get(BUCKET_KEY)?.toLowerCase() === "true" && { usesBucketKey: true }),
+    ...readBucketKey(headers),
   };
+}
+
+function readBucketKey(headers: HeaderMap): { readonly usesBucketKey?: true } {
+  return headers.get(BUCKET_KEY)?.toLowerCase() === "true" ? { usesBucketKey: true } : {};
 }
 
 /** Parses a KMS key id. Throws InvalidArgument for a label that no response header could hold. */
@@ -185,16 +194,24 @@ export function encryptionHeaders(
   encryption: Omit<Encryption, "wrappedKey"> | undefined,
 ): ReplyHeaders {
   if (encryption === undefined) return {};
-  const { kind, keyId, keyLabel, context, usesBucketKey } = encryption;
+  const { kind, keyId, context, usesBucketKey } = encryption;
   if (kind === "customer") {
     return { [CUSTOMER.algorithm]: "AES256", [CUSTOMER.md5]: keyId };
   }
   return {
     [ENCRYPTION_HEADER]: kind,
-    ...(kind === "aws:kms" && { [KMS_KEY]: keyLabel === undefined ? keyId : toKeyArn(keyLabel) }),
+    ...(kind === "aws:kms" && { [KMS_KEY]: reportedKeyId(encryption) }),
     ...(context !== undefined && { [KMS_CONTEXT]: context }),
     ...(usesBucketKey && { [BUCKET_KEY]: "true" }),
   };
+}
+
+/** Returns the key in the client's form, unless the object has moved to another key since. */
+function reportedKeyId({ keyId, keyLabel, keyArn }: Omit<Encryption, "wrappedKey">): string {
+  if (keyLabel !== undefined) return toKeyArn(keyLabel);
+  const isCurrent = keyArn !== undefined &&
+    [keyId, DEFAULT_KEY_NAME].includes(parseKeyName(keyArn));
+  return isCurrent ? keyArn : keyId;
 }
 
 /** Completes a key id to an ARN, as LocalStack does. */

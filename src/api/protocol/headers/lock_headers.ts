@@ -1,7 +1,7 @@
 /** Parses and formats the Object Lock headers. */
 
 import { invalidArgument } from "../../../base/errors.ts";
-import type { ObjectLock, Retention } from "../../../store/object_store.ts";
+import type { ObjectLock, ObjectMeta, Retention } from "../../../store/object_store.ts";
 import type { ReplyHeaders } from "../reply.ts";
 import type { HeaderMap } from "../../../base/http/incoming_request.ts";
 import { ISO_TIME } from "../http_date.ts";
@@ -25,7 +25,18 @@ export function readLock(headers: HeaderMap): ObjectLock | undefined {
   return { ...(retention && { retention }), ...(isHeld && { isHeld }) };
 }
 
-export function lockHeaders({ retention, isHeld }: ObjectLock): ReplyHeaders {
+/** Returns whether the headers say that a new object has no legal hold. */
+export function isHoldOff(headers: HeaderMap): boolean {
+  return parseHold(headers.get(HOLD)) === false;
+}
+
+/** Returns the lock that responses show, if any. */
+export function reportedLock({ lock, isHoldOff }: ObjectMeta): ObjectLock | undefined {
+  return isHoldOff ? { isHeld: false, ...lock } : lock;
+}
+
+export function lockHeaders(meta: ObjectMeta): ReplyHeaders {
+  const { retention, isHeld } = reportedLock(meta) ?? {};
   return {
     ...(retention && {
       [MODE]: retention.mode,

@@ -19,14 +19,18 @@ const BLOCKED = "BlockedEncryptionTypes";
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketEncryption.html */
 export const ENCRYPTION: Setting = {
   GetBucketEncryption: getWith(({ name, settings }) => {
-    const { standard, blocksCustomerKeys } = findBucketEncryption(settings) ??
+    const { standard, blocksCustomerKeys, sent } = findBucketEncryption(settings) ??
       notConfigured("ServerSideEncryptionConfigurationNotFoundError", name);
     const kms = standard?.kind === "aws:kms" ? standard : undefined;
+    const blockedTypes = sent?.blockedTypes ?? (blocksCustomerKeys && ["SSE-C"]);
     const Rule = {
       [DEFAULT]: standard &&
-        { SSEAlgorithm: standard.kind, KMSMasterKeyID: kms?.keyLabel ?? kms?.keyName },
-      BucketKeyEnabled: kms?.usesBucketKey === true,
-      [BLOCKED]: blocksCustomerKeys ? { EncryptionType: "SSE-C" } : undefined,
+        {
+          SSEAlgorithm: standard.kind,
+          KMSMasterKeyID: sent?.keyId ?? kms?.keyLabel ?? kms?.keyName,
+        },
+      BucketKeyEnabled: (sent?.usesBucketKey ?? kms?.usesBucketKey) === true,
+      [BLOCKED]: blockedTypes && { EncryptionType: blockedTypes },
     };
     return xmlDocument(ROOT, { Rule });
   }),
@@ -37,9 +41,10 @@ export const ENCRYPTION: Setting = {
   DeleteBucketEncryption: deleteWith({ settings: { encryption: null } }),
 };
 
-/** Parses a PutBucketEncryption document. Throws MalformedXML or InvalidArgument. */
+/** Parses the effective settings of another server. Throws MalformedXML or InvalidArgument. */
 export function parseEncryptionXml(bytes: Uint8Array): BucketEncryption {
-  return parseDocument(bytes, false);
+  const { sent: _, ...effective } = parseDocument(bytes, false);
+  return effective;
 }
 
 function parseDocument(bytes: Uint8Array, acceptsAnyKey: boolean): BucketEncryption {
@@ -51,9 +56,18 @@ function parseDocument(bytes: Uint8Array, acceptsAnyKey: boolean): BucketEncrypt
     throw malformed(`A Rule must hold ${DEFAULT} or ${BLOCKED}.`);
   }
   const usesBucketKey = rule.findText("BucketKeyEnabled")?.trim().toLowerCase() === "true";
+  const standard = element && parseDefault(element, usesBucketKey, acceptsAnyKey);
+  const keyId = element?.findText("KMSMasterKeyID")?.trim();
+  const blockedTypes = blocked === undefined ? [] : parseBlockedTypes(blocked);
+  const sent = {
+    ...(keyId && { keyId }),
+    ...(usesBucketKey && { usesBucketKey }),
+    ...(blockedTypes.length > 0 && { blockedTypes }),
+  };
   return {
-    ...(element && { standard: parseDefault(element, usesBucketKey, acceptsAnyKey) }),
-    ...(blocked && blocksCustomerKeys(blocked) && { blocksCustomerKeys: true }),
+    ...(standard && { standard }),
+    ...(blockedTypes.includes("SSE-C") && { blocksCustomerKeys: true }),
+    ...(Object.keys(sent).length > 0 && { sent }),
   };
 }
 
@@ -80,7 +94,8 @@ function parseDefault(
 }
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_BlockedEncryptionTypes.html */
-function blocksCustomerKeys(element: XmlElement): boolean {
-  return element.allow("EncryptionType").children
-    .map(({ name, text }) => oneOf(name, text.trim(), ["SSE-C", "NONE"])).includes("SSE-C");
+function parseBlockedTypes(element: XmlElement): readonly string[] {
+  const types = element.allow("EncryptionType").children
+    .map(({ name, text }) => oneOf(name, text.trim(), ["SSE-C", "NONE"]));
+  return [...new Set(types)];
 }

@@ -21,6 +21,8 @@ export interface VersioningConfiguration {
   readonly versioning: Versioning;
   /** The value for the bucket setting `versioningExclusions`, if any key is excluded. */
   readonly exclusions: string | undefined;
+  /** The value for the bucket setting `mfaDelete`, which is only read back. */
+  readonly mfaDelete: "Disabled" | undefined;
 }
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketVersioning.html */
@@ -30,13 +32,15 @@ export const VERSIONING: Setting = {
     const exclusions = text === undefined ? undefined : parseExclusions(text);
     return xmlDocument(ROOT, {
       Status: versioning,
+      MfaDelete: settings?.mfaDelete,
       ExcludedPrefixes: exclusions?.prefixes.map((Prefix) => ({ Prefix })),
       ExcludeFolders: exclusions?.folders || undefined,
     });
   }),
   PutBucketVersioning: putWith((body, { services }) => {
-    const { versioning, exclusions = null } = parseVersioningXml(body, isTolerant(services));
-    return { versioning, settings: { versioningExclusions: exclusions } };
+    const parsed = parseVersioningXml(body, isTolerant(services));
+    const { versioning, exclusions = null, mfaDelete = null } = parsed;
+    return { versioning, settings: { versioningExclusions: exclusions, mfaDelete } };
   }),
 };
 
@@ -66,7 +70,8 @@ export function parseVersioningXml(
   }
   const excludesKeys = versioning === "Enabled" && (folders || prefixes.length > 0);
   const exclusions = excludesKeys ? JSON.stringify({ prefixes, folders }) : undefined;
-  return { versioning, exclusions };
+  const mfaDelete = root.findValue("MfaDelete") === undefined ? undefined : "Disabled";
+  return { versioning, exclusions, mfaDelete };
 }
 
 function readExclusions(root: XmlElement): VersioningExclusions {

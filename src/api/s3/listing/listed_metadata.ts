@@ -64,7 +64,7 @@ async function describe(
 function metadataElement(meta: ObjectMeta): Xml {
   const fields = {
     ...minioMetadata(meta),
-    ...(meta.lock && lockHeaders(meta.lock)),
+    ...lockHeaders(meta),
     ...encryptionField(meta),
   };
   const listed = Object.entries(fields).filter(([name]) => ELEMENT_NAME.test(name));

@@ -11,7 +11,7 @@ import { authorizeBody, mayBypassGovernance } from "../authorize.ts";
 import { Reply } from "../../protocol/reply.ts";
 import { xmlDocument, xmlReply } from "../../protocol/xml.ts";
 import { malformed, parseXml } from "../../protocol/xml_reader.ts";
-import { parseHold, parseRetention } from "../../protocol/headers/lock_headers.ts";
+import { parseHold, parseRetention, reportedLock } from "../../protocol/headers/lock_headers.ts";
 import { versionHeader } from "../objects/object_headers.ts";
 import type { ObjectCall, ObjectSetting } from "../call.ts";
 import { isTolerant } from "../../protocol/tolerance.ts";
@@ -63,7 +63,8 @@ function wordOf(text: string | undefined, { services }: ObjectCall): string | un
 
 async function findLock({ operation, services: { store } }: ObjectCall): Promise<ObjectLock> {
   const { meta } = await store.head(operation);
-  if (meta.lock !== undefined) return meta.lock;
+  const lock = reportedLock(meta);
+  if (lock !== undefined) return lock;
   const bucket = await store.findBucket(operation.bucket);
   if (bucket?.settings?.lock !== undefined) return {};
   throw objectLockDisabled();

@@ -32,7 +32,7 @@ export function objectHeaders(info: ObjectInfo): ReplyHeaders {
   headers["accept-ranges"] = "bytes";
   if (info.versionId !== undefined) headers["x-amz-version-id"] = publicVersionId(info.versionId);
   addUserMetadata(headers, meta.user);
-  if (meta.lock !== undefined) Object.assign(headers, lockHeaders(meta.lock));
+  if (meta.lock !== undefined || meta.isHoldOff) Object.assign(headers, lockHeaders(meta));
   if (meta.encryption !== undefined) Object.assign(headers, encryptionHeaders(meta.encryption));
   const tagCount = Object.keys(meta.tags).length;
   if (tagCount > 0) headers[TAG_COUNT_HEADER] = String(tagCount);

@@ -7,7 +7,7 @@ import type { ObjectMeta, Tags } from "../../../store/object_store.ts";
 import { isMarkerEntry } from "../../../copies/remote/marker.ts";
 import { findAcl } from "../../protocol/headers/acl_headers.ts";
 import { checkHeaderText, isHeaderName } from "../../../base/http/header_text.ts";
-import { readLock } from "../../protocol/headers/lock_headers.ts";
+import { isHoldOff, readLock } from "../../protocol/headers/lock_headers.ts";
 import { parseTaggingHeader } from "../../protocol/headers/tags.ts";
 import { decodeWord } from "../../../base/http/encoded_words.ts";
 import type { HeaderMap } from "../../../base/http/incoming_request.ts";
@@ -54,6 +54,7 @@ export function readObjectMeta(
     tags: readTags(headers),
     acl: findAcl(headers) ?? "private",
     ...(lock && { lock }),
+    ...(isHoldOff(headers) && { isHoldOff: true }),
   };
 }
 

@@ -77,9 +77,11 @@ async function admitObject(
  * object has its own budget, because a large folder would exhaust a shared one.
  */
 function asCopyOf(request: IncomingRequest, { bucket, key, meta }: ObjectInfo): IncomingRequest {
+  // A policy sees the key's plain name, whichever form the object's writer has used.
+  const encryption = meta.encryption && { ...meta.encryption, keyArn: undefined };
   const headers = new Map([
     ...[...request.headers].filter(([name]) => !IGNORED.test(name)),
-    ...Object.entries({ ...meta.headers, ...encryptionHeaders(meta.encryption) }).filter(([name]) =>
+    ...Object.entries({ ...meta.headers, ...encryptionHeaders(encryption) }).filter(([name]) =>
       name.startsWith("x-amz-")
     ),
     ["x-amz-copy-source", `${bucket}/${encodeURIComponent(key)}`],

@@ -23,10 +23,13 @@ import { getWith, notConfigured } from "../buckets/bucket.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketReplication.html */
 export const REPLICATION: Setting = {
-  GetBucketReplication: getWith(({ name, settings }) => {
+  GetBucketReplication: getWith(({ name, settings }, call) => {
     const targets = ruleTargets(targetsOf(settings));
-    if (targets.some(({ rules }) => rules.length > 0)) return replicationDocument(targets);
-    return notConfigured("ReplicationConfigurationNotFoundError", name);
+    if (targets.every(({ rules }) => rules.length === 0)) {
+      notConfigured("ReplicationConfigurationNotFoundError", name);
+    }
+    // minio-go reads a prefix only from a Filter, so mc would write a legacy rule back without it.
+    return replicationDocument(targets, !isMinioGo(call));
   }),
   async PutBucketReplication(call) {
     await setRules(call, parseReplicationXml(await readSmallBody(call.payload)));
@@ -36,10 +39,13 @@ export const REPLICATION: Setting = {
   async DeleteBucketReplication(call) {
     await setRules(call, []);
     // minio-go treats S3's status as a failure, because MinIO answers 200.
-    const isMinioGo = call.request.headers.get("user-agent")?.includes("minio-go");
-    return isMinioGo ? new Reply(null) : noContent();
+    return isMinioGo(call) ? new Reply(null) : noContent();
   },
 };
+
+function isMinioGo({ request }: BucketCall): boolean {
+  return request.headers.get("user-agent")?.includes("minio-go") === true;
+}
 
 /**
  * Requires an administrator. Otherwise a bucket's owner could end its off-site copy, or make its

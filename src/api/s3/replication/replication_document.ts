@@ -8,6 +8,7 @@ import { parseTargetUrl } from "../../../copies/remote/target_url.ts";
 import type {
   ReplicationRule,
   ReplicationTarget,
+  SentRule,
 } from "../../../store/rules/replication_targets.ts";
 import { type Members, type Xml, xmlDocument } from "../../protocol/xml.ts";
 import { malformed, oneOf, parseXml, type XmlElement } from "../../protocol/xml_reader.ts";
@@ -18,6 +19,8 @@ export type DocumentRule = ReplicationRule & { readonly destination: string };
 
 const ID_CHARS_MAX = 255;
 const ARN_CHARS_MAX = 2048;
+/** The members of a rule that S3's first format lacks. */
+const SINCE_FILTERS = ["Filter", "Priority", "DeleteMarkerReplication", "DeleteReplication"];
 
 /** Returns a target's ARN in MinIO's format. */
 export function arnOf({ id, url }: Pick<ReplicationTarget, "id" | "url">): string {
@@ -43,10 +46,14 @@ export function resolveDestination(
   throw invalidArgument(message);
 }
 
-export function replicationDocument(targets: readonly ReplicationTarget[]): Xml {
+/** Formats the rules. `isAsSent` keeps the order and the form that PutBucketReplication had. */
+export function replicationDocument(targets: readonly ReplicationTarget[], isAsSent: boolean): Xml {
   const rules = targets
     .flatMap((target) => target.rules.map((rule) => ({ destination: arnOf(target), ...rule })))
-    .sort((a, b) => a.priority - b.priority);
+    .map(({ sent, ...rule }) => ({ ...rule, sent: isAsSent ? sent : undefined }));
+  const hasOrder = rules.every(({ sent }) => sent !== undefined);
+  const rankOf = ({ sent, priority }: DocumentRule) => hasOrder && sent ? sent.position : priority;
+  rules.sort((a, b) => rankOf(a) - rankOf(b));
   const role = rules.find((rule) => rule.role !== undefined)?.role ?? "";
   return xmlDocument("ReplicationConfiguration", { Role: role, Rule: rules.map(ruleMembers) });
 }
@@ -66,13 +73,24 @@ export function parseReplicationXml(bytes: Uint8Array): DocumentRule[] {
 }
 
 function ruleMembers(rule: DocumentRule): Members {
-  return {
-    ID: rule.id,
+  const { id: ID, prefix: Prefix, sent } = rule;
+  const Status = rule.isEnabled ? "Enabled" : "Disabled";
+  const switchOf = (Status: string | undefined) => Status === undefined ? undefined : { Status };
+  const ReplicaModifications = switchOf(sent?.replicaModifications);
+  const SseKmsEncryptedObjects = switchOf(sent?.kmsObjects);
+  const selection = sent?.isLegacy ? { Status, Prefix } : {
     Priority: rule.priority,
-    Status: rule.isEnabled ? "Enabled" : "Disabled",
-    Filter: { Prefix: rule.prefix },
-    DeleteMarkerReplication: { Status: rule.copiesDeletions ? "Enabled" : "Disabled" },
-    Destination: { Bucket: rule.destination },
+    Status,
+    Filter: { Prefix },
+    DeleteMarkerReplication: switchOf(rule.copiesDeletions ? "Enabled" : "Disabled"),
+  };
+  return {
+    ID,
+    ...selection,
+    SourceSelectionCriteria: (ReplicaModifications ?? SseKmsEncryptedObjects) &&
+      { ReplicaModifications, SseKmsEncryptedObjects },
+    ExistingObjectReplication: switchOf(sent?.existingObjects),
+    Destination: { Bucket: rule.destination, StorageClass: sent?.storageClass },
   };
 }
 
@@ -98,6 +116,23 @@ function parseRule(rule: XmlElement, index: number): DocumentRule {
     copiesDeletions: parseDeletions(rule),
     isEnabled,
     destination: parseDestination(rule.find("Destination")),
+    sent: readSent(rule, index),
+  };
+}
+
+function readSent(rule: XmlElement, position: number): SentRule {
+  const statusOf = (parent: XmlElement | undefined, name: string) => {
+    const status = parent?.all(name)[0]?.all("Status")[0]?.text.trim();
+    return status === "Enabled" || status === "Disabled" ? status : undefined;
+  };
+  const criteria = rule.find("SourceSelectionCriteria");
+  return {
+    position,
+    isLegacy: !rule.children.some(({ name }) => SINCE_FILTERS.includes(name)),
+    storageClass: rule.find("Destination")?.all("StorageClass")[0]?.text,
+    existingObjects: statusOf(rule, "ExistingObjectReplication"),
+    replicaModifications: statusOf(criteria, "ReplicaModifications"),
+    kmsObjects: statusOf(criteria, "SseKmsEncryptedObjects"),
   };
 }
 

@@ -6,6 +6,8 @@
 import { invalidRequest, S3Error } from "../../../base/errors.ts";
 import { defaultChecksumType, isChecksumTypeAllowed } from "../../../base/hashes/checksum.ts";
 import type { ObjectStore, UploadAddress, UploadInit } from "../../../store/object_store.ts";
+import { lockOfNew } from "../../../store/rules/object_lock.ts";
+import { requireAvailableBucket } from "../buckets/bucket.ts";
 import { requireAccepted } from "../acl/accept_acl.ts";
 import {
   ALGORITHM_HEADER,
@@ -36,6 +38,14 @@ export const createMultipartUpload: ObjectHandler = async (call) => {
   const sent = readObjectMeta(headers, payload.contentEncoding);
   const meta = writtenBy(caller, withArchiveClass(sent, headers, call.services));
   if (meta.acl !== "private") await requireAccepted(meta.acl, bucket, services);
+  if (meta.lock !== undefined) {
+    // Fails fast, before any part is sent. The completion applies the lock.
+    lockOfNew(
+      meta.lock,
+      await requireAvailableBucket(services.store, bucket),
+      services.clock.now(),
+    );
+  }
   const init = { bucket, key, initiator: accessKeyIdOf(caller), meta, checksum };
   const upload = await services.store.createUpload(init, readEncryption(call));
   const result = { Bucket: bucket, Key: key, UploadId: upload.uploadId };

@@ -85,6 +85,6 @@ function readTargets(
       rules: [],
     };
     // The target gets a new ARN in zs3.
-    return { spec, own: named.map(({ destination: _, role: __, ...rule }) => rule) };
+    return { spec, own: named.map(({ destination: _, role: __, sent: ___, ...rule }) => rule) };
   });
 }
