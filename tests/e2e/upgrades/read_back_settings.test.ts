@@ -1,0 +1,143 @@
+// Tags: soak-only
+// Starts many servers. Instead, CI tests the settings of both releases in api/s3/read_back.
+
+/** Release 1.0.0-rc.2 ignores the fields that are only read back, wherever it meets them. */
+
+import { assertEquals, assertNotEquals } from "@std/assert";
+import { DEFAULT_KEYS } from "../../support/clients/aws_client.ts";
+import { runTool } from "../../support/clients/tools.ts";
+import { NodeGroup } from "../../support/cluster/node_group.ts";
+import { emptyDatabase, openTestDatabase } from "../../support/cluster/postgres.ts";
+import { addReplicatedBucket } from "../../support/copies/replicated_bucket.ts";
+import { clientOf } from "../../support/copies/whole_server.ts";
+import { MAIN, Program } from "../../support/programs/program.ts";
+import { findRelease } from "../../support/releases/releases.ts";
+import { TempDir } from "../../support/temp_dir.ts";
+import { until } from "../../support/until.ts";
+
+const main = await findRelease("1.0.0-rc.2");
+const database = await openTestDatabase();
+const environment = { ZS3_ENCRYPTION_KEYS: `first:${new Uint8Array(32).toBase64()}` };
+const SSE = "x-amz-server-side-encryption";
+const KEY_ARN = "arn:aws:kms:us-east-1:000000000000:key/first";
+
+async function write(url) {
+  const { must } = clientOf(url, DEFAULT_KEYS);
+  await must("PUT", "/bkt", undefined, { "x-amz-bucket-object-lock-enabled": "true" });
+  await must(
+    "PUT",
+    "/bkt?versioning",
+    "<VersioningConfiguration><Status>Enabled</Status><MfaDelete>Disabled</MfaDelete>" +
+      "</VersioningConfiguration>",
+  );
+  await must(
+    "PUT",
+    "/bkt?encryption",
+    "<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault>" +
+      `<SSEAlgorithm>aws:kms</SSEAlgorithm><KMSMasterKeyID>${KEY_ARN}</KMSMasterKeyID>` +
+      "</ApplyServerSideEncryptionByDefault><BlockedEncryptionTypes><EncryptionType>NONE" +
+      "</EncryptionType></BlockedEncryptionTypes></Rule></ServerSideEncryptionConfiguration>",
+  );
+  await must("PUT", "/bkt/key", "content", {
+    [SSE]: "aws:kms",
+    [`${SSE}-aws-kms-key-id`]: KEY_ARN,
+    "x-amz-object-lock-legal-hold": "OFF",
+  });
+}
+
+/** Returns the answers that depend on the new fields, and checks that uploads work. */
+async function read(url) {
+  const { must } = clientOf(url, DEFAULT_KEYS);
+  await must("PUT", "/bkt/other", "x");
+  const { text, headers } = await must("GET", "/bkt/key");
+  assertEquals(text, "content");
+  return [
+    (await must("GET", "/bkt?versioning")).text,
+    (await must("GET", "/bkt?encryption")).text,
+    headers.get(`${SSE}-aws-kms-key-id`),
+    headers.get("x-amz-object-lock-legal-hold"),
+  ];
+}
+
+async function serve(main, dataDir, work) {
+  await using server = await Program.start({ main, dataDir, environment });
+  const result = await work(server.url);
+  await server.stop();
+  return result;
+}
+
+const writeAndRead = async (url) => (await write(url), await read(url));
+
+Deno.test("both releases serve each other's data and copies", { ignore: !main }, async () => {
+  await using temp = await TempDir.make();
+  const [old, current, mirror] = ["old", "current", "mirror"].map((it) => `${temp.path}/${it}`);
+  const released = await serve(main, old, writeAndRead);
+  assertEquals(await serve(undefined, old, read), released);
+
+  const run = (main, ...words) =>
+    runTool({ path: Deno.execPath() }, ["run", "-A", main, "replication", ...words], {
+      environment,
+    });
+  await Deno.mkdir(mirror);
+  const asSent = await serve(undefined, current, async (url) => {
+    const answers = await writeAndRead(url);
+    await run(MAIN, "add", "--all", `--to=${mirror}`, `--port=${new URL(url).port}`);
+    const { status } = clientOf(url, DEFAULT_KEYS);
+    await until(async () => (await status()).serverTargets[0].state === "current", "the mirror");
+    return answers;
+  });
+  for (const [at, answer] of asSent.entries()) assertNotEquals(answer, released[at]);
+
+  for (const [at, [program, expected]] of [[main, released], [MAIN, asSent]].entries()) {
+    const restored = `${temp.path}/restored-${at}`;
+    await run(program, "restore", "--all", `--from=${mirror}`, `--data-dir=${restored}`);
+    assertEquals(await serve(program, restored, read), expected);
+  }
+  assertEquals(await serve(main, current, read), released);
+  assertEquals(await serve(undefined, current, read), asSent);
+});
+
+Deno.test(
+  "the release replicates by a rule that has its sent form",
+  { ignore: !main },
+  async () => {
+    await using temp = await TempDir.make();
+    await using target = await Program.start();
+    await serve(undefined, temp.path, async (url) => {
+      await addReplicatedBucket({ url }, target);
+      await clientOf(url, DEFAULT_KEYS).must(
+        "PUT",
+        "/replicated?replication",
+        "<ReplicationConfiguration><Rule><Status>Enabled</Status><Prefix>a/</Prefix><Destination>" +
+          "<Bucket>arn:aws:s3:::copy</Bucket></Destination></Rule></ReplicationConfiguration>",
+      );
+    });
+    await serve(main, temp.path, async (url) => {
+      await clientOf(url, DEFAULT_KEYS).must("PUT", "/replicated/a/key", "x");
+      const { send } = clientOf(target.url, DEFAULT_KEYS);
+      await until(async () => (await send("GET", "/copy/a/key")).text === "x", "the copy");
+    });
+  },
+);
+
+for (const kind of ["peers", "PostgreSQL"]) {
+  const ignore = !main || (kind === "PostgreSQL" && !database);
+  Deno.test(`a mixed cluster serves the new fields: ${kind}`, { ignore }, async () => {
+    await using temp = await TempDir.make();
+    const released = await serve(main, `${temp.path}/old`, writeAndRead);
+    const asSent = await serve(undefined, `${temp.path}/current`, writeAndRead);
+    if (kind === "PostgreSQL") await emptyDatabase(database);
+    const flagsOf = (index, port) => [
+      `--encryption-keys=${environment.ZS3_ENCRYPTION_KEYS}`,
+      ...(kind === "PostgreSQL" ? [`--index=${database}`] : []),
+      ...(kind === "peers" && index > 0 ? [`--bootstrap=127.0.0.1:${port}`] : []),
+    ];
+    await using cluster = await NodeGroup.start(3, flagsOf, main);
+    await cluster.stop(2);
+    await cluster.start(2);
+    const urlOf = (index) => `http://127.0.0.1:${cluster.port + index}`;
+    await write(urlOf(2));
+    assertEquals(await read(urlOf(0)), released);
+    assertEquals(await read(urlOf(2)), asSent);
+  });
+}
