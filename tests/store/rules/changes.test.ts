@@ -10,7 +10,7 @@ const first = { bucket: "b", key: "k", etag: "first", size: 1, modifiedMs: 1, me
 const stateWith = (info) => ({
   bucket: { name: "b" },
   newest: { kind: "object", info },
-  upload: { kind: "open" },
+  upload: { kind: "open", upload: { initiatedMs: 0 } },
 });
 
 Deno.test("a completion checks its condition again at the commit", () => {
