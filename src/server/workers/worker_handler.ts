@@ -55,6 +55,7 @@ const SETTINGS: ReadonlySet<string> = new Set<BucketSetting>([
   "lifecycleDocument",
   "lifecycleUpdated",
   "lock",
+  "mfaDelete",
   "minioAccess",
   "notification",
   "ownership",

@@ -36,6 +36,7 @@ Deno.test("a worker serves only listed operations, in buckets with only listed s
   const cases = [
     ["GetObject", undefined, true],
     ["PutObject", { lock: "{}", lifecycle: "{}" }, true],
+    ["PutObject", { mfaDelete: "Disabled" }, true],
     ["PutObject", readEvents, true],
     ["GetObject", readEvents, false],
     ["GetObject", { quota: "{}" }, false],
