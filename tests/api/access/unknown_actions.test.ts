@@ -17,15 +17,21 @@ Deno.test("a misspelled action and the name of an operation get the action that 
     "s3:HeadObject": "s3:GetObject",
     "s3:ListObjectsV2": "s3:ListBucket",
     "s3:ListBuckets": "s3:ListAllMyBuckets",
+    "s3:Delte*": "s3:Delete*",
+    "s3:DeleteObjects*": "s3:DeleteObject*",
+    "s3:ListObjects*": "s3:ListBucket*",
+    "s3:*Objcet": "s3:*Object",
+    "s3:GetObject?": "s3:GetObject",
   };
   assertEquals(suggest([{ Action: Object.keys(meant) }]), Object.values(meant));
   assertEquals(suggest({ notaction: "s3:GetObjects" }), ["s3:GetObject"]);
 });
 
-Deno.test("actions of AWS and MinIO, wildcards and other services are not typos", () => {
+Deno.test("actions of AWS and MinIO, matching wildcards and other services are not typos", () => {
   const Action = [
     ...["s3:CreateAccessPoint", "s3:PutAccountPublicAccessBlock", "s3:ListJobs", "s3:getobject"],
     ...["s3:ForceDeleteBucket", "s3:ListAllMyBuckets", "s3:ReplicateObject"],
+    ...["s3:*Object", "s3:get*acl", "s3:*Multipart*", "s3:GetObject*", "s3:**"],
     ...["*", "s3:*", "s3:Get*", "s3:Describe*", "s3:???Object", "iam:Nothing", "s3express:Other"],
   ];
   assertEquals(suggest([{ Action }]), []);

@@ -40,9 +40,8 @@ const OTHER_AWS_ACTIONS = `
   UpdateStorageLensGroup
 `.trim().split(/\s+/);
 
-const KNOWN = new Set(
-  [...allActions(), ...MINIO_ACTIONS, ...OTHER_AWS_ACTIONS].map((name) => name.toLowerCase()),
-);
+const KNOWN = [...allActions(), ...MINIO_ACTIONS, ...OTHER_AWS_ACTIONS]
+  .map((name) => name.toLowerCase());
 
 /** The action to suggest for each spelling. An operation's name is often mistaken for an action. */
 const SUGGESTIONS = new Map<string, string>([
@@ -56,18 +55,49 @@ const REPORTED_MAX = 20;
 const NAME_CHARS_MAX = 80;
 
 /**
- * Returns a sentence for each `s3:` action that does not exist, with the nearest one that does.
- * Actions with wildcards are not examined, and neither is a document that is not valid JSON.
+ * Returns a sentence for each `s3:` action or pattern that matches no action, with the nearest one
+ * that does. A document that is not valid JSON is not examined.
  */
 export function describeUnknownActions(document: string): string[] {
-  const unknown = listActions(document)
-    .filter((action) => /^s3:[^*?]*$/i.test(action) && !KNOWN.has(action.slice(3).toLowerCase()));
-  return [...new Set(unknown)].slice(0, REPORTED_MAX).map((action) => {
+  const unknown = new Set(listActions(document)).values().filter((action) =>
+    /^s3:/i.test(action) && !KNOWN.some((name) => matches(action.slice(3).toLowerCase(), name))
+  );
+  return unknown.take(REPORTED_MAX).map((action) => {
     const shown = action.slice(0, NAME_CHARS_MAX);
-    const nearest = SUGGESTIONS.get(closestString(shown.slice(3), [...SUGGESTIONS.keys()]));
-    return `${JSON.stringify(shown)} is not an S3 action, so it matches no request. ` +
+    const suggestions = action.includes("*") ? suggestPatterns() : SUGGESTIONS;
+    const nearest = suggestions.get(closestString(shown.slice(3), [...suggestions.keys()]));
+    const fault = /[*?]/.test(action) ? "matches no S3 action" : "is not an S3 action";
+    return `${JSON.stringify(shown)} ${fault}, so it matches no request. ` +
       `Did you mean "s3:${nearest}"?`;
-  });
+  }).toArray();
+}
+
+/** Matches `*` and `?` without backtracking. The browser cannot import the server's matcher. */
+function matches(pattern: string, name: string): boolean {
+  let ends = [0];
+  for (const char of pattern) {
+    const [first] = ends;
+    if (first === undefined) return false;
+    ends = char === "*"
+      ? Array.from({ length: name.length + 1 - first }, (_, at) => first + at)
+      : ends.filter((at) => char === "?" ? at < name.length : name[at] === char)
+        .map((at) => at + 1);
+  }
+  return ends.includes(name.length);
+}
+
+/** Returns the pattern to suggest for each spelling: the first or the last words of an action. */
+function suggestPatterns(): Map<string, string> {
+  const patterns = new Map<string, string>();
+  for (const [spelling, action] of SUGGESTIONS) {
+    patterns.set(`${spelling}*`, `${action}*`);
+    for (const { index } of action.matchAll(/(?<=[a-z])[A-Z]/g)) {
+      for (const it of [`${action.slice(0, index)}*`, `*${action.slice(index)}`]) {
+        patterns.set(it, it);
+      }
+    }
+  }
+  return patterns;
 }
 
 function listActions(document: string): string[] {
