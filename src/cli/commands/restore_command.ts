@@ -68,16 +68,15 @@ export async function runRestoreCommand(transfer: Transfer): Promise<number> {
   if (restore.to === undefined && !restore.isDryRun && !isConfirmed) {
     const plan = await run(config, { ...restore, isDryRun: true }, view.follow(PREVIEW_LINES_MAX));
     const code = view.printReport(plan, true);
-    const isEmpty = plan.added + plan.replaced + plan.removed === 0 && Deno.stdin.isTerminal();
-    const explanation = isEmpty ? await explainEarlyTime(transfer, restore) : undefined;
-    for (const line of explanation ?? []) transfer.print(oneLine(line));
-    if (explanation !== undefined) return code;
+    if (Deno.stdin.isTerminal() && await explainEarlyTime(transfer, restore, plan)) return code;
     requireConsent(config, "Restore?", "add --yes to restore without a question");
   }
   const isJob = restore.to === undefined && !restore.isDryRun;
   using _interrupt = isJob ? explainInterrupt(transfer) : undefined;
   const report = await run(config, restore, view.follow(restore.isDryRun ? Infinity : 0));
-  return view.printReport(report, restore.isDryRun);
+  const code = view.printReport(report, restore.isDryRun);
+  await explainEarlyTime(transfer, restore, report);
+  return code;
 }
 
 /** Returns 1 if there was nothing to cancel, or if a restore has not stopped yet. */

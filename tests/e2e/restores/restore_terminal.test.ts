@@ -65,6 +65,11 @@ Deno.test("zs3 restore on a terminal", { ignore: !SCRIPT }, async ({ step }) => 
     assertMatch(output, /^zs3 restore bkt\/c --list$/m);
     assertNotMatch(output, /Restore\?/);
     assertEquals(code, 1);
+    for (const flag of ["--yes", "--dry-run", `--to=${temp.path}/early`]) {
+      const { code, output } = await restore(`bkt/c --at=2020-01-01 ${flag} ${port}`);
+      assertMatch(output, /past of bkt begins at /);
+      assertEquals(code, 1);
+    }
     // The copy can have files that are older than its past.
     assertMatch((await restore(`bkt --at=${beforeCopy} ${port}`, "n\n")).output, /Restore\?/);
   });
