@@ -184,7 +184,7 @@ export class RestoreJobs implements RestoreRegistry, AsyncDisposable {
       owner,
       bucket,
       path,
-      isPartial: order.entries !== undefined,
+      isPartial: order.entries !== undefined || order.undeletes !== undefined,
       nodeId: this.#nodeId,
       state: "running",
       startedMs: nowMs,

@@ -173,6 +173,11 @@ Deno.test("a restore is a job of the server", async (t) => {
       hold.release();
       await untilState(server, "failed");
       assertMatch((await listUnfinished(server)).join(), /has failed/);
+      // The console's Undo of other files does not finish this restore.
+      const undo = { bucket: "bkt", path: "failing", atMs, undeletes: ["failing/a"] };
+      await server.must("POST", "/_zs3/restore", JSON.stringify(undo), COMMAND);
+      await untilState(server, "done");
+      assertMatch((await listUnfinished(server)).join(), /has failed/);
       assertEquals((await zs3(server, "restore bkt --cancel")).code, 0);
       assertEquals(await listUnfinished(server), []);
     },
