@@ -152,6 +152,20 @@ for (const [name, options] of Object.entries(BROWSERS)) {
       assertEquals(Deno.readDirSync(`${folder}/trip`).map((it) => it.name).toArray(), ["private"]);
     });
 
+    await step("an Undo that fails says why, and can be repeated", async () => {
+      await user.open("family/few/", "d.txt");
+      for (const it of ["d.txt", "e.txt"]) await user.select(it);
+      await user.remove();
+      await page.waitForSelector(".notice .undo");
+      Deno.renameSync(`${temp.path}/mirror`, `${temp.path}/unplugged`);
+      await click(".notice .undo");
+      await sees("2 files could not be restored. family");
+      Deno.renameSync(`${temp.path}/unplugged`, `${temp.path}/mirror`);
+      await click(".notice.error .undo");
+      await sees("2 files restored");
+      assertEquals(Deno.readTextFileSync(`${folder}/few/d.txt`), "few/d.txt");
+    });
+
     await step("Ctrl+A, Delete and Undo cover a folder that is partly loaded", async () => {
       const count = total.toLocaleString("en");
       await user.open("family/many/", "0.txt");

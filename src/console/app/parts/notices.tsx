@@ -8,7 +8,7 @@ interface Notice {
   readonly text: string;
   readonly isError: boolean;
   /** The handler of the notice's Undo button. */
-  readonly onUndo?: () => void;
+  readonly onUndo?: (() => void) | undefined;
 }
 
 const SHOWN_MS = 5_000;
@@ -40,9 +40,9 @@ export function notifyDuring<Result>(text: string, work: Promise<Result>): Promi
   return work.finally(() => dismiss(notice));
 }
 
-/** Shows a warning until the user dismisses it. */
-export function warn(text: string): void {
-  show({ text, isError: true });
+/** Shows a warning until the user dismisses it. With `onUndo`, it has an Undo button. */
+export function warn(text: string, onUndo?: () => void): void {
+  show({ text, isError: true, onUndo });
 }
 
 /** Shows an error notification, unless the operation was deliberately aborted. */

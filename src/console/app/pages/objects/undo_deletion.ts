@@ -75,6 +75,8 @@ async function countRestorable(deletion: Deletion, signal: AbortSignal): Promise
 
 async function undo(deletion: Deletion): Promise<void> {
   withdrawUndo();
+  // Another restore or an unreachable copy may be in the way only briefly.
+  const retry = () => undo(deletion);
   try {
     const { added, newer, fault } = await notifyDuring("Restoring…", undelete(deletion, false));
     const missing = deletion.keys.length - added - newer;
@@ -89,9 +91,10 @@ async function undo(deletion: Deletion): Promise<void> {
         `${counted(missing, "file")} could not be ${fault ? "restored" : "confirmed"}.`,
         fault,
       ].filter(Boolean).join(" "),
+      added === 0 && missing > 0 && fault !== undefined ? retry : undefined,
     );
   } catch (error) {
-    warn(`Undo did not finish. Check the folder with “Show deleted”. ${messageOf(error)}`);
+    warn(`Undo did not finish. Check the folder with “Show deleted”. ${messageOf(error)}`, retry);
   } finally {
     handedOver.change((count) => count + 1);
     arrivals.change((count) => count + 1);
@@ -119,7 +122,11 @@ async function undelete(
       if (isDryRun && previewed >= PREVIEW_FILES_MAX) return { added: previewed, newer: 0 };
       const report = events.find((event) => event.kind === "done")?.report;
       if (report === undefined) continue;
-      const item = report.account.items.find(({ subject }) => subjects.has(subject));
+      const { items } = report.account;
+      // The failure of a whole copy names no key, and matters only if a file is missing.
+      const isShort = report.added + report.newer < undeletes.length;
+      const item = items.find(({ subject }) => subjects.has(subject)) ??
+        items.find(({ outcome }) => isShort && outcome !== "notVerified");
       tally.added += report.added;
       tally.newer += report.newer;
       tally.fault ??= item && `${item.subject}: ${item.reason}`;
