@@ -182,6 +182,7 @@ class RestoreView implements Disposable {
   readonly #transfer: Transfer;
   readonly #restore: RestoreConfig;
   readonly #bar = new ProgressBar(Deno.stderr);
+  readonly #startedMs = Date.now();
 
   constructor(transfer: Transfer, restore: RestoreConfig) {
     this.#transfer = transfer;
@@ -241,6 +242,8 @@ class RestoreView implements Disposable {
     const verb = isDryRun ? "would restore" : "restored";
     const amount = style.amount(added + replaced, "file", bytes);
     const asOf = atMs === undefined ? "" : ` as of ${style.time(atMs)}`;
+    // A copy that is complete up to the start of this command needs no caveat.
+    const isCurrent = Date.parse(report.completeAsOf ?? "") >= this.#startedMs;
     const details = style.details(
       [added, "added"],
       [replaced, "replaced"],
@@ -248,7 +251,7 @@ class RestoreView implements Disposable {
       [unchanged, "unchanged"],
       [newer, "newer left alone"],
       describeOlder(report),
-      noteCompleteness(style, report.completeAsOf, atMs),
+      isCurrent ? undefined : noteCompleteness(style, report.completeAsOf, atMs),
     );
     this.#print(account.summarize(`${verb} ${amount}${from}${asOf}${details}`, style));
     return account.exitCode;

@@ -74,6 +74,11 @@ Deno.test("zs3 restore on a terminal", { ignore: !SCRIPT }, async ({ step }) => 
     assertMatch((await restore(`bkt --at=${beforeCopy} ${port}`, "n\n")).output, /Restore\?/);
   });
 
+  await step("a restore from a current copy has no caveat", async () => {
+    const { output } = await restore(`bkt --yes ${port}`);
+    assertMatch(output, /restored no files \(2 unchanged\): no problems/);
+  });
+
   await step("a restore of the machine says what its time means", async () => {
     const { output } = await restore(
       `--all --from=${mirror} --detached --data-dir=${temp.path}/new`,
