@@ -33,11 +33,13 @@ export async function chooseNodeDir({ dataDir, port, cluster }: Config): Promise
   if (owner?.port === ownPort) return dataDir;
   if (hasOwnDir) return ownDir;
   if (owner === undefined || cluster === undefined) return dataDir;
+  if (owner.port === port) return dataDir; // The owner has gained --advertise.
   // Without a sign of a second node, this is the owner, and its port has changed.
   const localPorts = cluster.bootstrap.filter((each) => isThisMachine(hostOf(each))).map(portOf);
+  // In a new directory, a node that joins no other would start an empty cluster.
+  const mayJoin = localPorts.length > 0 || owner.isWaiting;
   const isShared = localPorts.includes(owner.port) ||
-    ((localPorts.length > 0 || owner.isWaiting) && isDataDirLocked(dataDir)) ||
-    hasOtherNodeDirs(dataDir);
+    (mayJoin && (isDataDirLocked(dataDir) || hasOtherNodeDirs(dataDir)));
   return isShared ? ownDir : dataDir;
 }
 

@@ -52,6 +52,9 @@ Deno.test("three nodes share one folder, and restart in any order", { ignore }, 
       hasOwnDirs,
       `retry put again${at} && get again${at} && get first`,
     ]),
+    // The first node keeps its directory at a new address, although it has neighbors.
+    "halt && zs3 config --distributed --advertise=localhost:19000 | grep -E '^data-dir +data '",
+    "zs3 config --distributed --port=9010 | grep -E '^data-dir +data '",
     `[ "$(echo *)" = "data data-9001 data-9002" ]`,
   ]);
 });
@@ -78,6 +81,7 @@ Deno.test("only defaults yield, and only to a node of the same cluster", { ignor
     `${chosen("--port=9005 --bootstrap=localhost:9007")}data '`,
     `${chosen("--port=9000 --bootstrap=localhost:9000")}data '`,
     `${chosen("--port=9001 --bootstrap=localhost:9000")}data-9001 '`,
+    `${chosen("--advertise=localhost:19000 --bootstrap=localhost:9000")}data '`,
     `cp -r data data-9000 && ${chosen("--port=9000")}data ' && rm -r data-9000`,
     "serve --distributed --console-port=9001",
     "fails 'port 9001 .* is taken' line1",
