@@ -55,9 +55,10 @@ export async function parseCommandLine(args: readonly string[]): Promise<Command
 }
 
 /** Returns whether the port decides between `data` and `data-PORT`. */
-function choosesNodeDir({ config: { command, cluster, port }, settings }: Loaded): boolean {
+function choosesNodeDir({ config, settings }: Loaded): boolean {
+  const { command, cluster, port, dataDirUse } = config;
   if (settings.find("data-dir") !== undefined || port === 0 || cluster?.index) return false;
-  if (command === "doctor") return settings.find("port") !== undefined;
+  if (dataDirUse === "opens") return settings.find("port") !== undefined;
   return cluster !== undefined && (command === "serve" || command === "config");
 }
 

@@ -28,6 +28,8 @@ const START_POLL_MS = 100;
 export async function chooseNodeDir({ dataDir, port, cluster }: Config): Promise<string> {
   const ownDir = `${dataDir}-${port}`;
   const hasOwnDir = await isPeer(ownDir);
+  // A command without --distributed may be meant for a single server, and never adds a node.
+  if (cluster === undefined && (!hasOwnDir || await exists(catalogPath(dataDir)))) return dataDir;
   const owner = hasOwnDir ? findOwner(dataDir) : await awaitOwner(dataDir);
   const ownPort = cluster?.advertise === undefined ? port : portOf(cluster.advertise);
   if (owner?.port === ownPort) return dataDir;

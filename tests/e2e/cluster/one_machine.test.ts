@@ -45,6 +45,8 @@ Deno.test("three nodes share one folder, and restart in any order", { ignore }, 
     "retry shows 'a cluster of 3 nodes' && retry zs3 status --port=9001",
     "{ zs3 doctor --port=9001 || true; } | grep data-9001",
     "s3 -X PUT localhost:9001/bucket && put first && get first",
+    "zs3 backup --port=9001 --to=$HOME/backup && grep /srv/data-9001 ~/backup/.index/backup.json",
+    "fails 'data-9002 is in use' zs3 index --port=9002",
     "fails 'data is in use' line0 && fails 'data-9001 is in use' line1",
     ...restarts.flatMap((steps, at) => [
       ...steps,
