@@ -3,6 +3,7 @@
 import { DEFAULT_KEY_PAIR, type Keyring } from "../../api/auth/keyring.ts";
 import { isPortTaken, listen, OpenPort, type Serve } from "./listen.ts";
 import { splitUrl } from "../../base/http/incoming_request.ts";
+import { isLoopback } from "../../base/http/this_machine.ts";
 import { type Config, DEFAULT_REGION } from "../config/config.ts";
 import type { ConsoleConfig } from "../config/console.ts";
 import type { Handler } from "../../base/http/http_port.ts";
@@ -23,8 +24,8 @@ export interface ConsoleOptions {
 export type ConsolePort = Pick<OpenPort, "http" | "isNewTls" | "renewTls">;
 
 /**
- * Returns undefined if the default port is in use and no port was configured. Throws StartError for
- * any other failure.
+ * Returns undefined if the default port is in use and no port was configured, except that a cluster
+ * node on a loopback address takes a free port. Throws StartError for any other failure.
  */
 export async function openConsole(
   config: Config,
@@ -47,8 +48,10 @@ export async function openConsole(
     const address = { host, tls: config.tls, port: console.port };
     current = await listen(address, { serve, handler: first, onFault, isExclusive: mayMove });
   } catch (error) {
-    if (isPortTaken(error) && !console.isPortChosen) return undefined;
-    throw error;
+    if (!isPortTaken(error) || console.isPortChosen) throw error;
+    // Another node may have started first. An arbitrary port is never exposed to the network.
+    if (!mayMove || !isLoopback(host)) return undefined;
+    current = await listen({ host, tls: config.tls, port: 0 }, { serve, handler, onFault });
   }
   return {
     get http() {

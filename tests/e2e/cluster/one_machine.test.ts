@@ -51,6 +51,7 @@ Deno.test("three nodes share one folder, and restart in any order", { ignore }, 
     ...restarts.flatMap((steps, at) => [
       ...steps,
       "ready 0 1 2",
+      `curl -fs "$(grep -Po 'console.* \\Khttp[^,]+' ~/log0 | tail -1)/minio/health/live"`,
       hasOwnDirs,
       `retry put again${at} && get again${at} && get first`,
     ]),
