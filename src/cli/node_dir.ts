@@ -31,11 +31,11 @@ export async function chooseNodeDir({ dataDir, port, cluster }: Config): Promise
   // A command without --distributed may be meant for a single server, and never adds a node.
   if (cluster === undefined && (!hasOwnDir || await exists(catalogPath(dataDir)))) return dataDir;
   const owner = hasOwnDir ? findOwner(dataDir) : await awaitOwner(dataDir);
-  const ownPort = cluster?.advertise === undefined ? port : portOf(cluster.advertise);
-  if (owner?.port === ownPort) return dataDir;
+  // The records hold the advertised port, and the last start may have been without --advertise.
+  const advertisedPort = cluster?.advertise === undefined ? port : portOf(cluster.advertise);
+  if (owner?.port === port || owner?.port === advertisedPort) return dataDir;
   if (hasOwnDir) return ownDir;
   if (owner === undefined || cluster === undefined) return dataDir;
-  if (owner.port === port) return dataDir; // The owner has gained --advertise.
   // Without a sign of a second node, this is the owner, and its port has changed.
   const localPorts = cluster.bootstrap.filter((each) => isThisMachine(hostOf(each))).map(portOf);
   // In a new directory, a node that joins no other would start an empty cluster.
