@@ -31,6 +31,11 @@ Deno.test("zs3 COMMAND --help shows only that command's flags", async () => {
   assertEquals([check.includes("threads"), check.includes("repair")], [false, true]);
 });
 
+Deno.test("the help of --data-dir names the directories of further nodes", async () => {
+  assertStringIncludes(await help("--help"), "data-PORT");
+  assertStringIncludes(await help("serve", "--help"), "data-PORT");
+});
+
 Deno.test("every command has an example that parses, and help that fits 100 columns", async () => {
   for (const command of COMMANDS) {
     const { example } = COMMAND_TABLE[command];

@@ -10,7 +10,7 @@ const LEFT_COLUMNS = 30;
 
 /** The flags that `zs3 --help` shows, each with a description that fits one line. */
 const USUAL_FLAGS: readonly (readonly [FlagName, string])[] = [
-  ["data-dir", "Directory that holds all objects and metadata."],
+  ["data-dir", "Directory for all data. Further nodes use data-PORT."],
   ["host", "Address to listen on: 0.0.0.0, or 127.0.0.1 with default credentials."],
   ["port", "Port of the S3 API."],
   ["access-key", "Access key of the administrator."],

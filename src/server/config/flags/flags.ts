@@ -210,7 +210,8 @@ const ACCESS_FLAGS = {
 
 const STORAGE_FLAGS = {
   "data-dir": {
-    help: "Directory that holds all objects and metadata.",
+    help:
+      "Directory that holds all objects and metadata. If the default belongs to another cluster node, a node uses data-PORT.",
     placeholder: "DIR",
     parse: values.parseDirectory,
     path: "one",
