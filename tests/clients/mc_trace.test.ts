@@ -76,16 +76,11 @@ Deno.test("mc admin trace", { ignore: tool === undefined }, async (t) => {
     });
   }
 
-  for (const name of ["s3.PutObjectPart", "s3.UploadPart", "s3.Upload*"]) {
-    await t.step(`--funcname=${name} matches a part`, async () => {
-      const part = (key = "first") => admin.s3("PUT", `/bkt/${key}?uploadId=a&partNumber=1`, "a");
-      await using trace = await startTrace(mc, `--funcname=${name} z`, part);
-      await deny("other");
-      await part("last");
-      await trace.until("/bkt/last");
-      assertNotMatch(trace.text, /other/);
-    });
-  }
+  await t.step("names a part as S3 does", async () => {
+    const part = () => admin.s3("PUT", "/bkt/key?uploadId=a&partNumber=1", "a");
+    await using trace = await startTrace(mc, "--json z", part);
+    await trace.until('"api":"s3.UploadPart"');
+  });
 
   await t.step("runs on every thread, and frees its place when the client leaves", async () => {
     const url = program.url + await admin.presign("/minio/admin/v3/trace?s3=true");
@@ -134,4 +129,21 @@ Deno.test("mc admin trace", { ignore: tool === undefined }, async (t) => {
     assertEquals(code, 0);
     assertNotMatch(stderr, /cut off/);
   });
+});
+
+Deno.test("in place of MinIO, --funcname matches both names", { ignore: !tool }, async () => {
+  await using dir = await TempDir.make();
+  const environment = { MINIO_ROOT_USER: ROOT.accessKeyId, MINIO_ROOT_PASSWORD: ROOT.secretKey };
+  await using program = await Program.start({ flags: ["server"], environment });
+  const admin = administrator(endpointOf(program), ROOT);
+  const mc = new Mc(tool, dir.path);
+  await mc.run("alias", "set", "--api=S3v4", "z", program.url, ROOT.accessKeyId, ROOT.secretKey);
+  const part = (key = "first") => admin.s3("PUT", `/bkt/${key}?uploadId=a&partNumber=1`, "a");
+  for (const name of ["s3.PutObjectPart", "s3.UploadPart", "s3.Upload*"]) {
+    await using trace = await startTrace(mc, `--funcname=${name} z`, part);
+    await admin.s3("GET", "/bkt/other");
+    await part("last");
+    await trace.until("/bkt/last");
+    assertNotMatch(trace.text, /other/);
+  }
 });

@@ -33,7 +33,7 @@ const UNIT_MS: Readonly<Record<string, number>> = {
 
 /** Returns a refusal as the only record, because mc discards this call's error responses. */
 export async function trace(call: AdminCall): Promise<unknown> {
-  const { request, operator, services: { log } } = call;
+  const { request, operator, services: { log, replacesMinio = false } } = call;
   const isWanted = findFilter(call);
   if (isWanted === undefined || operator === undefined) {
     return notice("zs3 does not support this trace. `mc admin trace` shows its requests.");
@@ -41,7 +41,8 @@ export async function trace(call: AdminCall): Promise<unknown> {
   const confirm = watchAccess(call);
   const { followers } = await operator.findRecent();
   if (followers.size >= TRACES_MAX) return notice(`zs3 allows ${TRACES_MAX} traces at a time.`);
-  const backlog = new Backlog(isWanted, request.headers.get("host") ?? "");
+  const host = request.headers.get("host") ?? "";
+  const backlog = new Backlog(isWanted, (record) => describe(record, host, replacesMinio));
   followers.add(backlog);
   const encoder = new TextEncoder();
   const body = new ReadableStream<Uint8Array<ArrayBuffer>>({
@@ -69,13 +70,16 @@ export async function trace(call: AdminCall): Promise<unknown> {
 class Backlog implements LogFollower {
   hasEnded = false;
   readonly #isWanted: (record: RequestRecord) => boolean;
-  readonly #host: string;
+  readonly #describe: (record: RequestRecord) => object;
   #text = "";
   #lost = 0;
 
-  constructor(isWanted: (record: RequestRecord) => boolean, host: string) {
+  constructor(
+    isWanted: (record: RequestRecord) => boolean,
+    describe: (record: RequestRecord) => object,
+  ) {
     this.#isWanted = isWanted;
-    this.#host = host;
+    this.#describe = describe;
   }
 
   readonly receive: LogFollower["receive"] = (lines, lost) => {
@@ -83,7 +87,7 @@ class Backlog implements LogFollower {
     for (const line of lines.toSorted((a, b) => a.timeMs - b.timeMs)) {
       if ("text" in line || !this.#isWanted(line)) continue;
       if (this.#text.length > BACKLOG_CHARS_MAX) this.#lost++;
-      else this.#text += jsonLine(describe(line, this.#host));
+      else this.#text += jsonLine(this.#describe(line));
     }
   };
 
@@ -138,7 +142,7 @@ function typeOf({ operation }: RequestRecord): "s3" | "internal" {
 }
 
 /** Escapes the text from clients, because mc prints it to a terminal unchanged. */
-function describe(record: RequestRecord, nodename: string): object {
+function describe(record: RequestRecord, nodename: string, replacesMinio: boolean): object {
   const { timeMs, durationMs, method, bucket, key, errorCode: error, reason, requestId } = record;
   const time = new Date(timeMs);
   const path = oneLine(`/${bucket ?? ""}${key === undefined ? "" : `/${key}`}`);
@@ -147,7 +151,9 @@ function describe(record: RequestRecord, nodename: string): object {
   const outputbytes = method === "HEAD" ? 0 : record.sentBytes;
   const user = record.userName ?? record.keyGroup ?? record.accessKeyId;
   const type = typeOf(record);
-  const funcname = traceName(type, record.operation ?? "Unknown");
+  const { operation = "Unknown" } = record;
+  // Scripts compare this field, so only a server that replaces MinIO adds MinIO's name to it.
+  const funcname = replacesMinio ? traceName(type, operation) : `${type}.${operation}`;
   const custom = {
     requestId,
     user: user && oneLine(user),
