@@ -11,6 +11,7 @@ import { MINIO_VOLUME_FOLDER } from "../../../server/config/minio/volume_folder.
 import { Account, type AccountItem } from "../../../jobs/account.ts";
 import { nameOf, settingsOf } from "../../../copies/import/import_report.ts";
 import { infoOf } from "../../../store/all_versions.ts";
+import { findBucketEncryption } from "../../../store/encryption/bucket_encryption.ts";
 import { isOperatorBucketName } from "../../../store/names.ts";
 import type { BucketInfo, ListedVersionEntry } from "../../../store/object_store.ts";
 import type { SourceObject } from "../../../jobs/import_contract.ts";
@@ -153,7 +154,10 @@ async function verify<Blob>(
 }
 
 function compareSettings(original: BucketInfo, copy: BucketInfo, account: Account): void {
-  const stored = settingsOf(copy);
+  // A set-up script may have sent the same encryption again, which adds only its spelling.
+  const { sent: _sent, ...effective } = findBucketEncryption(copy.settings) ?? {};
+  const encryption = JSON.stringify(effective);
+  const stored: Record<string, unknown> = { ...settingsOf(copy), encryption };
   // `fromMinio` is a record of the import, and not one of MinIO's settings.
   const { fromMinio: _, ...settings } = settingsOf(original);
   for (const [name, value] of Object.entries(settings)) {

@@ -2,6 +2,7 @@
 
 import { encode } from "@msgpack/msgpack";
 import { assertArrayIncludes, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { AwsClient } from "aws4fetch";
 import { flipByte } from "../../../support/disks/flip_byte.ts";
 import { silentLog } from "../../../../src/base/log.ts";
 import { StartError } from "../../../../src/base/start_error.ts";
@@ -156,6 +157,38 @@ Deno.test("rm-minio names the tags and settings that differ, and deletes nothing
     "bkt: its policy setting differs in zs3",
     "bkt/a: its metadata, tags or lock differ in zs3",
   ]);
+});
+
+Deno.test("rm-minio accepts a default encryption that was set again, but not another", async () => {
+  await using temp = await TempDir.make();
+  const documentOf = (key) =>
+    "<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault>" +
+    `<SSEAlgorithm>aws:kms</SSEAlgorithm><KMSMasterKeyID>${key}</KMSMasterKeyID>` +
+    "</ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>";
+  const fields = encode({ EncryptionConfigXML: new TextEncoder().encode(documentOf("key-1")) });
+  await writeVolume(temp.path);
+  await writeFiles(temp.path, {
+    ".minio.sys/buckets/bkt/.metadata.bin": Uint8Array.of(1, 0, 1, 0, ...fields).toBase64(),
+  });
+  const { dataDir } = await open(temp.path);
+  const setKey = async (key) => {
+    const flags = ["--port=0", "--console-port=off", `--data-dir=${dataDir}`];
+    const server = await startServer((await loadConfig(flags, {})).config);
+    try {
+      const aws = new AwsClient({ accessKeyId: "minioadmin", secretAccessKey: "minioadmin" });
+      const request = { method: "PUT", body: documentOf(key), aws: { service: "s3" } };
+      const response = await aws.fetch(`${server.url}/bkt?encryption`, request);
+      assertEquals([response.status, await response.text()], [200, ""]);
+    } finally {
+      await server.close();
+    }
+  };
+  const lines = [];
+  await setKey("key-2");
+  await assertRejects(() => remove(temp.path, lines), StartError, "only MinIO has 1 item");
+  assertArrayIncludes(lines, ["bkt: its encryption setting differs in zs3"]);
+  await setKey("key-1");
+  assertEquals(await remove(temp.path, []), 0);
 });
 
 Deno.test("an incomplete upload is in the account of every command", async () => {
