@@ -153,7 +153,7 @@ async function storeProblems() {
   const problems = holds.listProblems();
   const times = holds.listBursts("photos")[0].map(({ undoMs }) => undoMs);
   for (const undone of [times.slice(1), times]) {
-    await holds.recordUndone("photos", undone);
+    await holds.recordUndone("photos", undone, NOW_MS + 180_000);
     await holds.read();
     problems.push(...holds.listProblems());
   }

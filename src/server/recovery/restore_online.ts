@@ -123,9 +123,10 @@ export async function restoreOnline(
     const writer = plainWriter(sendFiles(request, emit), masterKeys);
     return await restorePath({ ...restore, writer: limitDownload(writer, options.access) });
   }
+  const startedMs = Date.now();
   const report = await restoreInPlace(server, bucket, restore, options);
   // The restore has succeeded even if the status cannot say so.
-  await recordUndo(server, request, report, emit, options.access).catch(() => {});
+  await recordUndo(server, request, report, startedMs, emit, options.access).catch(() => {});
   return report;
 }
 
@@ -134,14 +135,18 @@ async function recordUndo(
   server: RunningServer,
   request: FolderRequest,
   report: RestoreReport,
+  startedMs: number,
   emit: Emit,
   access: PastAccess,
 ): Promise<void> {
   const { bucket, path, atMs, isDryRun } = request;
   const isWholeBucket = path === "" && request.undeletes === undefined;
-  if (isDryRun || !isWholeBucket || atMs === undefined || !access.isAdmin) return;
+  if (isDryRun) return;
   const { holds } = server.replication;
   await holds.read();
+  // A restore can also bring the damage back, and the counts of changes leave restores out.
+  if (report.replaced + report.removed > 0) await holds.noteReplacement(bucket, startedMs);
+  if (!isWholeBucket || atMs === undefined || !access.isAdmin) return;
   // Only an event notices a cancellation.
   const poll: Emit = ({ kind }) =>
     kind === "progress"
@@ -154,7 +159,7 @@ async function recordUndo(
     report,
     (atMs) => restoreOnline(server, { bucket, path, atMs, isDryRun: true }, poll, options),
   );
-  if (undone.length > 0) await holds.recordUndone(bucket, undone);
+  if (undone.length > 0) await holds.recordUndone(bucket, undone, startedMs);
 }
 
 /** Repeats the last progress during each wait, because only an event notices a cancellation. */

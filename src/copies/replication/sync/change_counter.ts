@@ -125,7 +125,9 @@ export class ChangeCounter {
     };
     const repeated = new Set(counts.batch);
     const ids = counts.batch = events.map((it) => crc32(it.sequencer + it.text));
-    countChanges(counts, events.filter((_, at) => !repeated.has(ids[at] ?? 0)).map(parseEntry));
+    const entries = events.filter((_, at) => !repeated.has(ids[at] ?? 0)).map(parseEntry);
+    countChanges(counts, entries);
+    await holds.noteReplacement(bucket, Math.max(0, ...entries.map(({ timeMs }) => timeMs)));
     // One batch can extend a mass change and begin the next one.
     await report();
     await detectMassChange(store, bucket, counts, timers.now());

@@ -19,6 +19,7 @@ export interface Burst {
 interface GuidedHold {
   readonly problem: Problem;
   readonly bursts?: readonly Burst[];
+  readonly undo?: { readonly isOutdated: boolean };
   readonly reportedMs?: number | undefined;
 }
 
@@ -55,6 +56,18 @@ export function guideHold(hold: GuidedHold, all: readonly GuidedHold[]): Partial
   const restored = `a restore has undone the changes in ${bucket} since ${
     new Date(undone.undoMs).toISOString()
   }`;
+  if (hold.undo?.isOutdated) {
+    const check = listAction(
+      "If you did not make those changes, find the time to return to",
+      bucket,
+    );
+    return {
+      title: `Objects in ${bucket} have changed again since the undo`,
+      explanation: `${restored}, but objects were overwritten or deleted after it began`,
+      ...safety,
+      actions: [check, ...isUndone(hold) ? [] : undos, accept],
+    };
+  }
   if (!isUndone(hold)) {
     return {
       title: `The mass change in ${bucket} was partly undone`,

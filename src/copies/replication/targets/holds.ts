@@ -32,6 +32,8 @@ export interface Hold {
   readonly problem: Problem;
   /** The bursts of a mass change, oldest first, for the status alone. Since 1.0.0-rc.3. */
   readonly bursts?: readonly Burst[];
+  /** The start of the restore that undid some bursts, and whether objects were replaced since. */
+  readonly undo?: { readonly startedMs: number; readonly isOutdated: boolean };
   /** The copy that an answer is limited to, if the problem does not concern all of them. */
   readonly scope?: string;
   /** The end of a mass change. A node of release 0.9.0 needs it as the time of the answer. */
@@ -85,6 +87,8 @@ export class Holds {
   #clockAnswer: number | undefined;
   /** The elapsed time of the last reading of the clock. */
   #observedMs = 0;
+  /** The time of the last replacement in each held bucket, which may fall within a restore. */
+  readonly #replacedMs = new Map<string, number>();
 
   constructor(options: HoldsOptions) {
     this.#options = options;
@@ -171,13 +175,32 @@ export class Holds {
   }
 
   /** Records the bursts that a restore has undone, by their `undoMs`. Their holds stay in force. */
-  async recordUndone(bucket: string, timesMs: readonly number[]): Promise<void> {
+  async recordUndone(bucket: string, timesMs: readonly number[], startedMs: number): Promise<void> {
     const mark = (hold: Hold): Hold => {
       const bursts = hold.bursts?.map((it) => ({ ...it, isUndone: timesMs.includes(it.undoMs) }));
       const isUndone = hold.problem.subject === bucket && bursts?.some((it) => it.isUndone);
-      return bursts && isUndone ? { ...hold, bursts } : hold;
+      const isOutdated = (this.#replacedMs.get(bucket) ?? -Infinity) > startedMs;
+      return bursts && isUndone ? { ...hold, bursts, undo: { startedMs, isOutdated } } : hold;
     };
     await this.#change(({ held }) => ({ held: held.map(mark) }));
+  }
+
+  /** Notes that an object was overwritten or deleted, so that no earlier undo vouches for it. */
+  async noteReplacement(bucket: string, timeMs: number): Promise<void> {
+    if (this.listBursts(bucket).length === 0) {
+      this.#replacedMs.delete(bucket);
+      return;
+    }
+    this.#replacedMs.set(bucket, Math.max(timeMs, this.#replacedMs.get(bucket) ?? timeMs));
+    const mark = (hold: Hold): Hold => {
+      const { problem, undo } = hold;
+      return problem.subject === bucket && undo && !undo.isOutdated && undo.startedMs < timeMs
+        ? { ...hold, undo: { ...undo, isOutdated: true } }
+        : hold;
+    };
+    if (this.#record.held.every((it) => mark(it) === it)) return;
+    // Only the status depends on the mark, so a full disk must not fail the caller.
+    await this.#hold(({ held }) => held.map(mark)).catch(() => {});
   }
 
   /** Returns whether the owner has accepted a removal. If not, holds the problem's bucket. */

@@ -1,0 +1,52 @@
+/** Tests that the status calls a mass change undone only while the restored objects are intact. */
+
+import { assertEquals, assertMatch } from "@std/assert";
+import { ADMIN, startSource } from "../../support/copies/whole_server.ts";
+import { runProgram } from "../../support/programs/program.ts";
+import { TempDir } from "../../support/temp_dir.ts";
+import { until } from "../../support/until.ts";
+
+const KEYS = Array.from({ length: 24 }, (_, n) => `${n}.jpg`);
+const UNDONE = "The mass change in photos was undone: only accepting remains";
+const CHANGED = "Objects in photos have changed again since the undo";
+
+Deno.test("new damage ends the claim that a mass change is undone", async () => {
+  await using temp = await TempDir.make();
+  await using server = await startSource({ dataDir: `${temp.path}/data`, buckets: ["photos"] });
+  const putAll = (body) => Promise.all(KEYS.map((it) => server.must("PUT", `/photos/${it}`, body)));
+  const find = async () =>
+    (await server.status()).problemDetails.find(({ kind }) => kind === "mass-change");
+  const restore = async (at) => {
+    const { code, stderr } = await runProgram(["restore", "photos", at, "--yes"], {
+      ZS3_PORT: new URL(server.url).port,
+      ZS3_ACCESS_KEY: ADMIN.accessKeyId,
+      ZS3_SECRET_KEY: ADMIN.secretAccessKey,
+    });
+    assertEquals(code, 0, stderr);
+  };
+  await putAll("good");
+  await server.replication({}, "add", "--all", `--to=${temp.path}/disk`, "--keep=30d");
+  await server.settle();
+  await putAll("junk");
+  await until(async () => (await find())?.message.startsWith("24 "), "the report");
+  await server.settle();
+  const damaged = `--at=${new Date().toISOString()}`;
+  const undo = (await find()).actions.find(({ button }) => button).command.split(" ").at(-1);
+
+  await restore(undo);
+  assertEquals((await find()).title, UNDONE);
+  await server.must("PUT", "/photos/new.jpg", "new");
+  await server.settle();
+  assertEquals((await find()).title, UNDONE);
+
+  await server.must("PUT", "/photos/0.jpg", "junk");
+  await until(async () => (await find()).title === CHANGED, "the notice of the change");
+  assertMatch((await find()).actions[0].command, /^zs3 restore photos --list$/);
+  await server.settle();
+  await restore(undo);
+  assertEquals((await find()).title, UNDONE);
+
+  await server.settle();
+  await restore(damaged);
+  assertEquals((await find()).title, CHANGED);
+});
