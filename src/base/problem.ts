@@ -83,6 +83,8 @@ export interface ProblemReport {
   readonly problemDetails: readonly Problem[];
 }
 
+/** A command without quotes, parentheses or a further sentence. */
+const FINAL_COMMAND = /^(.* run): (zs3(?: [\w./:=-]*\w)+)$/;
 const UNKNOWN_HEADING = ["The server needs attention", "", "troubleshooting"] as const;
 
 /** Builds a problem's `remedy` and `actions` from one list of steps. */
@@ -114,9 +116,15 @@ export function explainProblem(problem: Problem): Problem & ProblemGuide {
     title: problem.title ?? title,
     explanation: problem.explanation ?? message,
     safety: problem.safety ?? safety,
-    actions: problem.actions ?? [{ label: remedy }],
+    actions: problem.actions ?? [actionOfRemedy(remedy)],
     page: problem.page ?? page,
   };
+}
+
+/** Separates the command that ends an earlier release's remedy, so that it is not wrapped. */
+export function actionOfRemedy(remedy: string): Action {
+  const [, label, command] = FINAL_COMMAND.exec(remedy) ?? [];
+  return label && command ? { label, command } : { label: remedy };
 }
 
 /** Describes a refusal of requests. Its cause may be a disk, the database or other nodes. */

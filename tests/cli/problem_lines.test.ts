@@ -130,3 +130,24 @@ Deno.test("a node that lacks room is named by its address", () => {
   const { message } = samples.find(({ kind }) => kind === "copies-missing");
   assertMatch(message, /waiting for room on 10\.0\.0\.3:9000, where/);
 });
+
+Deno.test("a mass change of an earlier release keeps its command and its Undo button", () => {
+  const time = "2026-05-01T12:00:00.249Z";
+  const command = `zs3 restore photos --at=${time}`;
+  const problem = {
+    kind: "mass-change",
+    subject: "photos",
+    message: `1200 objects in photos were overwritten or deleted since ${time}`,
+    remedy: `If the mass change was not intended, stop its cause and run: ${command}`,
+  };
+  assert(onTerminal(problem).some((line) => line.trim() === command));
+  const [undo] = guideHold({ problem }, []).actions;
+  assertEquals([undo.command, undo.button], [command, {
+    kind: "undo",
+    bucket: "photos",
+    atMs: Date.parse(time),
+    objects: 1200,
+  }]);
+  const remedy = "To keep it, run: zs3 repair a/b --keep=file. Otherwise copy a file over it";
+  assertEquals(explainProblem({ ...problem, remedy }).actions, [{ label: remedy }]);
+});

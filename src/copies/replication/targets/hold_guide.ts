@@ -1,6 +1,11 @@
 /** Tells the operator how to answer a hold: by undoing each burst of changes, or by accepting. */
 
-import type { Action, Problem, ProblemGuide } from "../../../base/problem.ts";
+import {
+  type Action,
+  actionOfRemedy,
+  type Problem,
+  type ProblemGuide,
+} from "../../../base/problem.ts";
 import { count } from "../../../base/quantities.ts";
 import { shell } from "../../../base/shell.ts";
 
@@ -108,8 +113,15 @@ function undoAction(bucket: string, burst: Burst, all: readonly Burst[]): Action
 }
 
 /** Presents a mass change whose bursts are unknown. An earlier release has them in its remedy. */
-function storedActions({ actions, remedy, subject }: Problem): readonly Action[] {
-  return actions ?? [{ label: remedy }, listAction("To see all times to return to, run", subject)];
+function storedActions({ actions, message, remedy, subject: bucket }: Problem): readonly Action[] {
+  if (actions !== undefined) return actions;
+  const action = actionOfRemedy(remedy);
+  const atMs = Date.parse(action.command?.split("--at=")[1] ?? "");
+  const objects = parseInt(message.replaceAll(",", ""));
+  const undo: Action = atMs > 0 && objects > 0
+    ? { ...action, button: { kind: "undo", bucket, atMs, objects } }
+    : action;
+  return [undo, listAction("To see all times to return to, run", bucket)];
 }
 
 export function listAction(label: string, bucket: string): Action {
