@@ -7,6 +7,8 @@ import { PROBLEM_HEADINGS } from "../../src/base/problem_headings.ts";
 import { PROBLEM_KINDS } from "../../src/base/problem_kinds.ts";
 import { EXACT_STYLE, TERMINAL_STYLE } from "../../src/base/report_style.ts";
 import { problemLines } from "../../src/cli/problem_lines.ts";
+import { reportServerTarget } from "../../src/copies/replication/server/server_report.ts";
+import { describeAbsentMirror } from "../../src/copies/replication/targets/absent_mirror.ts";
 import { guideHold } from "../../src/copies/replication/targets/hold_guide.ts";
 import { findUndoneBursts } from "../../src/server/recovery/undone_bursts.ts";
 import { sampleProblems } from "../support/sample_problems.ts";
@@ -150,4 +152,12 @@ Deno.test("a mass change of an earlier release keeps its command and its Undo bu
   }]);
   const remedy = "To keep it, run: zs3 repair a/b --keep=file. Otherwise copy a file over it";
   assertEquals(explainProblem({ ...problem, remedy }).actions, [{ label: remedy }]);
+});
+
+Deno.test("an unplugged mirror has its command on its own line", () => {
+  const health = { outage: describeAbsentMirror("/mnt/usb") };
+  const [problem] = reportServerTarget({ id: "s", url: "/mnt/usb" }, health, [], []).problemDetails;
+  assertEquals(onTerminal(problem).filter((it) => /--take-over/.test(it)).map((it) => it.trim()), [
+    "zs3 replication add --all --take-over --to=/mnt/usb",
+  ]);
 });

@@ -22,6 +22,7 @@ import { RemoteError } from "../../remote/remote_error.ts";
 import { findUnmountedReason, resolveLinks } from "../../../base/disk/fstab.ts";
 import { DIVERGED_COPY, FOREIGN_COPY } from "../targets/site.ts";
 import { judgeCopy } from "../targets/judge_copy.ts";
+import { describeAbsentMirror } from "../targets/absent_mirror.ts";
 
 /**
  * The file that `zs3 replication add` creates in the directory, to prove access to the machine. No
@@ -121,10 +122,7 @@ export async function requireOwnMirror(
     );
   }
   if (id === undefined) {
-    const message = `${path} does not hold the mirror: mount its disk, or allow a new mirror ` +
-      shell`there with zs3 replication add --all --take-over --to=${path} ` +
-      "(for the mirror of one bucket, name the bucket instead of --all)";
-    throw new RemoteError("Unreachable", message, { isRetryable: true });
+    throw new RemoteError("Unreachable", describeAbsentMirror(path), { isRetryable: true });
   }
   refuseNesting(source, path);
   // Taking the mirror over locks out the server that the restore has replaced.

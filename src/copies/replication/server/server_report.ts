@@ -8,6 +8,7 @@ import {
   reportProblems,
 } from "../../../base/problem.ts";
 import { count } from "../../../base/quantities.ts";
+import { guideAbsentMirror } from "../targets/absent_mirror.ts";
 import type { ServerHealth } from "../targets/site.ts";
 import {
   adviseOutage,
@@ -72,6 +73,7 @@ export function reportServerTarget(
       subject: url,
       ...facts,
       ...advice ?? adviseOutage(server, outage),
+      ...guideAbsentMirror(url, "--all", outage, `${waiting} waiting`),
     }];
   } else if (own === "unknown") {
     problems = [unknownState(url, "the target has not been checked recently", SOURCE, url)];

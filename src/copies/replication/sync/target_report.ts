@@ -10,6 +10,7 @@ import {
   type Step,
 } from "../../../base/problem.ts";
 import { shell } from "../../../base/shell.ts";
+import { guideAbsentMirror } from "../targets/absent_mirror.ts";
 import {
   countFailures,
   findBehindCause,
@@ -290,7 +291,10 @@ function* problemsOf(
   const waiting = `${count(backlog, "change")} waiting`;
   if (state === "down") {
     const advice = adviseOutage(report, reason);
-    yield problem("target-down", `is interrupted, with ${waiting}: ${reason}`, advice);
+    yield {
+      ...problem("target-down", `is interrupted, with ${waiting}: ${reason}`, advice),
+      ...guideAbsentMirror(url, report.serverTargetId ? "--all" : bucket, reason, waiting),
+    };
   } else if (state === "behind") {
     const advice = advise("Keep the server running until it has caught up");
     yield { ...problem("target-behind", `is behind: ${reason}`, advice), ...expected };
