@@ -2,6 +2,7 @@
 
 import { existsSync, globSync } from "node:fs";
 import { assert, assertEquals, assertMatch, assertNotMatch } from "@std/assert";
+import { findSpaceProblem } from "../../src/base/disk/disk_usage.ts";
 import { explainProblem, reportProblems } from "../../src/base/problem.ts";
 import { PROBLEM_HEADINGS } from "../../src/base/problem_headings.ts";
 import { PROBLEM_KINDS } from "../../src/base/problem_kinds.ts";
@@ -159,5 +160,14 @@ Deno.test("an unplugged mirror has its command on its own line", () => {
   const [problem] = reportServerTarget({ id: "s", url: "/mnt/usb" }, health, [], []).problemDetails;
   assertEquals(onTerminal(problem).filter((it) => /--take-over/.test(it)).map((it) => it.trim()), [
     "zs3 replication add --all --take-over --to=/mnt/usb",
+  ]);
+});
+
+Deno.test("a terminal names the disk that is filling up", () => {
+  const space = { freeBytes: 9, totalBytes: 10, freeFiles: 4, totalFiles: 99 };
+  const problem = findSpaceProblem("the disk", space, 90, "/srv/s3");
+  assertMatch(onTerminal(problem).join("\n"), /the disk that holds \/srv\/s3 has used 95%/);
+  assertEquals(reportProblems([problem]).problems, [
+    "the disk has used 95% of its inodes, with 4 left. Delete some files",
   ]);
 });

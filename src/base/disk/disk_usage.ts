@@ -27,19 +27,26 @@ export function measureMounts(path: string): Map<string, DiskSpace | undefined> 
 /**
  * Returns a problem if at least `alertPercent` of the bytes or inodes are in use, or if the usage
  * is unknown. `disk` is the subject of the sentence. A threshold of 100 turns the alert off.
+ * The guide names `dataDir`, for a subject that does not say which disk it is.
  */
 export function findSpaceProblem(
   disk: string,
   space: Partial<DiskSpace> | undefined,
   alertPercent: number,
+  dataDir?: string,
 ): Problem | undefined {
   if (alertPercent === 100) return undefined;
+  const name = dataDir === undefined ? disk : `${disk} that holds ${dataDir}`;
+  const facts = (describe: (name: string) => string) => ({
+    subject: disk,
+    message: describe(disk),
+    explanation: describe(name),
+  });
   const { freeBytes, totalBytes, reservedBytes = 0, freeFiles, totalFiles } = space ?? {};
   if (freeBytes === undefined || !totalBytes) {
     return {
       kind: "disk-space-unknown",
-      subject: disk,
-      message: `the free space of ${disk} is unknown`,
+      ...facts((it) => `the free space of ${it} is unknown`),
       ...advise(["Check it with", "df"]),
     };
   }
@@ -48,8 +55,7 @@ export function findSpaceProblem(
   if (bytesPercent >= alertPercent) {
     return {
       kind: "disk-space",
-      subject: disk,
-      message: `${disk} is ${bytesPercent}% full, with ${formatBytes(freeBytes)} left`,
+      ...facts((it) => `${it} is ${bytesPercent}% full, with ${formatBytes(freeBytes)} left`),
       remedy: "Free some space",
     };
   }
@@ -58,9 +64,11 @@ export function findSpaceProblem(
   const filesPercent = usedPercent(freeFiles, totalFiles);
   return filesPercent < alertPercent ? undefined : {
     kind: "disk-inodes",
-    subject: disk,
-    message: `${disk} has used ${filesPercent}% of its inodes, with ${freeFiles} left`,
-    remedy: "Delete some files",
+    ...facts((it) => `${it} has used ${filesPercent}% of its inodes, with ${freeFiles} left`),
+    ...advise({
+      label: "Delete files or objects that you no longer need. Their number counts, not their size",
+      sentence: "Delete some files",
+    }),
   };
 }
 

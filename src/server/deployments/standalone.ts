@@ -149,7 +149,7 @@ async function readStatus(
     ...named,
     // The data directory may be unreadable during an outage.
     ...await store.findOutage("reads") ? [] : listIncompleteProblems(dataDir),
-    findSpaceProblem("the disk", space, diskAlertPercent),
+    findSpaceProblem("the disk", space, diskAlertPercent, dataDir),
     ...[...mounts].map(([name, own]) =>
       findSpaceProblem(describeMount(name), own, diskAlertPercent)
     ),
