@@ -171,3 +171,14 @@ Deno.test("a terminal names the disk that is filling up", () => {
     "the disk has used 95% of its inodes, with 4 left. Delete some files",
   ]);
 });
+
+Deno.test("a step names the command or the setting that it needs", () => {
+  const expected = {
+    "deletions-dropped": /^ +zs3 replication add --all --to=https:\S+$/m,
+    "too-few-nodes": /Start 2 more nodes with/,
+    "node-rejects": /ZS3_CLUSTER_SECRET/,
+  };
+  for (const [kind, pattern] of Object.entries(expected)) {
+    assertMatch(onTerminal(samples.find((it) => it.kind === kind)).join("\n"), pattern);
+  }
+});

@@ -292,7 +292,13 @@ function explainSilence(
       kind: "node-rejects",
       subject: address,
       message: rejection,
-      remedy: "Check the versions and settings of both nodes, and the network between them",
+      ...advise({
+        label: "Give both nodes the same version and cluster settings, and the same credentials " +
+          "or ZS3_CLUSTER_SECRET. Restart the node that you change",
+      }, {
+        label: "If they agree already, check that each node can reach the other",
+        sentence: "Check the versions and settings of both nodes, and the network between them",
+      }),
     };
   }
   const identity = { kind: "node-unreachable", subject: address } as const;
@@ -407,7 +413,7 @@ function* findBrokenLinks(members: readonly MemberView[]): Generator<Problem> {
 
 function* findClusterProblems(
   members: readonly MemberView[],
-  { replicas, removed = [] }: ClusterTerms,
+  { replicas, needsMajority, removed = [] }: ClusterTerms,
 ): Generator<Problem> {
   const missing = replicas - members.length;
   if (missing > 0) {
@@ -417,7 +423,12 @@ function* findClusterProblems(
       subject: "",
       message: `each object is on ${members.length} of ${replicas} nodes, so a disk failure can ` +
         `lose data until ${others} joined and copied the existing data`,
-      ...advise(seePage("Add nodes", "clusters")),
+      ...advise({
+        label: `Start ${count(missing, "more node")} with this node's credentials and cluster ` +
+          "settings, and an empty data directory" +
+          (needsMajority ? ". Give this node's address in --bootstrap" : ""),
+        sentence: "Add nodes (see zs3 help clusters)",
+      }),
     };
   }
   // Several members usually miss the same blocks, so their counts cannot be added up.

@@ -280,6 +280,7 @@ function* problemsOf(
   const { comparison, lostDeletions, past } = progress;
   const { bucket, url, state, reason, backlog, lagSeconds, failedObjects, failures } = report;
   const subject = `${bucket} to ${url}`;
+  const scope = report.serverTargetId ? "--all" : bucket;
   const problem = (
     kind: Problem["kind"],
     text: string,
@@ -293,7 +294,7 @@ function* problemsOf(
     const advice = adviseOutage(report, reason);
     yield {
       ...problem("target-down", `is interrupted, with ${waiting}: ${reason}`, advice),
-      ...guideAbsentMirror(url, report.serverTargetId ? "--all" : bucket, reason, waiting),
+      ...guideAbsentMirror(url, scope, reason, waiting),
     };
   } else if (state === "behind") {
     const advice = advise("Keep the server running until it has caught up");
@@ -335,13 +336,19 @@ function* problemsOf(
       actions: [
         {
           label: "To name the objects, run",
-          command: shell`zs3 replication verify ${
-            report.serverTargetId ? "--all" : bucket
-          } --to=${url}`,
+          command: shell`zs3 replication verify ${scope} --to=${url}`,
         },
-        { label: "To clear this message, add the target again" },
+        {
+          label:
+            "To clear this message, run this with the target's credentials and your earlier options",
+          command: shell`zs3 replication add ${scope} --to=${url}`,
+        },
       ],
     };
-    yield problem("deletions-dropped", `dropped ${count(lostDeletions, "deletion")}`, advice);
+    const deletions = count(lostDeletions, "deletion");
+    yield {
+      ...problem("deletions-dropped", `dropped ${deletions}`, advice),
+      explanation: `${deletions} in ${bucket} never reached ${url}, and zs3 has stopped trying`,
+    };
   }
 }
