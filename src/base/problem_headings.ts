@@ -280,7 +280,7 @@ export const PROBLEM_HEADINGS: Readonly<Record<ProblemKind, Heading>> = {
   ],
   "mass-change": [
     "Many objects were overwritten or deleted",
-    "Whatever the copies had is kept in their past, which does not expire until you accept the change",
+    "If a copy keeps a past, the earlier content stays there until you accept the change",
     "restoring",
   ],
   "unexplained-removal": [

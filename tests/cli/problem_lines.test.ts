@@ -182,3 +182,13 @@ Deno.test("a step names the command or the setting that it needs", () => {
     assertMatch(onTerminal(samples.find((it) => it.kind === kind)).join("\n"), pattern);
   }
 });
+
+Deno.test("a mass change promises no undo where no copy keeps a past", () => {
+  const problem = { kind: "mass-change", subject: "photos", message: "", remedy: "" };
+  const hold = { problem, bursts: [{ undoMs: 1, objects: 30 }], reportedMs: 2 };
+  const { safety, actions } = guideHold(hold, [hold]);
+  assertMatch(safety, /may be lost/);
+  assertMatch(actions[1].label, /^Only if the bucket keeps versions/);
+  // A server of an earlier release does not say whether there is a past.
+  assertMatch(explainProblem(problem).safety, /^If a copy keeps a past/);
+});

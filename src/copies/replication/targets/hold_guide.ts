@@ -28,6 +28,8 @@ interface GuidedHold {
   readonly reportedMs?: number | undefined;
 }
 
+const HELD_PAST =
+  "Whatever the copies had is kept in their past, which does not expire until you accept the change";
 const NO_PAST = "No copy keeps a past of this bucket, so the earlier content may be lost";
 
 /** `all` are the unanswered holds, because accepting ends all those of a bucket. */
@@ -41,22 +43,23 @@ export function guideHold(hold: GuidedHold, all: readonly GuidedHold[]): Partial
     const { remedy, actions = [{ label: remedy }] } = hold.problem;
     return { actions: [...actions, acceptAction("To let them go, run", bucket)] };
   }
-  const safety = reportedMs !== undefined && { safety: NO_PAST };
+  const hasPast = reportedMs === undefined;
+  const safety = hasPast ? HELD_PAST : NO_PAST;
   const title = `Many objects in ${bucket} were overwritten or deleted`;
   const accept = acceptAction(`To keep ${bucket} as it is now, accept the change`, bucket);
   if (bursts === undefined) {
-    return { title, ...safety, actions: [...storedActions(hold.problem), accept] };
+    return { title, safety, actions: [...storedActions(hold.problem), accept] };
   }
   const undone = bursts.find(({ isUndone }) => isUndone);
   const open = bursts.filter(({ isUndone }) => !isUndone);
-  const undos = open.toReversed().map((burst) => undoAction(bucket, burst, bursts));
+  const undos = open.toReversed().map((burst) => undoAction(bucket, burst, bursts, hasPast));
   if (undone === undefined) {
     const several = bursts.filter(({ isEarlier }) => !isEarlier).length > 1
       ? ". The changes came in several bursts, and some may be your own work"
       : "";
     const stop = { label: "If the change was not intended, first stop its cause" };
     const explanation = hold.problem.message + several;
-    return { title, explanation, ...safety, actions: [stop, ...undos, accept] };
+    return { title, explanation, safety, actions: [stop, ...undos, accept] };
   }
   const restored = `a restore has undone the changes in ${bucket} since ${
     new Date(undone.undoMs).toISOString()
@@ -69,7 +72,7 @@ export function guideHold(hold: GuidedHold, all: readonly GuidedHold[]): Partial
     return {
       title: `Objects in ${bucket} have changed again since the undo`,
       explanation: `${restored}, but objects were overwritten or deleted after it began`,
-      ...safety,
+      safety,
       actions: [check, ...isUndone(hold) ? [] : undos, accept],
     };
   }
@@ -77,7 +80,7 @@ export function guideHold(hold: GuidedHold, all: readonly GuidedHold[]): Partial
     return {
       title: `The mass change in ${bucket} was partly undone`,
       explanation: `${restored}. The changes below are not undone, and may be your own work`,
-      ...safety,
+      safety,
       actions: [...undos, accept],
     };
   }
@@ -99,14 +102,15 @@ function isUndone({ bursts }: GuidedHold): boolean {
 }
 
 /** Counts only the objects that no restore to a later time has brought back. */
-function undoAction(bucket: string, burst: Burst, all: readonly Burst[]): Action {
+function undoAction(bucket: string, burst: Burst, all: readonly Burst[], hasPast: boolean): Action {
   const { undoMs: atMs } = burst;
   const back = all.find(({ undoMs, isUndone }) => isUndone && undoMs > atMs)?.objects ?? 0;
   // Two bursts can change the same objects, and then the difference says nothing.
   const objects = burst.objects > back ? burst.objects - back : burst.objects;
   const time = new Date(atMs).toISOString();
+  const lead = hasPast ? "Undo" : "Only if the bucket keeps versions, you can undo";
   return {
-    label: `Undo the changes to ${count(objects, "object")} since ${time}`,
+    label: `${lead} the changes to ${count(objects, "object")} since ${time}`,
     command: shell`zs3 restore ${bucket} --at=${time}`,
     button: { kind: "undo", bucket, atMs, objects },
   };
