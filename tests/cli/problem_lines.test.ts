@@ -8,6 +8,7 @@ import { PROBLEM_HEADINGS } from "../../src/base/problem_headings.ts";
 import { PROBLEM_KINDS } from "../../src/base/problem_kinds.ts";
 import { EXACT_STYLE, TERMINAL_STYLE } from "../../src/base/report_style.ts";
 import { problemLines } from "../../src/cli/problem_lines.ts";
+import { findProblems } from "../../src/cluster/members/problems.ts";
 import { reportServerTarget } from "../../src/copies/replication/server/server_report.ts";
 import { describeAbsentMirror } from "../../src/copies/replication/targets/absent_mirror.ts";
 import { guideHold } from "../../src/copies/replication/targets/hold_guide.ts";
@@ -191,4 +192,17 @@ Deno.test("a mass change promises no undo where no copy keeps a past", () => {
   assertMatch(actions[1].label, /^Only if the bucket keeps versions/);
   // A server of an earlier release does not say whether there is a past.
   assertMatch(explainProblem(problem).safety, /^If a copy keeps a past/);
+});
+
+Deno.test("an unreachable node promises no re-replication that cannot happen", () => {
+  const safetyOf = (reports, terms) =>
+    findProblems(
+      reports.map((report, at) => ({ address: `a:${at}`, silentMs: 90_000, report })),
+      { goneAfterMs: 600_000, nowMs: 0, ownAddress: "a:0", diskAlertPercent: 100, ...terms },
+    ).map(explainProblem).find(({ kind }) => kind === "node-unreachable").safety;
+  assertMatch(safetyOf([{}, {}, undefined], { replicas: 3 }), /fewer replicas/);
+  assertMatch(
+    safetyOf([{}, undefined, undefined], { replicas: 3, needsMajority: true }),
+    /nothing is re-replicated/,
+  );
 });

@@ -315,6 +315,7 @@ function explainSilence(
     return {
       ...identity,
       message: `${silence}, and cannot be evicted without a majority of the nodes`,
+      safety: "Without a majority, nothing is re-replicated, so keep the disks of all nodes",
       ...advise(
         "Bring the unreachable nodes back",
         adviseImport(
