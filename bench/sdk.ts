@@ -1,15 +1,10 @@
 /** Sends loads like those of warp through minio-go, and measures their rates and CPU times. */
 
-import { runTool } from "../tests/support/clients/tools.ts";
 import { BUILD_FLAGS } from "./harness/builds.ts";
-import { syncDisks } from "./harness/disk.ts";
-import { requireProgram } from "./harness/peers.ts";
 import type { Benchmark } from "./harness/run.ts";
-import { findServers, startAll } from "./harness/servers.ts";
-import { BUCKET, type Subject } from "./harness/subject.ts";
 import { caption } from "./harness/tables.ts";
-import { takeTurns } from "./harness/turns.ts";
-import { type Load, LOADS } from "./sdk/loads.ts";
+import { LOADS } from "./sdk/loads.ts";
+import { measureLoads } from "./sdk/measure_loads.ts";
 import { floorTable, headlineTable, ratesTable } from "./sdk/tables.ts";
 
 /** The servers that sync come first. This is also the order of the README's columns. */
@@ -21,52 +16,5 @@ export const benchmark: Benchmark = {
     "README.md": [caption, headlineTable],
     "bench/README.md": [caption, ratesTable, floorTable],
   },
-  async measure(run): Promise<void> {
-    const loads = run.flags.select(LOADS);
-    const client = await buildClient(run.dir);
-    await run.rounds(await findServers(run), async (servers) => {
-      await using stack = new AsyncDisposableStack();
-      const subjects = [...(await startAll(run, servers, stack)).keys()];
-      for (const load of loads) {
-        const operations = Math.ceil(load.operations * run.flags.positive("scale"));
-        if (load.stored > 0) {
-          const filling = { ...load, pattern: "P", stored: 0, operations: load.stored };
-          await takeTurns(subjects, { isWrite: true, work: (to) => send(client, to, filling) });
-        }
-        const turns = await takeTurns(subjects, {
-          isWrite: load.pattern.includes("P"),
-          // Otherwise, a server would pay for the dirty pages of one that does not sync.
-          prepare: () => syncDisks(),
-          work: (to) => send(client, to, { ...load, operations }),
-        });
-        for (const { subject, result: seconds, usage } of turns) {
-          const count = operations * load.clients;
-          run.report(subject.name, load.name, {
-            perSecond: count / seconds,
-            cpuUs: 1e6 * usage.cpuSeconds / count,
-            mainUs: 1e6 * usage.mainSeconds / count,
-            peakMb: usage.peakMb,
-          });
-        }
-      }
-    });
-  },
+  measure: (run) => measureLoads(run, LOADS),
 };
-
-async function buildClient(dir: string): Promise<string> {
-  const args = ["build", "-C", `${import.meta.dirname}/sdk`, "-o", `${dir}/client`];
-  const { path } = await requireProgram("go");
-  const { success } = await new Deno.Command(path, { args }).spawn().status;
-  if (!success) throw new Error("the client in bench/sdk could not be built");
-  return `${dir}/client`;
-}
-
-/** Returns the duration of the load in seconds. */
-async function send(path: string, to: Subject, load: Load): Promise<number> {
-  const { accessKey, secretKey, region } = to.credentials;
-  const { name, title: _, ...settings } = load;
-  const flags = { ...settings, host: `127.0.0.1:${to.port}`, region, bucket: BUCKET, folder: name };
-  const words = Object.entries(flags).map(([flag, value]) => `-${flag}=${value}`);
-  const environment = { ACCESS_KEY: accessKey, SECRET_KEY: secretKey };
-  return Number((await runTool({ path, version: "" }, words, { environment })).stdout);
-}

@@ -1,6 +1,4 @@
-/**
- * Starts a cluster of Garage that, like zs3, stores a replica on each node and syncs its writes.
- */
+/** Starts a cluster of Garage that, like zs3, stores a replica on each node. */
 
 import { configureGarage, createGarageKey } from "../../tests/support/services/other_servers.ts";
 import { CREDENTIALS } from "../../tests/support/clients/raw_request.ts";
@@ -15,16 +13,23 @@ interface GarageNode {
   readonly child: Child;
 }
 
-/** Resolves when the layout is applied. Requests go to the first node. */
-export async function startGarageCluster(dir: string, size: number): Promise<Subject> {
+/** Resolves when the layout is applied. By default, Garage does not sync its writes. */
+export async function startGarageCluster(
+  name: string,
+  dir: string,
+  size: number,
+  writes: "synced" | "default",
+): Promise<Subject> {
+  const syncs = writes === "synced" ? ["metadata_fsync = true", "data_fsync = true"] : [];
+  const settings = [`replication_factor = ${size}`, ...syncs];
   const tool = await requireProgram("garage");
   const garage = async ({ environment }: GarageNode, ...words: string[]): Promise<string> =>
     (await runTool(tool, words, { environment })).stdout.trim();
   await using started = new AsyncDisposableStack();
-  const first = await startNode(tool.path, `${dir}/1`, size, started);
+  const first = await startNode(tool.path, `${dir}/1`, settings, started);
   const nodes = [first];
   while (nodes.length < size) {
-    nodes.push(await startNode(tool.path, `${dir}/${nodes.length + 1}`, size, started));
+    nodes.push(await startNode(tool.path, `${dir}/${nodes.length + 1}`, settings, started));
   }
   for (const node of nodes) {
     const contact = await garage(node, "node", "id", "--quiet");
@@ -36,26 +41,18 @@ export async function startGarageCluster(dir: string, size: number): Promise<Sub
   const keys = await createGarageKey(tool, first.environment);
   started.move();
   const children = nodes.map(({ child }) => child);
-  return new Subject(
-    "garage-cluster",
-    first.port,
-    { ...keys, region: CREDENTIALS.region },
-    children,
-  );
+  const credentials = { ...keys, region: CREDENTIALS.region };
+  const otherPorts = nodes.slice(1).map(({ port }) => port);
+  return new Subject(name, first.port, credentials, children, undefined, otherPorts);
 }
 
 async function startNode(
   program: string,
   dir: string,
-  replicas: number,
+  settings: readonly string[],
   started: AsyncDisposableStack,
 ): Promise<GarageNode> {
   await Deno.mkdir(dir);
-  const settings = [
-    `replication_factor = ${replicas}`,
-    "metadata_fsync = true",
-    "data_fsync = true",
-  ];
   const { port, environment } = await configureGarage(dir, CREDENTIALS.region, settings);
   const child = started.use(await listen(port, { words: [program, "server"], environment, dir }));
   return { port, environment, child };

@@ -31,7 +31,8 @@ const SERVERS: Readonly<Record<string, Start>> = {
   floor: withCommand(...FLOOR),
   "floor-node": withCommand(...FLOOR, "--threads=1", "--http=node"),
   "floor-small": withCommand(...FLOOR, "--threads=1"),
-  "garage-cluster": (_name, _zs3, dir) => startGarageCluster(dir, NODES),
+  "garage-cluster": (name, _zs3, dir) => startGarageCluster(name, dir, NODES, "synced"),
+  "garage-default": (name, _zs3, dir) => startGarageCluster(name, dir, NODES, "default"),
 };
 
 /**
@@ -48,7 +49,7 @@ export async function findServers(
   if (before !== undefined && !names.some((name) => name in BASELINES)) {
     add(before.name, startZs3, before.command);
   }
-  if (names.includes("garage-cluster")) await requireProgram("garage");
+  if (names.some((name) => name.startsWith("garage-"))) await requireProgram("garage");
   for (const name of names) {
     const start = SERVERS[name];
     const baseline = BASELINES[name];

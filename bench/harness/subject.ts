@@ -38,7 +38,7 @@ export class Subject implements Endpoint, AsyncDisposable {
     readonly credentials: Credentials,
     children: readonly Child[],
     database?: AsyncDisposable,
-    /** The ports of additional servers that share each load. */
+    /** The ports of a cluster's other nodes, over which a benchmark may spread its load. */
     readonly otherPorts: readonly number[] = [],
   ) {
     this.#children = children;
@@ -140,7 +140,7 @@ export async function startTls(words: readonly string[], dir: string): Promise<S
   return subject;
 }
 
-/** Starts a cluster and resolves when all nodes have joined. Requests go to the first node. */
+/** Starts a cluster and resolves when all nodes have joined. */
 export async function startCluster(
   words: readonly string[],
   dir: string,
@@ -160,7 +160,8 @@ export async function startCluster(
   }
   started.move();
   const children = nodes.map(({ child }) => child);
-  return new Subject(name, nodes[0]?.port ?? NaN, CREDENTIALS, children);
+  const [port = NaN, ...otherPorts] = nodes.map((node) => node.port);
+  return new Subject(name, port, CREDENTIALS, children, undefined, otherPorts);
 }
 
 /**

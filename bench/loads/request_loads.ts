@@ -31,7 +31,8 @@ export function loadOf({ method, objects, connections, counts }: RequestLoad): M
     if (method === "PUT") await syncDisks();
     const before = counts === "queries" ? await countQueries(subject) : 0;
     const { credentials, caCertificate, port, otherPorts } = subject;
-    const ports = [port, ...otherPorts];
+    // The scenarios of a cluster of peers measure one coordinator.
+    const ports = name === "cluster" ? [port] : [port, ...otherPorts];
     const share = connections / ports.length;
     const result = joinResults(
       await Promise.all(

@@ -11,6 +11,7 @@ import (
 	"io"
 	"log"
 	"os"
+	"strings"
 	"sync"
 	"time"
 
@@ -19,7 +20,7 @@ import (
 )
 
 var (
-	host       = flag.String("host", "", "the server's address and port")
+	hosts      = flag.String("hosts", "", "the addresses and ports that share the clients, with commas")
 	region     = flag.String("region", "", "the server's region")
 	bucket     = flag.String("bucket", "", "an existing bucket")
 	folder     = flag.String("folder", "", "the prefix below which each client has its own")
@@ -28,7 +29,11 @@ var (
 	clients    = flag.Int("clients", 1, "the number of concurrent clients")
 	stored     = flag.Int("stored", 0, "the objects of each client that an earlier run has put")
 	operations = flag.Int("operations", 0, "the operations of each client")
+	distinct   = flag.Bool("distinct", false, "whether to vary the bodies, to prevent deduplication")
 )
+
+// The distance between the random marks of a distinct body. No server has smaller blocks.
+const markStride = 64 << 10
 
 func main() {
 	flag.Parse()
@@ -37,14 +42,25 @@ func main() {
 	check(err)
 	transport.MaxIdleConnsPerHost = *clients
 	options := minio.Options{Creds: keys, Region: *region, Transport: transport, MaxRetries: 1}
-	s3, err := minio.New(*host, &options)
-	check(err)
+	var servers []*minio.Client
+	for _, host := range strings.Split(*hosts, ",") {
+		s3, err := minio.New(host, &options)
+		check(err)
+		servers = append(servers, s3)
+	}
 	body := make([]byte, *size)
 	rand.Read(body)
+	bodies := make([][]byte, *clients)
+	for client := range bodies {
+		bodies[client] = body
+		if *distinct {
+			bodies[client] = bytes.Clone(body)
+		}
+	}
 	var running sync.WaitGroup
 	start := time.Now()
 	for client := range *clients {
-		running.Go(func() { run(s3, client, body) })
+		running.Go(func() { run(servers[client%len(servers)], client, bodies[client]) })
 	}
 	running.Wait()
 	fmt.Println(time.Since(start).Seconds())
@@ -70,6 +86,9 @@ func run(s3 *minio.Client, client int, body []byte) {
 			check(err)
 			expect(int(info.Size), len(body))
 		case 'P':
+			for at := 0; *distinct && at < len(body); at += markStride {
+				rand.Read(body[at:min(at+16, len(body))])
+			}
 			_, err := s3.PutObject(ctx, *bucket, key(end), bytes.NewReader(body), int64(len(body)), minio.PutObjectOptions{})
 			check(err)
 			end++

@@ -1,0 +1,57 @@
+/** Formats the results of the clusters. */
+
+import { BASELINES } from "../harness/builds.ts";
+import {
+  divideRounds,
+  highestPeakMb,
+  medianOf,
+  type Results,
+  valuesOf,
+} from "../harness/results.ts";
+import { formatNumber, formatRatios, markdownTable } from "../harness/tables.ts";
+import type { Load } from "../sdk/loads.ts";
+import { LOADS } from "./loads.ts";
+
+const TITLES: Readonly<Record<string, string>> = {
+  peers: "zs3, peers",
+  postgres: "zs3, PostgreSQL",
+  "garage-cluster": "Garage, syncing",
+  "garage-default": "Garage, not syncing",
+};
+
+/** Shows each cluster's rates, its CPU time per operation, and the highest peak of a node. */
+export function clusterTable(results: Results): string {
+  const servers = Object.keys(results.rounds);
+  const cell = (server: string, load: string): string => {
+    const rate = medianOf(results, server, load, "perSecond");
+    const cpuMs = medianOf(results, server, load, "cpuUs") / 1000;
+    return `${formatNumber(rate)} (${formatNumber(cpuMs)})`;
+  };
+  return markdownTable([
+    ["Operations per second (CPU ms each)", ...servers.map((it) => TITLES[it] ?? it)],
+    ...listMeasured(results).map(({ name, title }) => [
+      title,
+      ...servers.map((server) => cell(server, name)),
+    ]),
+    ["Peak memory of a node in MB", ...servers.map((it) => highestPeakMb(results, it).toFixed(0))],
+  ]);
+}
+
+/** Shows the CPU times of zs3 as ratios to its baseline, after an empty line. Needs `--before`. */
+export function baselineTable(results: Results): string {
+  const pairs = Object.entries(BASELINES).filter(([, baseline]) => baseline in results.rounds);
+  if (pairs.length === 0) return "";
+  const rows = listMeasured(results).map(({ name, title }) => {
+    const times = (server: string): number[] => valuesOf(results, server, name, "cpuUs");
+    const ratios = pairs.map(([server, baseline]) => divideRounds(times(server), times(baseline)));
+    return [title, ...ratios.map(formatRatios)];
+  });
+  const titles = pairs.map(([server]) => TITLES[server] ?? server);
+  const subject = `CPU time as a ratio to ${results.versions["before"]}`;
+  return `\n${markdownTable([[subject, ...titles], ...rows])}`;
+}
+
+function listMeasured({ rounds }: Results): Load[] {
+  const samples = Object.values(rounds)[0]?.[0] ?? {};
+  return LOADS.filter(({ name }) => name in samples);
+}
