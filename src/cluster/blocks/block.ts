@@ -22,7 +22,7 @@ export interface BlockRef {
 export interface BlockStore extends AsyncDisposable {
   /**
    * Returns the block, or undefined if it is absent or does not match its hash. A corrupt block is
-   * deleted and counted as damaged.
+   * deleted and counted as damaged. The caller owns the buffer, and may free it.
    */
   read(hash: string): Promise<Uint8Array<ArrayBuffer> | undefined>;
   /**

@@ -3,6 +3,7 @@
  * larger one is split into blocks, which are placed on the nodes closest to their hashes.
  */
 
+import { freeBytes } from "../../../base/bytes.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { Blobs, BlobTarget } from "../../../store/blobs.ts";
@@ -13,7 +14,7 @@ import type { Body, BodyDigest, ObjectInfo, OpenObject } from "../../../store/ob
 import { ignoreUnavailable } from "../../members/unavailable.ts";
 import type { BlockExchange } from "../exchange/block_exchange.ts";
 import { blockBytesFor, countBlocksToMerge } from "./block_sizes.ts";
-import { readBlocks } from "./block_stream.ts";
+import { readBlocks, readFetchedBlock } from "./block_stream.ts";
 import { type BlockBlob, type BodyIntakeOptions, renewAll, storeBody } from "./body_intake.ts";
 
 export type { BlockBlob };
@@ -74,20 +75,31 @@ export class BlockBlobs implements Blobs<BlockBlob> {
     const openedMs = this.#options.intake.timers.elapsed();
     if (mustVerify) this.requireSound(info, blob);
     const [first] = blocks;
+    if (inline !== undefined || first === undefined) {
+      const whole = inline ?? new Uint8Array();
+      return {
+        info,
+        isVerified: true,
+        body: (range) => range === undefined ? whole : whole.subarray(range.start, range.end + 1),
+        [Symbol.dispose]: () => {},
+      };
+    }
     // A single-block object is fetched before the response starts, so that an unavailable block
-    // causes an error response instead of a truncated body.
-    const fetchWhole = () => first === undefined ? new Uint8Array() : exchange.fetch(first);
-    const whole = inline ?? (blocks.length > 1 ? undefined : await fetchWhole());
+    // causes an error response instead of a truncated body. `body` takes over the buffer.
+    let fetched = blocks.length === 1 ? await exchange.fetch(first) : undefined;
     return {
       info,
-      isVerified: whole !== undefined,
-      body: (range) =>
-        whole === undefined
-          ? readBlocks(blocks, mustVerify ? exchange : this.#leasing(blob, openedMs), range)
-          : range === undefined
-          ? whole
-          : whole.subarray(range.start, range.end + 1),
-      [Symbol.dispose]: () => {},
+      isVerified: fetched !== undefined,
+      body: (range) => {
+        const bytes = fetched;
+        fetched = undefined;
+        if (bytes !== undefined) return readFetchedBlock(first, bytes, range);
+        return readBlocks(blocks, mustVerify ? exchange : this.#leasing(blob, openedMs), range);
+      },
+      [Symbol.dispose]: () => {
+        if (fetched !== undefined) freeBytes(fetched);
+        fetched = undefined;
+      },
     };
   }
 

@@ -50,15 +50,16 @@ export class BlockExchange {
   }
 
   /**
-   * Returns the block from the local disk or from a peer. Throws ServiceUnavailable if no reachable
-   * node has it.
+   * Returns the block from the local disk or from a peer, in a buffer that the caller owns and may
+   * free. Throws ServiceUnavailable if no reachable node has it.
    */
   async fetch({ hash }: Pick<BlockRef, "hash">): Promise<Uint8Array<ArrayBuffer>> {
     // An unreadable replica counts as absent, so that an intact one replaces it.
     const held = await this.#options.blocks.read(hash).catch(ignoreUnreadable);
     if (held !== undefined) return held;
     const fetch = () => this.#fetchFromPeers(hash).finally(() => this.#fetching.delete(hash));
-    return await this.#fetching.getOrInsertComputed(hash, fetch);
+    // Concurrent readers and the write of the local replica share the peer's bytes.
+    return new Uint8Array(await this.#fetching.getOrInsertComputed(hash, fetch));
   }
 
   /**
