@@ -1,6 +1,7 @@
 /** Tests block transfers between nodes: quorums, slow nodes, verification and deduplication. */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
+import { freeBytes } from "../../../src/base/bytes.ts";
 import { blake3Hex } from "../../../src/base/hashes/blake3.ts";
 import { placeOfBlock } from "../../../src/cluster/blocks/placement/placement.ts";
 import { S3Error } from "../../../src/base/errors.ts";
@@ -128,6 +129,22 @@ Deno.test("blocks: concurrent reads of one block share a fetch", async () => {
   const all = await bench.drive(Promise.all([1, 2, 3].map(() => exchange.fetch(block))));
   assertEquals(all, [BYTES, BYTES, BYTES]);
   assertEquals(bench.received(1, "block.get").length, 1);
+});
+
+Deno.test("blocks: a reader may free a block whose fetch it has shared", async () => {
+  const bench = new Bench(2);
+  await bench.drive(bench.node(1).blocks.write(HASH, BYTES));
+  const { exchange, blocks } = bench.node(0);
+  const read = async () => {
+    const bytes = await exchange.fetch({ hash: HASH });
+    const copy = new Uint8Array(bytes);
+    freeBytes(bytes);
+    return copy;
+  };
+  assertEquals(await bench.drive(Promise.all([read(), read(), read()])), [BYTES, BYTES, BYTES]);
+  await bench.loop.run(bench.loop.nowMs + 100);
+  assertEquals(await bench.drive(read()), BYTES);
+  assertEquals(await bench.drive(blocks.read(HASH)), BYTES);
 });
 
 Deno.test("blocks: reading or repairing a block that no node has fails as unavailable", async () => {

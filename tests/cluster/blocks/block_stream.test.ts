@@ -1,6 +1,7 @@
 /** Tests the streaming of byte ranges from a list of blocks. */
 
-import { assertEquals, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import { nextTurn } from "../../../src/base/async/concurrency.ts";
 import { piecesOf, readBlocks } from "../../../src/cluster/blocks/blobs/block_stream.ts";
 import type { BlockRef } from "../../../src/cluster/blocks/block.ts";
 import { withSeed } from "../../support/seed.ts";
@@ -48,4 +49,36 @@ Deno.test("stream: an unavailable block errors the stream without an unhandled r
   await assertRejects(read, Error, "gone");
   // The reader cancels before the error reaches it.
   await readBlocks(blocks.slice(1), { fetch }).cancel();
+});
+
+Deno.test("stream: the blocks are freed, and the delivered chunks are not", async () => {
+  const blocks = [1, 2, 3].map((n) => ({ hash: String(n), size: 2 }));
+  const buffers = blocks.map(({ hash }) => new Uint8Array(2).fill(Number(hash)));
+  const fetch = ({ hash }: BlockRef) => Promise.resolve(buffers[Number(hash) - 1]);
+  const chunks = await Array.fromAsync(readBlocks(blocks, { fetch }, { start: 1, end: 4 }));
+  assertEquals(chunks.flatMap((chunk) => [...chunk]), [1, 2, 2, 3]);
+  assert(buffers.every(({ buffer }) => buffer.detached));
+});
+
+Deno.test("stream: a block that arrives after a cancellation is freed, and is the last", async () => {
+  for (const isReading of [false, true]) {
+    const blocks = [{ hash: "a", size: 1 }, { hash: "b", size: 1 }];
+    const arrival = Promise.withResolvers();
+    let fetches = 0;
+    const reader = readBlocks(blocks, { fetch: () => (fetches++, arrival.promise) }).getReader();
+    if (isReading) reader.read();
+    await nextTurn();
+    await reader.cancel();
+    const bytes = Uint8Array.of(1);
+    arrival.resolve(bytes);
+    await nextTurn();
+    assertEquals([bytes.buffer.detached, fetches], [true, 1]);
+  }
+});
+
+Deno.test("stream: a block that is shorter than its record errors the stream", async () => {
+  const stream = readBlocks([{ hash: "a", size: 2 }], {
+    fetch: () => Promise.resolve(Uint8Array.of(1)),
+  });
+  await assertRejects(() => Array.fromAsync(stream), Error, "shorter than recorded");
 });
