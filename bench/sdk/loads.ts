@@ -9,6 +9,8 @@ export interface Load {
   readonly pattern: string;
   readonly size: number;
   readonly clients: number;
+  /** The number of folders that reading clients share. By default, each client has its own. */
+  readonly folders?: number;
   readonly stored: number;
   readonly operations: number;
 }

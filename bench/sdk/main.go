@@ -4,6 +4,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"flag"
@@ -27,6 +28,7 @@ var (
 	pattern    = flag.String("pattern", "", "the cycle of operations: Get, Head, Put, Delete, List")
 	size       = flag.Int("size", 0, "the size of each object in bytes")
 	clients    = flag.Int("clients", 1, "the number of concurrent clients")
+	folders    = flag.Int("folders", 0, "the folders that the clients share, if they only read")
 	stored     = flag.Int("stored", 0, "the objects of each client that an earlier run has put")
 	operations = flag.Int("operations", 0, "the operations of each client")
 	distinct   = flag.Bool("distinct", false, "whether to vary the bodies, to prevent deduplication")
@@ -68,7 +70,7 @@ func main() {
 
 // run puts new keys, deletes the oldest ones, and reads those in between.
 func run(s3 *minio.Client, client int, body []byte) {
-	ctx, prefix := context.Background(), fmt.Sprintf("%s/%d/", *folder, client)
+	ctx, prefix := context.Background(), fmt.Sprintf("%s/%d/", *folder, client%cmp.Or(*folders, *clients))
 	first, end := 0, *stored
 	key := func(n int) string { return fmt.Sprint(prefix, n) }
 	for n := range *operations {

@@ -19,7 +19,8 @@ export async function measureLoads(run: Run, allLoads: readonly Load[]): Promise
     for (const load of loads) {
       const operations = Math.ceil(load.operations * run.flags.positive("scale"));
       if (load.stored > 0) {
-        const filling = { ...load, pattern: "P", stored: 0, operations: load.stored };
+        const clients = load.folders ?? load.clients;
+        const filling = { ...load, clients, pattern: "P", stored: 0, operations: load.stored };
         await takeTurns(subjects, { isWrite: true, work: (to) => send(client, to, filling) });
       }
       const turns = await takeTurns(subjects, {
