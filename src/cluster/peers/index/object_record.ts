@@ -370,6 +370,7 @@ function live(
  */
 function patchedMeta({ data, patches }: RecordHead): ObjectMeta {
   const meta = decodeMeta(String(data["meta"]));
+  if (patches["tags"] === undefined && patches["acl"] === undefined) return meta;
   return {
     ...meta,
     tags: (patches["tags"]?.value ?? meta.tags) as Tags,

@@ -58,8 +58,11 @@ export interface DiskRecordsOptions extends Omit<GroupCommitOptions, "title" | "
   readonly reserve?: Pick<DiskReserve, "require" | "isFull">;
 }
 
-const HEAD = "SELECT deleted, name, version, patches, data FROM records";
+const HEAD = "SELECT name, version, patches, data FROM records";
 const CHANGE = "SELECT name, version, patches, seq FROM records";
+
+/** A row of `HEAD`. The driver creates arrays much faster than objects. */
+type HeadTuple = [name: string, version: string, patches: string | null, data: string];
 
 interface ChangeRow extends MarkRow {
   readonly name: string;
@@ -146,16 +149,20 @@ export class DiskRecords implements RecordStore {
   }
 
   scan(range: RecordRange, limit: number): readonly ClusterRecord[] {
-    return this.#scan<HeadRow & BodyRow>(WHOLE, rangeToTexts(range), limit).map(rowToRecord);
+    return this.#scanWhole(rangeToTexts(range), limit);
   }
 
   scanHeads(range: RecordRange, limit: number): readonly RecordHead[] {
-    return this.#scan<HeadRow>(HEAD, rangeToTexts(range), limit).map(rowToHead);
+    const bounds = rangeToTexts(range);
+    return this.#statements
+      .tuples<HeadTuple>(scanQuery(HEAD, bounds), bounds.lower, bounds.before, limit)
+      .map(([name, version, patches, data]) =>
+        rowToHead({ deleted: 0, name, version, patches, data })
+      );
   }
 
   listBuckets(): readonly ClusterRecord[] {
-    return this.#scan<HeadRow & BodyRow>(WHOLE, kindToTexts("bucket"), Number.MAX_SAFE_INTEGER)
-      .map(rowToRecord);
+    return this.#scanWhole(kindToTexts("bucket"), Number.MAX_SAFE_INTEGER);
   }
 
   hasObjects(bucket: string): boolean {
@@ -165,6 +172,8 @@ export class DiskRecords implements RecordStore {
   }
 
   changesAfter(seq: number, limit: number): readonly Change[] {
+    // Every list page asks this of each node, and usually nothing has changed.
+    if (seq >= this.lastSeq) return [];
     return this.#statements
       .all<ChangeRow>(`${CHANGE} WHERE seq > ? ORDER BY seq LIMIT ?`, seq, limit)
       .map(rowToChange);
@@ -252,20 +261,18 @@ export class DiskRecords implements RecordStore {
     await this.#group.transact(() => void this.#statements.run(sql, name, JSON.stringify(value)));
   }
 
-  #scan<T>(
-    select: string,
-    { lower, isLowerIncluded, before, isDescending }: TextBounds,
-    limit: number,
-  ): T[] {
-    const isAbove = isLowerIncluded ? ">=" : ">";
-    const order = isDescending ? "name DESC" : "name";
-    return this.#statements.all<T>(
-      `${select} WHERE deleted = 0 AND name ${isAbove} ? AND name < ? ORDER BY ${order} LIMIT ?`,
-      lower,
-      before,
-      limit,
-    );
+  #scanWhole(bounds: TextBounds, limit: number): ClusterRecord[] {
+    return this.#statements
+      .all<HeadRow & BodyRow>(scanQuery(WHOLE, bounds), bounds.lower, bounds.before, limit)
+      .map(rowToRecord);
   }
+}
+
+/** Returns a query for live records. Its parameters are the two bounds and the limit. */
+function scanQuery(select: string, { isLowerIncluded, isDescending }: TextBounds): string {
+  const isAbove = isLowerIncluded ? ">=" : ">";
+  const order = isDescending ? "name DESC" : "name";
+  return `${select} WHERE deleted = 0 AND name ${isAbove} ? AND name < ? ORDER BY ${order} LIMIT ?`;
 }
 
 function toTexts(

@@ -47,15 +47,19 @@ export function nameToText({ kind, bucket, key, sub }: RecordName): string {
 
 /** Decodes a name. Throws TypeError if the string is not an encoded name. */
 export function textToName(text: string): RecordName {
-  const [letter = "", bucket, key, sub, ...more] = text.split(END);
-  const kind = KINDS.get(letter);
-  if (
-    kind === undefined || bucket === undefined || key === undefined || sub === undefined ||
-    more.length > 0
-  ) {
+  // A listing decodes a name for each row, and `split` is several times slower than these searches.
+  const kind = text[1] === END ? KINDS.get(text.charAt(0)) : undefined;
+  const bucketEnd = text.indexOf(END, 2);
+  const keyEnd = text.indexOf(END, bucketEnd + 1);
+  if (kind === undefined || bucketEnd < 0 || keyEnd < 0 || text.includes(END, keyEnd + 1)) {
     throw new TypeError(`not a record's name: ${JSON.stringify(text)}`);
   }
-  return { kind, bucket: unescaped(bucket), key: unescaped(key), sub: unescaped(sub) };
+  return {
+    kind,
+    bucket: unescaped(text.slice(2, bucketEnd)),
+    key: unescaped(text.slice(bucketEnd + 1, keyEnd)),
+    sub: unescaped(text.slice(keyEnd + 1)),
+  };
 }
 
 /** Returns the bounds that contain exactly the encoded names in the range. */
