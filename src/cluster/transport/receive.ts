@@ -72,17 +72,24 @@ async function fill(
   return undefined;
 }
 
+/**
+ * Joins the chunks. Deno delivers a body that has already arrived as one chunk with its own buffer.
+ * That buffer is taken over, because a copy would leave it to the garbage collector.
+ */
 async function collect(
   reader: ReadableStreamDefaultReader<Uint8Array>,
   length: number,
 ): Promise<Uint8Array<ArrayBuffer> | undefined> {
-  const bytes = new Uint8Array(length);
+  let bytes: Uint8Array<ArrayBuffer> | undefined;
   let filled = 0;
   for (;;) {
     const { done, value } = await reader.read();
-    if (done) return bytes.subarray(0, filled);
+    if (done) return bytes?.subarray(0, filled) ?? new Uint8Array();
     if (filled + value.length > length) return undefined;
-    bytes.set(value, filled);
+    const { buffer } = value;
+    if (value.length === length && buffer instanceof ArrayBuffer && buffer.byteLength === length) {
+      bytes = new Uint8Array(buffer);
+    } else (bytes ??= new Uint8Array(length)).set(value, filled);
     filled += value.length;
   }
 }
