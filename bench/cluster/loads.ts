@@ -14,7 +14,7 @@ const COUNTS: Readonly<Record<string, Partial<Load>>> = {
   "put-4k": { operations: 40 },
   "put-1m": { operations: 6 },
   "get-1m": { folders: 6, stored: 10, operations: 80 },
-  "list": { folders: 3, operations: 30 },
+  "list": { folders: 3, operations: 50 },
   "one-put-1k": { operations: 300 },
   "one-put-1m": { operations: 50 },
   "one-get-1k": { stored: 50, operations: 1000 },
