@@ -83,6 +83,8 @@ export interface ProblemReport {
   readonly problemDetails: readonly Problem[];
 }
 
+/** Matches the times in a guide's sentences, but not the value of a flag. */
+export const ISO_TIME = /(?<= )\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z/g;
 /** A command without quotes, parentheses or a further sentence. */
 const FINAL_COMMAND = /^(.* run): (zs3(?: [\w./:=-]*\w)+)$/;
 const UNKNOWN_HEADING = ["The server needs attention", "", "troubleshooting"] as const;

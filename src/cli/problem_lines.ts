@@ -1,14 +1,13 @@
 /** Formats problems: as blocks on a terminal, and as one line each for scripts and logs. */
 
 import { oneLine } from "../base/one_line.ts";
-import { explainProblem, type Problem, type ProblemReport } from "../base/problem.ts";
+import { explainProblem, ISO_TIME, type Problem, type ProblemReport } from "../base/problem.ts";
 import { type ReportStyle, TERMINAL_STYLE } from "../base/report_style.ts";
 import { wrap } from "../server/config/help.ts";
 
 const COLUMNS_MIN = 40;
 const COLUMNS_MAX = 100;
 const MARGIN = " ".repeat("  Details: ".length);
-const ISO_TIME = /(?<= )\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z/g;
 
 /** Servers before 0.5.0 send only sentences, which a terminal shows as they are. */
 export function problemLines(

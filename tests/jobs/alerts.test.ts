@@ -17,6 +17,9 @@ const problem = (message: string, subject = "") => ({
   remedy: "Act",
 });
 
+const summary = (message: string) => `- The server needs attention\n  ${message}.`;
+const guide = (message: string) => `${summary(message)}\n  Act.`;
+
 async function setUp() {
   const cleanup = new AsyncDisposableStack();
   const temp = cleanup.use(await TempDir.make());
@@ -62,13 +65,13 @@ Deno.test("a problem gets one message when it appears, and one when it is resolv
   await using world = await setUp();
   assertEquals(await world.pass(0.5, { own: [problem("a glitch", "other")] }), []);
   assertEquals(await world.pass(2, { own: [problem(FULL(91))] }), [
-    `zs3 on nas: needs attention\n- ${FULL(91)}. Act`,
+    `zs3 on nas: needs attention\n${guide(FULL(91))}`,
   ]);
   assertEquals(world.receiver.authorization, `Basic ${btoa("user:hunter2")}`);
   world.restart();
   assertEquals(await world.pass(5, { own: [problem(FULL(99))] }), []);
   assertEquals(world.receiver.heartbeats, 0);
-  assertEquals(await world.pass(6), [`zs3 on nas: resolved\n- ${FULL(91)}. Act`]);
+  assertEquals(await world.pass(6), [`zs3 on nas: resolved\n${summary(FULL(91))}`]);
   assertEquals(world.receiver.heartbeats, 3);
 });
 
@@ -97,6 +100,22 @@ Deno.test("an alert has the titles and actions of its problems, within ntfy's li
   assert(bodies[2].length <= 4096 && many.problems.length > 1);
 });
 
+Deno.test("an alert gives commands their own lines, and names every problem", async () => {
+  await using world = await setUp();
+  const time = "2026-05-01T12:00:00.123Z";
+  const command = `zs3 restore photos --at=${time}`;
+  const actions = [{ label: `Undo the changes since ${time}`, command }];
+  const lost = (subject) => ({ ...problem("files are gone", subject), safety: "Kept", actions });
+  assertEquals(await world.pass(2, { own: [lost("first")] }), [
+    `zs3 on nas: needs attention\n${summary("files are gone")}\n  Kept.\n` +
+    `  Undo the changes since 2026-05-01 12:00:00 UTC:\n  ${command}`,
+  ]);
+  const own = ["first", ..."abcdefghijklmnopqrst"].map(lost);
+  const [message] = await world.pass(2, { own });
+  assertEquals(message.match(/files are gone/g).length, 20);
+  assertMatch(message, /gone\.\nzs3 status says what to do\.$/);
+});
+
 Deno.test("a flapping problem soon stays announced", async () => {
   await using world = await setUp();
   const messages = [];
@@ -117,8 +136,8 @@ Deno.test("messages are retried in order, also after a restart, and no secret is
   world.restart();
   world.receiver.status = 200;
   assertEquals(await world.pass(1), [
-    "zs3 on nas: needs attention\n- down. Act",
-    "zs3 on nas: resolved\n- down. Act",
+    `zs3 on nas: needs attention\n${guide("down")}`,
+    `zs3 on nas: resolved\n${summary("down")}`,
   ]);
   assertEquals(world.alerts.listProblems(), []);
 });
@@ -126,16 +145,16 @@ Deno.test("messages are retried in order, also after a restart, and no secret is
 Deno.test("a status that fails is a problem, and resolves no other", async () => {
   await using world = await setUp();
   await world.pass(2, { shared: [problem("down")] });
-  assertEquals(await world.pass(5, new Error("broken")), [
-    "zs3 on nas: needs attention\n- the status cannot be determined: Error: broken. Run zs3 status",
-  ]);
+  const [message, ...others] = await world.pass(5, new Error("broken"));
+  assertMatch(message, /needs attention\n.*cannot be determined: Error: broken.*\n  zs3 status$/s);
+  assertEquals(others, []);
 });
 
 Deno.test("a node that takes over resolves what another has announced", async () => {
   await using world = await setUp();
   assertEquals(await world.pass(2, { shared: [problem("down")], isSpeaker: false }), []);
   assertEquals(await world.pass(2, { shared: [problem("down")] }), []);
-  assertEquals(await world.pass(2), ["zs3 on nas: resolved\n- down. Act"]);
+  assertEquals(await world.pass(2), [`zs3 on nas: resolved\n${summary("down")}`]);
 });
 
 Deno.test("names stay text, and a long message is shortened", async () => {
@@ -152,10 +171,10 @@ Deno.test("subjects that differ only in a date are announced and resolved separa
     problem(`${key} is damaged`, key)
   );
   assertEquals(await world.pass(2, { own }), [
-    `zs3 on nas: needs attention\n- ${own[0].message}. Act\n- ${own[1].message}. Act`,
+    `zs3 on nas: needs attention\n${guide(own[0].message)}\n${guide(own[1].message)}`,
   ]);
   assertEquals(await world.pass(2, { own: [own[1]] }), [
-    `zs3 on nas: resolved\n- ${own[0].message}. Act`,
+    `zs3 on nas: resolved\n${summary(own[0].message)}`,
   ]);
 });
 
@@ -176,6 +195,6 @@ Deno.test("a problem that 0.4.0 announced is not taken for resolved", async () =
   world.restart();
   assertEquals(await world.pass(5, { own: [problem("down")] }), [
     "undelivered",
-    "zs3 on nas: needs attention\n- down. Act",
+    `zs3 on nas: needs attention\n${guide("down")}`,
   ]);
 });

@@ -9,8 +9,9 @@ import { type Background, storeBackground } from "../../base/async/background.ts
 import type { Timers } from "../../base/async/timers.ts";
 import type { Log } from "../../base/log.ts";
 import { count } from "../../base/quantities.ts";
-import { advise, describeProblem, type Problem } from "../../base/problem.ts";
+import { advise, type Problem } from "../../base/problem.ts";
 import { CHECK_FORMAT, CheckStateFile } from "../maintenance/check_state.ts";
+import { describeForAlert, formatAppeared, formatSummaries } from "./alert_text.ts";
 import { sendAlert, sendHeartbeat } from "./monitor_client.ts";
 import {
   type ProblemChanges,
@@ -23,7 +24,11 @@ export const ALERT_CHECK_MS = 30_000;
 export const HEARTBEAT_MS = 120_000;
 /** The undelivered messages that are retained. The oldest are dropped first. */
 const WAITING_MESSAGES_MAX = 100;
-const TITLES = [["resolved", "resolved"], ["appeared", "needs attention"]] as const;
+const MESSAGES = [["resolved", "resolved", formatSummaries], [
+  "appeared",
+  "needs attention",
+  formatAppeared,
+]] as const;
 
 /** The problems of one moment. */
 export interface Observation {
@@ -151,13 +156,13 @@ export class Alerts implements AsyncDisposable {
     const { name, timers } = this.#options;
     const { waiting } = this.#state;
     const time = new Date(timers.now()).toISOString().slice(0, 16).replace("T", " ");
-    for (const [kind, title] of TITLES) {
+    for (const [kind, title, format] of MESSAGES) {
       const texts = changes.flatMap((change) => change[kind]);
       if (texts.length === 0) continue;
       const heading = `zs3 on ${name}: ${title} (${time} UTC)`;
-      const message = [heading, ...texts.map((text) => `- ${text}`)].join("\n");
+      const message = format(heading, texts);
       waiting.push(message);
-      this.#announced.set(message, present.filter((it) => texts.includes(describeProblem(it))));
+      this.#announced.set(message, present.filter((it) => texts.includes(describeForAlert(it))));
     }
     waiting.splice(0, waiting.length - WAITING_MESSAGES_MAX);
     for (const message of this.#announced.keys()) {

@@ -2,12 +2,12 @@
 
 import { explainProblem, type Problem } from "../../base/problem.ts";
 import { openTrustingClient } from "../../base/http/trusting_client.ts";
+import { MESSAGE_BYTES_MAX } from "./alert_text.ts";
 
 const REQUEST_MS_MAX = 15_000;
 /** Enough to reach the title of Uptime Kuma's page, which begins after about 500 characters. */
 const ANSWER_CHARS = 2_048;
-/** Discord accepts 2,000 characters, Slack 4,000, and ntfy 4,096 bytes for both copies. */
-const MESSAGE_BYTES_MAX = 1_900;
+/** The limit of ntfy. */
 const BODY_BYTES_MAX = 4_096;
 
 /**

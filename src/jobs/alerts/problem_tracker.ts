@@ -1,7 +1,8 @@
 /** Turns successive lists of problems into appearances and resolutions, and damps flapping. */
 
 import { DAY_MS } from "../../base/quantities.ts";
-import { describeProblem, type Problem } from "../../base/problem.ts";
+import type { Problem } from "../../base/problem.ts";
+import { describeForAlert } from "./alert_text.ts";
 
 /** A shorter problem is not announced, such as the unknown state of a target after a start. */
 const APPEARANCE_MS = 45_000;
@@ -41,7 +42,7 @@ export function trackProblems(
   isComplete: boolean,
 ): ProblemChanges {
   const unexpected = problems.filter(({ isExpected }) => !isExpected);
-  const present = new Map(unexpected.map((one) => [identify(one), describeProblem(one)]));
+  const present = new Map(unexpected.map((one) => [identify(one), describeForAlert(one)]));
   for (const { id, text, isPresent } of isComplete ? [] : tracked) {
     if (isPresent) present.set(id, text);
   }

@@ -88,7 +88,7 @@ Deno.test("replacing a fifth of a bucket causes exactly one alert", async () => 
     await world.put(30 + minute);
   }
   assertEquals(messages.length, 1);
-  assertMatch(messages.join(), /^31 objects in photos .*zs3 restore photos --at=\S+Z$/);
+  assertMatch(messages.join(), /^31 objects in photos .*^zs3 restore photos --at=\S+Z$/ms);
 });
 
 Deno.test("lifecycle rules, a busy key and temporary objects are no mass change", async () => {

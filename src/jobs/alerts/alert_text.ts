@@ -1,0 +1,40 @@
+/** Formats problems as the plain text of an alert. */
+
+import { oneLine } from "../../base/one_line.ts";
+import { explainProblem, ISO_TIME, type Problem } from "../../base/problem.ts";
+
+/** Discord accepts 2,000 characters, Slack 4,000, and ntfy 4,096 bytes for both copies. */
+export const MESSAGE_BYTES_MAX = 1_900;
+/** The lines of a problem that say what happened: its title and its explanation. */
+const SUMMARY_LINES = 2;
+
+/** Returns the lines of a problem's guide. Each command has a line of its own. */
+export function describeForAlert(problem: Problem): string {
+  const { title, explanation, safety, actions } = explainProblem(problem);
+  const steps = actions.flatMap(({ label, command }) =>
+    command === undefined ? sentence(label, ".") : [sentence(label, ":"), command]
+  );
+  const facts = [explanation, safety].filter(Boolean).map((text) => sentence(text, "."));
+  return [title, ...facts, ...steps].map(oneLine).join("\n");
+}
+
+/** Omits the advice if the message would be cut, so that no problem hides the later ones. */
+export function formatAppeared(heading: string, texts: readonly string[]): string {
+  const whole = formatList(heading, texts);
+  if (new TextEncoder().encode(whole).length <= MESSAGE_BYTES_MAX) return whole;
+  return `${formatSummaries(heading, texts)}\nzs3 status says what to do.`;
+}
+
+export function formatSummaries(heading: string, texts: readonly string[]): string {
+  return formatList(heading, texts.map((text) => text.split("\n", SUMMARY_LINES).join("\n")));
+}
+
+function formatList(heading: string, texts: readonly string[]): string {
+  return [heading, ...texts.map((text) => `- ${text.replaceAll("\n", "\n  ")}`)].join("\n");
+}
+
+/** Shows times in UTC, as the heading does, because the reader's zone is unknown. */
+function sentence(text: string, end: string): string {
+  const shorten = (time: string): string => `${time.slice(0, 19).replace("T", " ")} UTC`;
+  return text.replace(ISO_TIME, shorten).replace(/\.$/, "") + end;
+}
