@@ -2,7 +2,7 @@
 
 import { printLine } from "../src/cli/print.ts";
 import { LOADS } from "./cluster/loads.ts";
-import { baselineTable, clusterTable } from "./cluster/tables.ts";
+import { baselineTable, clusterTable, headlineTable } from "./cluster/tables.ts";
 import { BUILD_FLAGS } from "./harness/builds.ts";
 import { highestPeakMb } from "./harness/results.ts";
 import type { Benchmark } from "./harness/run.ts";
@@ -15,7 +15,7 @@ const SERVERS = "peers,postgres,garage-cluster,garage-default";
 
 export const benchmark: Benchmark = {
   flags: { ...BUILD_FLAGS, only: "", servers: SERVERS, rounds: 3, scale: 1 },
-  pages: { "bench/README.md": [caption, clusterTable] },
+  pages: { "bench/README.md": [caption, clusterTable], "README.md": [headlineTable] },
   async measure(run): Promise<string> {
     await measureLoads(run, LOADS);
     for (const server of ["peers", "postgres"]) {

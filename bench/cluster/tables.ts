@@ -19,6 +19,9 @@ const TITLES: Readonly<Record<string, string>> = {
   "garage-default": "Garage, not syncing",
 };
 
+const HEADLINE_SERVERS = ["peers", "garage-cluster", "garage-default"];
+const HEADLINE_LOADS = ["mixed-4k", "mixed-128k", "mixed-1m", "get-1m", "list"];
+
 /** Shows each cluster's rates, its CPU time per operation, and the highest peak of a node. */
 export function clusterTable(results: Results): string {
   const servers = Object.keys(results.rounds);
@@ -34,6 +37,21 @@ export function clusterTable(results: Results): string {
       ...servers.map((server) => cell(server, name)),
     ]),
     ["Peak memory of a node in MB", ...servers.map((it) => highestPeakMb(results, it).toFixed(0))],
+  ]);
+}
+
+/** Shows the main rates of the peers next to Garage's, for the README. */
+export function headlineTable(results: Results): string {
+  const rowOf = (
+    title: string,
+    cell: (server: string) => string,
+  ): string[] => [title, ...HEADLINE_SERVERS.map(cell)];
+  return markdownTable([
+    rowOf("Operations per second", (server) => TITLES[server] ?? server),
+    ...LOADS.filter(({ name }) => HEADLINE_LOADS.includes(name)).map(({ name, title }) =>
+      rowOf(title, (server) => formatNumber(medianOf(results, server, name, "perSecond")))
+    ),
+    rowOf("Peak memory of a node in MB", (server) => highestPeakMb(results, server).toFixed(0)),
   ]);
 }
 
