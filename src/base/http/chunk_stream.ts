@@ -55,14 +55,16 @@ export function openChunkStream(source: ChunkSource): ReadableStream<Uint8Array<
 
 /**
  * Reads a small body, or the first chunk of a larger file, while an error can still become the
- * response's status. Returns the body to send. A chunk stream remains one, for `recycleChunks`.
+ * response's status. Returns the body to send. A chunk stream remains one, for `recycleChunks`,
+ * unless it is short, because only a body in memory avoids the TLS delay in head_padding.ts.
  */
 export async function preloadBody(
   stream: ReadableStream<Uint8Array<ArrayBuffer>>,
   size: number,
 ): Promise<ReadableStream<Uint8Array<ArrayBuffer>> | Uint8Array<ArrayBuffer>> {
   const reader = readers.get(stream);
-  if (reader === undefined && size <= PRELOADED_BYTES_MAX) return new Response(stream).bytes();
+  const inMemoryBytesMax = reader === undefined ? PRELOADED_BYTES_MAX : RESPONSE_CHUNK_BYTES_MIN;
+  if (size <= inMemoryBytesMax) return new Response(stream).bytes();
   await reader?.preload();
   return stream;
 }
