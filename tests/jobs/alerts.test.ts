@@ -146,7 +146,10 @@ Deno.test("a status that fails is a problem, and resolves no other", async () =>
   await using world = await setUp();
   await world.pass(2, { shared: [problem("down")] });
   const [message, ...others] = await world.pass(5, new Error("broken"));
-  assertMatch(message, /needs attention\n.*cannot be determined: Error: broken.*\n  zs3 status$/s);
+  assertMatch(
+    message,
+    /needs attention\n.*cannot be determined: Error: broken.*\n {2}zs3 status$/s,
+  );
   assertEquals(others, []);
 });
 

@@ -14,7 +14,7 @@ export interface ForeignOwner {
   readonly clientRemedy: string;
 }
 
-/** Returns undefined unless the probe of the directory was denied, and its owner is another user. */
+/** Returns undefined unless the probe was denied, and another user owns the directory. */
 export function findForeignOwner(
   tree: FileTree,
   bucket: string,
