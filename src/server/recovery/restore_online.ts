@@ -124,10 +124,31 @@ export async function restoreOnline(
     return await restorePath({ ...restore, writer: limitDownload(writer, options.access) });
   }
   const startedMs = Date.now();
-  const report = await restoreInPlace(server, bucket, restore, options);
+  let hasReplaced = false;
+  const watch: Emit = (event) => {
+    hasReplaced ||= !request.isDryRun && event.kind === "change" && event.action !== "added";
+    return emit(event);
+  };
+  let report: RestoreReport;
+  try {
+    report = await restoreInPlace(server, bucket, { ...restore, emit: watch }, options);
+  } finally {
+    // Even an unfinished restore can bring the damage back, and no restore counts as a change.
+    if (hasReplaced) await noteReplacement(server, name, startedMs).catch(() => {});
+  }
   // The restore has succeeded even if the status cannot say so.
   await recordUndo(server, request, report, startedMs, emit, options.access).catch(() => {});
   return report;
+}
+
+/** Withdraws the status's claim that an earlier restore has undone a mass change. */
+async function noteReplacement(
+  { replication: { holds } }: RunningServer,
+  bucket: string,
+  timeMs: number,
+): Promise<void> {
+  await holds.read();
+  await holds.noteReplacement(bucket, timeMs);
 }
 
 /** Lets the status say which bursts of a mass change this restore has undone. */
@@ -141,12 +162,9 @@ async function recordUndo(
 ): Promise<void> {
   const { bucket, path, atMs, isDryRun } = request;
   const isWholeBucket = path === "" && request.undeletes === undefined;
-  if (isDryRun) return;
+  if (isDryRun || !isWholeBucket || atMs === undefined || !access.isAdmin) return;
   const { holds } = server.replication;
   await holds.read();
-  // A restore can also bring the damage back, and the counts of changes leave restores out.
-  if (report.replaced + report.removed > 0) await holds.noteReplacement(bucket, startedMs);
-  if (!isWholeBucket || atMs === undefined || !access.isAdmin) return;
   // Only an event notices a cancellation.
   const poll: Emit = ({ kind }) =>
     kind === "progress"
