@@ -29,7 +29,7 @@ export async function chooseNodeDir({ dataDir, port, cluster }: Config): Promise
   const ownDir = `${dataDir}-${port}`;
   const hasOwnDir = await isPeer(ownDir);
   // A command without --distributed may be meant for a single server, and never adds a node.
-  if (cluster === undefined && (!hasOwnDir || await exists(catalogPath(dataDir)))) return dataDir;
+  if (cluster === undefined && (!hasOwnDir || await isStandalone(dataDir))) return dataDir;
   const owner = hasOwnDir ? findOwner(dataDir) : await awaitOwner(dataDir);
   // The records hold the advertised port, and the last start may have been without --advertise.
   const advertisedPort = cluster?.advertise === undefined ? port : portOf(cluster.advertise);
@@ -79,6 +79,11 @@ function hasOtherNodeDirs(dataDir: string): boolean {
 /** Counts a directory that cannot be examined, so that opening it reports the cause. */
 function isPeer(dir: string): Promise<boolean> {
   return isPeerDataDir(dir).catch(() => true);
+}
+
+/** Counts a directory that cannot be examined, as `isPeer` does. */
+function isStandalone(dir: string): Promise<boolean> {
+  return exists(catalogPath(dir)).catch(() => true);
 }
 
 function portOf(address: string): number {

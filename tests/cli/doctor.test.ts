@@ -12,6 +12,7 @@ import {
   judgeOpenFiles,
 } from "../../src/cli/doctor/machine.ts";
 import { judgeSyncs, timeSyncs } from "../../src/cli/doctor/sync_speed.ts";
+import { chooseNodeDir } from "../../src/cli/node_dir.ts";
 import { readValidities } from "../../src/server/ports/certificate_expiry.ts";
 import { openFileStore } from "../../src/standalone/file_store.ts";
 import { TempDir } from "../support/temp_dir.ts";
@@ -154,6 +155,13 @@ Deno.test("doctor does not call the buckets writable if it cannot read the catal
   assertEquals(examineBuckets(temp.path).state, "ok");
   await Deno.writeTextFile(catalogPath(temp.path), "not a database".repeat(1000));
   assertMatch(examineBuckets(temp.path).text, /the catalog cannot be read/);
+});
+
+Deno.test("doctor --port gets to report a data directory that cannot be examined", async () => {
+  await using temp = await TempDir.make();
+  // Unlike missing permissions, a name that is too long also stops root.
+  const dataDir = `${temp.path}/${"x".repeat(300)}/data`;
+  assertEquals(await chooseNodeDir({ dataDir, port: 9000 }), dataDir);
 });
 
 Deno.test("doctor recognizes a PostgreSQL node, and claims nothing about its buckets", async () => {
