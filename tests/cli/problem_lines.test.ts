@@ -85,6 +85,8 @@ Deno.test("an undone mass change does not advise accepting while its bucket has 
   assertEquals([title, actions.map((it) => it.command)], ["The mass change in photos was undone", [
     undefined,
   ]]);
+  const outdated = { ...undone, undo: { isOutdated: true } };
+  assertEquals(guideHold(undone, [outdated, undone]).title, title);
 });
 
 Deno.test("a burst counts as undone only if its own undo has nothing left to do", async () => {

@@ -84,7 +84,9 @@ export function guideHold(hold: GuidedHold, all: readonly GuidedHold[]): Partial
       actions: [...undos, accept],
     };
   }
-  const isLast = all.every((it) => it.problem.subject !== bucket || isUndone(it));
+  const isLast = all.every((it) =>
+    it.problem.subject !== bucket || (isUndone(it) && !it.undo?.isOutdated)
+  );
   return {
     title: `The mass change in ${bucket} was undone${isLast ? ": only accepting remains" : ""}`,
     explanation: restored,
