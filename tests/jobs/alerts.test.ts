@@ -116,6 +116,14 @@ Deno.test("an alert gives commands their own lines, and names every problem", as
   assertMatch(message, /gone\.\nzs3 status says what to do\.$/);
 });
 
+Deno.test("an alert names every problem if the escaping of names makes it too long", async () => {
+  await using world = await setUp();
+  const safety = "Kept. ".repeat(125);
+  const own = ["a", "b"].map((it) => ({ ...problem(`${it}@example.com/`.repeat(9), it), safety }));
+  const [message] = await world.pass(2, { own });
+  assertMatch(message, /example\.com\/\.\nzs3 status says what to do\.$/);
+});
+
 Deno.test("a flapping problem soon stays announced", async () => {
   await using world = await setUp();
   const messages = [];

@@ -21,12 +21,17 @@ export function describeForAlert(problem: Problem): string {
 /** Omits the advice if the message would be cut, so that no problem hides the later ones. */
 export function formatAppeared(heading: string, texts: readonly string[]): string {
   const whole = formatList(heading, texts);
-  if (new TextEncoder().encode(whole).length <= MESSAGE_BYTES_MAX) return whole;
+  if (new TextEncoder().encode(makeInert(whole)).length <= MESSAGE_BYTES_MAX) return whole;
   return `${formatSummaries(heading, texts)}\nzs3 status says what to do.`;
 }
 
 export function formatSummaries(heading: string, texts: readonly string[]): string {
   return formatList(heading, texts.map((text) => text.split("\n", SUMMARY_LINES).join("\n")));
+}
+
+/** Escapes the names of files and keys, which Slack must not read as mentions or links. */
+export function makeInert(text: string): string {
+  return text.replaceAll("<", "‹").replaceAll(">", "›").replaceAll("@", "@\u200b");
 }
 
 function formatList(heading: string, texts: readonly string[]): string {

@@ -2,7 +2,7 @@
 
 import { explainProblem, type Problem } from "../../base/problem.ts";
 import { openTrustingClient } from "../../base/http/trusting_client.ts";
-import { MESSAGE_BYTES_MAX } from "./alert_text.ts";
+import { makeInert, MESSAGE_BYTES_MAX } from "./alert_text.ts";
 
 const REQUEST_MS_MAX = 15_000;
 /** Enough to reach the title of Uptime Kuma's page, which begins after about 500 characters. */
@@ -22,8 +22,7 @@ export function sendAlert(
   signal?: AbortSignal,
   announced: readonly Problem[] = [],
 ): Promise<string | undefined> {
-  // Problems name files and keys, which Slack must not read as mentions or links.
-  const inert = message.replaceAll("<", "‹").replaceAll(">", "›").replaceAll("@", "@\u200b");
+  const inert = makeInert(message);
   const { read } = new TextEncoder().encodeInto(inert, new Uint8Array(MESSAGE_BYTES_MAX));
   const text = read < inert.length ? `${inert.slice(0, read)}… (see zs3 status)` : inert;
   const problems = announced.map(explainProblem).map(({ message: _, remedy: _remedy, ...guide }) =>
