@@ -1,8 +1,9 @@
 /** Tests the titles and actions of problems, and their form on a terminal and in a pipe. */
 
 import { existsSync, globSync } from "node:fs";
+import { relative } from "node:path";
 import { assert, assertEquals, assertMatch, assertNotMatch } from "@std/assert";
-import { findSpaceProblem } from "../../src/base/disk/disk_usage.ts";
+import { findSpace, findSpaceProblem } from "../../src/base/disk/disk_usage.ts";
 import { explainProblem, reportProblems } from "../../src/base/problem.ts";
 import { PROBLEM_HEADINGS } from "../../src/base/problem_headings.ts";
 import { PROBLEM_KINDS } from "../../src/base/problem_kinds.ts";
@@ -13,7 +14,9 @@ import { reportServerTarget } from "../../src/copies/replication/server/server_r
 import { describeAbsentMirror } from "../../src/copies/replication/targets/absent_mirror.ts";
 import { guideHold } from "../../src/copies/replication/targets/hold_guide.ts";
 import { findUndoneBursts } from "../../src/server/recovery/undone_bursts.ts";
+import { startSource } from "../support/copies/whole_server.ts";
 import { sampleProblems } from "../support/sample_problems.ts";
+import { TempDir } from "../support/temp_dir.ts";
 
 const SOURCE = `${import.meta.dirname}/../../src`;
 const PLACEHOLDER = /(?<![\w$])[A-Z]{3,}(?![\w=])/g;
@@ -173,6 +176,20 @@ Deno.test("a terminal names the disk that is filling up", () => {
   assertEquals(reportProblems([problem]).problems, [
     "the disk has used 95% of its inodes, with 4 left. Delete some files",
   ]);
+});
+
+Deno.test("a full disk is named by the absolute path of the data directory", async () => {
+  await using temp = await TempDir.make();
+  const dataDir = relative(".", temp.path);
+  await using server = await startSource({ dataDir, flags: ["--disk-alert=1"] });
+  const { problemDetails } = await server.status();
+  // A disk that is less than 1% full has no such problem.
+  const expected = findSpaceProblem("the disk", findSpace(temp.path), 1, temp.path);
+  const nameOf = (problem) => problem?.explanation.split(/ (?:is|has used) \d+%/)[0];
+  assertEquals(
+    nameOf(problemDetails.find(({ subject }) => subject === "the disk")),
+    nameOf(expected),
+  );
 });
 
 Deno.test("a step names the command or the setting that it needs", () => {

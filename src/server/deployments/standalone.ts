@@ -85,9 +85,11 @@ async function open(config: Config, log: Log, objectClock?: Clock): Promise<Depl
   await createBuckets(store, config, log);
   const { index, listeners } = store;
   const { integrity } = index;
+  // The status must also work after the working directory has been removed.
+  const dataPath = resolveAbsolute(config.dataDir);
   const shareFiles = () =>
     changes?.share({
-      dataDir: resolveAbsolute(config.dataDir),
+      dataDir: dataPath,
       diskNames: index.diskNames,
       separateBuckets: index.separateBuckets,
       isStrict: config.durability === "strict",
@@ -112,7 +114,7 @@ async function open(config: Config, log: Log, objectClock?: Clock): Promise<Depl
     openWriter: () => storeWriter(store, store.blobs),
     start: () => Promise.resolve(),
     endStreams: () => listeners.endAll(),
-    status: (isRoutine) => readStatus(store, config, isRoutine),
+    status: (isRoutine) => readStatus(store, config, dataPath, isRoutine),
     async exposeMetrics(metrics) {
       exposeCommits(metrics, index.commits);
       const { entries, bytes } = index.journalLoad;
@@ -129,6 +131,7 @@ async function open(config: Config, log: Log, objectClock?: Clock): Promise<Depl
 async function readStatus(
   store: FileStore,
   { dataDir, diskAlertPercent }: Config,
+  dataPath: string,
   isRoutine = false,
 ): Promise<DeploymentStatus> {
   const { index } = store;
@@ -149,7 +152,7 @@ async function readStatus(
     ...named,
     // The data directory may be unreadable during an outage.
     ...await store.findOutage("reads") ? [] : listIncompleteProblems(dataDir),
-    findSpaceProblem("the disk", space, diskAlertPercent, dataDir),
+    findSpaceProblem("the disk", space, diskAlertPercent, dataPath),
     ...[...mounts].map(([name, own]) =>
       findSpaceProblem(describeMount(name), own, diskAlertPercent)
     ),
