@@ -105,7 +105,12 @@ Deno.test("an alert gives commands their own lines, and names every problem", as
   const time = "2026-05-01T12:00:00.123Z";
   const command = `zs3 restore photos --at=${time}`;
   const actions = [{ label: `Undo the changes since ${time}`, command }];
-  const lost = (subject) => ({ ...problem("files are gone", subject), safety: "Kept", actions });
+  const lost = (subject) => ({
+    ...problem("files are gone", subject),
+    explanation: "other words",
+    safety: "Kept",
+    actions,
+  });
   assertEquals(await world.pass(2, { own: [lost("first")] }), [
     `zs3 on nas: needs attention\n${summary("files are gone")}\n  Kept.\n` +
     `  Undo the changes since 2026-05-01 12:00:00 UTC:\n  ${command}`,

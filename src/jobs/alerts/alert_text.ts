@@ -5,16 +5,19 @@ import { explainProblem, ISO_TIME, type Problem } from "../../base/problem.ts";
 
 /** Discord accepts 2,000 characters, Slack 4,000, and ntfy 4,096 bytes for both copies. */
 export const MESSAGE_BYTES_MAX = 1_900;
-/** The lines of a problem that say what happened: its title and its explanation. */
+/** The lines of a problem that say what happened: its title and its message. */
 const SUMMARY_LINES = 2;
 
-/** Returns the lines of a problem's guide. Each command has a line of its own. */
+/**
+ * Returns the lines of a problem's guide. Each command has a line of its own. `message` replaces the
+ * explanation, because its wording is stable, and receivers filter alerts by it.
+ */
 export function describeForAlert(problem: Problem): string {
-  const { title, explanation, safety, actions } = explainProblem(problem);
+  const { title, message, safety, actions } = explainProblem(problem);
   const steps = actions.flatMap(({ label, command }) =>
     command === undefined ? sentence(label, ".") : [sentence(label, ":"), command]
   );
-  const facts = [explanation, safety].filter(Boolean).map((text) => sentence(text, "."));
+  const facts = [message, safety].filter(Boolean).map((text) => sentence(text, "."));
   return [title, ...facts, ...steps].map(oneLine).join("\n");
 }
 
