@@ -9,8 +9,8 @@ export const MESSAGE_BYTES_MAX = 1_900;
 const SUMMARY_LINES = 2;
 
 /**
- * Returns the lines of a problem's guide. Each command has a line of its own. `message` replaces the
- * explanation, because its wording is stable, and receivers filter alerts by it.
+ * Returns the lines of a problem's guide. Each command has a line of its own. `message` replaces
+ * the explanation, because its wording is stable, and receivers filter alerts by it.
  */
 export function describeForAlert(problem: Problem): string {
   const { title, message, safety, actions } = explainProblem(problem);
