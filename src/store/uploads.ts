@@ -98,13 +98,18 @@ export async function completeUpload<Blob>(
       return await core.index.change(request, rules.repeatCompletion(request, error));
     }
     const stored = await core.index.listParts(request, 0, LIMITS.partNumberMax);
-    const isGone = stored.length === 0 && (await core.index.findUpload(request))?.kind !== "open";
-    if (isGone) throw new BlobGone(); // a concurrent request has just completed the upload
     const parts = new Map(stored.map((part) => [part.info.number, part]));
-    const plan = planCompletion(state.upload, (number) => {
-      const part = parts.get(number);
-      return part && unmarked(part.info);
-    }, request);
+    let plan: ReturnType<typeof planCompletion>;
+    try {
+      plan = planCompletion(state.upload, (number) => {
+        const part = parts.get(number);
+        return part && unmarked(part.info);
+      }, request);
+    } catch (error) {
+      // A concurrent completion removes the parts, but a part that arrived too late can be listed.
+      if ((await core.index.findUpload(request))?.kind !== "open") throw new BlobGone();
+      throw error;
+    }
     const used = plan.parts.flatMap(({ number }) => parts.get(number) ?? []);
     const joined = await core.blobs.join(used.map((part) => part.blob), request);
     const blob = await core.restrict(
