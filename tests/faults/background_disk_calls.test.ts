@@ -68,7 +68,10 @@ Deno.test("no background work makes a synchronous call to an extra disk", { igno
     await client.must("PUT", `/${bucket}/encrypted`, LARGE, encrypted);
     await Deno.mkdir(`${root}/manual/empty`, { recursive: true });
     await Deno.writeTextFile(`${root}/manual/file`, "manual");
-    await Deno.symlink("file", `${root}/manual/link`);
+    // If a link's target is deleted and restored quickly, a versioned mirror can retain a version
+    // of the link that `verify` calls extra.
+    await Deno.writeTextFile(`${root}/manual/target`, "target");
+    await Deno.symlink("target", `${root}/manual/link`);
     if (bucket === "mounted") await client.must("GET", "/mounted");
     await untilFile(`${mirror}/${bucket}/manual/file`, "manual");
     await untilFile(`${root}/expiring/a`, "absent");

@@ -1,5 +1,7 @@
 /** The manual's procedures for a running installation, as an impatient owner follows them. */
 
+import { setTimeout as delay } from "node:timers/promises";
+import { CTIME_LAG_MS } from "../../../src/standalone/catalog/file_evidence.ts";
 import { dirname } from "node:path/posix";
 import { expectFaults } from "../../support/internal_errors.ts";
 import type { SeededRandom } from "../../support/seed.ts";
@@ -40,6 +42,9 @@ export async function goBack(owner: Owner, random: SeededRandom): Promise<void> 
     owner.expectNone("a restore removes the later files exactly if --delete says so", wrong);
   }
   owner.accept(after);
+  // In a restored folder that is not watched yet, only its ctime reveals an edit that keeps the
+  // file's time. That takes a later second, as files_reference.md says of uploads.
+  await delay(CTIME_LAG_MS - Date.now() % 1000);
 }
 
 /** Loses the files by accident or with their disk, and restores them while other commands run. */
