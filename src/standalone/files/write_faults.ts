@@ -173,8 +173,8 @@ export class WriteFaults {
       const delayMs = backoffMs(fault.retries++, MATERIALIZE_RETRY_MS, MATERIALIZE_RETRY_MS_MAX);
       fault.retryAtMs = now + delayMs;
     }
-    const reason = foreign?.fact ??
-      (error instanceof Error ? error.message || error.name : String(error));
+    const failure = error instanceof Error ? error.message || error.name : String(error);
+    const reason = foreign === undefined ? failure : `${failure}; ${foreign.fact}`;
     const { remedy, actions } = foreign?.advice ??
       advise("Check the disk and the permissions of the bucket's directory");
     this.#outages.begin(

@@ -301,7 +301,7 @@ test("neighbors work at the top of the directory", PLACES[4], async (it) => {
   await it.shell("cd ..; mkdir theirs; echo a >theirs/a; chown -R 1234 theirs");
   assertEquals(await it.client.list("theirs"), ["a"]);
   assertEquals(await it.client.delete("theirs", "a"), "ServiceUnavailable");
-  assertMatch(await it.command("status"), /bucket theirs.*Permission denied.*permissions/);
+  assertMatch(await it.command("status"), /bucket theirs.*Permission denied.*chown -R/);
   await it.shell("cd ..; chown 0 theirs");
   await it.untilHealthy();
   assertEquals(await it.client.get("theirs", "a"), "a\n");

@@ -18,6 +18,7 @@ const PATHS = [
   "photos/link",
   "vault/rich",
   "vault/parts",
+  "vault/unheld",
   "vault/owned",
 ];
 const EXPIRY = "<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter/>" +
@@ -50,6 +51,7 @@ async function fill(world): Promise<void> {
     "x-amz-checksum-sha256": checksumOf("SHA256", new TextEncoder().encode("rich")),
     "x-amz-server-side-encryption": "AES256",
   });
+  await must("PUT", "/vault/unheld", "free", { "x-amz-object-lock-legal-hold": "OFF" });
   const [, id] = /<UploadId>(.*?)</.exec((await must("POST", "/vault/parts?uploads")).text);
   const { headers } = await must("PUT", `/vault/parts?uploadId=${id}&partNumber=1`, "part");
   const part = `<Part><PartNumber>1</PartNumber><ETag>${headers.get("etag")}</ETag></Part>`;
