@@ -13,7 +13,7 @@ import type { S3Client } from "../../copies/remote/s3_client.ts";
 const UNITS = ["B", "KiB", "MiB", "GiB", "TiB"];
 
 export async function* listBuckets(client: S3Client): AsyncGenerator<string> {
-  const root = findRoot((await client.call({ method: "GET" })).text);
+  const root = parseListing(await client.call({ method: "GET" }), "ListAllMyBucketsResult");
   for (const bucket of childrenOf(childrenOf(root, "Buckets")[0], "Bucket")) {
     yield formatLine(textOf(bucket, "CreationDate"), 0, `${textOf(bucket, "Name")}/`);
   }
@@ -26,9 +26,12 @@ export async function* listObjects(
   path: string,
   isRecursive: boolean,
 ): AsyncGenerator<string> {
-  const readPage = async (query: Record<string, string>): Promise<XmlElement | undefined> => {
+  const readPage = async (query: Record<string, string>): Promise<XmlElement> => {
     const all = { "list-type": "2", "encoding-type": "url", ...query };
-    return findRoot((await client.call({ method: "GET", bucket, query: all })).text);
+    return parseListing(
+      await client.call({ method: "GET", bucket, query: all }),
+      "ListBucketResult",
+    );
   };
   const isFolder = /[^/]$/.test(path) &&
     childrenOf(await readPage({ "prefix": `${path}/`, "max-keys": "1" }), "Contents").length > 0;
@@ -37,7 +40,6 @@ export async function* listObjects(
   let token: string | undefined;
   do {
     const page = await readPage({ ...query, ...(token && { "continuation-token": token }) });
-    if (page === undefined) throw new Error("the server's response is not a listing");
     const decode = listedKey(page);
     const nameOf = (text?: string) => decode(text).slice(prefix.lastIndexOf("/") + 1) || "/";
     for (const entry of childrenOf(page, "Contents")) {
@@ -49,6 +51,13 @@ export async function* listObjects(
     }
     token = textOf(page, "NextContinuationToken");
   } while (token);
+}
+
+/** Throws for any other document, because a web server such as the console also answers 200. */
+function parseListing({ text }: { readonly text: string }, rootName: string): XmlElement {
+  const root = findRoot(text);
+  if (root?.name !== rootName) throw new Error("the server's response is not a listing");
+  return root;
 }
 
 function formatLine(time: string | undefined, bytes: number, name: string): string {
