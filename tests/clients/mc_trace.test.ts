@@ -131,7 +131,7 @@ Deno.test("mc admin trace", { ignore: tool === undefined }, async (t) => {
   });
 });
 
-Deno.test("in place of MinIO, --funcname matches both names", { ignore: !tool }, async () => {
+Deno.test("in place of MinIO, `api` is the name in S3", { ignore: !tool }, async () => {
   await using dir = await TempDir.make();
   const environment = { MINIO_ROOT_USER: ROOT.accessKeyId, MINIO_ROOT_PASSWORD: ROOT.secretKey };
   await using program = await Program.start({ flags: ["server"], environment });
@@ -139,11 +139,10 @@ Deno.test("in place of MinIO, --funcname matches both names", { ignore: !tool },
   const mc = new Mc(tool, dir.path);
   await mc.run("alias", "set", "--api=S3v4", "z", program.url, ROOT.accessKeyId, ROOT.secretKey);
   const part = (key = "first") => admin.s3("PUT", `/bkt/${key}?uploadId=a&partNumber=1`, "a");
-  for (const name of ["s3.PutObjectPart", "s3.UploadPart", "s3.Upload*"]) {
-    await using trace = await startTrace(mc, `--funcname=${name} z`, part);
-    await admin.s3("GET", "/bkt/other");
-    await part("last");
-    await trace.until("/bkt/last");
-    assertNotMatch(trace.text, /other/);
-  }
+  await using trace = await startTrace(mc, "--json --funcname=s3.UploadPart z", part);
+  await admin.s3("GET", "/bkt/other");
+  await part("last");
+  await trace.until("/bkt/last");
+  assertNotMatch(trace.text, /other/);
+  assertEquals(JSON.parse(trace.text.split("\n")[0]).api, "s3.UploadPart");
 });

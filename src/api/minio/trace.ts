@@ -14,7 +14,6 @@ import { findToken, requireCredentials } from "../auth/authenticate.ts";
 import { errorMessage, toS3Error } from "../protocol/error_reply.ts";
 import { Reply } from "../protocol/reply.ts";
 import { type AdminCall, invalidAdminArgument } from "./call.ts";
-import { traceName } from "./trace_names.ts";
 
 const POLL_MS = 100;
 const TRACES_MAX = 8;
@@ -33,7 +32,7 @@ const UNIT_MS: Readonly<Record<string, number>> = {
 
 /** Returns a refusal as the only record, because mc discards this call's error responses. */
 export async function trace(call: AdminCall): Promise<unknown> {
-  const { request, operator, services: { log, replacesMinio = false } } = call;
+  const { request, operator, services: { log } } = call;
   const isWanted = findFilter(call);
   if (isWanted === undefined || operator === undefined) {
     return notice("zs3 does not support this trace. `mc admin trace` shows its requests.");
@@ -41,8 +40,7 @@ export async function trace(call: AdminCall): Promise<unknown> {
   const confirm = watchAccess(call);
   const { followers } = await operator.findRecent();
   if (followers.size >= TRACES_MAX) return notice(`zs3 allows ${TRACES_MAX} traces at a time.`);
-  const host = request.headers.get("host") ?? "";
-  const backlog = new Backlog(isWanted, (record) => describe(record, host, replacesMinio));
+  const backlog = new Backlog(isWanted, request.headers.get("host") ?? "");
   followers.add(backlog);
   const encoder = new TextEncoder();
   const body = new ReadableStream<Uint8Array<ArrayBuffer>>({
@@ -70,16 +68,13 @@ export async function trace(call: AdminCall): Promise<unknown> {
 class Backlog implements LogFollower {
   hasEnded = false;
   readonly #isWanted: (record: RequestRecord) => boolean;
-  readonly #describe: (record: RequestRecord) => object;
+  readonly #host: string;
   #text = "";
   #lost = 0;
 
-  constructor(
-    isWanted: (record: RequestRecord) => boolean,
-    describe: (record: RequestRecord) => object,
-  ) {
+  constructor(isWanted: (record: RequestRecord) => boolean, host: string) {
     this.#isWanted = isWanted;
-    this.#describe = describe;
+    this.#host = host;
   }
 
   readonly receive: LogFollower["receive"] = (lines, lost) => {
@@ -87,7 +82,7 @@ class Backlog implements LogFollower {
     for (const line of lines.toSorted((a, b) => a.timeMs - b.timeMs)) {
       if ("text" in line || !this.#isWanted(line)) continue;
       if (this.#text.length > BACKLOG_CHARS_MAX) this.#lost++;
-      else this.#text += jsonLine(this.#describe(line));
+      else this.#text += jsonLine(describe(line, this.#host));
     }
   };
 
@@ -142,7 +137,7 @@ function typeOf({ operation }: RequestRecord): "s3" | "internal" {
 }
 
 /** Escapes the text from clients, because mc prints it to a terminal unchanged. */
-function describe(record: RequestRecord, nodename: string, replacesMinio: boolean): object {
+function describe(record: RequestRecord, nodename: string): object {
   const { timeMs, durationMs, method, bucket, key, errorCode: error, reason, requestId } = record;
   const time = new Date(timeMs);
   const path = oneLine(`/${bucket ?? ""}${key === undefined ? "" : `/${key}`}`);
@@ -151,9 +146,8 @@ function describe(record: RequestRecord, nodename: string, replacesMinio: boolea
   const outputbytes = method === "HEAD" ? 0 : record.sentBytes;
   const user = record.userName ?? record.keyGroup ?? record.accessKeyId;
   const type = typeOf(record);
-  const { operation = "Unknown" } = record;
-  // Scripts compare this field, so only a server that replaces MinIO adds MinIO's name to it.
-  const funcname = replacesMinio ? traceName(type, operation) : `${type}.${operation}`;
+  // mc both filters by this field and prints it as `api`, so it cannot hold MinIO's name as well.
+  const funcname = `${type}.${record.operation ?? "Unknown"}`;
   const custom = {
     requestId,
     user: user && oneLine(user),
