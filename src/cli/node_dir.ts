@@ -1,6 +1,6 @@
 /**
  * Chooses the default data directory of a peer, so that several nodes can share one working
- * directory. `data` belongs to the port on which its node last ran, and the others use `data-PORT`.
+ * directory. A node that finds `data` in use by another takes `data-PORT`, and keeps it.
  */
 
 import { sleep, systemTimers } from "../base/async/timers.ts";
@@ -22,6 +22,8 @@ interface Owner {
 
 /** How long a node that has locked a new directory may take to save its address. */
 const START_MS_MAX = 10_000;
+/** How much later than this process the owner may lock `data`, if both were started together. */
+const LOCK_MS_MAX = 2_000;
 const START_POLL_MS = 100;
 
 /** Returns `config.dataDir`, which must be the default, or `data-PORT`. Creates neither. */
@@ -36,13 +38,20 @@ export async function chooseNodeDir({ dataDir, port, cluster }: Config): Promise
   if (owner?.port === port || owner?.port === advertisedPort) return dataDir;
   if (hasOwnDir) return ownDir;
   if (owner === undefined || cluster === undefined) return dataDir;
-  // Without a sign of a second node, this is the owner, and its port has changed.
-  const localPorts = cluster.bootstrap.filter((each) => isThisMachine(hostOf(each))).map(portOf);
   // In a new directory, a node that joins no other would start an empty cluster.
-  const mayJoin = localPorts.length > 0 || owner.isWaiting;
-  const isShared = localPorts.includes(owner.port) ||
-    (mayJoin && (isDataDirLocked(dataDir) || hasOtherNodeDirs(dataDir)));
-  return isShared ? ownDir : dataDir;
+  const mayJoin = owner.isWaiting || cluster.bootstrap.some((each) => isThisMachine(hostOf(each)));
+  // If the owner is not running, this is the owner, and its port has changed.
+  return mayJoin && await isLockedSoon(dataDir) ? ownDir : dataDir;
+}
+
+/**
+ * Allows for an owner that was started at the same moment as this process. It does not poll,
+ * because the owner cannot take its lock during a probe.
+ */
+async function isLockedSoon(dir: string): Promise<boolean> {
+  if (isDataDirLocked(dir)) return true;
+  await sleep(systemTimers, LOCK_MS_MAX);
+  return isDataDirLocked(dir);
 }
 
 /** Finds the owner, and waits for one that is starting for the first time. */
@@ -66,14 +75,6 @@ function findOwner(dir: string): Owner | undefined {
     const phase = findSavedView(records)?.cluster.phase ?? "new";
     return { port: portOf(address), isWaiting: phase === "new" };
   });
-}
-
-/** Ignores a directory that only has such a name, such as a backup in `data-2027`. */
-function hasOtherNodeDirs(dataDir: string): boolean {
-  const entries = unlessThrown(Error, () => [...Deno.readDirSync(".")]) ?? [];
-  return entries.some(({ name }) =>
-    name.startsWith(`${dataDir}-`) && name === `${dataDir}-${findOwner(name)?.port ?? 0}`
-  );
 }
 
 /** Counts a directory that cannot be examined, so that opening it reports the cause. */

@@ -57,7 +57,7 @@ Deno.test("three nodes share one folder, and restart in any order", { ignore }, 
     ]),
     // The first node keeps its directory at a new address, although it has neighbors.
     "halt && zs3 config --distributed --advertise=localhost:19000 | grep -E '^data-dir +data '",
-    "zs3 config --distributed --port=9010 | grep -E '^data-dir +data '",
+    "zs3 config --distributed --port=9010 --bootstrap=localhost:9001 | grep -E '^data-dir +data '",
     `[ "$(echo *)" = "data data-9001 data-9002" ]`,
   ]);
 });
@@ -68,6 +68,16 @@ Deno.test("three new nodes start at the same moment", { ignore }, () =>
     "retry s3 -X PUT localhost:9002/bucket && retry put first && before=$(dirs)",
     `halt && start 0 1 2 && ready 0 1 2 && [ "$(dirs)" = "$before" ] && retry get first`,
   ]));
+
+Deno.test(
+  "a new node leaves `data` to a node that restarts at the same moment",
+  { ignore },
+  () =>
+    run([
+      "start 0 && ready 0 && halt",
+      `start 1 0 && ready 0 1 && [ "$(dirs)" = "/srv/data /srv/data-9001" ] || ! cat ~/log?`,
+    ]),
+);
 
 Deno.test("only defaults yield, and only to a node of the same cluster", { ignore }, () => {
   const second = "zs3 --distributed --port=9001";
@@ -80,10 +90,10 @@ Deno.test("only defaults yield, and only to a node of the same cluster", { ignor
     "fails 'port 9001 .* is taken' zs3 --port=9001 --data-dir=c",
     "fails 403 curl -fsS -X POST -H 'x-zs3-proof: 00' localhost:9001/_zs3/claim-port",
     "curl -fs localhost:9001/minio/health/live && stop",
-    // The stopped node keeps its directory on a new port, and a node that names it gets another.
+    // The stopped node keeps its directory on a new port, even if it names its old one.
     `${chosen("--port=9005 --bootstrap=localhost:9007")}data '`,
     `${chosen("--port=9000 --bootstrap=localhost:9000")}data '`,
-    `${chosen("--port=9001 --bootstrap=localhost:9000")}data-9001 '`,
+    `${chosen("--port=9001 --bootstrap=localhost:9000")}data '`,
     `${chosen("--advertise=localhost:19000 --bootstrap=localhost:9000")}data '`,
     `cp -r data data-9000 && ${chosen("--port=9000")}data ' && rm -r data-9000`,
     "serve --distributed --console-port=9001",
