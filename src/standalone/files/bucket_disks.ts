@@ -59,7 +59,9 @@ export class BucketDisks {
     const { files, temps, places } = this.#options;
     const own = temps.marker(bucket);
     files.makeDirectory(temps.folder(bucket), PRIVATE_FOLDER);
-    if (files.stat(own) === undefined) this.records.noteReplacement(bucket);
+    if (files.stat(own) === undefined && !this.#wasAlwaysReadOnly(bucket)) {
+      this.records.noteReplacement(bucket);
+    }
     const isNew = files.makeDirectory(own);
     if (places.folders.has(bucket)) this.records.claim(bucket);
     if (!isNew) return;
@@ -115,6 +117,11 @@ export class BucketDisks {
   #isClaimed(bucket: string, isMarked: boolean): boolean {
     return this.#options.places.folders.get(bucket)?.isReadOnly === false &&
       (isMarked || this.records.isClaimed(bucket));
+  }
+
+  /** Returns whether the folder has only been served read-only, and so had no marker to lose. */
+  #wasAlwaysReadOnly(bucket: string): boolean {
+    return !this.records.isClaimed(bucket) && this.records.findStamp(bucket) !== undefined;
   }
 
   #isRefused(bucket: string): boolean {

@@ -1,6 +1,6 @@
 /** Tests whom a backup refuses after a folder has lost its marker. e2e/accidents has the rest. */
 
-import { assertEquals, assertMatch } from "@std/assert";
+import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { readdirSync } from "node:fs";
 import { StartError } from "../../../src/base/start_error.ts";
 import { runTool } from "../../support/clients/tools.ts";
@@ -158,4 +158,27 @@ test("a backup keeps a bucket whose directory the start has created again", asyn
   await it.shell(`rm -r ${it.dataDir}/other`);
   await using _later = await startSource({ dataDir: it.dataDir, buckets: it.buckets });
   assertMatch(await it.backUp(), /other has lost the only file that .* get it back/);
+});
+
+Deno.test("the first marker of a folder that was read-only replaces none", async () => {
+  await using temp = await TempDir.make();
+  const dataDir = `${temp.path}/data`;
+  const folder = `${temp.path}/photos`;
+  const shell = (script: string) => runTool({ path: "sh" }, ["-ec", script], { cwd: folder });
+  const backUp = () =>
+    runInProcess(["backup", `--data-dir=${dataDir}`, `--to=${temp.path}/backup`]);
+  Deno.mkdirSync(folder);
+  await shell("for key in a b c d e f g h; do echo $key >$key; done");
+  {
+    await using server = await startSource({ dataDir, buckets: [`photos:dir=${folder}:readonly`] });
+    await server.must("GET", "/photos?list-type=2");
+    assertEquals((await backUp()).code, 0);
+  }
+  await using server = await startSource({ dataDir, buckets: [`photos:dir=${folder}`] });
+  await shell("test -d %~tmp/bucket-photos; rm a b c d e");
+  assertEquals((await backUp()).code, 0);
+
+  await shell("rm -r *");
+  await server.must("GET", "/photos?list-type=2");
+  await assertRejects(backUp, StartError, "photos has lost 3 of the 3 files");
 });
