@@ -49,8 +49,7 @@ export async function openConsole(
     current = await listen(address, { serve, handler: first, onFault, isExclusive: mayMove });
   } catch (error) {
     if (!isPortTaken(error) || console.isPortChosen) throw error;
-    // Another node may have started first. Only a console that moves takes an arbitrary port on the
-    // network, where it was reachable already.
+    // Another node may have started first. Only a loopback address falls back to any free port.
     if (!mayMove || !isLoopback(host)) return undefined;
     current = await listen({ host, tls: config.tls, port: 0 }, { serve, handler, onFault });
   }

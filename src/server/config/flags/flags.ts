@@ -211,7 +211,7 @@ const ACCESS_FLAGS = {
 const STORAGE_FLAGS = {
   "data-dir": {
     help:
-      "Directory that holds all objects and metadata. If the default belongs to another cluster node, a node uses data-PORT.",
+      "Directory that holds all objects and metadata. If the default is in use by another cluster node, a node uses data-PORT.",
     placeholder: "DIR",
     parse: values.parseDirectory,
     path: "one",
