@@ -43,7 +43,7 @@ export async function replay(page: string, environment = {}): Promise<string> {
     const file = `${temp.path}/${at}`;
     const run = READY.test(shown)
       ? `${command} >${file}.log 2>&1 & server=$!
-         retry grep -qs '^zs3 ready' ${file}.log; code=$?; sed '/^zs3 ready/q' ${file}.log >${file}`
+         retry grep -qs '^zs3 ready' ${file}.log; code=$?; ${saveStartOutput(file, shown)}`
       : `{ ${command}\n} >${file} 2>&1 </dev/null; code=$?`;
     const expected = /# exits with (\d)$/.exec(command)?.[1] ?? 0;
     return `${run}\n[ $code = ${expected} ] || { echo "${at} exited with $code"; cat ${file}; exit; }`;
@@ -78,6 +78,20 @@ export async function replay(page: string, environment = {}): Promise<string> {
     if (shown === undefined || matches(shown, real)) return text;
     return text.slice(0, end - shown.length) + real + text.slice(end);
   }, page);
+}
+
+/**
+ * Returns the commands that save a server's output up to its ready line. The log is written in
+ * batches, so the notices of a fast start can arrive after that line. If the page shows notices,
+ * the commands wait for the last one, and put them first.
+ */
+function saveStartOutput(file: string, shown: string): string {
+  const untilReady = `sed '/^zs3 ready/q' ${file}.log`;
+  const lastNotice = shown.match(/ - notice: .*/g)?.at(-1);
+  if (lastNotice === undefined) return `${untilReady} >${file}`;
+  Deno.writeTextFileSync(`${file}.notice`, lastNotice);
+  return `retry grep -qFf ${file}.notice ${file}.log
+    { grep ' - notice: ' ${file}.log; ${untilReady} | grep -v ' - notice: '; } >${file}`;
 }
 
 /** Checks the output of a command that the page shows in a `text` block, which `replay` skips. */
