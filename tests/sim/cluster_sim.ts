@@ -21,6 +21,8 @@ export interface SimulationOptions {
   /** The maximum initial clock offset in either direction. The default is five minutes. */
   readonly clockOffsetMsMax?: number;
   readonly faults?: readonly FaultKind[];
+  /** An additional pause after each random fault. */
+  readonly restMs?: number;
   /** A scripted fault schedule that replaces the random faults. */
   readonly ordeal?: Ordeal;
   /** An additional check to run after the cluster has healed. */
@@ -130,7 +132,7 @@ class Simulation {
   }
 
   async #suffer(): Promise<void> {
-    const { seed, faults = ALL_FAULTS, nodes, ordeal } = this.#options;
+    const { seed, faults = ALL_FAULTS, nodes, ordeal, restMs } = this.#options;
     let isOver = false;
     const working = this.#workload.run().finally(() => isOver = true);
     if (ordeal !== undefined) {
@@ -139,7 +141,13 @@ class Simulation {
         ordeal(this.#cluster, randomFor(seed, "ordeal"), this.#workload.contents),
       ]);
     } else if (faults.length > 0) {
-      const options = { kinds: faults, gapMsMax: 4_000, holdMsMax: 12_000, nodesMax: nodes + 2 };
+      const options = {
+        kinds: faults,
+        gapMsMax: 4_000,
+        holdMsMax: 12_000,
+        restMs,
+        nodesMax: nodes + 2,
+      };
       this.#nemesis = new Nemesis(this.#cluster, randomFor(seed, "nemesis"), options);
       await Promise.all([working, this.#nemesis.run(() => isOver)]);
     }

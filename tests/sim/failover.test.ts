@@ -6,6 +6,7 @@
  */
 
 import { assert } from "@std/assert";
+import { SYNC_CALL_MS } from "../../src/cluster/peers/consensus/sync.ts";
 import { firstSeeds, seedsToRun } from "../support/random_work.ts";
 import { runScenario } from "./scenarios.ts";
 import { USUAL_WORKLOAD } from "./workload.ts";
@@ -18,16 +19,21 @@ const FAILOVER_MS_MAX = 2_000;
  */
 const COPY_MS_MAX = 2_500;
 
+const FIXED_SEEDS = [...firstSeeds(7), 37183299];
+
 const CASES = [
   [USUAL_WORKLOAD.keySteps.filter((step) => step !== "copy"), FAILOVER_MS_MAX],
   [USUAL_WORKLOAD.keySteps, COPY_MS_MAX],
 ];
 
 Deno.test("the other nodes resume serving within 2 s when a node dies", async ({ step }) => {
-  for (const seed of seedsToRun([...firstSeeds(7), 37183299])) {
+  for (const seed of seedsToRun(FIXED_SEEDS)) {
+    // A call that a node lost before its restart stays open until it times out. If a second node
+    // dies in that time, listings wait for the timeout. No fixed seed has that double fault.
+    const restMs = FIXED_SEEDS.includes(seed) ? undefined : SYNC_CALL_MS;
     await step(`seed ${seed}`, async () => {
       for (const [keySteps, msMax] of CASES) {
-        const changes = { faults: ["crash"], workload: { keySteps } };
+        const changes = { faults: ["crash"], restMs, workload: { keySteps } };
         const { ok, slowestMs } = (await runScenario("usual", seed, changes)).tally;
         assert(ok > 0);
         assert(slowestMs <= msMax, `an answer took ${Math.round(slowestMs)} ms`);

@@ -40,6 +40,8 @@ export interface NemesisOptions {
   /** The maximum gap between faults. `holdMsMax` is the maximum duration of a fault. */
   readonly gapMsMax: number;
   readonly holdMsMax: number;
+  /** An additional pause after each fault. */
+  readonly restMs?: number;
   readonly nodesMax: number;
 }
 
@@ -72,10 +74,11 @@ export class Nemesis {
    * remains afterward.
    */
   async run(isOver: () => boolean): Promise<void> {
-    const { kinds, gapMsMax } = this.#options;
+    const { kinds, gapMsMax, restMs } = this.#options;
     while (!isOver()) {
       await this.#cluster.loop.sleep(this.#random.below(gapMsMax));
       await this.#strike(this.#random.pick(kinds));
+      if (restMs !== undefined) await this.#cluster.loop.sleep(restMs);
     }
   }
 
