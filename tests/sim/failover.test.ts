@@ -28,16 +28,28 @@ const CASES = [
 
 Deno.test("the other nodes resume serving within 2 s when a node dies", async ({ step }) => {
   for (const seed of seedsToRun(FIXED_SEEDS)) {
-    // A call that a node lost before its restart stays open until it times out. If a second node
-    // dies in that time, listings wait for the timeout. No fixed seed has that double fault.
-    const restMs = FIXED_SEEDS.includes(seed) ? undefined : SYNC_CALL_MS;
+    // A random seed pauses between crashes to avoid the case of the next test. It works for longer,
+    // so that about as many crashes happen under load.
+    const isFixed = FIXED_SEEDS.includes(seed);
+    const restMs = isFixed ? undefined : SYNC_CALL_MS;
+    const stepsEach = USUAL_WORKLOAD.stepsEach * (isFixed ? 1 : 2);
     await step(`seed ${seed}`, async () => {
       for (const [keySteps, msMax] of CASES) {
-        const changes = { faults: ["crash"], restMs, workload: { keySteps } };
+        const changes = { faults: ["crash"], restMs, workload: { keySteps, stepsEach } };
         const { ok, slowestMs } = (await runScenario("usual", seed, changes)).tally;
         assert(ok > 0);
         assert(slowestMs <= msMax, `an answer took ${Math.round(slowestMs)} ms`);
       }
     });
+  }
+});
+
+Deno.test("a second crash soon after a restart delays listings by at most one timeout", async () => {
+  // With this seed, a pull from the first node is still open when the second node dies.
+  for (const [keySteps, msMax] of CASES) {
+    const changes = { faults: ["crash"], workload: { keySteps } };
+    const { ok, slowestMs } = (await runScenario("usual", 332040365, changes)).tally;
+    assert(ok > 0);
+    assert(slowestMs <= SYNC_CALL_MS + msMax, `an answer took ${Math.round(slowestMs)} ms`);
   }
 });
