@@ -21,8 +21,10 @@ const COPY_MS_MAX = 2_500;
 
 const FIXED_SEEDS = [...firstSeeds(7), 37183299];
 
+const STEPS_WITHOUT_COPY = USUAL_WORKLOAD.keySteps.filter((step) => step !== "copy");
+
 const CASES = [
-  [USUAL_WORKLOAD.keySteps.filter((step) => step !== "copy"), FAILOVER_MS_MAX],
+  [STEPS_WITHOUT_COPY, FAILOVER_MS_MAX],
   [USUAL_WORKLOAD.keySteps, COPY_MS_MAX],
 ];
 
@@ -45,11 +47,11 @@ Deno.test("the other nodes resume serving within 2 s when a node dies", async ({
 });
 
 Deno.test("a second crash soon after a restart delays listings by at most one timeout", async () => {
-  // With this seed, a pull from the first node is still open when the second node dies.
-  for (const [keySteps, msMax] of CASES) {
-    const changes = { faults: ["crash"], workload: { keySteps } };
-    const { ok, slowestMs } = (await runScenario("usual", 332040365, changes)).tally;
-    assert(ok > 0);
-    assert(slowestMs <= SYNC_CALL_MS + msMax, `an answer took ${Math.round(slowestMs)} ms`);
-  }
+  // With this seed, a pull from the first node is still open when the second node dies. The clients
+  // wait longer than usual, because only answered requests are timed.
+  const workload = { keySteps: STEPS_WITHOUT_COPY, requestMsMax: 60_000 };
+  const { tally } = await runScenario("usual", 332040365, { faults: ["crash"], workload });
+  const { slowestMs } = tally;
+  assert(slowestMs > FAILOVER_MS_MAX, "the delayed listings failed, or the seed misses this case");
+  assert(slowestMs <= SYNC_CALL_MS + FAILOVER_MS_MAX, `an answer took ${Math.round(slowestMs)} ms`);
 });
