@@ -86,7 +86,7 @@ export async function startSeaweed(tool: Tool): Promise<OtherServer> {
   };
   await spawn(stack, tool, words, environment, /Start Seaweed S3 API/);
   const url = `http://127.0.0.1:${port}`;
-  await until(() => isOk(`${url}/status`).catch(() => false), "SeaweedFS to become ready");
+  await until(() => isOk(`${url}/status`), "SeaweedFS to become ready");
   return serverOf(stack, { url, region: "us-east-1", accessKey, secretKey });
 }
 
@@ -172,8 +172,9 @@ export function serverOf(
   return { ...fields, [Symbol.asyncDispose]: () => owned.disposeAsync() };
 }
 
+/** A failed connection means "not yet", because a server may print its ready line first. */
 async function isOk(url: string): Promise<boolean> {
-  const response = await fetch(url);
-  await response.body?.cancel();
-  return response.ok;
+  const response = await fetch(url).catch(() => undefined);
+  await response?.body?.cancel();
+  return response?.ok ?? false;
 }
