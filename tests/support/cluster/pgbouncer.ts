@@ -39,6 +39,7 @@ export async function startPgBouncer(serverPort: number, ...settings: string[]) 
   await redirect(serverPort);
   const process = new Deno.Command(findPgBouncer() ?? "pgbouncer", {
     args: [path],
+    cwd: "/", // OWNER may have no access to the checkout.
     stdout: "piped",
     stderr: "piped",
     ...(OWNER !== undefined && { uid: OWNER, gid: OWNER }),
