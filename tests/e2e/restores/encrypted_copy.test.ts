@@ -504,19 +504,19 @@ for (const kind of ["encrypted", "plain"]) {
   });
 }
 
-/** Holds back the hashing job of the servers in this process. */
+/** Holds back the hashing jobs of the servers in this process, including the provider's. */
 function pauseHashing() {
   const { run } = FileHasher.prototype;
-  let hasher: FileHasher;
+  const hashers = new Set<FileHasher>();
   FileHasher.prototype.run = function () {
-    hasher = this;
+    hashers.add(this);
     return Promise.resolve();
   };
   return {
     async runOnce(): Promise<void> {
-      await until(() => hasher !== undefined, "the hashing job");
-      assert(hasher.backlog > 0);
-      await run.call(hasher, () => Promise.resolve());
+      const findBusy = () => [...hashers].find(({ backlog }) => backlog > 0);
+      await until(() => findBusy() !== undefined, "a hashing job with a backlog");
+      await run.call(findBusy(), () => Promise.resolve());
     },
     [Symbol.dispose]() {
       FileHasher.prototype.run = run;
