@@ -47,7 +47,7 @@ export async function startMinio(tool: Tool, options: MinioOptions = {}): Promis
   const words = ["server", `--address=127.0.0.1:${port}`, ...options.flags ?? [], ...drives];
   await spawn(stack, tool, words, environment, /API:/);
   const url = `http://127.0.0.1:${port}`;
-  await until(() => isOk(`${url}/minio/health/cluster`), "MinIO to become ready");
+  await untilOk(`${url}/minio/health/cluster`);
   const { MINIO_ROOT_USER: accessKey, MINIO_ROOT_PASSWORD: secretKey } = environment;
   return serverOf(stack, { url, region: "us-east-1", accessKey, secretKey });
 }
@@ -86,7 +86,7 @@ export async function startSeaweed(tool: Tool): Promise<OtherServer> {
   };
   await spawn(stack, tool, words, environment, /Start Seaweed S3 API/);
   const url = `http://127.0.0.1:${port}`;
-  await until(() => isOk(`${url}/status`), "SeaweedFS to become ready");
+  await untilOk(`${url}/status`);
   return serverOf(stack, { url, region: "us-east-1", accessKey, secretKey });
 }
 
@@ -172,9 +172,18 @@ export function serverOf(
   return { ...fields, [Symbol.asyncDispose]: () => owned.disposeAsync() };
 }
 
-/** A failed connection means "not yet", because a server may print its ready line first. */
-async function isOk(url: string): Promise<boolean> {
-  const response = await fetch(url).catch(() => undefined);
-  await response?.body?.cancel();
-  return response?.ok ?? false;
+/** Polls a health check. A server may print its ready line before it accepts connections. */
+async function untilOk(url: string): Promise<void> {
+  let outcome = "";
+  await until(async () => {
+    try {
+      const response = await fetch(url);
+      await response.body?.cancel();
+      outcome = `status ${response.status}`;
+      return response.ok;
+    } catch (error) {
+      outcome = String((error as Error).cause ?? error);
+      return false;
+    }
+  }, () => `${url} (last outcome: ${outcome})`);
 }
