@@ -80,6 +80,7 @@ Deno.test("--delete-extra spares what a restore or an empty server still needs",
     }
     assertMatch((await prune()).output, /its last restore did not finish.*--yes/);
     assertMatch((await world.restore("photos", "--yes")).output, /3 added/);
+    await world.settle();
   });
 
   await t.step("on an empty server, and on one that never had the objects", async () => {
