@@ -2,6 +2,7 @@
 
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { Client } from "minio";
+import { StandIn } from "../../scripts/appliance/stand_in.ts";
 import { findMc, Mc } from "../support/clients/mc.ts";
 import { mayMount } from "../support/disks/mount.ts";
 import { findFreePorts } from "../support/programs/free_ports.ts";
@@ -73,5 +74,7 @@ Deno.test("root's mc mb of a path makes a bucket that the server can write", {
     ...check("/srv/old"),
     "[ ! -e /srv/old/photos ]",
   ].map((command) => `<!-- run: ${command} -->\n`).join("");
-  assertEquals(await replay(page), page);
+  // After the switch, a server that runs from the sources cannot load modules from root's cache.
+  await using built = await StandIn.make();
+  assertEquals(await replay(page, { PATH: `${built.dir}:${Deno.env.get("PATH")}` }), page);
 });
