@@ -4,7 +4,7 @@
  * step. CI runs a sample of the table, and the soak tier all of it.
  */
 
-import { assert, assertEquals, assertMatch, assertStringIncludes, equal } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { splitInShell, WORD } from "../../support/advice.ts";
 import { IS_EXHAUSTIVE } from "../../support/exhaustive.ts";
 import { expectFaults } from "../../support/internal_errors.ts";
@@ -76,14 +76,14 @@ for (const [loss, lose] of Object.entries(LOSSES)) {
       await using home = await openHome();
       await lose(home);
       const isRestored = await take(home);
-      if (step === "take over" && /accepted|taken over|backup|running/.test(loss)) {
-        await untilTakenOver(home, ["current", "current"]);
-      }
       const problems = await home.settle();
       const log = () => `\n${[...home.outputs, ...problems].join("\n")}`;
 
       if (step === "start" && loss.endsWith("running state")) {
         assertEquals(home.listSettledStates(), ["down", "down"], log());
+      }
+      if (step === "take over" && /accepted|taken over|backup|running/.test(loss)) {
+        assertEquals(home.listSettledStates(), ["current", "current"], log());
       }
       if (step.startsWith("restore")) assertEquals(await home.listReplacedCopies(), [], log());
       for (const name of await home.listReplacedCopies()) {
@@ -138,7 +138,8 @@ Deno.test("a mirror is taken over only when no damaged file would replace its co
   const { code, output } = await home.zs3(...takeOver);
   assertEquals(code, 0, home.outputs.join("\n"));
   assertMatch(output, /replace docs\/report: it is empty here, and its copy is not/);
-  await untilTakenOver(home, ["current", "down"]);
+  await home.settle();
+  assertEquals(home.listSettledStates().sort(), ["current", "down"]);
 });
 
 Deno.test("a terminal is asked before a take-over and a restore", async () => {
@@ -295,15 +296,6 @@ Deno.test("new credentials take a copy over with its --keep, and name what they 
   assertEquals(await home.listReplacedCopies(), []);
   await home.assertKeepsAYear();
 });
-
-/** A mirror that was taken over is `down` until its next check, and `settle` accepts that state. */
-async function untilTakenOver(home: Home, sortedStates: readonly string[]): Promise<void> {
-  let problems;
-  await until(async () => {
-    problems = await home.settle();
-    return equal(home.listSettledStates().sort(), sortedStates);
-  }, () => `the states ${sortedStates}:\n${[...home.outputs, ...problems].join("\n")}`);
-}
 
 /** Loses the catalog, continues without a restore, and stores more. */
 async function continueWithout(home: Home, ...words: string[]): Promise<void> {

@@ -59,6 +59,15 @@ export async function openHome({ hasCopies = true } = {}) {
   let goodCopies = new Map();
   const earlierOffsite = new Map();
 
+  /** A mirror that was taken over is `down` until its next check, and `settle` accepts `down`. */
+  async function untilMirrorIsUp(): Promise<void> {
+    let mirror;
+    await until(async () => {
+      mirror = (await server.status()).serverTargets.find(({ url }) => url === home.mirror);
+      return mirror.state !== "down";
+    }, () => `the next check of the mirror: ${JSON.stringify(mirror)}`);
+  }
+
   const home = {
     dataDir: `${dir}/data`,
     mirror: `${dir}/mirror`,
@@ -89,6 +98,8 @@ export async function openHome({ hasCopies = true } = {}) {
         return { code: 1, output: error.message };
       });
       home.outputs.push(`$ zs3 ${words.join(" ")}`, result.output);
+      const takesMirror = words.includes("--take-over") && words.includes(`--to=${home.mirror}`);
+      if (takesMirror && result.code === 0) await untilMirrorIsUp();
       return result;
     },
     /** Waits until no target has work left that it can do, and returns the problems. */
