@@ -80,6 +80,7 @@ Deno.test("--delete-extra spares what a restore or an empty server still needs",
     }
     assertMatch((await prune()).output, /its last restore did not finish.*--yes/);
     assertMatch((await world.restore("photos", "--yes")).output, /3 added/);
+    // The later steps verify these keys, which count as changing while they are queued.
     await world.settle();
   });
 
@@ -91,7 +92,7 @@ Deno.test("--delete-extra spares what a restore or an empty server still needs",
     await other.must("PUT", "/photos/new", "new");
     assertMatch((await pruneOther()).output, /because another server/);
     await other.must("DELETE", "/photos/new");
-    await until(async () => (await other.status()).replication[0].state === "current");
+    await until(async () => (await other.status()).replication[0].state === "current", "a copy");
     assertEquals(await world.listCopies(), [..."0123"]);
   });
 
