@@ -59,12 +59,16 @@ export async function openHome({ hasCopies = true } = {}) {
   let goodCopies = new Map();
   const earlierOffsite = new Map();
 
+  /** No copy can become current while the served folder is missing. */
+  const lacksFolder = (problems: string[]) => /bucket photos is missing/.test(problems.join());
+
   /** A mirror that was taken over is `down` until its next check, and `settle` accepts `down`. */
   async function untilMirrorIsUp(): Promise<void> {
     let mirror;
     await until(async () => {
-      mirror = (await server.status()).serverTargets.find(({ url }) => url === home.mirror);
-      return mirror.state !== "down";
+      const { serverTargets, problems } = await server.status();
+      mirror = serverTargets.find(({ url }) => url === home.mirror);
+      return mirror.state !== "down" || lacksFolder(problems);
     }, () => `the next check of the mirror: ${JSON.stringify(mirror)}`);
   }
 
@@ -108,8 +112,8 @@ export async function openHome({ hasCopies = true } = {}) {
         const { replication = [], serverTargets = [], problemDetails } = status = await server
           .status();
         const isDown = (id) => serverTargets.some((it) => it.id === id && it.state === "down");
-        const isMissing = /bucket photos is missing/.test(status.problems.join());
-        return isMissing || !problemDetails.some(({ kind }) => kind === "target-not-started") &&
+        return lacksFolder(status.problems) ||
+          !problemDetails.some(({ kind }) => kind === "target-not-started") &&
             [...replication, ...serverTargets].every(({ state, id, serverTargetId }) =>
               ["current", "down"].includes(state) || isDown(serverTargetId ?? id)
             );
