@@ -8,11 +8,11 @@ const PAUSE_MS_MAX = 200;
 
 /**
  * Polls a condition with backoff, and throws on timeout. `what` describes the condition,
- * and may be a function that is evaluated at the timeout.
+ * and may be a function that is evaluated at the timeout. The default is the condition's source.
  */
 export async function until(
   condition: () => boolean | Promise<boolean>,
-  what: string | (() => string),
+  what: string | (() => string) = String(condition),
 ): Promise<void> {
   const startMs = performance.now();
   const endMs = startMs + WAIT_MS_MAX;

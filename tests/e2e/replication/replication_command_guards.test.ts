@@ -92,7 +92,7 @@ Deno.test("--delete-extra spares what a restore or an empty server still needs",
     await other.must("PUT", "/photos/new", "new");
     assertMatch((await pruneOther()).output, /because another server/);
     await other.must("DELETE", "/photos/new");
-    await until(async () => (await other.status()).replication[0].state === "current", "a copy");
+    await until(async () => (await other.status()).replication[0].state === "current");
     assertEquals(await world.listCopies(), [..."0123"]);
   });
 
