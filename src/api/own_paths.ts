@@ -114,6 +114,7 @@ export const ENDPOINTS: readonly Endpoint[] = [
   row("GET", "replication/verify", ADMIN, ofReplication("verify"), REPLICATION),
   row("POST", "replication/add", COMMAND, ofReplication("add"), REPLICATION),
   row("POST", "replication/remove", COMMAND, ofReplication("remove"), REPLICATION),
+  row("POST", "replication/wait", COMMAND, ofReplication("wait"), REPLICATION),
   row("POST", "replication/prune", COMMAND, ofReplication("prune"), REPLICATION),
   row("POST", "replication/accept-losses", COMMAND, ofReplication("acceptLosses"), REPLICATION),
   row("POST", "replication/accept", COMMAND, ofReplication("accept"), REPLICATION),

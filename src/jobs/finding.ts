@@ -6,6 +6,8 @@ export type Finding = { readonly kind: "verified" } | {
   readonly reason: string;
   /** Whether the bytes must be sent again, although the copy's metadata matches. */
   readonly needsBytes?: boolean;
+  /** Whether the key is missing only because it still waits for its first copy. */
+  readonly isPending?: boolean;
 };
 
 /**

@@ -80,6 +80,18 @@ export async function remove(request: AdminRequest): Promise<unknown> {
   return { removed: await replication.remove(bucket, id) };
 }
 
+/** Returns what the copies lack of the state at `sinceMs`, or without it of the present state. */
+export async function wait(request: AdminRequest): Promise<unknown> {
+  const { bucket } = parseQuery(request, { needsScope: false });
+  const fields = await readCommandBody(request);
+  const sinceMs = fields.take("sinceMs");
+  fields.refuseOthers();
+  if (sinceMs !== undefined && typeof sinceMs !== "number") {
+    throw invalidArgument("sinceMs must be the number from the previous response.");
+  }
+  return await (await requireReplication(request.services)).reportWait(bucket, sinceMs);
+}
+
 /** Ends the hold of one bucket, or all holds. */
 export async function accept(request: AdminRequest): Promise<unknown> {
   const { bucket } = parseQuery(request, { needsScope: false });

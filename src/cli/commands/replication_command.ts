@@ -23,6 +23,7 @@ import { type Omission, UNSEEN_ATTRIBUTES } from "../../store/folder_tree.ts";
 import { findLocalPath } from "../../store/rules/replication_targets.ts";
 import type { Print, Transfer } from "../print.ts";
 import { problemLines } from "../problem_lines.ts";
+import { runWaitCommand } from "./await_copies.ts";
 import { runEraseCommand } from "./erase_command.ts";
 import { openMirrorRequest } from "./mirror_command.ts";
 import {
@@ -100,6 +101,7 @@ export async function runReplicationCommand(transfer: Transfer): Promise<number>
   if (action === "erase") return await runEraseCommand(transfer);
   if (action === "sheet") return await printSheets(config, print);
   if (action === "check-key") return await checkKey(config, print);
+  if (action === "wait") return await runWaitCommand(config, print);
   if (action === "verify") return await runVerifyCommand(config, print, transfer.style);
   if (action === "remove" || action === "accept" || action === "expire") {
     return await change(config, action, print);

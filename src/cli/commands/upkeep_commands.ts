@@ -9,7 +9,7 @@ import type { Loaded } from "../../server/config/load.ts";
 import { UsageError } from "../../server/config/usage_error.ts";
 import type { Print } from "../print.ts";
 import { postCommand } from "./admin_client.ts";
-import { awaitCopies } from "./await_copies.ts";
+import { awaitEncryptedCopies } from "./await_copies.ts";
 
 const REPAIR_TIMEOUT_MS = 6 * 3_600_000; // The server may have to download a very large object.
 const REKEY_TIMEOUT_MS = 7 * DAY_MS; // The server may have to rewrite all of its objects.
@@ -43,7 +43,7 @@ export async function rekey(config: Config, print: Print): Promise<number> {
   if (leftCount > 0) print(`keep ${name}, because ${count(leftCount, "item")} may still need it:`);
   for (const line of left) print(`  ${oneLine(line)}`);
   if (leftCount > 0) return 1;
-  const outdated = await awaitCopies(config, report.encryptedBuckets);
+  const outdated = await awaitEncryptedCopies(config, report.encryptedBuckets);
   if (outdated.length > 0) print(`keep ${name}, and run this command again for these copies:`);
   else print(`remove ${name}, and store it with your backups: they and the past of copies need it`);
   for (const line of outdated) print(`  ${oneLine(line)}`);

@@ -2,10 +2,11 @@
 
 import { count } from "../../base/quantities.ts";
 import type { ReportStyle } from "../../base/report_style.ts";
+import { shell } from "../../base/shell.ts";
 import type { TargetReport } from "../../copies/replication/sync/target_report.ts";
 import { idOfName } from "../../copies/replication/targets/target_store.ts";
 import type { VerifiedBatch } from "../../copies/replication/verify/verify_batch.ts";
-import { Account } from "../../jobs/account.ts";
+import { Account, describeCounts } from "../../jobs/account.ts";
 import type { Config } from "../../server/config/config.ts";
 import { UNSEEN_ATTRIBUTES } from "../../store/folder_tree.ts";
 import type { Print } from "../print.ts";
@@ -48,13 +49,16 @@ export function textOutput(config: Config, print: Print, style: ReportStyle): Ou
   /** The kind of the difference that is being entered, which precedes its line. */
   let label = "";
   const account = new Account((line) => print(label + line));
+  /** The number of keys that still wait for their first copy. */
+  let pending = 0;
   return {
     account,
     addFindings({ suffix }, { deleted = [], acceptedLosses = [], differences }) {
       for (const key of deleted) print(`deleted: ${key}${suffix}`);
       for (const key of acceptedLosses) print(`accepted the loss of the past of ${key}${suffix}`);
-      for (const { kind, key, reason } of differences) {
-        label = `${kind}: `;
+      for (const { kind, key, reason, isPending } of differences) {
+        if (isPending) pending++;
+        label = `${isPending ? "not copied yet" : kind}: `;
         account.add("failed", key + suffix, reason);
       }
       label = "";
@@ -63,6 +67,13 @@ export function textOutput(config: Config, print: Print, style: ReportStyle): Ou
       const work = describeWork(config, comparisons);
       const states = comparisons.reduce((sum, { pastStates }) => sum + pastStates, 0);
       const past = states > 0 ? `read ${count(states, "earlier state")} back intact` : "";
+      if (pending > 0) {
+        const { counts } = account;
+        const others = describeCounts({ ...counts, failed: counts.failed - pending }, style);
+        print(`${work}: ${pending} not copied yet (${others})`);
+        const scope = config.operands[1] === undefined ? "" : shell` ${config.operands[1]}`;
+        return print(`to wait for the copy, run zs3 replication wait${scope}`);
+      }
       if (style.isBrief) return print(account.summarize(work + style.details(past), style));
       if (comparisons.some(({ hasFolder }) => hasFolder)) print(UNSEEN_ATTRIBUTES);
       if (past) print(past);

@@ -13,6 +13,7 @@ import type { DailyWindow } from "../../jobs/daily_window.ts";
 import type { Pass } from "../../jobs/scheduler.ts";
 import { CopyGuard } from "./verify/copy_guard.ts";
 import type { BucketTarget } from "./targets/destination.ts";
+import { reportWait, type WaitReport } from "./copy_wait.ts";
 import { Drills, type DrillSettings } from "./verify/drills.ts";
 import { reasonOf } from "./sync/key_copier.ts";
 import { listProgress } from "./targets/progress.ts";
@@ -121,6 +122,8 @@ export class Replication implements AsyncDisposable {
   #hasCheckedClaims = false;
   #isDisposed = false;
   #backlog = 0;
+  /** The start of the latest wait. It grows even if the clock is set back. */
+  #waitMs = 0;
 
   constructor(options: ReplicationOptions) {
     this.#options = options;
@@ -329,6 +332,13 @@ export class Replication implements AsyncDisposable {
       : await this.targets.remove(bucket, name);
     await this.refresh();
     return removed;
+  }
+
+  /** Runs one step of `zs3 replication wait`. The first step has no `sinceMs`. */
+  reportWait(bucket?: string, sinceMs?: number): Promise<WaitReport> {
+    sinceMs ??= Math.max(this.#options.timers.now(), this.#waitMs + 1);
+    this.#waitMs = Math.max(this.#waitMs, sinceMs);
+    return reportWait(this.#reportSources, bucket, sinceMs);
   }
 
   /** Returns the past that removed targets have left at a URL, for one bucket or for all. */

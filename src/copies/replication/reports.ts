@@ -68,7 +68,7 @@ export interface ReportSources extends
 }
 
 export async function describeReplication(sources: ReportSources): Promise<ReplicationOverview> {
-  const { store, sites, declared } = sources;
+  const { store, sites } = sources;
   const buckets = await store.listBuckets();
   const servers = await listServerTargets(store);
   const isLost = hasLostCatalog(buckets);
@@ -86,11 +86,7 @@ export async function describeReplication(sources: ReportSources): Promise<Repli
   }
   const copied = new Set(targets.filter((it) => it.state !== "off").map(({ bucket }) => bucket));
   const names = targets.length + servers.length === 0 ? [] : buckets.map(({ name }) => name);
-  const isApplied = ({ bucket, url }: DeclaredTarget): boolean =>
-    bucket === ALL_BUCKETS
-      ? servers.some((server) => server.url === url)
-      : targets.some((target) => target.bucket === bucket && target.url === url);
-  const unapplied = declared.filter((one) => !isApplied(one)).map((one) => ({
+  const unapplied = listUnstarted(sources, { targets, serverTargets }).map((one) => ({
     kind: "target-not-started" as const,
     subject: `${one.bucket} to ${one.url}`,
     ...describeCopying(one.bucket, one.url, "is configured but has not started"),
@@ -113,6 +109,18 @@ export async function describeReplication(sources: ReportSources): Promise<Repli
       ...sources.holds.listProblems(),
     ]),
   };
+}
+
+/** Returns the targets of the configuration that have not been stored yet. */
+export function listUnstarted(
+  { declared }: ReportSources,
+  { targets, serverTargets }: Pick<ReplicationOverview, "targets" | "serverTargets">,
+): DeclaredTarget[] {
+  return declared.filter(({ bucket, url }) =>
+    bucket === ALL_BUCKETS
+      ? !serverTargets.some((server) => server.url === url)
+      : !targets.some((target) => target.bucket === bucket && target.url === url)
+  );
 }
 
 /** Reports the targets of `buckets`, which are all buckets unless `only` names the one. */

@@ -151,6 +151,7 @@ export const COMMAND_TABLE = {
       { usage: "check-key", flags: ["to", "recovery-key"] },
       { usage: "list [BUCKET]" },
       { usage: "status [BUCKET]" },
+      { usage: "wait [BUCKET]", flags: ["timeout"] },
       { usage: "verify BUCKET", flags: ["to", ...VERIFY] },
       { usage: "verify --all", flags: ["all", "to", ...VERIFY] },
       {

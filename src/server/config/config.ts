@@ -160,6 +160,7 @@ function parseSettings(parsed: Arguments, settings: Settings, environment: Envir
     readsCopies: settings.value("accept-losses") || (settings.value("read") ?? false),
     acceptsLosses: settings.value("accept-losses") ?? false,
     deletesExtra: settings.value("delete-extra") ?? false,
+    waitTimeoutMs: settings.value("timeout"),
     isDryRun: settings.value("dry-run") ?? false,
     isConfirmed: settings.value("yes") ?? false,
     replicationTarget: command === "replication" ? parseTargetName(settings) : undefined,

@@ -219,11 +219,11 @@ async function testErasing(zs3: Shell, { url }: Program): Promise<void> {
   assertMatch(await zs3.run("replication erase photos/diary --yes"), /erased 1 earlier object/);
 }
 
-async function testRecoveryKey(zs3: Shell, { url }: Program, to: string): Promise<void> {
+async function testRecoveryKey(zs3: Shell, to: string): Promise<void> {
   const keyOf = (sheet: string) => /^ *recovery key +(\S+)$/m.exec(sheet)[1];
   const key = keyOf(await zs3.run(`replication add --all --to=${to} --encrypt`));
   assertEquals(keyOf(await zs3.run("replication sheet")), key);
-  await untilCopied(url);
+  assertMatch(await zs3.run("replication wait --timeout=2m"), /^every copy of the server is up/m);
   const variables = { ZS3_RECOVERY_KEY: key };
   assertMatch(await zs3.run("replication check-key", { variables }), /is right/);
   await zs3.run(`replication remove --all --to=${to}`);
@@ -258,7 +258,7 @@ async function testReplication(
   await zs3.run(`replication add photos --to=${dir}/own`);
   assertMatch(await zs3.run("replication expire photos"), /there is nothing to expire/);
   await zs3.run("replication remove photos");
-  await testRecoveryKey(zs3, server, `${targetUrl}/sealed`);
+  await testRecoveryKey(zs3, `${targetUrl}/sealed`);
   await server.stop();
   const commands = copies.map(([scope, from]) => `replication restore ${scope} --from=${from}`);
   commands.push(`restore --all --detached --from=${dir}/mirror`);

@@ -32,6 +32,8 @@ export interface ServerTargetReport extends ProblemReport, TargetSummary, Bucket
   readonly state: TargetReport["state"];
   /** The number of buckets whose objects are copied. */
   readonly buckets: number;
+  /** Whether the target is available, and has the present settings and users. */
+  readonly isSaved: boolean;
   /** The time at which a change of the settings or users was last copied, in ISO 8601. */
   readonly savedAt: string | null;
   /** The time at which a restore drill last succeeded, in ISO 8601. */
@@ -93,6 +95,7 @@ export function reportServerTarget(
     keepMs: server.keepMs,
     expiresRemovals: server.expiresRemovals,
     past: server.keepMs || pasts.length > 0 ? sumPasts(pasts, deleted) : undefined,
+    isSaved: own === "current",
     savedAt: savedMs === undefined ? null : new Date(savedMs).toISOString(),
     // A bucket that is newer than the last drill has no proof.
     provedAt: buckets.find(({ provedAt }) => provedAt)?.provedAt ?? null,

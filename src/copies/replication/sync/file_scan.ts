@@ -10,7 +10,7 @@ import { count } from "../../../base/quantities.ts";
 import type { QueuedEvent } from "../../../store/model.ts";
 import type { ListPosition } from "../../../store/object_store.ts";
 import { commonPrefix, findRule, holdsVersions } from "../../../store/rules/replication_targets.ts";
-import type { TargetContext } from "./key_copier.ts";
+import { reasonOf, type TargetContext } from "./key_copier.ts";
 import type { FileChanges, SearchCursor, SearchScope, WatchGap } from "../../../store/key_index.ts";
 import type { BucketTarget } from "../targets/destination.ts";
 import { FolderHashes } from "./folder_hashes.ts";
@@ -62,6 +62,13 @@ export class FileScan {
   /** The watcher's count of reports at the start of the last search. */
   #reports = Infinity;
   readonly #folders = new FolderHashes();
+  /** The start of the latest wait, and that of the latest wait that a search has followed. */
+  #requestedMs = -Infinity;
+  #servedMs = -Infinity;
+  /** The last queue entry that a wait depends on. */
+  #urgentSequence = 0;
+  /** The reason why the last search for a wait failed. */
+  error: string | undefined;
 
   /** Whether a search has completed, and so found the files that changed before the start. */
   get hasScanned(): boolean {
@@ -104,6 +111,20 @@ export class FileScan {
     return isSearched;
   }
 
+  /**
+   * Returns the last queue entry after a search of all files that followed the start of a wait.
+   * Otherwise, it makes that search due. A watcher cannot replace it, as some changes cause no event.
+   */
+  requireSearch(sinceMs: number): number | undefined {
+    this.#requestedMs = Math.max(this.#requestedMs, sinceMs);
+    return sinceMs <= this.#servedMs ? this.#urgentSequence : undefined;
+  }
+
+  /** Returns whether a wait depends on the queue entry. */
+  isUrgent({ sequencer }: QueuedEvent): boolean {
+    return parseInt(sequencer, 16) <= this.#urgentSequence;
+  }
+
   /** Searches what may have changed. It is cheap enough to be called every second. */
   async runIfDue(context: ScanContext): Promise<void> {
     const { store: { index: { fileChanges, moves } }, bucket, target, progress, timers } = context;
@@ -120,11 +141,9 @@ export class FileScan {
       this.#gap === undefined;
     // Only a search of all files closes a gap in the watch, or finds the other names of a hard
     // link. Until that is due, the reported files are still searched.
-    if ((lapse || isLinkDue) && startedMs >= this.#wholeEndedMs + this.#restMs(isKnown)) {
-      const searched = moves?.lastSequence() ?? Infinity;
-      await cursor.searchAll(() => this.#search(context, undefined, searched));
-      this.#wholeEndedMs = this.#endedMs;
-      progress.hasFoundFiles = false;
+    if (this.#requestedMs > this.#servedMs) await this.#searchForWait(context, cursor);
+    else if ((lapse || isLinkDue) && startedMs >= this.#wholeEndedMs + this.#restMs(isKnown)) {
+      await this.#searchAll(context, cursor);
     } else if (cursor.hasReports() || (isAwaited && isWatched)) {
       // A second search confirms the findings of the first one immediately, but a third one waits.
       const isUrgent = isAwaited && !this.#wasAwaited;
@@ -138,6 +157,28 @@ export class FileScan {
     // The watcher names any further files that were changed by hand.
     if (isWatched && this.#awaited <= this.#searched) progress.hasFoundFiles = false;
     await this.#folders.update(context);
+  }
+
+  async #searchForWait(context: ScanContext, cursor: SearchCursor): Promise<void> {
+    const { store: { index }, bucket } = context;
+    const requestedMs = this.#requestedMs;
+    try {
+      await index.expireScans?.(bucket);
+      await this.#searchAll(context, cursor);
+    } catch (error) {
+      this.error = reasonOf(error);
+      throw error;
+    }
+    this.error = undefined;
+    this.#servedMs = requestedMs;
+    this.#urgentSequence = index.moves?.lastSequence() ?? Infinity;
+  }
+
+  async #searchAll(context: ScanContext, cursor: SearchCursor): Promise<void> {
+    const searched = context.store.index.moves?.lastSequence() ?? Infinity;
+    await cursor.searchAll(() => this.#search(context, undefined, searched));
+    this.#wholeEndedMs = this.#endedMs;
+    context.progress.hasFoundFiles = false;
   }
 
   /**

@@ -26,6 +26,10 @@ export const CHANGING = {
   kind: "unverified",
   reason: "it changed while its copy was read",
 } as const;
+export const NOT_COPIED_YET = {
+  reason: "it waits for its first copy: see zs3 replication wait",
+  isPending: true,
+} as const;
 const CATCHING_UP = ", because the copy is still catching up: see zs3 replication status";
 
 /**
@@ -39,7 +43,7 @@ export async function resendLost(
   const { store, bucket, target } = open;
   if (!findings.some(isLost)) return findings;
   const queued = await readQueue(store, bucket, target);
-  const { isBehind, comparison } = await loadProgress(store, bucket, target);
+  const { isBehind, comparison, comparedMs } = await loadProgress(store, bucket, target);
   const changing = new Set<string>();
   const pending = new Set<string>();
   const failures: Failure[] = [];
@@ -57,8 +61,9 @@ export async function resendLost(
   await addFailures(store, bucket, target, failures);
   return findings.map((found) => {
     if (changing.has(found.key)) return { ...found, ...CHANGING };
-    const isPending = pending.has(found.key) && found.kind !== "verified";
-    return isPending ? { ...found, reason: found.reason + CATCHING_UP } : found;
+    if (!pending.has(found.key) || found.kind === "verified") return found;
+    if (found.kind === "missing" && comparedMs === 0) return { ...found, ...NOT_COPIED_YET };
+    return { ...found, reason: found.reason + CATCHING_UP };
   });
 }
 

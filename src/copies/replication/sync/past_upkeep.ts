@@ -61,7 +61,7 @@ function isManifestStale({ keepMs, manifest }: PastProgress): boolean {
   return keepMs > 0 && manifest !== "current";
 }
 
-function hasNewRecord({ sinceMs, hasNewCoverage, foldersChangedMs }: PastProgress): boolean {
+export function hasNewRecord({ sinceMs, hasNewCoverage, foldersChangedMs }: PastProgress): boolean {
   return sinceMs === undefined || hasNewCoverage === true || foldersChangedMs !== undefined;
 }
 

@@ -139,7 +139,7 @@ export class QueueDrain {
    * started a key. `waiting` receives the keys that wait for a search.
    */
   async #sweep(waiting: Set<string>): Promise<boolean> {
-    const { store: { index }, copier, timers, signal } = this.#options;
+    const { store: { index }, copier, scan, timers, signal } = this.#options;
     // The edits of one file can fill several batches, and must share one copy.
     const edited = new Map<string, QueuedEvent[]>();
     const postponed = new Set<string>();
@@ -165,9 +165,9 @@ export class QueueDrain {
       await yieldToEventLoop();
     }
     for (const [key, events] of edited) {
-      const isDue = !waiting.has(key) &&
+      const isDue = events.some((it) => scan?.isUrgent(it)) ||
         this.#backoff.isDue(key, events.map(parseEntry), timers.elapsed());
-      if (isDue) hasStarted = await this.#start(key, events);
+      if (isDue && !waiting.has(key)) hasStarted = await this.#start(key, events);
     }
     this.#postponed = postponed;
     this.#waiting = waiting;

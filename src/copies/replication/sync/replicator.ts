@@ -37,6 +37,8 @@ export class Replicator implements AsyncDisposable {
   #recordedMs: number | undefined;
   /** Stores the progress now. It also works after disposal. */
   readonly save: () => Promise<void>;
+  /** Starts a search that is due now, instead of within a second. */
+  readonly wakeSearch: (() => void) | undefined;
 
   /** Starts the work, and takes ownership of `options.destination`. */
   constructor(options: ReplicatorOptions) {
@@ -68,7 +70,7 @@ export class Replicator implements AsyncDisposable {
     }
     if (options.isAlone) {
       const search = () => options.scan.runIfDue(context);
-      background.every("replication search", REPLICATION_SAVE_MS, search);
+      this.wakeSearch = background.every("replication search", REPLICATION_SAVE_MS, search);
     }
     background.every("replication progress", REPLICATION_SAVE_MS, () => this.#update());
   }

@@ -79,6 +79,7 @@ export class Replicators implements AsyncDisposable {
   /** The ids of the server-wide targets that may be written to. */
   #writable: ReadonlySet<string> = new Set();
   #isWatching = false;
+  #wakeScan: (() => void) | undefined;
   /** The elapsed times of the shared loops' last actions. */
   readonly #times = { reloadedMs: -Infinity, overflowedMs: -Infinity };
 
@@ -129,6 +130,16 @@ export class Replicators implements AsyncDisposable {
       if (this.#writable.has(replica.target.serverTargetId ?? "")) await this.#start(replica);
       return replica.replicator;
     });
+  }
+
+  /** Calls `FileScan.requireSearch`, and starts that search without delay. */
+  requireSearch(each: BucketTarget, sinceMs: number): number | undefined {
+    const replica = this.find(each);
+    const sequence = replica?.scan.requireSearch(sinceMs);
+    if (sequence === undefined && replica?.scan.error === undefined) {
+      (replica?.replicator?.wakeSearch ?? this.#wakeScan)?.();
+    }
+    return sequence;
   }
 
   /** Stores the progress of the running replicators, which otherwise trails by up to a second. */
@@ -288,7 +299,7 @@ export class Replicators implements AsyncDisposable {
     this.#isWatching = true;
     this.#background.every("replication wake-up", REPLICATION_POLL_MS, () => this.#poll());
     if (this.#options.isAlone) {
-      this.#background.every("replication idle buckets", 1000, () => this.#scan());
+      this.#wakeScan = this.#background.every("replication idle buckets", 1000, () => this.#scan());
     }
   }
 

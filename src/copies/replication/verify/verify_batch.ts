@@ -14,7 +14,7 @@ import { type DifferenceKind, preventsRestore } from "../../../jobs/finding.ts";
 import { type Depth, INSPECT_CONCURRENCY, type OpenTarget } from "../targets/destination.ts";
 import { DRILL_OBJECTS_MAX } from "./drill.ts";
 import { readVersions, sizeOf } from "../format/local_keys.ts";
-import { CHANGING, isLost, readQueue, resendLost } from "../sync/lost_copies.ts";
+import { CHANGING, isLost, NOT_COPIED_YET, readQueue, resendLost } from "../sync/lost_copies.ts";
 import { type PastPage, verifyPastPage } from "./verify_past.ts";
 import { verifyManifest } from "./verify_manifest.ts";
 import type { TargetStore } from "../targets/target_store.ts";
@@ -78,6 +78,8 @@ interface Difference {
   readonly key: string;
   readonly kind: DifferenceKind;
   readonly reason: string;
+  /** Present if the key still waits for its first copy. */
+  readonly isPending?: true;
 }
 
 interface VerifiedTarget extends GuardedTarget {
@@ -167,9 +169,9 @@ export function tally(findings: readonly KeyFinding[]): Omit<VerifiedBatch, "del
   const unverified: Omit<Difference, "kind">[] = [];
   for (const found of findings) {
     if (found.kind === "verified") continue;
-    const { key, kind, reason } = found;
+    const { key, kind, reason, isPending } = found;
     if (kind === "unverified") unverified.push({ key, reason });
-    else differences.push({ key, kind, reason });
+    else differences.push({ key, kind, reason, ...(isPending && { isPending }) });
   }
   const verified = findings.length - differences.length - unverified.length;
   return { differences, unverified, verified, compared: findings.length };
@@ -195,9 +197,7 @@ async function inspectNext(
       const findings = await resendLost(open, inspected);
       await open.adoptFailures();
       if (!queued.isStuck) return { findings, next };
-      const isOutdated = ({ key, kind }: KeyFinding) =>
-        kind === "different" && queued.keys.has(key);
-      return { findings: inspected.map((it) => isOutdated(it) ? { ...it, ...STUCK } : it), next };
+      return { findings: await explainStuck(open, inspected, queued.keys), next };
     }
     // A walk of an empty bucket sends no request, and so would pass during an outage.
     await destination.ping({ mayBeFull: true });
@@ -234,6 +234,22 @@ async function inspectNext(
     next: page.token && TARGET_POSITION + page.token,
     foreign: page.foreign,
   };
+}
+
+/** Explains the differences of a copy that is failing or behind. `queued` keys have a change. */
+async function explainStuck(
+  { store, bucket, target }: VerifiedTarget,
+  inspected: readonly InspectedKey[],
+  queued: ReadonlySet<string>,
+): Promise<KeyFinding[]> {
+  const { comparedMs, failures } = await loadProgress(store, bucket, target);
+  return inspected.map((found) => {
+    const { key, kind } = found;
+    if (kind === "different" && queued.has(key)) return { ...found, ...STUCK };
+    const isPending = kind === "missing" && (comparedMs === 0 || queued.has(key)) &&
+      !failures.some((failure) => failure.key === key);
+    return isPending ? { ...found, ...NOT_COPIED_YET } : found;
+  });
 }
 
 /**
@@ -396,11 +412,13 @@ async function recordProof(
   const { differences, verified } = tally(
     findings.map((it) => it.isRepaired ? { key: it.key, kind: "verified" } : it),
   );
-  const failures = differences.filter(preventsRestore)
+  // A key that waits for its first copy prevents a proof, but is no fault of the copy.
+  const lacking = differences.filter(preventsRestore);
+  const failures = lacking.filter(({ isPending }) => !isPending)
     .map(({ key, reason }) => ({ bucket, key, reason }));
-  const found = failures.length > 0 ? FAILED : verified > 0 ? PASSING : NOTHING_READ;
+  const found = lacking.length > 0 ? FAILED : verified > 0 ? PASSING : NOTHING_READ;
   const state = Math.max(earlier, found);
-  if (found === FAILED || (next === undefined && state !== FAILED)) {
+  if (failures.length > 0 || (next === undefined && state !== FAILED)) {
     await changeProof(store, proofNameOf(bucket, target), (proof) => {
       const others = (proof.failures ?? []).filter((failure) => failure.bucket !== bucket);
       return {

@@ -6,6 +6,7 @@ import {
   integer,
   oneOf,
   parseBandwidth,
+  parseDurationMs,
   parseLinkDurationMs,
   parseRemoteRegion,
 } from "./values.ts";
@@ -193,6 +194,12 @@ export const COMMAND_FLAGS = {
   "can-read": {
     help: "Folders whose files and earlier states the new user may only read.",
     placeholder: "FOLDER,…",
+  },
+  "timeout": {
+    help:
+      "Time after which the wait fails, such as 2h. By default, it fails once the remaining copies have been down or failing for 20 minutes.",
+    placeholder: "DURATION",
+    parse: parseDurationMs,
   },
   "expires": {
     help: "Time for which the link is valid, up to 7d. The default is 1d.",
