@@ -23,7 +23,6 @@ import { type Omission, UNSEEN_ATTRIBUTES } from "../../store/folder_tree.ts";
 import { findLocalPath } from "../../store/rules/replication_targets.ts";
 import type { Print, Transfer } from "../print.ts";
 import { problemLines } from "../problem_lines.ts";
-import { runWaitCommand } from "./await_copies.ts";
 import { runEraseCommand } from "./erase_command.ts";
 import { openMirrorRequest } from "./mirror_command.ts";
 import {
@@ -39,6 +38,7 @@ import { checkKey, confirmSheet, printSheets } from "./recovery_sheet.ts";
 import { call, type Overview, readOverview, SLOW_TIMEOUT_MS } from "./replication_client.ts";
 import { isPending, readSettledStatus } from "./status_command.ts";
 import { runVerifyCommand } from "./verify_command.ts";
+import { runWaitCommand } from "./wait_command.ts";
 
 const TEMPORARY =
   "the credentials are temporary: run this command with new ones before they expire";

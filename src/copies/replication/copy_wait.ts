@@ -15,6 +15,7 @@ import {
   type ReportSources,
 } from "./reports.ts";
 import type { ServerTargetReport } from "./server/server_report.ts";
+import { reasonOf } from "./sync/key_copier.ts";
 import { hasNewRecord } from "./sync/past_upkeep.ts";
 import type { TargetReport } from "./sync/target_report.ts";
 import type { BucketTarget } from "./targets/destination.ts";
@@ -113,7 +114,7 @@ async function readWork(
     const error = replica?.scan.error;
     const search = error === undefined
       ? working("the files are being searched for changes")
-      : failing(`the files cannot be searched for changes: ${error}`);
+      : failing(`the files cannot be searched for changes: ${reasonOf(error)}`);
     return { search };
   }
   const [oldest] = await store.index.listEvents(queueOf(each.bucket, each.target.id), 1);

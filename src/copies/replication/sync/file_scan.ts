@@ -10,7 +10,7 @@ import { count } from "../../../base/quantities.ts";
 import type { QueuedEvent } from "../../../store/model.ts";
 import type { ListPosition } from "../../../store/object_store.ts";
 import { commonPrefix, findRule, holdsVersions } from "../../../store/rules/replication_targets.ts";
-import { reasonOf, type TargetContext } from "./key_copier.ts";
+import type { TargetContext } from "./key_copier.ts";
 import type { FileChanges, SearchCursor, SearchScope, WatchGap } from "../../../store/key_index.ts";
 import type { BucketTarget } from "../targets/destination.ts";
 import { FolderHashes } from "./folder_hashes.ts";
@@ -67,8 +67,8 @@ export class FileScan {
   #servedMs = -Infinity;
   /** The last queue entry that a wait depends on. */
   #urgentSequence = 0;
-  /** The reason why the last search for a wait failed. */
-  error: string | undefined;
+  /** The error of the last search for a wait, if that failed. */
+  error: unknown;
 
   /** Whether a search has completed, and so found the files that changed before the start. */
   get hasScanned(): boolean {
@@ -166,7 +166,7 @@ export class FileScan {
       await index.expireScans?.(bucket);
       await this.#searchAll(context, cursor);
     } catch (error) {
-      this.error = reasonOf(error);
+      this.error = error;
       throw error;
     }
     this.error = undefined;
