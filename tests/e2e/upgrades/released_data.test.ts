@@ -15,6 +15,7 @@ import { unpack } from "../../support/releases/fixtures.ts";
 import { emptyDatabase, openTestDatabase, sql } from "../../support/cluster/postgres.ts";
 import { Program, runProgram } from "../../support/programs/program.ts";
 import {
+  ACCIDENT,
   DISKS_ROOT,
   DISKS_SERVERS,
   familyNode,
@@ -139,6 +140,38 @@ for (const release of releasesSince("1.0.0-rc.2").filter(isTestedRelease)) {
     // The release ran with --keep=365d.
     assertEquals(await readKeptAtAge(364), ["deleted"]);
     assertEquals(await readKeptAtAge(366), []);
+  });
+}
+
+for (const release of releasesSince("1.0.0-rc.3").filter(isTestedRelease)) {
+  Deno.test(`data of ${release}: an unanswered mass change is reported and undone`, async () => {
+    await using cleanup = new AsyncDisposableStack();
+    await extractDisks(release, cleanup, "accident");
+    await using server = await Program.start(DISKS_SERVERS.home);
+    await until(async () => {
+      const { problemDetails } = await (await fetch(`${server.url}/_zs3/status`)).json();
+      return problemDetails.some(({ kind }) => kind === "mass-change");
+    }, "the mass change");
+    const { at } = JSON.parse(await Deno.readTextFile(`${DISKS_ROOT}/past.json`));
+    const port = `--port=${new URL(server.url).port}`;
+    await assertSucceeds(["restore", "folder", `--at=${at}`, "--yes", port]);
+    const admin = administrator(endpointOf(server), ROOT);
+    for (const key of [...ACCIDENT.requested, ...ACCIDENT.overwritten]) {
+      assertEquals((await admin.s3("GET", `/folder/${encodeURI(key)}`)).text, `before: ${key}`);
+    }
+  });
+
+  Deno.test(`data of ${release}: a backup follows the deletions by requests`, async () => {
+    await using cleanup = new AsyncDisposableStack();
+    await extractDisks(release, cleanup, "accident");
+    const backup = `${DISKS_ROOT}/backup`;
+    const words = ["backup", `--data-dir=${DISKS_SERVERS.home.dataDir}`, `--to=${backup}`];
+    await assertSucceeds(words, RELEASE_ENVIRONMENT);
+    for (const key of ACCIDENT.requested) {
+      assertEquals(existsSync(`${backup}/folder/${key}`), false);
+      const [kept] = globSync(`${backup}/.missing/*/folder/${key}`);
+      assertEquals(await Deno.readTextFile(kept), `before: ${key}`);
+    }
   });
 }
 

@@ -11,6 +11,7 @@ export const COMMITS = {
   "0.9.0": "6e57073f",
   "1.0.0-rc.1": "40b66da2",
   "1.0.0-rc.2": "3edf0db3",
+  "1.0.0-rc.3": "6176c525",
 } as const;
 
 export type Version = keyof typeof COMMITS;
@@ -18,7 +19,7 @@ export type Version = keyof typeof COMMITS;
 export const VERSIONS = Object.keys(COMMITS) as Version[];
 
 /** The release that is the control for this one. */
-export const LAST_RELEASE: Version = "1.0.0-rc.2";
+export const LAST_RELEASE: Version = "1.0.0-rc.3";
 
 /** Returns `first` and all later releases. */
 export function releasesSince(first: Version): Version[] {

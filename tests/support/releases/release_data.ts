@@ -54,3 +54,9 @@ export function familyNode(index: number) {
 
 /** The name and password of the member in the archive `family`. */
 export const MEMBER = { accessKeyId: "ben", secretKey: "seven blue lanterns" };
+
+/** The files in the archive `accident` that requests deleted, and those that they overwrote. */
+export const ACCIDENT = {
+  requested: Array.from({ length: 30 }, (_, n) => `deleted ${n}`),
+  overwritten: Array.from({ length: 10 }, (_, n) => `overwritten ${n}`),
+};
