@@ -61,7 +61,7 @@ The variable of a setting that is marked as secret has a \`_FILE\` form, such as
 Whitespace around the value is ignored. A bare file name is looked up in \`/run/secrets\` and then
 in the working directory.
 
-Configuration, secret, policy and PEM files may be UTF-8 or UTF-16.`;
+Configuration, secret, policy and PEM files may be UTF-8, or UTF-16 with a byte order mark.`;
 
 /** Returns the pages by file name. `deno fmt` wraps their lines afterwards. */
 export function describePages(): Record<string, string> {

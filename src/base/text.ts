@@ -32,8 +32,8 @@ export function readTextFile(path: string): string {
 }
 
 /**
- * Decodes a document in UTF-8, or in UTF-16 as Windows PowerShell writes it, and drops the byte
- * order mark. Throws TextError.
+ * Decodes a document in UTF-8, or in UTF-16 with a byte order mark as Windows PowerShell writes it,
+ * and drops the mark. Throws TextError.
  */
 export function decodeText(bytes: Uint8Array): string {
   const text = decodeUnicode(bytes);
@@ -79,13 +79,11 @@ function readLimited(path: string): Uint8Array {
   throw new TextError(`is larger than ${LIMITS.textFileBytesMax / 1024 / 1024} MiB`);
 }
 
-/** Without a byte order mark, UTF-16 shows in the zero byte of its first (ASCII) character. */
+/** Returns the encoding that a byte order mark of UTF-16 declares. */
 function findUtf16Encoding(bytes: Uint8Array): "utf-16le" | "utf-16be" | undefined {
   const [first, second] = bytes;
   if (first === 0xff && second === 0xfe) return "utf-16le";
-  if (first === 0xfe && second === 0xff) return "utf-16be";
-  if (first === 0) return "utf-16be";
-  return second === 0 ? "utf-16le" : undefined;
+  return first === 0xfe && second === 0xff ? "utf-16be" : undefined;
 }
 
 function decodeUtf16(bytes: Uint8Array, encoding: string): string {

@@ -35,6 +35,8 @@ Deno.test("invalid bytes are never replaced", () => {
     "truncated UTF-8": "61c3",
     "truncated UTF-16": "fffe610062",
     "a lone surrogate": "fffe00d86100",
+    "UTF-16LE without a BOM": "61006200",
+    "UTF-16BE without a BOM": "00610062",
     "UTF-32": "fffe000061000000",
     "UTF-16 appended to UTF-8": "61620a63006400",
   };

@@ -11,9 +11,7 @@ export const SAVED_FORMS: Readonly<Record<string, (text: string) => Uint8Array>>
   "CRLF": (text) => Buffer.from(text.replaceAll("\n", "\r\n")),
   "CR": (text) => Buffer.from(text.replaceAll("\n", "\r")),
   "PowerShell's UTF-16": (text) => utf16(`\uFEFF${text.replaceAll("\n", "\r\n")}`),
-  "UTF-16LE without a BOM": utf16,
   "UTF-16BE": (text) => utf16(`\uFEFF${text}`).swap16(),
-  "UTF-16BE without a BOM": (text) => utf16(text).swap16(),
 };
 
 /** Returns the path of a sample input. The suffix `.bin` keeps formatters away from its bytes. */
