@@ -43,7 +43,7 @@ import type { CacheRoom } from "./objects/cache_room.ts";
 import { ignoreStalled, unlessStalled } from "../base/disk/disk_channel.ts";
 import { glance } from "../base/disk/lookups.ts";
 import { withoutStalling } from "../base/disk/disk.ts";
-import { claimFolder } from "./files/file_steps.ts";
+import { claimFolder } from "./files/bucket_mounts.ts";
 import { startDiskWorker } from "./workers/disk_worker.ts";
 
 export interface FileStoreOptions

@@ -18,6 +18,7 @@ import { cannotRename } from "../../store/rename.ts";
 import type { FileTree } from "./file_tree.ts";
 import { makeKeyFolder, removeUnused } from "./folder_access.ts";
 import { unlessThrown } from "../../base/errors.ts";
+import { choosePath } from "./new_paths.ts";
 
 /** Returns the bytes of a small object, or undefined if its file is missing. */
 export function readObject(
@@ -125,7 +126,7 @@ export function findPathAccess(
   const root = tree.bucketPath(bucket);
   const outer = tree.places.folders.has(bucket) ? parentsOf(root) : [];
   const found = unlessUnreadable(() => tree.findFile(bucket, key))?.path;
-  const place = found ?? tree.absolute(bucket, tree.choosePath(bucket, key));
+  const place = found ?? tree.absolute(bucket, choosePath(tree, bucket, key));
   return {
     file: accessOf(path) ?? accessOf(found),
     folders: parentsOf(place).filter((it) => isWithin(root, it)).flatMap((it) =>
@@ -153,10 +154,6 @@ export function endCopy(
 ): FileStat | undefined {
   applyAccess(files, path, access);
   return files.stat(path);
-}
-
-export function claimFolder(tree: FileTree, bucket: string): void {
-  tree.claimFolder(bucket);
 }
 
 /**

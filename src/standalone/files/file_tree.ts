@@ -1,12 +1,12 @@
 /**
  * Finds a key's file in its bucket's directory. This module does not use the catalog, and it writes
- * only to probe the file system. tree_writer.ts creates and removes the files.
+ * only to probe the file system. new_paths.ts chooses the path of a new file, tree_writer.ts creates
+ * and removes the files, and bucket_mounts.ts detects a bucket's own disk.
  *
  * For a bucket on a separate disk, the lookups run on the FileTree of that disk's worker. Call them
  * within `look` (see lookups.ts), and make changes with `run`.
  */
 
-import { Buffer } from "node:buffer";
 import type { Clock } from "../../base/async/clock.ts";
 import { S3Error } from "../../base/errors.ts";
 import { type DiskNames, isPortableName, probeDiskNames } from "../../base/disk/disk_names.ts";
@@ -14,20 +14,11 @@ import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
 import {
   type Files,
   type FileStat,
-  isOtherFileSystem,
   isUnreadable,
-  unlessUnavailable,
   unlessUnreadable,
 } from "../../base/disk/files.ts";
 import { FolderSyncs } from "../../base/disk/folder_syncs.ts";
-import {
-  isDeep,
-  join,
-  nameOf,
-  parentOf,
-  parentsOf,
-  SHALLOW_LEVELS_MAX,
-} from "../../base/disk/paths.ts";
+import { isDeep, join, nameOf, parentOf, SHALLOW_LEVELS_MAX } from "../../base/disk/paths.ts";
 import { missingBucket } from "../../store/find_object.ts";
 import type { KeyAddress } from "../../store/object_store.ts";
 import { BucketDisks, type BucketDisksOptions } from "./bucket_disks.ts";
@@ -37,13 +28,11 @@ import { FolderNames } from "./folder_names.ts";
 import { keyToAliasPath, keyToPath, keyToPortablePath, pathToKey } from "./key_path.ts";
 import { SkippedFiles } from "./skipped_files.ts";
 import { hasInvalidName, isInSystemFolder } from "./tree_walk.ts";
-import { BUCKET_VERSIONS, NEW_FILE, TempFiles } from "./temp_files.ts";
+import { NEW_FILE, TempFiles } from "./temp_files.ts";
 import { DeepFolders } from "./deep_folders.ts";
 import { VerifiedFolders } from "./verified_folders.ts";
 import { StoreDisks } from "./store_disks.ts";
 import { hasTrailer } from "../../store/encryption/found_file.ts";
-
-const VERSION_ID_BYTES_MAX = 64;
 
 /** A regular file that holds an object's bytes. */
 export interface FoundFile {
@@ -116,13 +105,14 @@ export class FileTree {
   readonly files: Files;
   /** The cache of `isProtected`. */
   readonly permittedFolders: VerifiedFolders;
+  /** The markers, which show that the directory of a bucket on its own mount is the right one. */
+  readonly markers: BucketDisks;
   readonly #isShared: boolean;
-  readonly #markers: BucketDisks;
   /** The caches of `#isSymlinkFree` and of `isBehindLink`, which also accepts missing paths. */
   readonly #readable: VerifiedFolders;
   readonly #writable: VerifiedFolders;
   readonly #deep: DeepFolders;
-  /** The cached results of `#diskNamesOf`. */
+  /** The cached results of `diskNamesOf`. */
   readonly #bucketDiskNames = new Map<string, DiskNames>();
 
   constructor(options: FileTreeOptions) {
@@ -144,8 +134,8 @@ export class FileTree {
     this.#isShared = isShared;
     const resumeLater = (bucket: string): boolean =>
       this.disks.runLater(bucket, () => this.findBucket(bucket));
-    this.#markers = new BucketDisks({ ...options, places, temps: this.temps, resumeLater });
-    this.records = this.#markers.records;
+    this.markers = new BucketDisks({ ...options, places, temps: this.temps, resumeLater });
+    this.records = this.markers.records;
   }
 
   /**
@@ -192,68 +182,9 @@ export class FileTree {
   }
 
   /**
-   * Tests a rename from the temp directory into the bucket's directory. If the rename crosses file
-   * systems, the bucket gets its own temp directory. Comparing device numbers would miss bind
-   * mounts. Returns whether it has its own, and throws if its directory is not writable.
-   */
-  probeBucket(bucket: string): boolean {
-    if (this.disks.isAsked(bucket)) return this.#askIfMount(bucket, "probeBucket");
-    const { mounts } = this.temps;
-    // The probe would take the mount point of a missing disk for an ordinary directory.
-    if (mounts.has(bucket) && this.findBucket(bucket) === undefined) {
-      throw new Deno.errors.NotFound(`the disk of the bucket ${bucket} is not mounted`);
-    }
-    const own = this.temps.folder(bucket);
-    const to = `${own}.try`;
-    this.names.preservingMtime(to, () => {
-      if (!this.places.folders.has(bucket) && this.#renameFromTemp(to)) mounts.delete(bucket);
-      else {
-        this.files.makeDirectory(to);
-        this.#markers.mark(bucket);
-        mounts.add(bucket);
-      }
-      this.files.removeDirectory(to);
-    });
-    this.#bucketDiskNames.delete(bucket);
-    return mounts.has(bucket);
-  }
-
-  #askIfMount(bucket: string, method: "probeBucket" | "detectMount"): boolean {
-    const isMount = this.disks.ask<boolean>(bucket, method);
-    this.temps.setMount(bucket, isMount);
-    return isMount;
-  }
-
-  /** Moves a new directory from the temp directory to `to`, unless that is on another mount. */
-  #renameFromTemp(to: string): boolean {
-    const from = `${this.temps.folder()}/try`;
-    this.files.makeDirectory(from);
-    try {
-      this.files.rename(from, to);
-      return true;
-    } catch (error) {
-      if (!isOtherFileSystem(error)) throw error;
-      return false;
-    }
-  }
-
-  /**
-   * Marks a served folder as the bucket's, unless it is unwritable or lacks the files that the
-   * catalog knows. Call it only for a folder that has not been served before.
-   */
-  claimFolder(bucket: string): void {
-    try {
-      if (!this.#markers.mayHoldFiles(bucket)) return;
-      this.names.preservingMtime(this.temps.folder(bucket), () => this.#markers.mark(bucket));
-    } catch {
-      // The first write reports why the folder is not writable.
-    }
-  }
-
-  /**
    * Returns how the bucket's file system, which may differ from the data directory's, treats names.
    */
-  #diskNamesOf(bucket: string): DiskNames {
+  diskNamesOf(bucket: string): DiskNames {
     const known = this.#bucketDiskNames.get(bucket);
     if (known !== undefined) return known;
     const path = this.bucketPath(bucket);
@@ -270,10 +201,15 @@ export class FileTree {
     return names;
   }
 
+  /** Makes `diskNamesOf` probe the bucket again, because another disk may be mounted there. */
+  forgetDiskNames(bucket: string): void {
+    this.#bucketDiskNames.delete(bucket);
+  }
+
   /** Returns whether the bucket's file system distinguishes all names. */
   isExact(bucket: string): boolean {
     if (this.disks.isAsked(bucket)) return this.disks.ask(bucket, "isExact");
-    return this.#diskNamesOf(bucket) === "exact";
+    return this.diskNamesOf(bucket) === "exact";
   }
 
   /** Returns the functions that map a key to its possible paths (see PLACES). */
@@ -294,7 +230,7 @@ export class FileTree {
     try {
       const found = this.findFolder(bucket, "");
       if (found !== undefined) this.disks.noteDevice(bucket, found.dev);
-      return found && this.temps.mounts.has(bucket) && !this.#markers.isThere(bucket, found)
+      return found && this.temps.mounts.has(bucket) && !this.markers.isThere(bucket, found)
         ? undefined
         : found;
     } catch (error) {
@@ -307,36 +243,19 @@ export class FileTree {
   isEmptied(bucket: string): boolean {
     if (this.disks.isAsked(bucket)) return this.disks.ask(bucket, "isEmptied");
     const found = this.findFolder(bucket, "");
-    return found !== undefined && this.#markers.isEmptied(bucket, found);
+    return found !== undefined && this.markers.isEmptied(bucket, found);
   }
 
   /** See `BucketDisks.wasEmptiedByHand`. */
   wasEmptiedByHand(bucket: string): boolean {
     if (this.disks.isAsked(bucket)) return this.disks.ask(bucket, "wasEmptiedByHand");
     const found = this.findFolder(bucket, "");
-    return found !== undefined && this.#markers.wasEmptiedByHand(bucket, found);
+    return found !== undefined && this.markers.wasEmptiedByHand(bucket, found);
   }
 
   /** See `BucketDisks.hasLostMarker`. */
   hasLostMarker(bucket: string): boolean {
-    return this.#markers.hasLostMarker(bucket);
-  }
-
-  /**
-   * Adds the bucket to `TempFiles.mounts` if it is a mount point, even if it is never written.
-   * Returns whether it is one.
-   */
-  detectMount(bucket: string): boolean {
-    const { mounts } = this.temps;
-    if (mounts.has(bucket)) return true;
-    if (this.disks.isAsked(bucket)) return this.#askIfMount(bucket, "detectMount");
-    try {
-      if (this.#markers.isMountPoint(bucket) === true) this.probeBucket(bucket);
-    } catch {
-      // The disk is not writable. Without a temp directory, only its files show that it is there.
-      if (this.findAnyFile(bucket) !== undefined) mounts.add(bucket);
-    }
-    return mounts.has(bucket);
+    return this.markers.hasLostMarker(bucket);
   }
 
   /**
@@ -446,16 +365,6 @@ export class FileTree {
   }
 
   /**
-   * Returns the relative paths of the directories that writing the key may create, starting with
-   * the bucket's root.
-   */
-  foldersOf(bucket: string, key: string): string[] {
-    const fallback = unlessUnavailable(() => this.fallbackPath(bucket, key)) ??
-      keyToPortablePath(key);
-    return ["", ...new Set([keyToPath(key), fallback].flatMap(parentsOf))];
-  }
-
-  /**
    * Returns the relative path of any entry in the bucket that is not a directory, whether or not it
    * is an object.
    */
@@ -550,62 +459,5 @@ export class FileTree {
     if (this.findFolder(bucket, outer) === undefined) return false;
     this.#readable.add(folder);
     return true;
-  }
-
-  /**
-   * Returns the relative path for a new file of the key: its plain path if that is free, and
-   * otherwise the fallback path.
-   */
-  choosePath(bucket: string, key: string): string {
-    if (this.disks.isAsked(bucket)) return this.disks.ask(bucket, "choosePath", key);
-    const plain = keyToPath(key);
-    const isFree = this.isExact(bucket)
-      ? this.files.stat(this.absolute(bucket, plain), true)?.kind !== "directory"
-      : this.#isFree(bucket, plain);
-    return isFree ? plain : this.fallbackPath(bucket, key);
-  }
-
-  /**
-   * Throws KeyTooLongError if the path of the key's file, or of its noncurrent versions, would
-   * exceed the system's limit. Such a write would be acknowledged but never materialized.
-   */
-  checkPathLength(bucket: string, key: string, isVersioned: boolean): void {
-    const { pathBytesMax } = this.files;
-    if (pathBytesMax === undefined) return;
-    const root = this.bucketPath(bucket);
-    const fallback = this.fallbackPath(bucket, key);
-    const fits = (path: string, extraBytes = 0) =>
-      Buffer.byteLength(path) + extraBytes <= pathBytesMax;
-    const isAllowed = isVersioned
-      ? [`${root}/${BUCKET_VERSIONS}`, `${this.dataDir}/.versions/${bucket}`]
-        .every((versions) => fits(`${versions}/${fallback}/`, VERSION_ID_BYTES_MAX))
-      : fits(`${root}/${fallback}`) || fits(`${root}/${this.choosePath(bucket, key)}`);
-    if (isAllowed) return;
-    throw new S3Error("KeyTooLongError", {
-      message: "Your key is too long for this server, whose operating system limits the path of " +
-        `a file to ${pathBytesMax} bytes.`,
-    });
-  }
-
-  /** Returns the fallback path for a key whose plain path is taken. */
-  fallbackPath(bucket: string, key: string): string {
-    return this.isExact(bucket) ? keyToAliasPath(key) : keyToPortablePath(key);
-  }
-
-  /**
-   * Returns whether a file can be created at exactly this relative path, without any component
-   * colliding with another key's file or directory.
-   */
-  #isFree(bucket: string, path: string): boolean {
-    const names = path.split("/");
-    const diskNames = this.#diskNamesOf(bucket);
-    if (!names.every((name) => isPortableName(name, diskNames))) return false;
-    let entry = this.bucketPath(bucket);
-    for (const name of names) {
-      const folder = entry;
-      entry += `/${name}`;
-      if (!this.names.has(folder, name)) return this.files.stat(entry) === undefined;
-    }
-    return this.files.stat(entry)?.kind !== "directory";
   }
 }

@@ -15,6 +15,7 @@ import type { KeyAddress } from "../../store/object_store.ts";
 import type { FileTree } from "./file_tree.ts";
 import { keyToPath } from "./key_path.ts";
 import { NEW_FILE } from "./temp_files.ts";
+import { choosePath } from "./new_paths.ts";
 
 export const STICKY = 0o1000;
 
@@ -28,7 +29,7 @@ export function inheritAccess(tree: FileTree, { bucket, key }: KeyAddress, temp:
   try {
     if (files.stat(to, true) !== undefined) return;
     if (!tree.temps.mounts.has(bucket)) tree.temps.restoreFolder();
-    const path = newFilePath(tree, bucket, tree.choosePath(bucket, key));
+    const path = newFilePath(tree, bucket, choosePath(tree, bucket, key));
     tree.names.preservingMtime(path, () => {
       createNewFile(files, path).close();
       try {

@@ -24,7 +24,7 @@
  *
  * The longest path of a 1024-byte key has 3587 bytes ("\x01/" 512 times, as an alias), which leaves
  * 500 bytes of Linux's PATH_MAX for the bucket's directory. macOS allows less, which
- * `FileTree.checkPathLength` enforces.
+ * `checkPathLength` enforces.
  */
 
 import { Buffer } from "node:buffer";

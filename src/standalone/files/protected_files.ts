@@ -9,6 +9,8 @@ import { S3Error, unlessThrown } from "../../base/errors.ts";
 import type { FileTree } from "./file_tree.ts";
 import { createNewFile, newFilePath, STICKY } from "./folder_access.ts";
 import { keyToPath } from "./key_path.ts";
+import { probeBucket } from "./bucket_mounts.ts";
+import { choosePath } from "./new_paths.ts";
 
 let ownUid: number | null | undefined;
 
@@ -48,7 +50,7 @@ export function isProtected(
     }
     const state = `${ino} ${uid} ${mode} ${folder}`;
     if (permittedFolders.has(state) || tree.findBucket(bucket) === undefined) return false;
-    const probe = newFilePath(tree, bucket, tree.choosePath(bucket, key));
+    const probe = newFilePath(tree, bucket, choosePath(tree, bucket, key));
     try {
       names.preservingMtime(probe, () => {
         createNewFile(files, probe).close();
@@ -73,7 +75,7 @@ export function isProtected(
 export function isProtection(tree: FileTree, bucket: string, error: unknown): boolean {
   if (errorCodeOf(error) !== "EROFS") return isDenied(error);
   return tree.places.folders.has(bucket) &&
-    unlessThrown(Error, () => tree.probeBucket(bucket)) !== undefined;
+    unlessThrown(Error, () => probeBucket(tree, bucket)) !== undefined;
 }
 
 /** Returns the error for a change that the file system does not permit. */

@@ -40,7 +40,7 @@ export interface TempFilesOptions {
 }
 
 export class TempFiles {
-  /** The served folders, and the mount points that `FileTree.probeBucket` has detected. */
+  /** The served folders, and the mount points that `probeBucket` has detected. */
   readonly mounts: Set<string>;
   readonly #options: TempFilesOptions;
   readonly #folderSyncs: FolderSyncs;

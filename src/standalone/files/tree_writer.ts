@@ -25,6 +25,7 @@ import {
 } from "./key_path.ts";
 import { NEW_FILE, RESTORED } from "./temp_files.ts";
 import type { DirectoryRow } from "../../store/rows/catalog_rows.ts";
+import { choosePath, fallbackPath, foldersOf } from "./new_paths.ts";
 
 /** The effects of one operation on the tree. */
 export interface TreeChange {
@@ -85,7 +86,7 @@ export class TreeWriter {
   ): TreeChange {
     const { names } = this.#tree;
     const files = this.#files;
-    const path = this.#tree.choosePath(bucket, key);
+    const path = choosePath(this.#tree, bucket, key);
     const to = this.#tree.absolute(bucket, path);
     const replaced = found && files.findAccess(found.path);
     const sibling = `${parentOf(to)}/${NEW_FILE}`;
@@ -131,7 +132,7 @@ export class TreeWriter {
     const own = temp.endsWith(RESTORED) ? this.#files.findAccess(temp) : undefined;
     const access = own && replaced ? limitAccess(own, replaced) : own ?? replaced;
     if (!own || !access || !isSameAccess(own, access)) applyAccess(this.#files, temp, access);
-    const path = this.#tree.choosePath(bucket, key);
+    const path = choosePath(this.#tree, bucket, key);
     const others = found === undefined ? [] : this.#listOthers(bucket, key, path);
     return this.#place(bucket, path, { from: temp, access }, others);
   }
@@ -153,11 +154,11 @@ export class TreeWriter {
    */
   resumeMove(bucket: string, key: string): TreeChange {
     const change: Changes = { touched: [], made: [], trash: [] };
-    const path = this.#tree.choosePath(bucket, key);
+    const path = choosePath(this.#tree, bucket, key);
     if (this.#tree.findEntry(bucket, path) !== undefined) {
       this.#removeOthers(bucket, path, this.#listOthers(bucket, key, path), change);
     }
-    const folders = this.#tree.foldersOf(bucket, key);
+    const folders = foldersOf(this.#tree, bucket, key);
     change.touched.push(...folders.map((folder) => this.#tree.absolute(bucket, folder)));
     return change;
   }
@@ -188,7 +189,7 @@ export class TreeWriter {
 
   /** Creates the directory of a folder such as "a/b/", at the path that an upload would use. */
   makeFolder(bucket: string, folder: string): TreeChange {
-    const path = this.#tree.choosePath(bucket, `${folder}any`); // The file is not created.
+    const path = choosePath(this.#tree, bucket, `${folder}any`); // The file is not created.
     return this.#change((change) => this.#makeParents(bucket, path, change));
   }
 
@@ -313,7 +314,7 @@ export class TreeWriter {
     if (placed === undefined) {
       throw new Error(`expected a directory but found a file: ${absolute}`);
     }
-    const second = this.#tree.fallbackPath(bucket, placed.key);
+    const second = fallbackPath(this.#tree, bucket, placed.key);
     this.#makeParents(bucket, second, change);
     this.#rename(bucket, { from: absolute }, second, change);
     change.touched.push(parentOf(absolute));

@@ -31,6 +31,7 @@ import { isVersionId } from "../../store/version_id.ts";
 import { withoutStalling } from "../../base/disk/disk.ts";
 import { look } from "../../base/disk/lookups.ts";
 import { linkFile, removeFile } from "./file_steps.ts";
+import { fallbackPath } from "./new_paths.ts";
 
 interface VersionFile {
   /** The bucket's versions directory that contains the file. */
@@ -123,7 +124,7 @@ export class VersionFiles {
    */
   makePlace(bucket: string, key: string, id: string): { name: string; changed: string[] } {
     const [root] = rootsOf(this.#tree, bucket);
-    const folder = this.#tree.fallbackPath(bucket, key);
+    const folder = fallbackPath(this.#tree, bucket, key);
     const changed = [`${root}/${folder}`, ...this.#makeFolders(root, folder)];
     return { name: `${root}/${folder}/${id}`, changed };
   }
@@ -189,7 +190,7 @@ export class VersionFiles {
     const found = path && stat ? { path, stat } : this.find(bucket, key, id);
     if (found !== undefined) return found;
     for (const root of rootsOf(this.#tree, bucket)) {
-      this.#files.statExpected(`${root}/${this.#tree.fallbackPath(bucket, key)}/${id}`);
+      this.#files.statExpected(`${root}/${fallbackPath(this.#tree, bucket, key)}/${id}`);
     }
     return undefined;
   }

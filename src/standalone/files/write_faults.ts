@@ -15,6 +15,7 @@ import { advise } from "../../base/problem.ts";
 import type { Outages } from "../../base/disk/outages.ts";
 import { DiskStalled, unlessStalled } from "../../base/disk/disk_channel.ts";
 import { glance } from "../../base/disk/lookups.ts";
+import { probeBucket } from "./bucket_mounts.ts";
 
 export const MATERIALIZE_RETRY_MS = 1_000; // the initial backoff after materializing fails
 const MATERIALIZE_RETRY_MS_MAX = 60_000;
@@ -100,7 +101,7 @@ export class WriteFaults {
 
   #tryNow(bucket: string): "full" | undefined {
     try {
-      this.#tree.probeBucket(bucket);
+      probeBucket(this.#tree, bucket);
       this.#full.delete(bucket);
       this.#writable.add(bucket);
       const fault = this.#faults.get(bucket);

@@ -44,6 +44,7 @@ import { SETTLE_INTERVAL_MS, Settler } from "./settler.ts";
 import { MATERIALIZE_SLICE_MS } from "./step_batches.ts";
 import { RESTORED } from "../files/temp_files.ts";
 import { glance, look } from "../../base/disk/lookups.ts";
+import { foldersOf } from "../files/new_paths.ts";
 
 export interface JournalOptions extends Omit<MaterializerOptions, "entries" | "onAttempt"> {
   /** Notifies workers which keys have files that lag behind the catalog. */
@@ -277,7 +278,7 @@ export class Journal {
   /** Returns the directories that the entry may have created before a crash. */
   #foldersOf({ bucket, key, action }: JournalRow): string[] {
     const mayCreate = action === "makeBucket" || changesKeyFile({ key, action });
-    return mayCreate ? this.#options.tree.foldersOf(bucket, key) : [];
+    return mayCreate ? foldersOf(this.#options.tree, bucket, key) : [];
   }
 
   /** Makes the next listing scan the directories, and removes an unfinished file from each. */

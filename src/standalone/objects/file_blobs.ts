@@ -61,6 +61,7 @@ import {
   renameFile,
   setAccess,
 } from "../files/file_steps.ts";
+import { checkPathLength } from "../files/new_paths.ts";
 
 export type FileBlob =
   | { readonly kind: "bytes"; readonly bytes: Uint8Array<ArrayBuffer>; readonly hot?: HotObject }
@@ -335,7 +336,7 @@ export class FileBlobs implements Blobs<FileBlob> {
     if (room.isUsed) await room.admit(bucket, sizeHint);
     await folders.prepareWrite(bucket, key);
     const own = await look(() => {
-      tree.checkPathLength(bucket, key, versioning !== undefined);
+      checkPathLength(tree, bucket, key, versioning !== undefined);
       const isLarge = part !== undefined || (sizeHint ?? Infinity) > INLINE_BODY_BYTES_MAX;
       if (isLarge && isProtected(tree, bucket, key)) throw faults.noteDenied(bucket);
       if (!tree.isBehindLink(bucket, key)) return folders.reserveOf(bucket);

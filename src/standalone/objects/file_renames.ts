@@ -38,6 +38,7 @@ import type { JournalEntry } from "../journal/journal_entry.ts";
 import type { FileReconciler } from "./file_reconciler.ts";
 import type { FileStoreContext } from "./file_store_context.ts";
 import { askEach, look } from "../../base/disk/lookups.ts";
+import { checkPathLength, choosePath } from "../files/new_paths.ts";
 
 /** An object that one of the moves takes along. */
 interface Item {
@@ -130,7 +131,7 @@ export class FileRenames {
       throw new ObjectDamaged(tree.places.folders.has(bucket));
     }
     await look(() =>
-      askEach(items, ({ newKey }) => tree.checkPathLength(bucket, newKey, versioning !== null))
+      askEach(items, ({ newKey }) => checkPathLength(tree, bucket, newKey, versioning !== null))
     );
     const moves = plan.moves.filter((move) => !blocked.has(move));
     const moving = items.filter(({ move }) => !blocked.has(move));
@@ -173,7 +174,7 @@ export class FileRenames {
     if (from.endsWith("/")) {
       const folderOf = (prefix: string): string => parentOf(keyToPath(`${prefix}x`));
       const move = { from: folderOf(from), to: folderOf(to) };
-      if (parentOf(await look(() => tree.choosePath(bucket, `${to}x`))) !== move.to) {
+      if (parentOf(await look(() => choosePath(tree, bucket, `${to}x`))) !== move.to) {
         throw cannotRename("The disk does not allow a folder with the new name");
       }
       if (await look(() => tree.findFolder(bucket, move.from)) !== undefined) return move;
@@ -188,7 +189,7 @@ export class FileRenames {
       if (path !== undefined) {
         return {
           from: path,
-          to: await look(() => tree.choosePath(bucket, to)),
+          to: await look(() => choosePath(tree, bucket, to)),
         };
       }
     }

@@ -27,18 +27,24 @@ import { RECOVERY_STEPS } from "../maintenance/recovery_steps.ts";
 import { factsOfFile } from "../objects/file_facts.ts";
 import { RESTORE_STEPS } from "../objects/restored_blob.ts";
 import { DiskThread } from "../../base/disk/disk_thread.ts";
+import { claimFolder, detectMount, probeBucket } from "../files/bucket_mounts.ts";
+import { choosePath } from "../files/new_paths.ts";
 
 const WORKER_NAME = "zs3 disk";
 
-/** Every function that is passed to `FileTree.run`. */
+/** Every function that is passed to `FileTree.run`, or named in `StoreDisks.ask`. */
 const STEPS: readonly ((tree: FileTree, ...values: never[]) => unknown)[] = [
   ...Object.values(fileSteps),
   ...VERSION_STEPS,
   ...RESTORE_STEPS,
   ...RECOVERY_STEPS,
+  choosePath,
+  claimFolder,
+  detectMount,
   factsOfFile,
   inheritAccess,
   isProtected,
+  probeBucket,
   removeNewFile,
 ];
 // Steps are called by name, and the minifier chooses other names for the worker's own bundle.
