@@ -1,5 +1,6 @@
 /** The HTTP cache of Bazel: https://bazel.build/remote/caching#http-caching */
 
+import { nameOf } from "../../base/disk/paths.ts";
 import { eachLimited, TimeSlice } from "../../base/async/concurrency.ts";
 import { S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
@@ -30,7 +31,7 @@ const MEMORY_FACTOR = 3;
 export const BAZEL_BLOBS: Protocol = {
   keys: /(?:^|\/)cas\/[^/]+$/,
   checkWrite({ operation: { key }, payload }) {
-    const name = key.slice(key.lastIndexOf("/") + 1);
+    const name = nameOf(key);
     if (DIGEST.test(name)) return requireDigest(payload, name);
     throw new S3Error("InvalidDigest", {
       message: "The name of an entry in cas/ must be its SHA-256, BLAKE3 or SHA-1 hash, in " +

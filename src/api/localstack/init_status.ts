@@ -4,6 +4,8 @@
  * `STAGE COMPLETED` at the end of a stage.
  */
 
+import { nameOf } from "../../base/disk/paths.ts";
+
 export const STAGES = ["BOOT", "START", "READY", "SHUTDOWN"] as const;
 
 export interface InitStatus {
@@ -25,7 +27,7 @@ export async function readInitStatus(file: string | undefined): Promise<InitStat
   const text = file === undefined ? WITHOUT_SCRIPTS : await Deno.readTextFile(file);
   const scripts = new Map<string, Script>();
   for (const [, stage = "", state = "", path = ""] of text.matchAll(/^(\w+) (\w+) (.+)\n/gm)) {
-    scripts.set(path, { stage, name: path.slice(path.lastIndexOf("/") + 1), state });
+    scripts.set(path, { stage, name: nameOf(path), state });
   }
   const lines = text.split("\n");
   const completed = STAGES.map((stage) => [stage, lines.includes(`${stage} COMPLETED`)]);

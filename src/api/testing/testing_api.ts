@@ -3,6 +3,7 @@
  * type, so this folder is not loaded without `--testing`.
  */
 
+import { nameOf } from "../../base/disk/paths.ts";
 import { KeyedQueue } from "../../base/async/keyed_queue.ts";
 import { sleep, systemTimers } from "../../base/async/timers.ts";
 import { invalidArgument, invalidRequest, S3Error } from "../../base/errors.ts";
@@ -59,7 +60,7 @@ export class TestingApi {
   ): Promise<object> {
     const payload = openPayload(openIncomingRequest(raw, requestId), authentication);
     const input = parseJson(await readSmallBody(payload, LIMITS.testingInputBytesMax));
-    return await this.call(rawPath.slice(rawPath.lastIndexOf("/") + 1), input);
+    return await this.call(nameOf(rawPath), input);
   }
 
   /** Runs the endpoint `name` for a caller that is already authorized. Throws S3Error. */

@@ -1,5 +1,6 @@
 /** Finds and describes damage in the database that holds a data directory's metadata. */
 
+import { parentOf } from "./paths.ts";
 import { describeProblem, type Problem } from "../problem.ts";
 import { StartError } from "../start_error.ts";
 import { catalogPath, clusterPath } from "./data_dir.ts";
@@ -14,7 +15,7 @@ import {
 export const RECORDS_TITLE = "the records' database";
 
 export function catalogFile(path: string): DatabaseFile {
-  const folder = path.slice(0, path.lastIndexOf("/"));
+  const folder = parentOf(path);
   const remedy = `restore ${folder} from a backup, or move it away and start again, which keeps ` +
     "every object but loses metadata, tags, owners and unfinished multipart uploads";
   return { path, title: "the catalog", remedy };

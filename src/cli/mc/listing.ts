@@ -1,5 +1,6 @@
 /** Produces the lines of `mc ls`, in the format of the real mc. */
 
+import { folderPrefixOf } from "../../base/disk/paths.ts";
 import { oneLine } from "../../base/one_line.ts";
 import {
   childrenOf,
@@ -41,7 +42,7 @@ export async function* listObjects(
   do {
     const page = await readPage({ ...query, ...(token && { "continuation-token": token }) });
     const decode = listedKey(page);
-    const nameOf = (text?: string) => decode(text).slice(prefix.lastIndexOf("/") + 1) || "/";
+    const nameOf = (text?: string) => decode(text).slice(folderPrefixOf(prefix).length) || "/";
     for (const entry of childrenOf(page, "Contents")) {
       const name = `${textOf(entry, "StorageClass") ?? "STANDARD"} ${nameOf(textOf(entry, "Key"))}`;
       yield formatLine(textOf(entry, "LastModified"), Number(textOf(entry, "Size")), name);

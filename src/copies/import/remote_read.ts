@@ -1,5 +1,6 @@
 /** Reads documents and objects from the source server of an import. */
 
+import { readBytes } from "../../base/http/read_bytes.ts";
 import { MiB } from "../../base/limits.ts";
 import type { Body } from "../../store/object_store.ts";
 import type { RemoteRequest } from "../remote/permissions.ts";
@@ -7,7 +8,7 @@ import type { RemoteBucket } from "../remote/remote_bucket.ts";
 import { RemoteError, unlessStatus } from "../remote/remote_error.ts";
 import type { RemoteObject } from "../remote/remote_object.ts";
 import { findRoot, type XmlElement } from "../remote/response_xml.ts";
-import { readBytes, type StreamedResponse } from "../remote/response_body.ts";
+import type { StreamedResponse } from "../remote/response_body.ts";
 
 /** A version on the server. `versionId` is the server's id. */
 export interface RemotePlace {

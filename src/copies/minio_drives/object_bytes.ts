@@ -6,6 +6,7 @@
 
 import { concat } from "@std/bytes/concat";
 import { type HashCreator, HighwayHash } from "highwayhasher";
+import { parentOf } from "../../base/disk/paths.ts";
 import { decompressS2 } from "../../base/archive/s2_stream.ts";
 import { decryptPart } from "./dare.ts";
 import { reconstructShard } from "./reed_solomon.ts";
@@ -116,7 +117,7 @@ function verifyShard(stored: Uint8Array, length: number, hashes: HashCreator): U
 
 /** Opens a file. Rejects symbolic links, which could point to any file on this machine. */
 async function openRegularFile(path: string): Promise<Deno.FsFile> {
-  const folder = await Deno.lstat(path.slice(0, path.lastIndexOf("/")));
+  const folder = await Deno.lstat(parentOf(path));
   if (folder.isSymlink || !(await Deno.lstat(path)).isFile) throw new Error("it isn't a file");
   return await Deno.open(path);
 }

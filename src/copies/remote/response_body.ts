@@ -1,6 +1,7 @@
 /** Defines a streamed response of another server, and reads it into memory. */
 
 import { Buffer } from "node:buffer";
+import { readBytes } from "../../base/http/read_bytes.ts";
 import type { Body } from "../../store/object_store.ts";
 
 /**
@@ -22,19 +23,6 @@ export function bufferedResponse(
     yield* chunks;
   }
   return { status, headers, body: read(), [Symbol.dispose]() {} };
-}
-
-/** Reads a whole response. Returns undefined if it exceeds the limit. */
-export async function readBytes(body: Body, bytesMax: number): Promise<Buffer | undefined> {
-  const chunks: Uint8Array[] = [];
-  let size = 0;
-  for await (const chunk of body) {
-    if ((size += chunk.length) > bytesMax) return undefined;
-    chunks.push(chunk);
-  }
-  // A decrypted record arrives as one buffer of its own, which needs no copy.
-  const whole = chunks.find(({ length, buffer }) => length === size && buffer.byteLength === size);
-  return whole === undefined ? Buffer.concat(chunks) : Buffer.from(whole.buffer);
 }
 
 /**

@@ -7,6 +7,7 @@ import { Buffer } from "node:buffer";
 import { hash } from "node:crypto";
 import type http from "node:http";
 import { pipeline } from "node:stream/promises";
+import { readBytes } from "../../base/http/read_bytes.ts";
 import { sleep, systemTimers } from "../../base/async/timers.ts";
 import { checkPublicServer, listPublicRoots } from "../../base/http/certificate_chain.ts";
 import { loadHttp, loadHttps } from "../../base/http/node_network.ts";
@@ -28,7 +29,7 @@ import {
   unlessStatus,
 } from "./remote_error.ts";
 import { RequestPacing } from "./request_pacing.ts";
-import { readBytes, type StreamedResponse } from "./response_body.ts";
+import type { StreamedResponse } from "./response_body.ts";
 import { findRoot, textOf, type XmlElement } from "./response_xml.ts";
 import { addressOf, findRegionalRoute, findVirtualRoute, firstRoute, type Route } from "./route.ts";
 import type { Seal } from "./seal/seal.ts";

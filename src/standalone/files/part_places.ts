@@ -4,6 +4,7 @@
  * part that does not fit gets its own file, and the upload is then completed by copying.
  */
 
+import { nameOf } from "../../base/disk/paths.ts";
 import { S3Error } from "../../base/errors.ts";
 import type { Body, BodyDigest } from "../../store/object_store.ts";
 import type { PartRow } from "../../store/rows/catalog_rows.ts";
@@ -29,7 +30,7 @@ type StoredPart = Pick<PartRow, "number" | "size" | "temp">;
  * part.
  */
 export function strideOf(temp: string): number | undefined {
-  const [, stride] = temp.slice(temp.lastIndexOf("/") + 1).split(".");
+  const [, stride] = nameOf(temp).split(".");
   return stride === undefined ? undefined : Number(stride);
 }
 

@@ -3,8 +3,9 @@
  * queue URLs with the address that it knows, and everything else is unchanged.
  */
 
-import { S3Error, unlessThrown } from "../../../base/errors.ts";
+import { S3Error } from "../../../base/errors.ts";
 import type { IncomingRequest } from "../../../base/http/incoming_request.ts";
+import { findJsonObject } from "../../../base/json.ts";
 import { ACCOUNT } from "../../auth/keyring.ts";
 
 /** A call in the JSON protocol or the query protocol, as it is sent to the service. */
@@ -66,7 +67,7 @@ export function parseSqsCall(
     };
   }
   const action = requireAction(target.replace(/^AmazonSQS\./, ""));
-  const fields = findObject(body || "{}");
+  const fields = findJsonObject(body || "{}");
   if (fields === undefined) {
     throw new S3Error("InvalidRequest", { message: "The body must be a JSON object." });
   }
@@ -89,7 +90,7 @@ export function translateResponse(
   }
   if (!RETURNS_URLS.test(action)) return body;
   const move = (url: unknown): string => moveQueueUrl(String(url), origin);
-  const fields = findObject(body);
+  const fields = findJsonObject(body);
   if (fields === undefined) return body.replace(/(?<=<QueueUrl>)[^<]+/g, move);
   for (const [name, value] of Object.entries(fields)) {
     if (!/^QueueUrls?$/i.test(name) || value === null) continue;
@@ -112,9 +113,4 @@ function parseParameters(rawQuery: string, body: string): URLSearchParams {
 function requireAction(name: string): string {
   if (/^[A-Za-z]{1,64}$/.test(name)) return name;
   throw new S3Error("InvalidAction", { message: "The request names no action of SQS." });
-}
-
-function findObject(text: string): Record<string, unknown> | undefined {
-  const value = unlessThrown(SyntaxError, () => JSON.parse(text));
-  return typeof value === "object" && value !== null && !Array.isArray(value) ? value : undefined;
 }

@@ -2,6 +2,7 @@
 
 import { sleep, systemTimers, type Timers } from "../../../base/async/timers.ts";
 import { S3Error } from "../../../base/errors.ts";
+import { readBytes } from "../../../base/http/read_bytes.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import type { Log } from "../../../base/log.ts";
 import type { EventSender } from "../../../jobs/events/sender.ts";
@@ -129,8 +130,9 @@ export class SqsUpstream {
       sent.set(RELAY_HEADER, this.#id);
       const response = await sender.post(url, sent, call.body, cancel.signal);
       const { status, headers } = response;
-      const body = await readBounded(response);
-      if (body === undefined) throw fail("sent a response that is too large");
+      const bytes = await readBytes(response.body ?? [], LIMITS.sqsResponseBytesMax);
+      if (bytes === undefined) throw fail("sent a response that is too large");
+      const body = new TextDecoder().decode(bytes);
       if (status >= 300 && status < 400) throw fail("sent a redirect, which zs3 does not follow");
       if (!SQS_BODY.test(body)) throw fail(`answered ${status}, but not as SQS does`);
       return { status, headers, body };
@@ -142,19 +144,6 @@ export class SqsUpstream {
       stopTimer();
     }
   }
-}
-
-/** Returns undefined for a body beyond the limit. */
-async function readBounded({ body }: Response): Promise<string | undefined> {
-  const decoder = new TextDecoder();
-  let text = "";
-  let size = 0;
-  for await (const chunk of body ?? []) {
-    size += chunk.byteLength;
-    if (size > LIMITS.sqsResponseBytesMax) return undefined;
-    text += decoder.decode(chunk, { stream: true });
-  }
-  return text + decoder.decode();
 }
 
 function unavailable(message: string): S3Error {

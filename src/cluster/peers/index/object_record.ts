@@ -1,5 +1,6 @@
 /** Converts between S3 entities (objects, buckets, uploads and parts) and their records. */
 
+import { nameOf } from "../../../base/disk/paths.ts";
 import { publicPolicy } from "../../../store/rules/public_policy.ts";
 import { blake3Hex } from "../../../base/hashes/blake3.ts";
 import {
@@ -345,7 +346,7 @@ export function partRecord(
 export function partInfo({ sub, data }: RecordHead): PartInfo {
   const { checksum, stored } = data;
   return {
-    number: Number(sub.slice(sub.lastIndexOf("/") + 1)),
+    number: Number(nameOf(sub)),
     size: Number(data["size"]),
     etag: String(data["etag"]),
     modifiedMs: Number(data["time"]),

@@ -7,6 +7,7 @@
 import { Buffer } from "node:buffer";
 import { createCipheriv, timingSafeEqual } from "node:crypto";
 import { LRUCache } from "lru-cache";
+import { nameOf } from "../../../base/disk/paths.ts";
 import { type HmacKey, prepareHmacKey, shortHmacHex } from "../../../base/hashes/short_sha256.ts";
 import { deriveKey } from "./recovery_key.ts";
 
@@ -107,7 +108,7 @@ export class SealedNames {
       );
     }
     if (hex === undefined) {
-      const last = fixed.slice(fixed.lastIndexOf("/") + 1);
+      const last = nameOf(fixed);
       return { parent, last: Buffer.from(last), end: last === FOLDER_END ? "parent" : undefined };
     }
     const key = Buffer.from(hex, "hex");

@@ -3,6 +3,7 @@
 import { Buffer } from "node:buffer";
 import { hash } from "node:crypto";
 import { gunzipSync, gzipSync } from "node:zlib";
+import { readBytes } from "../../../base/http/read_bytes.ts";
 import { MiB } from "../../../base/limits.ts";
 import type { RemoteBucket } from "../../remote/remote_bucket.ts";
 import {
@@ -12,7 +13,7 @@ import {
   unlessStatus,
 } from "../../remote/remote_error.ts";
 import { isDeletion, listRevisions, nextRevision } from "./revisions.ts";
-import { readBytes, type StreamedResponse } from "../../remote/response_body.ts";
+import type { StreamedResponse } from "../../remote/response_body.ts";
 
 /** The prefix of everything except current objects. No bucket can have this name. */
 export const RESERVED = ".zs3/";

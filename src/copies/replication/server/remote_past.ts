@@ -1,5 +1,6 @@
 /** Stores the past of one bucket on a server-wide S3 target, next to the histories of its keys. */
 
+import { folderPrefixOf } from "../../../base/disk/paths.ts";
 import { matchRemovals, type VersionRemoval } from "../../../store/rules/replication_queue.ts";
 import { findContentHash } from "../../../store/etag_hash.ts";
 import type { Body, BucketInfo, ObjectInfo } from "../../../store/object_store.ts";
@@ -189,7 +190,7 @@ export class RemotePast implements PastStorage {
 
   async *listCopied(prefix: string, after?: string, pageSize?: number): AsyncGenerator<string> {
     if (this.folder.isSealed) {
-      const end = after && findFolderEnd(after.slice(0, after.lastIndexOf("/") + 1));
+      const end = after && findFolderEnd(folderPrefixOf(after));
       return yield* this.keysOf(this.listNames(sealedPrefixOf(prefix), end, pageSize), prefix);
     }
     for await (const { key } of this.ordinary.list(prefix, after, pageSize)) yield key;

@@ -4,6 +4,7 @@
  */
 
 import { hash } from "node:crypto";
+import { parentOf } from "../../../base/disk/paths.ts";
 import { SYSTEM_BUCKET } from "../../../store/names.ts";
 import type { BucketInfo, ObjectStore } from "../../../store/object_store.ts";
 import { parseQuota } from "../../../store/quota.ts";
@@ -71,7 +72,7 @@ export function bucketUrlOf({ url }: Pick<ServerTarget, "url">, bucket: string):
 
 /** Returns the address of the server-wide target or mirror that a target belongs to. */
 export function serverUrlOf({ url }: Pick<ReplicationTarget, "url">): string {
-  return findLocalPath({ url }) ?? url.slice(0, url.lastIndexOf("/"));
+  return findLocalPath({ url }) ?? parentOf(url);
 }
 
 /** Returns the server-wide targets that cover the bucket, but have not reached its settings yet. */
