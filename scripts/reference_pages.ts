@@ -5,8 +5,7 @@
 
 import { fileURLToPath } from "node:url";
 import { LIMITS } from "../src/base/limits.ts";
-import { PROBLEM_HEADINGS } from "../src/base/problem_headings.ts";
-import { PROBLEM_KINDS, type ProblemKind } from "../src/base/problem_kinds.ts";
+import { type KindRow, PROBLEM_TOPICS } from "../src/base/problem_kinds.ts";
 import { MINIO_SETTINGS } from "../src/server/config/minio/table.ts";
 import { METRIC_GROUPS, typeOf } from "../src/server/metrics/descriptions.ts";
 
@@ -126,11 +125,9 @@ function describeMetrics(): string {
 }
 
 function describeProblems(): string {
-  const sections = Object.entries(PROBLEM_KINDS).map(([heading, kinds]) => {
-    const rows = Object.entries<readonly string[]>(kinds).map(([kind, texts]) => {
-      const [title] = PROBLEM_HEADINGS[kind as ProblemKind];
-      return [`\`${kind}\``, title, ...texts];
-    });
+  const sections = Object.entries(PROBLEM_TOPICS).map(([heading, kinds]) => {
+    const rows = Object.entries<KindRow>(kinds)
+      .map(([kind, { title, meaning, remedy }]) => [`\`${kind}\``, title, meaning, remedy]);
     return section(heading, ["Kind", "Title", "Meaning", "Remedy"], rows);
   });
   return page(

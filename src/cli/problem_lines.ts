@@ -1,7 +1,7 @@
 /** Formats problems: as blocks on a terminal, and as one line each for scripts and logs. */
 
 import { oneLine } from "../base/one_line.ts";
-import { explainProblem, ISO_TIME, type Problem, type ProblemReport } from "../base/problem.ts";
+import { ISO_TIME, type ProblemDetail, type ProblemReport } from "../base/problem.ts";
 import { type ReportStyle, TERMINAL_STYLE } from "../base/report_style.ts";
 import { wrap } from "../server/config/help.ts";
 
@@ -9,32 +9,32 @@ const COLUMNS_MIN = 40;
 const COLUMNS_MAX = 100;
 const MARGIN = " ".repeat("  Details: ".length);
 
-/** Servers before 0.5.0 send only sentences, which a terminal shows as they are. */
+/** Returns the sentences as they are for a pipe, or if the report has no actions to lay out. */
 export function problemLines(
   { problems = [], problemDetails = [] }: Partial<ProblemReport>,
   style: ReportStyle | undefined,
 ): string[] {
-  if (!style?.isBrief || problemDetails.length !== problems.length) {
+  if (!style?.isBrief || problemDetails[0]?.actions === undefined) {
     return problems.map((text) => `! ${text}`);
   }
-  return problemDetails.map(explainProblem)
+  return problemDetails
     .flatMap((problem) => ["", `! ${oneLine(problem.title)}`, ...guideLines(problem)]);
 }
 
 /** Returns the lines below a title. A command is never wrapped, so that it can be copied. */
-export function guideLines(problem: Problem, indent = ""): string[] {
+export function guideLines(problem: ProblemDetail, indent = ""): string[] {
   const width = Deno.stdout.isTerminal() && Deno.consoleSize().columns || COLUMNS_MAX;
   const columns = Math.max(COLUMNS_MIN, Math.min(width, COLUMNS_MAX)) - (indent + MARGIN).length;
   // The first word keeps its case, because it may be the name of a bucket or a file.
   const paragraph = (text: string, end: string): string[] =>
     wrap(withLocalTimes(text.replace(/\.$/, ""), "second") + end, columns);
-  const { explanation, safety, actions, page } = explainProblem(problem);
+  const { message, safety, actions, page } = problem;
   const steps = actions.flatMap(({ label, command }) =>
     command === undefined ? paragraph(label, ".") : [...paragraph(label, ":"), `  ${command}`]
   );
   return [
-    ...section("Details", paragraph(explanation, ".")),
-    ...section("Data", safety === "" ? [] : paragraph(safety, ".")),
+    ...section("Details", paragraph(message, ".")),
+    ...section("Data", paragraph(safety, ".")),
     ...section("To do", steps),
     ...section("Read", [`zs3 help ${page}`]),
   ].map((line) => indent + oneLine(line));

@@ -7,7 +7,7 @@ import { type Background, storeBackground } from "../base/async/background.ts";
 import type { Timers } from "../base/async/timers.ts";
 import { S3Error } from "../base/errors.ts";
 import type { Log } from "../base/log.ts";
-import type { Problem } from "../base/problem.ts";
+import { advise, type Problem } from "../base/problem.ts";
 import { RunRecord, type RunStatus } from "../base/async/run_record.ts";
 import type { BucketInfo, ObjectStore } from "../store/object_store.ts";
 
@@ -107,7 +107,7 @@ export class Scheduler implements AsyncDisposable {
       subject: state.job.name,
       message: `the job ${state.job.name} has failed ${state.failedRuns} times in a row: ` +
         state.record.status().lastError?.message,
-      remedy: "Remove that cause, and the job resumes by itself",
+      actions: advise("Remove that cause, and the job resumes by itself"),
     }));
   }
 

@@ -10,7 +10,7 @@ import type { Log } from "../base/log.ts";
 import type { Workers } from "./workers/workers.ts";
 import type { OpenPort } from "./ports/listen.ts";
 import { StartError, systemReason } from "../base/start_error.ts";
-import type { Problem } from "../base/problem.ts";
+import { advise, type Problem } from "../base/problem.ts";
 import { readTls, type TlsPem } from "./ports/tls_files.ts";
 import { count } from "../base/quantities.ts";
 
@@ -89,7 +89,7 @@ export class Reloader {
       subject: "",
       message:
         "the last reload failed, so the previous credentials and certificate are still in use",
-      remedy: "Correct the error that the log names, and send SIGHUP again",
+      actions: advise("Correct the error that the log names, and send SIGHUP again"),
     };
   }
 

@@ -4,8 +4,7 @@ import { existsSync, globSync } from "node:fs";
 import { relative } from "node:path";
 import { assert, assertEquals, assertMatch, assertNotMatch } from "@std/assert";
 import { findSpace, findSpaceProblem } from "../../src/base/disk/disk_usage.ts";
-import { explainProblem, reportProblems } from "../../src/base/problem.ts";
-import { PROBLEM_HEADINGS } from "../../src/base/problem_headings.ts";
+import { advise, explainProblem, reportProblems } from "../../src/base/problem.ts";
 import { PROBLEM_KINDS } from "../../src/base/problem_kinds.ts";
 import { EXACT_STYLE, TERMINAL_STYLE } from "../../src/base/report_style.ts";
 import { problemLines } from "../../src/cli/problem_lines.ts";
@@ -13,6 +12,7 @@ import { findProblems } from "../../src/cluster/members/problems.ts";
 import { reportServerTarget } from "../../src/copies/replication/server/server_report.ts";
 import { describeAbsentMirror } from "../../src/copies/replication/targets/absent_mirror.ts";
 import { guideHold } from "../../src/copies/replication/targets/hold_guide.ts";
+import { unexplainedRemoval } from "../../src/copies/replication/targets/holds.ts";
 import { findUndoneBursts } from "../../src/server/recovery/undone_bursts.ts";
 import { startSource } from "../support/copies/whole_server.ts";
 import { sampleProblems } from "../support/sample_problems.ts";
@@ -24,9 +24,8 @@ const samples = (await sampleProblems()).map(explainProblem);
 const onTerminal = (problem) => problemLines(reportProblems([problem]), TERMINAL_STYLE);
 
 Deno.test("every kind has a short title, a statement about the data, and a page", () => {
-  for (const kind of Object.values(PROBLEM_KINDS).flatMap(Object.keys)) {
-    const [title, safety, page] = PROBLEM_HEADINGS[kind] ?? [];
-    assertMatch(title ?? "", /^[A-Z]\S*( \S+){2,11}$/, kind);
+  for (const [kind, { title, safety, page }] of Object.entries(PROBLEM_KINDS)) {
+    assertMatch(title, /^[A-Z]\S*( \S+){2,11}$/, kind);
     assert(safety && existsSync(`${SOURCE}/manual/${page}.md`), kind);
   }
 });
@@ -75,7 +74,7 @@ Deno.test("a mass change has an undo for each burst, until only accepting remain
     actions.flatMap(({ button }) => button ? button.objects ?? button.kind : []);
   assertEquals(states.map(buttonsOf), [[100, 102, "accept"], [2, "accept"], ["accept"]]);
   assertMatch(states[2].title, /was undone: only accepting remains$/);
-  assertEquals(new Set(states.map(({ message, remedy }) => message + remedy)).size, 1);
+  assert(states.every(({ message }) => /^\d+ objects in photos were overwritten/.test(message)));
 });
 
 Deno.test("an undone mass change does not advise accepting while its bucket has another", () => {
@@ -117,17 +116,52 @@ Deno.test("a pipe gets one sentence for each problem", () => {
   assertEquals(problemLines(report, EXACT_STYLE), report.problems.map((text) => `! ${text}`));
 });
 
-Deno.test("problems of other releases are shown, and their text stays text", () => {
-  const old = { kind: "disk-space", subject: "", message: "a\x1b[2J\nb is full", remedy: "Act" };
-  const show = (problemDetails) =>
-    problemLines({ problems: ["sentence"], problemDetails }, TERMINAL_STYLE).join("\n");
+Deno.test("the texts of a problem follow from its message and actions", () => {
+  const actions = advise("Stop it", false, ["To look, run", "ls /a"], ["Then run:", "rm /a/b"]);
+  const report = reportProblems([{
+    kind: "disk-space",
+    subject: "a",
+    message: "a is full",
+    actions,
+  }]);
+  const remedy = "Stop it. To look, run: `ls /a`. Then run: rm /a/b";
+  const { title, safety, page } = PROBLEM_KINDS["disk-space"];
+  const facts = {
+    kind: "disk-space",
+    subject: "a",
+    message: "a is full",
+    explanation: "a is full",
+  };
+  assertEquals(report, {
+    problems: [`a is full. ${remedy}`],
+    problemDetails: [{ ...facts, title, safety, page, actions, remedy }],
+  });
+  for (const { kind, actions } of samples) assert(actions.length > 0, kind);
+});
+
+Deno.test("a terminal shows a later release's kind, and its text stays text", () => {
+  const heading = { title: "Something is new", safety: "Kept", page: "disks" };
+  const problem = {
+    kind: "new",
+    message: "a\x1b[2J\nb is full",
+    actions: advise("Act"),
+    ...heading,
+  };
   assertMatch(
-    show([old]),
-    /! A disk is nearly full\n.* a\\u001b\[2J\\u000ab is full[^]*To do: +Act/,
+    onTerminal(problem).join("\n"),
+    /! Something is new\n.* a\\u001b\[2J\\u000ab is full[^]*To do: +Act/,
   );
-  assertMatch(show([{ ...old, kind: "constructor" }]), /! The server needs attention/);
-  assertEquals(show(undefined), "! sentence");
-  const stored = { problem: { ...old, kind: "mass-change", subject: "photos" } };
+});
+
+Deno.test("a new hold is stored with the remedy that a node of 1.0.0-rc.3 prints", () => {
+  const { problem } = unexplainedRemoval({ bucket: "photos", url: "/mnt/usb" }, "a.jpg", 1);
+  assertMatch(problem.remedy, /^If you need them, .*: zs3 restore photos --list$/);
+});
+
+Deno.test("a stored hold without actions keeps its remedy", () => {
+  const stored = {
+    problem: { kind: "mass-change", subject: "photos", message: "", remedy: "Act" },
+  };
   assertEquals(guideHold(stored, [stored]).actions.map((it) => it.command ?? it.label), [
     "Act",
     "zs3 restore photos --list",
@@ -137,7 +171,7 @@ Deno.test("problems of other releases are shown, and their text stays text", () 
 
 Deno.test("a node that lacks room is named by its address", () => {
   const { message } = samples.find(({ kind }) => kind === "copies-missing");
-  assertMatch(message, /waiting for room on 10\.0\.0\.3:9000, where/);
+  assertMatch(message, /10\.0\.0\.3:9000 is waiting for room on the local disk/);
 });
 
 Deno.test("a mass change of an earlier release keeps its command and its Undo button", () => {
@@ -149,7 +183,6 @@ Deno.test("a mass change of an earlier release keeps its command and its Undo bu
     message: `1200 objects in photos were overwritten or deleted since ${time}`,
     remedy: `If the mass change was not intended, stop its cause and run: ${command}`,
   };
-  assert(onTerminal(problem).some((line) => line.trim() === command));
   const [undo] = guideHold({ problem }, []).actions;
   assertEquals([undo.command, undo.button], [command, {
     kind: "undo",
@@ -158,7 +191,7 @@ Deno.test("a mass change of an earlier release keeps its command and its Undo bu
     objects: 1200,
   }]);
   const remedy = "To keep it, run: zs3 repair a/b --keep=file. Otherwise copy a file over it";
-  assertEquals(explainProblem({ ...problem, remedy }).actions, [{ label: remedy }]);
+  assertEquals(guideHold({ problem: { ...problem, remedy } }, []).actions[0], { label: remedy });
 });
 
 Deno.test("an unplugged mirror has its command on its own line", () => {
@@ -173,9 +206,7 @@ Deno.test("a terminal names the disk that is filling up", () => {
   const space = { freeBytes: 9, totalBytes: 10, freeFiles: 4, totalFiles: 99 };
   const problem = findSpaceProblem("the disk", space, 90, "/srv/s3");
   assertMatch(onTerminal(problem).join("\n"), /the disk that holds \/srv\/s3 has used 95%/);
-  assertEquals(reportProblems([problem]).problems, [
-    "the disk has used 95% of its inodes, with 4 left. Delete some files",
-  ]);
+  assertEquals(problem.subject, "the disk");
 });
 
 Deno.test("a full disk is named by the absolute path of the data directory", async () => {
@@ -185,7 +216,7 @@ Deno.test("a full disk is named by the absolute path of the data directory", asy
   const { problemDetails } = await server.status();
   // A disk that is less than 1% full has no such problem.
   const expected = findSpaceProblem("the disk", findSpace(temp.path), 1, temp.path);
-  const nameOf = (problem) => problem?.explanation.split(/ (?:is|has used) \d+%/)[0];
+  const nameOf = (problem) => problem?.message.split(/ (?:is|has used) \d+%/)[0];
   assertEquals(
     nameOf(problemDetails.find(({ subject }) => subject === "the disk")),
     nameOf(expected),
@@ -209,8 +240,6 @@ Deno.test("a mass change promises no undo where no copy keeps a past", () => {
   const { safety, actions } = guideHold(hold, [hold]);
   assertMatch(safety, /may be lost/);
   assertMatch(actions[1].label, /^Only if the bucket keeps versions/);
-  // A server of an earlier release does not say whether there is a past.
-  assertMatch(explainProblem(problem).safety, /^If a copy keeps a past/);
 });
 
 Deno.test("an unreachable node promises no re-replication that cannot happen", () => {

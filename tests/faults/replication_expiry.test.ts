@@ -31,7 +31,7 @@ async function countContent(world, bucket = "photos"): Promise<number[]> {
 }
 
 async function untilHeld(world, bucket: string): Promise<void> {
-  const isAsked = ({ remedy }) => remedy.includes(`replication accept ${bucket},`);
+  const isAsked = ({ remedy }) => remedy.endsWith(`replication accept ${bucket}`);
   await world.until(({ problemDetails }) => problemDetails.some(isAsked), `a hold of ${bucket}`);
 }
 
@@ -505,7 +505,7 @@ Deno.test("the totals follow a move, and count what a mass change holds", async 
   await world.settle("mass-change");
   await untilHeld(world, "photos");
   const output = await world.run("add", "--all", `--to=${world.mirror}`, "--keep=off");
-  assertMatch(output, /until you run zs3 replication accept photos/);
+  assertMatch(output, /let its past expire again, .*: zs3 replication accept photos/);
   await world.settle("mass-change");
   assertMatch(await world.run("status"), /keeps no past, but still has \d+ earlier objects of 2/);
   await world.run("accept");

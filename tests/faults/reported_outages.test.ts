@@ -15,7 +15,7 @@ import { expectFaults } from "../support/internal_errors.ts";
 const keys = { accessKeyId: "minioadmin", secretAccessKey: "minioadmin" };
 const client = new AwsClient({ ...keys, service: "s3", retries: 0 });
 
-const REMEDY = "Remove that cause (see the server's log and zs3 help troubleshooting)";
+const REMEDY = "Remove that cause. The server's log has the details";
 
 function start(dataDir) {
   const flags = [`--data-dir=${dataDir}`, "--buckets=own,other", "--port=0", "--threads=1"];
@@ -119,7 +119,7 @@ Deno.test("a missing bucket is reported until an administrator deletes it", asyn
   await Deno.remove(`${temp.path}/own`);
   await assertReported(server, [200, "OK\n"], [
     "the directory of the bucket own is missing: its requests get 503 until it is back. " +
-    "If it is gone for good, delete the bucket",
+    `Put the directory back at ${temp.path}/own. If it is gone for good, delete the bucket`,
   ]);
   assertEquals(await sendAsOwner("DELETE"), 503);
   assertEquals((await send(server, "DELETE", "/own"))[0], 204);

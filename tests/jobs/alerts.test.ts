@@ -14,11 +14,14 @@ const problem = (message: string, subject = "") => ({
   kind: "test",
   subject,
   message,
-  remedy: "Act",
+  title: "A test",
+  safety: "Kept",
+  page: "monitoring",
+  actions: [{ label: "Act" }],
 });
 
-const summary = (message: string) => `- The server needs attention\n  ${message}.`;
-const guide = (message: string) => `${summary(message)}\n  Act.`;
+const summary = (message: string) => `- A test\n  ${message}.`;
+const guide = (message: string) => `${summary(message)}\n  Kept.\n  Act.`;
 
 async function setUp() {
   const cleanup = new AsyncDisposableStack();
@@ -84,7 +87,7 @@ Deno.test("an alert has the titles and actions of its problems, within ntfy's li
       return new Response();
     },
   );
-  const full = { ...problem(FULL(91)), kind: "disk-space" };
+  const full = { ...problem(FULL(91)), kind: "disk-space", title: undefined };
   for (const length of [0, 1, 50]) {
     await sendAlert(
       `http://127.0.0.1:${server.addr.port}`,
@@ -107,8 +110,6 @@ Deno.test("an alert gives commands their own lines, and names every problem", as
   const actions = [{ label: `Undo the changes since ${time}`, command }];
   const lost = (subject) => ({
     ...problem("files are gone", subject),
-    explanation: "other words",
-    safety: "Kept",
     actions,
   });
   assertEquals(await world.pass(2, { own: [lost("first")] }), [

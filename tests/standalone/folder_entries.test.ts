@@ -90,8 +90,8 @@ Deno.test("a readonly folder survives a rename and a copy, but is not any other 
     bornMs = 3;
     rename("renamed", "other");
     assertEquals(await list(store), "ServiceUnavailable");
-    const [{ message }] = await store.index.listProblems();
-    assertMatch(message, /run rm \S+\/\.index\/seen-/);
+    const [{ actions }] = await store.index.listProblems();
+    assertMatch(actions[0].command, /^rm \S+\/\.index\/seen-/);
   }
   assertEquals(await listAfterRestart(), "ServiceUnavailable");
   Deno.removeSync(`${options.dataDir}/.index/seen-${BUCKET}`);

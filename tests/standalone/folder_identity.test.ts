@@ -124,8 +124,8 @@ function list(store) {
 
 /** Runs the command that the status prints for a folder whose files are all there. */
 async function followAdvice(store): Promise<void> {
-  const [{ message, remedy }] = await store.index.listProblems();
-  const [, marker] = /run mkdir -p '(.*?)'/.exec(message + remedy);
+  const [{ actions }] = await store.index.listProblems();
+  const [, marker] = /mkdir -p '(.*?)'/.exec(actions.map(({ command }) => command).join());
   Deno.mkdirSync(marker, { recursive: true });
 }
 

@@ -6,7 +6,7 @@ import { findSpaceProblem } from "../../src/base/disk/disk_usage.ts";
 import { noteDataDir, Outages } from "../../src/base/disk/outages.ts";
 import { NO_RESPONSE } from "../../src/base/disk/disk.ts";
 import { DAY_MS } from "../../src/base/quantities.ts";
-import { findProblems, OWN_ROOM_WAIT } from "../../src/cluster/members/problems.ts";
+import { findProblems } from "../../src/cluster/members/problems.ts";
 import { findWrongClocks } from "../../src/cluster/members/wrong_clocks.ts";
 import { holdProblem } from "../../src/cluster/postgres/index/holds.ts";
 import { listIncompleteProblems } from "../../src/copies/replication/mirror/incomplete_buckets.ts";
@@ -125,7 +125,7 @@ function clusterProblems() {
       { blocksLeft: 40 },
       { brokenLinks: ["10.0.0.2:9000"] },
       { lostBlocks: 2 },
-      { underReplicatedBlocks: 5, repairWaits: [OWN_ROOM_WAIT] },
+      { underReplicatedBlocks: 5, repairWaits: ["room on the local disk"] },
       { isScanning: true },
       { version: "1.0.1" },
     ].flatMap((report) => withThird(report)),

@@ -1,7 +1,7 @@
 /** Finds and describes damage in the database that holds a data directory's metadata. */
 
 import { parentOf } from "./paths.ts";
-import { describeProblem, type Problem } from "../problem.ts";
+import { advise, describeProblem, type Problem } from "../problem.ts";
 import { StartError } from "../start_error.ts";
 import { catalogPath, clusterPath } from "./data_dir.ts";
 import { openDatabase } from "./database.ts";
@@ -38,7 +38,7 @@ export function findDatabaseDamage(
     kind: "catalog-damaged",
     subject: file.path,
     message: `${file.title} ${file.path} is damaged`,
-    remedy: `With the server stopped, ${file.remedy}`,
+    actions: advise(`With the server stopped, ${file.remedy}`),
   };
 }
 

@@ -8,7 +8,7 @@ import { existsSync, rmdirSync, statfsSync } from "node:fs";
 import process from "node:process";
 import { systemTimers, type Timers, waitAtMost } from "../async/timers.ts";
 import { MiB } from "../limits.ts";
-import type { Problem } from "../problem.ts";
+import { advise, type Problem } from "../problem.ts";
 import { createAclCalls } from "./acl_calls.ts";
 import {
   DiskChannel,
@@ -265,7 +265,7 @@ export class Disk implements Disposable {
       kind: "disk-hanging",
       subject: name,
       message: `${name} ${NO_RESPONSE}`,
-      remedy: HANGING_REMEDY,
+      actions: advise(HANGING_REMEDY),
     };
   }
 

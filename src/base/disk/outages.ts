@@ -1,6 +1,6 @@
 /** Tracks the current outages of a store, and logs the start and the end of each. */
 
-import { advise, describeProblem, type Problem, type ProblemGuide } from "../problem.ts";
+import { type Action, advise, describeProblem, type Problem } from "../problem.ts";
 
 export interface OutageLog {
   /**
@@ -25,9 +25,9 @@ export class Outages {
   }
 
   /** Starts an outage, unless it is already active. */
-  begin(subject: string, message: string, remedy: string, guide?: Partial<ProblemGuide>): void {
+  begin(subject: string, message: string, actions: readonly Action[]): void {
     if (this.#problems.has(subject)) return;
-    const problem: Problem = { kind: "directory-outage", subject, message, remedy, ...guide };
+    const problem: Problem = { kind: "directory-outage", subject, message, actions };
     this.#problems.set(subject, problem);
     this.#log.onFault?.(describeProblem(problem));
   }
@@ -51,11 +51,11 @@ export function noteDataDir(outages: Outages, dataDir: string): (isGone: boolean
     if (!isGone) return outages.end(DATA_DIR, `the data directory ${dataDir} is back`);
     const message = `the data directory ${dataDir} was removed, moved away or replaced: requests ` +
       "get 503 until it is restored";
-    const { remedy, actions } = advise(
-      { label: `Mount its disk, or put it back at ${dataDir}` },
+    const actions = advise(
+      `Mount its disk, or put it back at ${dataDir}`,
       "To serve a different directory, restart zs3",
     );
-    outages.begin(DATA_DIR, message, remedy, { actions });
+    outages.begin(DATA_DIR, message, actions);
   };
 }
 

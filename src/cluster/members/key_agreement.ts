@@ -9,7 +9,7 @@
 
 import { systemTimers } from "../../base/async/timers.ts";
 import { S3Error } from "../../base/errors.ts";
-import type { Problem } from "../../base/problem.ts";
+import { advise, type Problem } from "../../base/problem.ts";
 import type { MasterKey } from "../../store/encryption/master_keys.ts";
 import type { Store } from "../../store/store.ts";
 import { idOf, type KeysAnswer, nameOf, type NodeKeys, type PeerKeys } from "./peer_keys.ts";
@@ -88,7 +88,7 @@ export class KeyAgreement {
         kind: "master-keys-differ",
         subject: name,
         message: `the master key ${name} is missing or different on ${lacking.join(", ")}${effect}`,
-        remedy: "Give all nodes the same ZS3_ENCRYPTION_KEYS, and restart them one by one",
+        actions: advise("Give all nodes the same ZS3_ENCRYPTION_KEYS, and restart them one by one"),
         ...(effect === "" && { isExpected: true as const }),
       };
     });

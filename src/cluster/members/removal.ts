@@ -2,7 +2,7 @@
 
 import { invalidRequest } from "../../base/errors.ts";
 import type { JsonObject } from "../../base/json.ts";
-import type { Problem } from "../../base/problem.ts";
+import { advise, type Problem } from "../../base/problem.ts";
 import { count, formatBytes } from "../../base/quantities.ts";
 import type { Contact } from "../transport/transport.ts";
 import type { NamedNode } from "./named_node.ts";
@@ -157,7 +157,7 @@ export function drainProblem(address: string, { blocksLeft, waitsFor }: DrainPro
     kind: "node-draining",
     subject: address,
     message: `${address} is being removed, and ${state}${describeWaits(waitsFor)}`,
-    remedy: "Keep it running, and keep its data, until it has left",
+    actions: advise("Keep it running, and keep its data, until it has left"),
     ...(waitsFor.length === 0 && { isExpected: true }),
   };
 }

@@ -2,7 +2,7 @@
 
 import type { JsonObject } from "../../base/json.ts";
 import { LIMITS } from "../../base/limits.ts";
-import type { Problem } from "../../base/problem.ts";
+import { advise, type Problem } from "../../base/problem.ts";
 import { formatDuration } from "../../base/quantities.ts";
 
 /**
@@ -39,7 +39,7 @@ export function findWrongClocks(
         subject: address,
         message: `the clock of ${address} is ${formatDuration(skewMs)} ${side} that of ` +
           `${reference.address}, so the node counts as failed`,
-        remedy: "Set the clocks of all nodes, and keep them synchronized with NTP",
+        actions: advise("Set the clocks of all nodes, and keep them synchronized with NTP"),
       };
     });
 }

@@ -2,10 +2,10 @@
 
 import { blake3Hex } from "../../base/hashes/blake3.ts";
 import type { JsonObject } from "../../base/json.ts";
-import { advise, describeProblem } from "../../base/problem.ts";
+import { advise } from "../../base/problem.ts";
 import { count } from "../../base/quantities.ts";
 import { type MemberKey, nodeOf } from "../members/member.ts";
-import { findObstacle, nodesCommand, type Obstacle, quoteRefusal } from "../members/problems.ts";
+import { findObstacle, nodesCommand, type Obstacle } from "../members/problems.ts";
 import { describeRemoved } from "../members/removal.ts";
 import { succeeds } from "../members/unavailable.ts";
 import { hasReached } from "./membership/cluster_id.ts";
@@ -122,15 +122,21 @@ export function findJoinObstacle(parts: NodeParts): Obstacle | undefined {
     return { cause: describeRemoved(drain) };
   }
   const conflict = parts.conflicts.isHalted ? parts.conflicts.find() : undefined;
-  if (conflict !== undefined) return { cause: `does not serve: ${describeProblem(conflict)}` };
+  if (conflict !== undefined) {
+    return { cause: `does not serve: ${conflict.message}`, actions: conflict.actions };
+  }
   const { diskFailure } = membership;
   if (diskFailure !== undefined) {
     return { cause: `cannot join its cluster, because ${diskFailure}` };
   }
+  const ownActions = (parts.conflicts.find() ?? parts.copies.problem)?.actions;
   const { divergence } = parts.gossip;
   const { isChecked } = parts.standing;
   if (divergence !== undefined && !isChecked) {
-    return quoteRefusal(`cannot join its cluster: ${divergence}`);
+    return {
+      cause: `cannot join its cluster: ${divergence}`,
+      actions: ownActions,
+    };
   }
   const staying = new Set(membership.staying());
   const joined = new Set(membership.complete());
@@ -146,7 +152,7 @@ export function findJoinObstacle(parts: NodeParts): Obstacle | undefined {
       cause:
         "runs on a copy of a data directory at a new address, so it joins only other copies. " +
         "Start them on the same LAN, or name them in --bootstrap",
-      advice: advise([
+      actions: advise([
         "If this node alone has moved, run:",
         nodesCommand("confirm", membership.contact.address),
       ]),
@@ -196,6 +202,7 @@ export function findJoinObstacle(parts: NodeParts): Obstacle | undefined {
   };
   return findObstacle({
     rejections: [...others.flatMap(({ rejection }) => rejection ?? []), ...rejections],
+    ownActions,
     isEstablished: !mayRemove && established.has(membership.contact.id),
     dataDir: parts.options.origin?.path ?? "",
     hasNewQuorums: joining.hasNewQuorums,

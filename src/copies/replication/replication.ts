@@ -6,7 +6,7 @@
 import { allSettled } from "../../base/async/concurrency.ts";
 import { KeyedQueue } from "../../base/async/keyed_queue.ts";
 import { ignoreCodes, S3Error } from "../../base/errors.ts";
-import { type ProblemReport, reportProblems } from "../../base/problem.ts";
+import { describeActions, type ProblemReport, reportProblems } from "../../base/problem.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
 import { isActive, isDirectory, targetsOf } from "../../store/rules/replication_targets.ts";
 import type { DailyWindow } from "../../jobs/daily_window.ts";
@@ -242,12 +242,14 @@ export class Replication implements AsyncDisposable {
     const { store } = this.#options;
     if (!isRebuilt(await store.findBucket(SYSTEM_BUCKET))) return;
     const problem = await findLostCatalog(this.#options, await store.listBuckets());
-    throw new S3Error("InvalidRequest", { message: `Refused: ${HELD}. ${problem?.remedy}` });
+    throw new S3Error("InvalidRequest", {
+      message: `Refused: ${HELD}. ${describeActions(problem?.actions ?? [])}`,
+    });
   }
 
   /** Returns the operator's choices for a copy that another server, or a lost one, has written. */
   async adviseChoice(url: string, conflict: Conflict, bucket?: string): Promise<string> {
-    return (await adviseChoice(this.#options, url, conflict, bucket)).remedy;
+    return describeActions(await adviseChoice(this.#options, url, conflict, bucket));
   }
 
   /** Returns the description of a server-wide target with the recovery key that it must use. */

@@ -25,7 +25,6 @@ import type { Sites, SitesOptions } from "./sites.ts";
 import {
   ASK_AGAIN,
   type Backlog,
-  describeCopying,
   reportLostTarget,
   reportTarget,
   type TargetReport,
@@ -89,8 +88,8 @@ export async function describeReplication(sources: ReportSources): Promise<Repli
   const unapplied = listUnstarted(sources, { targets, serverTargets }).map((one) => ({
     kind: "target-not-started" as const,
     subject: `${one.bucket} to ${one.url}`,
-    ...describeCopying(one.bucket, one.url, "is configured but has not started"),
-    ...advise(adviseStart(sources, one)),
+    message: `replication of ${one.bucket} to ${one.url} is configured but has not started`,
+    actions: advise(adviseStart(sources, one)),
   }));
   const lostCatalog = await findLostCatalog(sources, buckets);
   // The lost catalog is the one problem of all the targets that it holds up.

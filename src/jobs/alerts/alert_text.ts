@@ -8,16 +8,13 @@ export const MESSAGE_BYTES_MAX = 1_900;
 /** The lines of a problem that say what happened: its title and its message. */
 const SUMMARY_LINES = 2;
 
-/**
- * Returns the lines of a problem's guide. Each command has a line of its own. `message` replaces
- * the explanation, because its wording is stable, and receivers filter alerts by it.
- */
+/** Returns the lines that announce a problem. Each command has a line of its own. */
 export function describeForAlert(problem: Problem): string {
   const { title, message, safety, actions } = explainProblem(problem);
   const steps = actions.flatMap(({ label, command }) =>
     command === undefined ? sentence(label, ".") : [sentence(label, ":"), command]
   );
-  const facts = [message, safety].filter(Boolean).map((text) => sentence(text, "."));
+  const facts = [message, safety].map((text) => sentence(text, "."));
   return [title, ...facts, ...steps].map(oneLine).join("\n");
 }
 

@@ -103,7 +103,12 @@ export class Alerts implements AsyncDisposable {
       isComplete = false;
       const message = `the status cannot be determined: ${error}`;
       return {
-        own: [{ kind: "status-unknown", subject: "", message, ...advise(["Run", "zs3 status"]) }],
+        own: [{
+          kind: "status-unknown",
+          subject: "",
+          message,
+          actions: advise(["Run", "zs3 status"]),
+        }],
         shared: [],
         isSpeaker: false,
       };
@@ -134,7 +139,7 @@ export class Alerts implements AsyncDisposable {
         kind: "monitor-unreachable",
         subject: "--alert-url",
         message: `${waiting} cannot be delivered to --alert-url, because ${this.#alertFailure}`,
-        ...advise(["Check it with", "zs3 alert test"]),
+        actions: advise(["Check it with", "zs3 alert test"]),
       });
     }
     if (this.#heartbeatFailure !== undefined) {
@@ -142,7 +147,7 @@ export class Alerts implements AsyncDisposable {
         kind: "monitor-unreachable",
         subject: "--heartbeat-url",
         message: `--heartbeat-url cannot be requested, because ${this.#heartbeatFailure}`,
-        remedy: "Check the URL and its service",
+        actions: advise("Check the URL and its service"),
       });
     }
     return problems;

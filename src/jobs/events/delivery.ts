@@ -9,7 +9,7 @@ import { backoffMs } from "../../base/async/backoff.ts";
 import { sleep, type Timers } from "../../base/async/timers.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { Log } from "../../base/log.ts";
-import type { Problem } from "../../base/problem.ts";
+import { advise, type Problem } from "../../base/problem.ts";
 import {
   formatSentEvent,
   type Notification,
@@ -212,7 +212,7 @@ export class EventDelivery implements ReadEvents, AsyncDisposable {
           kind: "events-undelivered",
           subject: name,
           message: `${name} cannot be delivered: ${failure.reason}`,
-          remedy: "Check the receiver, or remove the bucket's notification rule",
+          actions: advise("Check the receiver, or remove the bucket's notification rule"),
         });
       } else if (delivered.size > 0 && round.refused.size === 0) this.#problems.delete(id);
       if (failure !== undefined && failures === 0) log.notice(`${name} wait: ${failure.reason}`);

@@ -136,7 +136,7 @@ export class Scrub {
       kind: "scrub-interrupted" as const,
       subject: "",
       message: this.#failure,
-      remedy: "Remove that cause, and the scrub resumes by itself",
+      actions: advise("Remove that cause, and the scrub resumes by itself"),
     }];
     if (!pass?.unrepairable) return failures;
     const others = pass.unrepairable - 1;
@@ -145,7 +145,7 @@ export class Scrub {
       kind: "scrub-finding",
       subject: "",
       message: `the scrub found a problem with ${pass.firstUnrepairable}${more}`,
-      ...advise(["After you fix it, run", "zs3 scrub"]),
+      actions: advise(["After you fix it, run", "zs3 scrub"]),
     }];
   }
 

@@ -27,7 +27,6 @@ export function findWarnings(settings: Settings, environment: Environment): read
     ...mirrorWarnings(settings),
     ...credentialsWarning(settings, environment),
     ...providerWarning(settings),
-    ...serverUrlWarning(settings),
   ];
 }
 
@@ -116,15 +115,6 @@ function providerWarning(settings: Settings): readonly string[] {
   return [
     `${settings.findOrigin("openid-url")} uses plain HTTP, so anyone who can alter the traffic ` +
     "to the provider can sign in as any user. Use HTTPS unless that network is private",
-  ];
-}
-
-/** Up to 0.3.0, a server without a console accepted any value, so it must still start. */
-function serverUrlWarning(settings: Settings): readonly string[] {
-  const origin = settings.findOrigin("server-url");
-  if (origin === undefined || settings.valueIfValid("server-url") !== undefined) return [];
-  return [
-    `${origin} is ignored, because it is not a URL such as https://s3.example.com, without a path`,
   ];
 }
 

@@ -392,7 +392,7 @@ async function describeNode(
   };
 }
 
-function notReadyProblem({ cause, advice }: Obstacle, removal?: RemovalProgress): Problem {
+function notReadyProblem({ cause, actions }: Obstacle, removal?: RemovalProgress): Problem {
   const fallback = removal?.isComplete
     ? "Switch it off"
     : "If this lasts, check that the other nodes are running and reachable";
@@ -400,7 +400,7 @@ function notReadyProblem({ cause, advice }: Obstacle, removal?: RemovalProgress)
     kind: "not-ready",
     subject: "",
     message: `this node ${cause}`,
-    ...advice ?? advise(fallback),
+    actions: actions ?? advise(fallback),
   };
 }
 

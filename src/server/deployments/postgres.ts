@@ -232,7 +232,11 @@ async function open(config: Config, log: Log): Promise<Deployment> {
     },
     async status() {
       if (obstacle !== undefined) {
-        const problem = { subject: "", message: `this node ${obstacle}`, remedy: SECRET_REMEDY };
+        const problem = {
+          subject: "",
+          message: `this node ${obstacle}`,
+          actions: advise(SECRET_REMEDY),
+        };
         return { isReady: false, problems: [{ kind: "not-ready", ...problem }] };
       }
       const counting = survey.latest();

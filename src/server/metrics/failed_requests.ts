@@ -5,7 +5,7 @@
 
 import type { RecentLine } from "../../api/admin/recent_log.ts";
 import type { RequestRecord } from "../../base/log.ts";
-import type { Problem } from "../../base/problem.ts";
+import { advise, type Problem } from "../../base/problem.ts";
 import { HISTORY_INTERVAL_MS } from "./request_history.ts";
 
 /** The number of failures that raises the problem. An SDK tries one request up to five times. */
@@ -70,7 +70,9 @@ export class FailedRequests {
       subject: "",
       message: `requests have kept failing since ${new Date(firstMs).toISOString()}, most ` +
         `recently ${request} with ${last.status} ${last.errorCode}: ${last.failure}`,
-      remedy: `Find the request ${last.requestId} in the server's log, and remove the cause`,
+      actions: advise(
+        `Find the request ${last.requestId} in the server's log, and remove the cause`,
+      ),
     }];
   }
 

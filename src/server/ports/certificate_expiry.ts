@@ -3,7 +3,7 @@
 import { X509Certificate } from "node:crypto";
 import { LIMITS } from "../../base/limits.ts";
 import { formatDuration } from "../../base/quantities.ts";
-import type { Problem } from "../../base/problem.ts";
+import { advise, type Problem } from "../../base/problem.ts";
 
 export interface Validity {
   /** The certificate's name in messages. */
@@ -41,7 +41,7 @@ export function listCertificateProblems(chain: readonly Validity[], nowMs: numbe
       kind,
       subject: name,
       message: `${name} ${state}`,
-      remedy,
+      actions: advise(remedy),
     });
     if (Number.isNaN(fromMs + untilMs)) {
       return problem("certificate-malformed", "is malformed, so its expiry is unknown");

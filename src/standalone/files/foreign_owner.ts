@@ -2,14 +2,14 @@
 
 import { isDenied } from "../../base/disk/files.ts";
 import { unlessThrown } from "../../base/errors.ts";
-import { type Advice, advise } from "../../base/problem.ts";
+import { type Action, advise } from "../../base/problem.ts";
 import { shell } from "../../base/shell.ts";
 import type { FileTree } from "./file_tree.ts";
 
 export interface ForeignOwner {
   /** A clause that names the directory's owner and the server's user. */
   readonly fact: string;
-  readonly advice: Advice;
+  readonly actions: readonly Action[];
   /** The remedy without the server's paths, which clients must not learn. */
   readonly clientRemedy: string;
 }
@@ -32,12 +32,12 @@ export function findForeignOwner(
   if (tree.places.folders.has(bucket)) {
     // A served folder must stay with its owner.
     const grant = `Give user ${uid} write access to`;
-    return { fact, advice: advise(`${grant} ${path}`), clientRemedy: `${grant} it.` };
+    return { fact, actions: advise(`${grant} ${path}`), clientRemedy: `${grant} it.` };
   }
   const chown = (folder: string): string => shell`chown -R ${uid}:${gid ?? ""} ${folder}`;
   return {
     fact,
-    advice: advise(["As root, run:", chown(path)]),
+    actions: advise(["As root, run:", chown(path)]),
     clientRemedy: `As root, run this in the data directory: ${chown(bucket)}`,
   };
 }

@@ -176,13 +176,12 @@ export class WriteFaults {
     }
     const failure = error instanceof Error ? error.message || error.name : String(error);
     const reason = foreign === undefined ? failure : `${failure}; ${foreign.fact}`;
-    const { remedy, actions } = foreign?.advice ??
+    const actions = foreign?.actions ??
       advise("Check the disk and the permissions of the bucket's directory");
     this.#outages.begin(
       outageOf(bucket),
       `files of the bucket ${bucket} cannot be materialized: ${reason}; affected writes are refused until this is fixed`,
-      remedy,
-      { actions },
+      actions,
     );
     return fault;
   }

@@ -3,7 +3,7 @@
 import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
 import { replaceFile } from "../../base/disk/small_files.ts";
 import type { Files } from "../../base/disk/files.ts";
-import type { Problem } from "../../base/problem.ts";
+import { advise, type Problem } from "../../base/problem.ts";
 import { count } from "../../base/quantities.ts";
 import type { Conflict } from "./baseline.ts";
 import { bodyOf, type JournaledFiles, type JournalEntry } from "./journal_entry.ts";
@@ -66,6 +66,6 @@ export function listConflictProblems(files: Files, dataDir: string): Problem[] {
   const message =
     `a request conflicted with an edit or the permissions of ${count(saved, "file")}, and the ` +
     `content that is not in use is saved in ${folder}`;
-  const remedy = "Copy back what you need, and then delete that folder";
-  return saved === 0 ? [] : [{ kind: "write-conflict", subject: "", message, remedy }];
+  const actions = advise("Copy back what you need, and then delete that folder");
+  return saved === 0 ? [] : [{ kind: "write-conflict", subject: "", message, actions }];
 }

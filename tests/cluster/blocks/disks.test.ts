@@ -343,8 +343,11 @@ Deno.test("a disk that is unmounted during its drain is remembered until it is g
   await node.restart("a");
   assertEquals(node.states(), "online,failed,failed");
   assertEquals(node.blocks.listUnreadableDisks(), [node.path("b"), node.path("c")]);
-  const [{ remedy }] = findDiskProblems("node", node.blocks.describeDisks().slice(1), 100);
-  assertMatch(remedy, /restart the node with it in --block-dirs, and then again without it/);
+  const [{ actions }] = findDiskProblems("node", node.blocks.describeDisks().slice(1), 100);
+  assertMatch(
+    actions[0].label,
+    /restart the node with it in --block-dirs, and then again without it/,
+  );
   await node.restart("a", "c");
   await node.restart("a");
   assertEquals(node.states(), "online,failed");

@@ -7,7 +7,7 @@ import {
   type JoiningView,
   type MemberView,
 } from "../../../src/cluster/members/problems.ts";
-import { describeProblem } from "../../../src/base/problem.ts";
+import { describeProblem, explainProblem } from "../../../src/base/problem.ts";
 
 const GB = 1e9;
 const TERMS = {
@@ -47,11 +47,13 @@ const CASES: Record<string, { members: readonly MemberView[]; problems: readonly
   },
   "few inodes": {
     members: [...THREE.slice(1), member("a:1", { freeFiles: 7, totalFiles: 100 })],
-    problems: ["the disk of a:1 has used 93% of its inodes, with 7 left. Delete some files"],
+    problems: [
+      "the disk of a:1 has used 93% of its inodes, with 7 left. Delete files or objects that you no longer need. Their number counts, not their size",
+    ],
   },
   "a disk that cannot be measured": {
     members: [...THREE.slice(1), { address: "a:1", silentMs: 0, report: { version: "1" } }],
-    problems: ["the free space of the disk of a:1 is unknown. Check it with df"],
+    problems: ["the free space of the disk of a:1 is unknown. Check it with: df"],
   },
   "copies that have not been counted": {
     members: [...THREE.slice(1), member("a:1", { underReplicatedBlocks: 0, isScanning: true })],
@@ -64,13 +66,23 @@ const CASES: Record<string, { members: readonly MemberView[]; problems: readonly
     members: THREE.slice(1),
     problems: [
       "each object is on 2 of 3 nodes, so a disk failure can lose data until one more node has joined and copied the existing data. " +
-      "Add nodes (see zs3 help clusters)",
+      "Start 1 more node with this node's credentials and cluster settings, and an empty data directory",
+    ],
+  },
+  "repairs that wait, each with a node that reports the wait": {
+    members: [
+      member("a:1", { underReplicatedBlocks: 1, repairWaits: ["room on the local disk"] }),
+      ...["b:1", "c:1"].map((address) => member(address, { repairWaits: ["the index"] })),
+    ],
+    problems: [
+      "the nodes lack 1 copy of blocks, and a:1 is waiting for room on the local disk, and b:1 and 1 other node are waiting for the index. " +
+      "Do not stop or remove another node until they have finished",
     ],
   },
   "different versions": {
     members: [...THREE.slice(1), member("a:1", { version: "2" })],
     problems: [
-      "the nodes run different versions of zs3: 1, 2. Finish the upgrade (see zs3 help upgrades)",
+      "the nodes run different versions of zs3: 1, 2. Finish the upgrade",
     ],
   },
 };
@@ -86,6 +98,10 @@ const running = { address: "b:9000", isSilent: false, isJoined: false };
 const joined = { address: "b:9000", isSilent: false, isJoined: true };
 
 const OBSTACLES: readonly [view: Partial<JoiningView>, text: RegExp][] = [
+  [
+    { rejections: ["a:1 refuses"], ownActions: [{ label: "Run", command: "zs3 nodes confirm" }] },
+    /^cannot join its cluster yet\. a:1 refuses\. Run: zs3 nodes confirm$/,
+  ],
   [{}, /^is looking for other nodes$/],
   [
     { unanswered: ["a:1 can't be reached"] },
@@ -131,6 +147,6 @@ Deno.test("cluster problems: an overdue eviction among peers names no time in th
 
 Deno.test("cluster problems: the remedy for a node with last copies has the flag that it needs", () => {
   const members = [...THREE.slice(1), { address: "a:1", silentMs: 0, report: undefined }];
-  const [{ remedy }] = findProblems(members, { ...TERMS, replicas: 1 });
+  const [{ remedy }] = findProblems(members, { ...TERMS, replicas: 1 }).map(explainProblem);
   assertMatch(remedy, /^Start it again\. It may have the last .* a:1 --lose-data --host=b --port/);
 });

@@ -3,6 +3,7 @@
 /** Tests which nodes form one cluster, and which stay apart. */
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
+import { describeProblem } from "../../../src/base/problem.ts";
 import { PROMISE_MS } from "../../../src/cluster/peers/consensus/promises.ts";
 import { STAGE } from "../../../src/cluster/peers/membership/stages.ts";
 import { objectName } from "../../../src/cluster/peers/records/record.ts";
@@ -175,7 +176,7 @@ for (const [first, second] of [[1, 1], [3, 1], [3, 2]]) {
     assertEquals(listHalted(bench).length, second === 1 ? 1 : 0);
     if (first > 1) assert(bench.node(0).isReady);
     for (const [own, other] of second > 1 ? [[0, first], [first, 0]] : []) {
-      const { remedy } = bench.node(own).conflict;
+      const remedy = describeProblem(bench.node(own).conflict);
       assert(remedy.endsWith(`zs3 nodes hand-over ${contactOf(other).address}`), remedy);
     }
     assertEquals(notices.filter((text) => text.includes("stay apart")).length, 2);
@@ -213,7 +214,7 @@ Deno.test("the younger of two lone nodes halts, unless the older is an unconfirm
     assertEquals(listHalted(bench), [halted]);
     assertEquals(await bench.get(halted, "key").catch(({ code }) => code), "ServiceUnavailable");
     assertMatch(bench.node(halted).obstacle, RegExp(`hand-over 127.0.0.1:900${1 - halted}$`));
-    assertMatch(bench.node(1 - halted).conflict.remedy, /has stopped serving/);
+    assertMatch(bench.node(1 - halted).conflict.actions[0].label, /has stopped serving/);
     await assertKept(bench, 0, 1);
   }
   await using bench = await meetAlone([originOf(2), originOf(1)], originOf(1, { directory: "b" }));

@@ -151,7 +151,10 @@ Deno.test("a nearly full peer catches up, or is named for its lack of room", asy
   await missUploads(40);
   const shortage = /room on 127.0.0.1:9002, where the remaining space is reserved for uploads/;
   assertMatch((await obstacles()).join(), shortage);
-  assertMatch((await problemsOf(bench)).join(), shortage);
+  assertMatch(
+    (await problemsOf(bench)).join(),
+    /127.0.0.1:9002 is waiting for room on the local disk, where/,
+  );
   assert(blocks.uploadRoomBytes > 0.85 * headroomBytes, "the repair leaves room for uploads");
 
   blocks.leaveRoom(Infinity);

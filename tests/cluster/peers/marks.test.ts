@@ -3,6 +3,7 @@
 /** Tests the detection of rolled-back and copied data directories. */
 
 import { assert, assertEquals, assertMatch, assertThrows } from "@std/assert";
+import { describeProblem } from "../../../src/base/problem.ts";
 import { systemRandom } from "../../../src/base/async/clock.ts";
 import { RunMarks, RUNS_REMEMBERED_MAX } from "../../../src/cluster/peers/membership/marks.ts";
 import { STAGE } from "../../../src/cluster/peers/membership/stages.ts";
@@ -258,7 +259,7 @@ Deno.test("a new secret, address and path make no copy, unless the old path hold
   assert(!bench.node(0).copies.isCopy);
   const snapshot = { ...origin, path: "/snapshot" };
   await restart(bench, 0, bench.content(0), { origin: snapshot, holdsOriginal });
-  assertMatch(bench.node(0).copies.problem.remedy, /zs3 nodes confirm --host=127.0.0.1$/);
+  assertMatch(describeProblem(bench.node(0).copies.problem), /zs3 nodes confirm --host=127.0.0.1$/);
 });
 
 Deno.test("nodes that all have new addresses run their jobs without a confirmation", async () => {

@@ -2,6 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { assert, assertEquals, assertMatch } from "@std/assert";
+import { reportProblems } from "../../../src/base/problem.ts";
 import { DESKTOP, PHONE } from "../../support/clients/console_visit.ts";
 import { createRemoteBucket, findTarget } from "../../support/copies/remote_targets.ts";
 import { runInProcess } from "../../support/programs/run_in_process.ts";
@@ -131,8 +132,14 @@ export async function findAndRestore(
 
 /** A real first copy would end before the page has loaded. */
 async function showProgress(files: FileVisit, server: Server): Promise<void> {
-  const problemDetails = [{ kind: "target-behind", subject: "family", isExpected: true }];
-  const status = { ...await server.status(), problems: ["family is copied"], problemDetails };
+  const problem = {
+    kind: "target-behind",
+    subject: "family",
+    message: "family is copied",
+    actions: [{ label: "Wait" }],
+    isExpected: true,
+  };
+  const status = { ...await server.status(), ...reportProblems([problem]) };
   await using _ = await files.intercept(async (request) => {
     if (new URL(request.url()).pathname !== "/_zs3/status") return;
     const headers = { "access-control-allow-origin": "*" };
@@ -142,7 +149,7 @@ async function showProgress(files: FileVisit, server: Server): Promise<void> {
   await files.page.reload();
   await files.page.waitForSelector(".banner[role=status] ::-p-text(In progress)");
   await files.open("status", "Status");
-  await files.visit.sees("In progress: family is copied");
+  await files.visit.sees(`In progress: ${status.problemDetails[0].title}: family is copied`);
   await files.visit.sees("Nothing needs attention");
   await files.open("", "Buckets");
 }

@@ -8,6 +8,7 @@ import {
   detectMassChange,
   findMassChange,
 } from "../../../src/copies/replication/targets/mass_change.ts";
+import { guideHold } from "../../../src/copies/replication/targets/hold_guide.ts";
 import { Holds } from "../../../src/copies/replication/targets/holds.ts";
 import { deriveTarget } from "../../../src/copies/replication/targets/server_target.ts";
 import { Background } from "../../../src/base/async/background.ts";
@@ -67,7 +68,8 @@ async function openBucket(objects: number, settings = {}) {
       countChanges(this.counts, events.map(parseEntry));
       await store.index.removeEvents(events);
       await detectMassChange(store, bucket, this.counts, nowMs);
-      return findMassChange(bucket, this.counts)?.problem;
+      const hold = findMassChange(bucket, this.counts);
+      return hold && { ...hold.problem, ...guideHold(hold, [hold]) };
     },
     [Symbol.asyncDispose]: () => stack.disposeAsync(),
   };
@@ -139,7 +141,8 @@ Deno.test("a daily job becomes routine, unless it grows or replaces old objects"
       world.counts,
       times.map((timeMs) => ({ kind: "found", timeMs, size: 1, replacedMs })),
     );
-    results.push((await world.check(times.at(-1)))?.remedy?.split("=")[1]);
+    const problem = await world.check(times.at(-1));
+    results.push(problem && listOffers(problem)[0].time);
   }
   const endOf = (day: number) => `1970-01-0${day}T23:59:59.999Z`;
   assertEquals(results, [endOf(1), endOf(2), endOf(3), undefined, endOf(5), endOf(6)]);
@@ -150,7 +153,13 @@ const HOUR_MS = 3_600_000;
 /** Edits a file at each time, and returns the time in the last alert's command, if there is one. */
 async function findUndoMs(world, edits: number[]): Promise<number | undefined> {
   const problem = await edit(world, edits);
-  return problem && Date.parse(problem.remedy.split("--at=")[1]);
+  return problem && Date.parse(listOffers(problem)[0].time);
+}
+
+/** Returns the time in each undo command with its number of objects, the latest first. */
+function listOffers({ actions }) {
+  return actions.filter(({ button }) => button?.kind === "undo")
+    .map(({ command, button }) => ({ time: command.split("--at=")[1], objects: button.objects }));
 }
 
 /** Returns the last alert, or the first one. */
@@ -179,35 +188,38 @@ Deno.test("an even overwrite is found at any speed, and its own start is offered
   for (const [spanMs, leadsMs] of cases) {
     world.counts = noCounts();
     const good = leadsMs.map((ms) => DAY_MS - ms);
-    const { remedy } = await edit(world, [...good, ...evenly(300, DAY_MS, spanMs)], true);
-    assertMatch(remedy, /01T23:59:59.999Z \(\d+ objects\).*--at=TIME$/, `${spanMs}: ${remedy}`);
+    const problem = await edit(world, [...good, ...evenly(300, DAY_MS, spanMs)], true);
+    assertMatch(
+      listOffers(problem).map(({ time }) => time).join(),
+      /01T23:59:59.999Z/,
+      `${spanMs}`,
+    );
   }
 });
 
-Deno.test("a time is suggested for a burst that follows an hour without changes", async () => {
+Deno.test("a burst that follows an hour without changes is offered first", async () => {
   await using world = await openBucket(100);
   const earlier = evenly(11, DAY_MS - 2 * HOUR_MS, 10);
   // A short pause does not end the burst.
   const burst = [...evenly(15, DAY_MS, 900), ...evenly(60, DAY_MS + 7000, 900)];
-  assertMatch(
-    (await edit(world, [...earlier, ...burst])).remedy,
-    /are 1970-01-01T21:59:59.999Z \(86 objects\)\. .*--at=1970-01-01T23:59:59.999Z$/,
-  );
+  assertEquals(listOffers(await edit(world, [...earlier, ...burst])), [
+    { time: "1970-01-01T23:59:59.999Z", objects: 75 },
+    { time: "1970-01-01T21:59:59.999Z", objects: 86 },
+  ]);
 });
 
-Deno.test("no time is suggested for a mass change with a pause, or beside other work", async () => {
+Deno.test("each burst is offered for a mass change with a pause, or beside other work", async () => {
   await using world = await openBucket(100);
   // The first burst is a mass change by itself only in the last two cases.
   for (const [first, size] of [[1, 75], [16, 80], [15, 15], [30, 30], [80, 1]]) {
     world.counts = noCounts();
-    const { remedy } = await edit(world, [
+    const problem = await edit(world, [
       ...evenly(first, DAY_MS, 10),
       ...evenly(size, DAY_MS + 60_000, 10),
     ]);
-    assertEquals(remedy.match(/\d\d:\S+ \(\d+|--at=.*/g), [
-      `23:59:59.999Z (${first + size}`,
-      `00:00:59.999Z (${size}`,
-      "--at=TIME",
+    assertEquals(listOffers(problem), [
+      { time: "1970-01-02T00:00:59.999Z", objects: size },
+      { time: "1970-01-01T23:59:59.999Z", objects: first + size },
     ]);
   }
 });
@@ -217,8 +229,8 @@ Deno.test("a key that is rewritten constantly does not move the offered time bac
   for (const timeMs of evenly(600, DAY_MS - 1_800_000, 1_800_000)) {
     countChanges(world.counts, [{ kind: "found", timeMs, size: 1, replacedMs: timeMs - 3000 }]);
   }
-  const { remedy } = await edit(world, evenly(75, DAY_MS, 900));
-  assertMatch(remedy, /01T23:59:[45]\S+ \(7\d objects\).*--at=TIME$/);
+  const [{ time, objects }] = listOffers(await edit(world, evenly(75, DAY_MS, 900)));
+  assertMatch(`${time} ${objects}`, /01T23:59:[45]\S+ 7\d$/);
 });
 
 Deno.test("a busy day is no mass change, and a clock that was ahead hides none", async () => {

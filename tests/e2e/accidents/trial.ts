@@ -247,7 +247,7 @@ class Trial {
       // The owner brings the directory back, and the status says how to have it served.
       const flags = home.setup.isCramped ? "-aln" : "-an";
       await home.shell(`cp ${flags} ${home.backup}/photos/. "$PHOTOS"`);
-      const command = /mkdir -p ('[^']*'|\S+)/.exec((await home.command("status")).text);
+      const command = /mkdir -p ('[^']*'|[^\s`]+)/.exec((await home.command("status")).text);
       if (command !== null) await home.shell(command[0]);
     } else {
       assertMatch(text, /photos has lost \d+ of the \d+ files/);

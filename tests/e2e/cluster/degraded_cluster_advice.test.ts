@@ -54,7 +54,7 @@ soakTest("peers replace one lost node, and then lose two", async ({ step }) => {
     for (const index of [1, 3]) await group.untilProblem(index, /were replaced by new nodes/);
     const { input, 1: remedy, 2: dataDir } = await group.untilProblem(
       0,
-      /were replaced .* zs3 (import .*? --data-dir=(.*?'))\. /,
+      /were replaced .* `zs3 (import .*? --data-dir=(.*?'))`\. /,
     );
     assertNotMatch(input, /nodes remove/);
     for (const index of [0, 1, 3]) await group.stop(index);

@@ -48,7 +48,7 @@ Deno.test("two of three peers are lost, and the third restarts", async () => {
   await cluster.kill(0);
   await cluster.runCommand(command);
   await cluster.launch(0, splitInShell(command).at(-1));
-  await cluster.untilProblem(0, /Add nodes/);
+  await cluster.untilProblem(0, /Start \d+ more node/);
   for (const index of [3, 4]) await cluster.launch(index);
   await cluster.untilHealthy();
 });

@@ -227,7 +227,7 @@ async function catchUpWithLittleRoom(url) {
 
   await missUploads(50, MiB);
   const shortage = RegExp(`room on ${group.address(2)}, where .* reserved for uploads`);
-  await group.untilProblem(0, shortage);
+  await group.untilProblem(0, RegExp(`${shortage.source}|${group.address(2)} is waiting for room`));
   const refusal = await checkStop();
   assertEquals(refusal.code, 1);
   assertMatch(refusal.stdout, shortage);
@@ -248,7 +248,7 @@ async function repairWithoutRoom(url) {
   await group.stop(3, "SIGKILL");
   await group.untilProblem(
     0,
-    /lack \d+ copies of blocks, and are waiting for .*reserved for uploads/,
+    /lack \d+ copies of blocks, and .* waiting for .*reserved for uploads/,
   );
   // A read also stores the blocks that its node lacks.
   for (const index of [0, 1, 2]) await group.assertReadable(index);

@@ -33,10 +33,11 @@ Deno.test("edits and decay in a served folder", { ignore: !canRunUnprivileged() 
 
   /** Runs in a shell the command that the status shows for a choice. */
   const runRemedy = async (key: string, keep: string) => {
-    const { remedy } = (await zs3.status()).problemDetails.find(({ subject }) =>
+    const { actions } = (await zs3.status()).problemDetails.find(({ subject }) =>
       subject === `own/${key}`
     );
-    const [, words] = new RegExp(`.*run: zs3 (.*? --keep=${keep})`).exec(remedy);
+    const { command } = actions.find(({ command }) => command?.endsWith(`--keep=${keep}`));
+    const words = command.replace(/^zs3 /, "");
     const args = ["-c", `"$@" ${words} --port=${new URL(zs3.url).port}`, "sh", ...programCommand()];
     const { success, stderr } = await new Deno.Command("sh", { args }).output();
     assert(success, new TextDecoder().decode(stderr));

@@ -209,7 +209,7 @@ test("the mirror survives rm -rf *, and the remedies work", PLACES[0], async (it
   const output = await it.command("restore", "photos", "--yes");
   assertEquals(await it.client.get("photos", "album/1"), "1\n", output);
   await it.shell("rm -rf *");
-  await it.shell(/mkdir -p \S+/.exec(await it.command("status"))[0]);
+  await it.shell(/mkdir -p [^\s`]+/.exec(await it.command("status"))[0]);
   assertEquals(await it.client.list("photos"), []);
 });
 
@@ -220,7 +220,7 @@ test("a folder that may be a copy gets its cause and a remedy", PLACES[1], async
   await it.start();
   const status = await it.command("status");
   assertMatch(status, /has files but no marker/);
-  await it.shell(/mkdir -p \S+/.exec(status)[0]);
+  await it.shell(/mkdir -p [^\s`]+/.exec(status)[0]);
   assertEquals((await it.client.list("photos")).length, 9);
 });
 

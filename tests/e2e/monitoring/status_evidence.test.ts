@@ -86,7 +86,7 @@ Deno.test("the status explains a data directory that has disappeared", async () 
   const { code, stdout } = await runStatus(program);
   assertEquals(code, 1);
   assertMatch(stdout, /! the data directory \S+ was removed/);
-  assertMatch(stdout, /! the free space of the disk is unknown/);
+  assertMatch(stdout, /! the free space of the disk that holds \S+ is unknown/);
   assertNotMatch(await read(program, "metrics"), /^zs3_disk_free_bytes /m);
 });
 
@@ -124,11 +124,14 @@ for (const [name, flags, percent] of [["a single server", [], 90], ["a peer", NO
     await Deno.writeFile(`${disk.path}/filler`, new Uint8Array((2 * percent - 4) * 2 ** 20));
     assertNotMatch(await problems(), /full/);
     await Deno.writeFile(`${disk.path}/more`, new Uint8Array(4 * 2 ** 20));
-    assertMatch(await problems(), /the disk( of \S+)? is [29]\d% full, with [\d.]+ MB left/);
+    assertMatch(
+      await problems(),
+      /the disk (of|that holds) \S+ is [29]\d% full, with [\d.]+ MB left/,
+    );
     await Deno.remove(`${disk.path}/filler`);
     await mount("-o", "remount,nr_inodes=2000", disk.path);
     for (let n = 0; n < 20 * percent; n++) Deno.writeTextFileSync(`${disk.path}/${n}`, "");
-    assertMatch(await problems(), /the disk( of \S+)? has used \d+% of its inodes/);
+    assertMatch(await problems(), /the disk (of|that holds) \S+ has used \d+% of its inodes/);
   });
 }
 

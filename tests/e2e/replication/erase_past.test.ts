@@ -285,7 +285,7 @@ Deno.test("a preview during a mass change stores no hold, and accept ends the re
   assertMatch(output, /would erase 20 earlier objects[^]*^! .*replication accept home/m);
   assertEquals(code, 1);
   await assertRejects(() => run("erase", "home/trip"), Error, "replication accept home");
-  assertNotMatch(JSON.stringify(await server.status()), /Nothing in its past expires/);
+  assertNotMatch(JSON.stringify(await server.status()), /does not expire until you accept/);
   await run("accept", "home");
   assertEquals([(await run("erase", "home/trip", "--yes")).code, await world.findSecrets()], [
     0,

@@ -44,7 +44,7 @@ test("lost versions are named, and come back from the mirror", async (it) => {
   await it.shell("rsync -a --exclude='%~*' ./ $WORK; rsync -a --delete $WORK/ .");
   const status = await it.command("status");
   assertMatch(status, /^! the bucket photos has lost 1 noncurrent version/m);
-  assertMatch(status, /run zs3 restore photos\./);
+  assertMatch(status, /run: `zs3 restore photos`/);
   const restore = async () => {
     assertMatch(await it.command("restore", "photos", "--yes"), /restored 1 file.*no problems/);
     assertEquals(await it.client.get(Bucket, "album/1", "null"), "1\n");
@@ -57,7 +57,7 @@ test("lost versions are named, and come back from the mirror", async (it) => {
   await restore();
   // A mirror has the layout of a backup.
   await it.shell("rm -r %~versions");
-  const [, copy] = /(cp -an .*?) with its path/.exec(await it.command("status"));
+  const [, copy] = /`(cp -an .*?)`/.exec(await it.command("status"));
   await it.shell(copy.replace("BACKUP", it.mirror));
   assertEquals(await it.client.get(Bucket, "album/1", "null"), "1\n");
   await it.untilHealthy();

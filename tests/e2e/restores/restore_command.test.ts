@@ -759,7 +759,7 @@ for (const kind of ["mirror", "copy"]) {
     await until(isReported, "the mass change");
     assertEquals(await restoreServer(), [true, true, true]);
     const { problems } = await world.server.status();
-    assertMatch(problems.join(), /Nothing in its past expires.* zs3 restore bkt --list/);
+    assertMatch(problems.join(), /`zs3 restore bkt --list`.* zs3 replication accept bkt/);
     assertEquals(await restoreServer(), [true, true, true]);
     await zs3(`restore bkt ${at} --yes`);
     assertEquals(await get("/bkt/0"), "good");

@@ -1,4 +1,5 @@
 import { assertMatch } from "@std/assert";
+import { describeProblem } from "../../../src/base/problem.ts";
 import { S3Error } from "../../../src/base/errors.ts";
 import { silentLog } from "../../../src/base/log.ts";
 import type { Pass } from "../../../src/jobs/scheduler.ts";
@@ -41,7 +42,7 @@ async function repairSecret({ hasPeer, reason = WRONG_HASH }): Promise<string> {
     log: { ...silentLog, notice: (line: string) => lines.push(line) },
   } as unknown as RepairOptions);
   await repair.run({ signal: new AbortController().signal } as Pass);
-  return [...lines, ...repair.listProblems().map(({ remedy }) => remedy)].join("\n");
+  return [...lines, ...repair.listProblems().map(describeProblem)].join("\n");
 }
 
 Deno.test("a repair does not read an encrypted object over plain http", async () => {

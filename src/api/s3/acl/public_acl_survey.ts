@@ -57,7 +57,7 @@ export class PublicAclSurvey {
           ? `The bucket ${bucket} has not been searched yet for public ACLs that MinIO would have ignored`
           : `The bucket ${bucket} has public ACLs that MinIO would have ignored, for ` +
             `example on ${example}`,
-        ...advise([
+        actions: advise([
           "End that access with:",
           shell`aws s3api put-public-access-block --bucket ${bucket} ` +
           `--public-access-block-configuration ${blockFlags(this.#store.knownSettings(bucket))}`,

@@ -3,6 +3,7 @@
  * writable. Nothing is ever written to a directory without a marker.
  */
 
+import { advise } from "../../../base/problem.ts";
 import { type DiskSpace, errorCodeOf, isDiskFull } from "../../../base/disk/files.ts";
 import { DiskReserve } from "../../../base/disk/disk_reserve.ts";
 import type { Outages } from "../../../base/disk/outages.ts";
@@ -281,7 +282,7 @@ export class BlockDir implements BlockDisk {
     if ((reason === undefined) !== (this.outage === undefined)) this.#changes++;
     this.outage = reason;
     if (reason === undefined) return outages.end(path, `the disk ${path} is in service again`);
-    const remedy = "Mount it again, or replace it (see zs3 help disks)";
-    outages.begin(path, `the disk ${path} is out of service, because ${reason}`, remedy);
+    const actions = advise("Mount it again, or replace it (see zs3 help disks)");
+    outages.begin(path, `the disk ${path} is out of service, because ${reason}`, actions);
   }
 }

@@ -7,7 +7,7 @@ import { eachLimited } from "../../../base/async/concurrency.ts";
 import { S3Error } from "../../../base/errors.ts";
 import type { Counters } from "../../members/counters.ts";
 import type { MemberKey, Members } from "../../members/member.ts";
-import { describeRoomWait, NO_ROOM, OWN_ROOM_WAIT } from "../../members/problems.ts";
+import { NO_ROOM } from "../../members/problems.ts";
 import { ignoreUnavailable, isStorageFull } from "../../members/unavailable.ts";
 import { PeerError } from "../../transport/transport.ts";
 import { type BlockStore, hashToBytes } from "../block.ts";
@@ -194,7 +194,9 @@ export class RepairQueue {
     if (this.#spares.isCutOff(member)) return ROOM;
     const { exchange, membership } = this.#options;
     if (await exchange.refusalOn(member).catch(ignoreUnavailable) !== NO_ROOM) return ROOM;
-    return member === membership.self ? OWN_ROOM_WAIT : describeRoomWait(this.#addressOf(member));
+    // A peer may not know its own address. The status names the node that reports each wait.
+    const place = member === membership.self ? "the local disk" : this.#addressOf(member);
+    return `room on ${place}, where ${NO_ROOM}`;
   }
 
   #addressOf(member: MemberKey): string {

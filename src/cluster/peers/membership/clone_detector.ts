@@ -251,7 +251,7 @@ function pausedProblem({ address }: Contact): Problem {
     subject: "",
     message: "this cluster runs on copied data directories, so replication, event delivery and " +
       "lifecycle rules are paused",
-    ...advise([
+    actions: advise([
       "If it is the original cluster or replaces it, start all nodes and run:",
       nodesCommand("confirm", address),
     ]),
@@ -262,6 +262,6 @@ function unconfirmed({ address }: Contact): PeerFault {
   return new PeerFault(
     "diverged",
     `${address} runs on a copy of a member's data directory. For a trial, name only other copies ` +
-      `in --bootstrap. If it replaces that member, run: ${nodesCommand("confirm", address)}`,
+      `in --bootstrap. If it replaces that member, run \`${nodesCommand("confirm", address)}\``,
   );
 }

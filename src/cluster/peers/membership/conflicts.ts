@@ -132,7 +132,7 @@ function findRemedy(own: Side, other: Side, handOver: string): Step[] {
 }
 
 function conflictProblem(message: string, steps: readonly Step[]): Problem {
-  return { kind: "cluster-conflict", subject: "", message, ...advise(...steps) };
+  return { kind: "cluster-conflict", subject: "", message, actions: advise(...steps) };
 }
 
 function describeSide({ address, id, members }: Side): string {

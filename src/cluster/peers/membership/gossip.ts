@@ -8,7 +8,6 @@ import { LRUCache } from "lru-cache";
 import { allSettled } from "../../../base/async/concurrency.ts";
 import type { JsonObject } from "../../../base/json.ts";
 import { LIMITS } from "../../../base/limits.ts";
-import { describeProblem } from "../../../base/problem.ts";
 import type { Dht } from "../../dht/dht.ts";
 import { incarnationOf, type MemberKey, nodeOf } from "../../members/member.ts";
 import { VIEW_CALL_MS } from "../../members/peers.ts";
@@ -275,7 +274,8 @@ export class Gossip {
       isCopy: findDoubtKind(data["doubt"]) !== undefined,
       createdMs: isCount(data["createdMs"]) ? data["createdMs"] : 0,
     });
-    return new PeerFault("diverged", describeProblem(problem));
+    // The steps name this machine's directories, so the other node gets only the facts.
+    return new PeerFault("diverged", `${problem.message}. Run zs3 status on both nodes`);
   }
 }
 

@@ -118,7 +118,7 @@ export function holdProblem(
     subject,
     message: `${subject} ${text}${effects}`.trim(),
     page: "postgresql",
-    ...advise(step),
+    actions: advise(step),
   };
 }
 

@@ -4,7 +4,7 @@ import type { Status } from "../../../api/admin/status.ts";
 import { formatCount } from "../parts/format.ts";
 import { linkTo } from "../parts/route.ts";
 import { isRefusal, useReport } from "../parts/use_polling.ts";
-import { listProblems, summarize } from "./status/shown_problems.ts";
+import { summarize } from "./status/shown_problems.ts";
 
 const EVERY_MS = 30_000;
 
@@ -12,7 +12,7 @@ const EVERY_MS = 30_000;
 export function StatusBanner() {
   const { value, error } = useReport<Status>("status", EVERY_MS);
   if (value === undefined || isRefusal(error)) return null;
-  const all = listProblems(value);
+  const all = value.problemDetails;
   const unexpected = all.filter(({ isExpected }) => !isExpected);
   const isExpected = error === undefined && unexpected.length === 0;
   const [first, ...others] = error === undefined

@@ -7,7 +7,7 @@ import { KeyedQueue } from "../../../base/async/keyed_queue.ts";
 import type { Timers } from "../../../base/async/timers.ts";
 import { HANGING_REMEDY } from "../../../base/disk/disk.ts";
 import { findSpaceProblem } from "../../../base/disk/disk_usage.ts";
-import type { Problem } from "../../../base/problem.ts";
+import { advise, type Problem } from "../../../base/problem.ts";
 import { RemoteError } from "../../remote/remote_error.ts";
 import type { MirrorContents } from "./mirror_contents.ts";
 import {
@@ -76,7 +76,7 @@ export class MirrorStore implements AsyncDisposable {
       kind: "disk-hanging",
       subject,
       message: `${subject} does not respond`,
-      remedy: HANGING_REMEDY,
+      actions: advise(HANGING_REMEDY),
     };
   }
 

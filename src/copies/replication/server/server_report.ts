@@ -1,21 +1,15 @@
 /** Describes the server-wide targets, and the buckets that have no target, for the operator. */
 
 import {
-  type Advice,
+  type Action,
   advise,
   type Problem,
   type ProblemReport,
   reportProblems,
 } from "../../../base/problem.ts";
 import { count } from "../../../base/quantities.ts";
-import { guideAbsentMirror } from "../targets/absent_mirror.ts";
 import type { ServerHealth } from "../targets/site.ts";
-import {
-  adviseOutage,
-  describeCopying,
-  type TargetReport,
-  unknownState,
-} from "../sync/target_report.ts";
+import { explainOutage, type TargetReport, unknownState } from "../sync/target_report.ts";
 import type { BucketChoice, ServerTarget } from "../targets/server_target.ts";
 import { type DeletedPast, type PastReport, sumPasts } from "../sync/past_report.ts";
 import type { TargetSummary } from "../../../store/rules/replication_targets.ts";
@@ -53,7 +47,7 @@ export function reportServerTarget(
   health: ServerHealth,
   reports: readonly TargetReport[],
   deleted: readonly DeletedPast[],
-  advice?: Advice,
+  advice?: readonly Action[],
 ): ServerTargetReport {
   const { id, url, region, bytesPerSecond, isDeclared, copiesDeletions, excluded, included } =
     server;
@@ -65,17 +59,13 @@ export function reportServerTarget(
   const waiting = count(buckets.reduce((sum, { backlog }) => sum + backlog, 0), "change");
   let problems: Problem[];
   if (own === "down") {
-    const facts = describeCopying(
-      SOURCE,
-      url,
-      `is interrupted, with ${waiting} waiting: ${outage}`,
-    );
+    const { cause, actions } = explainOutage(server, "--all", outage);
     problems = [{
       kind: "target-down",
       subject: url,
-      ...facts,
-      ...advice ?? adviseOutage(server, outage),
-      ...guideAbsentMirror(url, "--all", outage, `${waiting} waiting`),
+      message:
+        `replication of ${SOURCE} to ${url} is interrupted, with ${waiting} waiting: ${cause}`,
+      actions: advice ?? actions,
     }];
   } else if (own === "unknown") {
     problems = [unknownState(url, "the target has not been checked recently", SOURCE, url)];
@@ -117,15 +107,13 @@ function summarize(url: string, buckets: readonly TargetReport[]): Problem[] {
     const named = group.slice(0, NAMED_MAX).flatMap(({ problemDetails }) => problemDetails);
     if (group.length <= NAMED_MAX) return named;
     const others = count(group.length - NAMED_MAX, "more bucket");
-    const facts = describeCopying(SOURCE, url, `needs attention for ${others}`);
-    const advice = advise(["See", "zs3 replication status"]);
     const isExpected = group.flatMap((it) => it.problemDetails).every((it) => it.isExpected);
     const kind = `more-buckets-${state}` as const;
     return [...named, {
       kind,
       subject: url,
-      ...facts,
-      ...advice,
+      message: `replication of ${SOURCE} to ${url} needs attention for ${others}`,
+      actions: advise(["To list them, run", "zs3 replication status"]),
       ...(isExpected && { isExpected }),
     }];
   });

@@ -1,6 +1,6 @@
 /** Words the outage of a mirror whose directory is empty or missing, as after unplugging a disk. */
 
-import type { ProblemGuide } from "../../../base/problem.ts";
+import type { Action } from "../../../base/problem.ts";
 import { shell } from "../../../base/shell.ts";
 
 /** Returns the reason of the outage, which logs and scripts get as one sentence. */
@@ -11,15 +11,14 @@ export function describeAbsentMirror(path: string): string {
 }
 
 /** Returns undefined for any other reason. `scope` is a bucket, or `--all` for the whole server. */
-export function guideAbsentMirror(
+export function explainAbsentMirror(
   path: string,
   scope: string,
-  reason: string | undefined,
-  waiting: string,
-): Partial<ProblemGuide> | undefined {
+  reason: string,
+): { cause: string; actions: Action[] } | undefined {
   if (reason !== describeAbsentMirror(path)) return undefined;
   return {
-    explanation: `${path} does not hold the mirror, so copying is interrupted, with ${waiting}`,
+    cause: `${path} does not hold the mirror`,
     actions: [
       { label: "Mount the mirror's disk, and zs3 continues by itself" },
       {

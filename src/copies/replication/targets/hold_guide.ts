@@ -1,11 +1,6 @@
 /** Tells the operator how to answer a hold: by undoing each burst of changes, or by accepting. */
 
-import {
-  type Action,
-  actionOfRemedy,
-  type Problem,
-  type ProblemGuide,
-} from "../../../base/problem.ts";
+import { type Action, describeActions, type Problem } from "../../../base/problem.ts";
 import { count } from "../../../base/quantities.ts";
 import { shell } from "../../../base/shell.ts";
 
@@ -20,35 +15,54 @@ export interface Burst {
   readonly isUndone?: boolean;
 }
 
+/** A problem in the record of holds. Releases before 1.0.0-rc.3 stored no `actions`. */
+export interface StoredProblem extends Pick<Problem, "kind" | "subject" | "message"> {
+  readonly remedy: string;
+  readonly actions?: readonly Action[];
+}
+
 /** The fields of a hold that its guide depends on. */
 interface GuidedHold {
-  readonly problem: Problem;
+  readonly problem: StoredProblem;
   readonly bursts?: readonly Burst[];
   readonly undo?: { readonly isOutdated: boolean };
   readonly reportedMs?: number | undefined;
 }
 
+export const CHECK_ALL: readonly Action[] = [{
+  label: "Check your buckets, restore what you need, and then run",
+  command: "zs3 replication accept",
+}];
 const HELD_PAST =
   "Whatever the copies had is kept in their past, which does not expire until you accept the change";
 const NO_PAST = "No copy keeps a past of this bucket, so the earlier content may be lost";
 
+/** Matches a stored remedy that ends with a command without quotes or parentheses. */
+const FINAL_COMMAND = /^(.* run): (zs3(?: [\w./:=-]*\w)+)$/;
+
+/** Adds `remedy`, which the record's format requires. */
+export function storedProblem(problem: Problem): StoredProblem {
+  return { ...problem, remedy: describeActions(problem.actions) };
+}
+
 /** `all` are the unanswered holds, because accepting ends all those of a bucket. */
-export function guideHold(hold: GuidedHold, all: readonly GuidedHold[]): Partial<ProblemGuide> {
-  const { problem: { kind, subject: bucket }, bursts, reportedMs } = hold;
-  if (kind === "holds-lost") {
-    const label = "Check your buckets, restore what you need, and then run";
-    return { actions: [{ label, command: "zs3 replication accept" }] };
-  }
+export function guideHold(
+  hold: GuidedHold,
+  all: readonly GuidedHold[],
+): Omit<Problem, "kind" | "subject"> {
+  const { problem: { kind, subject: bucket, message }, bursts, reportedMs } = hold;
+  if (kind === "holds-lost") return { message, actions: CHECK_ALL };
   if (kind !== "mass-change") {
-    const { remedy, actions = [{ label: remedy }] } = hold.problem;
-    return { actions: [...actions, acceptAction("To let them go, run", bucket)] };
+    const accept = acceptAction("To let them go, run", bucket);
+    return { message, actions: [...storedActions(hold.problem), accept] };
   }
   const hasPast = reportedMs === undefined;
   const safety = hasPast ? HELD_PAST : NO_PAST;
   const title = `Many objects in ${bucket} were overwritten or deleted`;
-  const accept = acceptAction(`To keep ${bucket} as it is now, accept the change`, bucket);
+  const effect = hasPast ? ", and let its past expire again" : "";
+  const accept = acceptAction(`To keep ${bucket} as it is now${effect}, accept the change`, bucket);
   if (bursts === undefined) {
-    return { title, safety, actions: [...storedActions(hold.problem), accept] };
+    return { title, message, safety, actions: [...storedActions(hold.problem), accept] };
   }
   const undone = bursts.find(({ isUndone }) => isUndone);
   const open = bursts.filter(({ isUndone }) => !isUndone);
@@ -58,10 +72,9 @@ export function guideHold(hold: GuidedHold, all: readonly GuidedHold[]): Partial
       ? ". The changes came in several bursts, and some may be your own work"
       : "";
     const stop = { label: "If the change was not intended, first stop its cause" };
-    const explanation = hold.problem.message + several;
-    return { title, explanation, safety, actions: [stop, ...undos, accept] };
+    return { title, message: message + several, safety, actions: [stop, ...undos, accept] };
   }
-  const restored = `a restore has undone the changes in ${bucket} since ${
+  const restored = `${message}. A restore has undone the changes since ${
     new Date(undone.undoMs).toISOString()
   }`;
   if (hold.undo?.isOutdated) {
@@ -71,7 +84,7 @@ export function guideHold(hold: GuidedHold, all: readonly GuidedHold[]): Partial
     );
     return {
       title: `Objects in ${bucket} have changed again since the undo`,
-      explanation: `${restored}, but objects were overwritten or deleted after it began`,
+      message: `${restored}, but objects were overwritten or deleted after it began`,
       safety,
       actions: [check, ...isUndone(hold) ? [] : undos, accept],
     };
@@ -79,7 +92,7 @@ export function guideHold(hold: GuidedHold, all: readonly GuidedHold[]): Partial
   if (!isUndone(hold)) {
     return {
       title: `The mass change in ${bucket} was partly undone`,
-      explanation: `${restored}. The changes below are not undone, and may be your own work`,
+      message: `${restored}. The other changes are not undone, and may be your own work`,
       safety,
       actions: [...undos, accept],
     };
@@ -89,7 +102,7 @@ export function guideHold(hold: GuidedHold, all: readonly GuidedHold[]): Partial
   );
   return {
     title: `The mass change in ${bucket} was undone${isLast ? ": only accepting remains" : ""}`,
-    explanation: restored,
+    message: restored,
     safety: "The objects of that time are back from the copies, and the restore found none missing",
     actions: isLast
       ? [acceptAction("To end this message, accept the bucket as it is now", bucket)]
@@ -118,16 +131,28 @@ function undoAction(bucket: string, burst: Burst, all: readonly Burst[], hasPast
   };
 }
 
-/** Presents a mass change whose bursts are unknown. An earlier release has them in its remedy. */
-function storedActions({ actions, message, remedy, subject: bucket }: Problem): readonly Action[] {
+/** Returns the actions of a stored problem. An earlier release has them only in its sentences. */
+function storedActions(
+  { kind, actions, message, remedy, subject: bucket }: StoredProblem,
+): readonly Action[] {
   if (actions !== undefined) return actions;
-  const action = actionOfRemedy(remedy);
+  if (kind !== "mass-change") return [{ label: remedy }];
+  const [, label, command] = FINAL_COMMAND.exec(remedy) ?? [];
+  const action: Action = label && command ? { label, command } : { label: remedy };
   const atMs = Date.parse(action.command?.split("--at=")[1] ?? "");
   const objects = parseInt(message.replaceAll(",", ""));
   const undo: Action = atMs > 0 && objects > 0
     ? { ...action, button: { kind: "undo", bucket, atMs, objects } }
     : action;
   return [undo, listAction("To see all times to return to, run", bucket)];
+}
+
+/** Returns the step for a mass change whose bursts are not at hand. */
+export function chooseTimeAction(bucket: string): Action {
+  return listAction(
+    "If it was not intended, choose a time before it, and restore with that --at",
+    bucket,
+  );
 }
 
 export function listAction(label: string, bucket: string): Action {

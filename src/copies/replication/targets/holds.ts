@@ -19,7 +19,14 @@ import {
   timeAtAge,
 } from "../past/past_clock.ts";
 import { AGELESS, type Horizon, HOURLY_MS } from "../past/retention.ts";
-import { type Burst, guideHold, listAction } from "./hold_guide.ts";
+import {
+  type Burst,
+  CHECK_ALL,
+  guideHold,
+  listAction,
+  type StoredProblem,
+  storedProblem,
+} from "./hold_guide.ts";
 import { findProgress, listProgress } from "./progress.ts";
 import {
   changeSystemRecord,
@@ -29,7 +36,7 @@ import {
 
 export interface Hold {
   readonly sinceMs: number;
-  readonly problem: Problem;
+  readonly problem: StoredProblem;
   /** The bursts of a mass change, oldest first, for the status alone. Since 1.0.0-rc.3. */
   readonly bursts?: readonly Burst[];
   /** The start of the restore that undid some bursts, and whether objects were replaced since. */
@@ -64,12 +71,12 @@ interface HoldsOptions {
 
 const KEY = "replication/holds";
 const NONE: HoldsRecord = { answers: 0, held: [], accepted: [] };
-const LOST: Problem = {
+const LOST = storedProblem({
   kind: "holds-lost",
   subject: "",
   message: "the record of unanswered mass changes was damaged, so no copy's past expires",
-  remedy: "Check your buckets, restore what you need, and then run zs3 replication accept",
-};
+  actions: CHECK_ALL,
+});
 /** The interval for storing the clock. It is long, so that an idle disk can sleep. */
 const STORE_INTERVAL_MS = 12 * HOUR_MS;
 /** The time for which a mass change that lapses protects the copies. Status shows it for an hour. */
@@ -250,7 +257,7 @@ export class Holds {
       kind: "clock-behind",
       subject: "",
       message: `the clock went back by ${formatDuration(behindMs)}, so no copy's past expires`,
-      ...advise("Set the clock", ["If it is right now, run", "zs3 replication accept"]),
+      actions: advise("Set the clock", ["If it is right now, run", "zs3 replication accept"]),
     }];
   }
 
@@ -300,7 +307,6 @@ export function unexplainedRemoval(
     subject: bucket,
     message: `only ${url} still has objects of ${name} whose deletion zs3 did not see, such as ` +
       JSON.stringify(key),
-    remedy: "Restore them first if you need them",
     actions: [
       origin === undefined
         ? listAction("If you need them, find them in the copy's past, and restore them", bucket)
@@ -310,7 +316,7 @@ export function unexplainedRemoval(
         },
     ],
   };
-  return { sinceMs, problem, scope: [url, origin].join(" ") };
+  return { sinceMs, problem: storedProblem(problem), scope: [url, origin].join(" ") };
 }
 
 /** Returns the last time that any target's progress has recorded. */
@@ -324,23 +330,14 @@ async function findLastActivityMs(store: ObjectStore): Promise<number> {
 }
 
 function describeHold(hold: Hold, at: number, all: readonly Hold[]): Problem {
-  const { problem, displaced, reportedMs } = hold;
-  let { subject, message, remedy } = problem;
-  if (problem.kind !== LOST.kind && reportedMs === undefined) {
-    remedy = shell`Nothing in its past expires until you run zs3 replication accept ${subject}, ` +
-      `which is the only step left if you have already undone the change. ${remedy}`;
-  }
+  const { problem, displaced } = hold;
+  let { subject, message } = problem;
   if (displaced) message += `, after ${count(displaced, "unlisted mass change")}`;
   // Another subject gives each further mass change its own alert.
   const earlier = all.slice(0, at).filter((it) => idOf(it) === idOf(hold)).length;
   if (earlier > 0) subject += earlier === 1 ? " again" : ` again ${earlier}`;
-  return {
-    ...problem,
-    ...guideHold({ ...hold, problem: { ...problem, message } }, all),
-    subject,
-    message,
-    remedy,
-  };
+  const guide = guideHold({ ...hold, problem: { ...problem, message } }, all);
+  return { kind: problem.kind, subject, ...guide };
 }
 
 function answerIdOf(hold: Hold): string {

@@ -2,11 +2,11 @@
 
 import { pollIfDue } from "../../../base/async/concurrency.ts";
 import { count, DAY_MS, HOUR_MS } from "../../../base/quantities.ts";
-import { shell } from "../../../base/shell.ts";
 import { allObjects } from "../../../store/all_versions.ts";
 import type { ObjectStore } from "../../../store/object_store.ts";
 import { parseQuota } from "../../../store/quota.ts";
 import type { QueueEntry } from "../../../store/rules/replication_queue.ts";
+import { chooseTimeAction, storedProblem } from "./hold_guide.ts";
 import type { Hold } from "./holds.ts";
 
 /** The recent replacements in one bucket. */
@@ -128,22 +128,14 @@ export function findMassChange(bucket: string, counts: ChangeCounts): Hold | und
   const moments = counts.moments?.length ? counts.moments : [last];
   const start = moments.findLast(({ sinceMs }) => sinceMs <= last.sinceMs) ?? last;
   // Nothing shows whether a neighboring burst is part of the mass change or the owner's own work.
-  const isAlone = start === moments.at(-1) && (start.pauseMs ?? Infinity) >= HOUR_MS;
   const offered = chooseOffers(moments, start);
-  const offers = offered.filter((it) => !isAlone || it !== start)
-    .map((it) => `${timeOf(it)} (${count(it.objects, "object")})`).join(", ");
-  const command = shell`stop its cause and run: zs3 restore ${bucket} --at=`;
-  const problem = {
+  const problem = storedProblem({
     kind: "mass-change",
     subject: bucket,
     message: `${count(start.objects, "object")} in ${bucket} were overwritten or deleted since ` +
       `${timeOf(start)}, which is an unusually large share`,
-    remedy: isAlone
-      ? (offers && `Other times that you can return to are ${offers}. `) +
-        `If the mass change was not intended, ${command}${timeOf(start)}`
-      : "The changes came in several bursts, and some may be your own work. You can return to " +
-        `${offers}. If a burst was not intended, ${command}TIME`,
-  } as const;
+    actions: [chooseTimeAction(bucket)],
+  });
   const bursts = offered.filter(({ objects }) => objects > 0).map((
     { sinceMs, undoMs, objects },
   ) => (

@@ -5,11 +5,10 @@
 
 import { systemTimers } from "../../../base/async/timers.ts";
 import type { Log } from "../../../base/log.ts";
-import { shell } from "../../../base/shell.ts";
 import { systemReason } from "../../../base/start_error.ts";
 import type { ObjectStore } from "../../../store/object_store.ts";
 import type { SavedChange } from "../format/server_state.ts";
-import { listAction } from "./hold_guide.ts";
+import { chooseTimeAction, storedProblem } from "./hold_guide.ts";
 import { findHolds, type Hold, Holds } from "./holds.ts";
 import { deleteSystemRecord, findSystemRecord } from "../../../jobs/system_record.ts";
 
@@ -74,16 +73,9 @@ function holdOf(change: SavedChange): Hold {
     kind: "mass-change",
     subject: bucket,
     message: describe(change),
-    remedy: shell`If the mass change was not intended, choose a time from zs3 restore ${bucket} ` +
-      shell`--list, and run: zs3 restore ${bucket} --at=TIME`,
-    actions: [
-      listAction(
-        "If it was not intended, choose a time before it, and restore with that --at",
-        bucket,
-      ),
-    ],
+    actions: [chooseTimeAction(bucket)],
   } as const;
-  return { sinceMs, problem };
+  return { sinceMs, problem: storedProblem(problem) };
 }
 
 /** Subtracts a millisecond, so that `--at` with the printed time precedes a change through S3. */

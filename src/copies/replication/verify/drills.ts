@@ -90,7 +90,7 @@ export class Drills implements AsyncDisposable {
           kind,
           subject,
           message: `the copy of ${subject} ${text}`,
-          ...advise([lead, verify]),
+          actions: advise([lead, verify]),
         }];
       const verify = shell`zs3 replication verify ${
         target.serverTargetId ? "--all" : bucket

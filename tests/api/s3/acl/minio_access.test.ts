@@ -1,4 +1,5 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
+import { describeProblem } from "../../../../src/base/problem.ts";
 import { PublicAclSurvey } from "../../../../src/api/s3/acl/public_acl_survey.ts";
 import { MINIO_ACCESS } from "../../../../src/store/minio_origin.ts";
 import { administrator, allow, makeUser, TestUser } from "../../../support/clients/actions.ts";
@@ -34,8 +35,8 @@ Deno.test("a bucket with public ACLs keeps MinIO's rules after one start as mini
     (await survey(server.store, true, found, isMissing))[0].message;
   assertStringIncludes(await describe(true), "not been searched yet");
   for (const isMissing of [false, true]) assertStringIncludes(await describe(isMissing), '"old"');
-  const [{ remedy }] = await survey(server.store, false);
-  assertStringIncludes(remedy, " BlockPublicPolicy=true,IgnorePublicAcls=true");
+  const [problem] = await survey(server.store, false);
+  assertStringIncludes(describeProblem(problem), " BlockPublicPolicy=true,IgnorePublicAcls=true");
   assertEquals((await admin.s3("PUT", "/bucket/new", "a", PUBLIC)).status, 200);
   assertEquals((await new TestUser(server, undefined).s3("GET", "/bucket/new")).status, 403);
 });

@@ -16,7 +16,7 @@ import {
   formatSeconds,
 } from "../../parts/format.ts";
 import { ProblemCard } from "../status/problem_card.tsx";
-import { listProblems, summarize } from "../status/shown_problems.ts";
+import { summarize } from "../status/shown_problems.ts";
 import { formatKeep } from "./add_rule_dialog.tsx";
 import { SheetDialog } from "./sheet_dialog.tsx";
 import { VerifyDialog } from "./verify_dialog.tsx";
@@ -67,8 +67,8 @@ export function TargetCard({ target, canChange, onChange }: TargetCardProps) {
   );
 }
 
-function Problems(report: Pick<TargetReport, "problems" | "problemDetails">) {
-  const all = listProblems(report);
+function Problems(report: Pick<TargetReport, "problemDetails">) {
+  const all = report.problemDetails;
   const problems = all.filter(({ isExpected }) => !isExpected);
   return (
     <>

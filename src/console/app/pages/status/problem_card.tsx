@@ -1,6 +1,6 @@
 /** Shows one problem: its title, what is safe, and each action with its command and its button. */
 
-import type { AcceptButton, Action, UndoButton } from "../../../../base/problem.ts";
+import type { AcceptButton, Action, ProblemDetail, UndoButton } from "../../../../base/problem.ts";
 import { client } from "../../api/client.ts";
 import { folderEntry } from "../../api/objects.ts";
 import { findCopies } from "../../api/restore.ts";
@@ -9,32 +9,28 @@ import { ConfirmButton, DialogButton } from "../../parts/dialog.tsx";
 import { counted } from "../../parts/format.ts";
 import { useLoad } from "../../parts/use_load.ts";
 import { RestoreDialog } from "../objects/history_dialogs.tsx";
-import { localize, type ShownProblem } from "./shown_problems.ts";
+import { localize } from "./shown_problems.ts";
 
 /** Sizes a command's field in browsers without `field-sizing`. */
 const ROW_CHARACTERS = 40;
 
 interface CardProps {
-  readonly problem: ShownProblem;
+  readonly problem: ProblemDetail;
   /** Called after a button has changed something. */
   readonly onChange?: () => void;
 }
 
 export function ProblemCard({ problem, onChange = () => {} }: CardProps) {
-  const { title, explanation, safety, actions, page } = problem;
+  const { title, message, safety, actions, page } = problem;
   return (
     <li class="problem-card">
-      {title !== "" && <h2>{title}</h2>}
+      <h2>{title}</h2>
       <dl>
         <dt>Details</dt>
-        <dd>{sentence(explanation, ".")}</dd>
-        {safety !== "" && (
-          <>
-            <dt>Data</dt>
-            <dd>{sentence(safety, ".")}</dd>
-          </>
-        )}
-        {actions.length > 0 && <dt>To do</dt>}
+        <dd>{sentence(message, ".")}</dd>
+        <dt>Data</dt>
+        <dd>{sentence(safety, ".")}</dd>
+        <dt>To do</dt>
         {actions.map((action) => (
           <Step key={action.command ?? action.label} {...{ action, onChange }} />
         ))}

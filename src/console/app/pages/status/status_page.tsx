@@ -11,7 +11,7 @@ import { Chart } from "./chart.tsx";
 import { Jobs, Scrub } from "./jobs.tsx";
 import { Nodes } from "./nodes.tsx";
 import { ProblemCard } from "./problem_card.tsx";
-import { listProblems, summarize } from "./shown_problems.ts";
+import { summarize } from "./shown_problems.ts";
 import { formatAge, RelativeTime } from "./time.tsx";
 
 const EVERY_MS = 5_000;
@@ -51,7 +51,7 @@ export function StatusPage() {
 }
 
 function Problems({ status, onChange }: { status: Status; onChange: () => void }) {
-  const all = listProblems(status);
+  const all = status.problemDetails;
   const problems = all.filter(({ isExpected }) => !isExpected);
   return (
     <>
