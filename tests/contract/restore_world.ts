@@ -16,6 +16,7 @@ import { runInProcess } from "../support/programs/run_in_process.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { runTool } from "../support/clients/tools.ts";
 import { until } from "../support/until.ts";
+import { untilCopied } from "../support/copies/until_copied.ts";
 import { clientOf } from "../support/copies/whole_server.ts";
 import { openStoredName, RECOVERY_KEY, watchTraffic } from "../support/copies/sealed_copies.ts";
 import { startProviderMock } from "../support/copies/provider_mock.ts";
@@ -113,11 +114,8 @@ export async function openRestoreWorld(kind: CopyKind) {
     },
     /** Waits for all copies, and returns a flag for that time. */
     async settle(): Promise<string> {
-      let all;
-      await until(async () => {
-        const { replication = [], serverTargets = [] } = await world.client.status();
-        return (all = [...replication, ...serverTargets]).every(({ state }) => state === "current");
-      }, () => JSON.stringify(all));
+      const { replication, serverTargets } = await world.client.status();
+      if (replication ?? serverTargets) await untilCopied(world.client);
       const now = new Date();
       await until(() => Date.now() > +now, "the clock");
       return `--at=${now.toISOString()}`;

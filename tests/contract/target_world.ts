@@ -11,6 +11,7 @@ import { createRemoteBucket, remoteCredentials } from "../support/copies/remote_
 import { runInProcess } from "../support/programs/run_in_process.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { until } from "../support/until.ts";
+import { untilCopied } from "../support/copies/until_copied.ts";
 import { ADMIN, startSource } from "../support/copies/whole_server.ts";
 import { openFirstChunk, RECOVERY_KEY, watchTraffic } from "../support/copies/sealed_copies.ts";
 import { HomeLine, type LineConditions, POOR_LINE } from "../support/copies/home_line.ts";
@@ -89,12 +90,7 @@ export async function openTargetWorld({ isDirectory, isWhole, isSealed, line }: 
       assertEquals(code, 0, output);
     },
     async settle(): Promise<void> {
-      let reports;
-      await until(async () => {
-        const { replication, serverTargets = [] } = await source.status();
-        reports = [...replication, ...serverTargets];
-        return reports.every(({ state, failedObjects }) => state === "current" && !failedObjects);
-      }, () => `a current copy: ${JSON.stringify(reports)}`);
+      await untilCopied(source);
     },
     /** Runs `verify`, and adds the keys that it names to the result. */
     async verify(...flags: string[]) {

@@ -11,6 +11,7 @@ import { environmentNumber, withSeed } from "../support/seed.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { findTool, runTool } from "../support/clients/tools.ts";
 import { until } from "../support/until.ts";
+import { untilCopied } from "../support/copies/until_copied.ts";
 
 const Bucket = "photos";
 const exists = (path: string) => Deno.stat(path).then(Boolean, () => false);
@@ -23,8 +24,6 @@ async function awaitReport({ url }: Program, isWanted: (report) => boolean): Pro
     return JSON.parse(output).some(isWanted);
   }, () => `another status than ${output}`);
 }
-
-const isSettled = ({ state, failedObjects }) => state === "current" && failedObjects === 0;
 
 Deno.test("zs3 starts on the mirror of a server that was killed while it copied", () =>
   withSeed(import.meta.url, async (random) => {
@@ -66,7 +65,7 @@ Deno.test("zs3 starts on the mirror of a server that was killed while it copied"
       await Deno.remove(copy, { recursive: true });
     }
     await using source = await Program.start({ dataDir, flags });
-    await awaitReport(source, isSettled);
+    await untilCopied(source.url);
     using client = new ObjectClient(source);
     const expected = await describeServer(client);
     await source.stop("SIGKILL");
@@ -89,7 +88,7 @@ Deno.test({
     await using source = await Program.start({ flags });
     using client = new ObjectClient(source);
     await client.put(Bucket, "first", "text");
-    await awaitReport(source, isSettled);
+    await untilCopied(source.url);
     await until(() => mount.unmount().then(() => true, () => false), "the mirror to be closed");
     await client.put(Bucket, "large", new Uint8Array(10_000_000));
     await awaitReport(source, ({ state, backlog }) => state === "down" && backlog === 1);
@@ -97,7 +96,7 @@ Deno.test({
     await mount.again();
     await awaitReport(source, ({ problems }) => /full|space|storage/i.test(problems.join()));
     await real.remount("size=64m");
-    await awaitReport(source, isSettled);
+    await untilCopied(source.url);
     assertEquals((await Deno.stat(`${mirror}/${Bucket}/large`)).size, 10_000_000);
   },
 });

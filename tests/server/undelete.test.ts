@@ -5,6 +5,7 @@ import { existsSync } from "node:fs";
 import { startSource } from "../support/copies/whole_server.ts";
 import { TempDir } from "../support/temp_dir.ts";
 import { until } from "../support/until.ts";
+import { untilCopied } from "../support/copies/until_copied.ts";
 
 Deno.test("undeletes returns only the named keys, with their last content", async (t) => {
   await using temp = await TempDir.make();
@@ -25,8 +26,7 @@ Deno.test("undeletes returns only the named keys, with their last content", asyn
   for (const key of ["b", "c", "sub/d"]) await server.must("PUT", `/home/${key}`, key);
   Deno.symlinkSync("c", `${folder}/link`);
   await server.replication({}, "add", "home", `--to=${temp.path}/mirror`, "--keep=90d");
-  const settle = () =>
-    until(async () => (await server.status()).replication[0].state === "current");
+  const settle = () => untilCopied(server);
   await settle();
 
   await t.step("only a listing that asks for it has the file's date", async () => {

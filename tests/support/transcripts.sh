@@ -64,8 +64,8 @@ END
   PATH=~/released:$PATH "$@" && stop
 }
 
-# Adds a copy of the whole server with these options, and waits until it is current.
-copy() { zs3 replication add --all "$@" && retry shows ': current'; }
+# Adds a copy of the whole server with these options, and waits for it.
+copy() { zs3 replication add --all "$@" && zs3 replication wait --timeout=2m; }
 
 # Serves this bucket at https://s3.example.com, which is another zs3 on the loopback interface.
 provider() {

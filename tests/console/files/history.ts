@@ -7,6 +7,7 @@ import { DESKTOP, PHONE } from "../../support/clients/console_visit.ts";
 import { createRemoteBucket, findTarget } from "../../support/copies/remote_targets.ts";
 import { runInProcess } from "../../support/programs/run_in_process.ts";
 import { until } from "../../support/until.ts";
+import { untilCopied } from "../../support/copies/until_copied.ts";
 import { clientOf } from "../../support/copies/whole_server.ts";
 import { type FileVisit, MARKUP, ROOT } from "./file_visit.ts";
 import { fillHousehold, testHousehold } from "./household.ts";
@@ -158,14 +159,12 @@ async function undo(files: FileVisit, server: Server): Promise<void> {
   const { visit } = files;
   const originals = Object.fromEntries(Array.from({ length: 20 }, (_, n) => [`f${n}`, `${n}`]));
   await files.fill("papers", originals);
-  const isCopied = async () =>
-    (await server.status()).replication.find((it) => it.bucket === "papers")?.state === "current";
-  await until(isCopied, "the originals");
+  await untilCopied(server, { bucket: "papers" });
   for (const key of Object.keys(originals)) {
     await server.must("DELETE", `/papers/${key}`);
     await files.put("papers", `${key}.locked`, "garbage");
   }
-  await until(isCopied, "the damage");
+  await untilCopied(server, { bucket: "papers" });
   await files.open("status", "Status");
   await visit.press("Undo 20 changes…");
   assertMatch(await files.page.$eval(".problems textarea", (it) => it.value), /--at=\d{4}-\S+Z/);

@@ -7,6 +7,7 @@ import { flipByte } from "../../support/disks/flip_byte.ts";
 import { ScrubbedServer } from "../../support/programs/scrubbed_server.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
+import { untilCopied } from "../../support/copies/until_copied.ts";
 
 const CACHE = "--buckets=bkt:size=100M:evict";
 const ENTRIES = Object.entries({ small: patternBytes(1000), large: patternBytes(300_000) });
@@ -37,7 +38,7 @@ Deno.test("a damaged entry of a replicated cache is a miss until it is repaired"
   for (const [key, body] of ENTRIES) await server.put(`/bkt/${key}`, body);
   await until(() => ENTRIES.every(([key]) => existsSync(`${target.dataDir}/bkt/${key}`)), "copies");
   // A key that is still queued would be read, and so repaired, before the first request.
-  await until(async () => (await server.status()).replication[0].state === "current", "the queue");
+  await untilCopied(server.url);
   await server.restart(() => Promise.all(ENTRIES.map(([key]) => server.flip(`bkt/${key}`))));
   for (const [key] of ENTRIES) assertEquals((await server.send("GET", `/bkt/${key}`)).status, 404);
   await server.untilDamaged();

@@ -11,7 +11,7 @@ import { openTestDatabase } from "../../support/cluster/postgres.ts";
 import { startZs3 } from "../../support/copies/remote_targets.ts";
 import { ADMIN, clientOf } from "../../support/copies/whole_server.ts";
 import { Program } from "../../support/programs/program.ts";
-import { until } from "../../support/until.ts";
+import { untilCopied } from "../../support/copies/until_copied.ts";
 
 const COMMAND = { "x-zs3-command": "1" };
 const VERSIONING = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
@@ -40,10 +40,7 @@ for (const kind of database === undefined ? ["peers"] : ["peers", "PostgreSQL"])
       for (const [index, node] of nodes.entries()) {
         const paths = Array.from({ length: 21 + index }, (_, at) => `/photos/trip/${at}`);
         for (const path of paths) await node.must("PUT", path, path);
-        await until(async () => {
-          const { replication } = JSON.parse((await node.must("GET", "/_zs3/status")).text);
-          return replication?.every(({ state }) => state === "current");
-        }, "a current copy");
+        await untilCopied(node);
         for (const [at, path] of paths.entries()) await nodes[at % 3].must("DELETE", path);
         const body = JSON.stringify({ path: "trip", isDryRun: false });
         const erased = await node.send(

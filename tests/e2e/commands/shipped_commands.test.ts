@@ -23,6 +23,7 @@ import {
   unprivilegedCommand,
 } from "../../support/programs/unprivileged.ts";
 import { until } from "../../support/until.ts";
+import { untilCopied } from "../../support/copies/until_copied.ts";
 import { ADMIN, clientOf } from "../../support/copies/whole_server.ts";
 
 const TEXT = "sand and sea";
@@ -213,9 +214,9 @@ async function testCaches(zs3: Shell, { url }: Program): Promise<void> {
 async function testErasing(zs3: Shell, { url }: Program): Promise<void> {
   const { must } = clientOf(url);
   await must("PUT", "/photos/diary", "private");
-  await untilCopied(url);
+  await untilCopied(clientOf(url));
   await must("DELETE", "/photos/diary");
-  await untilCopied(url);
+  await untilCopied(clientOf(url));
   assertMatch(await zs3.run("replication erase photos/diary --yes"), /erased 1 earlier object/);
 }
 
@@ -240,7 +241,7 @@ async function testReplication(
     `${dir}/mirror`,
   ]];
   for (const [scope, to] of copies) await zs3.run(`replication add ${scope} --to=${to}`);
-  await untilCopied(server.url);
+  await untilCopied(clientOf(server.url));
   const listed = await zs3.run("replication list");
   assertMatch(await zs3.run(`restore ${server.dataDir}/photos/beach --list`), /bytes \(current\)/);
   assertMatch(await zs3.run("replication status"), /current/);
@@ -347,11 +348,4 @@ async function testNodes(zs3: Shell, dir: string): Promise<void> {
   const health = () => fetch(`${first.url}/_zs3/health`, { method: "HEAD" });
   await until(async () => (await health()).status === 503, "the node to leave");
   assertEquals((await must("GET", "/photos/beach")).text, TEXT);
-}
-
-async function untilCopied(url: string): Promise<void> {
-  await until(async () => {
-    const { replication, serverTargets } = await clientOf(url).status();
-    return [...replication, ...serverTargets].every(({ state }) => state === "current");
-  }, "all targets to be current");
 }

@@ -16,6 +16,7 @@ import { IS_EXHAUSTIVE } from "../../support/exhaustive.ts";
 import { Program, programCommand } from "../../support/programs/program.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
+import { untilCopied } from "../../support/copies/until_copied.ts";
 
 const BROWSERS = {
   Chromium: chromium && launchOptions(),
@@ -121,7 +122,7 @@ for (const [name, options] of Object.entries(BROWSERS)) {
     });
 
     await step("Undo returns files from the mirror, and keeps a newer one", async () => {
-      await until(async () => (await server.status()).replication[0].state === "current");
+      await untilCopied(server);
       for (const it of ["a.txt", "b.txt", "photo.txt"]) await user.select(it);
       await user.remove();
       await page.waitForSelector(".notice .undo");

@@ -10,6 +10,7 @@ import { DESKTOP, PHONE } from "../../support/clients/console_visit.ts";
 import { clientOf } from "../../support/copies/whole_server.ts";
 import { programCommand } from "../../support/programs/program.ts";
 import { until } from "../../support/until.ts";
+import { untilCopied } from "../../support/copies/until_copied.ts";
 
 /** The pause that separates two bursts, with a margin. */
 const PAUSE_MS = 10_500;
@@ -35,8 +36,6 @@ Deno.test("each burst of a mass change has its undo", { ignore: !chromium }, asy
     return new TextDecoder().decode(stdout).replaceAll("\r", "");
   };
   const buckets = ["photos", "papers"];
-  const isCopied = async () =>
-    (await server.status()).replication?.every((it) => it.state === "current");
   for (const bucket of buckets) await files.fill(bucket, ORIGINALS);
 
   await step("a server without copies does not advise erasing from them", async () => {
@@ -66,7 +65,7 @@ Deno.test("each burst of a mass change has its undo", { ignore: !chromium }, asy
     async () => (await server.status()).problems.filter((it) => /^102 /.test(it)).length === 2,
     "both reports",
   );
-  await until(isCopied, "the copy of the damage");
+  await untilCopied(server);
 
   await step("the printed commands undo it", async () => {
     const output = await onTerminal("zs3 status");
@@ -82,7 +81,7 @@ Deno.test("each burst of a mass change has its undo", { ignore: !chromium }, asy
     assertMatch(await onTerminal("zs3 replication status"), /papers was partly undone/);
     await onTerminal(`${all} --yes`);
     assertEquals(await files.contents("papers"), ORIGINALS);
-    await until(isCopied, "the copy of the restored files");
+    await untilCopied(server);
     assertMatch(await onTerminal("zs3 status"), /papers was undone: only accepting remains/);
     await onTerminal("zs3 replication accept papers");
   });

@@ -8,6 +8,7 @@ import { emptyDatabase, openTestDatabase } from "../../support/cluster/postgres.
 import { runProgram } from "../../support/programs/program.ts";
 import { remoteCredentials, startZs3 } from "../../support/copies/remote_targets.ts";
 import { until } from "../../support/until.ts";
+import { untilCopied } from "../../support/copies/until_copied.ts";
 import { expectFaults } from "../../support/internal_errors.ts";
 
 const url = await openTestDatabase();
@@ -99,10 +100,7 @@ Deno.test("two nodes with PostgreSQL", { ignore: url === undefined }, async ({ s
       remoteCredentials(target),
     );
     assertEquals(added.code, 0, added.stderr);
-    await until(
-      async () => (await group.status(0)).replication?.[0]?.state === "current",
-      "the copy",
-    );
+    await untilCopied(`http://127.0.0.1:${group.port}`);
     for (const index of group.indexes) await group.stop(index);
     for (const index of group.indexes) removeBlocks(group, index);
     for (const index of group.indexes) await group.start(index);

@@ -9,6 +9,7 @@ import { Program, runProgram } from "../../support/programs/program.ts";
 import { assertStatusAgrees } from "../../support/status_agrees.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
+import { untilCopied } from "../../support/copies/until_copied.ts";
 
 const VERSIONING = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
 const KEYS = { accessKeyId: "minioadmin", secretAccessKey: "minioadmin" };
@@ -98,10 +99,7 @@ Deno.test("a restart with a mirror is clean, and a missing disk is one problem",
   {
     await using program = await start();
     await send(program, "PUT", "/own/a", "text");
-    await until(async () => {
-      const { serverTargets } = await (await fetch(`${program.url}/_zs3/status`)).json();
-      return serverTargets?.[0].state === "current";
-    }, "the copy");
+    await untilCopied(program.url);
     await assertStatusAgrees(program, "none");
     await program.stop();
   }

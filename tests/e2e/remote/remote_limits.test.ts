@@ -9,6 +9,7 @@ import { errorReply, type Quirk } from "../../support/copies/provider_quirks.ts"
 import { createRemoteBucket, openRemote } from "../../support/copies/remote_targets.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
+import { untilCopied } from "../../support/copies/until_copied.ts";
 import { startSource } from "../../support/copies/whole_server.ts";
 
 const CAP = errorReply(403, "AccessDenied", "Cannot upload files, storage cap exceeded.");
@@ -112,7 +113,7 @@ Deno.test("a nearly full target gets small files and deletions, but few large fi
   const { source, target } = world;
   await source.must("PUT", "/photos/old", "old");
   await world.add("photos", "--deletions");
-  await until(async () => (await source.status()).replication[0].state === "current", "the copy");
+  await untilCopied(source);
   let refused = 0;
   target.faults.add(async (request, next) =>
     request.body.length >= LARGE.length ? (refused++, CAP) : await next(request)

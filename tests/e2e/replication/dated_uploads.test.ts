@@ -6,7 +6,7 @@ import { bothCopies, openPasts, readPast, settleCopies } from "../../support/cop
 import { createRemoteBucket, startZs3 } from "../../support/copies/remote_targets.ts";
 import { startSource } from "../../support/copies/whole_server.ts";
 import { TempDir } from "../../support/temp_dir.ts";
-import { until } from "../../support/until.ts";
+import { untilCopied } from "../../support/copies/until_copied.ts";
 
 const VERSIONING = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
 const NAMES = ["plain", "versioned"];
@@ -92,11 +92,7 @@ Deno.test("the date of a file gives way to its metadata on a target", async () =
   await using server = await startSource({ dataDir: `${temp.path}/data`, buckets });
   await server.must("PUT", "/photos/a", "photo", { ...DATED, "x-amz-meta-a": "a".repeat(2047) });
   await server.replication(target, "add", "photos", `--to=${target.url}/copy`);
-  let report;
-  await until(async () => {
-    [report] = (await server.status()).replication;
-    return report.state === "current";
-  }, () => `the first copy: ${JSON.stringify(report)}`);
+  await untilCopied(server);
   const { code, output } = await server.replication(target, "verify", "photos");
   assertEquals(code, 0, output);
 });

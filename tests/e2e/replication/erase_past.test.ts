@@ -10,6 +10,7 @@ import { ADMIN, clientOf, startSource } from "../../support/copies/whole_server.
 import { runInProcess } from "../../support/programs/run_in_process.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
+import { untilCopied } from "../../support/copies/until_copied.ts";
 
 const VERSIONING = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
 const LOCK = "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule>" +
@@ -26,10 +27,7 @@ async function openWorld(flags: readonly string[] = []) {
   const server = stack.use(
     await startSource({ dataDir: `${path}/data`, buckets: ["home"], flags }),
   );
-  const settle = () =>
-    until(async () =>
-      (await server.status()).replication.every(({ state }) => state === "current")
-    );
+  const settle = () => untilCopied(server);
   return {
     path,
     target,

@@ -13,7 +13,7 @@ import { errorReply } from "../../support/copies/provider_quirks.ts";
 import { createRemoteBucket } from "../../support/copies/remote_targets.ts";
 import { ADMIN, clientOf, startSource } from "../../support/copies/whole_server.ts";
 import { TempDir } from "../../support/temp_dir.ts";
-import { until } from "../../support/until.ts";
+import { untilCopied } from "../../support/copies/until_copied.ts";
 
 const ARN = "arn:aws:s3:::home";
 
@@ -130,12 +130,10 @@ Deno.test("the past of a moved file needs permission for its new key", async (t)
 
   await t.step("it is withheld in a copy that keeps no past", async () => {
     await server.replication(target, "add", "--all", `--to=${target.url}/plain`, "--keep=off");
-    const isCurrent = async () =>
-      (await server.status()).serverTargets.every(({ state }) => state === "current");
     await server.must("PUT", "/home/trip/last", "last");
-    await until(isCurrent);
+    await untilCopied(server);
     await rename("trip/last", "own/last");
-    await until(isCurrent);
+    await untilCopied(server);
     assertEquals((await listPast(guest)).last, undefined);
   });
 

@@ -10,6 +10,7 @@ import { ADMIN, restoreAll, startSource } from "../../support/copies/whole_serve
 import { runInProcess } from "../../support/programs/run_in_process.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
+import { untilCopied } from "../../support/copies/until_copied.ts";
 
 const VERSIONING = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
 
@@ -24,7 +25,6 @@ async function openWorld(files = 0) {
   for (let at = 0; at < files; at++) Deno.writeTextFileSync(`${folder}/${at}`, `file ${at}`);
   const buckets = [`photos:dir=${folder}`];
   const server = stack.use(await startSource({ dataDir: `${path}/data`, buckets }));
-  const isCurrent = ({ replication }) => replication.every(({ state }) => state === "current");
   return {
     path,
     target,
@@ -38,7 +38,7 @@ async function openWorld(files = 0) {
         ZS3_ACCESS_KEY: ADMIN.accessKeyId,
         ZS3_SECRET_KEY: ADMIN.secretAccessKey,
       }),
-    settle: () => until(async () => isCurrent(await server.status()), "current copies"),
+    settle: () => untilCopied(server),
     async listCopies() {
       using remote = openRemote(target.direct, "copy");
       return await Array.fromAsync(remote.list(""), ({ key }) => key);
@@ -92,7 +92,7 @@ Deno.test("--delete-extra spares what a restore or an empty server still needs",
     await other.must("PUT", "/photos/new", "new");
     assertMatch((await pruneOther()).output, /because another server/);
     await other.must("DELETE", "/photos/new");
-    await until(async () => (await other.status()).replication[0].state === "current");
+    await untilCopied(other);
     assertEquals(await world.listCopies(), [..."0123"]);
   });
 

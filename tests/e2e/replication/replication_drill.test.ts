@@ -18,6 +18,7 @@ import { openRemote, remoteCredentials, startZs3 } from "../../support/copies/re
 import { runInProcess } from "../../support/programs/run_in_process.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
+import { untilCopied } from "../../support/copies/until_copied.ts";
 import { startSource } from "../../support/copies/whole_server.ts";
 import { findBytes } from "../../support/disks/read_file.ts";
 
@@ -159,7 +160,7 @@ Deno.test("a damaged copy is found and sent again", async ({ step }) => {
   {
     await using source = await start("off");
     await run(source, "add", "photos", `--to=${server.url}/copy`);
-    await until(async () => (await report(source)).state === "current", "the first copy");
+    await untilCopied(source.url);
     await flipByte(path, 0);
 
     await step("by verify --read, which needs no second run", async () => {

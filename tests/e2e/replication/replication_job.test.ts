@@ -35,6 +35,7 @@ import { openRemote, startZs3 } from "../../support/copies/remote_targets.ts";
 import { runJob } from "../../support/stores/run_job.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
+import { untilCopied } from "../../support/copies/until_copied.ts";
 import { REPLICATION_CONCURRENCY } from "../../../src/copies/replication/sync/key_copier.ts";
 import { REPLICATION_LARGE_BYTES_MIN } from "../../../src/copies/replication/sync/queue_drain.ts";
 import { REPLICATION_SETTLE_MS } from "../../../src/copies/replication/sync/replicator.ts";
@@ -87,8 +88,10 @@ function openJob(store: Store<unknown>, options: Partial<ReplicationOptions> = {
   return {
     job,
     awaitReport,
-    awaitCurrent: () =>
-      awaitReport((report) => report.state === "current" && !report.failedObjects),
+    async awaitCurrent() {
+      await untilCopied(job, { bucket });
+      return (await job.report(bucket))[0];
+    },
     add: (rule = {}) => job.targets.add(bucket, specOf(rule)),
     async [Symbol.asyncDispose]() {
       await job[Symbol.asyncDispose]();

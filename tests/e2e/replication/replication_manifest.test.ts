@@ -22,6 +22,7 @@ import { texts } from "../../support/clients/s3_client.ts";
 import { readAnswers } from "../../support/releases/same_answers.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
+import { untilCopied } from "../../support/copies/until_copied.ts";
 import { ADMIN, clientOf, restoreAll, startSource } from "../../support/copies/whole_server.ts";
 
 const VERSIONING = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
@@ -232,7 +233,7 @@ for (const words of [[], ["--deletions"]]) {
     const heir = await world.start("heir");
     await heir.settle();
     assertEquals(await readAnswers(heir.url, ADMIN), expected);
-    await (await world.start("source")).settle("down");
+    await (await world.start("source")).untilDown();
   });
 }
 
@@ -243,7 +244,7 @@ Deno.test("a single bucket keeps its own retention, but not the target's default
   await source.must("PUT", "/docs?object-lock", DEFAULT_RETENTION);
   await source.must("PUT", "/docs/locked", "locked");
   await source.replication(target, "add", "docs", `--to=${url}`);
-  await until(async () => (await source.status()).replication[0].state === "current", "the copy");
+  await untilCopied(source);
   await world.run("replication", "restore", "docs", `--from=${url}`, `--data-dir=${temp.path}/new`);
   const restored = await world.start("new");
   await restored.must("PUT", "/docs/later", "later");
@@ -326,17 +327,14 @@ Deno.test("the command in the alert undoes a mass change that was made by hand",
   for (const path of paths) Deno.writeTextFileSync(path, path);
   await world.copy();
   await source.replication(target, "add", "--all", `--to=${temp.path}/mirror`);
-  const isCopied = async () =>
-    (await source.status()).serverTargets.filter((it: { state: string }) => it.state === "current")
-      .length === 2;
-  await until(isCopied, "both copies");
+  await untilCopied(source);
   assertEquals((await source.status()).problems, []);
 
   for (const path of paths.slice(0, 17)) Deno.writeTextFileSync(path, "garbage");
   for (const path of paths.slice(17)) Deno.removeSync(path);
   await source.must("GET", "/photos?list-type=2");
   await until(async () => /^34 objects/.test((await source.status()).problems[0]), "the problem");
-  await until(isCopied, "both copies");
+  await untilCopied(source);
   const { problems } = await source.status();
   assertEquals(problems.length, 1);
   const words = problems[0].split("run: zs3 ")[1].split(" ");
@@ -420,7 +418,7 @@ Deno.test("a hidden copy of a single bucket is named, and returns with --at", as
   await using world = await openWorld(target, true);
   const { source, direct, url, temp } = world;
   await source.replication(target, "add", "photos", `--to=${url}`);
-  await until(async () => (await source.status()).replication[0].state === "current", "the copy");
+  await untilCopied(source);
   const at = `--at=${new Date().toISOString()}`;
   await source.must("DELETE", "/photos/2023/a");
   await direct.must("DELETE", "/backup/2023/a");

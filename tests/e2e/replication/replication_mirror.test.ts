@@ -32,6 +32,7 @@ import { runInProcess } from "../../support/programs/run_in_process.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { findTool, runTool } from "../../support/clients/tools.ts";
 import { until } from "../../support/until.ts";
+import { untilCopied } from "../../support/copies/until_copied.ts";
 
 const bucket = "photos";
 const LARGE = patternBytes(200_000);
@@ -94,7 +95,10 @@ async function openMirrored(init: Partial<BucketInit> = {}, limits?) {
     }, () => `another state than ${JSON.stringify(report)}`);
     return report;
   };
-  const settle = () => awaitReport((it) => it.state === "current" && it.failedObjects === 0);
+  const settle = async () => {
+    await untilCopied(job, { bucket });
+    return (await job.report(bucket))[0];
+  };
   return {
     ...local,
     root,

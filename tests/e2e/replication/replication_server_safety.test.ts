@@ -135,7 +135,7 @@ Deno.test("only one server writes to a target", async ({ step }) => {
   await step("an empty server is refused, by the command and in the configuration", async () => {
     const empty = await world.start("empty", { buckets: ["docs"], flags: [world.declared] });
     await empty.must("PUT", "/docs/a", "other");
-    await empty.settle("down");
+    await empty.untilDown();
     assertMatch((await empty.status()).problems.join(), /holds the copy of another server/);
     const add = () => empty.replication(target, "add", "--all", world.to);
     await assertRejects(add, Error, "holds the copy of another server");
@@ -184,7 +184,7 @@ Deno.test("only one server writes to a target", async ({ step }) => {
     await second.close();
     const original = await world.start("first");
     await original.must("PUT", "/docs/a", "again");
-    await original.settle("down");
+    await original.untilDown();
     assertEquals((await world.direct.must("GET", "/backup/docs/a")).text, "first");
     await original.replication(target, "add", "--all", world.to, "--take-over");
     await original.settle();
@@ -286,7 +286,7 @@ Deno.test("nothing is copied to a target that does not return the owner's token"
   );
   const source = await world.start("source", { buckets: ["docs"], flags: [world.declared] });
   await source.must("PUT", "/docs/a", "a");
-  await source.settle("down");
+  await source.untilDown();
   assertMatch((await source.status()).problems.join(), /did not return .zs3.owner/);
   assertEquals(await world.listKeys("docs/"), []);
   world.target.faults.clear();

@@ -8,6 +8,7 @@ import { createRemoteBucket, remoteCredentials } from "../../support/copies/remo
 import { ADMIN, restoreAll, startSource } from "../../support/copies/whole_server.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
+import { untilCopied } from "../../support/copies/until_copied.ts";
 
 /** The headers of each object. The target changes "Mixed", drops "lost" and refuses "bad". */
 const ALTERED = {
@@ -101,7 +102,7 @@ Deno.test("the restore of one bucket names each object whose metadata was altere
     await source.must("PUT", `/docs/${key}`, "text", headers);
   }
   await source.replication(target, "add", "docs", `--to=${url}`);
-  await until(async () => (await source.status()).replication[0].state === "current", "the copy");
+  await untilCopied(source);
   const dataDir = `${world.path}/new`;
   const { output } = await runInProcess(
     ["replication", "restore", "docs", `--from=${url}`, `--data-dir=${dataDir}`],

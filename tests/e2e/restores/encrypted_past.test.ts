@@ -31,6 +31,7 @@ import { ADMIN, startSource } from "../../support/copies/whole_server.ts";
 import { runInProcess } from "../../support/programs/run_in_process.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
+import { untilCopied } from "../../support/copies/until_copied.ts";
 
 const COMMAND = { "x-zs3-command": "1" };
 
@@ -75,7 +76,7 @@ Deno.test("the browser of the past passes over the large folders of an encrypted
   await until(() => Date.now() > atMs, "the clock");
   await Promise.all(keys.map((key) => server.must("DELETE", `/bkt/${key}`)));
   await server.replication(target, "accept", "bkt");
-  await until(async () => (await server.status()).serverTargets[0].state === "current", "the copy");
+  await untilCopied(server);
   const list = async (path: string, depth: string) => {
     const body = JSON.stringify({ bucket: "bkt", path, depth, ...(depth === "level" && { atMs }) });
     const { text } = await server.must("POST", "/_zs3/restore/list", body, COMMAND);

@@ -18,6 +18,7 @@ import { runInProcess } from "../../support/programs/run_in_process.ts";
 import { whileSuspended } from "../../support/programs/threads.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
+import { untilCopied } from "../../support/copies/until_copied.ts";
 import { restoreAll, startSource } from "../../support/copies/whole_server.ts";
 import { findBytes } from "../../support/disks/read_file.ts";
 
@@ -38,8 +39,7 @@ async function awaitStatus(server: Program, isWanted: (report) => boolean): Prom
   }, () => `another status than ${output}`);
 }
 
-const settle = (server: Program) =>
-  awaitStatus(server, ({ state, failedObjects }) => state === "current" && failedObjects === 0);
+const settle = (server: Program) => untilCopied(server.url);
 
 async function describe(server: Program) {
   using client = new ObjectClient(server);
@@ -184,14 +184,11 @@ Deno.test("a server on the mirror takes over the S3 target for --all", async () 
     });
     await source.must("PUT", `/${Bucket}/before`, "one");
     await source.replication(target, ...add);
-    await until(async () => {
-      const { serverTargets = [] } = await source.status();
-      return serverTargets.filter(({ state }) => state === "current").length === 2;
-    }, "both copies");
+    await untilCopied(source);
   }
   await using promoted = await startSource({ dataDir: mirror, flags });
   await promoted.must("PUT", `/${Bucket}/after`, "two");
-  await promoted.settle("down");
+  await promoted.untilDown();
   assertMatch((await promoted.status()).problems.join(), /--take-over/);
   assertEquals((await promoted.replication(target, ...add, "--take-over")).code, 0);
   await promoted.settle();

@@ -19,7 +19,7 @@ import {
 } from "../../support/copies/remote_targets.ts";
 import { runInProcess } from "../../support/programs/run_in_process.ts";
 import { TempDir } from "../../support/temp_dir.ts";
-import { until } from "../../support/until.ts";
+import { untilCopied } from "../../support/copies/until_copied.ts";
 import { ADMIN, startSource } from "../../support/copies/whole_server.ts";
 
 const BYTES = patternBytes(200_000);
@@ -169,10 +169,7 @@ Deno.test("no restore or import destroys content that exists nowhere else", asyn
     for (const to of [mirror, `${target.url}/copy`]) {
       await source.replication(target, "add", "--all", `--to=${to}`);
     }
-    await until(
-      async () => (await source.status()).serverTargets.every(({ state }) => state === "current"),
-      "both copies",
-    );
+    await untilCopied(source);
   }
   const run = (words: string[], dataDir: string, environment = {}) =>
     runInProcess([...words, `--data-dir=${dataDir}`], {

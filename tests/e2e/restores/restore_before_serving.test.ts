@@ -7,6 +7,7 @@ import { ADMIN, startSource } from "../../support/copies/whole_server.ts";
 import { runInProcess } from "../../support/programs/run_in_process.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
+import { untilCopied } from "../../support/copies/until_copied.ts";
 
 Deno.test("a restore to the time before a folder was first served", async (t) => {
   await using temp = await TempDir.make();
@@ -38,12 +39,7 @@ Deno.test("a restore to the time before a folder was first served", async (t) =>
   await until(() => Date.now() > beforeMs);
   await using server = await startSource({ ...options, buckets: [`photos:dir=${folder}`] });
   await server.replication(target, "add", "--all", `--to=${mirror}`);
-  const settle = () =>
-    until(async () => {
-      const { replication, serverTargets } = await server.status();
-      return replication.filter(({ bucket }) => bucket === "photos").length === 2 &&
-        [...replication, ...serverTargets].every(({ state }) => state === "current");
-    }, "current copies");
+  const settle = () => untilCopied(server);
   await settle();
   await server.must("PUT", "/photos/old", "garbage");
   await server.must("PUT", "/photos/new", "new");

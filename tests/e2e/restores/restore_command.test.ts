@@ -8,6 +8,7 @@ import { remoteCredentials, startZs3 } from "../../support/copies/remote_targets
 import { runInProcess } from "../../support/programs/run_in_process.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
+import { untilCopied } from "../../support/copies/until_copied.ts";
 import { ADMIN, startSource } from "../../support/copies/whole_server.ts";
 import { openTestDatabase } from "../../support/cluster/postgres.ts";
 import { findText } from "../../support/disks/read_file.ts";
@@ -53,11 +54,8 @@ async function openWorld(stack: AsyncDisposableStack, flagsOf: (dir: string) => 
     },
     /** Waits for all copies, and returns a flag for that time. */
     async settle(): Promise<string> {
-      let all;
-      await until(async () => {
-        const { replication = [], serverTargets = [] } = await world.server.status();
-        return (all = [...replication, ...serverTargets]).every(({ state }) => state === "current");
-      }, () => JSON.stringify(all));
+      const { replication, serverTargets } = await world.server.status();
+      if (replication ?? serverTargets) await untilCopied(world.server);
       const now = new Date();
       await until(() => Date.now() > now.getTime(), "the clock");
       return `--at=${now.toISOString()}`;
@@ -354,10 +352,7 @@ Deno.test("zs3 restore reports success only for the requested state", async (t) 
     const [{ name }] = Deno.readDirSync(past);
     Deno.mkdirSync(`${past}/${name}/${pastNameOf("sub/a")}.new/obstacle`, { recursive: true });
     await put("/bkt/sub/a", "wanted");
-    await until(async () => {
-      const { serverTargets } = await world.server.status();
-      return serverTargets.find((it) => it.url === `${url}/copy`).state === "current";
-    }, "the off-site copy");
+    await untilCopied(world.server, { url: `${url}/copy` });
     const line = `restore bkt --at=${new Date().toISOString()} --yes`;
     assertMatch(
       await zs3(`${line} --from=${dir}/mirror`),

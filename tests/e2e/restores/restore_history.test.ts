@@ -13,6 +13,7 @@ import { createRemoteBucket, startZs3 } from "../../support/copies/remote_target
 import { runInProcess } from "../../support/programs/run_in_process.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
+import { untilCopied } from "../../support/copies/until_copied.ts";
 import { ADMIN, startSource } from "../../support/copies/whole_server.ts";
 
 const VERSIONING = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
@@ -34,9 +35,7 @@ Deno.test("the history of a server's objects", async (t) => {
   await server.replication(target, "add", "--all", `--to=${target.url}/copy`);
   await server.replication(target, "add", "--all", `--to=${mirror}`);
   const settle = async () => {
-    await until(async () =>
-      (await server.status()).replication.every((it) => it.state === "current")
-    );
+    await untilCopied(server);
     const nowMs = Date.now();
     await until(() => Date.now() > nowMs);
     return `--at=${new Date(nowMs).toISOString()}`;
@@ -210,7 +209,7 @@ Deno.test("opening a folder on S3 costs the same next to 100,000 changed files",
   await using server = await startSource({ dataDir: temp.path, buckets: ["bkt"] });
   for (const key of ["a", "big/0", "small/a"]) await server.must("PUT", `/bkt/${key}`, "1");
   await server.replication(target, "add", "--all", `--to=${target.url}/copy`);
-  await until(async () => (await server.status()).replication[0].state === "current");
+  await untilCopied(server);
   const atMs = Date.now();
   const open = async (path: string) => {
     const start = target.requests.length;
@@ -258,7 +257,7 @@ Deno.test("only a part of a large deleted folder is read to learn whether it exi
   await server.replication(target, "add", "--all", `--to=${target.url}/copy`);
   for (const method of ["PUT", "DELETE"]) {
     await Promise.all(Array.from({ length: 70 }, (_, n) => server.must(method, `/bkt/big/${n}`)));
-    await until(async () => (await server.status()).replication[0]?.state === "current");
+    await untilCopied(server);
   }
   const body = JSON.stringify({ bucket: "bkt", path: "", depth: "level", atMs: Date.now() });
   const { text } = await server.must("POST", "/_zs3/restore/list", body, { "x-zs3-command": "1" });

@@ -5,6 +5,7 @@ import { runInProcess } from "../../support/programs/run_in_process.ts";
 import { runOnTerminal, SCRIPT } from "../../support/programs/terminal.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
+import { untilCopied } from "../../support/copies/until_copied.ts";
 import { ADMIN, startSource } from "../../support/copies/whole_server.ts";
 
 const KEYS = { ZS3_ACCESS_KEY: ADMIN.accessKeyId, ZS3_SECRET_KEY: ADMIN.secretAccessKey };
@@ -18,8 +19,7 @@ Deno.test("zs3 restore on a terminal", { ignore: !SCRIPT }, async ({ step }) => 
   const port = `--port=${new URL(server.url).port}`;
   const restore = (line, answer = "") =>
     runOnTerminal(`restore ${line}`, answer, { ...KEYS, TZ: "XYZ-3" });
-  const settle = () =>
-    until(async () => (await server.status()).replication.every((it) => it.state === "current"));
+  const settle = () => untilCopied(server);
   const read = async () => {
     const files = {};
     for (const key of ["a", "b", "c"]) {

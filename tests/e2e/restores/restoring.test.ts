@@ -13,6 +13,7 @@ import { remoteCredentials } from "../../support/copies/remote_targets.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { canRunUnprivileged, UNPRIVILEGED } from "../../support/programs/unprivileged.ts";
 import { until } from "../../support/until.ts";
+import { untilCopied } from "../../support/copies/until_copied.ts";
 import { ADMIN, clientOf } from "../../support/copies/whole_server.ts";
 
 const minio = findMinio();
@@ -60,11 +61,8 @@ Deno.test("each kind of loss is restored as the manual says", {
     return stdout + stderr;
   };
   const settle = async (targets = 2) => {
-    let status;
-    await until(async () => {
-      status = await s3().status();
-      return status.serverTargets?.filter(({ state }) => state === "current").length === targets;
-    }, () => `the copies: ${JSON.stringify(status)}`);
+    await untilCopied(s3());
+    assertEquals((await s3().status()).serverTargets.length, targets);
   };
   /** Identifies the files and their copies, so that any write to them shows. */
   const identify = async (...folders: string[]) => [

@@ -29,6 +29,7 @@ import {
 import { COMMITS, isTestedRelease, releasesSince } from "../../support/releases/last_release.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
+import { untilCopied } from "../../support/copies/until_copied.ts";
 
 const ROOT = { accessKeyId: "minioadmin", secretKey: "minioadmin" };
 const FOLDER = `${DISKS_ROOT}/folder`;
@@ -251,10 +252,7 @@ async function testFamily(release: string, t): Promise<void> {
   await t.step("the server continues its copy and its backup", async () => {
     await using server = await Program.start(DISKS_SERVERS.home);
     await assertMemberReads(server);
-    await until(async () => {
-      const { serverTargets } = await (await fetch(`${server.url}/_zs3/status`)).json();
-      return serverTargets[0].state === "current";
-    }, "the copy");
+    await untilCopied(server.url);
     await assertSucceeds([
       "replication",
       "verify",
@@ -319,11 +317,7 @@ async function testDisks(release: string, step): Promise<void> {
     assertEquals(await (await fetch(`${server.url}/cache/entry`, { headers })).text(), "built");
     using client = new AwsClient(server);
     await client.send(new s3.PutObjectCommand({ Bucket: "folder", Key: "new", Body: "new" }));
-    await until(async () => {
-      const { serverTargets } = await (await fetch(`${server.url}/_zs3/status`)).json();
-      return serverTargets.every(({ state }) => state === "current") &&
-        ["mirror", "offsite/copy"].every((copy) => existsSync(`${DISKS_ROOT}/${copy}/folder/new`));
-    }, "both copies");
+    await untilCopied(server.url);
     await assertSucceeds([
       "replication",
       "verify",

@@ -5,6 +5,7 @@ import { dirname } from "node:path";
 import { runInProcess } from "../programs/run_in_process.ts";
 import { TempDir } from "../temp_dir.ts";
 import { until } from "../until.ts";
+import { untilCopied } from "./until_copied.ts";
 import { HomeLine } from "./home_line.ts";
 import { startProviderMock } from "./provider_mock.ts";
 import { createRemoteBucket, remoteCredentials } from "./remote_targets.ts";
@@ -72,12 +73,10 @@ export async function openLineWorld(kind: LineCopy, hasLock = false) {
       );
       return status;
     },
-    settle: () =>
-      world.untilStatus(({ replication, serverTargets = [] }) =>
-        [...replication, ...serverTargets].every((it) =>
-          it.state === "current" && !it.failedObjects
-        )
-      ),
+    async settle() {
+      await untilCopied(world.server);
+      return await world.server.status();
+    },
     [Symbol.asyncDispose]: () => stack.disposeAsync(),
   };
   stack.defer(world.stop);

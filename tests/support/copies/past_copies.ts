@@ -10,6 +10,7 @@ import { openStoreSnapshot } from "../../../src/standalone/store_snapshot.ts";
 import type { OtherServer } from "../services/other_servers.ts";
 import { openRemote } from "./remote_targets.ts";
 import { until } from "../until.ts";
+import { untilCopied } from "./until_copied.ts";
 
 /** Returns the setting `replicate` for a mirror and for a copy in the bucket `copy`. */
 export function bothCopies(target: OtherServer, mirror: string, options = ""): string {
@@ -19,12 +20,12 @@ export function bothCopies(target: OtherServer, mirror: string, options = ""): s
 
 /** Waits until both copies have everything, and returns a time that precedes any later change. */
 export async function settleCopies(client, isWanted = (_report) => true): Promise<number> {
+  await untilCopied(client);
   let reports;
   await until(async () => {
     ({ serverTargets: reports = [] } = await client.status());
-    const isCurrent = (it) => it.state === "current" && it.problems.length === 0 && isWanted(it);
-    return reports.filter(isCurrent).length === 2;
-  }, () => `two current copies: ${JSON.stringify(reports)}`);
+    return reports.filter((it) => it.problems.length === 0 && isWanted(it)).length === 2;
+  }, () => `two copies without problems: ${JSON.stringify(reports)}`);
   const nowMs = Date.now();
   await until(() => Date.now() > nowMs, "the next millisecond");
   return nowMs;

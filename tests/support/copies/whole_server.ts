@@ -8,6 +8,7 @@ import type { OtherServer } from "../services/other_servers.ts";
 import { remoteCredentials } from "./remote_targets.ts";
 import { runInProcess } from "../programs/run_in_process.ts";
 import { until } from "../until.ts";
+import { untilCopied } from "./until_copied.ts";
 
 export const ADMIN = { accessKeyId: "the-admin", secretAccessKey: "the-admin-secret" };
 
@@ -66,14 +67,18 @@ export function clientOf(url: string, { accessKeyId, secretAccessKey } = ADMIN) 
         ZS3_ACCESS_KEY: accessKeyId,
         ZS3_SECRET_KEY: secretAccessKey,
       }),
-    /** Waits until the server-wide target has a state, by default one that has everything. */
-    async settle(state = "current"): Promise<void> {
+    /** Waits for the copies, and asserts that the first server-wide one has no problem. */
+    async settle(): Promise<void> {
+      await untilCopied({ send });
+      assertEquals((await status()).serverTargets[0].problems, []);
+    },
+    /** Waits until the first server-wide target is down. */
+    async untilDown(): Promise<void> {
       let last;
-      await until(async () => {
-        last = await status();
-        return last.serverTargets?.[0].state === state;
-      }, () => `the state ${state}: ${JSON.stringify([last.serverTargets, last.replication])}`);
-      if (state === "current") assertEquals(last.serverTargets[0].problems, []);
+      await until(
+        async () => (last = (await status()).serverTargets?.[0])?.state === "down",
+        () => `a target that is down: ${JSON.stringify(last)}`,
+      );
     },
   };
 }
