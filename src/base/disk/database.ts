@@ -1,5 +1,6 @@
 /** The subset of SQLite's API that zs3 uses, and schema migration. */
 
+import { basename, dirname, join } from "node:path";
 import { backup, DatabaseSync } from "node:sqlite";
 import { MiB } from "../limits.ts";
 import { scaleToBudget } from "../memory.ts";
@@ -29,7 +30,15 @@ export type RowUpgrade = (database: Database, fromVersion: number) => void;
 
 export function openDatabase(path: string, readOnly = false): Database {
   // Deno 2.9.6 implements `setReturnArrays`, but its type declarations omit it.
-  return new DatabaseSync(path, { readOnly }) as unknown as Database;
+  return new DatabaseSync(resolveDatabasePath(path), { readOnly }) as unknown as Database;
+}
+
+/**
+ * Resolves the links in the directory of a database. Since 2.9.7, Deno refuses a SQLite path that
+ * contains a symbolic link (denoland/deno#36357).
+ */
+export function resolveDatabasePath(path: string): string {
+  return path === ":memory:" ? path : join(Deno.realPathSync(dirname(path)), basename(path));
 }
 
 /**
@@ -128,7 +137,9 @@ export async function copyDatabase(database: Database, path: string): Promise<vo
   database.exec("BEGIN");
   try {
     versionOf(database); // The first read pins a snapshot, so writes do not restart the copy.
-    await backup(database as unknown as DatabaseSync, path, { rate: COPIED_PAGES });
+    await backup(database as unknown as DatabaseSync, resolveDatabasePath(path), {
+      rate: COPIED_PAGES,
+    });
   } finally {
     database.exec("COMMIT");
   }

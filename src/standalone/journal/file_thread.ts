@@ -10,6 +10,7 @@
 // deno-lint-ignore-file no-process-global -- the thread cannot use imports
 
 import { createAclCalls } from "../../base/disk/acl_calls.ts";
+import { resolveDatabasePath } from "../../base/disk/database.ts";
 import { FSYNC_CONCURRENCY } from "../../base/disk/files.ts";
 import { createSystemCalls, type SystemCalls } from "../../base/disk/system_calls.ts";
 import { startProgram } from "../../base/start_worker.ts";
@@ -43,6 +44,7 @@ export class FileThread implements Disposable {
 
   /** Throws if the thread cannot be started. */
   constructor(catalogPath: string) {
+    const resolvedPath = resolveDatabasePath(catalogPath);
     const text = `onmessage = ({ data }) => onmessage = (${serveJobs})(data, ${applyFolderSteps},
       (${createSystemCalls})(process.getBuiltinModule("node:fs"), (${createAclCalls})()),
       (it) => postMessage(it));`;
@@ -58,7 +60,7 @@ export class FileThread implements Disposable {
       this.#jobs.clear();
     };
     const shared = { lock: this.#lock, words: WORDS, names: STEP, syncsMax: FSYNC_CONCURRENCY };
-    this.#worker.postMessage({ catalogPath, ...shared } satisfies Start);
+    this.#worker.postMessage({ catalogPath: resolvedPath, ...shared } satisfies Start);
   }
 
   get isIdle(): boolean {
