@@ -1,4 +1,4 @@
-# Runs every group of CI and the soak tier, which tests/README.md describes.
+# Runs every group of CI, the quick tier with the newest Deno, and the soak tier. See tests/README.md.
 name: Soak
 
 on:
@@ -14,6 +14,19 @@ permissions:
 jobs:
   ci:
     uses: ./.github/workflows/ci.yml
+
+  # zs3 accepts every Deno from its pinned version on.
+  newest-deno:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: denoland/setup-deno@v2
+        with:
+          deno-version: vx.x.x
+      - run: deno task test
 
   soak:
     runs-on: ubuntu-24.04
