@@ -133,7 +133,7 @@ Deno.test("README's command to start zs3 downloads only the packages that zs3 us
   // `deno task start` would download every package in deno.json.
   assertMatch(await Deno.readTextFile(README), /^ {4}npm start$/m);
   const { scripts } = JSON.parse(await Deno.readTextFile(new URL("package.json", ROOT)));
-  const [, words] = /^npx -y deno@\S+ (.+)$/.exec(scripts.start);
+  const [, words] = /^npx -y --prefer-offline deno@\S+ (.+)$/.exec(scripts.start);
   await using emptyCache = await TempDir.make();
   const { code, stderr } = await new Deno.Command(Deno.execPath(), {
     args: [...words.split(" "), "--version"],
