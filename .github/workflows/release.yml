@@ -4,7 +4,7 @@ name: Release
 
 on:
   push:
-    tags: ["v*"]
+    tags: ["v*.*.*"] # A tag such as v1 is for the action, and moves.
   workflow_dispatch:
 
 permissions:
@@ -152,6 +152,12 @@ jobs:
         env:
           TOKEN: ${{ github.token }}
       - run: scripts/release/publish.sh images "$GITHUB_REF_NAME" images "$IMAGE"
+      - uses: actions/download-artifact@v7
+        with:
+          name: release
+          path: release
+      # Helm uses Docker's credentials.
+      - run: scripts/release/publish.sh chart "$GITHUB_REF_NAME" release "$IMAGE"
 
   github:
     needs: ghcr

@@ -36,5 +36,16 @@ sed "s|^base_url=''\$|base_url='$repository/releases/download/$tag'|" \
   scripts/appliance/install.sh >"$out/install.sh"
 cp scripts/appliance/zs3.service scripts/recover_encrypted_copy.py "$out"
 
+# The chart gets the release's version, and runs the image that the workflow pushes.
+chart="$(mktemp -d)"
+cp -r scripts/helm/zs3 "$chart"
+image="ghcr.io/${repository#*://*/}"
+sed -i "s|^  repository: zs3\$|  repository: ${image,,}|; s|^  tag: latest\$|  tag: ${tag#v}|" \
+  "$chart/zs3/values.yaml"
+helm package "$chart/zs3" --version "${tag#v}" --app-version "${tag#v}" --destination "$chart"
+# The suffix keeps the chart apart from npm's package, which Helm's own name would overwrite.
+mv "$chart"/*.tgz "$out/zs3-helm-chart.tar.gz"
+rm -r "$chart"
+
 sums="$(cd "$out" && rm SHA256SUMS && sha256sum -- *)"
 echo "$sums" | tee "$out/SHA256SUMS"

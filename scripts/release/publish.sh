@@ -4,6 +4,7 @@
 #   publish.sh npm TAG DIR                 Publishes the package that build.sh wrote to DIR.
 #   publish.sh pypi TAG DIR UPLOADS        Copies the wheel in DIR to UPLOADS, for PyPA's action.
 #   publish.sh images TAG DIR IMAGE        Pushes the images that build_images.sh saved in DIR.
+#   publish.sh chart TAG DIR IMAGE         Pushes the Helm chart in DIR to IMAGE/charts/zs3.
 #   publish.sh github TAG DIR              Creates the GitHub release from all files in DIR.
 #
 # Every part is idempotent. It downloads what is already published under this version, skips it if
@@ -12,7 +13,7 @@
 set -euo pipefail
 fail() { echo "$1" >&2 && exit "${2:-1}"; }
 
-readonly usage="usage: publish.sh npm|pypi|images|github TAG DIR [UPLOADS|IMAGE]"
+readonly usage="usage: publish.sh npm|pypi|images|chart|github TAG DIR [UPLOADS|IMAGE]"
 (($# >= 3)) || fail "$usage" 2
 root="$(cd "$(dirname "$0")/../.." && pwd)"
 readonly root part="$1" tag="$2" version="${2#v}"
@@ -24,6 +25,10 @@ if [[ "$version" == *-* ]]; then channel=next; fi
 
 # Testcontainers reads LocalStack's version from the tag, and expects other ports from an old one.
 readonly localstack=4.7.0-zs3
+
+# GHCR may deny reads of a package that does not exist yet. If it does exist, a caller who cannot
+# read it cannot overwrite it either.
+readonly absent='manifest unknown|name unknown|not found|denied|403 Forbidden'
 
 downloads="$(mktemp -d)"
 trap 'rm -r "$downloads"' EXIT
@@ -39,9 +44,27 @@ publish_npm() {
   name="$(tar -xOf "${package[0]}" package/package.json | node -p 'JSON.parse(fs.readFileSync(0)).name')"
   if (cd "$downloads" && npm pack --silent --prefer-online "$name@$version" >/dev/null); then
     require_same "$name@$version" "${package[0]}" "$downloads"/*.tgz
+    # A package that was published by hand may have got another tag.
+    [[ "$(npm view --prefer-online "$name@$version" "dist-tags.$channel")" == "$version" ]] ||
+      fail "The tag $channel of $name is not $version. Set it, and rerun this job:
+  npm dist-tag add $name@$version $channel"
   else
     # npm reads a relative path such as release/zs3.tgz as the name of a GitHub repository.
-    npm publish "${package[0]}" --provenance --access public --tag "$channel"
+    npm publish "${package[0]}" --provenance --access public --tag "$channel" ||
+      fail "npm did not accept $name@$version. To publish the run's own file by hand, run:
+  npm publish ./release/${package[0]##*/} --access public --tag $channel"
+  fi
+}
+
+# A registry lets a push overwrite a version, so only a clear answer counts as a missing chart.
+publish_chart() {
+  local chart="$1/zs3-helm-chart.tar.gz" registry="oci://${2,,}/charts" output
+  if output="$(helm pull "$registry/zs3" --version "$version" --destination "$downloads" 2>&1)"; then
+    require_same "The chart $version" "$chart" "$downloads"/*.tgz
+  elif [[ "$output" =~ $absent ]]; then
+    helm push "$chart" "$registry"
+  else
+    fail "Cannot compare the chart $version with this release: $output"
   fi
 }
 
@@ -78,9 +101,6 @@ publish_images() {
 check_image() {
   local output
   if ! output="$(docker pull --quiet --platform "linux/$3" "$2" 2>&1)"; then
-    # GHCR may deny reads of a package that does not exist yet. If it does exist, a caller who
-    # cannot read it cannot overwrite it either.
-    local absent='manifest unknown|name unknown|not found|denied|403 Forbidden'
     if [[ "$output" =~ $absent && "$output" != *"no match"* ]]; then return 1; fi
     fail "Cannot compare $2 with this release: $output"
   fi
@@ -131,7 +151,7 @@ complete_github_release() {
 case "$part:$#" in
   # Image names must be lowercase, but GitHub's repository names need not be.
   images:4) publish_images "$3" "${4,,}" ;;
-  npm:3 | pypi:4 | github:3)
+  npm:3 | pypi:4 | chart:4 | github:3)
     dir="$(cd "$3" && pwd)"
     (cd "$dir" && sha256sum --check --quiet SHA256SUMS)
     "publish_$part" "$dir" "${@:4}"

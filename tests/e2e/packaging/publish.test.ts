@@ -24,6 +24,7 @@ const BUILD = `
     printf 'Metadata-Version: 2.1\\nName: zs3\\nVersion: 1.2.3rc1\\n' >zs3.dist-info/METADATA
     echo 'Wheel-Version: 1.0' >zs3.dist-info/WHEEL
     python3 -m zipfile --create $build/${WHEEL} zs3.dist-info package
+    echo $build >$build/zs3-helm-chart.tar.gz
     (cd $build && sha256sum * >SHA256SUMS)
   done
   mkdir published`;
@@ -34,6 +35,10 @@ const GH = `
     "view assets") ls published ;;
     download*) cp "published/$5" "$7" ;;
   esac`;
+
+const HELM = `
+  test "$1" = pull || exit 0
+  cp published/zs3-helm-chart.tar.gz "$6/zs3.tgz" 2>/dev/null || { cat pull_error >&2; exit 1; }`;
 
 /** A file in `published` is named after an image's tag, and holds what `inspect` prints. */
 const DOCKER = `
@@ -51,7 +56,11 @@ async function setUp(version = VERSION) {
   await shell("echo 'Error response from daemon: manifest unknown' >pull_error");
   await repository.standIn("gh", GH);
   await repository.standIn("docker", DOCKER);
-  await repository.standIn("npm", `test "$1" = publish || exec '${npm?.path}' "$@"`);
+  await repository.standIn("helm", HELM);
+  await repository.standIn(
+    "npm",
+    `test "$1" = publish || exec '${npm?.path}' "$@"; test ! -e refusal`,
+  );
   await repository.standIn("python3", `shift 2 && exec '${pip?.path}' "$@"`);
   const registry = Deno.serve(
     { hostname: "127.0.0.1", port: 0, onListen() {} },
@@ -71,7 +80,8 @@ async function setUp(version = VERSION) {
     /** `writes` has the calls that would change a registry. */
     async publish(part, ...rest) {
       const run = await repository.run("publish.sh", part, `v${version}`, "ours", ...rest);
-      const writes = /^(npm publish|gh release (create|upload)|docker (push|buildx)) .*/gm;
+      const writes =
+        /^(npm publish|gh release (create|upload)|docker (push|buildx)|helm push) .*/gm;
       return { ...run, writes: run.calls.match(writes) ?? [] };
     },
     async [Symbol.asyncDispose]() {
@@ -81,7 +91,10 @@ async function setUp(version = VERSION) {
   };
 }
 
-/** Serves the packages in `dir` to npm and pip. npm's package always has a placeholder. */
+/**
+ * Serves the packages in `dir` to npm and pip. npm's package always has a placeholder, and a file
+ * that is named after a tag moves that tag to the version.
+ */
 function serveRegistry({ origin, pathname }, dir, version) {
   if (pathname.startsWith("/files/")) {
     return new Response(Deno.readFileSync(pathname.replace("/files", dir)));
@@ -95,7 +108,9 @@ function serveRegistry({ origin, pathname }, dir, version) {
   const dist = { tarball: `${origin}/files/team-zs3.tgz` };
   const numbers = existsSync(`${dir}/team-zs3.tgz`) ? ["0.0.0", version] : ["0.0.0"];
   const versions = Object.fromEntries(numbers.map((it) => [it, { name, version: it, dist }]));
-  return Response.json({ name, versions, "dist-tags": { latest: "0.0.0" } });
+  const tags = { latest: "0.0.0" };
+  for (const tag of ["latest", "next"]) if (existsSync(`${dir}/${tag}`)) tags[tag] = version;
+  return Response.json({ name, versions, "dist-tags": tags });
 }
 
 Deno.test("a prerelease is never published as latest, nor a damaged file at all", {
@@ -135,10 +150,43 @@ Deno.test("a prerelease is never published as latest, nor a damaged file at all"
 Deno.test("npm: a published version must have the same bytes", { ignore: !npm }, async () => {
   for (const [build, code, message] of [["ours", 0, /the same bytes/], ["other", 1, OTHER_BYTES]]) {
     await using release = await setUp();
-    await release.shell(`cp ${build}/*.tgz published`);
+    await release.shell(`cp ${build}/*.tgz published && touch published/next`);
     const run = await release.publish("npm");
     assertEquals([run.code, run.writes], [code, []], run.stderr);
     assertMatch(run.stdout + run.stderr, message);
+  }
+});
+
+Deno.test("npm: a release that is published by hand must become latest", {
+  ignore: !npm,
+}, async () => {
+  await using release = await setUp("1.2.3");
+  const publishAfter = async (script) => {
+    await release.shell(script);
+    return await release.publish("npm");
+  };
+  const refused = await publishAfter("touch refusal");
+  assertEquals(refused.code, 1);
+  assertStringIncludes(refused.stderr, "./release/team-zs3.tgz --access public --tag latest\n");
+  const mistagged = await publishAfter("cp ours/*.tgz published && touch published/next");
+  assertEquals(mistagged.code, 1);
+  assertStringIncludes(mistagged.stderr, "npm dist-tag add @team/zs3@1.2.3 latest\n");
+  assertEquals((await publishAfter("touch published/latest")).code, 0);
+});
+
+Deno.test("chart: only a missing version is pushed, and none is overwritten", async () => {
+  await using release = await setUp();
+  const push = `helm push ${release.dir}/ours/zs3-helm-chart.tar.gz oci://${IMAGE}/charts`;
+  const cases = [
+    ["echo 'Error: not found' >pull_error", 0, [push]],
+    ["echo '503 Service Unavailable' >pull_error", 1, []],
+    ["cp ours/*.tar.gz published", 0, []],
+    ["cp other/*.tar.gz published", 1, []],
+  ];
+  for (const [script, ...expected] of cases) {
+    await release.shell(script);
+    const { code, writes } = await release.publish("chart", "registry.example/Owner/zs3");
+    assertEquals([code, writes], expected, script);
   }
 });
 

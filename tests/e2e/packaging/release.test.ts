@@ -2,6 +2,7 @@
 
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { parse } from "@std/yaml/parse";
+import { matchesGlob } from "node:path";
 import { fileURLToPath } from "node:url";
 import { TARGETS } from "../../../scripts/build/compile.ts";
 import { VERSION_NUMBER } from "../../../src/base/version.ts";
@@ -15,6 +16,7 @@ const REPOSITORY = "https://git.example/Owner/zs3";
 const actionlint = findTool("actionlint", ["-version"], /\d/);
 const shellcheck = findTool("shellcheck");
 const npm = findTool("npm");
+const helm = findTool("helm", ["version"], /\d/);
 
 const read = (path) => Deno.readTextFile(ROOT + path);
 const jobsOf = async (name) => parse(await read(`.github/workflows/${name}.yml`)).jobs;
@@ -94,6 +96,15 @@ Deno.test("the first release's search finds every page that installs from a clon
     assertStringIncludes(stdout, `src/manual/${page}.md:`);
   }
   assertMatch(stdout, /^README.md:/m);
+  const named = "git grep -nE 'image: zs3|helm install' src/manual scripts/appliance";
+  const lines = (await runTool(BASH, ["-c", named], { cwd: ROOT })).stdout.trim().split("\n");
+  for (const line of lines) assertStringIncludes(stdout, line);
+});
+
+Deno.test("the action's moving tag starts no release", async () => {
+  const { tags } = parse(await read(".github/workflows/release.yml")).on.push;
+  const starts = (tag) => tags.some((pattern) => matchesGlob(tag, pattern));
+  assertEquals(["v1", "v1.2", "v1.2.3", "v1.2.3-rc.4"].filter(starts), ["v1.2.3", "v1.2.3-rc.4"]);
 });
 
 Deno.test("a GitHub release is published once, with every executable tested", async () => {
@@ -123,12 +134,12 @@ Deno.test("nothing is built or published unless the tag matches both versions", 
   }
 });
 
-Deno.test("a release has a stamped install script, both packages and checksums", {
-  ignore: !npm,
+Deno.test("a release has a stamped install script, both packages, the chart and checksums", {
+  ignore: !npm || !helm,
 }, async () => {
   await using repository = await makeRepository("1.2.3");
   const { dir } = repository;
-  await Deno.remove(`${dir}/bin/npm`);
+  for (const name of ["npm", "helm"]) await Deno.remove(`${dir}/bin/${name}`);
   const script = (await read("scripts/release/build.sh")).replace(
     /npm_name=.*/,
     "npm_name=@team/zs3",
@@ -146,13 +157,19 @@ Deno.test("a release has a stamped install script, both packages and checksums",
   assertEquals(
     await inRelease("sha256sum --check SHA256SUMS"),
     "install.sh: OK\nrecover_encrypted_copy.py: OK\n" +
-      "team-zs3-1.2.3.tgz: OK\nzs3-x86_64-linux: OK\nzs3.service: OK\nzs3.whl: OK\n",
+      "team-zs3-1.2.3.tgz: OK\nzs3-helm-chart.tar.gz: OK\nzs3-x86_64-linux: OK\n" +
+      "zs3.service: OK\nzs3.whl: OK\n",
   );
   assertEquals(await inRelease("cat zs3-x86_64-linux zs3.whl"), "v1.2.3\nv1.2.3\n");
   assertEquals(
     await inRelease("grep ^base_url= install.sh"),
     `base_url='${REPOSITORY}/releases/download/v1.2.3'\n`,
   );
+  const chart = parse(await inRelease(`${helm.path} show chart zs3-helm-chart.tar.gz`));
+  assertEquals([chart.version, chart.appVersion], ["1.2.3", "1.2.3"]);
+  const secrets = "--set secrets.access-key=admin,secrets.secret-key=a-long-secret";
+  const rendered = await inRelease(`${helm.path} template zs3 ./zs3-helm-chart.tar.gz ${secrets}`);
+  assertEquals([...new Set(rendered.match(/image: .*/g))], ['image: "ghcr.io/owner/zs3:1.2.3"']);
   const packed = JSON.parse(await inRelease("tar -xOf team-zs3-1.2.3.tgz package/package.json"));
   assertEquals(packed.repository, { type: "git", url: `git+${REPOSITORY}.git` });
   assertEquals(await Deno.readTextFile(`${dir}/package.json`), repository.manifest);

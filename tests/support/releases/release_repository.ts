@@ -20,6 +20,7 @@ export async function makeRepository(version, packageVersion = version) {
     const path of [
       "scripts/release",
       "scripts/appliance",
+      "scripts/helm",
       "scripts/recover_encrypted_copy.py",
       "README.md",
       "src/base/version.ts",
@@ -43,7 +44,7 @@ export async function makeRepository(version, packageVersion = version) {
         mode: 0o755,
       },
     );
-  for (const name of ["deno", "docker", "gh", "npm", "python3"]) await standIn(name);
+  for (const name of ["deno", "docker", "gh", "helm", "npm", "python3"]) await standIn(name);
   const environment = {
     PATH: `${dir}/bin:${ENVIRONMENT.PATH}`,
     npm_config_update_notifier: "false",
