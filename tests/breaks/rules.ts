@@ -264,4 +264,10 @@ export const RULES: readonly Break[] = [
     change: ["if (await access.mayRemove(entry.key))", "if (true)"],
     caughtBy: ["e2e/restores/restore_jobs.test.ts", "only the later links"],
   },
+  {
+    name: "a peer's message takes over the whole buffer of a chunk that is only a view",
+    file: "cluster/transport/receive.ts",
+    change: [" && buffer.byteLength === length", ""],
+    caughtBy: ["cluster/transport/receive.test.ts", "a view of a larger buffer"],
+  },
 ];

@@ -483,4 +483,10 @@ export const VERDICTS: readonly Break[] = [
     change: [" || this.#isWorseInPrevious(info)", ""],
     caughtBy: ["e2e/restores/reused_copies.test.ts", "version that it has found damaged"],
   },
+  {
+    name: "an undo counts as complete although objects were destroyed while it ran",
+    file: "copies/replication/targets/holds.ts",
+    change: ["(this.#replacedMs.get(bucket) ?? -Infinity) > startedMs", "false"],
+    caughtBy: ["e2e/restores/undone_status.test.ts", "new damage ends the claim"],
+  },
 ];

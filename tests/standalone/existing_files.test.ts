@@ -18,13 +18,13 @@ import { runJob } from "../support/stores/run_job.ts";
 import { withSeed } from "../support/seed.ts";
 import { TempDir } from "../support/temp_dir.ts";
 
-// Small windows make a directory of a few files behave like a huge one.
-Object.assign(SCAN_WINDOWS, { listing: 3, indexing: 8 });
-
 const START = { prefix: "", delimiter: "", after: { kind: "start" }, limit: 2 };
 
 async function openWith(keys) {
   const stack = new AsyncDisposableStack();
+  stack.adopt({ ...SCAN_WINDOWS }, (usual) => void Object.assign(SCAN_WINDOWS, usual));
+  // Small windows make a directory of a few files behave like a huge one.
+  Object.assign(SCAN_WINDOWS, { listing: 3, indexing: 8 });
   const { path } = stack.use(await TempDir.make());
   const write = (key) => {
     mkdirSync(dirname(`${path}/bucket/${key}`), { recursive: true });

@@ -1,6 +1,7 @@
 /** Tests reading a peer's message in chunked encoding, into which a proxy may convert it. */
 
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
+import { Buffer } from "node:buffer";
 import { findBytes } from "../../../src/cluster/transport/receive.ts";
 
 const LENGTH = 200_000;
@@ -28,4 +29,14 @@ Deno.test("a chunked message is accepted if it has exactly the declared length",
   assertEquals(await receive([LENGTH - 1, 1]), LENGTH);
   assertEquals(await receive([LENGTH - 1]), undefined);
   assertEquals(await receive([LENGTH, 1]), undefined);
+});
+
+Deno.test("a chunk that is a view of a larger buffer yields only its own bytes", async () => {
+  const memory = Uint8Array.from({ length: LENGTH + 2 }, (_, at) => at % 251);
+  for (const offset of [0, 2]) {
+    const chunk = memory.subarray(offset, offset + LENGTH);
+    const incoming = { headers: new Headers(), body: ReadableStream.from([chunk]) };
+    const received = await findBytes(incoming, LENGTH, new AbortController().signal);
+    assert(received !== undefined && Buffer.compare(received, chunk) === 0);
+  }
 });

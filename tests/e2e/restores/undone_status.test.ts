@@ -1,6 +1,7 @@
 /** Tests that the status calls a mass change undone only while the restored objects are intact. */
 
 import { assertEquals, assertMatch } from "@std/assert";
+import { Holds } from "../../../src/copies/replication/targets/holds.ts";
 import { Store } from "../../../src/store/store.ts";
 import { ADMIN, startSource } from "../../support/copies/whole_server.ts";
 import { runProgram } from "../../support/programs/program.ts";
@@ -26,6 +27,24 @@ function holdWrites() {
     released.resolve();
   };
   return { reached: reached.promise, release, [Symbol.dispose]: release };
+}
+
+/** Runs `destroy` just before an undo is recorded, and waits until the server has counted that. */
+function destroyDuringUndo(destroy: () => Promise<unknown>): Disposable {
+  const { noteReplacement, recordUndone } = Holds.prototype;
+  let notedMs = 0;
+  Holds.prototype.noteReplacement = async function (bucket, timeMs) {
+    await noteReplacement.call(this, bucket, timeMs);
+    notedMs = Math.max(notedMs, timeMs);
+  };
+  Holds.prototype.recordUndone = async function (bucket, timesMs, startedMs) {
+    await destroy();
+    await until(() => notedMs > startedMs, "the count of the change");
+    await recordUndone.call(this, bucket, timesMs, startedMs);
+  };
+  return {
+    [Symbol.dispose]: () => Object.assign(Holds.prototype, { noteReplacement, recordUndone }),
+  };
 }
 
 Deno.test("new damage ends the claim that a mass change is undone", async () => {
@@ -85,5 +104,11 @@ Deno.test("new damage ends the claim that a mass change is undone", async () => 
 
   await server.settle();
   await restore(damaged);
+  assertEquals((await find()).title, CHANGED);
+
+  await server.settle();
+  using _damage = destroyDuringUndo(() => server.must("PUT", "/photos/0.jpg", "junk"));
+  await restore(undo);
+  assertEquals((await server.must("GET", "/photos/1.jpg")).text, "good");
   assertEquals((await find()).title, CHANGED);
 });
