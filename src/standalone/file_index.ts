@@ -361,6 +361,8 @@ export class FileIndex implements KeyIndex<FileBlob> {
   }
 
   expireScans(bucket: string): Promise<void> {
+    // The watcher may not have reported an edit that followed the last comparison of its page.
+    this.#listing.reportedMs = this.#context.clock.now();
     return this.#scan.expire(bucket);
   }
 

@@ -50,10 +50,13 @@ Deno.test("wait returns when every copy has the files, also those changed by han
   await t.step("a change that no watcher reports", async () => {
     Deno.linkSync(`${folder}/0`, `${folder}/../other-name`);
     await untilCopied(server);
+    // The server trusts the files of a page that it has just listed.
+    await server.must("GET", "/photos?list-type=2");
     Deno.writeTextFileSync(`${folder}/../other-name`, "edited elsewhere");
-    Deno.writeTextFileSync(`${folder}/new`, "by hand");
     await must("wait", "photos");
     assertEquals(Deno.readTextFileSync(`${mirror}/photos/0`), "edited elsewhere");
+    Deno.writeTextFileSync(`${folder}/new`, "by hand");
+    await must("wait", "photos");
     assertEquals(Deno.readTextFileSync(`${mirror}/photos/new`), "by hand");
   });
   await t.step("a large file whose edits would otherwise be spaced out", async () => {
