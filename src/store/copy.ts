@@ -100,10 +100,26 @@ async function commitCopy<Blob>(
 ): Promise<api.ObjectInfo> {
   const blob = await core.restrict(written.blob, to, access);
   return await core.orDiscard(blob, async () => {
-    const fileTimeMs = cause?.keepsFileTime && core.index.tree?.findMtime(source);
+    const fileTimeMs = keepsFileTime(source, { to, cause }, written) &&
+      core.index.tree?.findMtime(source);
     if (fileTimeMs) cause = { ...cause, fileTimeMs };
     await confirm?.();
     const info = objectOf(to, written, meta);
     return await core.put({ info, parts: undefined, blob }, condition, "ObjectCreated:Copy", cause);
   });
+}
+
+/**
+ * Returns whether a copy gets the date of its source's file. A copy onto the same key changes the
+ * metadata or restores a version, so it does by default. New ciphertext is the exception, because
+ * programs such as rsync would overlook a file with the same size and date.
+ */
+function keepsFileTime(
+  source: api.ObjectInfo,
+  { to, cause }: { readonly to: api.KeyAddress; readonly cause: api.Cause | undefined },
+  { encryption }: Written<unknown>,
+): boolean {
+  if (cause?.keepsFileTime) return true;
+  const isSameKey = source.bucket === to.bucket && source.key === to.key;
+  return isSameKey && cause?.fileTimeMs === undefined && encryption === undefined;
 }

@@ -42,7 +42,7 @@ export interface FolderTree {
   link(from: KeyAddress, md5: string): Promise<unknown>;
   /** Returns the file of a current version, unless the journal has yet to write it. */
   findPath(target: KeyAddress): Promise<string | undefined>;
-  /** Returns the earlier date that a current object's file has kept, or else the object's time. */
+  /** Returns the earlier date that a version's file has kept, or else the time of its write. */
   findMtime(info: ObjectInfo): number;
   /** Returns whether the key seems to have a current object. A failed lookup also gives false. */
   mayExist(target: KeyAddress): Promise<boolean>;

@@ -15,6 +15,7 @@ import type { Caller } from "../auth/keyring.ts";
 import { canonicalQueryText } from "../auth/uri_encoding.ts";
 import type { Fields } from "../protocol/json_fields.ts";
 import { Reply, type ReplyHeaders } from "../protocol/reply.ts";
+import { FILE_TIME, formatFileTime } from "../s3/file_times.ts";
 import { type AdminRequest, readCommandBody } from "./admin_request.ts";
 import type { OperatorView } from "./operator_endpoints.ts";
 import { authorizePast } from "./past_access.ts";
@@ -131,7 +132,7 @@ export async function read(
   const access = await admit(request, signer, { bucket, path: key });
   if (!await access.mayRead(key)) throw new S3Error("AccessDenied");
   const reply = Promise.withResolvers<Reply>();
-  view.readPast({ bucket, key, stateId }, access, async (info, body) => {
+  view.readPast({ bucket, key, stateId }, access, async (info, body, mtimeMs) => {
     // A state that can be previewed stays in memory until it is verified.
     const heldBytes = access.isAdmin || info.size > LIMITS.pastPreviewBytesMax ? 0 : info.size;
     using _reservation = await memory.take(heldBytes, signer.caller, heldBytes);
@@ -149,7 +150,7 @@ export async function read(
         log.notice(oneLine(`a download of ${bucket}/${key} was cut short: ${messageOf(error)}`));
       }
     })());
-    const headers = contentHeaders(key, info, type);
+    const headers = { ...contentHeaders(key, info, type), [FILE_TIME]: formatFileTime(mtimeMs) };
     reply.resolve(new Reply(raw.method === "HEAD" ? null : stream, { headers }));
     await completed.finally(() => chunks.return()).catch(() => {});
   }).catch(reply.reject);

@@ -104,7 +104,7 @@ const LISTENING = ["prefix", "suffix", "ping"];
 const STS_PARAMETERS = [
   ...["Version", "DurationSeconds", "Policy", "RoleArn", "RoleSessionName", "WebIdentityToken"],
 ];
-const ONE_OBJECT = ["versionId", "partNumber", ...OVERRIDE_PARAMETERS];
+const ONE_OBJECT = ["versionId", "partNumber", "x-zs3-file-time", ...OVERRIDE_PARAMETERS];
 
 const METHODS = { Create: "POST", Put: "PUT", Delete: "DELETE" } as const;
 

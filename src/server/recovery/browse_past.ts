@@ -8,7 +8,7 @@ import { accessDenied, S3Error } from "../../base/errors.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { systemReason } from "../../base/start_error.ts";
 import { IMPORT_CONCURRENCY } from "../../jobs/import_contract.ts";
-import { ContentCheck } from "../../copies/import/source_content.ts";
+import { chooseAttributes, ContentCheck } from "../../copies/import/source_content.ts";
 import { readVersions } from "../../copies/replication/format/local_keys.ts";
 import { attributesAt } from "../../copies/replication/past/bucket_past.ts";
 import {
@@ -301,7 +301,9 @@ export async function readPast(
       using object = await state.open();
       const masterKeys = openMasterKeys(dataDir, encryptionKeys, diskFiles);
       const stored = withholdEnd(new ContentCheck(object), object.info.size);
-      return await send(object.info, decrypt(object.info, stored, masterKeys));
+      const recorded = attributesAt(reader.record?.folders, state.info, listed.atMs);
+      const { mtimeMs } = chooseAttributes(recorded, object) ?? recorded;
+      return await send(object.info, decrypt(object.info, stored, masterKeys), mtimeMs);
     } catch (error) {
       const detailed = `${copy.url} cannot supply this state: ${systemReason(error)}`;
       failure = new S3Error("InvalidRequest", { message: access.isAdmin ? detailed : UNREADABLE });

@@ -8,7 +8,7 @@ import type { SharedLoad } from "../../api/admission/shared_load.ts";
 import type { IncomingRequest } from "../../base/http/incoming_request.ts";
 import type { Log, RequestRecord } from "../../base/log.ts";
 import type { Deployment } from "../deployments/deployment.ts";
-import { wantsFileTimes } from "../../api/s3/listing/listed_file_times.ts";
+import { wantsFileTimes } from "../../api/s3/file_times.ts";
 import { EXTRACT_HEADER } from "../../api/s3/objects/archived_object.ts";
 import type { Recognized } from "../../api/s3/recognize.ts";
 import { mayBeSqsCall } from "../../api/localstack/sqs/recognize.ts";
@@ -100,7 +100,7 @@ export function createWorkerHandler(
     if (headers.has("origin") || headers.has("sec-fetch-site")) return false;
     if (operation.name === "PutObject" && headers.has(EXTRACT_HEADER)) return false;
     // A worker's store does not expose the folder tree, which has the dates of the files.
-    if (operation.name === "ListObjectsV2" && wantsFileTimes(request)) return false;
+    if (wantsFileTimes(request)) return false;
     return store.hasCurrentBuckets() &&
       isAllowedOnWorker(operation.name, store.knownSettings(operation.bucket));
   };

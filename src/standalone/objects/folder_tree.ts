@@ -32,6 +32,7 @@ import {
   type TreeEntry,
   unreadableEntry,
 } from "../files/tree_walk.ts";
+import { NULL_VERSION } from "../../store/version_id.ts";
 import { askEach, look, LOOKUP_BATCH } from "../../base/disk/lookups.ts";
 
 /** An upload's file is dated shortly before its commit, which is not worth a record. */
@@ -68,8 +69,11 @@ export function folderTreeOf(context: FileStoreContext): FolderTree {
       await look(() =>
         journal.findPending(bucket, key) ? undefined : tree.findFile(bucket, key)?.path
       ),
-    findMtime({ bucket, key, modifiedMs }) {
-      const row = context.catalog.read.findObject(bucket, key);
+    findMtime({ bucket, key, versionId = NULL_VERSION, modifiedMs }) {
+      const current = context.catalog.read.findObject(bucket, key);
+      const row = current !== undefined && (current.version ?? NULL_VERSION) === versionId
+        ? current
+        : context.catalog.read.findVersion(bucket, key, versionId);
       const [modified, mtime = Infinity] = timesOf(row).times ?? [];
       return modified === modifiedMs ? Math.min(mtime, modifiedMs) : modifiedMs;
     },
@@ -216,7 +220,9 @@ function accessOf(
   return { mode, ...grants };
 }
 
-function timesOf(row: ObjectRow | undefined): Pick<FileAttributes, "times"> {
+function timesOf(
+  row: Pick<ObjectRow, "mtime" | "modified"> | undefined,
+): Pick<FileAttributes, "times"> {
   const isRedated = row !== undefined && Math.abs(row.mtime - row.modified) > TIME_TOLERANCE_MS;
   return isRedated ? { times: [row.modified, row.mtime] } : {};
 }

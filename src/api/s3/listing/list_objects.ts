@@ -5,10 +5,11 @@ import { findQuery } from "../../../base/http/incoming_request.ts";
 import type { ListPage, ListPosition } from "../../../store/object_store.ts";
 import { findOwners, type OwnerOf } from "../buckets/bucket.ts";
 import { formatToken, parseToken } from "./list_token.ts";
-import { type FileTimeOf, findFileTimes } from "./listed_file_times.ts";
+import { type FileTimeOf, findFileTimes } from "../file_times.ts";
 import { concealLinks } from "./listed_links.ts";
 import { findListedMetadata, type ListedMetadata } from "./listed_metadata.ts";
 import { markup, text, type Xml, xmlDocument, xmlReply } from "../../protocol/xml.ts";
+import { formatXmlDate } from "../../protocol/http_date.ts";
 import { isTolerant } from "../../protocol/tolerance.ts";
 import type { BucketHandler } from "../call.ts";
 import { ListTerms } from "./list_terms.ts";
@@ -86,9 +87,13 @@ function entryElements(
       const { object } = entry;
       const key = text(terms.name(object.key));
       const facts = terms.objectElements(object, ownerOf(object)) + (metadata?.get(object) ?? "") +
-        (fileTimeOf?.(object) ?? "");
+        fileTimeElement(fileTimeOf?.(object));
       objects.push(markup(`<Contents><Key>${key}</Key>${facts}</Contents>`));
     }
   }
   return [...objects, ...prefixes];
+}
+
+function fileTimeElement(mtimeMs: number | undefined): string {
+  return mtimeMs === undefined ? "" : `<FileTime>${formatXmlDate(mtimeMs)}</FileTime>`;
 }

@@ -12,6 +12,7 @@ import { findQuery, type IncomingRequest } from "../../../base/http/incoming_req
 import { requireCustomerKey } from "../../../store/encryption/object_key.ts";
 import type { ByteRange, ObjectInfo } from "../../../store/object_store.ts";
 import { authorizeLink, mayReadTags } from "../authorize.ts";
+import { FILE_TIME, findFileTimes, formatFileTime } from "../file_times.ts";
 import { findFailedCondition } from "./conditions.ts";
 import { readReaderKey } from "../../protocol/headers/encryption_headers.ts";
 import { checkHeaderText, toHeaderText } from "../../../base/http/header_text.ts";
@@ -76,6 +77,8 @@ async function completeRead(
     services.readEvents.notify({ ...common, name, bucket, key, versionId, size, etag }, info.meta);
   }
   if (operation.versionId === undefined) Object.assign(headers, expirationHeader(info, services));
+  const mtimeMs = findFileTimes(call)?.(info);
+  if (mtimeMs !== undefined) headers[FILE_TIME] = formatFileTime(mtimeMs);
   await addReplicationHeaders(call, info, headers);
   if (TAG_COUNT_HEADER in headers) await describeTags(call, info, headers);
 }

@@ -169,6 +169,8 @@ export async function updateFolders(
     const [last = USUAL, ...older] = old[prefix] ?? [];
     const states = isDeepStrictEqual(last, next)
       ? [last, ...older]
+      : onlyAddsDates(last, next, nowMs)
+      ? [next, ...older]
       : [{ ...next, fromMs: nowMs }, { ...last, untilMs: nowMs }, ...older];
     // The assumed first state neither takes an hour's place, nor predates the first search.
     const groups = Map.groupBy(states, ({ fromMs }) => fromMs === 0);
@@ -318,6 +320,20 @@ function usualAccessIn({ fileMode, fileGid, fileUid, fileAcl }: FolderState): Ac
 function hasAccess(entry: Access, { mode, gid, uid, acl, defaultAcl }: Access): boolean {
   return entry.mode === mode && entry.gid === gid && entry.uid === uid && entry.acl === acl &&
     entry.defaultAcl === defaultAcl;
+}
+
+/**
+ * Returns whether a state only adds the earlier dates of files that have just been written. It then
+ * replaces the last state, because a date applies to one write, and uploads must not fill the record.
+ */
+function onlyAddsDates(last: FolderState, next: FolderState, nowMs: number): boolean {
+  const isUpload = (file: FolderState["files"][number]): boolean => {
+    const [modifiedMs = 0, mtimeMs = 0] = file.times ?? [];
+    return mtimeMs < modifiedMs && nowMs < modifiedMs + RECORD_DELAY_MS_MAX &&
+      !fileIn(last, file.key) && hasAccess(file, usualAccessIn(last));
+  };
+  const files = next.files.filter((file) => !isUpload(file));
+  return last.fromMs > 0 && isDeepStrictEqual(last, { ...next, files });
 }
 
 /** Returns the last kept state before that time, if the state of that time has been dropped. */

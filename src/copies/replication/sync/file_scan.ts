@@ -125,6 +125,11 @@ export class FileScan {
     return parseInt(sequencer, 16) <= this.#urgentSequence;
   }
 
+  /** Has the copy's past record the date of a file that was written through S3. */
+  noteDated(key: string): void {
+    this.#folders.noteDated(key);
+  }
+
   /** Searches what may have changed. It is cheap enough to be called every second. */
   async runIfDue(context: ScanContext): Promise<void> {
     const { store: { index: { fileChanges, moves } }, bucket, target, progress, timers } = context;

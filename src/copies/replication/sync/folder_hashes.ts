@@ -5,6 +5,7 @@
 
 import { Buffer } from "node:buffer";
 import { hash } from "node:crypto";
+import { folderPrefixOf } from "../../../base/disk/paths.ts";
 import {
   type FolderScope,
   type FolderTree,
@@ -20,6 +21,8 @@ import type { TargetContext } from "./key_copier.ts";
 
 /** The pause after reading some folders, for each of their files. A folder can be huge. */
 const REST_MS_PER_FILE = 0.3;
+/** The pause between two reads for dated uploads, because each rewrites the bucket's record. */
+const DATED_REST_MS = 10_000;
 const EMPTY_HASH = hash("sha256", "", "base64");
 /** A bucket with more unusual folders is not watched, and so is always read as a whole. */
 const FOLDERS_MAX = 20_000;
@@ -49,10 +52,13 @@ export class FolderHashes {
   #total: Total | undefined;
   readonly #unread = { trees: new Set<string>(), parents: new Set<string>() };
   #dueMs = -Infinity;
+  /** The folders that have received dated files, and the time at which they count as changed. */
+  readonly #dated = new Set<string>();
+  #datedDueMs = -Infinity;
 
   /** Whether a folder may have changed, and has not been read since. */
   get hasUnread(): boolean {
-    return this.#unread.trees.size + this.#unread.parents.size > 0;
+    return this.#unread.trees.size + this.#unread.parents.size + this.#dated.size > 0;
   }
 
   listLinks(): Link[] {
@@ -64,12 +70,22 @@ export class FolderHashes {
     for (const prefix of parents) this.#unread.parents.add(prefix);
   }
 
+  /** Notes a file to which zs3 has given an earlier date. The watcher ignores zs3's own writes. */
+  noteDated(key: string): void {
+    this.#dated.add(folderPrefixOf(key));
+  }
+
   /** Reads the changed folders if that is due, and makes the record due if they differ from it. */
   async update(context: Context): Promise<void> {
     const { store: { index: { tree } }, bucket, progress: { past }, timers } = context;
     const { trees, parents } = this.#unread;
     const isWhole = trees.has("");
-    if (this.hasUnread && (isWhole || timers.elapsed() >= this.#dueMs)) {
+    if (this.#dated.size > 0 && (isWhole || timers.elapsed() >= this.#datedDueMs)) {
+      for (const prefix of this.#dated) parents.add(prefix);
+      this.#dated.clear();
+      if (!isWhole) this.#datedDueMs = timers.elapsed() + DATED_REST_MS;
+    }
+    if (trees.size + parents.size > 0 && (isWhole || timers.elapsed() >= this.#dueMs)) {
       const scope = isWhole ? undefined : { trees: [...trees], parents: [...parents] };
       // A copy without a past only needs the links, which are rare outside served folders.
       const isNeeded = tree && (past ?? tree.findServedFolder(bucket));

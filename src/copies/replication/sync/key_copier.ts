@@ -60,6 +60,8 @@ export interface TargetContext extends OpenTarget {
   readonly window?: DailyWindow | undefined;
   /** Returns whether this node is still responsible for the bucket. */
   readonly isOwn?: (bucket: string) => boolean;
+  /** Receives the copied keys whose files have an earlier date than their objects. */
+  readonly onDated?: (key: string) => void;
 }
 
 /** The result of a sync. "failed" is recorded in the progress, and "interrupted" is not. */
@@ -229,6 +231,7 @@ export class KeyCopier {
         if (work.movedTo !== undefined) await this.#noteMove(work.movedTo);
         const transfer = this.exclusively(work.key, () => this.#resume(work));
         await transfer.finally(() => this.transfers++);
+        if (await this.#isDatedWrite(work)) this.#context.onDated?.(work.key);
         // Damage that was reported during the transfer has replaced `failed`, and stays.
         if (failed !== undefined) {
           progress.failures = progress.failures.filter((it) => it !== failed);
@@ -287,6 +290,15 @@ export class KeyCopier {
     const outage = await this.#probe();
     if (outage !== undefined) this.#pause(outage);
     return outage !== undefined;
+  }
+
+  /** Returns whether a request has written a file whose date only the past's record can hold. */
+  async #isDatedWrite({ key, kind, changesMs }: DirtyKey): Promise<boolean> {
+    const { store: { index }, bucket, progress } = this.#context;
+    const isRequested = (kind === "write" || kind === "update") && Boolean(changesMs?.length);
+    if (!isRequested || !progress.past || !index.tree?.findServedFolder(bucket)) return false;
+    const found = await index.find({ bucket, key }).catch(() => {});
+    return found?.kind === "object" && index.tree.findMtime(found.info) < found.info.modifiedMs;
   }
 
   /** Stores the bucket that a file has left for, before the move's entry leaves the queue. */

@@ -46,7 +46,8 @@ export class Replicator implements AsyncDisposable {
     const writer = new ProgressWriter(options.store, options.bucket, options.target.id);
     this.save = () => writer.save(options.progress);
     const background = this.#background = storeBackground(options.timers, options.log);
-    const context = { ...options, signal: background.signal };
+    const onDated = (key: string): void => options.scan.noteDated(key);
+    const context = { ...options, signal: background.signal, onDated };
     const copier = this.copier = new KeyCopier(context, this.save);
     const settleMs = options.isAlone ? 0 : REPLICATION_SETTLE_MS;
     const catchUp = new CatchUp({ ...context, copier, settleMs });

@@ -74,7 +74,7 @@ export interface PastState {
 export type StateAddress = KeyAddress & { readonly stateId: string };
 
 /** Transmits content. It rejects only if nothing was sent, so that another copy can be tried. */
-export type SendState = (info: ObjectInfo, body: Body) => Promise<void>;
+export type SendState = (info: ObjectInfo, body: Body, mtimeMs: number) => Promise<void>;
 
 export type RestoreAction = "added" | "replaced" | "removed" | "unchanged";
 

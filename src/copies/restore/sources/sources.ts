@@ -279,7 +279,9 @@ export class Sources implements AsyncDisposable {
         id === NULL_VERSION ? info.modifiedMs <= atMs : !isMadeAfter(id, atMs)
       )?.[1];
     if (version?.kind !== "object" || await this.#isWithheld?.(version.info)) return undefined;
-    return { ...version, url: LOCAL_VERSIONS, open: () => storeSource(store).open(version.info) };
+    const { info } = version;
+    const file = { mtimeMs: store.index.tree?.findMtime(info) ?? info.modifiedMs, mode: undefined };
+    return { ...version, url: LOCAL_VERSIONS, file, open: () => storeSource(store).open(info) };
   }
 }
 
@@ -336,7 +338,14 @@ async function askFor({ key, readers }: ListedKey, source: Source): Promise<Offe
 /** Prefers a local version that has the same content, or that the copy does not know. */
 function withLocal(offer: ObjectOffer, local: ObjectOffer | undefined): ObjectOffer[] {
   if (local === undefined) return [offer];
-  if (local.info.etag === offer.info.etag) return [{ ...offer, ...local }, offer];
+  if (local.info.etag === offer.info.etag) {
+    // Only the copy records the file's access, but its record may still lack the file's date.
+    const isUndated = offer.file?.mtimeMs === offer.info.modifiedMs;
+    const file = offer.file && isUndated
+      ? { ...offer.file, mtimeMs: (local.file ?? offer.file).mtimeMs }
+      : offer.file ?? local.file;
+    return [{ ...offer, ...local, file }, offer];
+  }
   const isLater = versionIdOf(local.info) !== NULL_VERSION &&
     local.info.modifiedMs > offer.info.modifiedMs;
   return isLater ? [{ ...local, doubt: offer.doubt && UNCONFIRMED }] : [offer];
