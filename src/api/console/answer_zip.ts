@@ -16,6 +16,7 @@ import { openPayload, readSmallBody } from "../auth/body/payload.ts";
 import { canonicalQueryText } from "../auth/uri_encoding.ts";
 import { Reply } from "../protocol/reply.ts";
 import type { ServerState } from "../server_state.ts";
+import { FILE_TIME } from "../s3/file_times.ts";
 import type { Exchange } from "../s3/request_log.ts";
 import { EntryNames } from "./entry_names.ts";
 import { type Manifest, parseManifest } from "./manifest.ts";
@@ -24,11 +25,14 @@ interface ZipEntry {
   readonly name: string;
   /** The content, which a folder does not have. */
   readonly input?: string | AsyncIterable<Uint8Array>;
-  readonly lastModified?: string | undefined;
+  readonly lastModified?: string;
 }
 
 /** The entry that lists the objects that could not be read. */
 const ERRORS_NAME = "_MISSING_FILES.txt";
+
+/** The earliest time that a ZIP file can store. */
+const TIME_MIN = "1980-01-01T00:00:00";
 
 /** Matches the headers of the form itself. The others describe the client and its proxies. */
 const FORM_HEADER = /^(?:authorization|content-.*|expect|origin|transfer-encoding|x-amz-.*)$/;
@@ -73,7 +77,7 @@ export async function answerZip(
  * are listed in a last entry. An object that fails in the middle of its body aborts the download.
  */
 async function* readEntries(
-  { bucket, prefix, query, objects }: Manifest,
+  { bucket, prefix, query, objects, timeZone }: Manifest,
   { raw, info }: Exchange,
   handle: Handler,
 ): AsyncGenerator<ZipEntry, void> {
@@ -108,13 +112,22 @@ async function* readEntries(
     const reader = (response.body ?? new Blob().stream()).getReader();
     cleanup.defer(() => reader.cancel().catch(() => {})); // A failed read was already reported.
     const name = names.claim(key.slice(prefix.length));
-    const lastModified = response.headers.get("last-modified") ?? undefined;
+    const lastModified = entryTimeOf(response.headers, timeZone);
     const input = chunksOf(reader, Number(response.headers.get("content-length")));
     yield { name, lastModified, ...(!key.endsWith("/") && { input }) };
   }
   if (errors.length === 0) return;
   const input = `These objects could not be read, and are missing:\n\n${errors.join("\n")}\n`;
   yield { name: errorsName, input };
+}
+
+/** Returns the date of an object's file as a local time, because ZIP stores no time zone. */
+function entryTimeOf(headers: Headers, timeZone: string): string {
+  const seconds = headers.get(FILE_TIME);
+  const ms = seconds === null ? Date.parse(headers.get("last-modified") ?? "") : +seconds * 1000;
+  const time = Temporal.Instant.fromEpochMilliseconds(ms).toZonedDateTimeISO(timeZone)
+    .toPlainDateTime().toString();
+  return time < TIME_MIN ? TIME_MIN : time;
 }
 
 /** Yields a body. Throws if it ends early, as it does if another program truncates the file. */

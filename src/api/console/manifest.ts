@@ -15,12 +15,14 @@ export interface Manifest {
   readonly query: string;
   /** Each object's key, and the remaining query parameters of its presigned URL. */
   readonly objects: readonly (readonly [key: string, query: string])[];
+  /** The time zone in which the entries are dated. */
+  readonly timeZone: string;
 }
 
 /** Parses a `text/plain` form with the single field `manifest`. Throws InvalidRequest. */
 export async function parseManifest(form: string): Promise<Manifest> {
   const turn = new TimeSlice();
-  const { name, bucket, prefix, query, objects } = parseField(form);
+  const { name, bucket, prefix, query, objects, timeZone } = parseField(form);
   if (
     typeof name !== "string" || typeof bucket !== "string" || typeof prefix !== "string" ||
     typeof query !== "string" || !Array.isArray(objects) || !objects.every(isPair)
@@ -35,7 +37,16 @@ export async function parseManifest(form: string): Promise<Manifest> {
     checkKey(key);
     if (!key.startsWith(prefix) || key === prefix) throw invalid("has a key outside its prefix");
   }
-  return { name, bucket, prefix, query, objects };
+  return { name, bucket, prefix, query, objects, timeZone: chooseTimeZone(timeZone) };
+}
+
+/** Returns the browser's time zone, or the server's own if the server does not know that name. */
+function chooseTimeZone(name: unknown): string {
+  try {
+    return Temporal.Now.zonedDateTimeISO(String(name)).timeZoneId;
+  } catch {
+    return Temporal.Now.timeZoneId();
+  }
 }
 
 function parseField(form: string): Readonly<Record<string, unknown>> {

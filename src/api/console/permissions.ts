@@ -40,6 +40,7 @@ export interface FolderPermissions {
   readonly write: boolean;
   readonly delete: boolean;
   readonly deleteVersions: boolean;
+  readonly bypassGovernance: boolean;
   readonly tag: boolean;
   /** The permission to list earlier states. */
   readonly history: boolean;
@@ -98,7 +99,8 @@ export async function answerPermissions(
     write: !isReadOnly && inFolder("write", "PutObject"),
     delete: !isReadOnly && inFolder("write", "DeleteObject"),
     deleteVersions: !isReadOnly && inFolder("write", "DeleteObjectVersion"),
-    tag: inFolder("write", "PutObjectTagging"),
+    bypassGovernance: inFolder("own", "BypassGovernanceRetention"),
+    tag: !isReadOnly && inFolder("write", "PutObjectTagging"),
     history: inBucket("listAll", "ListBucketVersions"),
     publish: inBucket("own", "PutBucketPolicy"),
     settings: inBucket("own", ...SETTINGS),

@@ -51,5 +51,5 @@ Deno.test("every source of a permission offers it, also under a condition", asyn
   assertEquals([await granted(ann, "team"), await granted(bob, "team")], [["delete"], []]);
   assertEquals(await granted(bob, "drop"), ["delete", "history", "write"]);
   assertEquals((await granted(admin)).length, 6);
-  assertEquals((await granted(admin, "home")).length, 7);
+  assertEquals((await granted(admin, "home")).length, 8);
 });

@@ -61,6 +61,7 @@ export async function testListings(files: FileVisit): Promise<void> {
       await visit.press("Continue");
       await page.waitForSelector("tbody tr:first-child ::-p-text(key-299)");
       await visit.seesNo("the first");
+      if (scan === "sort") await visit.press("Name"); // The order stays for the next folder.
     });
   }
 

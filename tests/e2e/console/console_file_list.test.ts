@@ -8,27 +8,25 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import puppeteer from "puppeteer-core";
 import { findViolations } from "../../console/access/axe.ts";
-import { chromium, findFirefoxOptions, launchOptions } from "../../support/clients/browser.ts";
-import { DESKTOP, PHONE, stepsOf } from "../../support/clients/console_visit.ts";
-import { runTool } from "../../support/clients/tools.ts";
+import {
+  addMembers,
+  BROWSERS,
+  ENVIRONMENT,
+  ROOT,
+  SECRET_KEY,
+  visit,
+} from "../../support/clients/console_browsers.ts";
+import { DESKTOP, stepsOf } from "../../support/clients/console_visit.ts";
 import { clientOf } from "../../support/copies/whole_server.ts";
 import { IS_EXHAUSTIVE } from "../../support/exhaustive.ts";
-import { Program, programCommand } from "../../support/programs/program.ts";
+import { Program } from "../../support/programs/program.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
 import { untilCopied } from "../../support/copies/until_copied.ts";
 
-const BROWSERS = {
-  Chromium: chromium && launchOptions(),
-  ...IS_EXHAUSTIVE && { Firefox: findFirefoxOptions() },
-};
-const ROOT = { accessKeyId: "root", secretAccessKey: "root-secret" };
-const ENVIRONMENT = { ZS3_ACCESS_KEY: ROOT.accessKeyId, ZS3_SECRET_KEY: ROOT.secretAccessKey };
-const SECRET_KEY = "the-secret-key-of-a-member";
 const NAMES = ["a.txt", "b.txt", "c.txt", "d.txt", "e.txt"];
 const TAKEN = new Date(2019, 6, 14, 12);
 const VERSIONING = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
-const SHOTS = Deno.env.get("ZS3_TEST_SCREENSHOTS");
 
 for (const [name, options] of Object.entries(BROWSERS)) {
   Deno.test(`console: the file list in ${name}`, { ignore: !options }, async (t) => {
@@ -102,6 +100,8 @@ for (const [name, options] of Object.entries(BROWSERS)) {
       await click('[aria-label^="Sort"]');
       await click(".menu ::-p-text(Oldest first)");
       await page.waitForSelector('tbody tr:first-child [title="photo.txt"]');
+      await click('[aria-label^="Sort"]');
+      await click(".menu ::-p-text(Name, A to Z)");
       const { text } = await server.must("GET", "/family?list-type=2&prefix=few/photo");
       assert(!/FileTime|2019-07/.test(text), text);
       const { headers } = await server.must("HEAD", "/family/few/photo.txt");
@@ -167,10 +167,10 @@ for (const [name, options] of Object.entries(BROWSERS)) {
       assertEquals(Deno.readTextFileSync(`${folder}/few/d.txt`), "few/d.txt");
     });
 
-    await step("Ctrl+A, Delete and Undo cover a folder that is partly loaded", async () => {
+    await step("Ctrl+A, Delete and Undo cover a folder with several list pages", async () => {
       const count = total.toLocaleString("en");
       await user.open("family/many/", "0.txt");
-      await sees("The first 1,000 entries");
+      await sees(total > 10_000 ? "The first 10,000 entries" : `${count} entries`);
       await user.holding("Control", () => press("a"));
       await sees(`${count} selected`);
       await user.look("all");
@@ -245,77 +245,4 @@ async function undoVersions(user, server): Promise<void> {
   await user.sees("2 files restored. 1 newer file");
   const read = async (name) => (await server.must("GET", `/versions/${name}`)).text;
   assertEquals(await Promise.all(NAMES.map(read)), ["newer", ...NAMES.slice(1)]);
-}
-
-/** Adds ann, who may write to the buckets, and bob, who may read them. */
-async function addMembers(program: Program, buckets: string): Promise<void> {
-  const [path, ...words] = programCommand();
-  const port = `--port=${new URL(program.url).port}`;
-  for (const [name, right] of [["ann", "write"], ["bob", "read"]]) {
-    const commands = [
-      ["user", "add", name, `--can-${right}=${buckets}`],
-      ["key", "add", name, `${name}-key`, SECRET_KEY],
-    ];
-    for (const command of commands) {
-      const all = [...words, ...command, port];
-      await runTool({ path, version: "" }, all, { environment: ENVIRONMENT });
-    }
-  }
-}
-
-/** Drives the console with CSS selectors only, because Firefox lacks the accessible ones. */
-async function visit(browser, program: Program, label: string) {
-  const url = /^ {2}console +(\S+)$/m.exec(program.stdout)[1];
-  const page = await browser.newPage();
-  page.setDefaultTimeout(IS_EXHAUSTIVE ? 300_000 : 120_000);
-  const faults = [];
-  page.on("pageerror", (error) => faults.push(String(error)));
-  await page.goto(url);
-  const click = (selector) => page.locator(selector).click();
-  const text = () => page.$eval("body", (it) => it.innerText);
-  const sees = (wanted) =>
-    page.waitForFunction((it) => document.body.innerText.includes(it), { polling: 20 }, wanted)
-      .catch(async () => assertStringIncludes(await text(), wanted));
-  return {
-    page,
-    faults,
-    click,
-    sees,
-    press: (key) => page.keyboard.press(key),
-    select: (name) => click(`[aria-label="Select ${name}"]`),
-    async signIn(name, secretAccessKey) {
-      const accessKeyId = name === ROOT.accessKeyId ? name : `${name}-key`;
-      const session = JSON.stringify({ accessKeyId, secretAccessKey });
-      await page.evaluate((it) => sessionStorage.setItem("zs3-session", it), session);
-    },
-    /** Loads the page again, and waits for an entry and the user's permissions. */
-    async open(path, entry) {
-      await page.evaluate((it) => location.hash = `#/objects/${it}`, path);
-      await page.reload();
-      await page.waitForSelector(`a[title="${entry}"]`);
-      await sees("Show deleted");
-    },
-    async holding(key, action) {
-      await page.keyboard.down(key);
-      await action();
-      await page.keyboard.up(key);
-    },
-    async hasSelected(names) {
-      const read = (boxes) => boxes.map((it) => it.ariaLabel.replace("Select ", "")).join();
-      await until(async () => await page.$$eval("[data-index] :checked", read) === names.join());
-    },
-    async remove() {
-      await page.keyboard.press("Delete");
-      await click("dialog [type=submit]");
-      await page.waitForSelector("dialog", { hidden: true });
-    },
-    async look(name) {
-      if (!SHOTS) return;
-      for (const { width, height } of [PHONE, DESKTOP]) {
-        await page.setViewport({ width, height });
-        await page.evaluate(() => new Promise((it) => requestAnimationFrame(() => setTimeout(it))));
-        await page.screenshot({ path: `${SHOTS}/${label}-${name}-${width}.png` });
-      }
-    },
-  };
 }

@@ -94,6 +94,7 @@ for (const [name, options] of Object.entries(BROWSERS)) {
 
     await step("a preview takes one short request, and is oriented like its photo", async () => {
       line.conditions.bytesPerSecond = Infinity;
+      await page.evaluate(() => localStorage.removeItem("zs3-order"));
       await open("small/");
       const expected = await Promise.all(ORIENTATIONS.map((n) => colorsOf(`small${n}.jpg`)));
       assertEquals(new Set(expected).size, ORIENTATIONS.length);

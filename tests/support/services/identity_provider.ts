@@ -3,10 +3,12 @@
 import { exportJWK, generateKeyPair, SignJWT } from "jose";
 import type { TestCertificate } from "./certificate.ts";
 
+type Answer = (request: Request) => Response | Promise<Response>;
+
 export interface TestProvider extends AsyncDisposable {
   readonly url: string;
   /** Responses that override the provider's documents, by path. */
-  readonly instead: Map<string, () => Response>;
+  readonly instead: Map<string, Answer>;
   sign(claims: object, options?: { isForged?: boolean; algorithm?: string }): Promise<string>;
 }
 
@@ -28,7 +30,7 @@ export async function openProvider(
   const keys = {
     keys: [{ ...await exportJWK(own.publicKey), kid: "k", alg, use: "sig" }],
   };
-  const instead = new Map<string, () => Response>();
+  const instead = new Map<string, Answer>();
   const options = {
     hostname: "127.0.0.1",
     port: 0,
@@ -38,7 +40,7 @@ export async function openProvider(
   const server = Deno.serve(options, (request) => {
     const { pathname, search, origin } = new URL(request.url);
     const other = instead.get(pathname);
-    if (other !== undefined) return other();
+    if (other !== undefined) return other(request);
     if (pathname === path.replace(/\/$/, "") + DISCOVERY) {
       return Response.json({ issuer: origin + path, jwks_uri: origin + keysPath });
     }

@@ -4,7 +4,7 @@
  */
 
 import { AwsV4Signer } from "aws4fetch";
-import { decodeHeader, encodeHeader } from "./header_text.ts";
+import { checkHeaders, decodeHeader, encodeHeader } from "./header_text.ts";
 import { SERVER } from "./server.ts";
 import { errorOf, hasCode, toServerError } from "./server_error.ts";
 import { endSession, type Session } from "./session.ts";
@@ -111,6 +111,7 @@ export class Client {
   /** Signs a request in its headers, or with `datetime` in its query. */
   async #sign(options: RequestOptions, datetime?: string) {
     const { method = "GET", path, query, headers = {}, body = null, service = "s3" } = options;
+    checkHeaders(headers);
     if (crypto.subtle === undefined) (await import("./web_crypto.ts")).provideSubtle();
     // An access key may have characters that a header can carry only as UTF-8 bytes.
     const place = datetime === undefined

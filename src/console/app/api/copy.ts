@@ -4,6 +4,7 @@ import { client, pathOf, type RequestHeaders } from "./client.ts";
 import { decodeHeader, encodeHeader } from "./header_text.ts";
 import { abortUpload, beginUpload, completeUpload } from "./multipart.ts";
 import {
+  datesOf,
   grantHeaders,
   NOT_INHERITED,
   pickHeaders,
@@ -11,7 +12,7 @@ import {
   readTags,
   REPLACED,
 } from "./object_details.ts";
-import type { VersionId } from "./objects.ts";
+import { dateOf, type VersionId } from "./objects.ts";
 import { hasCode } from "./server_error.ts";
 import { textOf } from "./xml.ts";
 
@@ -28,8 +29,6 @@ export interface CopyTarget {
   readonly condition?: RequestHeaders;
   /** Whether the copy gets the ACL of the source. Otherwise it is private. */
   readonly keepsAcl?: boolean;
-  /** Whether a copy in a served folder gets the date of the source. */
-  readonly keepsDate?: boolean;
   readonly signal?: AbortSignal;
 }
 
@@ -43,22 +42,21 @@ export async function openSource(bucket: string, version: VersionId): Promise<Co
 }
 
 /**
- * Copies a version with its metadata, tags and encryption. Resolves only when the server has
+ * Copies a version with its date, metadata, tags and encryption. Resolves only when the server has
  * confirmed the copy. Throws ServerError, also if the source has changed since it was opened.
  */
 export async function copyObject(
   source: CopySource,
-  { bucket, key, condition, keepsAcl, keepsDate, signal }: CopyTarget,
+  { bucket, key, condition, keepsAcl, signal }: CopyTarget,
 ): Promise<void> {
   const path = pathOf(bucket, key);
   const properties = {
     ...pickHeaders(source.headers, (name) => NOT_INHERITED.includes(name)),
     ...(keepsAcl && await grantHeaders(source.bucket, source.key)),
   };
-  const modifiedMs = Date.parse(source.headers.get("last-modified") ?? "");
   const sizeBytes = Number(source.headers.get("content-length"));
-  const date = sizeBytes <= WHOLE_BYTES_MAX ? "source" : String(modifiedMs / 1000);
-  const time: RequestHeaders = keepsDate ? { "x-zs3-file-time": date } : {};
+  const seconds = dateOf(datesOf(source.headers)).getTime() / 1000;
+  const time = { "x-zs3-file-time": sizeBytes <= WHOLE_BYTES_MAX ? "source" : String(seconds) };
   if (sizeBytes <= WHOLE_BYTES_MAX) {
     const headers = { ...properties, ...sourceHeaders(source), ...condition, ...time };
     const result = await client.read({ method: "PUT", path, headers });

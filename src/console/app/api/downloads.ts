@@ -1,7 +1,7 @@
 /** Starts native browser downloads of single objects and of ZIP files. */
 
 import { client } from "./client.ts";
-import { contentRequest, type VersionId } from "./objects.ts";
+import { contentRequest, type VersionId, WITH_FILE_DATE } from "./objects.ts";
 import { SERVER } from "./server.ts";
 
 export interface ZipContents {
@@ -45,14 +45,15 @@ export async function startZipDownload(
   for (const { key, ...version } of objects) {
     // The server reports a key with a "." segment as missing, so its signature does not matter.
     const signable = key.replace(/(?<=^|\/)\.(?=\/|$)/g, "_");
-    const request = contentRequest(contents.bucket, { ...version, key: signable });
+    const request = contentRequest(contents.bucket, { ...version, key: signable }, WITH_FILE_DATE);
     const link = await client.link({ ...request, signedAt }, ZIP_SECONDS);
     const parameters = new URL(link).search.slice(1).split("&");
     signed.push([key, parameters.filter((text) => OWN_PARAMETERS.test(text)).join("&")]);
     query ||= parameters.filter((text) => !OWN_PARAMETERS.test(text)).join("&");
     onSigned();
   }
-  const manifest = JSON.stringify({ ...contents, query, objects: signed });
+  const { timeZone } = new Intl.DateTimeFormat().resolvedOptions();
+  const manifest = JSON.stringify({ ...contents, query, timeZone, objects: signed });
   if (new Blob([`manifest=${manifest}\r\n`]).size > SERVER.limits.zipManifestBytesMax) {
     throw new Error("The names are too long for one ZIP file. Select fewer objects.");
   }

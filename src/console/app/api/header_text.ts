@@ -17,3 +17,16 @@ export function decodeHeader(value: string): string {
 export function encodeHeader(text: string): string {
   return String.fromCharCode(...new TextEncoder().encode(text));
 }
+
+/** Throws a sentence for a header that the browser would refuse with an exception of its own. */
+export function checkHeaders(headers: Readonly<Record<string, string>>): void {
+  for (const [name, value] of Object.entries(headers)) {
+    const shown = `“${name.replace(/^x-amz-meta-/, "")}”`;
+    if (!/^[\w!#$%&'*+.^`|~-]+$/.test(name)) {
+      throw new Error(`${shown} is not a valid name. Use only a to z, digits and hyphens.`);
+    }
+    if (/[^\t -~\x80-\xff]/.test(value)) {
+      throw new Error(`The value of ${shown} has a character that an HTTP header cannot contain.`);
+    }
+  }
+}

@@ -2,7 +2,7 @@
 
 import { client, pathOf } from "./client.ts";
 import { decodeHeader, encodeHeader } from "./header_text.ts";
-import type { VersionId } from "./objects.ts";
+import { type VersionId, WITH_FILE_DATE } from "./objects.ts";
 import { hasCode } from "./server_error.ts";
 import { childOf, childrenOf, element, leaf, textOf } from "./xml.ts";
 
@@ -10,11 +10,15 @@ export interface ObjectDetails {
   readonly type: string;
   readonly sizeBytes: number;
   readonly modified: Date;
+  /** The earlier date that the object's file has kept. */
+  readonly fileDate: Date | undefined;
   readonly etag: string;
   readonly versionId: string | undefined;
   readonly encryption: string | undefined;
   /** A description of the object's lock, such as "until 2027-01-01 (COMPLIANCE)". */
   readonly lock: string | undefined;
+  /** The end of the retention, if its mode is GOVERNANCE. */
+  readonly governedUntil: Date | undefined;
   /** The user-defined metadata. */
   readonly metadata: Readonly<Record<string, string>>;
 }
@@ -44,7 +48,17 @@ export const REPLACED = [
 
 export async function readHeaders(bucket: string, { key, versionId }: VersionId): Promise<Headers> {
   const path = pathOf(bucket, key);
-  return (await client.send({ method: "HEAD", path, query: { versionId } })).headers;
+  const query = { versionId, ...WITH_FILE_DATE };
+  return (await client.send({ method: "HEAD", path, query })).headers;
+}
+
+/** Returns the dates in the result of `readHeaders`. */
+export function datesOf(headers: Headers): Pick<ObjectDetails, "modified" | "fileDate"> {
+  const seconds = headers.get("x-zs3-file-time");
+  return {
+    modified: new Date(headers.get("last-modified") ?? 0),
+    fileDate: seconds === null ? undefined : new Date(Number(seconds) * 1000),
+  };
 }
 
 export async function readDetails(bucket: string, version: VersionId): Promise<ObjectDetails> {
@@ -58,11 +72,12 @@ export async function readDetails(bucket: string, version: VersionId): Promise<O
   return {
     type: headers.get("content-type") ?? "",
     sizeBytes: Number(headers.get("content-length")),
-    modified: new Date(headers.get("last-modified") ?? 0),
+    ...datesOf(headers),
     etag: (headers.get("etag") ?? "").replaceAll('"', ""),
     versionId: headers.get("x-amz-version-id") ?? undefined,
     encryption: headers.get("x-amz-server-side-encryption") ?? undefined,
     lock: [retention, isHeld && "legal hold"].filter(Boolean).join(", ") || undefined,
+    governedUntil: lockMode === "GOVERNANCE" ? new Date(retainedUntil ?? 0) : undefined,
     metadata: Object.fromEntries(metadata),
   };
 }

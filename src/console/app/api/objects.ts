@@ -1,7 +1,7 @@
 /** Lists, deletes and downloads objects, and creates folders. */
 
 import { readVersioning } from "./bucket_settings.ts";
-import { client, pathOf, type RequestOptions } from "./client.ts";
+import { client, pathOf, type RequestHeaders, type RequestOptions } from "./client.ts";
 import { childrenOf, element, leaf, textOf } from "./xml.ts";
 
 /** An entry in a listing: a folder or an object. */
@@ -11,7 +11,7 @@ export interface Entry extends VersionId {
   readonly isFolder: boolean;
   readonly sizeBytes: number;
   readonly modified: Date | undefined;
-  /** The earlier date that the object's file has kept through an upload or a restore. */
+  /** The earlier date that the object's file has kept through an upload, a copy or a restore. */
   readonly fileDate?: Date | undefined;
   /** Whether the current version is a delete marker. */
   readonly isDeleted?: boolean;
@@ -68,6 +68,9 @@ export interface Refusal {
 /** The query that keeps content out of the browser's HTTP cache, which outlives the session. */
 export const UNCACHED = { "response-cache-control": "no-store" };
 
+/** The query that asks for the date that a file has kept. */
+export const WITH_FILE_DATE = { "x-zs3-file-time": "true" };
+
 export const KEYS_PER_REQUEST = 1000;
 
 export async function listObjects(order: ListOptions): Promise<EntryPage> {
@@ -81,7 +84,7 @@ export async function listObjects(order: ListOptions): Promise<EntryPage> {
       prefix,
       delimiter: delimiter || undefined,
       "continuation-token": token,
-      "x-zs3-file-time": order.needsFileDates ? "true" : undefined,
+      ...(order.needsFileDates && WITH_FILE_DATE),
     },
     signal,
   });
@@ -117,7 +120,9 @@ export function folderEntry(key: string): Entry {
 }
 
 /** Returns the date by which an entry is shown and sorted. */
-export function dateOf({ fileDate, modified }: Entry): Date | undefined {
+export function dateOf<Modified>(
+  { fileDate, modified }: Pick<Entry, "fileDate"> & { readonly modified: Modified },
+): Date | Modified {
   return fileDate ?? modified;
 }
 
@@ -149,6 +154,7 @@ export async function* entryPages(options: ListOptions) {
 export async function deleteObjects(
   bucket: string,
   versions: readonly VersionId[],
+  headers: RequestHeaders = {},
 ): Promise<readonly Refusal[]> {
   const refused: Refusal[] = [];
   for (let at = 0; at < versions.length; at += KEYS_PER_REQUEST) {
@@ -160,7 +166,7 @@ export async function deleteObjects(
       path: pathOf(bucket),
       query: { delete: "" },
       body: element("Delete", leaf("Quiet", "true"), ...objects),
-      headers: { "content-type": "application/xml" },
+      headers: { ...headers, "content-type": "application/xml" },
     });
     for (const error of childrenOf(root, "Error")) {
       const key = textOf(error, "Key");
@@ -182,8 +188,13 @@ export async function deleteFolders(bucket: string, prefixes: readonly string[])
 }
 
 /** Deletes objects, and throws the first refusal. */
-export async function deleteAll(bucket: string, versions: readonly VersionId[]): Promise<void> {
-  const [refused] = await deleteObjects(bucket, versions);
+export async function deleteAll(
+  bucket: string,
+  versions: readonly VersionId[],
+  bypassesGovernance = false,
+): Promise<void> {
+  const headers = bypassesGovernance ? { "x-amz-bypass-governance-retention": "true" } : undefined;
+  const [refused] = await deleteObjects(bucket, versions, headers);
   if (refused !== undefined) throw new Error(refused.message);
 }
 

@@ -5,7 +5,7 @@ import type { LIMITS } from "../../../base/limits.ts";
 type Limit = "zipEntriesMax" | "zipManifestBytesMax" | "consoleObjectsMax" | "pastPreviewBytesMax";
 
 const {
-  port,
+  port = "",
   url,
   region = "us-east-1",
   version = "",
@@ -18,6 +18,8 @@ const {
 export const SERVER = {
   /** The S3 endpoint. */
   url: url || `${location.protocol}//${location.hostname}:${port}`,
+  /** The port on which the server listens, which a proxy's URL does not show. */
+  port,
   region,
   version,
   /** The path under which the console is served, without a trailing slash. */

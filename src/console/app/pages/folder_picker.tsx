@@ -10,6 +10,7 @@ import { Icon } from "../parts/icon.tsx";
 import { Fault } from "../parts/states.tsx";
 import { useLoad } from "../parts/use_load.ts";
 import { findFolders } from "./folder_list.tsx";
+import { sortEntries } from "./objects/entry_order.ts";
 import type { Folder } from "./objects/selection.ts";
 import { useEntries } from "./objects/use_entries.ts";
 
@@ -76,7 +77,7 @@ function Subfolders({ bucket, prefix, onOpen }: Folder & ListProps) {
   const { entries, error, isComplete, isScanning } = useEntries(query, 0, true);
   if (hasCode(error, "AccessDenied")) return <Roots only={bucket} onOpen={onOpen} />;
   if (error !== undefined) return <Fault error={error} />;
-  const folders = entries.filter(({ isFolder }) => isFolder);
+  const folders = sortEntries(entries.filter(({ isFolder }) => isFolder));
   const rows = folders.slice(0, SHOWN_MAX)
     .map(({ key }) => [key.slice(prefix.length), { bucket, prefix: key }] as const);
   return (

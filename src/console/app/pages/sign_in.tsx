@@ -2,12 +2,13 @@
 
 import { useEffect, useState } from "preact/hooks";
 import { SERVER } from "../api/server.ts";
-import { hasCode, messageOf } from "../api/server_error.ts";
+import { hasCode } from "../api/server_error.ts";
 import { type Ending, type Session, takeEnding } from "../api/session.ts";
 import { signIn } from "../api/sign_in.ts";
 import { finishSignOn, isCallback, NoAccessError, startSignOn } from "../api/sign_on.ts";
 import { Button, LinkButton } from "../parts/button.tsx";
 import { Field, Switch, useField } from "../parts/field.tsx";
+import { Form, useSubmission } from "../parts/form.tsx";
 import { notify } from "../parts/notices.tsx";
 import { Fault } from "../parts/states.tsx";
 
@@ -28,17 +29,14 @@ export function SignIn({ onSignIn }: SignInProps) {
   const [accessKeyId, accessKeyIdField] = useField();
   const [secretAccessKey, secretAccessKeyField] = useField();
   const [sessionToken, setSessionToken] = useState<string>();
-  const [state, setState] = useState<{ isBusy: boolean; fault?: string }>({ isBusy: false });
   const [usesKeys, setUsesKeys] = useState(SERVER.provider === undefined);
   const [stays, setStays] = useState(false);
   const [ending] = useState(takeEnding);
-  const submit = async (event: Event) => {
-    event.preventDefault();
+  const state = useSubmission(async () => {
     // The button stays enabled, because browsers reveal an autofilled value only after a click.
     if (accessKeyId.trim() === "" || secretAccessKey.trim() === "") {
-      return setState({ isBusy: false, fault: "Fill in both fields." });
+      throw new Error("Fill in both fields.");
     }
-    setState({ isBusy: true });
     const typed = {
       accessKeyId: accessKeyId.trim(),
       secretAccessKey: secretAccessKey.trim(),
@@ -53,9 +51,9 @@ export function SignIn({ onSignIn }: SignInProps) {
     } catch (error) {
       const isWrong = !sessionToken &&
         hasCode(error, "InvalidClientTokenId", "SignatureDoesNotMatch");
-      setState({ isBusy: false, fault: isWrong ? WRONG_CREDENTIALS : messageOf(error) });
+      throw isWrong ? new Error(WRONG_CREDENTIALS) : error;
     }
-  };
+  });
   const keyFields = (
     <>
       <Field
@@ -101,7 +99,7 @@ export function SignIn({ onSignIn }: SignInProps) {
   );
   return (
     <main class="sign-in">
-      <form onSubmit={submit}>
+      <Form submission={state}>
         <h1>
           <img src={import.meta.resolve("./icon.svg")} alt="" />
           Sign in to zs3
@@ -113,7 +111,7 @@ export function SignIn({ onSignIn }: SignInProps) {
             Use a password or an access key
           </LinkButton>
         )}
-      </form>
+      </Form>
     </main>
   );
 }

@@ -1,8 +1,8 @@
 /** A button that is disabled and marked as busy while its asynchronous handler runs. */
 
 import type { ComponentChildren } from "preact";
-import { useState } from "preact/hooks";
-import { notifyError } from "./notices.tsx";
+import { useRef, useState } from "preact/hooks";
+import { notifyError, withdrawError } from "./notices.tsx";
 import { Icon, type IconName } from "./icon.tsx";
 
 export interface ButtonProps {
@@ -21,11 +21,13 @@ export function Button(props: ButtonProps) {
   const { onPress, icon, label, isDisabled = false, children } = props;
   const kind = props.kind ?? (children === undefined ? "quiet" : "plain");
   const [isBusy, setBusy] = useState(false);
+  const failure = useRef<unknown>(undefined);
   const press = async () => {
+    if (failure.current !== undefined) withdrawError(failure.current);
     const work = onPress();
     if (!(work instanceof Promise)) return;
     setBusy(true);
-    await work.catch(notifyError);
+    await work.catch((error) => notifyError(failure.current = error));
     setBusy(false);
   };
   return (

@@ -5,9 +5,9 @@
 
 import { type ComponentChildren, createContext } from "preact";
 import { useContext, useId, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { messageOf } from "../api/server_error.ts";
 import { Button, type ButtonProps } from "./button.tsx";
 import { focusDialog, rememberFocus } from "./focus.ts";
+import { Form, useSubmission } from "./form.tsx";
 import { Notices } from "./notices.tsx";
 
 export interface DialogProps {
@@ -40,7 +40,6 @@ export function Dialog(props: DialogProps) {
   const close = useClose();
   const { title, onClose = close, action, isDanger, onSubmit, isWide, footer, children } = props;
   const element = useRef<HTMLDialogElement>(null);
-  const [state, setState] = useState<{ isBusy: boolean; fault?: string }>({ isBusy: false });
   const titleId = useId();
   const [closed] = useState(() => new AbortController());
   // The opener is read during the first render, before a field of the dialog can take the focus.
@@ -56,18 +55,11 @@ export function Dialog(props: DialogProps) {
       queueMicrotask(focusOpener);
     };
   }, []);
-  const submit = async (event: Event) => {
-    event.preventDefault();
-    event.stopPropagation(); // A dialog can be nested in the form of another dialog.
-    if (onSubmit === undefined || state.isBusy) return;
-    setState({ isBusy: true });
-    try {
-      await onSubmit(closed.signal);
-      if (!closed.signal.aborted) onClose();
-    } catch (error) {
-      setState({ isBusy: false, fault: messageOf(error) });
-    }
-  };
+  const state = useSubmission(async () => {
+    if (onSubmit === undefined) return;
+    await onSubmit(closed.signal);
+    if (!closed.signal.aborted) onClose();
+  });
   // Chromium reports `close` only in the next frame, which would undo a reopening before then.
   const cancel = (event: Event) => {
     if (event.target !== element.current) return; // A file input has this event too.
@@ -83,7 +75,7 @@ export function Dialog(props: DialogProps) {
       onClose={() => closed.signal.aborted || onClose()}
       onClick={(event) => event.target === element.current && !state.isBusy && onClose()}
     >
-      <form onSubmit={submit}>
+      <Form submission={state}>
         <header>
           <h2 id={titleId}>{title}</h2>
           <Button icon="close" label="Close" onPress={onClose} />
@@ -103,7 +95,7 @@ export function Dialog(props: DialogProps) {
             </button>
           </footer>
         )}
-      </form>
+      </Form>
       {/* The page's own notices are inert and dimmed behind a modal dialog. */}
       <Notices />
     </dialog>

@@ -23,9 +23,9 @@ export function notify(text: string, isError = false): void {
   setTimeout(() => dismiss(notice), isError ? ERROR_SHOWN_MS : SHOWN_MS);
 }
 
-/** Shows a notice with an Undo button, in place of any whose text is `replaced`. */
-export function notifyWithUndo(text: string, replaced: string, onUndo: () => void): void {
-  notices.change((shown) => shown.filter((notice) => notice.text !== replaced));
+/** Shows a notice with an Undo button, in place of any earlier one. */
+export function notifyWithUndo(text: string, onUndo: () => void): void {
+  withdrawUndo();
   const notice = show({ text, isError: false, onUndo });
   setTimeout(() => dismiss(notice), UNDO_SHOWN_MS);
 }
@@ -49,6 +49,11 @@ export function warn(text: string, onUndo?: () => void): void {
 export function notifyError(error: unknown): void {
   if (error instanceof DOMException && error.name === "AbortError") return;
   notify(messageOf(error), true);
+}
+
+/** Removes the notification of an error whose cause may be gone. */
+export function withdrawError(error: unknown): void {
+  notices.change((shown) => shown.filter(({ text }) => text !== messageOf(error)));
 }
 
 function show(notice: Notice): Notice {

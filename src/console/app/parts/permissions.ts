@@ -34,17 +34,34 @@ export function usePermissions(): ServerPermissions {
   return useContext(Permissions);
 }
 
-/** Returns the user's permissions in a folder. They are all false until the server has answered. */
+/** The administrator's last answer for each bucket, which holds for all of its folders. */
+const adminAnswers = new Map<string, FolderPermissions>();
+
+/**
+ * Returns the user's permissions in a folder. Until the server has answered, no write is permitted,
+ * because even the administrator cannot write to a read-only folder.
+ */
 export function useFolderPermissions(bucket: string, prefix: string): FolderPermissions {
   const { isAdmin } = usePermissions();
   const { value, error } = useLoad(
-    async (signal) =>
-      isAdmin
-        ? undefined
-        : await client.readAdmin<FolderPermissions>("permissions", signal, { bucket, prefix }),
+    async (signal) => {
+      const query = { bucket, prefix };
+      const answer = await client.readAdmin<FolderPermissions>("permissions", signal, query);
+      if (isAdmin) adminAnswers.set(bucket, answer);
+      return answer;
+    },
     [bucket, prefix],
   );
-  const is = isAdmin || error !== undefined;
-  return value ??
-    { write: is, delete: is, deleteVersions: is, tag: is, history: is, publish: is, settings: is };
+  const writes = error !== undefined;
+  const manages = isAdmin || writes;
+  return value ?? adminAnswers.get(bucket) ?? {
+    write: writes,
+    delete: writes,
+    deleteVersions: writes,
+    bypassGovernance: writes,
+    tag: writes,
+    history: manages,
+    publish: manages,
+    settings: manages,
+  };
 }

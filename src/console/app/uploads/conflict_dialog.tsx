@@ -1,6 +1,7 @@
 /** Asks whether an upload or a copy replaces an existing object. */
 
 import { useState } from "preact/hooks";
+import { dateOf } from "../api/objects.ts";
 import { Button } from "../parts/button.tsx";
 import { Dialog } from "../parts/dialog.tsx";
 import { Switch } from "../parts/field.tsx";
@@ -34,7 +35,7 @@ function Question({ conflict }: { readonly conflict: Conflict }) {
       {existing && (
         <p>
           The existing object has {formatBytes(existing.sizeBytes)} and was modified on{" "}
-          {formatDateTime(existing.modified)}.
+          {formatDateTime(dateOf(existing))}.
         </p>
       )}
       <p class="hint">

@@ -3,6 +3,8 @@
 import type { CachePoint, CacheStats } from "../../../../api/admin/cache_stats.ts";
 import type { ClearedBatch, RemovedBatch } from "../../../../api/admin/caches/cache_types.ts";
 import { client } from "../../api/client.ts";
+import { SERVER } from "../../api/server.ts";
+import { Command } from "../../parts/command.tsx";
 import { DialogButton } from "../../parts/dialog.tsx";
 import { Figure } from "../../parts/figure.tsx";
 import { counted, formatBytes, formatCount, formatSeconds } from "../../parts/format.ts";
@@ -52,6 +54,7 @@ export function CachePage({ bucket }: { readonly bucket: string }) {
             <Figures cache={cache} />
             <Charts points={cache.history ?? []} />
             <AccessKeys title="Requests by access key" rows={cache.accessKeys} />
+            <CurlExample bucket={bucket} />
           </>
         )}
     </CacheReport>
@@ -122,6 +125,20 @@ function Charts({ points }: { readonly points: readonly CachePoint[] }) {
         lines={[{ name: "served", color: "--accent", values: valuesOf("servedBytes") }]}
       />
     </div>
+  );
+}
+
+function CurlExample({ bucket }: { readonly bucket: string }) {
+  const curl = `curl --fail --user "$TOKEN"`;
+  const url = `${SERVER.url}/${bucket}/example.txt`;
+  return (
+    <section class="example">
+      <h2>Try it with curl</h2>
+      <p>Set TOKEN to the read-write token, which this command prints:</p>
+      <Command text={`zs3 cache create ${bucket}`} />
+      <p>Then store an entry, and read it back:</p>
+      <Command text={`${curl} -X PUT --data hello ${url} && ${curl} ${url}`} />
+    </section>
   );
 }
 

@@ -60,7 +60,7 @@ export function CopyDialog(props: SelectionDialogProps & { readonly action: "Mov
           ? `${action} to ${bucket}/${to}`
           : "Open a folder that you may write to."}
       </p>
-      {action === "Move" && bucket !== selection.bucket && (
+      {bucket !== selection.bucket && (
         <p class="hint">
           In another bucket, the files get the group of their new folder. Only a served folder keeps
           their dates.

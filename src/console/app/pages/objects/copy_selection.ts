@@ -140,7 +140,7 @@ async function copyOne(
     }
     const source = copied ??= await openSource(from.bucket, from);
     try {
-      await copyObject(source, { bucket, key, condition, keepsAcl, keepsDate: isMove, signal });
+      await copyObject(source, { bucket, key, condition, keepsAcl, signal });
     } catch (error) {
       if (!hasCode(error, "PreconditionFailed")) throw error;
       // The server uses one error code for a changed source and for an existing destination.

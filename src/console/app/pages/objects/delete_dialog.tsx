@@ -8,6 +8,7 @@ import { counted, formatCount, formatSeconds } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
 import { type Task, TaskDialog } from "../../parts/progress.tsx";
 import { useLoad } from "../../parts/use_load.ts";
+import { EntryNames } from "./entry_names.tsx";
 import { placeOf } from "./restore_selection.ts";
 import { objectPages, type Selection, type SelectionDialogProps } from "./selection.ts";
 import { reportDeletion } from "./undo_deletion.ts";
@@ -33,7 +34,7 @@ export function DeleteDialog({ selection, onChange }: SelectionDialogProps) {
       isDanger
       onSubmit={submit}
     >
-      {entries.length === 1 && <p class="key">{entries[0]?.key}</p>}
+      <EntryNames entries={entries} />
       {folders.length > 0 && (
         <p>Everything inside the {folders.length > 1 ? "folders" : "folder"} is deleted too.</p>
       )}
@@ -72,7 +73,7 @@ async function deleteSelection(selection: Selection, { signal, report }: Task): 
     }
     const text = isComplete ? "Deleted" : `Deleted ${counted(count, "object")}`;
     const keys = count > SERVER.limits.consoleObjectsMax ? [] : [...deleted];
-    if (isComplete || count > 0) reportDeletion(text, { selection, keys, before });
+    if (isComplete || count > 0) await reportDeletion(text, { selection, keys, before });
   }
 }
 

@@ -34,8 +34,6 @@ import { VersionList } from "./version_list.tsx";
 export interface ObjectPanelProps extends ObjectProps {
   /** The earlier time at which the object is shown. */
   readonly at: Date | undefined;
-  /** The object's entry in the list, if that has been loaded. */
-  readonly listed: Entry | undefined;
   /** The buttons that lead to other objects. */
   readonly children: ComponentChildren;
   readonly onClose: () => void;
@@ -105,7 +103,7 @@ export function ObjectPanel(given: Omit<ObjectPanelProps, "may">) {
             </Button>
           </div>
         )}
-        {details && <Facts details={details} listed={props.listed} />}
+        {details && <Facts details={details} />}
         {details && at === undefined && "etag" in details && (
           <>
             <MetadataEditor {...props} details={details} />
@@ -167,14 +165,10 @@ function Details(props: ObjectPanelProps & { readonly details: Shown }) {
   );
 }
 
-function Facts(
-  { details, listed }: { readonly details: Shown } & Pick<ObjectPanelProps, "listed">,
-) {
+function Facts({ details }: { readonly details: Shown }) {
   const { isAdmin } = usePermissions();
-  const { sizeBytes, modified, etag, encryption, lock }: Shown & Partial<ObjectDetails> = details;
-  // The list may be older than the details, and a header's time has no milliseconds.
-  const isListed = Math.abs(Number(listed?.modified) - Number(modified)) < 1000;
-  const fileDate = isListed ? listed?.fileDate : undefined;
+  const { sizeBytes, modified, fileDate } = details;
+  const { etag, encryption, lock }: Shown & Partial<ObjectDetails> = details;
   const facts = {
     Size: `${formatBytes(sizeBytes)}${
       sizeBytes < 1000 ? "" : ` (${sizeBytes.toLocaleString("en")} bytes)`

@@ -18,7 +18,7 @@ import { droppedFiles } from "../../uploads/dropped_files.ts";
 import { addUploads, arrivals } from "../../uploads/uploads.ts";
 import { ListingFailure } from "../folder_list.tsx";
 import { type Action, DIALOGS } from "./action_dialog.tsx";
-import { type EntryOrder, nextOrder, sortEntries } from "./entry_order.ts";
+import { nextOrder, sortEntries, useEntryOrder } from "./entry_order.ts";
 import { isPicture, opensLarge } from "./file_kinds.ts";
 import { Neighbors } from "./neighbors.tsx";
 import { FolderActions, SelectionActions, UploadButtons } from "./object_actions.tsx";
@@ -51,7 +51,7 @@ export function ObjectsPage({ bucket, prefix, at, openKey }: ObjectsPageProps) {
   const [isDeep, setDeep] = useState(false);
   const isWithDeleted = useStore(showsDeleted);
   const [isGrid, setGrid] = useState(() => localStorage.getItem(GRID_SETTING) === "true");
-  const [order, setOrder] = useState<EntryOrder>({ by: "name", isDescending: false });
+  const [order, setOrder] = useEntryOrder();
   const [isSelectingAll, setSelectingAll] = useState(false);
   const [dialog, setDialog] = useState<{ action: Action; entries: readonly Entry[] }>();
   const [changes, setChanges] = useState(0);
@@ -59,7 +59,7 @@ export function ObjectsPage({ bucket, prefix, at, openKey }: ObjectsPageProps) {
   const search = useDebounced(searchText, SEARCH_AFTER_MS);
 
   const query = { ...folder, search, isRecursive: isDeep && search !== "", isWithDeleted };
-  // S3 lists in ascending order by name. Any other order needs the whole listing.
+  // S3's order stands in for the ascending names of a huge folder. Others need the whole listing.
   const isSorted = order.by !== "name" || order.isDescending;
   const isPast = at !== undefined || isWithDeleted;
   const viewScan = search !== "" ? "search" : isSorted ? "sort" : isPast ? "history" : undefined;
@@ -123,6 +123,7 @@ export function ObjectsPage({ bucket, prefix, at, openKey }: ObjectsPageProps) {
             <a href={linkTo({ page: "objects", bucket, prefix })}>Back to the present</a>
           </p>
         )}
+        {may.isReadOnly && <p class="hint reach">This folder is served read-only.</p>}
         {list.problem && (
           <p class="earlier" role="alert">This list may be inaccurate: {list.problem}</p>
         )}
@@ -203,11 +204,9 @@ export function ObjectsPage({ bucket, prefix, at, openKey }: ObjectsPageProps) {
           key={openKey}
           {...{ bucket, at, revision }}
           objectKey={openKey}
-          listed={entries.find(({ key }) => key === openKey)}
           onClose={closePanel}
           onChange={refresh}
-          onAction={(action, entry) =>
-            setDialog({ action, entries: [entry] })}
+          onAction={(action, entry) => setDialog({ action, entries: [entry] })}
         >
           <Neighbors
             {...{ openKey, entries }}

@@ -45,11 +45,12 @@ export function ListStatus({ list, scan }: ListStatusProps) {
     sort: `Only the first ${count} by name are sorted so far.`,
     history: `Found ${count} so far.`,
     selection: `The first ${count}`,
+    none: `The first ${count}, in the server's order`,
   };
   return (
     <div class="count">
       <p class="hint" role="status" aria-busy={isScanning}>
-        {isComplete ? count : scan === undefined ? `The first ${count}` : partial[scan]}
+        {isComplete ? count : partial[scan ?? "none"]}
       </p>
       {!isComplete && scan !== undefined && (
         <Button

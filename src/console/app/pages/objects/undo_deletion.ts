@@ -30,7 +30,8 @@ interface Tally {
   fault?: string | undefined;
 }
 
-const PREVIEW_MS_MAX = 30_000;
+/** The longest time for which a dry run delays the notice. */
+const PREVIEW_MS_MAX = 3_000;
 /** The number of restorable files at which a dry run ends. Checking 20,000 takes half a minute. */
 const PREVIEW_FILES_MAX = 100;
 /** The size of one request's keys, which is below the server's limit of 2 MiB for the request. */
@@ -38,25 +39,20 @@ const BATCH_BYTES_MAX = 1_500_000;
 /** The number of selected entries up to which the server visits each, and not their folder. */
 const VISITED_ENTRIES_MAX = 20;
 
-let preview: AbortController | undefined;
-
-/** Shows `text`, and adds Undo if a dry run confirms that the user can bring files back. */
+/** Shows `text`, with Undo unless a dry run finds that the user can bring no file back. */
 export async function reportDeletion(text: string, deletion: Deletion): Promise<void> {
   // An earlier deletion's button could be mistaken for that of this one.
-  preview?.abort();
   withdrawUndo();
-  preview = new AbortController();
-  const signal = AbortSignal.any([preview.signal, AbortSignal.timeout(PREVIEW_MS_MAX)]);
-  notify(text);
-  const count = await countRestorable(deletion, signal).catch(() => 0);
-  if (count === 0 || signal.aborted) return;
   const { length } = deletion.keys;
+  const signal = AbortSignal.timeout(PREVIEW_MS_MAX);
+  // A slow copy may still have the files, and Undo itself reports those that did not return.
+  const count = await countRestorable(deletion, signal).catch(() => signal.aborted ? length : 0);
+  if (count === 0) return notify(text);
   const share = `${text}. Only ${formatCount(count)} of ${
     counted(length, "file")
   } can be restored.`;
   notifyWithUndo(
     count < Math.min(length, PREVIEW_FILES_MAX) ? share : text,
-    text,
     () => undo(deletion),
   );
 }

@@ -37,6 +37,9 @@ export interface Entries extends State {
 /** The number of entries at which a scan pauses, so that memory grows only on request. */
 const SCAN_ENTRIES_MAX = 100_000;
 
+/** The number of names that are always listed, because only a complete listing can be sorted. */
+const LISTED_NAMES_MIN = 10_000;
+
 /** The number of vanished folders in a listing whose files are read, to tell moves apart. */
 const FOLDERS_EXAMINED_MAX = 20;
 
@@ -44,8 +47,9 @@ const INITIAL: State = { entries: [], scanned: 0, isComplete: false, isLoading: 
 
 /**
  * Lists the entries again whenever the query or `revision` changes. With `needsAll`, it scans the
- * whole folder. Otherwise it loads further pages on demand. A new revision replaces the entries
- * only when it has caught up with them, which preserves the scroll position and the focus.
+ * whole folder. Otherwise it loads the later pages of a huge folder on demand. A new revision
+ * replaces the entries only when it has caught up with them, which preserves the scroll position
+ * and the focus.
  */
 export function useEntries(query: EntryQuery, revision: number, needsAll: boolean): Entries {
   const [state, setState] = useState(INITIAL);
@@ -80,8 +84,8 @@ export function useEntries(query: EntryQuery, revision: number, needsAll: boolea
     };
   }, [queryText, revision]);
 
-  const isScanning = needsAll && !state.isComplete && state.error === undefined &&
-    state.entries.length < entriesMax;
+  const isScanning = !state.isComplete && state.error === undefined &&
+    (needsAll ? state.entries.length < entriesMax : state.scanned < LISTED_NAMES_MIN);
   useEffect(() => void (isScanning && loadMore.current()), [isScanning, state]);
   return {
     ...state,

@@ -6,10 +6,11 @@ import { startDownload } from "../../api/downloads.ts";
 import { type History, timeOf, writtenOf } from "../../api/history.ts";
 import { deleteAll, type Version } from "../../api/objects.ts";
 import { Button } from "../../parts/button.tsx";
-import { Closer, ConfirmButton } from "../../parts/dialog.tsx";
+import { Closer, DialogButton } from "../../parts/dialog.tsx";
 import { formatBytes, formatMinute, formatMoment } from "../../parts/format.ts";
 import { notify } from "../../parts/notices.tsx";
 import { linkTo } from "../../parts/route.ts";
+import { DeleteVersionDialog } from "./delete_version_dialog.tsx";
 import { RestoreDialog } from "./history_dialogs.tsx";
 import type { ObjectProps } from "./selection.ts";
 
@@ -29,14 +30,13 @@ export function VersionList(props: VersionListProps) {
     if (version.stateId !== undefined) return setRestoring(version);
     // Removing the delete marker makes the previous version current again.
     const isUndo = version.isDeleted;
-    if (isUndo) await remove(version);
+    if (isUndo) await deleteAll(bucket, [version]);
     else await restoreVersion(bucket, version);
     notify(isUndo ? "Object restored" : "Version restored");
     onChange();
   };
   const mayRestore = ({ isDeleted, stateId }: Version) =>
     isDeleted && stateId === undefined ? may.deleteVersions : may.write;
-  const remove = (version: Version) => deleteAll(bucket, [version]);
   return (
     <section>
       <h3>Versions</h3>
@@ -68,14 +68,13 @@ export function VersionList(props: VersionListProps) {
                 />
               )}
               {version.versionId && isVersioned && may.deleteVersions && (
-                <ConfirmButton
+                <DialogButton
                   icon="trash"
                   label="Permanently delete this version"
-                  question="Delete this version permanently?"
-                  onConfirm={() => remove(version).then(onChange)}
-                >
-                  {describeStart(version)}. This cannot be undone.
-                </ConfirmButton>
+                  dialog={
+                    <DeleteVersionDialog {...{ ...props, version }} name={describeStart(version)} />
+                  }
+                />
               )}
             </span>
           </li>

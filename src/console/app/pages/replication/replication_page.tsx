@@ -3,6 +3,7 @@
 import { useState } from "preact/hooks";
 import { listTargets, type TargetList } from "../../api/replication.ts";
 import { hasCode } from "../../api/server_error.ts";
+import { Command } from "../../parts/command.tsx";
 import { DialogButton } from "../../parts/dialog.tsx";
 import { Empty, Pending, Refused } from "../../parts/states.tsx";
 import type { Loaded } from "../../parts/use_load.ts";
@@ -55,6 +56,8 @@ function Targets({ value, error, reload }: Loaded<TargetList>) {
     return (
       <Empty icon="copy" title="No replication rules yet">
         <p>Keep a current copy of the whole server, or of one bucket, on any other S3 server.</p>
+        <p>For a mirror on a second disk, run this on the server's machine, with your own path:</p>
+        <Command text="zs3 replication add --all --to=/mnt/disk2/zs3-mirror" />
         {adminHint}
       </Empty>
     );

@@ -4,15 +4,12 @@ import type { AcceptButton, Action, ProblemDetail, UndoButton } from "../../../.
 import { client } from "../../api/client.ts";
 import { folderEntry } from "../../api/objects.ts";
 import { findCopies } from "../../api/restore.ts";
-import { CopyText } from "../../parts/copy_text.tsx";
+import { Command } from "../../parts/command.tsx";
 import { ConfirmButton, DialogButton } from "../../parts/dialog.tsx";
 import { counted } from "../../parts/format.ts";
 import { useLoad } from "../../parts/use_load.ts";
 import { RestoreDialog } from "../objects/history_dialogs.tsx";
 import { localize } from "./shown_problems.ts";
-
-/** Sizes a command's field in browsers without `field-sizing`. */
-const ROW_CHARACTERS = 40;
 
 interface CardProps {
   readonly problem: ProblemDetail;
@@ -49,13 +46,7 @@ function Step({ action, onChange }: { action: Action; onChange: () => void }) {
     <dd class="step">
       <p>{sentence(label, command === undefined ? "." : ":")}</p>
       {button !== undefined && <ActionButton {...{ button, onChange }} />}
-      {command !== undefined && (
-        <CopyText
-          label="Command"
-          text={command}
-          rows={Math.ceil(command.length / ROW_CHARACTERS)}
-        />
-      )}
+      {command !== undefined && <Command text={command} />}
     </dd>
   );
 }
