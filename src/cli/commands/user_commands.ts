@@ -19,7 +19,10 @@ import {
   memberPolicy,
   pathOfFolder,
 } from "../../api/access/member_users.ts";
-import { describeUnknownActions } from "../../api/access/actions/unknown_actions.ts";
+import {
+  describeUnknownActions,
+  findMisspelledRestriction,
+} from "../../api/access/actions/unknown_actions.ts";
 import { canonicalQueryText } from "../../api/auth/uri_encoding.ts";
 import { callAdminEndpoint, callIamAction, readFromS3 } from "./admin_client.ts";
 import { listMemberCaveats } from "./member_caveats.ts";
@@ -320,6 +323,8 @@ async function showPolicy(ask: Ask, name: string, user: string): Promise<string>
  */
 async function putPolicy(ask: Ask, name: string, file: string): Promise<string> {
   const PolicyDocument = readPolicy(file);
+  const misspelled = findMisspelledRestriction(PolicyDocument);
+  if (misspelled !== undefined) throw new StartError(oneLine(`${file}: ${misspelled}`));
   const policy = await findPolicy(ask, name);
   if (policy === undefined) {
     await ask("CreatePolicy", { PolicyName: name, PolicyDocument });

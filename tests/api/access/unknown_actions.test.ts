@@ -1,7 +1,10 @@
 /** Tests the search for misspelled actions in a policy. */
 
 import { assertEquals } from "@std/assert";
-import { describeUnknownActions } from "../../../src/api/access/actions/unknown_actions.ts";
+import {
+  describeUnknownActions,
+  findMisspelledRestriction,
+} from "../../../src/api/access/actions/unknown_actions.ts";
 import { memberPolicy } from "../../../src/api/access/member_users.ts";
 import { CANNED_POLICIES } from "../../../src/api/access/named_policies.ts";
 
@@ -37,6 +40,16 @@ Deno.test("actions of AWS and MinIO, matching wildcards and other services are n
   assertEquals(suggest([{ Action }]), []);
   const member = memberPolicy([{ bucket: "bkt", prefix: "", isWritable: true }]);
   assertEquals([member, ...CANNED_POLICIES.values()].flatMap(describeUnknownActions), []);
+});
+
+Deno.test("a typo is refused only where it would allow more than was meant", () => {
+  const isRefused = (Effect, field, action = "s3:DelteObject") => {
+    const Statement = [{ Effect: "Allow", Action: "s3:*" }, { Effect, [field]: [action] }];
+    return findMisspelledRestriction(JSON.stringify({ Statement })) !== undefined;
+  };
+  assertEquals([isRefused("Deny", "Action"), isRefused("Allow", "NotAction")], [true, true]);
+  assertEquals([isRefused("Allow", "Action"), isRefused("Deny", "NotAction")], [false, false]);
+  assertEquals(isRefused("Deny", "Action", "s3:CreateAccessPoint"), false);
 });
 
 Deno.test("a malformed policy is left to the parser", () => {

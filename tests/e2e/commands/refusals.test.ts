@@ -42,8 +42,18 @@ Deno.test("refusals by policies", async ({ step }) => {
   const object = { Bucket: "media", Key: "a" };
   const untilLogged = (text) => until(() => program.stderr.includes(text), () => program.stderr);
 
-  await step("the command and doctor name an action that does not exist", async () => {
-    const { code, stdout, stderr } = await put("keep", "Deny", "s3:DeleteObjects");
+  await step("a Deny with a misspelled action does not replace one that works", async () => {
+    assertEquals((await put("guard", "Deny", "s3:DeleteObject")).code, 0);
+    await zs3("policy", "attach", "guard", "mastodon");
+    const { code, stderr } = await put("guard", "Deny", "s3:DeleteObjects");
+    assertEquals(code, 1);
+    assertMatch(stderr, /guard\.json: The policy was not saved.*mean "s3:DeleteObject"\?/);
+    assertEquals((await send("DeleteObject", object)).name, "AccessDenied");
+    await zs3("policy", "detach", "guard", "mastodon");
+  });
+
+  await step("the command and doctor name an Allow's action that does not exist", async () => {
+    const { code, stdout, stderr } = await put("keep", "Allow", "s3:DeleteObjects");
     assertEquals([code, stdout.startsWith("created policy keep")], [0, true]);
     assertMatch(stderr, /"s3:DeleteObjects" is not an S3 action.*mean "s3:DeleteObject"\?/);
     const doctor = await runProgram(["doctor", `--data-dir=${program.dataDir}`]);

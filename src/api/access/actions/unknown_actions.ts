@@ -59,9 +59,30 @@ const NAME_CHARS_MAX = 80;
  * that does. A document that is not valid JSON is not examined.
  */
 export function describeUnknownActions(document: string): string[] {
-  const unknown = new Set(listActions(document)).values().filter((action) =>
-    /^s3:/i.test(action) && !KNOWN.some((name) => matches(action.slice(3).toLowerCase(), name))
-  );
+  const statements = listStatements(document);
+  return describeUnknown(statements.flatMap((it) => valuesOf(it, /^(?:Not)?Action$/i)));
+}
+
+/**
+ * Returns the reason to refuse a policy in which a misspelled action would restrict nothing. Such
+ * an action is in the `Action` of a Deny, or in the `NotAction` of an Allow.
+ */
+export function findMisspelledRestriction(document: string): string | undefined {
+  const restricted = listStatements(document).flatMap((statement) => {
+    const isDeny = valuesOf(statement, /^Effect$/i).some((it) => /^Deny$/i.test(String(it)));
+    return valuesOf(statement, isDeny ? /^Action$/i : /^NotAction$/i);
+  });
+  const faults = describeUnknown(restricted);
+  if (faults.length === 0) return undefined;
+  return `The policy was not saved, because a restriction would have no effect: ${
+    faults.join(" ")
+  }`;
+}
+
+function describeUnknown(actions: readonly unknown[]): string[] {
+  const unknown = new Set(actions.filter((it) => typeof it === "string")).values().filter((
+    action,
+  ) => /^s3:/i.test(action) && !KNOWN.some((name) => matches(action.slice(3).toLowerCase(), name)));
   return unknown.take(REPORTED_MAX).map((action) => {
     const shown = action.slice(0, NAME_CHARS_MAX);
     const suggestions = action.includes("*") ? suggestPatterns() : SUGGESTIONS;
@@ -100,16 +121,12 @@ function suggestPatterns(): Map<string, string> {
   return patterns;
 }
 
-function listActions(document: string): string[] {
-  let policy: unknown;
+function listStatements(document: string): unknown[] {
   try {
-    policy = JSON.parse(document);
+    return valuesOf(JSON.parse(document), /^Statement$/i);
   } catch {
     return [];
   }
-  return valuesOf(policy, /^Statement$/i)
-    .flatMap((statement) => valuesOf(statement, /^(?:Not)?Action$/i))
-    .filter((action) => typeof action === "string");
 }
 
 /** Returns the values of the matching fields. As in MinIO, the case of their names is ignored. */
