@@ -3,6 +3,7 @@
 import { lchownSync } from "node:fs";
 import process from "node:process";
 import { realPath } from "../base/disk/system_paths.ts";
+import { makeTopDirectory } from "../base/disk/top_directory.ts";
 import { StartError, systemReason } from "../base/start_error.ts";
 import type { Config } from "../server/config/config.ts";
 import type { SystemUser } from "../server/config/flags/values.ts";
@@ -71,7 +72,7 @@ async function findOwner(paths: readonly string[]): Promise<SystemUser> {
 }
 
 async function prepareFolder(folder: string, user: SystemUser): Promise<void> {
-  await Deno.mkdir(folder, { recursive: true });
+  await makeTopDirectory(folder);
   const path = await realPath(folder);
   if (path === "/") throw new Error("it is the root directory");
   // This is a MinIO volume that an earlier zs3 has served in place. Its files keep their owner.

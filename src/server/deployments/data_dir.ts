@@ -11,6 +11,7 @@ import { realPath } from "../../base/disk/system_paths.ts";
 import { shell } from "../../base/shell.ts";
 import { StartError, systemReason } from "../../base/start_error.ts";
 import { findUnmountedReason } from "../../base/disk/fstab.ts";
+import { makeTopDirectory } from "../../base/disk/top_directory.ts";
 
 /**
  * Creates the directory if it is missing, and returns its absolute path. Throws StartError if it
@@ -28,7 +29,7 @@ export async function prepareDataDir(dataDir: string): Promise<string> {
   const unmounted = findUnmountedReason(dataDir);
   if (unmounted !== undefined) throw new StartError(unmounted);
   try {
-    await Deno.mkdir(dataDir, { recursive: true });
+    await makeTopDirectory(dataDir);
     await Deno.remove(await Deno.makeTempFile({ dir: dataDir, prefix: ".zs3-probe-" }));
     return await realPath(dataDir);
   } catch (error) {

@@ -20,6 +20,7 @@ import { succeeds } from "../../cluster/members/unavailable.ts";
 import type { DamagedObjects } from "../../store/damaged_objects.ts";
 import type { Integrity } from "../../jobs/maintenance/integrity.ts";
 import type { Store } from "../../store/store.ts";
+import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
 
 export interface NodeIntegrityOptions {
   readonly node: { readonly store: Store<BlockBlob>; readonly exchange: BlockExchange };
@@ -51,7 +52,7 @@ export async function backup(job: BackupJob): Promise<BackupSummary> {
     );
   }
   using view = ContentView.open(source, diskFiles);
-  diskFiles.makeDirectory(`${target}/.cas`);
+  diskFiles.makeDirectory(`${target}/.cas`, PRIVATE_FOLDER);
   const path = clusterPath(target);
   const summary = await new ContentBackup({ ...job, view }).run(path);
   const database = openDatabase(path);

@@ -9,7 +9,7 @@ import { readKeyFile, writeKeyFile } from "../../store/encryption/key_file.ts";
 import type { MasterKey } from "../../store/encryption/master_keys.ts";
 import type { Config } from "../config/config.ts";
 import { mergeKeys } from "../../store/encryption/merge_keys.ts";
-import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
+import { makeTopDirectory } from "../../base/disk/top_directory.ts";
 
 /** Throws StartError if a recovery key was given that does not belong to the copy. */
 export async function refuseWrongKey(root: RemoteBucket): Promise<void> {
@@ -32,6 +32,6 @@ export async function restoreMasterKeys(
   const missing = mergeKeys(known, keys).slice(known.length);
   if (missing.length === 0) return;
   // A restore into PostgreSQL has not created the directory.
-  await Deno.mkdir(dataDir, { recursive: true, mode: PRIVATE_FOLDER });
+  await makeTopDirectory(dataDir);
   await writeKeyFile(dataDir, [...cluster ? known : stored, ...missing], diskFiles);
 }

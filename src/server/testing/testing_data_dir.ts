@@ -3,6 +3,7 @@
 import { SYSTEM_FOLDERS } from "../../base/disk/disk_names.ts";
 import { StartError, systemReason } from "../../base/start_error.ts";
 import { dataDirError, exists, prepareDataDir } from "../deployments/data_dir.ts";
+import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
 
 /** The file that marks a data directory as disposable, relative to that directory. */
 const MARKER = ".index/testing";
@@ -18,7 +19,7 @@ export async function claimTestingDataDir(dataDir: string): Promise<void> {
     const entries = await Array.fromAsync(Deno.readDir(path));
     // The root of an empty volume contains system folders, which are not valid bucket names.
     if (entries.every(({ name }) => SYSTEM_FOLDERS.has(name))) {
-      await Deno.mkdir(`${path}/.index`, { recursive: true });
+      await Deno.mkdir(`${path}/.index`, { recursive: true, mode: PRIVATE_FOLDER });
       return await Deno.writeTextFile(`${path}/${MARKER}`, "");
     }
   } catch (cause) {

@@ -26,6 +26,7 @@ import { DiskStalled } from "../../../base/disk/disk_channel.ts";
 import { findDevice } from "../../../base/disk/disk_usage.ts";
 import { queryUnmountedReason } from "../../../base/disk/disk_queries.ts";
 import { QueuedFiles } from "./queued_files.ts";
+import { PRIVATE_FOLDER } from "../../../base/disk/file_access.ts";
 
 /** `dataDir` and `reserve` are those of the node's data directory. */
 export interface BlockDirOptions extends DiskBlocksOptions {
@@ -178,7 +179,9 @@ export class BlockDir implements BlockDisk {
     }
     const mismatch = await this.#findMismatch();
     if (mismatch !== undefined) return mismatch;
-    for (const folder of FOLDERS) await this.#queued.makeDirectory(`${path}/${folder}`);
+    for (const folder of FOLDERS) {
+      await this.#queued.makeDirectory(`${path}/${folder}`, PRIVATE_FOLDER);
+    }
     try {
       await emptyTemp(`${path}/.tmp`, files);
       if (durability === "strict") await Promise.all([path, `${path}/.cas`].map(files.sync));

@@ -74,12 +74,12 @@ export class QueuedFiles {
     }
   }
 
-  async makeDirectory(path: string): Promise<void> {
+  async makeDirectory(path: string, mode = 0o777): Promise<void> {
     if (findDisk(path) === undefined) {
-      this.#files.makeDirectory(path);
+      this.#files.makeDirectory(path, mode);
       return;
     }
-    await call(path, "mkdirSync", path, {}).catch(async (error) => {
+    await call(path, "mkdirSync", path, { mode }).catch(async (error) => {
       const isTaken = error instanceof Deno.errors.AlreadyExists;
       if (!isTaken || (await this.stat(path))?.kind !== "directory") throw error;
     });

@@ -12,6 +12,7 @@ import { DiskReserve } from "../../../base/disk/disk_reserve.ts";
 import { diskFiles } from "../../../base/disk/files.ts";
 import type { Durability } from "../../../base/disk/group_commit.ts";
 import { replaceFile } from "../../../base/disk/small_files.ts";
+import { PRIVATE_FOLDER } from "../../../base/disk/file_access.ts";
 
 export interface NodeBlocksOptions extends DisksOptions {
   /** The absolute path of an existing directory. */
@@ -31,7 +32,9 @@ export interface NodeBlocks extends AsyncDisposable {
  */
 export async function openNodeBlocks(options: NodeBlocksOptions): Promise<NodeBlocks> {
   const { dataDir, databaseId } = options;
-  for (const folder of [".index", ".cas", ".tmp"]) diskFiles.makeDirectory(`${dataDir}/${folder}`);
+  for (const folder of [".index", ".cas", ".tmp"]) {
+    diskFiles.makeDirectory(`${dataDir}/${folder}`, PRIVATE_FOLDER);
+  }
   await using opened = new AsyncDisposableStack();
   opened.use(lockDataDir(dataDir, diskFiles));
   requireDatabaseNode(dataDir, diskFiles);

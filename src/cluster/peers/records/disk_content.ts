@@ -18,6 +18,7 @@ import type { Durability } from "../../../base/disk/group_commit.ts";
 import { noteDataDir, Outages } from "../../../base/disk/outages.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { DiskReserve } from "../../../base/disk/disk_reserve.ts";
+import { PRIVATE_FOLDER } from "../../../base/disk/file_access.ts";
 
 export interface DiskContentOptions extends DisksOptions {
   /** The absolute path of an existing directory. */
@@ -41,7 +42,7 @@ export interface DiskContent extends ContentStore {
  */
 export async function openDiskContent(options: DiskContentOptions): Promise<DiskContent> {
   const { dataDir, files = diskFiles } = options;
-  files.makeDirectory(`${dataDir}/.index`);
+  files.makeDirectory(`${dataDir}/.index`, PRIVATE_FOLDER);
   await using opened = new AsyncDisposableStack();
   opened.use(lockDataDir(dataDir, diskFiles));
   try {
@@ -58,7 +59,9 @@ async function openLocked(
   opened: AsyncDisposableStack,
 ): Promise<DiskContent> {
   const { dataDir, durability, files } = options;
-  for (const folder of [".cas", ".tmp"]) files.makeDirectory(`${dataDir}/${folder}`);
+  for (const folder of [".cas", ".tmp"]) {
+    files.makeDirectory(`${dataDir}/${folder}`, PRIVATE_FOLDER);
+  }
   await emptyTemp(`${dataDir}/.tmp`, files);
   const path = clusterPath(dataDir);
   const reserve = new DiskReserve(files, dataDir);
