@@ -2,7 +2,7 @@
 #
 #   docker build -f scripts/appliance/Dockerfile -t zs3 .
 #   docker run -p 9000:9000 -p 9001:9001 -v zs3-data:/data \
-#     -e MINIO_ROOT_USER=someone -e MINIO_ROOT_PASSWORD=a-long-secret zs3
+#     -e ZS3_ACCESS_KEY=admin -e ZS3_SECRET_KEY=a-long-secret zs3
 #
 # The container starts as root, so that it can use a volume that belongs to root. zs3 switches to an
 # ordinary user before it opens the data or a port (ZS3_RUN_AS).
@@ -62,7 +62,8 @@ RUN ["/bin/sh", "-c", "mkdir -p /opt/bin && ln -s /usr/bin/minio /opt/bin"]
 COPY scripts/appliance/image /usr/bin
 COPY --from=build /zs3/dist/zs3 /usr/local/bin/zs3
 COPY --from=build /zs3/dist/LICENSES.txt /zs3/scripts/appliance/IMAGE_NOTICES.txt /usr/share/doc/zs3/
-ENV ZS3_DATA_DIR=/data ZS3_HOST=0.0.0.0 ZS3_RUN_AS=owner
+# With ZS3_IN_IMAGE, the plain server does not start until it has credentials.
+ENV ZS3_DATA_DIR=/data ZS3_HOST=0.0.0.0 ZS3_RUN_AS=owner ZS3_IN_IMAGE=true
 # These are the defaults of MinIO's image. Each names an optional file, and none is a secret.
 # hadolint ignore=DL3064
 ENV MINIO_ROOT_USER_FILE=access_key MINIO_ROOT_PASSWORD_FILE=secret_key \

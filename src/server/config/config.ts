@@ -9,6 +9,7 @@ import { parseCacheRequest, parseDeclaredCaches } from "./caches.ts";
 import { parseMemberFolders } from "./member_folders.ts";
 import { parseCheck, parseSecondDirectory } from "./maintenance.ts";
 import { type Action, COMMAND_TABLE, flagsOf } from "./commands.ts";
+import { isLoopback } from "../../base/http/this_machine.ts";
 import { DAY_MS } from "../../base/quantities.ts";
 import type { ConfigFile } from "./config_file.ts";
 import { parseConsole } from "./console.ts";
@@ -83,6 +84,10 @@ function parseSettings(parsed: Arguments, settings: Settings, environment: Envir
     if (localstack.initStatusFile === undefined) refuseInitScripts();
   }
   const keys = parseKeyPairs(settings);
+  // The set-ups of MinIO, LocalStack and tests rely on the default credentials.
+  const isPlainServer = command === "serve" && minio === undefined && localstack === undefined &&
+    settings.value("testing") !== true;
+  if (isPlainServer && keys.usesDefaultKeys) refuseOpenImage(settings, environment);
   // Other commands must work without the files and variables that hold the secret keys.
   const isServer = command === "serve" || command === "config";
   return {
@@ -292,6 +297,20 @@ function parseKeyPairs(
   }
   const root: KeyPair = { accessKeyId, secretKey, role: "admin" };
   return { keyPairs: [root, ...others], usesDefaultKeys: false };
+}
+
+/**
+ * Throws UsageError in the container image, which listens on all addresses without being asked. The
+ * default credentials would make everyone who reaches a published port an administrator.
+ */
+function refuseOpenImage(settings: Settings, environment: Environment): void {
+  const host = settings.value("host") ?? "localhost";
+  if (!environment["ZS3_IN_IMAGE"] || host === "localhost" || isLoopback(host)) return;
+  throw new UsageError(
+    "no credentials are set, so anyone who can reach this container would be its administrator: " +
+      "set ZS3_ACCESS_KEY and ZS3_SECRET_KEY, as in " +
+      "`docker run -e ZS3_ACCESS_KEY=admin -e ZS3_SECRET_KEY=YOUR_SECRET …`",
+  );
 }
 
 /** Lets an operator run commands in a shell that has a node's variables, such as its secret. */

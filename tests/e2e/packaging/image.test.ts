@@ -98,7 +98,7 @@ Deno.test(
 
 const SET_UPS: Record<string, (t: Deno.TestContext, image: Image, dir: string) => Promise<void>> = {
   async "a NAS with 300 MB and 1,024 open files"(_, image) {
-    await using container = await image.run({ flags: ["--memory=300m"] });
+    await using container = await image.run({ flags: ["--memory=300m"], environment: ROOT });
     const { stdout } = await container.exec("minio", "doctor");
     // An engine without the memory controller discards the limit.
     if (await container.inspect("HostConfig.Memory") > 0) {
@@ -313,8 +313,11 @@ const SET_UPS: Record<string, (t: Deno.TestContext, image: Image, dir: string) =
     assertEquals((await container.exec("mc", "ready", "local")).code, 0);
   },
 
-  async "no command and no variables, on a new volume under --user"(_t, image) {
-    await using container = await image.run({ flags: ["--user=1234:1234"] });
+  async "no command, on a new volume under --user"(_t, image) {
+    const flags = ["--user=1234:1234"];
+    await assertRejects(() => image.run({ flags }), Error, "set ZS3_ACCESS_KEY and ZS3_SECRET_KEY");
+    const environment = { ZS3_ACCESS_KEY: "minioadmin", ZS3_SECRET_KEY: "minioadmin" };
+    await using container = await image.run({ flags, environment });
     assertEquals(await credentialsOf(container), unprivileged(1234));
     await assertHealthy(container);
   },
