@@ -120,8 +120,7 @@ Deno.test("a served folder has a synced file and nothing to replay at the respon
 });
 
 /** Replays the journal. Returns the saved contents, and checks that the log names each file. */
-async function replay(options: Parameters<typeof openFileStore>[0]): Promise<string[]> {
-  let log = "";
+async function replay(options: Parameters<typeof openFileStore>[0], log = ""): Promise<string[]> {
   await (await openFileStore({ ...options, onFault: (what) => log += what }))
     [Symbol.asyncDispose]();
   const root = `${options.dataDir}/.replaced`;
@@ -270,5 +269,43 @@ for (const kind of ["an ordinary bucket", "a journal of 0.4.0"]) {
     await crash();
     assertEquals(await replay(options), []);
     assertEquals(keys.map(read), ["one", "two", undefined]);
+  });
+}
+
+for (const time of ["late", "in a replay"]) {
+  Deno.test(`a permanent deletion that is applied ${time} keeps no bytes`, async () => {
+    await using temp = await TempDir.make();
+    const { options } = makeFolder(temp.path);
+    options.folders.clear();
+    const path = `${options.dataDir}/${BUCKET}`;
+    Deno.mkdirSync(path);
+    const { fails, files } = makeStallingDisk(path);
+    let log = "";
+    {
+      await using store = await openFileStore({ ...options, files, onFault: (it) => log += it });
+      await store.updateBucket(BUCKET, { versioning: "Enabled" });
+      const secrets = [];
+      for (const key of ["replaced", "edited"]) {
+        secrets.push({ ...at(key), versionId: (await put(store, key, "secret")).versionId });
+      }
+      const { schedule } = Materializer.prototype;
+      using stack = new DisposableStack();
+      stack.defer(() => Materializer.prototype.schedule = schedule);
+      const deferred: (() => void)[] = [];
+      Materializer.prototype.schedule = function (entry) {
+        if (entry.action === "dropVersion") schedule.call(this, entry);
+        else deferred.push(() => this.materializeNow(entry));
+      };
+      for (const { key } of secrets) await put(store, key, "public");
+      // The removal of a version's file changes the inode that the key's outdated file shares.
+      await untilNextCtime(temp.path, 250);
+      for (const version of secrets) await store.delete(version);
+      stack.dispose();
+      writeDated(`${path}/edited`, "by owner", LONG_AGO);
+      fails.sync = fails.rename = time === "in a replay";
+      if (time === "late") deferred.forEach((materialize) => materialize());
+    }
+    assertEquals(await replay(options, log), ["by owner"]);
+    assertEquals(Deno.readTextFileSync(`${path}/replaced`), "public");
   });
 }

@@ -2,6 +2,9 @@
  * Decides between a journal entry that is applied late and a file that another program may have
  * written since the request. In a served folder, such an entry was never acknowledged, so it
  * replaces only the exact file that it found. Other entries are ordered by the file's times.
+ *
+ * In a versioned bucket, a key's file shares its inode with a file in `.versions`, so zs3's own
+ * links and removals there give it a new change time. Such an entry records its predecessors.
  */
 
 import { type FileStat, isUnreadable } from "../../base/disk/files.ts";
@@ -12,7 +15,12 @@ import { CLOCK_TICK_MS, CTIME_LAG_MS, isSameOrShifted } from "../catalog/file_ev
 import type { FileTree, FoundFile } from "../files/file_tree.ts";
 import { keyToPath } from "../files/key_path.ts";
 import { RESTORED } from "../files/temp_files.ts";
-import { bodyOf, type JournaledFiles, type JournalEntry } from "./journal_entry.ts";
+import {
+  bodyOf,
+  type JournaledFiles,
+  type JournalEntry,
+  type Predecessor,
+} from "./journal_entry.ts";
 import { DiskStalled } from "../../base/disk/disk_channel.ts";
 
 /** The time for which a transaction is assumed to stay open. A longer one can cost a saved copy. */
@@ -46,6 +54,33 @@ export function findBaseline(tree: FileTree, { bucket, key }: KeyAddress): strin
   }
 }
 
+/**
+ * Describes the files that a new entry may find: the key's present one, and that of the `pending`
+ * entry, which can appear until the new one is committed. Throws as `findBaseline` does.
+ */
+export function findPredecessors(
+  tree: FileTree,
+  { bucket, key }: KeyAddress,
+  pending: JournalEntry | undefined,
+): Predecessor[] {
+  const describe = (find: () => FileStat | undefined): Predecessor[] => {
+    try {
+      const stat = find();
+      return stat === undefined ? [] : [[stat.size, stat.mtimeMs, stat.bornMs ?? null]];
+    } catch (error) {
+      if (error instanceof DiskStalled) throw error;
+      return []; // The file's times decide.
+    }
+  };
+  // An extra disk must not be examined on this thread, beyond the lookup of `expectKeys`.
+  const temp = tree.disks.isAsked(bucket) ? undefined : pending?.temp;
+  // The temp file is examined first, because the file thread may move it into place meanwhile.
+  const next: Predecessor[] = pending?.action === "write"
+    ? [[pending.size, pending.mtime, null]]
+    : describe(() => temp === undefined ? undefined : tree.files.stat(tree.temps.path(temp)));
+  return [...next, ...describe(() => tree.findFile(bucket, key)?.stat)];
+}
+
 export function baselineOf(stat: FileStat | undefined): string {
   return JSON.stringify(stat ? [stat.size, stat.mtimeMs, stat.ctimeMs, BASELINE_FORMAT] : []);
 }
@@ -60,6 +95,8 @@ export function findConflict(
   if (acknowledgedMs === undefined || isLink(parts.tree, entry, found)) return undefined;
   const order = baseline
     ? (baseline === baselineOf(found.stat) ? "earlier" : "later")
+    : isPredecessor(entry, parts, found.stat)
+    ? "earlier"
     : entry.isReplayed
     ? orderByTimes(entry, parts, found.stat)
     : orderByResponse(acknowledgedMs, found.stat);
@@ -68,6 +105,16 @@ export function findConflict(
   if (content === "own") return undefined;
   const isLater = baseline !== undefined || (order === "later" && content === "other");
   return { found, winner: isLater ? "file" : "entry" };
+}
+
+function isPredecessor(entry: JournalEntry, { catalog }: JournaledFiles, stat: FileStat): boolean {
+  const { action, bucket, key, predecessors = [] } = entry;
+  const isKnown = predecessors.some(([size, mtimeMs, bornMs]) =>
+    size === stat.size && mtimeMs === stat.mtimeMs && (bornMs === null || bornMs === stat.bornMs)
+  );
+  // A removed key has a row again only if its file has been put back.
+  return isKnown &&
+    !(action === "remove" && entry.isReplayed && catalog.read.findObject(bucket, key));
 }
 
 /**

@@ -26,7 +26,7 @@ import { removeNewFile } from "../files/folder_access.ts";
 import { directoryToPrefix } from "../files/key_path.ts";
 import type { TreeChange } from "../files/tree_writer.ts";
 import { MATERIALIZE_RETRY_MS } from "../files/write_faults.ts";
-import { findBaseline } from "./baseline.ts";
+import { findBaseline, findPredecessors } from "./baseline.ts";
 import { EmptiedFolders } from "./emptied_folders.ts";
 import { JournalEntries } from "./journal_entries.ts";
 import {
@@ -149,14 +149,10 @@ export class Journal {
    * Adds an entry within a transaction. Pass the result to `scheduleFileChange` once the
    * transaction is durable.
    */
-  plan(change: CatalogChange, planned: PlannedAction): JournalEntry {
+  plan(change: CatalogChange, planned: PlannedAction, isVersioned = false): JournalEntry {
     const id = objectId(planned.bucket, planned.key);
     this.#planned.add(id);
-    const baseline =
-      changesKeyFile(planned) && this.#options.tree.places.folders.has(planned.bucket)
-        ? findBaseline(this.#options.tree, planned)
-        : undefined;
-    const entry = writeEntry(change, planned, baseline);
+    const entry = writeEntry(change, planned, this.#describeFile(planned, isVersioned));
     change.onCommit(() => {
       this.#planned.delete(id);
       // A file that appeared after this entry's response would pass for another program's work.
@@ -165,6 +161,16 @@ export class Journal {
       this.#entries.add(entry);
     });
     return entry;
+  }
+
+  /** Returns the facts by which a late entry recognizes the file that it is meant to replace. */
+  #describeFile(planned: PlannedAction, isVersioned: boolean): Parameters<typeof writeEntry>[2] {
+    const { tree } = this.#options;
+    const { bucket, key } = planned;
+    if (!changesKeyFile(planned)) return {};
+    if (tree.places.folders.has(bucket)) return { baseline: findBaseline(tree, planned) };
+    if (!isVersioned) return {};
+    return { predecessors: findPredecessors(tree, planned, this.findPending(bucket, key)) };
   }
 
   /**

@@ -10,6 +10,12 @@ import type { FileTree } from "../files/file_tree.ts";
 import type { TreeWriter } from "../files/tree_writer.ts";
 import type { VersionFiles } from "../files/version_files.ts";
 
+/** The properties of a file that a hard link does not change. The time of creation may be unknown. */
+export type Predecessor = readonly [size: number, mtimeMs: number, bornMs: number | null];
+
+/** Marks predecessors in the column `baseline`. Earlier releases ignore such a value. */
+const PREDECESSORS = "=";
+
 export interface JournalEntry {
   readonly seq: number;
   readonly bucket: string;
@@ -30,6 +36,8 @@ export interface JournalEntry {
   readonly isReplayed: boolean;
   /** The result of `findBaseline`, in a served folder. */
   readonly baseline: string | undefined;
+  /** The result of `findPredecessors`, in a versioned bucket that is not a served folder. */
+  readonly predecessors?: readonly Predecessor[] | undefined;
   /** The time of the response, after which another program's change is the later one. */
   acknowledgedMs: number | undefined;
   /** The time after which a step that was sent to a separate disk must look for a conflict. */
@@ -79,15 +87,16 @@ export function bodyOf(
 export function writeEntry(
   change: CatalogChange,
   planned: PlannedAction,
-  baseline: string | undefined,
+  { baseline, predecessors }: Partial<Pick<JournalEntry, "baseline" | "predecessors">>,
 ): JournalEntry {
   const { bucket, key, action } = planned;
   const body = "body" in planned ? planned.body : undefined;
   const temp = "temp" in planned ? planned.temp : undefined;
   const mtime = "mtime" in planned ? planned.mtime : action === "remove" ? Date.now() : 0;
   const row = { bucket, key, action, body: body ?? null, temp: temp ?? null, mtime };
+  const stored = predecessors?.length ? PREDECESSORS + JSON.stringify(predecessors) : baseline;
   return {
-    seq: change.putJournal({ ...row, baseline: baseline ?? null }),
+    seq: change.putJournal({ ...row, baseline: stored ?? null }),
     bucket,
     key,
     action,
@@ -97,6 +106,7 @@ export function writeEntry(
     mtime,
     isReplayed: false,
     baseline,
+    predecessors,
     acknowledgedMs: undefined,
     isMaterialized: false,
     obsoleteTemps: [],
@@ -115,6 +125,9 @@ export function journalEntry(row: JournalRow): JournalEntry {
     isReplayed: true,
     // Release 0.5.0 stored an object, and acknowledged its entries before they had settled.
     baseline: row.baseline?.startsWith("[") ? row.baseline : undefined,
+    predecessors: row.baseline?.startsWith(PREDECESSORS)
+      ? JSON.parse(row.baseline.slice(1))
+      : undefined,
     acknowledgedMs: -Infinity,
     isMaterialized: false,
     obsoleteTemps: [],

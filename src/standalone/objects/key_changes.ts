@@ -541,7 +541,8 @@ class Attempt implements KeyState, Stamp, VersionChain<VersionRow> {
 
   #plan(action: FileAction, key = this.#target.key): void {
     const { bucket } = this.#target;
-    this.entries.push(this.#context.journal.plan(this.#change, { bucket, key, ...action }));
+    const planned = { bucket, key, ...action };
+    this.entries.push(this.#context.journal.plan(this.#change, planned, this.isVersioned));
   }
 }
 
