@@ -79,7 +79,7 @@ async function backUp(
       previous: earlier && { view: earlier, tree: treeOf(previous ?? "") },
       files,
       placing: new Meddling(files, meddle),
-      keeping: { keepMs: 0, evicted: [], makeRoom: () => Promise.resolve() },
+      keeping: { keepMs: 0, evicted: [], makeRoom: () => Promise.resolve(), claimRoom: () => true },
       watch: {
         progress: () => {},
         problem: (subject) => problems.push(subject),

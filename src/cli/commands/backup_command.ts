@@ -77,6 +77,8 @@ interface LostAccess {
 const NOTHING_KEPT = "a cluster's backup keeps no deleted or replaced objects: to keep them, " +
   "add an off-site copy with zs3 replication add --all --to=URL";
 const DELETED = "its file was deleted outside zs3, so the object is not in the backup";
+const SHARED = "the disk has no room for a copy, so the backup has only a hard link, which " +
+  "changes when a program edits the file: free some space, or set --to to another disk";
 const DAMAGED = "it is damaged, so its copy in the backup may be damaged too";
 
 /** Returns the exit code, which is 1 if anything was left out or is damaged. */
@@ -122,6 +124,9 @@ export async function backup(
       log.notice(`zs3 deleted ${deleted} from ${kept} to make room`);
     }
     if (error === stop.signal.reason) throw new StartError("stopped: no backup was made");
+    if (error instanceof StartError) {
+      throw new StartError(`no bucket was saved: ${error.message}`, { cause: error });
+    }
     const damage = isDamage(error) && findDatabaseDamage(folder.path, hasDamagedPage);
     if (damage) throw new StartError(`${damage.message}: set --to to a new directory`);
     if (!isDiskFull(error)) throw error;
@@ -152,11 +157,11 @@ async function backUpWithinSpace(attempt: Attempt): Promise<number> {
       if (!isDiskFull(error) || errorCodeOf(error) === "EFBIG") throw error;
       const hasKeptFolders = diskFiles.stat(`${target}/${KEPT_FOLDER}`) !== undefined;
       await removeUnfinished(target);
-      if (await keeping.makeRoom(true)) continue;
+      if (keeping.abandonCopies() || await keeping.makeRoom(true)) continue;
       if (!hasKeptFolders) throw error;
       bar.erase();
       log.notice("the disk is full, so this backup keeps no deleted or replaced files");
-      keeping.keepMs = 0;
+      keeping.isOutOfRoom = true;
     }
   }
 }
@@ -236,6 +241,7 @@ function openReport(bar: ProgressBar | undefined, print: Print, stop: AbortSigna
     print(line);
   });
   const leftOut = new Set<string>();
+  const doubts = new Map<string, string>();
   const lostAccess: LostAccess = { count: 0 };
   const watch: BackupWatch = {
     progress(done, total, subject) {
@@ -248,13 +254,14 @@ function openReport(bar: ProgressBar | undefined, print: Print, stop: AbortSigna
       leftOut.add(subject);
     },
     deleted: (subject) => account.add("notVerified", subject, DELETED),
+    shared: (subject) => doubts.set(subject, SHARED),
     accessDiffers(subject, difference) {
       lostAccess.count++;
       // The last is the better example, because zs3's own files come first.
       lostAccess.example = `${subject}: ${difference}`;
     },
   };
-  return { account, leftOut, lostAccess, watch };
+  return { account, leftOut, doubts, lostAccess, watch };
 }
 
 /** Throws StartError if replacing the earlier backup could delete the last copy of a master key. */

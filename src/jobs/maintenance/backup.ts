@@ -40,6 +40,10 @@ export interface Keeping {
   readonly evicted: readonly string[];
   /** Deletes kept files of the previous backup if the new one needs their space. */
   makeRoom(): Promise<unknown>;
+  /** Returns whether the disk can spare these bytes for copies in place of hard links. */
+  claimRoom(bytes: number): boolean;
+  /** Whether `keepMs` is 0 only because the disk has filled up. */
+  readonly isOutOfRoom?: boolean;
 }
 
 export interface BackupWatch extends Pick<CheckWatch, "progress" | "pace"> {
@@ -49,6 +53,8 @@ export interface BackupWatch extends Pick<CheckWatch, "progress" | "pace"> {
    * Reports an object whose file was deleted outside zs3, which is a supported way to delete it.
    */
   deleted?(subject: string): void;
+  /** Reports an object or version whose copy is a hard link to a file of a served folder. */
+  shared?(subject: string): void;
   /** Reports a file or folder whose copy cannot have the same group, mode or ACL. */
   accessDiffers?(subject: string, difference: string): void;
   /**
@@ -127,8 +133,9 @@ export class BackupFiles {
     to: string,
     mtimeMs: number,
     isExpected: () => boolean,
+    mayLink = true,
   ): Promise<boolean> {
-    if (this.#files.link(from, to)) {
+    if (mayLink && this.#files.link(from, to)) {
       if (isExpected()) {
         this.linked++;
         return true;

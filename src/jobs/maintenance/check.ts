@@ -58,7 +58,7 @@ export interface Checkable {
 
 /** Receives each item of a check once, through `verified`, `skipped`, `problem` or `lacksKey`. */
 export interface CheckWatch {
-  verified(): void;
+  verified(subject?: string): void;
   /** Reports an item that was not compared with a hash, although no problem is known. */
   skipped(item: AccountItem): void;
   /** Returns whether no master key decrypts an intact object, and reports the object if so. */

@@ -16,6 +16,8 @@ export interface CheckRun extends Pick<CheckWatch, "progress" | "pace"> {
   readonly checkKey?: KeyCheck | undefined;
   /** The items that the account already has as left out. */
   readonly leftOut?: ReadonlySet<string>;
+  /** The reasons why some items do not count as verified even if they are intact, by subject. */
+  readonly doubts?: ReadonlyMap<string, string>;
   /** The point at which an interrupted run resumes. */
   readonly from?: CheckPoint | undefined;
   readonly passed?: CheckWatch["passed"];
@@ -45,9 +47,15 @@ export function runCheck<Summary>(
     pace,
     passed,
     problem,
-    verified: () => account.addVerified(),
+    verified(subject = "") {
+      const doubt = run.doubts?.get(subject);
+      if (doubt === undefined) account.addVerified();
+      else account.add("notVerified", subject, doubt);
+    },
     skipped({ outcome, subject, reason }) {
-      if (!run.leftOut?.has(subject)) account.add(outcome, subject, reason);
+      if (!run.leftOut?.has(subject)) {
+        account.add(outcome, subject, run.doubts?.get(subject) ?? reason);
+      }
     },
     async lacksKey(subject, meta) {
       const what = await run.checkKey?.(meta);

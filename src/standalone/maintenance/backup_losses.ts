@@ -1,10 +1,12 @@
 /**
  * Keeps a backup from following an accident. A removal that takes a bucket's marker or directory
  * with it was not aimed at the bucket's files alone. The server replaces both, so the backup must
- * check for itself what it is about to give up.
+ * check for itself what it is about to give up. A bucket that was emptied by hand without that sign
+ * relies on `.missing`, so the backup also refuses if that folder has no room for its files.
  */
 
 import { catalogPath } from "../../base/disk/data_dir.ts";
+import { findSpace } from "../../base/disk/disk_usage.ts";
 import { ignoreUnreadable, unlessUnreadable } from "../../base/disk/files.ts";
 import { replaceFile } from "../../base/disk/small_files.ts";
 import { shell } from "../../base/shell.ts";
@@ -27,6 +29,14 @@ interface FoundFile {
   /** The absolute path. */
   readonly path: string;
 }
+
+/** The files of the previous backup that were removed by hand, and the number of all its files. */
+interface Loss {
+  readonly absent: readonly FoundFile[];
+  readonly total: number;
+}
+
+const NO_ROOM = `, and ${KEPT_FOLDER} has no room for the missing files`;
 
 export class BackupLosses {
   readonly #context: BackupContext;
@@ -58,6 +68,25 @@ export class BackupLosses {
   }
 
   /**
+   * Throws StartError if a bucket was emptied by hand, and some of its files would be deleted for
+   * good. `isDropped` receives the absolute path of a file in the previous backup.
+   */
+  async requireKept(isDropped: (path: string) => boolean): Promise<void> {
+    const { previous, target } = this.#context;
+    if (previous === undefined) return;
+    for (const bucket of this.#replacements.keys()) {
+      if (!this.#isGuarded(previous, bucket)) continue;
+      const { absent, total } = await this.#findAbsent(previous, bucket);
+      if (2 * absent.length <= total || !absent.some(({ path }) => isDropped(path))) continue;
+      // A job that replaces its output under new names, such as a nightly dump, empties nothing.
+      const shrinkage = await this.#measure(this.#walk(previous.tree, bucket)) -
+        await this.#measure(this.#walk(target.tree, bucket));
+      if (2 * shrinkage <= await this.#measure(absent)) continue;
+      await this.#requireMoved(previous, bucket, { absent, total }, NO_ROOM);
+    }
+  }
+
+  /**
    * Records in the new backup which replacements it has checked. If this run gives up files, their
    * removal may still be running, so the next run checks once more.
    */
@@ -74,12 +103,16 @@ export class BackupLosses {
   }
 
   #isSuspect(previous: Previous, bucket: string): boolean {
-    const { source: { tree, view }, acceptedRemovals = [] } = this.#context;
+    const { tree } = this.#context.source;
     const id = tree.records.findReplacement(bucket);
     const isReplaced = id !== undefined && id !== previous.tree.records.findReplacement(bucket);
-    if (acceptedRemovals.includes(bucket) || !(isReplaced || tree.hasLostMarker(bucket))) {
-      return false;
-    }
+    return this.#isGuarded(previous, bucket) && (isReplaced || tree.hasLostMarker(bucket));
+  }
+
+  /** Excludes caches, and the buckets that the operator has deleted or named. */
+  #isGuarded(previous: Previous, bucket: string): boolean {
+    const { source: { view }, acceptedRemovals = [] } = this.#context;
+    if (acceptedRemovals.includes(bucket)) return false;
     const row = previous.view.read.findBucket(bucket);
     if (row === undefined) return true;
     const wasDeleted = this.#isContinued && view.read.findBucket(bucket)?.created !== row.created;
@@ -87,6 +120,21 @@ export class BackupLosses {
   }
 
   async #requireMostOf(previous: Previous, bucket: string): Promise<void> {
+    const loss = await this.#findAbsent(previous, bucket);
+    const { length } = loss.absent;
+    if (2 * length > loss.total && this.#passed.get(bucket) !== length) {
+      await this.#requireMoved(previous, bucket, loss);
+    }
+    this.#passed.set(bucket, length);
+  }
+
+  /** Throws StartError if most of the bucket's files have not arrived anywhere else. */
+  async #requireMoved(previous: Previous, bucket: string, loss: Loss, detail = ""): Promise<void> {
+    const lost = await this.#countUnmoved(previous, loss.absent);
+    if (2 * lost > loss.total) throw await this.#refusal(previous, bucket, lost, loss, detail);
+  }
+
+  async #findAbsent(previous: Previous, bucket: string): Promise<Loss> {
     const { files } = this.#context;
     const backedUpMs = files.statExpected(catalogPath(previous.tree.dataDir))?.mtimeMs ?? 0;
     const isRemembered = this.#isContinued && Date.now() - backedUpMs < MISSING_MS_MAX;
@@ -96,11 +144,7 @@ export class BackupLosses {
       total++;
       if (this.#isRemovedByHand(previous, bucket, file.key, isRemembered)) absent.push(file);
     }
-    if (2 * absent.length > total && this.#passed.get(bucket) !== absent.length) {
-      const lost = await this.#countUnmoved(previous, absent);
-      if (2 * lost > total) throw this.#refusal(previous, bucket, lost, total);
-    }
-    this.#passed.set(bucket, absent.length);
+    return { absent, total };
   }
 
   /**
@@ -157,18 +201,32 @@ export class BackupLosses {
     }
   }
 
+  async #measure(found: Iterable<FoundFile> | AsyncIterable<FoundFile>): Promise<number> {
+    let bytes = 0;
+    for await (const { path } of found) bytes += this.#context.files.stat(path)?.size ?? 0;
+    return bytes;
+  }
+
   #hash(path: string): Promise<string | undefined> {
     const { files, watch } = this.#context;
     const size = files.stat(path)?.size ?? 0;
     return hashFile(files, path, size, { pace: (n) => watch.pace(n) }).catch(ignoreUnreadable);
   }
 
-  #refusal(previous: Previous, bucket: string, lost: number, total: number): StartError {
+  async #refusal(
+    previous: Previous,
+    bucket: string,
+    lost: number,
+    { absent, total }: Loss,
+    detail: string,
+  ): Promise<StartError> {
     const { files, source, acceptedRemovals = [] } = this.#context;
     const from = previous.tree.bucketPath(bucket);
     const to = source.tree.bucketPath(bucket);
-    // A backup on the same mount consists of hard links, and may leave no room for copies.
-    const flags = crossesMounts(files, from, to) === false ? "-aln" : "-an";
+    // Hard links need no room, but an edit in a served folder would change the backup too.
+    const needsCopies = source.tree.places.folders.has(bucket) &&
+      2 * await this.#measure(absent) < (findSpace(from)?.freeBytes ?? 0);
+    const flags = !needsCopies && crossesMounts(files, from, to) === false ? "-aln" : "-an";
     const copy = shell`cp ${flags} ${`${from}/.`} ${to}`;
     const accept = shell`--accept-removals=${[...acceptedRemovals, bucket].join(",")}`;
     const kept = `${previous.tree.dataDir}/${KEPT_FOLDER}`;
@@ -177,7 +235,7 @@ export class BackupLosses {
     const share = total === 1 ? "the only file" : `${lost} of the ${total} files`;
     const them = lost === 1 ? "it" : "them";
     return new StartError(
-      `${bucket} has lost ${share} that the earlier backup has, so that ` +
+      `${bucket} has lost ${share} that the earlier backup has${detail}, so that ` +
         `backup was not replaced: get ${them} back with \`${copy}\`, or add ${accept} if you ` +
         `removed ${them} on purpose` +
         (hasKept ? `. Files that earlier runs have dropped are in ${kept}` : ""),

@@ -53,6 +53,8 @@ export interface KeptFilesOptions extends Pick<BackupJob, "files" | "keeping" | 
 }
 
 export class KeptFiles {
+  /** The absolute paths of the files that `run` has dropped at once, for lack of space. */
+  readonly refused = new Set<string>();
   readonly #options: KeptFilesOptions;
   readonly #stamp = stampOf(Date.now());
 
@@ -76,7 +78,9 @@ export class KeptFiles {
       if (staying.length > 0) await this.#prepare({ ...time, files: staying });
       if (time.stamp === this.#stamp) added = staying.length;
       for (const file of time.files) {
-        if (!kept.has(file) && file.path !== KEPT_CATALOG) evicted.push(time.stamp + file.path);
+        if (kept.has(file) || file.path === KEPT_CATALOG) continue;
+        evicted.push(time.stamp + file.path);
+        if (time.stamp === this.#stamp) this.refused.add(file.from);
       }
     }
     if (kept.size + evicted.length === 0) return undefined;

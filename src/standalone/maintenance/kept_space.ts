@@ -1,8 +1,12 @@
-/** Deletes the kept files of a backup (see kept_files.ts) when the next backup needs the room. */
+/**
+ * Finds the room for a backup. It deletes kept files (see kept_files.ts) if the backup needs their
+ * space, but not for copies that hard links can replace (see served_files.ts).
+ */
 
 import { catalogPath } from "../../base/disk/data_dir.ts";
 import { findSpace } from "../../base/disk/disk_usage.ts";
 import { type Files, type FileStat, unlessUnreadable } from "../../base/disk/files.ts";
+import { parentOf } from "../../base/disk/paths.ts";
 import { type Keeping, KEPT_FOLDER } from "../../jobs/maintenance/backup.ts";
 import { BucketPlaces } from "../files/bucket_places.ts";
 import { walkBucket } from "../files/tree_walk.ts";
@@ -11,6 +15,8 @@ import { selectKept } from "./kept_limits.ts";
 
 /** The estimate of a backup's size omits folders, noncurrent versions and partly used blocks. */
 const NEED_MARGIN = 1.1;
+/** The share of the disk that optional copies leave to uploads. It is that of the default alert. */
+const SPARED_SHARE = 0.1;
 
 interface KeptSpaceOptions {
   readonly files: Files;
@@ -22,15 +28,37 @@ interface KeptSpaceOptions {
 
 export class KeptSpace implements Keeping {
   readonly evicted: string[] = [];
-  keepMs: number | undefined;
+  isOutOfRoom = false;
   readonly #options: KeptSpaceOptions;
   readonly #places: BucketPlaces;
   #freedBytes = 0;
+  #copies: "unclaimed" | "claimed" | "abandoned" = "unclaimed";
 
   constructor(options: KeptSpaceOptions) {
     this.#options = options;
     this.#places = new BucketPlaces(options.files, options.source);
-    this.keepMs = options.keepMs;
+  }
+
+  get keepMs(): number | undefined {
+    return this.isOutOfRoom ? 0 : this.#options.keepMs;
+  }
+
+  /** On a disk that is already fuller than `SPARED_SHARE` allows, half of the free space remains. */
+  claimRoom(bytes: number): boolean {
+    if (this.#copies === "abandoned") return false;
+    const { freeBytes = Infinity, totalBytes = 0 } = findSpace(parentOf(this.#options.backup)) ??
+      {};
+    const room = freeBytes - Math.min(totalBytes * SPARED_SHARE, freeBytes / 2);
+    if (bytes * NEED_MARGIN > room) return false;
+    this.#copies = "claimed";
+    return true;
+  }
+
+  /** Makes the next attempt use hard links. Returns false if the failed one did so already. */
+  abandonCopies(): boolean {
+    if (this.#copies !== "claimed") return false;
+    this.#copies = "abandoned";
+    return true;
   }
 
   /**

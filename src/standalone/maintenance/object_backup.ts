@@ -4,7 +4,7 @@ import { type FileStat, ignoreUnreadable, unlessUnreadable } from "../../base/di
 import { StartError } from "../../base/start_error.ts";
 import { markUnreadable, readSource, reportUnreadable } from "../../jobs/maintenance/backup.ts";
 import { findContentHash, hashStateOf, UNPROVEN } from "../../store/etag_hash.ts";
-import type { ObjectRow } from "../../store/rows/catalog_rows.ts";
+import type { ObjectRow, VersionRow } from "../../store/rows/catalog_rows.ts";
 import {
   describesFile,
   filePartSizes,
@@ -23,6 +23,7 @@ import type { BackupContext } from "./backup_context.ts";
 import { haveEqualBytes } from "./equal_bytes.ts";
 import { makeParents } from "./kept_files.ts";
 import type { PreviousBackup } from "./previous_backup.ts";
+import type { ServedFiles } from "./served_files.ts";
 
 interface Snapshot extends ObjectSnapshot {
   /** The body of the journal entry, if it has one. */
@@ -64,21 +65,23 @@ const FILE_GONE = "not copied, because its file is gone";
 export class ObjectBackup {
   readonly #context: BackupContext;
   readonly #previous: PreviousBackup;
+  readonly #served: ServedFiles;
   readonly #sourceVersions: VersionFiles;
   readonly #targetVersions: VersionFiles;
   /** Whether a file has returned to its state in the earlier backup without a request. */
   hasSeenRollback = false;
 
-  constructor(context: BackupContext, previous: PreviousBackup) {
+  constructor(context: BackupContext, previous: PreviousBackup, served: ServedFiles) {
     this.#context = context;
     this.#previous = previous;
+    this.#served = served;
     this.#sourceVersions = new VersionFiles(context.source.tree);
     this.#targetVersions = new VersionFiles(context.target.tree);
   }
 
   /** Makes one attempt to copy the current version into a temp file of the backup. */
   async copyCurrent(bucket: string, key: string): Promise<Outcome> {
-    const { source, target: { tree: { temps } } } = this.#context;
+    const { source, target: { tree: { temps } }, watch } = this.#context;
     const snapshot = this.takeSnapshot(bucket, key);
     const temp = temps.newName();
     const isCatalogUnchanged = () => isSameSnapshot(snapshot, this.takeSnapshot(bucket, key));
@@ -97,12 +100,15 @@ export class ObjectBackup {
       if (row === undefined || !await this.#previous.linkCurrent(row, to)) throw error;
       return { row, parts, temp, size: row.size };
     }
-    return found ? await this.#copyFile(attempt, found, readMs) : this.#explainAbsence(attempt);
+    if (found === undefined) return this.#explainAbsence(attempt);
+    const outcome = await this.#copyFile(attempt, found, readMs);
+    if (this.#served.isShared(bucket, to, found.stat)) watch.shared?.(`${bucket}/${key}`);
+    return outcome;
   }
 
   /** Copies the key's noncurrent versions. Returns false if one was deleted concurrently. */
   async copyVersions({ versions }: Snapshot): Promise<boolean> {
-    const { source, placing } = this.#context;
+    const { source } = this.#context;
     for (const row of versions) {
       const { bucket, key, id } = row;
       const parts = source.view.read.findVersionParts(bucket, key, id) ?? null;
@@ -123,7 +129,7 @@ export class ObjectBackup {
             this.#context.watch.problem(`${bucket}/${key} (version ${id})`, FILE_GONE);
             continue;
           }
-          if (!await placing.place(found.path, name, row.mtime, () => true)) return false;
+          if (!await this.#placeVersion(row, found.path, name)) return false;
         } catch (error) {
           reportUnreadable(this.#context.watch, `${bucket}/${key} (version ${id})`, error);
           continue;
@@ -132,6 +138,21 @@ export class ObjectBackup {
       const mtime = this.#targetVersions.find(bucket, key, id)?.stat.mtimeMs ?? row.mtime;
       this.#context.write.putVersion({ ...row, mtime }, parts);
     }
+    return true;
+  }
+
+  async #placeVersion(
+    { bucket, key, id, mtime }: VersionRow,
+    from: string,
+    to: string,
+  ): Promise<boolean> {
+    const { placing, watch } = this.#context;
+    const served = this.#served;
+    const live = served.has(bucket) ? this.#sourceVersions.find(bucket, key, id)?.stat : undefined;
+    if (!await placing.place(from, to, mtime, () => true, served.mayLink(bucket, from, live))) {
+      return false;
+    }
+    if (served.isShared(bucket, to, live)) watch.shared?.(`${bucket}/${key} (version ${id})`);
     return true;
   }
 
@@ -155,8 +176,10 @@ export class ObjectBackup {
       await placing.write(body, to, row.mtime);
       return true;
     }
-    return typeof entry?.temp === "string" &&
-      await placing.place(source.tree.temps.path(entry.temp), to, row.mtime, isCatalogUnchanged);
+    if (typeof entry?.temp !== "string") return false;
+    const from = source.tree.temps.path(entry.temp);
+    const mayLink = !this.#served.has(row.bucket); // The temp file is about to become its file.
+    return await placing.place(from, to, row.mtime, isCatalogUnchanged, mayLink);
   }
 
   #explainAbsence({ bucket, row, entry, isCatalogUnchanged }: Attempt): Outcome {
@@ -180,12 +203,23 @@ export class ObjectBackup {
     if (match === "doubtful" && !attempt.isCatalogUnchanged()) return "retry";
     const isUnproved = match === "same" && outdated !== undefined &&
       findContentHash(objectInfo(outdated, null)) === undefined;
-    const isLinked = !isUnproved && await this.#previous.linkCurrent(row, to);
+    const isLinked = !isUnproved && this.#mayReuse(attempt, found) &&
+      await this.#previous.linkCurrent(row, to);
     if (isLinked && match === "doubtful") await this.#takeDoubtful(bucket, key, found);
     if (!isLinked && !await this.#place(attempt, found)) return "retry";
     // The backup's row records the change time at which its copy was equal to the file.
     const ctime = match === "same" && isSettled ? ctimeToRecord(stat, readMs) : null;
     return outcomeOf(attempt, found, { ...row, ctime }, parts);
+  }
+
+  /** Returns false if the previous backup has only a hard link, which a copy should replace. */
+  #mayReuse({ bucket, key }: Attempt, { stat }: FoundFile): boolean {
+    if (!this.#served.has(bucket)) return true;
+    return this.#served.mayLink(
+      bucket,
+      this.#context.previous?.tree.findFile(bucket, key)?.path,
+      stat,
+    );
   }
 
   /** Copies a file that another program has added or modified, as it is. */
@@ -214,7 +248,9 @@ export class ObjectBackup {
   async #place(attempt: Attempt, found: FoundFile): Promise<boolean> {
     const isUnchanged = () => this.#isSourceUnchanged(attempt, found);
     const from = await this.#findEqualCopy(attempt, found) ?? found.path;
-    return await this.#context.placing.place(from, attempt.to, found.stat.mtimeMs, isUnchanged);
+    const { bucket, to } = attempt;
+    const mayLink = this.#served.mayLink(bucket, from, found.stat);
+    return await this.#context.placing.place(from, to, found.stat.mtimeMs, isUnchanged, mayLink);
   }
 
   /**
@@ -229,7 +265,10 @@ export class ObjectBackup {
     const copy = unlessUnreadable(() => previous?.tree.findFile(bucket, key));
     if (copy?.stat.size !== stat.size || copy.stat.mtimeMs !== stat.mtimeMs) return undefined;
     const canLink = (from: string): boolean => files.link(from, to) && files.remove(to);
-    if (canLink(path) || !canLink(copy.path)) return undefined;
+    const isSourceAsGood = this.#served.has(bucket)
+      ? this.#served.isShared(bucket, copy.path, stat)
+      : canLink(path);
+    if (isSourceAsGood || !canLink(copy.path)) return undefined;
     const isEqual = await haveEqualBytes(files, path, copy.path, stat.size, (n) => watch.pace(n))
       .catch(ignoreUnreadable);
     return isEqual ? copy.path : undefined;
@@ -263,7 +302,13 @@ export class ObjectBackup {
     const name = `.damaged/${bucket}${path.slice(source.tree.bucketPath(bucket).length)}`;
     const to = makeParents(this.#context, target.tree.dataDir, name);
     files.remove(to); // An earlier round may have saved it.
-    await placing.place(path, to, stat.mtimeMs, () => true);
+    await placing.place(
+      path,
+      to,
+      stat.mtimeMs,
+      () => true,
+      this.#served.mayLink(bucket, path, stat),
+    );
   }
 
   /** Compares a file with its row, by its hash if the times leave that open. */

@@ -39,6 +39,7 @@ import { listRows, setArrival } from "./bucket_rows.ts";
 import { KeptFiles } from "./kept_files.ts";
 import { ObjectBackup, type Outcome } from "./object_backup.ts";
 import { PreviousBackup } from "./previous_backup.ts";
+import { ServedFiles } from "./served_files.ts";
 import { listUnrecordedVersions } from "./unrecorded_versions.ts";
 import { backUpUploads } from "./upload_backup.ts";
 
@@ -49,6 +50,7 @@ export class StoreBackup {
   readonly #write: CatalogSession;
   readonly #writer: TreeWriter;
   readonly #previous: PreviousBackup;
+  readonly #served: ServedFiles;
   readonly #copier: ObjectBackup;
   /** The objects that were unreadable or kept changing. */
   readonly #leftOut = new Set<string>();
@@ -65,7 +67,8 @@ export class StoreBackup {
     this.#context = { ...options, write: this.#write, damaged, folders: new Set() };
     this.#writer = new TreeWriter(target.tree);
     this.#previous = new PreviousBackup(this.#context);
-    this.#copier = new ObjectBackup(this.#context, this.#previous);
+    this.#served = new ServedFiles(this.#context, this.#previous);
+    this.#copier = new ObjectBackup(this.#context, this.#previous, this.#served);
   }
 
   async run(): Promise<BackupSummary> {
@@ -82,6 +85,7 @@ export class StoreBackup {
     const losses = new BackupLosses(this.#context, buckets, isContinued);
     await losses.requireMostFiles();
     await this.#context.keeping.makeRoom();
+    await this.#served.decide(buckets);
     const sums = buckets.flatMap((name) => [...this.#write.sumObjects(name, RESCAN_BATCH)]);
     this.#bytesTotal = sums.reduce((total, { bytes }) => total + bytes, 0);
     for (const bucket of buckets) {
@@ -98,7 +102,7 @@ export class StoreBackup {
     await backUpUploads(this.#context);
     database.exec("COMMIT");
     const { linked, copied } = placing;
-    const kept = await this.#keepMissing(isContinued && !this.#copier.hasSeenRollback);
+    const kept = await this.#keepMissing(losses, isContinued && !this.#copier.hasSeenRollback);
     const { tree } = this.#context.target;
     for (const name of buckets) {
       const from = source.tree.bucketPath(name);
@@ -112,14 +116,20 @@ export class StoreBackup {
     return { kind: "files", ...totals, linked, copied, ...symlinks, ...(kept && { kept }) };
   }
 
-  async #keepMissing(isContinued: boolean): Promise<KeptTotals | undefined> {
-    const { target, previous } = this.#context;
-    return previous && await new KeptFiles({
+  async #keepMissing(losses: BackupLosses, isContinued: boolean): Promise<KeptTotals | undefined> {
+    const { target, previous, keeping } = this.#context;
+    if (previous === undefined) return undefined;
+    const keptFiles = new KeptFiles({
       ...this.#context,
       target: { read: this.#write, tree: target.tree },
       previous: { read: previous.view.read, tree: previous.tree },
       isContinued,
-    }).run();
+    });
+    const totals = await keptFiles.run();
+    if (keeping.isOutOfRoom || keptFiles.refused.size > 0) {
+      await losses.requireKept((path) => keeping.isOutOfRoom || keptFiles.refused.has(path));
+    }
+    return totals;
   }
 
   /**

@@ -342,7 +342,7 @@ export class StoreCheck {
   }
 
   async #noteIntact(subject: string, { meta }: ObjectInfo): Promise<void> {
-    if (!await this.#watch.lacksKey?.(subject, meta)) this.#watch.verified();
+    if (!await this.#watch.lacksKey?.(subject, meta)) this.#watch.verified(subject);
   }
 
   #noteUnverified(subject: string, reason: string): void {

@@ -1,0 +1,167 @@
+/** Tests backups on the disk that also holds the server's files. */
+
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { execFileSync } from "node:child_process";
+import { globSync, readdirSync, statfsSync } from "node:fs";
+import { MiB } from "../../../src/base/limits.ts";
+import { StartError } from "../../../src/base/start_error.ts";
+import { startSource } from "../../support/copies/whole_server.ts";
+import { isMountable, SmallDisk } from "../../support/disks/small_disk.ts";
+import { runInProcess } from "../../support/programs/run_in_process.ts";
+
+const DISK_MIB = 64;
+const options = { ignore: !await isMountable("tmpfs") };
+
+async function open(kind: "a served folder" | "an ordinary bucket") {
+  await using stack = new AsyncDisposableStack();
+  const { path: disk } = stack.use(await SmallDisk.mount("tmpfs", DISK_MIB));
+  const dataDir = `${disk}/data`;
+  const to = `${disk}/backup`;
+  const isServed = kind === "a served folder";
+  const folder = isServed ? `${disk}/photos` : `${dataDir}/photos`;
+  if (isServed) Deno.mkdirSync(folder);
+  const buckets = [isServed ? `photos:dir=${folder}` : "photos"];
+  const { must } = stack.use(await startSource({ dataDir, buckets }));
+  const held = stack.move();
+  let files = 0;
+  const bytesOf = (sizeMiB: number) => new Uint8Array(sizeMiB * MiB).fill(++files);
+  return {
+    disk,
+    folder,
+    to,
+    must,
+    /** Adds files by hand, which the catalog does not know. */
+    add(keys: readonly string[], sizeMiB: number): void {
+      for (const key of keys) Deno.writeFileSync(`${folder}/${key}`, bytesOf(sizeMiB));
+    },
+    async upload(keys: readonly string[], sizeMiB: number): Promise<void> {
+      for (const key of keys) await must("PUT", `/photos/${key}`, bytesOf(sizeMiB));
+    },
+    async backUp(...flags: string[]) {
+      const words = ["backup", `--data-dir=${dataDir}`, `--to=${to}`, "--json", ...flags];
+      const { code, output } = await runInProcess(words);
+      assertEquals(code, 0, output);
+      return JSON.parse(/^\{.*/m.exec(output)[0]);
+    },
+    saved: () => readdirSync(`${to}/photos`).sort(),
+    [Symbol.asyncDispose]: () => held.disposeAsync(),
+  };
+}
+
+const keysOf = (count: number) => Array.from({ length: count }, (_, at) => `${10 + at}`);
+const editInPlace = (path: string) => Deno.writeTextFileSync(path, "edited");
+
+Deno.test("an edit in a served folder does not change its backup", options, async () => {
+  await using it = await open("a served folder");
+  await it.upload(["uploaded"], 1);
+  it.add(["added"], 1);
+  await it.backUp();
+  const { summary, account } = await it.backUp();
+  assertEquals([summary.copied, account.items.filter((item) => /link/.test(item.reason))], [0, []]);
+
+  for (const key of it.saved()) editInPlace(`${it.folder}/${key}`);
+  const sizes = (pattern: string) => globSync(pattern).map((path) => Deno.statSync(path).size);
+  assertEquals(sizes(`${it.to}/photos/*`), [MiB, MiB]);
+  await it.backUp();
+  assertEquals(sizes(`${it.to}/.missing/*/photos/*`), [MiB, MiB]);
+});
+
+Deno.test("an edit of a version that has returned does not change a backup", options, async () => {
+  await using it = await open("a served folder");
+  const versioning = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
+  await it.must("PUT", "/photos?versioning", versioning);
+  await it.must("PUT", "/photos/a", "first");
+  const { headers } = await it.must("PUT", "/photos/a", "second");
+  await it.backUp();
+  await it.must("DELETE", `/photos/a?versionId=${headers.get("x-amz-version-id")}`);
+  editInPlace(`${it.folder}/a`);
+  const versions = globSync(`${it.to}/.versions/photos/*/*`);
+  assertEquals(versions.map((path) => Deno.readTextFileSync(path)), ["first"]);
+});
+
+Deno.test("a folder without room for copies is linked until there is room", options, async () => {
+  await using it = await open("a served folder");
+  const keys = keysOf(4);
+  await it.upload(keys, 4);
+  Deno.writeFileSync(`${it.disk}/other`, new Uint8Array(28 * MiB));
+  for (const _night of [1, 2]) {
+    const { account } = await it.backUp();
+    assertEquals(account.items.map(({ subject }) => subject), keys.map((key) => `photos/${key}`));
+    assertEquals([account.notVerified, it.saved()], [4, keys]);
+    assertMatch(account.items[0].reason, /no room for a copy.*hard link/);
+    const { bavail, bsize } = statfsSync(it.disk);
+    assert(bavail * bsize > 10 * MiB, "the backup has taken the room for uploads");
+  }
+
+  // A backup of 1.0.0-rc.3 has the same links.
+  Deno.removeSync(`${it.disk}/other`);
+  assertEquals((await it.backUp()).account.notVerified, 0);
+  editInPlace(`${it.folder}/10`);
+  assertEquals(Deno.statSync(`${it.to}/photos/10`).size, 4 * MiB);
+});
+
+Deno.test("a new file that does not fit leaves the earlier copies alone", options, async () => {
+  await using it = await open("a served folder");
+  it.add(["letter"], 1);
+  await it.backUp();
+  await it.upload(["video"], 36);
+  const { account } = await it.backUp();
+  const linked = account.items.filter(({ reason }) => /hard link/.test(reason));
+  assertEquals(linked.map(({ subject }) => subject), ["photos/video"]);
+  editInPlace(`${it.folder}/letter`);
+  assertEquals(Deno.statSync(`${it.to}/photos/letter`).size, MiB);
+});
+
+Deno.test("a backup keeps an emptied bucket that .missing cannot hold", options, async () => {
+  await using it = await open("an ordinary bucket");
+  const keys = keysOf(19);
+  const empty = () => keys.forEach((key) => Deno.removeSync(`${it.folder}/${key}`));
+  it.add(keys, 2);
+  await it.must("GET", "/photos?list-type=2");
+  await it.backUp();
+  empty();
+  await assertRejects(it.backUp, StartError);
+  await it.must("GET", "/photos?list-type=2");
+  const { message } = await assertRejects(it.backUp, StartError);
+  assertMatch(message, /^no bucket was saved: photos has lost 19 of the 19 files.* has no room/);
+  assertEquals(it.saved(), keys);
+
+  execFileSync("sh", ["-c", /`(cp .*)`/.exec(message)[1]]);
+  await it.backUp();
+  assertEquals(it.saved(), keys);
+  empty();
+  await it.backUp(/--accept-removals=\S+/.exec(message)[0]);
+  assertEquals(it.saved(), []);
+});
+
+type World = Awaited<ReturnType<typeof open>>;
+
+/** Each change follows a backup of the files `keys`, and may return the flags for the next one. */
+const ORDINARY_CHANGES = {
+  "a clean-up through S3": async (it: World, keys: string[]) => {
+    for (const key of keys) await it.must("DELETE", `/photos/${key}`);
+  },
+  "the removal of fewer than half of the files": (it: World, keys: string[]) =>
+    keys.slice(0, 4).forEach((key) => Deno.removeSync(`${it.folder}/${key}`)),
+  "a job that replaces its output under new names": (it: World, keys: string[]) => {
+    for (const key of keys) Deno.removeSync(`${it.folder}/${key}`);
+    it.add(keys.map((key) => `next${key}`), 2);
+  },
+  "a removal with --keep=off": (it: World, keys: string[]) => {
+    for (const key of keys) Deno.removeSync(`${it.folder}/${key}`);
+    return ["--keep=off"];
+  },
+};
+
+for (const [name, change] of Object.entries(ORDINARY_CHANGES)) {
+  Deno.test(`a backup on a crowded disk follows ${name}`, options, async () => {
+    await using it = await open("an ordinary bucket");
+    const keys = keysOf(10);
+    it.add(keys, name.includes("new names") ? 2 : 5);
+    await it.must("GET", "/photos?list-type=2");
+    await it.backUp();
+    const { summary } = await it.backUp(...await change(it, keys) ?? []);
+    assert(summary.kept === undefined || summary.kept.evicted.length > 0, "everything has fit");
+    assert(!it.saved().includes(keys[0]));
+  });
+}
