@@ -125,6 +125,7 @@ export class FaultyDisk {
       findDetails: (path) => files.findDetails(path),
       symlink: (target, path) => (this.#step(`symlink ${path}`), files.symlink(target, path)),
       setAcl: (path, ...acl) => (this.#step(`setfacl ${path}`), files.setAcl(path, ...acl)),
+      copyForeignAcls: (from, to) => files.copyForeignAcls(from, to),
       setOwner: (path, ...ids) => (this.#step(`chown ${path}`), files.setOwner(path, ...ids)),
       setMtime: (path, mtime) => (this.#step(`utime ${path}`), files.setMtime(path, mtime)),
       readDirectory: (path) => (this.#step(`readdir ${path}`), files.readDirectory(path)),

@@ -1,14 +1,22 @@
 /**
- * Reads and writes POSIX ACLs, for which Deno has no call. This is the only module that may call
+ * Reads and writes ACLs, for which Deno has no call. This is the only module that may call
  * native code, which scripts/lint/native_code.ts enforces.
  *
- * An ACL is passed in the short form of setfacl(1), with numeric ids: "u::rwx,u:1000:r-x,g::---,
+ * A POSIX ACL is passed in the short form of setfacl(1), with numeric ids: "u::rwx,u:1000:r-x,g::---,
  * m::r-x,o::---". Linux stores it in an extended attribute, as a 32-bit version and then 8 bytes
  * for each entry: the tag, the rights and the id, all little-endian (linux/posix_acl_xattr.h).
+ * The other kinds are foreign: zs3 only copies their attributes, and never interprets them.
  */
 
 export type AclCalls = ReturnType<typeof createAclCalls>;
 export type AclKind = "access" | "default";
+export type ForeignAclKind = "Samba" | "NFSv4" | "ZFS" | "Synology";
+
+export interface ForeignAclCopy {
+  readonly kind: ForeignAclKind;
+  /** Whether the system accepted the ACL. Only root may set Samba's. */
+  readonly isCopied: boolean;
+}
 
 /** A disk's thread runs the text of this function, which may therefore refer only to globals. */
 export function createAclCalls() {
@@ -33,6 +41,12 @@ export function createAclCalls() {
     access: toC("system.posix_acl_access"),
     default: toC("system.posix_acl_default"),
   };
+  const foreignNames = [
+    ["Samba", toC("security.NTACL")],
+    ["NFSv4", toC("system.nfs4_acl")],
+    ["ZFS", toC("system.nfs4_acl_xdr")],
+    ["Synology", toC("system.syno_acl_self")],
+  ] as const;
   let loaded: ReturnType<typeof load> | undefined;
 
   /** Returns the functions of the C library, or the reason why they are unavailable. */
@@ -102,6 +116,28 @@ export function createAclCalls() {
     return new (errno === 2 ? Deno.errors.NotFound : Deno.errors.PermissionDenied)(message);
   }
 
+  /** Returns a view that the next call overwrites, or undefined if there is no such attribute. */
+  function readAttribute(
+    cPath: Uint8Array<ArrayBuffer>,
+    name: Uint8Array<ArrayBuffer>,
+    path: string,
+  ): Uint8Array<ArrayBuffer> | undefined {
+    const libc = loaded ??= load();
+    if (typeof libc === "string") return undefined;
+    const { get, errno, buffer } = libc;
+    // The kernel clears a buffer of the given size, so a small one is tried first.
+    let size = Number(get.call(cPath, name, buffer, 512n));
+    const isTooSmall = size < 0 && errno.getInt32() === 34; // ERANGE
+    if (isTooSmall) size = Number(get.call(cPath, name, buffer, BigInt(buffer.length)));
+    if (size >= 0) return size > 0 ? buffer.subarray(0, size) : undefined;
+    const cause = errno.getInt32();
+    // Debian 12's rclone has no attributes, and answers EIO even for a name without a namespace.
+    // A file system with attributes rejects that name before it reads its disk.
+    const hasNone = FAILURES[cause] === "EIO" && get.call(cPath, toC("none"), null, 0n) < 0 &&
+      errno.getInt32() === cause;
+    if (cause in FAILURES && !hasNone) throw failure(cause, "lgetxattr", path);
+  }
+
   return {
     /** Returns the reason why this process sees no ACLs, if there is one. */
     findObstacle(): string | undefined {
@@ -109,27 +145,34 @@ export function createAclCalls() {
     },
     /** Returns undefined if the entry, its file system or this process has no ACLs. */
     read(path: string, kind: AclKind): string | undefined {
-      const libc = loaded ??= load();
-      if (typeof libc === "string") return undefined;
-      const { get, errno, buffer } = libc;
-      // The kernel clears a buffer of the given size, so a small one is tried first.
-      let size = Number(get.call(toC(path), names[kind], buffer, 512n));
-      const isTooSmall = size < 0 && errno.getInt32() === 34; // ERANGE
-      if (isTooSmall) {
-        size = Number(get.call(toC(path), names[kind], buffer, BigInt(buffer.length)));
-      }
-      if (size >= 0) return decode(new DataView(buffer.buffer, 0, size)) || undefined;
-      const cause = errno.getInt32();
-      // Debian 12's rclone has no attributes, and answers EIO even for a name without a namespace.
-      // A file system with attributes rejects that name before it reads its disk.
-      const hasNone = FAILURES[cause] === "EIO" && get.call(toC(path), toC("none"), null, 0n) < 0 &&
-        errno.getInt32() === cause;
-      if (cause in FAILURES && !hasNone) throw failure(cause, "lgetxattr", path);
+      const bytes = readAttribute(toC(path), names[kind], path);
+      return bytes && decode(new DataView(bytes.buffer, 0, bytes.length)) || undefined;
     },
-    /** Returns whether this process can see the extended attribute on the entry. */
-    hasAttribute(path: string, name: string): boolean {
+    /** Returns the kinds of foreign ACL that this process can see on the entry. */
+    listForeign(path: string): ForeignAclKind[] {
       const libc = loaded ??= load();
-      return typeof libc !== "string" && libc.get.call(toC(path), toC(name), null, 0n) > 0;
+      if (typeof libc === "string") return [];
+      return foreignNames.filter(([, name]) => libc.get.call(toC(path), name, null, 0n) > 0)
+        .map(([kind]) => kind);
+    },
+    /** Gives `to` each foreign ACL of `from`. Throws only if the disk fails or is full. */
+    copyForeign(from: string, to: string): ForeignAclCopy[] {
+      const libc = loaded ??= load();
+      if (typeof libc === "string") return [];
+      const source = toC(from);
+      return foreignNames.flatMap(([kind, name]) => {
+        const value = readAttribute(source, name, from)?.slice();
+        if (value === undefined) return [];
+        // A file that has inherited the same ACL needs no right to set it.
+        const own = readAttribute(toC(to), name, to);
+        const isCopied = (own?.length === value.length && own.every((it, at) =>
+          it === value[at]
+        )) ||
+          libc.set.call(toC(to), name, value, BigInt(value.length), 0) === 0;
+        const cause = isCopied ? 0 : libc.errno.getInt32();
+        if (cause in FAILURES) throw failure(cause, "lsetxattr", to);
+        return [{ kind, isCopied }];
+      });
     },
     /** An access ACL also sets the mode's rights. An empty default ACL removes the present one. */
     write(path: string, kind: AclKind, acl: string): void {

@@ -6,7 +6,7 @@
 import { ignoreThrown, S3Error } from "../errors.ts";
 import { KiB, MiB } from "../limits.ts";
 import { withSlashes } from "./system_paths.ts";
-import type { AclKind } from "./acl_calls.ts";
+import type { AclKind, ForeignAclCopy } from "./acl_calls.ts";
 import { callsFor, findDisk } from "./disk.ts";
 import type { SystemCalls, SystemFile } from "./system_calls.ts";
 import { DiskStalled, unlessStalled } from "./disk_channel.ts";
@@ -159,6 +159,8 @@ export interface Files {
   setMode(path: string, mode: number): void;
   /** Writes a whole ACL. Throws if the file system or this process cannot do that. */
   setAcl(path: string, kind: AclKind, acl: string): void;
+  /** Gives `to` the ACLs of `from` that are not POSIX ACLs, and returns the result for each. */
+  copyForeignAcls(from: string, to: string): ForeignAclCopy[];
   /** Changes the owner and the group. Null leaves one as it is. */
   setOwner(path: string, uid: number | null, gid: number | null): void;
   setMtime(path: string, mtimeMs: number): void;
@@ -266,6 +268,7 @@ export const diskFiles: Files = {
   symlink: (target, path) => guard(() => callsFor(path).symlinkSync(target, path)),
   setMode: (path, mode) => callsFor(path).chmodSync(path, mode),
   setAcl: (path, kind, acl) => guard(() => callsFor(path).setAclSync(path, kind, acl)),
+  copyForeignAcls: (from, to) => guard(() => callsFor(to, from).copyForeignAclsSync(from, to)),
   setOwner: (path, uid, gid) => callsFor(path).chownSync(path, uid, gid),
   setMtime: (path, mtimeMs) => callsFor(path).utimeSync(path, mtimeMs),
   async *readDirectory(path) {

@@ -36,6 +36,7 @@ export function readOnlyFiles(
     symlink: (target, path) => files.symlink(target, writable(path)),
     setMode: (path, mode) => files.setMode(writable(path), mode),
     setAcl: (path, kind, acl) => files.setAcl(writable(path), kind, acl),
+    copyForeignAcls: (from, to) => files.copyForeignAcls(from, writable(to)),
     setOwner: (path, uid, gid) => files.setOwner(writable(path), uid, gid),
     setMtime: (path, mtimeMs) => files.setMtime(writable(path), mtimeMs),
     copySync: (from, to) => files.copySync(from, writable(to)),

@@ -72,6 +72,7 @@ export function createSystemCalls(fs: Fs, acls: AclCalls) {
     mkdirSync: (path: string, how: Deno.MkdirOptions) => Deno.mkdirSync(path, how),
     chmodSync: (path: string, mode: number) => Deno.chmodSync(path, mode),
     setAclSync: acls.write,
+    copyForeignAclsSync: acls.copyForeign,
     chownSync: (path: string, uid: number | null, gid: number | null) =>
       Deno.chownSync(path, uid, gid),
     // A fractional number of seconds can be rounded down to the previous millisecond.

@@ -1,19 +1,12 @@
-/** Looks in the served folders for the kinds of ACL that zs3 neither reads nor keeps. */
+/** Looks in the served folders for the kinds of ACL that zs3 does not interpret. */
 
-import { createAclCalls } from "../../base/disk/acl_calls.ts";
+import { createAclCalls, type ForeignAclKind } from "../../base/disk/acl_calls.ts";
 import { diskFiles } from "../../base/disk/files.ts";
 import { join, parentOf } from "../../base/disk/paths.ts";
 import { BucketPlaces, type BucketRoot } from "../../standalone/files/bucket_places.ts";
 import { walkBucket } from "../../standalone/files/tree_walk.ts";
 import { about, type Finding } from "./finding.ts";
 
-/** The kinds of ACL, by the extended attribute that holds them. */
-const KINDS = {
-  "security.NTACL": "Samba's Windows ACLs",
-  "system.nfs4_acl": "NFSv4 ACLs",
-  "system.nfs4_acl_xdr": "ZFS's NFSv4 ACLs",
-  "system.syno_acl_self": "Synology's ACLs",
-};
 /** The size of each folder's sample. On a network share, every lookup is a round trip. */
 const PATHS_MAX = 10_000;
 
@@ -24,15 +17,17 @@ export async function examineForeignAcls(dataDir: string): Promise<Finding[]> {
   const findings: Finding[] = [];
   for (const [bucket, { isReadOnly }] of places.folders) {
     if (isReadOnly) continue;
-    const paths = await samplePaths(places.rootOf(bucket));
-    for (const [attribute, kind] of Object.entries(KINDS)) {
-      const example = paths.find((path) => calls.hasAttribute(path, attribute));
-      if (example === undefined) continue;
+    const examples = new Map<ForeignAclKind, string>();
+    for (const path of await samplePaths(places.rootOf(bucket))) {
+      for (const kind of calls.listForeign(path)) examples.getOrInsert(kind, path);
+    }
+    for (const [kind, example] of examples) {
+      const overwrite = kind === "Samba" ? " only if the server runs as root" : "";
       findings.push(
         about("ACLs").note(
-          `the folder of ${bucket} has ${kind} (${attribute}), as on ${example}. zs3 cannot keep ` +
-            "them, so a file that it overwrites or restores can gain readers. If you rely on " +
-            "them, serve the folder as readonly",
+          `the folder of ${bucket} has ${kind} ACLs, as on ${example}. An overwritten file keeps ` +
+            `its ACL${overwrite}. Copies and backups lack these ACLs, so a ` +
+            "restored file can gain readers",
         ),
       );
     }

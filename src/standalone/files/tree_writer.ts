@@ -16,6 +16,7 @@ import { isDeep, parentOf, parentsOf } from "../../base/disk/paths.ts";
 import { unlessThrown } from "../../base/errors.ts";
 import type { FileTree, FoundFile } from "./file_tree.ts";
 import { createNewFile, makeKeyFolder, newFilePath, removeUnused } from "./folder_access.ts";
+import { keepForeignAcls } from "./foreign_acls.ts";
 import {
   directoriesOf,
   directoryToPrefix,
@@ -102,7 +103,9 @@ export class TreeWriter {
         hasMtime = ifOwner(() => file.setMtime(mtime));
       }
       if (found === undefined) return { from, isFirst: true };
-      return { from, isAtomic: applyAccess(files, from, replaced) || findWithheld(replaced) !== 0 };
+      const hasOwnAccess = applyAccess(files, from, replaced) || findWithheld(replaced) !== 0;
+      const hasForeignAcl = keepForeignAcls(this.#tree, bucket, found.path, from);
+      return { from, isAtomic: hasOwnAccess || hasForeignAcl };
     };
     try {
       const isBucketThere = found !== undefined || this.#tree.findFolder(bucket, "") !== undefined;
@@ -132,6 +135,12 @@ export class TreeWriter {
     const own = temp.endsWith(RESTORED) ? this.#files.findAccess(temp) : undefined;
     const access = own && replaced ? limitAccess(own, replaced) : own ?? replaced;
     if (!own || !access || !isSameAccess(own, access)) applyAccess(this.#files, temp, access);
+    if (found !== undefined && keepForeignAcls(this.#tree, bucket, found.path, temp)) {
+      // Such an ACL can set the mode too, and must not undo a restriction.
+      if (access && replaced && access.mode !== replaced.mode) {
+        applyAccess(this.#files, temp, access);
+      }
+    }
     const path = choosePath(this.#tree, bucket, key);
     const others = found === undefined ? [] : this.#listOthers(bucket, key, path);
     return this.#place(bucket, path, { from: temp, access }, others);
@@ -370,6 +379,7 @@ export class TreeWriter {
       files.copySync(from, beside); // This also copies the mode.
       ifOwner(() => files.setMtime(beside, files.stat(from)?.mtimeMs ?? 0));
       applyAccess(files, beside, wanted);
+      files.copyForeignAcls(from, beside);
       files.rename(beside, to);
     } catch (error) {
       files.remove(beside);

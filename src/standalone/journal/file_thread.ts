@@ -142,6 +142,7 @@ function serveJobs(
         close: () => file.close(),
       };
     },
+    copyForeignAcls: system.copyForeignAclsSync,
     rename: system.renameSync,
     remove: (path) => (system.removeSync(path), true),
     setMtime: system.utimeSync,

@@ -38,6 +38,7 @@ export interface FileStep {
 export interface StepContext {
   readonly files:
     & Pick<Files, "stat" | "statExpected" | "findAccess" | "rename" | "remove" | "setMtime">
+    & Pick<Files, "copyForeignAcls">
     & { create(path: string): Pick<OpenFile, "writeSync" | "setMtime" | "close"> };
   readonly names: typeof STEP;
   readonly states: Uint8Array;
@@ -75,8 +76,10 @@ export function applyFolderSteps(
   };
   const isReplaceable = ({ kind, size, mtimeMs, ctimeMs = 0 }: FileStat, step: FileStep): boolean =>
     kind === "file" && size <= UNLINKED_BYTES_MAX && Math.max(mtimeMs, ctimeMs) <= step.conflictMs;
-  const hasOtherAccess = (path: string, other: string): boolean =>
-    JSON.stringify(files.findAccess(path)) !== JSON.stringify(files.findAccess(other));
+  // A file with a foreign ACL must be replaced atomically, which is left to `TreeWriter`.
+  const hasUsualAccess = (path: string, other: string): boolean =>
+    JSON.stringify(files.findAccess(path)) === JSON.stringify(files.findAccess(other)) &&
+    files.copyForeignAcls(path, other).length === 0;
   const place = (from: string, path: string, isReplacing: boolean): true => {
     if (isReplacing) files.remove(path); // Renaming over a file makes ext4 flush immediately.
     files.rename(from, path);
@@ -87,7 +90,7 @@ export function applyFolderSteps(
     let isPlaced = false;
     try {
       try {
-        if (isReplacing && hasOtherAccess(path, newFile)) return false;
+        if (isReplacing && !hasUsualAccess(path, newFile)) return false;
         file.writeSync(body);
         file.setMtime(mtime);
       } finally {
@@ -112,7 +115,7 @@ export function applyFolderSteps(
     }
     if (source !== undefined) {
       if (files.statExpected(source)?.mtimeMs !== mtime) return false;
-      if (found && hasOtherAccess(path, source)) return false;
+      if (found && !hasUsualAccess(path, source)) return false;
       return changeFolder(() => place(source, path, found !== undefined));
     }
     if (found === undefined) return changeFolder(() => true);

@@ -51,12 +51,21 @@ async function serve(program: readonly string[]) {
     must,
     send,
     output,
+    status: async () => runProgram(["status", `--port=${new URL((await output.ready)[1]).port}`]),
     async doctor(): Promise<string> {
       const { stdout } = await command([...program, "doctor", ...flags]).output();
       return new TextDecoder().decode(stdout);
     },
     [Symbol.asyncDispose]: () => stack.disposeAsync(),
   };
+}
+
+/** Sets the attribute in which Samba stores an ACL, if a value is given, and returns it. */
+async function sambaAcl(path: string, ...value: string[]): Promise<string> {
+  const script = `import os, sys
+for value in sys.argv[2:]: os.setxattr(sys.argv[1], "security.NTACL", value.encode())
+print(os.getxattr(sys.argv[1], "security.NTACL").decode(), end="")`;
+  return (await runTool({ path: "python3", version: "" }, ["-c", script, path, ...value])).stdout;
 }
 
 function make(path: string, mode: number, acl: string): void {
@@ -112,13 +121,38 @@ Deno.test("a server without privileges names the owner that it cannot keep", opt
 
   await t.step("doctor", async () => assertMatch(await server.doctor(), /ok +ACLs /));
 
-  await t.step("doctor names the kinds of ACL that zs3 cannot keep", async () => {
-    assertNotMatch(await server.doctor(), /cannot keep/);
+  await t.step("doctor and status name a folder whose Samba ACLs it may not set", async () => {
     await must("PUT", "/share/samba/report", "text");
-    const script = 'import os, sys; os.setxattr(sys.argv[1], "security.NTACL", b"deny")';
-    await runTool({ path: "python3", version: "" }, ["-c", script, `${server.root}/samba/report`]);
-    assertMatch(await server.doctor(), /note +ACLs .*security\.NTACL.*samba\/report/);
+    assertNotMatch(await server.doctor() + (await server.status()).stdout, /Samba/);
+    await sambaAcl(`${root}/samba/report`, "deny");
+    assertMatch(await server.doctor(), /note +ACLs .*Samba ACLs.*samba\/report/);
+    await must("PUT", "/share/samba/report", "new");
+    assertEquals(readersOf(`${root}/samba/report`), "ann bob eve");
+    const { code, stdout } = await server.status();
+    assertMatch(stdout, /replaced in \S+\/share lose their Samba ACL.*samba\/report/s);
+    assertEquals(code, 0, stdout);
   });
+});
+
+Deno.test("an overwrite keeps Samba's ACL", options, async () => {
+  await using server = await serve(programCommand());
+  const { path, root, must } = server;
+  for (const [bucket, folder] of [["share", root], ["own", `${path}/data/own`]]) {
+    const file = `${folder}/report`;
+    const put = (text: string) => must("PUT", `/${bucket}/report`, text);
+    const has = (text: string) => Deno.readTextFile(file).then((it) => it === text, () => false);
+    await put("old");
+    await until(() => has("old"), "the file");
+    await sambaAcl(file, "deny".repeat(200));
+    // The burst makes the server defer the later writes.
+    for (const [text, count] of [["small", 1], ["large".repeat(20_000), 1], ["burst", 80]]) {
+      await Promise.all(Array.from({ length: count }, () => put(text)));
+      await put(`${text}.`);
+      await until(() => has(`${text}.`), "the new file");
+      assertEquals(await sambaAcl(file), "deny".repeat(200), `${bucket}: ${text.slice(0, 5)}`);
+    }
+  }
+  assertNotMatch((await server.status()).stdout, /Samba/);
 });
 
 Deno.test("without --allow-ffi, the server believes the mode", options, async () => {
@@ -132,10 +166,7 @@ Deno.test("without --allow-ffi, the server believes the mode", options, async ()
   const printed = server.output.stdout + server.output.stderr;
   assertMatch(printed, note);
   assertEquals(/ffi|permission/i.test(printed.replace(note, "")), false);
-  const status = await runProgram([
-    "status",
-    `--port=${new URL((await server.output.ready)[1]).port}`,
-  ]);
+  const status = await server.status();
   assertMatch(status.stdout, note);
   assertEquals(status.code, 0, status.stdout);
 });

@@ -109,6 +109,10 @@ export class MemoryFiles implements Files {
   findAccess(): undefined {}
   setMode(): void {}
   setAcl(): void {}
+
+  copyForeignAcls() {
+    return [];
+  }
   setOwner(): void {}
 
   findDetails(): undefined {}

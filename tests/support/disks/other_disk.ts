@@ -67,6 +67,7 @@ export function otherDisk(root: string, system: OtherSystem): Files {
     setMode: (path, mode) => diskFiles.setMode(at(path), mode),
     findDetails: (path) => diskFiles.findDetails(at(path)),
     symlink: (target, path) => diskFiles.symlink(target, at(path)),
+    copyForeignAcls: (from, to) => diskFiles.copyForeignAcls(at(from), at(to)),
     setAcl: (path, kind, acl) => diskFiles.setAcl(at(path), kind, acl),
     setOwner: (path, uid, gid) => diskFiles.setOwner(at(path), uid, gid),
     setMtime: (path, mtimeMs) => diskFiles.setMtime(at(path), mtimeMs),

@@ -1,0 +1,39 @@
+/** Tests the ACLs that only other file systems have, with a stand-in for those systems. */
+
+import { assertEquals, assertMatch } from "@std/assert";
+import { diskFiles } from "../../src/base/disk/files.ts";
+import { openFileStore } from "../../src/standalone/file_store.ts";
+import { describeLostAcls } from "../../src/standalone/files/foreign_acls.ts";
+import { BUCKET, put } from "../contract/object_store/support.ts";
+import { TempDir } from "../support/temp_dir.ts";
+
+for (const isCopied of [true, false]) {
+  const name = `an overwrite gains no reader if an NFSv4 ACL is ${isCopied ? "set" : "refused"}`;
+  Deno.test(name, { ignore: Deno.build.os === "windows" }, async () => {
+    await using temp = await TempDir.make();
+    const [dataDir, path] = [`${temp.path}/data`, `${temp.path}/photos`];
+    for (const folder of [dataDir, path]) Deno.mkdirSync(folder);
+    Deno.writeTextFileSync(`${path}/key`, "old");
+    Deno.chmodSync(`${path}/key`, 0o664);
+    // As on a real server, a chmod replaces the ACL.
+    const withAcl = new Set([Deno.statSync(`${path}/key`).ino]);
+    const files = {
+      ...diskFiles,
+      setMode(at: string, mode: number) {
+        withAcl.delete(Deno.statSync(at).ino);
+        diskFiles.setMode(at, mode);
+      },
+      copyForeignAcls(_from: string, to: string) {
+        if (isCopied) withAcl.add(Deno.statSync(to).ino);
+        return [{ kind: "NFSv4", isCopied }];
+      },
+    };
+    const folders = new Map([[BUCKET, { path, isReadOnly: false }]]);
+    await using store = await openFileStore({ dataDir, folders, files, durability: "relaxed" });
+    await put(store, "key", "new");
+    const { ino, mode } = Deno.statSync(`${path}/key`);
+    assertEquals([withAcl.has(ino), mode & 0o777], isCopied ? [true, 0o664] : [false, 0o600]);
+    const notes = describeLostAcls(diskFiles, dataDir).join();
+    assertMatch(notes, isCopied ? /^$/ : /photos lose their NFSv4 ACL.*photos\/key$/);
+  });
+}
