@@ -2,10 +2,10 @@
  * Reads and writes ACLs, for which Deno has no call. This is the only module that may call
  * native code, which scripts/lint/native_code.ts enforces.
  *
- * A POSIX ACL is passed in the short form of setfacl(1), with numeric ids: "u::rwx,u:1000:r-x,g::---,
- * m::r-x,o::---". Linux stores it in an extended attribute, as a 32-bit version and then 8 bytes
- * for each entry: the tag, the rights and the id, all little-endian (linux/posix_acl_xattr.h).
- * The other kinds are foreign: zs3 only copies their attributes, and never interprets them.
+ * A POSIX ACL is passed in the short form of setfacl(1), with numeric ids, such as
+ * "u::rwx,u:1000:r-x,g::---,m::r-x,o::---". Linux stores it in an extended attribute, as a 32-bit
+ * version and then 8 bytes for each entry: the tag, the rights and the id, all little-endian
+ * (linux/posix_acl_xattr.h). The other kinds are foreign: zs3 only copies their attributes.
  */
 
 export type AclCalls = ReturnType<typeof createAclCalls>;

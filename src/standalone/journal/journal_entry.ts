@@ -10,7 +10,7 @@ import type { FileTree } from "../files/file_tree.ts";
 import type { TreeWriter } from "../files/tree_writer.ts";
 import type { VersionFiles } from "../files/version_files.ts";
 
-/** The properties of a file that a hard link does not change. The time of creation may be unknown. */
+/** The properties of a file that a hard link does not change. The birth time may be unknown. */
 export type Predecessor = readonly [size: number, mtimeMs: number, bornMs: number | null];
 
 /** Marks predecessors in the column `baseline`. Earlier releases ignore such a value. */

@@ -53,7 +53,7 @@ export interface KeptFilesOptions extends Pick<BackupJob, "files" | "keeping" | 
 }
 
 export class KeptFiles {
-  /** The absolute paths of the files that `run` has dropped at once, for lack of space. */
+  /** The absolute paths of the files that this run drops, and has no room to keep. */
   readonly refused = new Set<string>();
   readonly #options: KeptFilesOptions;
   readonly #stamp = stampOf(Date.now());

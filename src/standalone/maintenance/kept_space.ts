@@ -43,7 +43,7 @@ export class KeptSpace implements Keeping {
     return this.isOutOfRoom ? 0 : this.#options.keepMs;
   }
 
-  /** On a disk that is already fuller than `SPARED_SHARE` allows, half of the free space remains. */
+  /** Spares `SPARED_SHARE` of the disk, or half of the free space if that is less. */
   claimRoom(bytes: number): boolean {
     if (this.#copies === "abandoned") return false;
     const { freeBytes = Infinity, totalBytes = 0 } = findSpace(parentOf(this.#options.backup)) ??
