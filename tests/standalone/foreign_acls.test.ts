@@ -11,7 +11,8 @@ for (const isCopied of [true, false]) {
   const name = `an overwrite gains no reader if an NFSv4 ACL is ${isCopied ? "set" : "refused"}`;
   Deno.test(name, { ignore: Deno.build.os === "windows" }, async () => {
     await using temp = await TempDir.make();
-    const [dataDir, path] = [`${temp.path}/data`, `${temp.path}/photos`];
+    const dataDir = `${temp.path}/data`;
+    const path = `${temp.path}/photos`;
     for (const folder of [dataDir, path]) Deno.mkdirSync(folder);
     Deno.writeTextFileSync(`${path}/key`, "old");
     Deno.chmodSync(`${path}/key`, 0o664);

@@ -62,7 +62,8 @@ Deno.test("a data directory that the operator has created keeps its mode", optio
 
 Deno.test("a node's blocks and database are private in open directories", options, async () => {
   await using temp = await makeOpenFolder();
-  const [dataDir, disk] = [`${temp.path}/data`, `${temp.path}/disk`];
+  const dataDir = `${temp.path}/data`;
+  const disk = `${temp.path}/disk`;
   for (const path of [dataDir, disk]) Deno.mkdirSync(path, { mode: 0o755 });
   const flags = ["--distributed", "--discovery=off", "--buckets=docs", `--block-dirs=${disk}`];
   await using program = await Program.start({ dataDir, flags });
