@@ -75,8 +75,8 @@ function withRestoredOwner<Entry extends Access>(
   const isPrivate = isEnclosed || needsOwner({ mode, acl });
   if (!uid || !isPrivate) return given;
   if (recipient === undefined) return entry;
-  // The former server's own entries go to its successor.
-  if (uid === server || uid === maker) return given;
+  // The former server's own entries go to its successor, which needs no ACL for its own either.
+  if (uid === server || uid === maker || uid === recipient) return given;
   // Such a recipient has the access that the former server had.
   if (recipient === 0 || recipient === server) return entry;
   if (server === undefined) return given; // The owner may have been the server.

@@ -128,6 +128,19 @@ Deno.test("the server's private files go to the owner of --to, unless that is ro
   assertEquals(readersOf(`${await server.restoreFiles()}/own/key`), "eve");
 });
 
+Deno.test("a user's private files return unchanged into that user's directory", {
+  ignore: lacksUsers,
+}, async () => {
+  await using server = await makeServer(["ssh/key"]);
+  server.shell(`chown -R ${USERS.ann} data/photos; chmod -R go= data/photos/ssh
+    mkdir files; chown ${USERS.ann} files`);
+  await server.backUp();
+  const restored = await server.restoreFiles();
+  assertEquals(modesOf(restored, "ssh", "ssh/key"), ["700", "600"]);
+  assertEquals(ownersOf(restored, "ssh", "ssh/key"), [USERS.ann, USERS.ann]);
+  assertEquals(server.shell("getfacl -R --skip-base files").toString(), "");
+});
+
 Deno.test("a backup of root's backup still shows the server's user", {
   ignore: lacksUsers,
 }, async () => {
