@@ -35,6 +35,8 @@ const UNTHINNED_MAX = 10_000;
 const COMMON_FILES_MIN = 16;
 /** A time that is recorded later than this after a write was set by another program. */
 const RECORD_DELAY_MS_MAX = 600_000;
+/** The time by which the record of a folder can show a removal before the catalog does. */
+const NOTICE_DELAY_MS_MAX = 10_000;
 
 export interface BucketPast {
   /** The bucket's identity, from `originOf`. */
@@ -99,10 +101,17 @@ export interface PastAttributes extends Grants {
   readonly doubt?: string | undefined;
 }
 
+/** The earliest and the latest time at which a file may have vanished. */
+export interface LossPeriod {
+  readonly fromMs: number;
+  readonly untilMs: number;
+}
+
 type Access = Grants & { readonly mode: number };
 
 const MODE_NOT_KEPT = "its mode at that time is no longer kept, so it has only the " +
   "permissions that its earlier and later modes have in common";
+const MODE_UNKNOWN = "its mode at its removal is no longer kept, so only its owner has access";
 
 const USUAL: FolderState = {
   fromMs: 0,
@@ -281,6 +290,7 @@ export function attributesAt(
   folders: Folders | undefined,
   info: ObjectInfo,
   atMs: number,
+  lost?: LossPeriod,
 ): PastAttributes {
   const { key, modifiedMs } = info;
   if (folders === undefined) return { mtimeMs: modifiedMs, mode: undefined };
@@ -299,12 +309,35 @@ export function attributesAt(
   const earlier = state === then ? findBeforeGap(states, atMs) : undefined;
   const link = linkIn(then, key);
   const isLink = link !== undefined && standsForLink(info, link.modifiedMs ?? then.fromMs);
+  const access = commonAccess(accessIn(state), accessIn(earlier ?? state));
   return {
     mtimeMs,
-    ...commonAccess(accessIn(state), accessIn(earlier ?? state)),
+    ...(lost && !fileIn(state, key) ? accessAtRemoval(states, lost, access) : access),
     ...(isLink && { isLink }),
     ...(earlier && { doubt: MODE_NOT_KEPT }),
   };
+}
+
+/**
+ * Narrows the access of a removed file that had its folder's usual one, because the files that have
+ * arrived since may have changed what is usual.
+ */
+function accessAtRemoval(
+  states: readonly FolderState[],
+  lost: LossPeriod,
+  latest: Access,
+): Access & Pick<PastAttributes, "doubt"> {
+  if (states.length > 0 && states.every(({ fromMs }) => fromMs >= lost.untilMs)) {
+    return { ...latest, mode: latest.mode & ~0o077, doubt: MODE_UNKNOWN };
+  }
+  const fromMs = lost.fromMs - NOTICE_DELAY_MS_MAX;
+  const possible = states.filter((it, at) => {
+    // A state also stands in for the dropped ones that followed it.
+    const endMs = states[at - 1]?.fromMs ?? Infinity;
+    // The assumed first state has described no file that arrived just before it ended.
+    return it.fromMs < lost.untilMs && endMs >= (it.fromMs === 0 ? lost.fromMs : fromMs);
+  });
+  return [...possible.map(usualAccessIn), latest].reduce(commonAccess);
 }
 
 /** Returns `later` with only the rights that both modes grant. With two ACLs, only the owner's. */

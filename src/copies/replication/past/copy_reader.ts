@@ -2,7 +2,7 @@
 
 import { ScratchSet } from "../../../base/disk/scratch_set.ts";
 import { IMPORT_CONCURRENCY } from "../../../jobs/import_contract.ts";
-import { BUCKET_PAST, type BucketPast, reachOf } from "./bucket_past.ts";
+import { BUCKET_PAST, type BucketPast, type LossPeriod, reachOf } from "./bucket_past.ts";
 import {
   findDisputed,
   hasReappeared,
@@ -102,6 +102,8 @@ export interface KeptObject extends CopiedObject {
   readonly hasEnded?: boolean;
   /** Whether this is the last content of a file that has vanished. */
   readonly isLost?: boolean;
+  /** The period in which that file vanished. */
+  readonly lost?: LossPeriod;
 }
 
 type FoundPast = KeyPast | "damaged" | undefined;
@@ -272,7 +274,11 @@ async function findLatest(
   const states = typeof past === "object" ? statesOf(past, current) : [];
   if (states[0]?.isMoved) return ABSENT;
   const lost = states[0]?.isLost && states.find(({ id }) => id !== undefined);
-  if (lost) return { ...await describeState(storage, copied, lost), isLost: true };
+  if (lost) {
+    const { untilMs = lost.fromMs, uncertainMs: fromMs = untilMs } = lost;
+    const object = await describeState(storage, copied, lost);
+    return { ...object, isLost: true, lost: { fromMs, untilMs } };
+  }
   if (current === undefined || current.deletedMs !== undefined) return ABSENT;
   return { kind: "object", ...await current.describe() };
 }

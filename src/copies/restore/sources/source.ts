@@ -9,7 +9,12 @@ import { Account, type AccountItem } from "../../../jobs/account.ts";
 import { Unsupported } from "../../../jobs/import_contract.ts";
 import { RemoteError } from "../../remote/remote_error.ts";
 import { attributesAt, type Folders, isInGap } from "../../replication/past/bucket_past.ts";
-import type { CopyReader, KeptState, KeyReader } from "../../replication/past/copy_reader.ts";
+import type {
+  CopyReader,
+  KeptObject,
+  KeptState,
+  KeyReader,
+} from "../../replication/past/copy_reader.ts";
 import type { KeyState, StateAt } from "../../replication/past/key_past.ts";
 import type { CopiedObject } from "../../replication/past/past_storage.ts";
 import type { Wanted } from "../plan/plan_step.ts";
@@ -185,14 +190,15 @@ export class Source implements AsyncDisposable {
 
   /** Offers an object with the attributes that its file had at that time. */
   offerObject(
-    { info, open, knownMs, disputed }:
+    { info, open, knownMs, disputed, lost }:
       & CopiedObject
+      & Pick<KeptObject, "lost">
       & Pick<KeptState, "disputed">
       & Pick<Wanted, "knownMs">,
     atMs: number,
   ): ObjectOffer {
     const { record, tree } = this.reader ?? {};
-    const recorded = attributesAt(record?.folders, info, knownMs ?? atMs);
+    const recorded = attributesAt(record?.folders, info, knownMs ?? atMs, lost);
     const file = tree && !record ? { ...recorded, mtimeMs: tree.findMtime(info) } : recorded;
     const onError = (error: unknown): void => void this.explain(error, info.key);
     const offer = { kind: "object", url: this.url, info, open, file, onError } as const;
