@@ -7,7 +7,7 @@ import { pollIfDue } from "../base/async/concurrency.ts";
 import { KeyedQueue } from "../base/async/keyed_queue.ts";
 import { listConflictProblems } from "./journal/replaced_content.ts";
 import type { Aged, StaleWhileRevalidate } from "../base/async/stale_while_revalidate.ts";
-import { isUnreadable } from "../base/disk/files.ts";
+import { isUnreadable, unlessUnavailable } from "../base/disk/files.ts";
 import { S3Error } from "../base/errors.ts";
 import { LIMITS } from "../base/limits.ts";
 import type { PartRow, TextRange, VersionRow } from "../store/rows/catalog_rows.ts";
@@ -143,6 +143,7 @@ export class FileIndex implements KeyIndex<FileBlob> {
     this.#reconciler[Symbol.dispose]();
     await this.#survey.idle();
     try {
+      this.#context.folders.service.saveAll();
       await this.#context.watches.times.close();
       await this.#context.journal.close();
     } finally {
@@ -523,12 +524,18 @@ export class FileIndex implements KeyIndex<FileBlob> {
 
   /** Deletes the expired rows of completed uploads and missing files. */
   async sweep(): Promise<void> {
-    const { catalog, clock } = this.#context;
+    const { catalog, clock, folders } = this.#context;
+    folders.service.saveAll();
     await catalog.transact((change) =>
       change.uploads.forgetCompletedBefore(clock.now() - LIMITS.completedUploadsRememberedMs)
     );
     const expiredMs = clock.now() - MISSING_MS_MAX;
-    while (await catalog.transact((change) => change.forgetMissing(expiredMs, RESCAN_BATCH)));
+    for (const bucket of catalog.read.removals.listBucketsBefore(expiredMs)) {
+      // The refill of a missing bucket needs its last removals, however long the outage lasts.
+      const isThere = await glance(() => unlessUnavailable(() => folders.exists(bucket)));
+      if (!isThere && catalog.read.findBucket(bucket) !== undefined) continue;
+      while (await catalog.transact((it) => it.removals.forget(bucket, expiredMs, RESCAN_BATCH)));
+    }
   }
 }
 

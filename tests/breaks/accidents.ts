@@ -22,12 +22,12 @@ export const ACCIDENTS: readonly Break[] = [
     name: "a blank disk of the same age passes for a folder's disk",
     file: "standalone/files/identity/writable_folder.ts",
     change: ["hasRootInode(found) && parent?.dev !== stat.dev", "false"],
-    caughtBy: [IDENTITY, "the root of a disk needs one original file"],
+    caughtBy: [IDENTITY, "an unmodified root needs one original file"],
   },
   {
     name: "a file that is older than the folder proves it",
     file: "standalone/files/identity/recorded_files.ts",
-    change: [" || stat.ctimeMs + CTIME_LAG_MS <= notBeforeMs", ""],
+    change: ["stat.ctimeMs + CTIME_LAG_MS <= Math.max(notBeforeMs, hashedMs)", "false"],
     caughtBy: [IDENTITY, "an older directory with the same inode"],
   },
   {
@@ -55,9 +55,15 @@ export const ACCIDENTS: readonly Break[] = [
     caughtBy: [BACKUP, "outlasts the catalog's memory"],
   },
   {
-    name: "a refill of an emptied folder leaves out what the catalog has forgotten",
-    file: "server/recovery/refill.ts",
-    change: ["await recovery.wasEmptiedByHand(bucket)", "false"],
-    caughtBy: ["e2e/restores/emptied_folders.test.ts", "earlier removals return"],
+    name: "a refill leaves out what the catalog has forgotten",
+    file: "standalone/objects/service_times.ts",
+    change: ["this.#findLastMs(bucket) - ACCIDENT_MS", "Infinity"],
+    caughtBy: ["standalone/service_times.test.ts", "the last hour of service ends"],
+  },
+  {
+    name: "the last removals expire during an outage",
+    file: "standalone/file_index.ts",
+    change: ["if (!isThere && catalog", "if (false && catalog"],
+    caughtBy: ["standalone/service_times.test.ts", "outlast a long outage"],
   },
 ];

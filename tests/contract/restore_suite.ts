@@ -128,7 +128,9 @@ export async function testRestores(kind: CopyKind, step): Promise<void> {
     Deno.mkdirSync(folder);
     const preview = await zs3(`restore folder --dry-run ${from}`);
     if (kind.hasPast) {
-      assertEquals(preview.match(/folder\/.*(?=: it was .*stays out)/g), [
+      // The removal in a release's fixture may be more than an hour old.
+      const fate = kind.release ? "(returns|stays out)" : "returns";
+      assertEquals(preview.match(new RegExp(`folder/.*(?=: it was .*so it ${fate})`, "g")), [
         "folder/removed by hand",
       ]);
     }

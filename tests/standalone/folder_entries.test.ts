@@ -91,7 +91,7 @@ Deno.test("a readonly folder survives a rename and a copy, but is not any other 
     rename("renamed", "other");
     assertEquals(await list(store), "ServiceUnavailable");
     const [{ actions }] = await store.index.listProblems();
-    assertMatch(actions[0].command, /^rm \S+\/\.index\/seen-/);
+    assertMatch(actions[1].command, /^rm \S+\/\.index\/seen-/);
   }
   assertEquals(await listAfterRestart(), "ServiceUnavailable");
   Deno.removeSync(`${options.dataDir}/.index/seen-${BUCKET}`);

@@ -14,6 +14,13 @@ const id = (bornMs: number, ino: number | null) => ({ bornMs, ino });
 const NONE = { kind: "none" };
 const file = (notBeforeMs: number) => ({ kind: "originalFile", notBeforeMs });
 
+function pretendSystem(os: string): Disposable {
+  const { build } = Deno;
+  const set = (value) => void Object.defineProperty(Deno, "build", { value, configurable: true });
+  set({ ...build, os });
+  return { [Symbol.dispose]: () => set(build) };
+}
+
 Deno.test("an identity survives its record, and a damaged record is none", () => {
   for (const identity of [id(5000, 12), id(0, null), id(-1, 2 ** 64)]) {
     assertEquals(findIdentity(formatIdentity(identity)), identity);
@@ -28,10 +35,13 @@ Deno.test("the proof that a writable folder needs without its marker", () => {
     ["no record and no objects", undefined, id(5000, 900), { hasObjects: false }, undefined],
     ["a newer directory", id(5000, 900), id(6000, 900), {}, undefined],
     ["an older mount point", id(5000, 900), id(4000, 800), {}, undefined],
-    ["a backdated directory", id(5000, 900), id(4000, 900), {}, file(5000)],
-    ["an older disk", id(5000, 2), id(4000, 2), { isRoot: true, hasObjects: false }, file(5000)],
-    ["the root of a disk", id(5000, 2), id(5000, 2), { isRoot: true }, file(0)],
-    ["an unused disk", id(5000, 2), id(5000, 2), { isRoot: true, hasObjects: false }, NONE],
+    ["a backdated directory", id(5000, 900), id(4000, 900), { os: "darwin" }, file(5000)],
+    ["a directory on an older disk", id(5000, 900), id(4000, 900), {}, undefined],
+    ["an older disk", id(5000, 2), id(4000, 2), {}, undefined],
+    ["an older disk on macOS", id(5000, 2), id(4000, 2), { os: "darwin" }, undefined],
+    ["a disk that is in use", id(5000, 2), id(5000, 2), {}, NONE],
+    ["a blank disk of the same age", id(5000, 2), id(5000, 2), { isBlankRoot: true }, file(0)],
+    ["an unused disk", id(5000, 2), id(5000, 2), { isBlankRoot: true, hasObjects: false }, NONE],
     ["a remounted FAT disk", id(5000, 900), id(5000, 901), {}, file(0)],
     ["a pool", id(0, 900), id(0, 900), {}, file(0)],
     ["an unused pool", id(0, 900), id(0, 900), { hasObjects: false }, NONE],
@@ -40,7 +50,8 @@ Deno.test("the proof that a writable folder needs without its marker", () => {
     ["a pool in place of a disk", id(5000, 900), id(0, 900), {}, undefined],
   ];
   for (const [name, recorded, found, facts, proof] of rows) {
-    const folder = { recorded, found, isRoot: false, hasObjects: true, ...facts };
+    const folder = { recorded, found, isBlankRoot: false, hasObjects: true, ...facts };
+    using _system = pretendSystem(facts.os ?? "linux");
     assertEquals(findWritableProof(folder), proof, name);
   }
 });
@@ -55,15 +66,21 @@ Deno.test("the proof that a readonly folder needs", () => {
     ["a marked copy", id(5000, 900), id(6000, 901), { isMarked: true }, NONE],
     ["a copy", id(5000, 900), id(6000, 901), {}, all],
     ["an older mount point", id(5000, 900), id(4000, 800), {}, all],
-    ["a backdated directory", id(5000, 900), id(4000, 900), {}, file(5000)],
+    ["a backdated directory", id(5000, 900), id(4000, 900), { os: "darwin" }, file(5000)],
+    ["a directory on an older disk", id(5000, 900), id(4000, 900), {}, all],
+    ["an older disk on macOS", id(5000, 2), id(4000, 2), { os: "darwin" }, all],
     ["a remounted pool", id(0, 900), id(0, 901), { mayRenumber: true }, { kind: "remount" }],
     ["a pool's mount point", id(0, 900), id(0, 901), {}, all],
     ["a pool in place of a disk", id(5000, 900), id(0, 901), { mayRenumber: true }, all],
-    ["an earlier release's record", id(5000, 900), id(4000, 900), { recorded: undefined }, all],
+    ["an earlier release's record", id(5000, 900), id(4000, 900), {
+      recorded: undefined,
+      os: "darwin",
+    }, all],
   ];
   for (const [name, recorded, found, facts, proof] of rows) {
     const stamp = recorded && `${recorded.bornMs || recorded.ino}`;
     const folder = { stamp, recorded, found, isMarked: false, mayRenumber: false, ...facts };
+    using _system = pretendSystem(facts.os ?? "linux");
     assertEquals(findReadonlyProof(folder), proof, name);
   }
 });
@@ -100,7 +117,7 @@ function test(name: string, run: (fixture) => Promise<void>, isReadOnly = false)
     const remove = (...names) =>
       names.forEach((name) => Deno.removeSync(`${path}/${name}`, { recursive: true }));
     write(...KEYS);
-    const disk = { root: { bornMs: Date.now() - HOUR_MS }, agingMs: 0 };
+    const disk = { root: { bornMs: Date.now() - HOUR_MS, ino: 900 }, agingMs: 0 };
     const overlay = (at: string, stat) =>
       stat && { ...stat, ctimeMs: stat.ctimeMs + disk.agingMs, ...(at === path && disk.root) };
     const files = {
@@ -162,14 +179,13 @@ test("a folder whose identity was never recorded needs its marker", async (it) =
   assertEquals(await list(store), KEYS);
 });
 
-test("the root of a disk needs one original file, also after its first hundred keys", async (it) => {
-  Object.assign(it.disk.root, { ino: 2, dev: -1 });
+test("an unmodified root needs one original file, also after its first hundred keys", async (it) => {
+  Object.assign(it.disk.root, { ino: 2, dev: -1, mtimeMs: it.disk.root.bornMs });
   const first = Array.from({ length: 100 }, (_, n) => `${n}`);
   it.write(...first);
   await it.restart();
   it.remove("%~tmp", ...first);
-  it.disk.agingMs = HOUR_MS;
-  assertEquals(await it.restart(), REFUSED);
+  for (it.disk.agingMs of [HOUR_MS, -HOUR_MS]) assertEquals(await it.restart(), REFUSED);
   it.disk.agingMs = 0;
   assertEquals(await it.restart(), KEYS);
 });
@@ -178,6 +194,7 @@ for (const isReadOnly of [false, true]) {
   const kind = isReadOnly ? "readonly" : "writable";
 
   test(`a ${kind} folder is served after rsync has moved its creation time back`, async (it) => {
+    using _system = pretendSystem("darwin");
     await it.restart();
     it.remove("a", ...(isReadOnly ? [] : ["%~tmp"]));
     it.disk.root.bornMs -= HOUR_MS;
@@ -186,6 +203,7 @@ for (const isReadOnly of [false, true]) {
   }, isReadOnly);
 
   test(`an older directory with the same inode does not pass for a ${kind} folder`, async (it) => {
+    using _system = pretendSystem("darwin");
     await it.restart();
     it.remove("a", ...(isReadOnly ? [] : ["%~tmp"]));
     it.disk.root.bornMs -= 2 * HOUR_MS;
@@ -195,6 +213,7 @@ for (const isReadOnly of [false, true]) {
 }
 
 test("files that follow the marker stop a copied folder that rsync has backdated", async (it) => {
+  using _system = pretendSystem("darwin");
   await using store = await it.open();
   await list(store);
   const replication = JSON.stringify([{ id: "copy", rules: [] }]);

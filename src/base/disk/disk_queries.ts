@@ -72,6 +72,15 @@ export async function queryShortage(needs: SpaceNeeds): Promise<Shortage | undef
   return await look(() => findShortage(needs));
 }
 
+/** Returns the bytes that fit below a path, which need not exist yet, without using the reserve. */
+export async function queryRoomBytes(path: string): Promise<number> {
+  return await look(() => {
+    const existing = nearestExisting(resolveAbsolute(path));
+    if (findSpace(existing) === undefined) return Infinity;
+    return -new DiskReserve(diskFiles, existing).findShortfall(0, 1);
+  });
+}
+
 function findShortage(needs: SpaceNeeds): Shortage | undefined {
   const places = needs.map(([path, bytes]) => ({
     path: nearestExisting(resolveAbsolute(path)),

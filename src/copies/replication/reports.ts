@@ -6,7 +6,7 @@ import type { EventQueue } from "../../store/model.ts";
 import { SYSTEM_BUCKET } from "../../store/names.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
 import { parseEntry } from "../../store/rules/replication_queue.ts";
-import { targetsOf } from "../../store/rules/replication_targets.ts";
+import { SOURCE_MISSING, targetsOf } from "../../store/rules/replication_targets.ts";
 import type { BucketTarget } from "./targets/destination.ts";
 import type { Drills } from "./verify/drills.ts";
 import { loadProgress } from "./targets/progress.ts";
@@ -164,8 +164,10 @@ export async function reportTargets(
     const check = checks.get(target.serverTargetId);
     const probe = sites.of(target).findProbe(each);
     const hold = isLost && awaitsChoice(target) ? HELD : undefined;
-    const outage = hold ?? replica?.startError ?? check?.outage ?? pause ?? progress.outage ??
-      probe?.outage;
+    // A missing bucket is a problem of its own, and must not hide an outage of its copy.
+    const own = progress.outage === SOURCE_MISSING ? undefined : progress.outage;
+    const outage = hold ?? replica?.startError ?? check?.outage ?? pause ?? own ?? probe?.outage ??
+      progress.outage;
     const isProbed = probe !== undefined && check?.mayWrite !== false;
     const doubt = !isProbed ? NOT_PROBED : isScanned ? undefined : NOT_SCANNED;
     const backlog = await measure(sources, queues.get(queueNameOf(each)));

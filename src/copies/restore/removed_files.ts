@@ -19,12 +19,12 @@ export class RemovedFiles {
     if (++this.#count <= LIMITS.unverifiedPrintedMax) this.#lines.push(`${key}: ${reason}`);
   }
 
-  describe(bucket: string): string[] {
+  describe(bucket: string, recovery: string = RECOVERY): string[] {
     if (this.#count === 0) return [];
     return [
       ...this.#lines.toSorted().map((line) => oneLine(`${bucket}/${line}`)),
       `${bucket}: the copy still has ${count(this.#count, "removed file")}. To recover a file or ` +
-      `a folder, ${RECOVERY}`,
+      `a folder, ${recovery}`,
     ];
   }
 }

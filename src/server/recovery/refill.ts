@@ -1,6 +1,6 @@
 /**
- * Refills the replaced disk of a bucket with the files that the catalog expects. A directory that
- * was emptied by hand also gets the files whose removal the catalog has already recorded.
+ * Refills the place of a missing bucket with the files that the catalog expects, and with those
+ * that were removed by hand in its last hour of service.
  */
 
 import { shell } from "../../base/shell.ts";
@@ -28,8 +28,10 @@ import type { ObjectInfo } from "../../store/object_store.ts";
 import { withRemovedFolders } from "../../copies/restore/removed_folders.ts";
 import { RemovedFiles } from "../../copies/restore/removed_files.ts";
 import { UNSEEN_ATTRIBUTES } from "../../store/folder_tree.ts";
+import type { LastRemovals } from "../../standalone/objects/service_times.ts";
+import { offerLast, PREVIOUS } from "./last_offers.ts";
+import { returnRemoved } from "./return_removed.ts";
 
-const PREVIOUS = "its last change had not been copied, so it has its previous content";
 const LOST: Offer = { kind: "missing", outcome: "failed", reason: "no copy has its content" };
 const policy: Policy = { existing: "keep" };
 
@@ -46,12 +48,13 @@ export async function refill(
     );
   }
   await recovery.requireNewDisk(bucket);
-  const wasEmptied = await recovery.wasEmptiedByHand(bucket);
-  const message = `${bucket} is missing its files, so the empty disk in its place becomes its disk`;
-  if (!wasEmptied) await emit?.({ kind: "remark", message });
+  const removals = recovery.findLastRemovals(bucket);
+  const message =
+    `${bucket} is missing its files, so the restore fills the empty directory in its place`;
+  await emit?.({ kind: "remark", message });
   if (!isDryRun) await recovery.beginRefill(bucket);
   const restore = new Restore({ bucket, isDryRun, emit });
-  if (!wasEmptied) await emit?.({ kind: "remark", message: UNSEEN_ATTRIBUTES });
+  await emit?.({ kind: "remark", message: UNSEEN_ATTRIBUTES });
   const folders = await findFolders(sources);
   /** The current versions from whose copies no file can be made that matches the catalog. */
   const postponed: LackingVersion[] = [];
@@ -77,30 +80,23 @@ export async function refill(
     restore.account.add("failed", bucket, reason);
     return restore.report(sources.finish(restore.account, true));
   }
-  const served = isDryRun ? EMPTY_DESTINATION : writer;
-  const resumeService = async (): Promise<void> => {
-    if (!isDryRun) await recovery.endRefill(bucket);
-    await restore.run(
-      withRemovedFolders(served, restore, () => folders),
-      postponed,
-      (it) => [{ key: it.key, policy, offers: offerLatest(sources, it) }],
-    );
-  };
-  const extras = extrasAt(folders, "", LATEST_MS);
-  if (wasEmptied) {
-    // A missing link would count as removed once the bucket is served. `restorePath` reports them.
-    await served.makeEntries?.(extras.filter((it) => "target" in it));
-    await resumeService();
-    // The refill has already handled and counted the keys that the catalog has.
-    const admits = (key: string) => Promise.resolve(!recovery.isInCatalog(bucket, key));
-    return await restorePath({ ...options, writer: served, store: undefined, admits }, restore);
-  }
-  await restore.makeEntries(disk, extras);
-  const { removed, unexplained } = await listRemoved(recovery, bucket, sources, restore);
-  await resumeService();
+  await restore.makeEntries(disk, extrasAt(folders, "", LATEST_MS));
+  const { removed, unexplained } = await listRemoved(recovery, bucket, sources, restore, removals);
+  if (!isDryRun) await recovery.endRefill(bucket);
+  const served = withRemovedFolders(isDryRun ? EMPTY_DESTINATION : writer, restore, () => folders);
+  await restore.run(
+    served,
+    postponed,
+    (it) => [{ key: it.key, policy, offers: offerLatest(sources, it) }],
+  );
+  const root = recovery.pathOf(bucket);
+  await returnRemoved({ ...options, writer: served, restore, removals, folders, root });
   // These come last, because only the first items are printed, and lost changes matter more.
   for (const name of unexplained) restore.account.add("notVerified", name, explainRemoved(name));
-  for (const message of removed.describe(bucket)) await emit?.({ kind: "remark", message });
+  const command = shell`run zs3 restore ${bucket}/KEY, or for all of them zs3 restore ${bucket}`;
+  for (const message of removed.describe(bucket, command)) {
+    await emit?.({ kind: "remark", message });
+  }
   return restore.report(sources.finish(restore.account, true));
 }
 
@@ -148,14 +144,15 @@ function offerFitting(
 }
 
 /**
- * Returns the files that the nearest copy still offers, but the catalog no longer expects. A file
- * is unexplained unless the copy has recorded that the server saw its removal.
+ * Returns the files that the nearest copy still offers, but that stay out. A file is unexplained
+ * unless the copy has recorded that the server saw its removal.
  */
 async function listRemoved(
   recovery: DiskRecovery,
   bucket: string,
   { all }: Sources,
   { account }: Restore,
+  removals: LastRemovals,
 ): Promise<{ removed: RemovedFiles; unexplained: string[] }> {
   const removed = new RemovedFiles();
   const unexplained: string[] = [];
@@ -164,7 +161,8 @@ async function listRemoved(
     account.add("notVerified", bucket, `removed files may be unreported: ${systemReason(error)}`);
   const keys = reader?.listKeys("", (name) => onError(new Error(`${name} is damaged`)));
   await visitKeys(keys ?? [], async ({ key, at, listVersions }) => {
-    if (recovery.isInCatalog(bucket, key) || (await at(Infinity)).kind !== "object") return;
+    if (recovery.isInCatalog(bucket, key) || removals.has(key)) return;
+    if ((await at(Infinity)).kind !== "object") return;
     const { isRemoved, isUnexplained } = await listVersions(Infinity);
     if (isRemoved && !isUnexplained) removed.add(key);
     else unexplained.push(`${bucket}/${key}`);
@@ -185,7 +183,7 @@ async function* offerLatest(
   sources: Sources,
   { key, modifiedMs }: LackingVersion,
 ): AsyncGenerator<Offer> {
-  for await (const offer of sources.taskOf({ key, readers: new Map() }, policy).offers) {
+  for await (const offer of offerLast(sources, key)) {
     if (offer.kind !== "object") yield offer.kind === "missing" ? offer : LOST;
     else yield offer.info.modifiedMs === modifiedMs ? offer : { ...offer, doubt: PREVIOUS };
   }

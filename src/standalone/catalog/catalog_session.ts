@@ -392,16 +392,6 @@ export class CatalogSession {
     this.#rows.run("DELETE FROM missing WHERE bucket = ? AND key = ?", bucket, key);
   }
 
-  /**
-   * Deletes up to `limit` rows of objects that went missing before `timeMs`. Returns false if there
-   * were none.
-   */
-  forgetMissing(timeMs: number, limit: number): boolean {
-    const sql = "DELETE FROM missing WHERE (bucket, key) IN " +
-      "(SELECT bucket, key FROM missing WHERE since < ? LIMIT ?)";
-    return this.#rows.run(sql, timeMs, limit) > 0;
-  }
-
   // Buckets that are mount points.
 
   listMounted(): string[] {

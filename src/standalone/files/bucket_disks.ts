@@ -9,7 +9,7 @@ import { PRIVATE_FOLDER } from "../../base/disk/file_access.ts";
 import { type Files, type FileStat, isMissing, isOtherFileSystem } from "../../base/disk/files.ts";
 import { unlessThrown } from "../../base/errors.ts";
 import { DiskRecords, type DiskRecordsOptions } from "./identity/disk_records.ts";
-import { identityOf, isSameIdentity } from "./identity/identity.ts";
+import { identityOf } from "./identity/identity.ts";
 import { ReadonlyFolders, type ReadonlyFoldersOptions } from "./identity/readonly_folder.ts";
 import { RecordedFiles, type RecordedFilesOptions } from "./identity/recorded_files.ts";
 import { WritableFolders } from "./identity/writable_folder.ts";
@@ -84,16 +84,6 @@ export class BucketDisks {
   /** Returns whether the directory is a folder that lost its marker and most of its files. */
   isEmptied(bucket: string, stat: FileStat): boolean {
     return this.#isRefused(bucket) && this.#writable.mayBeRecorded(bucket, stat);
-  }
-
-  /**
-   * Returns whether a missing bucket has lost its files to a removal, and not with its disk. Disks
-   * that were formatted in the same second share an identity, but the root of a blank one has not
-   * been modified since.
-   */
-  wasEmptiedByHand(bucket: string, stat: FileStat): boolean {
-    const isRecorded = isSameIdentity(this.records.findIdentity(bucket), identityOf(stat));
-    return (isRecorded && stat.mtimeMs !== stat.bornMs) || this.#isRefused(bucket);
   }
 
   /** Returns whether a served folder lacks the marker that it once had. */

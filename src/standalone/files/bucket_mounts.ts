@@ -18,13 +18,14 @@ export function probeBucket(tree: FileTree, bucket: string): boolean {
   const own = tree.temps.folder(bucket);
   const to = `${own}.try`;
   tree.names.preservingMtime(to, () => {
-    if (!tree.places.folders.has(bucket) && renameFromTemp(tree, to)) mounts.delete(bucket);
-    else {
-      tree.files.makeDirectory(to);
-      tree.markers.mark(bucket);
-      mounts.add(bucket);
+    const isMount = tree.places.folders.has(bucket) || !renameFromTemp(tree, to);
+    if (isMount) tree.files.makeDirectory(to);
+    try {
+      if (isMount) tree.markers.mark(bucket);
+      tree.temps.setMount(bucket, isMount);
+    } finally {
+      tree.files.removeDirectory(to);
     }
-    tree.files.removeDirectory(to);
   });
   tree.forgetDiskNames(bucket);
   return mounts.has(bucket);

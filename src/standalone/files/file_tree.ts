@@ -246,13 +246,6 @@ export class FileTree {
     return found !== undefined && this.markers.isEmptied(bucket, found);
   }
 
-  /** See `BucketDisks.wasEmptiedByHand`. */
-  wasEmptiedByHand(bucket: string): boolean {
-    if (this.disks.isAsked(bucket)) return this.disks.ask(bucket, "wasEmptiedByHand");
-    const found = this.findFolder(bucket, "");
-    return found !== undefined && this.markers.wasEmptiedByHand(bucket, found);
-  }
-
   /** See `BucketDisks.hasLostMarker`. */
   hasLostMarker(bucket: string): boolean {
     return this.markers.hasLostMarker(bucket);

@@ -28,6 +28,7 @@ import { RESCAN_BATCH } from "../catalog/catalog_session.ts";
 import type { FileStoreContext } from "../objects/file_store_context.ts";
 import { BUCKET_TEMP } from "../files/temp_files.ts";
 import type { ServedFolder } from "../files/bucket_places.ts";
+import type { LastRemovals } from "../objects/service_times.ts";
 import type { FileBlob } from "../objects/file_blobs.ts";
 import { withAttributes } from "../objects/restored_blob.ts";
 import { type FolderEntry, type Omission, USUAL_FOLDER_MODE } from "../../store/folder_tree.ts";
@@ -135,19 +136,24 @@ export class DiskRecovery implements BucketFiles<FileBlob> {
       );
     }
     if (temps.listMarked(bucket).length === 0 && this.#isBlank(path)) return;
-    if (tree.wasEmptiedByHand(bucket)) {
+    if (tree.isEmptied(bucket)) {
       throw new StartError(
         `${path} has files, which may be incomplete: move them out of it, and run the command again`,
       );
     }
     throw new StartError(
-      `${path} has files, but is not the disk of ${bucket}: mount the right disk or an empty one`,
+      `${path} has files, but is not the disk of ${bucket}: mount the right disk or an empty ` +
+        "one, or move the files out of it",
     );
   }
 
-  /** See `BucketDisks.wasEmptiedByHand`. */
-  async wasEmptiedByHand(bucket: string): Promise<boolean> {
-    return await look(() => this.#context.tree.wasEmptiedByHand(bucket));
+  /** Returns the removals by hand in a missing bucket's last hour of service. */
+  findLastRemovals(bucket: string): LastRemovals {
+    return this.#context.folders.service.findLastRemovals(bucket);
+  }
+
+  pathOf(bucket: string): string {
+    return this.#context.tree.bucketPath(bucket);
   }
 
   async beginRefill(bucket: string): Promise<void> {

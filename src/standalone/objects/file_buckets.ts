@@ -126,6 +126,7 @@ export class FileBuckets {
       throw new S3Error("BucketNotEmpty");
     }
     change.deleteBucket(name);
+    change.onCommit(() => this.#context.folders.service.forget(name));
     change.deleteBucketContents(name, RESCAN_BATCH);
     return this.#context.journal.plan(change, { bucket: name, key: "", action: "removeBucket" });
   }

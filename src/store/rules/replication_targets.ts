@@ -85,6 +85,9 @@ const parsed = new LRUCache<string, readonly ReplicationTarget[]>({
   max: REPLICATION_CACHED_MAX,
 });
 
+/** The reason why a target is down although nothing is known to be wrong with its copy. */
+export const SOURCE_MISSING = "the source bucket's directory is missing";
+
 export function targetsOf(settings: BucketSettings | undefined): readonly ReplicationTarget[] {
   const text = settings?.replication;
   if (text === undefined) return NO_TARGETS;

@@ -34,6 +34,10 @@ const KEY_ROWS = {
     states: [{ fromMs: 20, isLost: true }, REPLACED, NEVER_WRITTEN],
     fields: { copyBytes: 5 },
   },
+  "a written file that is gone before its copy counts as lost, and not as deleted": {
+    causes: { isWrite: true },
+    states: [{ fromMs: 20, isLost: true }, REPLACED, NEVER_WRITTEN],
+  },
   "a removal without a queue entry is unexplained, and its time is uncertain": {
     causes: { changesMs: undefined },
     states: [{ fromMs: 20, isUnexplained: true }, { ...REPLACED, uncertainMs: 11 }, NEVER_WRITTEN],

@@ -1,5 +1,6 @@
 /** A home server whose bucket `photos` suffers an accident. Only mounts need root. */
 
+import { existsSync } from "node:fs";
 import * as s3 from "@aws-sdk/client-s3";
 import { ObjectClient } from "../../support/clients/object_client.ts";
 import { runTool } from "../../support/clients/tools.ts";
@@ -25,8 +26,8 @@ export interface Result {
 }
 
 export const DISK_BYTES = 32 * 1024 * 1024;
-/** All disks are formatted in this second, so their roots have the same creation time. */
-const FORMATTED = "1700000000";
+/** The creation time of the root of each disk, except for the older one. */
+const FORMATTED_SECONDS = 1_700_000_000;
 
 export class Home implements AsyncDisposable {
   /** The commands that were run, and their output. */
@@ -68,7 +69,11 @@ export class Home implements AsyncDisposable {
     return `${isInside ? this.disk : `${this.root}/system`}/data`;
   }
 
-  async mount(name: "photos" | "blank"): Promise<void> {
+  /** The older disk is formatted when it is first mounted. */
+  async mount(name: "photos" | "blank" | "older"): Promise<void> {
+    if (!existsSync(`${this.root}/${name}.img`)) {
+      await this.#format(name, DISK_BYTES, FORMATTED_SECONDS - 86_400);
+    }
     const words = ["-o", "loop", `${this.root}/${name}.img`];
     this.#mount = this.#cleanup.use(await Mount.at(this.disk, words));
   }
@@ -156,12 +161,12 @@ export class Home implements AsyncDisposable {
   }
 
   /** Inodes of 128 bytes have no room for a creation time. */
-  async #format(name: string, bytes: number): Promise<void> {
+  async #format(name: string, bytes: number, seconds = FORMATTED_SECONDS): Promise<void> {
     const inodeBytes = this.setup.hasCreationTimes ? 256 : 128;
     const flags = `-q -m0 -b4096 -O^has_journal -I${inodeBytes} -N2000`.split(" ");
     const words = [...flags, `${this.root}/${name}.img`, `${bytes / 1024}k`];
     await runTool({ path: "mkfs.ext4" }, words, {
-      environment: { E2FSPROGS_FAKE_TIME: FORMATTED },
+      environment: { E2FSPROGS_FAKE_TIME: `${seconds}` },
     });
   }
 }

@@ -12,7 +12,8 @@ import { until } from "../../support/until.ts";
 
 const KEYS = ["a", "b", "c", "d", "e"];
 const REFUSED = "ServiceUnavailable";
-const ignore = !await mayMount() || !findTool("mergerfs") || !await isMountable("exfat");
+const ignore = !await mayMount() || !findTool("mergerfs") || !findTool("rsync") ||
+  !await isMountable("exfat");
 
 /** The commands that create a disk and mount it. Both number inodes in the order of lookups. */
 const DISKS = {
@@ -57,13 +58,19 @@ function test(kind: string, name: string, run: (serveAfter) => Promise<void>): v
 const COPY = "mv photos old; cp -r --preserve=timestamps old photos";
 
 test("mergerfs", "survives a remount, but its copy must be complete", async (serveAfter) => {
-  assertEquals(await serveAfter("rm photos/a photos/b"), ["c", "d", "e"]);
+  assertEquals(await serveAfter("rm photos/a"), ["b", "c", "d", "e"]);
   // A pool that lacks one of its disks looks like this.
   assertEquals(await serveAfter("mv photos/c photos/d ."), REFUSED);
-  assertEquals(await serveAfter("mv c d photos"), ["c", "d", "e"]);
+  assertEquals(await serveAfter("mv c d photos"), ["b", "c", "d", "e"]);
   const listedMs = Date.now();
   await until(() => Date.now() > listedMs + 1_100, "a later change time");
   assertEquals(await serveAfter(`${COPY}; rm photos/e`), REFUSED);
+});
+
+test("mergerfs", "is not mistaken for its old rsync copy", async (serveAfter) => {
+  await serveAfter("rsync -a photos/ old; for key in a f g; do echo TEXT >photos/$key; done");
+  assertEquals(await serveAfter("mv photos right; mv old photos"), REFUSED);
+  assertEquals(await serveAfter("mv photos old; mv right photos"), [...KEYS, "f", "g"]);
 });
 
 test("exFAT", "survives a remount, but is not an unfinished copy", async (serveAfter) => {

@@ -1,9 +1,8 @@
-/** Tests what a restore returns to a served folder after a removal by hand. */
+/** Tests the return of the noncurrent versions that a program has removed from a served folder. */
 
 import { assertEquals, assertMatch } from "@std/assert";
 import * as s3 from "@aws-sdk/client-s3";
 import { lacksPrograms, Neighborhood } from "../../support/disks/neighborhood.ts";
-import { expectFaults } from "../../support/internal_errors.ts";
 
 function test(name: string, run: (it: Neighborhood) => Promise<void>): void {
   Deno.test(name, { ignore: lacksPrograms }, async () => {
@@ -12,28 +11,6 @@ function test(name: string, run: (it: Neighborhood) => Promise<void>): void {
     await run(it);
   });
 }
-
-test(
-  "earlier removals return to an emptied folder, but not to a new disk",
-  async (it) => {
-    expectFaults(/directory is missing/);
-    const restoreAfter = async (script: string) => {
-      await it.shell("rm album/1");
-      await it.untilConsistent("the removal");
-      await it.shell(script);
-      assertEquals(await it.client.get("photos", "album/3"), "ServiceUnavailable");
-      const preview = await it.command("restore", "photos", "--dry-run");
-      const output = await it.command("restore", "photos", "--yes");
-      const { length } = await it.client.list("photos");
-      assertMatch(preview, new RegExp(`would restore ${length} files`));
-      assertMatch(output, new RegExp(`restored ${length} files`));
-      return length;
-    };
-    assertEquals(await it.client.delete("photos", "album/2"), "ok");
-    assertEquals(await restoreAfter("rm -rf *"), 8);
-    assertEquals(await restoreAfter("cd ..; mv photos lost; mkdir photos"), 7);
-  },
-);
 
 test("lost versions are named, and come back from the mirror", async (it) => {
   const Bucket = "photos";

@@ -154,7 +154,8 @@ function withCause(
   if (last === undefined) return states;
   const isQueued = changesMs.length > 0 && !isWrite;
   const isMoved = causes.isMoved || last.isMoved;
-  const isLost = !isMoved && (causes.isLost || (!isQueued && last.isLost));
+  // A written file that is gone counts as lost, until the entry that follows gives the cause.
+  const isLost = !isMoved && (causes.isLost || isWrite || (!isQueued && last.isLost));
   const isUnexplained = (sparesVersions && causes.expiresRemovals) ||
     (changesMs.length === 0 && !isMoved && (isNew || last.isUnexplained));
   const cause = { isMoved, isLost: isLost || undefined, isUnexplained: isUnexplained || undefined };

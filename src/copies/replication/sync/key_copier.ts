@@ -20,7 +20,11 @@ import {
   queueOf,
 } from "../../../store/rules/replication_queue.ts";
 import { parseObjectPath } from "../../../store/names.ts";
-import { findRule, holdsVersions } from "../../../store/rules/replication_targets.ts";
+import {
+  findRule,
+  holdsVersions,
+  SOURCE_MISSING,
+} from "../../../store/rules/replication_targets.ts";
 import { isTargetFull, RemoteError } from "../../remote/remote_error.ts";
 import type { OpenTarget } from "../targets/destination.ts";
 import {
@@ -470,7 +474,7 @@ export class KeyCopier {
     const { store, bucket, destination } = this.#context;
     if (this.#context.isOwn?.(bucket) === false) return NOT_OWN;
     const found = await store.findBucket(bucket);
-    if (found === undefined || found.isMissing) return "the source bucket's directory is missing";
+    if (found === undefined || found.isMissing) return SOURCE_MISSING;
     await destination.ping({ isSingleAttempt: true, wasFull: this.#wasFull });
     this.#wasFull = false;
     return await store.findOutage("reads");

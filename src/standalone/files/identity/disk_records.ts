@@ -7,6 +7,7 @@
  *     marked-BUCKET/refused/            the folder was emptied, and only a marker ends the refusal
  *     identity-BUCKET                   the last directory of a mount point or a read-only folder
  *     seen-BUCKET                       the path and the stamp of a read-only folder
+ *     served-BUCKET                     a time at which the bucket was in service
  *     replaced-BUCKET                   a random id of the marker or directory that zs3 last made
  *
  * Nothing is synced, because the lookups that write these records are synchronous.
@@ -92,6 +93,19 @@ export class DiskRecords {
     return `${this.#options.dataDir}/.index/seen-${bucket}`;
   }
 
+  /** Returns 0 if there is no record. */
+  findServedMs(bucket: string): number {
+    return Number(this.#read(this.#servedPath(bucket))) || 0;
+  }
+
+  setServedMs(bucket: string, timeMs: number): void {
+    this.#tryWriting(() => this.#replace(this.#servedPath(bucket), String(timeMs)));
+  }
+
+  deleteServedMs(bucket: string): void {
+    this.#tryWriting(() => this.#options.files.remove(this.#servedPath(bucket)));
+  }
+
   findReplacement(bucket: string): string | undefined {
     return this.#read(this.replacementPath(bucket));
   }
@@ -111,6 +125,10 @@ export class DiskRecords {
 
   #isWritableFolder(bucket: string): boolean {
     return this.#options.places.folders.get(bucket)?.isReadOnly === false;
+  }
+
+  #servedPath(bucket: string): string {
+    return `${this.#options.dataDir}/.index/served-${bucket}`;
   }
 
   #claimPath(bucket: string): string {

@@ -38,10 +38,12 @@ export function isSameIdentity(a: Identity | undefined, b: Identity): boolean {
 
 /**
  * Returns whether only the creation time has changed, and to an earlier one. macOS does that when a
- * program such as `rsync -a` gives a directory a modification time from before its creation.
+ * program such as `rsync -a` gives a directory a modification time from before its creation. The
+ * root of every older disk would match too, so a root never counts.
  */
 export function isBackdated(recorded: Identity, found: Identity): boolean {
-  return found.ino === recorded.ino && found.bornMs !== 0 && found.bornMs < recorded.bornMs;
+  return Deno.build.os === "darwin" && found.ino === recorded.ino && !hasRootInode(found) &&
+    found.bornMs !== 0 && found.bornMs < recorded.bornMs;
 }
 
 /** Returns whether the inode number is one that the roots of many file systems share. */

@@ -7,7 +7,6 @@
 import { isForeignFileSystem } from "../../../base/disk/file_system_types.ts";
 import type { FileStat } from "../../../base/disk/files.ts";
 import type { BucketPlaces } from "../bucket_places.ts";
-import { COARSEST_DISK_CLOCK_MS } from "../folder_names.ts";
 import type { DiskRecords } from "./disk_records.ts";
 import { hasRootInode, type Identity, identityOf, isBackdated, type Proof } from "./identity.ts";
 import { COMPARED_ROWS, type RecordedFiles } from "./recorded_files.ts";
@@ -27,7 +26,10 @@ export interface ReadonlyFolder {
 export type ReadonlyProof =
   | Proof
   | { readonly kind: "halfOfFiles" | "allFiles" }
-  /** Evidence that only the inode number has changed. See `#isRemounted`. */
+  /**
+   * All files, or an original file and all others but one. exFAT and rclone report the modification
+   * time as the change time, so every file of a copy looks original there.
+   */
   | { readonly kind: "remount" };
 
 /** The progress of the comparison of all objects with a directory that may be a copy. */
@@ -95,22 +97,8 @@ export class ReadonlyFolders {
       case "originalFile":
         return recorded.provides(bucket, proof) || this.#isComplete(bucket, stamp, 0);
       case "remount":
-        return this.#isRemounted(bucket, stamp);
+        return this.#isComplete(bucket, stamp, recorded.hasOriginal(bucket, 0) ? 1 : 0);
     }
-  }
-
-  /**
-   * Requires an original file, and half of the others, because a pool may lack one of its disks.
-   * exFAT and rclone report the modification time as the change time, so every file of a copy looks
-   * original there. Unless a file shows a change time of its own, only one file may be absent.
-   */
-  #isRemounted(bucket: string, stamp: string): boolean {
-    const { recorded } = this.#options;
-    const originals = recorded.listOriginals(bucket, 0).toArray();
-    if (originals.some(hasOwnCtime) && recorded.hasHalfOf(recorded.sample(bucket), true)) {
-      return true;
-    }
-    return this.#isComplete(bucket, stamp, originals.length > 0 ? 1 : 0);
   }
 
   /**
@@ -135,10 +123,6 @@ export class ReadonlyFolders {
     } while (!resumeLater(bucket));
     return false;
   }
-}
-
-function hasOwnCtime({ ctimeMs = 0, mtimeMs }: FileStat): boolean {
-  return ctimeMs - mtimeMs > COARSEST_DISK_CLOCK_MS;
 }
 
 /** Returns the creation time, or the inode number if there is none. */

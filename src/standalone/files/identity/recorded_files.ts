@@ -1,6 +1,5 @@
 /** Compares a directory with samples of the catalog, to tell a bucket's disk from another one. */
 
-import type { FileStat } from "../../../base/disk/files.ts";
 import type { ObjectRow } from "../../../store/rows/catalog_rows.ts";
 import { findArrival } from "../../../store/rows/object_row.ts";
 import type { CatalogSession } from "../../catalog/catalog_session.ts";
@@ -58,30 +57,28 @@ export class RecordedFiles {
 
   /** Returns whether the directory has at least half of the bucket's first files. */
   mayHoldFiles(bucket: string, needsSize: boolean = false): boolean {
-    return this.hasHalfOf(this.listAfter(bucket, ""), needsSize);
-  }
-
-  hasHalfOf(rows: readonly ObjectRow[], needsSize: boolean): boolean {
+    const rows = this.listAfter(bucket, "");
     return 2 * rows.filter((row) => this.hasFile(row, needsSize)).length >= rows.length;
   }
 
   provides(bucket: string, proof: Proof): boolean {
-    return proof.kind === "none" || !this.listOriginals(bucket, proof.notBeforeMs).next().done;
+    return proof.kind === "none" || this.hasOriginal(bucket, proof.notBeforeMs);
   }
 
   /**
-   * Yields the original files among the first ones and a sample. It judges by the change time,
-   * which no copy preserves. A copy has a later one than the catalog knows, and a file that a mount
-   * point hides has an earlier one than `notBeforeMs`.
+   * Looks for an original file among the first ones and a sample. It judges by the change time,
+   * which no copy preserves. A new copy has a later one than the catalog knows. An old copy, or a
+   * file that a mount point hides, has an earlier one than was recorded, or than `notBeforeMs`.
    */
-  *listOriginals(bucket: string, notBeforeMs: number): Generator<FileStat> {
+  hasOriginal(bucket: string, notBeforeMs: number): boolean {
     const { files, places, rows } = this.#options;
-    for (const { key, modified, meta } of this.#listCandidates(bucket)) {
+    return this.#listCandidates(bucket).some(({ key, size, modified, meta }) => {
       const stat = files.stat(`${places.pathOf(bucket)}/${keyToPath(key)}`, true);
-      if (stat?.ctimeMs === undefined || stat.ctimeMs + CTIME_LAG_MS <= notBeforeMs) continue;
+      if (stat?.ctimeMs === undefined || stat.size !== size) return false;
       const hashedMs = rows?.().findObject(bucket, key)?.ctime ?? 0;
-      if (stat.ctimeMs <= Math.max(hashedMs, findArrival(meta) ?? modified)) yield stat;
-    }
+      if (stat.ctimeMs + CTIME_LAG_MS <= Math.max(notBeforeMs, hashedMs)) return false;
+      return stat.ctimeMs <= Math.max(hashedMs, findArrival(meta) ?? modified);
+    });
   }
 
   *#listCandidates(bucket: string): Generator<ObjectRow> {

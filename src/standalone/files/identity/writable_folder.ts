@@ -23,8 +23,11 @@ export interface UnmarkedFolder {
   /** The directory that last had the marker. */
   readonly recorded: Identity | undefined;
   readonly found: Identity;
-  /** Whether it is the root of a disk. Disks formatted in the same second have equal identities. */
-  readonly isRoot: boolean;
+  /**
+   * Whether it is the root of a disk, and has not been modified since it was formatted. Disks that
+   * were formatted in the same second have equal identities.
+   */
+  readonly isBlankRoot: boolean;
   /** Whether the catalog has an object whose file could serve as proof. */
   readonly hasObjects: boolean;
 }
@@ -39,12 +42,12 @@ export interface WritableFoldersOptions extends DiskRecordsOptions, RecordedFile
 
 /** Returns the proof that an unmarked directory needs, or undefined if it is another one. */
 export function findWritableProof(folder: UnmarkedFolder): Proof | undefined {
-  const { recorded, found, isRoot, hasObjects } = folder;
+  const { recorded, found, isBlankRoot, hasObjects } = folder;
   if (recorded === undefined) return undefined;
   if (isBackdated(recorded, found)) return { kind: "originalFile", notBeforeMs: recorded.bornMs };
   const originalFile = { kind: "originalFile", notBeforeMs: 0 } as const;
   if (isSameIdentity(recorded, found)) {
-    const isUnique = found.bornMs !== 0 && !isRoot;
+    const isUnique = found.bornMs !== 0 && !isBlankRoot;
     return isUnique || !hasObjects ? { kind: "none" } : originalFile;
   }
   // FAT and pools can change inode numbers at each mount.
@@ -124,7 +127,7 @@ export class WritableFolders {
     return findWritableProof({
       recorded: records.findIdentity(bucket),
       found,
-      isRoot: hasRootInode(found) && parent?.dev !== stat.dev,
+      isBlankRoot: hasRootInode(found) && parent?.dev !== stat.dev && stat.mtimeMs === stat.bornMs,
       hasObjects: recorded.hasObjects(bucket),
     });
   }
