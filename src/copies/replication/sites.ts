@@ -18,6 +18,7 @@ import { HistorySite } from "./server/history_site.ts";
 import { type ServerTarget, serverUrlOf } from "./targets/server_target.ts";
 import type { ServerSite, Site, SiteContext } from "./targets/site.ts";
 import { type DeclaredTarget, idOfName } from "./targets/target_store.ts";
+import { noteStateFault } from "./targets/proof.ts";
 
 export interface SitesOptions extends Omit<SiteContext, "background"> {
   readonly declared: readonly DeclaredTarget[];
@@ -96,7 +97,9 @@ export class Sites implements AsyncDisposable {
 
   /** Reads the users and settings back from all server-wide targets, or from the named target. */
   async verifyStates(name: string | undefined): Promise<{ url: string; problem?: string }[]> {
-    const servers = (await this.#context.serverTargets.list()).map(({ url }) => url);
+    const { store, serverTargets } = this.#context;
+    const ids = new Map((await serverTargets.list()).map(({ url, id }) => [url, id]));
+    const servers = [...ids.keys()];
     // The mirror of a single bucket has the users too.
     const urls = name === undefined
       ? servers
@@ -105,6 +108,8 @@ export class Sites implements AsyncDisposable {
     for (const url of new Set(urls)) {
       const found = await this.ofServer({ url }).verifyState();
       states.push(found.kind === "verified" ? { url } : { url, problem: found.reason });
+      const id = ids.get(url);
+      if (id !== undefined) await noteStateFault(store, id, found.kind !== "verified");
     }
     return states;
   }

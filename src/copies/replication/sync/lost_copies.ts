@@ -89,8 +89,13 @@ export async function recordLostBucket(
   const { isBehind, comparison } = await loadProgress(store, bucket, target);
   if (!wasWritten && isBehind && comparison?.after === undefined) return;
   const name = proofNameOf(bucket, target);
-  if ((await loadProof(store, name)).provedMs !== undefined) {
-    await changeProof(store, name, () => ({ provedMs: undefined, drilledMs: undefined }));
+  const { provedMs, passed = [] } = await loadProof(store, name);
+  if (provedMs !== undefined || passed.length > 0) {
+    await changeProof(
+      store,
+      name,
+      () => ({ provedMs: undefined, drilledMs: undefined, passed: [] }),
+    );
   }
   await targets.change(
     bucket,

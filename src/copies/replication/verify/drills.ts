@@ -119,6 +119,7 @@ export class Drills implements AsyncDisposable {
     const found = Array.from(reasons, ([key, reason]) => ({ bucket, key, reason }));
     await changeProof(this.#options.store, name, ({ suspects = [] }) => ({
       provedMs: undefined,
+      passed: [],
       suspects: [...found, ...suspects].slice(0, DRILL_OBJECTS_MAX),
     }));
     this.#schedule.set(name, { addedMs: target.addedMs, dueMs: 0 });

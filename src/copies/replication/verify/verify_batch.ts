@@ -9,6 +9,8 @@ import {
   copiesDeletions,
   findRule,
   holdsVersions,
+  isActive,
+  targetsOf,
 } from "../../../store/rules/replication_targets.ts";
 import { type DifferenceKind, preventsRestore } from "../../../jobs/finding.ts";
 import { type Depth, INSPECT_CONCURRENCY, type OpenTarget } from "../targets/destination.ts";
@@ -19,7 +21,7 @@ import { type PastPage, verifyPastPage } from "./verify_past.ts";
 import { verifyManifest } from "./verify_manifest.ts";
 import type { TargetStore } from "../targets/target_store.ts";
 import { withMissingKeys } from "./missing_master_keys.ts";
-import { changeProof, proofNameOf } from "../targets/proof.ts";
+import { addPassed, changeProof, proofNameOf } from "../targets/proof.ts";
 import {
   batchBytesOf,
   type InspectedKey,
@@ -419,12 +421,20 @@ async function recordProof(
   const found = lacking.length > 0 ? FAILED : verified > 0 ? PASSING : NOTHING_READ;
   const state = Math.max(earlier, found);
   if (failures.length > 0 || (next === undefined && state !== FAILED)) {
-    await changeProof(store, proofNameOf(bucket, target), (proof) => {
+    const name = proofNameOf(bucket, target);
+    const buckets = (await store.listBuckets()).filter((it) =>
+      targetsOf(it.settings).some((other) =>
+        isActive(other) && proofNameOf(it.name, other) === name
+      )
+    ).map((it) => it.name);
+    await changeProof(store, name, (proof) => {
       const others = (proof.failures ?? []).filter((failure) => failure.bucket !== bucket);
-      return {
-        failures: [...others, ...failures.slice(0, DRILL_OBJECTS_MAX)],
-        ...(state === PASSING && others.length === 0 && { provedMs: Date.now() }),
-      };
+      const failed = { failures: [...others, ...failures.slice(0, DRILL_OBJECTS_MAX)] };
+      if (state === FAILED) {
+        return { ...failed, passed: (proof.passed ?? []).filter((it) => it.bucket !== bucket) };
+      }
+      const passed = { bucket, timeMs: Date.now(), hasObjects: state === PASSING };
+      return { ...failed, ...addPassed({ ...proof, ...failed }, passed, buckets) };
     });
   }
   return state;
