@@ -98,6 +98,8 @@ export const ENDPOINTS: readonly Endpoint[] = [
   row("GET", "address", SIGNED, ofServer(findPublicAddress), { name: "Address", ...STORE }),
   row("GET", "folders", SIGNED, answerFolders, { name: "ListFolders", ...STORE }),
   row("GET", "permissions", SIGNED, permissions, { name: "Permissions", ...STORE }),
+  row("GET", "public-access", SIGNED, publicAccess, { ...RESTORE, name: "PublicAccess" }),
+  row("POST", "consequences", USER_COMMAND, consequences, { ...RESTORE, name: "Consequences" }),
   row("POST", "zip", SIGNED, answerZip, { name: "DownloadZip", needsStore: true }),
   row("GET", "restore/reach", SIGNED, past.reach, RESTORE),
   row("POST", "restore/list", USER_COMMAND, ofServer(past.list), RESTORE),
@@ -176,9 +178,11 @@ function ofServer<Proof>(
 }
 
 function permissions(request: OwnRequest, signer: Authentication): unknown {
-  const isReadOnly = (bucket: string): boolean =>
-    request.state.admin?.operator.caches.findFolder(bucket)?.isReadOnly === true;
-  return answerPermissions(request, signer, isReadOnly);
+  return answerPermissions(request, signer, (bucket) => isReadOnly(request, bucket));
+}
+
+function isReadOnly({ state }: OwnRequest, bucket: string): boolean {
+  return state.admin?.operator.caches.findFolder(bucket)?.isReadOnly === true;
 }
 
 function ofNode(answer: (view: node.ClusterView, request: AdminRequest) => unknown): Answer {
@@ -203,6 +207,15 @@ function answerTesting(request: OwnRequest, authentication: Authentication): Pro
 async function answerZip(request: OwnRequest, authentication: Authentication): Promise<Reply> {
   const zip = await import("./console/answer_zip.ts");
   return await zip.answerZip(request.state, request, authentication, request.handle);
+}
+
+async function publicAccess(request: OwnRequest, signer: Authentication): Promise<object> {
+  const { answerPublicAccess } = await import("./console/public_access.ts");
+  return await answerPublicAccess(request, signer, (bucket) => isReadOnly(request, bucket));
+}
+
+async function consequences(request: OwnRequest, signer: Authentication): Promise<object> {
+  return await (await import("./console/consequences.ts")).answerConsequences(request, signer);
 }
 
 function changeCache(action: "create" | "clear" | "remove" | "createArtifacts") {

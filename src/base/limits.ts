@@ -58,6 +58,7 @@ export const LIMITS = {
   sessionTokenCharsMax: 6000, // the token and the other headers must fit headerSectionBytesMax
   tokenSkewSecondsMax: 60,
   identityFetchMsMax: 5000,
+  objectAclsCheckedMax: 20_000, // the versions whose ACLs one report on public access reads
   foldersListedMax: 1000, // the permitted folders that the console offers on one screen
   policyStepsMax: 5_000_000, // the work budget for evaluating policies
   excludedPrefixesMax: 10, // prefixes that are excluded from versioning, as in MinIO

@@ -11,6 +11,8 @@ export type EndpointName =
   | "Testing"
   | "ListFolders"
   | "Permissions"
+  | "PublicAccess"
+  | "Consequences"
   | "Replication"
   | "ChangeCache"
   | "Restore"

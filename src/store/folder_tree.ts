@@ -23,6 +23,8 @@ export interface FolderTree {
   findServedFolder(
     bucket: string,
   ): { readonly path: string; readonly isReadOnly: boolean } | undefined;
+  /** Throws the error with which the deletion of this bucket would fail even if it were empty. */
+  requireRemovable(bucket: string): Promise<void>;
   /**
    * Yields every folder, or those of `scope`. Throws if the bucket's directory is missing. It omits
    * the user and group of `owner`, which are by default those of this process.

@@ -21,6 +21,7 @@ import {
 import { type AdminRequest, readCommandBody, requireAdmin } from "./admin_request.ts";
 import type { OperatorView } from "./operator_endpoints.ts";
 import type { RestoreJob } from "../../copies/restore_job.ts";
+import { APPROVAL_HEADER, requireApproved } from "../s3/approval.ts";
 import type { Services } from "../s3/call.ts";
 import type { Fields } from "../protocol/json_fields.ts";
 import {
@@ -96,7 +97,12 @@ export async function wait(request: AdminRequest): Promise<unknown> {
 export async function accept(request: AdminRequest): Promise<unknown> {
   const { bucket } = parseQuery(request, { needsScope: false });
   const replication = await requireReplication(request.services);
-  return { accepted: await replication.accept(bucket) };
+  const approval = request.raw.headers.get(APPROVAL_HEADER);
+  if (approval !== null && bucket === undefined) {
+    throw invalidArgument("An approval needs a bucket.");
+  }
+  const check = (messages: string[]) => approval === null || requireApproved(approval, messages);
+  return { accepted: await replication.accept(bucket, check) };
 }
 
 /** Lets removed objects and buckets expire on the targets that have kept them so far. */

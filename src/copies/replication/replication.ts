@@ -219,13 +219,23 @@ export class Replication implements AsyncDisposable {
     });
   }
 
+  /** Describes the holds that `accept` would end, including the changes of the last moments. */
+  async previewAccept(bucket: string): Promise<string[]> {
+    await this.#replicators.counter.settle(bucket);
+    await this.holds.read();
+    return this.holds.listMessages(bucket);
+  }
+
   /** Ends the hold of one bucket, or all holds and the wait after a lost catalog. */
-  async accept(bucket: string | undefined): Promise<string[]> {
+  async accept(
+    bucket: string | undefined,
+    check?: (messages: string[]) => void,
+  ): Promise<string[]> {
     const { store, mirroring } = this.#options;
     const queues = bucket === undefined ? await store.index.listEventQueues(1) : [{ bucket }];
     const names = new Set(queues.map((it) => it.bucket));
     await Promise.all(names.values().map((name) => this.#replicators.counter.settle(name)));
-    const accepted = await this.holds.accept(bucket);
+    const accepted = await this.holds.accept(bucket, check);
     if (mirroring) accepted.push(...await acceptIncomplete(mirroring.dataDir, bucket));
     const rebuilt = bucket === undefined ? (await store.listBuckets()).filter(isRebuilt) : [];
     if (rebuilt.length === 0) return accepted;

@@ -20,7 +20,7 @@ import { UseTable } from "./use_table.ts";
 import type { UseTotals } from "./use_file.ts";
 
 /** The share of the quota that eviction keeps free, rounded down to whole mebibytes. */
-const HEADROOM_SHARE = 0.02;
+export const HEADROOM_SHARE = 0.02;
 /** The further space that an eviction frees once it has begun, and its limit. */
 const SLACK_SHARE = 0.1;
 const SLACK_BYTES_MAX = 1 * MiB;

@@ -62,6 +62,10 @@ export function folderTreeOf(context: FileStoreContext): FolderTree {
   const { tree, journal, folders } = context;
   return {
     findServedFolder: (bucket) => tree.places.folders.get(bucket),
+    async requireRemovable(bucket) {
+      folders.refuseServedFolder(bucket);
+      await look(() => folders.requireRemovable(bucket));
+    },
     link: (from, md5) => linkBlob(context, from, md5),
     removeFolder: (bucket, prefix) => removeDeletedFolder(context, bucket, prefix),
     flush: () => journal.flush(),

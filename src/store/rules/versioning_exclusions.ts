@@ -30,6 +30,21 @@ export function isExcludedFromVersioning(
   return (folders && key.endsWith("/")) || prefixes.some((prefix) => hasPrefix(key, prefix));
 }
 
+/** Works like `isExcludedFromVersioning`. For a prefix, asks about any key that starts with it. */
+export function mayExcludeFromVersioning(
+  bucket: BucketInfo,
+  key: string,
+  isPrefix: boolean,
+): boolean {
+  const text = bucket.settings?.versioningExclusions;
+  if (!isPrefix || text === undefined) return isExcludedFromVersioning(bucket, key);
+  // Appending the rest of a pattern to the prefix gives a key that matches it, if any key does.
+  return parseExclusions(text).prefixes.some((pattern) => {
+    const rest = pattern.slice(Math.min(key.length, `${pattern}*`.indexOf("*")));
+    return isExcludedFromVersioning(bucket, `${key}${rest}x`);
+  });
+}
+
 /** Matches each piece between two asterisks as early as possible, which needs no backtracking. */
 function hasPrefix(key: string, pattern: string): boolean {
   const [first = "", ...pieces] = pattern.split("*");

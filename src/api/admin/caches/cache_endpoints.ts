@@ -1,7 +1,10 @@
 /** The endpoints that create, clear and remove caches, and create artifact buckets. */
 
 import { invalidArgument } from "../../../base/errors.ts";
+import { shell } from "../../../base/shell.ts";
 import { isOperatorBucketName } from "../../../store/names.ts";
+import { isCache } from "../../../store/quota.ts";
+import { findServedPath } from "../../s3/buckets/eviction_effects.ts";
 import { accessKeyIdOf } from "../../auth/keyring.ts";
 import type { Fields } from "../../protocol/json_fields.ts";
 import { type AdminRequest, readCommandBody } from "../admin_request.ts";
@@ -15,7 +18,7 @@ import {
   type RemovedBatch,
 } from "./cache_types.ts";
 import { type BatchRequest, clearCache, removeCache } from "./clear_cache.ts";
-import { putArtifactBucket, putCache, putWithUsers } from "./provision.ts";
+import { putArtifactBucket, putCache, putWithUsers, requireEmptyForCache } from "./provision.ts";
 import { listToolSettings, splitToken } from "./tool_settings.ts";
 
 export async function create(view: OperatorView, request: AdminRequest): Promise<CreatedCache> {
@@ -27,8 +30,19 @@ export async function create(view: OperatorView, request: AdminRequest): Promise
     ...view.caches.parseLimits({ size: fields.string("size"), unused: fields.string("unused") }),
     rotates: fields.boolean("rotates"),
     converts: fields.boolean("converts"),
+    mustBeNew: fields.boolean("mustBeNew"),
   };
   const address = checkTarget(view, request, fields, name, "a cache");
+  const folder = findServedPath(services.store, name);
+  const isOrdinary = !isCache((await services.store.findBucket(name))?.settings);
+  if (folder !== undefined && isOrdinary && !spec.converts && !spec.mustBeNew) {
+    await requireEmptyForCache(services.store, name);
+    throw invalidArgument(
+      `The bucket ${name} is the folder ${folder}, and a cache would evict the files that arrive ` +
+        "there. Choose another name, or accept their loss with " +
+        shell`\`zs3 cache create ${name} --size=SIZE --force\`.`,
+    );
+  }
   const cache = await putCache(services, spec, caller && accessKeyIdOf(caller));
   const losesTokens = spec.rotates && view.caches.findDeclaration(name)?.hasSecrets;
   const sizeWarning = view.caches.findSizeWarning(name, cache.bytes);

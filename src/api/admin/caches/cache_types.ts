@@ -16,6 +16,8 @@ export interface CacheRequest {
   readonly rotates?: boolean | undefined;
   /** Whether a bucket that already has objects may become a cache, which will evict them. */
   readonly converts?: boolean | undefined;
+  /** Whether the request fails if any bucket has this name. */
+  readonly mustBeNew?: boolean | undefined;
 }
 
 export interface CacheLimits {

@@ -4,7 +4,6 @@ import { invalidArgument, S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { count } from "../../../base/quantities.ts";
 import { shell } from "../../../base/shell.ts";
-import { Store } from "../../../store/store.ts";
 import type { BucketInfo, BucketSettings, ObjectStore } from "../../../store/object_store.ts";
 import type { Services } from "../../s3/call.ts";
 import {
@@ -13,6 +12,7 @@ import {
   requireFreeNames,
   type UserChanges,
 } from "./cache_users.ts";
+import { findServedPath } from "../../s3/buckets/eviction_effects.ts";
 import { createOrFind } from "../../s3/buckets/create_bucket.ts";
 import { findQuota, isCache, type Quota } from "../../../store/quota.ts";
 import type {
@@ -26,7 +26,10 @@ import { type LifecycleRule, parseStoredLifecycle } from "../../../store/rules/l
 import { formatLifecycle } from "../../s3/buckets/lifecycle_rules.ts";
 
 export type CacheServices = Pick<Services, "store" | "identities" | "clock" | "random">;
-export type CacheSpec = Pick<CacheRequest, "name" | "converts"> & CacheLimits & UserChanges;
+export type CacheSpec =
+  & Pick<CacheRequest, "name" | "converts" | "mustBeNew">
+  & CacheLimits
+  & UserChanges;
 
 const RULE_ID = "zs3-artifacts";
 
@@ -55,23 +58,29 @@ async function putBucket(
   const initial = () => ({ quota: JSON.stringify(quotaOf(spec, undefined)) });
   const bucket = await createUnlessExists(store, name, owner, initial);
   if (bucket === undefined) return { quota: quotaOf(spec, undefined), outcome: "created" };
-  const old = isCache(bucket.settings) ? findQuota(bucket.settings) : undefined;
-  if (old === undefined && !spec.converts) {
-    await requireEmpty(
-      store,
-      name,
-      (content) =>
-        `The bucket ${name} is not a cache, and a cache would evict ${content}. ` +
-        "Choose another name, or accept their loss with " +
-        shell`\`zs3 cache create ${name} --size=SIZE --force\`.`,
-    );
+  if (spec.mustBeNew) {
+    const kind = isCache(bucket.settings) ? "cache" : "bucket";
+    throw invalidArgument(`A ${kind} with this name already exists. Choose another name.`);
   }
+  const old = isCache(bucket.settings) ? findQuota(bucket.settings) : undefined;
+  if (old === undefined && !spec.converts) await requireEmptyForCache(store, name);
   const quota = quotaOf(spec, old);
   if (old?.bytes === quota.bytes && old.unusedMs === quota.unusedMs) {
     return { quota, outcome: "unchanged" };
   }
   await store.updateBucket(name, { settings: { quota: JSON.stringify(quota) } });
   return { quota, outcome: old === undefined ? "converted" : "updated" };
+}
+
+export function requireEmptyForCache(store: ObjectStore, name: string): Promise<void> {
+  return requireEmpty(
+    store,
+    name,
+    (content) =>
+      `The bucket ${name} is not a cache, and a cache would evict ${content}. ` +
+      "Choose another name, or accept their loss with " +
+      shell`\`zs3 cache create ${name} --size=SIZE --force\`.`,
+  );
 }
 
 function quotaOf(spec: CacheSpec, old: Quota | undefined): Quota {
@@ -167,7 +176,7 @@ async function requireEmpty(
     ...versions.entries.length > 0 ? [describe(versions.entries, "object version")] : [],
     ...uploads.entries.length > 0 ? [describe(uploads.entries, "incomplete upload")] : [],
   ].join(" and ");
-  const folder = store instanceof Store ? store.index.tree?.findServedFolder(name) : undefined;
-  const files = folder === undefined ? "" : `, by deleting the files in ${folder.path}`;
+  const folder = findServedPath(store, name);
+  const files = folder === undefined ? "" : `, by deleting the files in ${folder}`;
   throw new S3Error("BucketNotEmpty", { message: explain(content + files) });
 }

@@ -4,11 +4,15 @@
  * https://support.huaweicloud.com/intl/en-us/api-obs/obs_04_0052.html
  */
 
-import { findQuota, type Quota } from "../../../store/quota.ts";
+import { invalidRequest } from "../../../base/errors.ts";
+import { shell } from "../../../base/shell.ts";
+import { findQuota, isCache, type Quota } from "../../../store/quota.ts";
 import { xmlDocument } from "../../protocol/xml.ts";
 import { malformed, oneOf, parseXml } from "../../protocol/xml_reader.ts";
-import { getWith, putWith } from "./bucket.ts";
-import type { Setting } from "../call.ts";
+import { APPROVAL_HEADER, requireApproved } from "../approval.ts";
+import { getWith, putWith, requireAvailableBucket } from "./bucket.ts";
+import type { BucketCall, Setting } from "../call.ts";
+import { findServedPath, listEvictionEffects } from "./eviction_effects.ts";
 
 export const QUOTA: Setting = {
   GetBucketQuota: getWith(({ settings }) => {
@@ -17,11 +21,29 @@ export const QUOTA: Setting = {
     return xmlDocument("Quota", { StorageQuota: bytes, WhenFull: whenFull, UnusedSeconds });
   }),
   // A `StorageQuota` of 0 removes the quota.
-  PutBucketQuota: putWith((body) => {
+  PutBucketQuota: putWith(async (body, call) => {
     const quota = parseQuotaXml(body);
+    if (quota.bytes > 0 && quota.whenFull === "evict") await checkEviction(call, quota.bytes);
     return { settings: { quota: quota.bytes === 0 ? null : JSON.stringify(quota) } };
   }),
 };
+
+/** A served folder holds its owner's files, so it starts to evict only with an approval. */
+async function checkEviction(
+  { operation: { bucket }, request, services }: BucketCall,
+  bytes: number,
+): Promise<void> {
+  const approval = request.headers.get(APPROVAL_HEADER);
+  if (approval === undefined && findServedPath(services.store, bucket) === undefined) return;
+  const info = await requireAvailableBucket(services.store, bucket);
+  if (approval === undefined && isCache(info.settings)) return;
+  const effects = await listEvictionEffects(services, info, bytes);
+  if (approval !== undefined) return requireApproved(approval, effects);
+  throw invalidRequest(
+    `The quota was not changed. ${effects.join(" ")} To accept that, run: ` +
+      shell`zs3 cache create ${bucket} --size=${String(bytes)} --force`,
+  );
+}
 
 /** Throws MalformedXML. */
 function parseQuotaXml(bytes: Uint8Array): Quota {

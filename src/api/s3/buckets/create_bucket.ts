@@ -21,6 +21,8 @@ import { parseTags } from "../../protocol/headers/tags.ts";
 import { parseXml } from "../../protocol/xml_reader.ts";
 
 const LOCK_HEADER = "x-amz-bucket-object-lock-enabled";
+/** zs3's header that makes the request fail for an existing bucket in every region. */
+const MUST_BE_NEW_HEADER = "x-zs3-must-be-new";
 const OWNERSHIP_HEADER = "x-amz-object-ownership";
 
 /** The only S3 region in which recreating a bucket that the caller already owns succeeds. */
@@ -56,7 +58,12 @@ export const createBucket: BucketHandler = async (call) => {
     throw new S3Error("InvalidBucketName", { details: { BucketName: bucket } });
   }
   const existing = isNew ? await createOrFind(services.store, bucket, init) : found;
-  if (existing !== undefined) checkExisting(existing, init, services);
+  if (existing !== undefined) {
+    checkExisting(existing, init, services);
+    if (request.headers.get(MUST_BE_NEW_HEADER) === "true") {
+      throw new S3Error("BucketAlreadyOwnedByYou", { details: { BucketName: bucket } });
+    }
+  }
   return new Reply(null, {
     headers: { location: `/${bucket}`, "x-amz-bucket-arn": bucketArn(bucket) },
   });

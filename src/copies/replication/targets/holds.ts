@@ -224,12 +224,25 @@ export class Holds {
     return false;
   }
 
-  /** Removes the holds of a bucket, or all holds. Returns the messages of exactly those. */
-  async accept(bucket: string | undefined): Promise<string[]> {
+  /** Returns the messages of the holds that `accept` would remove for a bucket. */
+  listMessages(bucket: string): string[] {
+    return this.#list(LAPSE_MS).filter(({ problem }) => problem.subject === bucket)
+      .map(describeHold).map(({ message }) => message);
+  }
+
+  /**
+   * Removes the holds of a bucket, or all holds. Returns the messages of exactly those. `check`
+   * receives a bucket's messages in the same step, and can throw to prevent the change.
+   */
+  async accept(
+    bucket: string | undefined,
+    check?: (messages: string[]) => void,
+  ): Promise<string[]> {
     await this.update();
     const clock = bucket === undefined ? this.#listClockProblems() : [];
     let ended: Hold[] = [];
     await this.#change((old) => {
+      if (bucket !== undefined) check?.(this.listMessages(bucket));
       const held = this.#list(LAPSE_MS);
       const answers = old.answers + 1;
       ended = held.filter(({ problem }) => problem.subject === (bucket ?? problem.subject));

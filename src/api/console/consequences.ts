@@ -1,0 +1,212 @@
+/**
+ * `POST /_zs3/consequences` says whether an action can finish, which data it will delete and which
+ * protection it will end. It changes nothing.
+ */
+
+import { TimeSlice } from "../../base/async/concurrency.ts";
+import { accessDenied, invalidArgument, S3Error } from "../../base/errors.ts";
+import { openIncomingRequest } from "../../base/http/incoming_request.ts";
+import { LIMITS } from "../../base/limits.ts";
+import { count, DAY_MS, formatBytes } from "../../base/quantities.ts";
+import { allUploads, allVersions, infoOf } from "../../store/all_versions.ts";
+import { isOperatorBucketName } from "../../store/names.ts";
+import type { BucketInfo } from "../../store/object_store.ts";
+import { findExpiration, findRemovals, findUploadRule } from "../../store/rules/lifecycle.ts";
+import { isLocked } from "../../store/rules/object_lock.ts";
+import { isActive, targetsOf } from "../../store/rules/replication_targets.ts";
+import { mayExcludeFromVersioning } from "../../store/rules/versioning_exclusions.ts";
+import { Store } from "../../store/store.ts";
+import { type AdminRequest, readCommandBody, requireAdmin } from "../admin/admin_request.ts";
+import type { Authentication } from "../auth/authenticate.ts";
+import type { Fields } from "../protocol/json_fields.ts";
+import { type Access, type AuthorizationContext, isAllowed } from "../s3/access.ts";
+import { approvalOf } from "../s3/approval.ts";
+import { requireAvailableBucket } from "../s3/buckets/bucket.ts";
+import { findServedPath, listEvictionEffects } from "../s3/buckets/eviction_effects.ts";
+import { parseLifecycleXml } from "../s3/buckets/lifecycle_rules.ts";
+import type { Services } from "../s3/call.ts";
+import { requireReplication } from "../s3/replication/add_target.ts";
+
+export type PlannedAction =
+  & { readonly bucket: string }
+  & (
+    | { readonly action: "deleteBucket" | "accept" }
+    | { readonly action: "evict"; readonly bytes: number }
+    /** `rules` is a lifecycle configuration. */
+    | { readonly action: "expire"; readonly rules: string }
+    /** A key that ends in a slash, or is empty, stands for everything below it. */
+    | { readonly action: "delete"; readonly keys: readonly string[] }
+  );
+
+export interface Consequences {
+  /** The sentences for the user. */
+  readonly effects: readonly string[];
+  /** The digest of the effects, for the header `x-zs3-approval`. */
+  readonly approval: string;
+  /** The time of the newest version that the effects count. */
+  readonly newestMs?: number;
+  /** Whether versioning keeps everything that is deleted. */
+  readonly isVersioned?: boolean;
+}
+
+interface Asking extends AuthorizationContext {
+  readonly services: Services;
+  readonly admin: AdminRequest;
+}
+
+type Preview = (
+  asking: Asking,
+  bucket: BucketInfo,
+  fields: Fields,
+) => Promise<Omit<Consequences, "approval">>;
+
+const LATEST_DATE_MS = Date.parse("9999-12-31");
+
+const PREVIEWS = new Map<string | undefined, Preview>([
+  ["deleteBucket", previewBucketDeletion],
+  ["accept", previewAcceptance],
+  ["evict", previewEviction],
+  ["expire", previewExpiry],
+  ["delete", previewDeletion],
+]);
+
+/** Throws the error with which the action would fail. */
+export async function answerConsequences(
+  admin: AdminRequest,
+  authentication: Authentication,
+): Promise<Consequences> {
+  const { raw, requestId, progress, services } = admin;
+  const fields = await readCommandBody(admin, authentication);
+  const preview = PREVIEWS.get(fields.string("action"));
+  const name = fields.string("bucket") ?? "";
+  if (preview === undefined || !isOperatorBucketName(name)) {
+    throw invalidArgument("The request needs a bucket and a known action.");
+  }
+  const request = openIncomingRequest(raw, requestId, progress.sender);
+  const asking = { caller: authentication.caller, request, services, admin, turn: new TimeSlice() };
+  const bucket = await services.store.findBucket(name);
+  if (bucket === undefined) throw new S3Error("NoSuchBucket");
+  const found = await preview(asking, bucket, fields);
+  return { ...found, approval: approvalOf(found.effects) };
+}
+
+async function previewBucketDeletion(asking: Asking, bucket: BucketInfo) {
+  const { store, clock } = asking.services;
+  const { name } = bucket;
+  await requireAccess(asking, { need: "own", actions: ["DeleteBucket"], bucket: name });
+  await requireAccess(asking, listingOf(name));
+  if (store instanceof Store) await store.index.tree?.requireRemovable(name);
+  await requireAvailableBucket(store, name);
+  const total = { files: 0, versions: 0, bytes: 0, locked: 0, newestMs: 0 };
+  for await (const versions of allVersions(store, name, { skipsHashing: true })) {
+    for (const [at, version] of versions.entries()) {
+      const { key, versionId, modifiedMs } = infoOf(version);
+      const actions = [bucket.versioning === undefined ? "DeleteObject" : "DeleteObjectVersion"];
+      await requireAccess(asking, { need: "write", actions, bucket: name, key, versionId });
+      total.newestMs = Math.max(total.newestMs, modifiedMs);
+      if (version.kind !== "object") continue;
+      total[at === 0 ? "files" : "versions"]++;
+      total.bytes += version.object.size;
+      if (isLocked(version.object.meta.lock ?? {}, clock.now())) total.locked++;
+    }
+  }
+  if (total.locked > 0) {
+    throw accessDenied(`Object Lock protects ${count(total.locked, "version")} in ${name}.`);
+  }
+  const effects = [
+    `${count(total.files, "file")} and ${count(total.versions, "noncurrent version")} ` +
+    `(${formatBytes(total.bytes)}) will be permanently deleted.`,
+    ...targetsOf(bucket.settings).some(isActive) ? ["The bucket's replication ends."] : [],
+  ];
+  return { effects, newestMs: total.newestMs };
+}
+
+async function previewAcceptance({ admin, services }: Asking, { name }: BucketInfo) {
+  requireAdmin(admin);
+  const effects = await (await requireReplication(services)).previewAccept(name);
+  if (effects.length === 0) throw invalidArgument(`${name} has no unanswered change any more.`);
+  return { effects };
+}
+
+async function previewEviction(asking: Asking, bucket: BucketInfo, fields: Fields) {
+  await requireAccess(asking, { need: "own", actions: ["PutBucketQuota"], bucket: bucket.name });
+  const bytes = fields.integer("bytes", 1, Number.MAX_SAFE_INTEGER) ?? 0;
+  return { effects: await listEvictionEffects(asking.services, bucket, bytes) };
+}
+
+/** Applies the rules with the code of the lifecycle job, at the time of its next daily run. */
+async function previewExpiry(asking: Asking, bucket: BucketInfo, fields: Fields) {
+  const { store, clock, expirations: { dayMs } } = asking.services;
+  const { name } = bucket;
+  const actions = ["PutLifecycleConfiguration"];
+  await requireAccess(asking, { need: "own", actions, bucket: name });
+  const rules = parseLifecycleXml(new TextEncoder().encode(fields.string("rules")));
+  if (!await isAllowed(asking, listingOf(name))) {
+    return { effects: ["The existing files were not counted, because you may not list them."] };
+  }
+  const time = { nowMs: clock.now() + Math.min(dayMs, DAY_MS), dayMs };
+  const prefix = rules.length === 1 ? rules[0]?.filter.prefix ?? "" : "";
+  const due = { files: 0, versions: 0, uploads: 0, bytes: 0 };
+  let firstMs = Infinity;
+  for await (const versions of allVersions(store, name, { prefix, skipsHashing: true })) {
+    const [current] = versions;
+    const expiry = current?.kind === "object" && findExpiration(current.object, rules, dayMs);
+    if (expiry) firstMs = Math.min(firstMs, expiry.atMs);
+    const removed = findRemovals(versions, rules, time)
+      .flatMap((it) => it.what === "all" ? versions : it.version);
+    for (const version of removed.filter((it) => it.kind === "object")) {
+      due[version === current ? "files" : "versions"]++;
+      due.bytes += version.object.size;
+    }
+  }
+  for await (const upload of allUploads(store, name)) {
+    if (findUploadRule(upload, rules, time) !== undefined) due.uploads++;
+  }
+  const counts = [
+    ...due.files > 0 ? [count(due.files, "object")] : [],
+    ...due.versions > 0 ? [count(due.versions, "noncurrent version")] : [],
+    ...due.uploads > 0 ? [count(due.uploads, "incomplete upload")] : [],
+  ];
+  const keepsVersions = bucket.versioning === "Enabled" &&
+    !mayExcludeFromVersioning(bucket, prefix, true) &&
+    rules.every(({ noncurrent, expiration }) =>
+      !noncurrent && expiration?.kind === "days" && !expiration.isAllVersions
+    );
+  const first = new Date(Math.min(firstMs, LATEST_DATE_MS)).toISOString().slice(0, 10);
+  const folder = findServedPath(store, name);
+  const effects = [
+    counts.length > 0
+      ? `${counts.join(" and ")} (${formatBytes(due.bytes)}) will be deleted within a day.`
+      : firstMs < LATEST_DATE_MS
+      ? `Nothing is old enough yet. The first existing object expires on ${first} (UTC).`
+      : "Nothing that exists is old enough yet.",
+    ...folder === undefined ? [] : ["The rule deletes the files in the served folder."],
+    keepsVersions
+      ? "Versioning keeps the deleted objects as noncurrent versions."
+      : "Versioning will not keep everything that this rule deletes.",
+  ];
+  return { effects };
+}
+
+async function previewDeletion(asking: Asking, bucket: BucketInfo, fields: Fields) {
+  const actions = ["GetBucketVersioning"];
+  await requireAccess(asking, { need: "inspect", actions, bucket: bucket.name });
+  const isExcluded = [fields.take("keys") ?? ""].flat().map(String)
+    .some((key) => mayExcludeFromVersioning(bucket, key, key === "" || key.endsWith("/")));
+  return {
+    effects: isExcluded ? ["Versioning excludes some or all of these files."] : [],
+    isVersioned: bucket.versioning === "Enabled" && !isExcluded,
+  };
+}
+
+function listingOf(bucket: string): Access {
+  return { need: "listAll", actions: ["ListBucketVersions"], bucket };
+}
+
+/** Gives each check its own budget, as if it were a request of its own. */
+async function requireAccess(asking: Asking, access: Access): Promise<void> {
+  const request = { ...asking.request, effort: { left: LIMITS.policyStepsMax } };
+  if (await isAllowed({ ...asking, request }, access)) return;
+  const place = [access.bucket, access.key].filter(Boolean).join("/");
+  throw accessDenied(`You lack the permission s3:${access.actions.join()} for ${place}.`);
+}

@@ -1,0 +1,248 @@
+/**
+ * `GET /_zs3/public-access` reports what anonymous clients can do in a bucket or a folder, and
+ * which setting decides that. It asks `decideAccess` about a sample key for each pattern of the
+ * policy, and finds the deciding setting by asking again without it.
+ */
+
+import { TimeSlice } from "../../base/async/concurrency.ts";
+import { accessDenied, invalidArgument } from "../../base/errors.ts";
+import { findQuery, openIncomingRequest } from "../../base/http/incoming_request.ts";
+import { LIMITS } from "../../base/limits.ts";
+import { allVersions } from "../../store/all_versions.ts";
+import { isKey, isOperatorBucketName } from "../../store/names.ts";
+import type { BucketInfo } from "../../store/object_store.ts";
+import { isPublic } from "../access/policy/evaluate.ts";
+import { findPolicy } from "../access/policy/policy_cache.ts";
+import { S3_ARN } from "../access/policy/policy.ts";
+import type { AdminRequest } from "../admin/admin_request.ts";
+import type { Authentication } from "../auth/authenticate.ts";
+import { grantsOf, isPublicGrant } from "../protocol/headers/grants.ts";
+import { type AuthorizationContext, isAllowed } from "../s3/access.ts";
+import { requireAvailableBucket } from "../s3/buckets/bucket.ts";
+
+export type PublicAction = keyof typeof ACTIONS;
+
+export interface PublicGrant {
+  readonly action: PublicAction;
+  /** A key or a pattern of keys, as in a policy. For listings, it is a pattern of prefixes. */
+  readonly pattern: string;
+  /**
+   * "conditional" depends on the request, such as its address. "blocked" is granted, but refused by
+   * the public access block. "refused" is an exception from an earlier, wider grant.
+   */
+  readonly outcome: "allowed" | "conditional" | "blocked" | "refused";
+  /** The setting that grants the action. "server" is a server that requires no credentials. */
+  readonly source: "policy" | "bucketAcl" | "objectAcl" | "server";
+}
+
+export interface PublicAccessReport {
+  readonly grants: readonly PublicGrant[];
+  /** Whether the ACLs of all objects were checked, or are not in force. */
+  readonly isComplete: boolean;
+}
+
+/** The policy actions, any of which counts as the public action. */
+const ACTIONS = {
+  read: ["GetObject", "GetObjectVersion"],
+  list: ["ListBucket", "ListBucketVersions"],
+  write: ["PutObject"],
+  delete: ["DeleteObject", "DeleteObjectVersion"],
+  share: ["PutBucketAcl"],
+} as const;
+
+/** Stands for any name, in place of a wildcard. */
+const ANY_NAME = "zs3-any-name";
+const OBJECT_ACLS_SHOWN_MAX = 3;
+
+interface Probe {
+  readonly action: PublicAction;
+  readonly key: string;
+  readonly versionId?: string | undefined;
+}
+
+/** With the parameter `objects`, it also checks the objects' ACLs, if the caller may list them. */
+export async function answerPublicAccess(
+  { raw, requestId, progress, services }: AdminRequest,
+  { caller }: Authentication,
+  isReadOnly: (bucket: string) => boolean,
+): Promise<PublicAccessReport> {
+  const request = openIncomingRequest(raw, requestId, progress.sender);
+  const asking = { caller, request, services, turn: new TimeSlice() };
+  const name = findQuery(request, "bucket") ?? "";
+  const prefix = findQuery(request, "prefix") ?? "";
+  if (!isOperatorBucketName(name)) throw invalidArgument("bucket must name a bucket.");
+  if (!await isAllowed(asking, { need: "inspect", actions: ["GetBucketPolicy"], bucket: name })) {
+    throw accessDenied("Viewing public access needs s3:GetBucketPolicy.");
+  }
+  const bucket = await requireAvailableBucket(services.store, name);
+  const actions = (Object.keys(ACTIONS) as PublicAction[])
+    .filter((action) => !isReadOnly(name) || (action !== "write" && action !== "delete"));
+  const grants: PublicGrant[] = [];
+  for (const action of actions) grants.push(...await listGrants(asking, bucket, action, prefix));
+  const checksObjects = findQuery(request, "objects") === "true" &&
+    await isAllowed(asking, { need: "listAll", actions: ["ListBucketVersions"], bucket: name });
+  const objects = checksObjects ? await listObjectGrants(asking, bucket, prefix) : undefined;
+  return {
+    grants: [...grants, ...objects?.grants ?? []],
+    isComplete: objects?.isComplete === true ||
+      bucket.settings?.ownership === "BucketOwnerEnforced",
+  };
+}
+
+/** Omits each pattern that has the same outcome as the closest folder around it. */
+async function listGrants(
+  asking: AuthorizationContext,
+  bucket: BucketInfo,
+  action: PublicAction,
+  prefix: string,
+): Promise<PublicGrant[]> {
+  const grants: PublicGrant[] = [];
+  for (const pattern of action === "share" ? ["*"] : listPatterns(bucket, action, prefix)) {
+    const key = pattern.replace(
+      /\$\{([*?$])\}|\$\{[^}]*\}|[*?]/g,
+      (sign, escaped) => escaped ?? (sign === "?" ? "z" : ANY_NAME),
+    );
+    if (key !== "" && !isKey(key)) continue;
+    const found = await judge(asking, bucket, { action, key });
+    const around = grants.findLast((it) =>
+      it.pattern.endsWith("*") && pattern.startsWith(it.pattern.slice(0, -1))
+    );
+    if (found.outcome !== (around?.outcome ?? "refused")) {
+      grants.push({ action, pattern, ...found });
+    }
+  }
+  return grants;
+}
+
+/** Returns the folder's own pattern, and those of the policy that reach into it, widest first. */
+function listPatterns(
+  { name, policy }: BucketInfo,
+  action: PublicAction,
+  prefix: string,
+): string[] {
+  const statements = policy === undefined ? [] : findPolicy(policy, name)?.statements ?? [];
+  const named = statements.flatMap(({ resources, conditions }) =>
+    action === "list"
+      ? conditions.filter(({ fact }) => isPrefixFact(fact)).flatMap(({ values }) => values)
+      : resources.of.filter((arn) => arn.startsWith(S3_ARN) && arn.includes("/"))
+        .map((arn) => arn.slice(arn.indexOf("/") + 1))
+  );
+  const folder = prefix.replace(/[*?$]/g, (sign) => `\${${sign}}`);
+  const within = named.flatMap((pattern) => {
+    if (pattern.startsWith(folder)) return [pattern];
+    const wildcard = pattern.indexOf("*");
+    const reachesIn = wildcard >= 0 && folder.startsWith(pattern.slice(0, wildcard));
+    return reachesIn ? [folder + pattern.slice(wildcard)] : [];
+  });
+  return [...new Set([`${folder}*`, ...within.sort((a, b) => a.length - b.length)])];
+}
+
+async function listObjectGrants(
+  asking: AuthorizationContext,
+  bucket: BucketInfo,
+  prefix: string,
+): Promise<PublicAccessReport> {
+  const grants: PublicGrant[] = [];
+  let checked = 0;
+  const query = { prefix, skipsHashing: true };
+  for await (const versions of allVersions(asking.services.store, bucket.name, query)) {
+    for (const { object } of versions.filter((it) => it.kind === "object")) {
+      const isFull = grants.length === OBJECT_ACLS_SHOWN_MAX;
+      if (isFull || ++checked > LIMITS.objectAclsCheckedMax) return { grants, isComplete: false };
+      const { key, versionId, meta: { acl } } = object;
+      const owners = { owner: undefined, bucketOwner: undefined };
+      if (!grantsOf(acl, owners).some(isPublicGrant)) continue;
+      const found = await judge(asking, bucket, { action: "read", key, versionId });
+      if (found.source !== "objectAcl" || found.outcome === "refused") continue;
+      // One blocked ACL tells the user enough, and must not end the search for one that is in force.
+      if (found.outcome === "blocked" && grants.length > 0) continue;
+      grants.push({ action: "read", pattern: key, ...found });
+    }
+  }
+  return { grants, isComplete: true };
+}
+
+async function judge(
+  asking: AuthorizationContext,
+  bucket: BucketInfo,
+  probe: Probe,
+): Promise<Pick<PublicGrant, "outcome" | "source">> {
+  if (asking.services.keyring.forAllRequests) return { outcome: "allowed", source: "server" };
+  const allows = (variant: BucketInfo) => allowsAnonymous(asking, variant, probe);
+  const acl = probe.action === "read" ? "objectAcl" : "bucketAcl";
+  const withoutPolicy = { ...bucket, policy: undefined };
+  const byAcl = await allows(withoutPolicy);
+  const source = byAcl ? acl : "policy";
+  if (await allows(assuming(bucket, "worst"))) return { outcome: "allowed", source };
+  if (await allows(assuming(bucket, "best"))) return { outcome: "conditional", source };
+  if (!await allows(withoutBlock(assuming(bucket, "best")))) return { outcome: "refused", source };
+  return { outcome: "blocked", source: await allows(withoutBlock(withoutPolicy)) ? acl : "policy" };
+}
+
+async function allowsAnonymous(
+  { request, ...asking }: AuthorizationContext,
+  foundBucket: BucketInfo,
+  { action, key, versionId }: Probe,
+): Promise<boolean> {
+  const query = action === "list" ? [{ name: "prefix", value: key }] : [];
+  const effort = { left: LIMITS.policyStepsMax };
+  const anonymous: AuthorizationContext = {
+    ...asking,
+    // An ACL lets an anonymous client delete only keys that do not exist.
+    foundBucket: action === "delete" ? { ...foundBucket, acl: "private" } : foundBucket,
+    caller: { kind: "anonymous" },
+    request: { ...request, query, effort, headers: new Map() },
+  };
+  const target = action === "list" || action === "share" ? {} : { key, versionId };
+  for (const name of ACTIONS[action]) {
+    // With the need "read", the sample would be refused merely because it does not exist.
+    const access = { need: "write", actions: [name], bucket: foundBucket.name, ...target } as const;
+    if (await isAllowed(anonymous, access)) return true;
+  }
+  return false;
+}
+
+/**
+ * Returns the bucket as the request with the best or the worst luck meets it: each condition on
+ * the request, other than its prefix, either holds or fails, whichever has that effect.
+ */
+function assuming(bucket: BucketInfo, luck: "best" | "worst"): BucketInfo {
+  const parsed = bucket.policy === undefined ? undefined : findPolicy(bucket.policy, bucket.name);
+  if (bucket.policy === undefined || parsed === undefined) return bucket;
+  const document = JSON.parse(bucket.policy);
+  const Statement = [document.Statement].flat().map(({ Condition = {}, ...statement }) => {
+    const terms = Object.entries<object>(Condition).flatMap(([operator, facts]) =>
+      Object.entries(facts).map(([fact, values]) => ({ operator, fact, values }))
+    );
+    const kept = terms.filter(({ fact }) => isPrefixFact(fact) || isCallerFact(fact));
+    const holds = (statement.Effect === "Allow") === (luck === "best");
+    // A statement that cannot hold keeps its place, so that the block still finds the policy public.
+    if (kept.length < terms.length && !holds) {
+      return { ...statement, Condition: { StringEquals: { "aws:UserAgent": ANY_NAME } } };
+    }
+    const grouped = [...Map.groupBy(kept, ({ operator }) => operator)].map(([operator, all]) => [
+      operator,
+      Object.fromEntries(all.map(({ fact, values }) => [fact, values])),
+    ]);
+    return kept.length === 0 ? statement : { ...statement, Condition: Object.fromEntries(grouped) };
+  });
+  const variant = { ...bucket, policy: JSON.stringify({ ...document, Statement }) };
+  // The block restricts only a public policy, which removing a condition must not create.
+  return isPublic(parsed) ? variant : withoutBlock(variant, "restrictPublicBuckets");
+}
+
+/** Removes one flag of the public access block, or all of them. */
+function withoutBlock(bucket: BucketInfo, flag?: string): BucketInfo {
+  const flags = JSON.parse(bucket.settings?.publicAccess ?? "{}");
+  const publicAccess = JSON.stringify(flag === undefined ? {} : { ...flags, [flag]: false });
+  return { ...bucket, settings: { ...bucket.settings, publicAccess } };
+}
+
+function isPrefixFact(fact: string): boolean {
+  return fact.toLowerCase() === "s3:prefix";
+}
+
+/** Returns whether a fact is the same for all anonymous clients. */
+function isCallerFact(fact: string): boolean {
+  return /^aws:(?:username|userid|principal)/i.test(fact);
+}

@@ -1,0 +1,48 @@
+/** Describes what happens when a bucket gets a quota that evicts. */
+
+import { count, formatBytes } from "../../../base/quantities.ts";
+import { covers } from "../../../copies/replication/targets/server_target.ts";
+import { HEADROOM_SHARE } from "../../../jobs/quotas/cache.ts";
+import { allVersions } from "../../../store/all_versions.ts";
+import type { BucketInfo, ObjectStore } from "../../../store/object_store.ts";
+import { targetsOf } from "../../../store/rules/replication_targets.ts";
+import { Store } from "../../../store/store.ts";
+import type { Services } from "../call.ts";
+
+export async function listEvictionEffects(
+  services: Pick<Services, "store" | "loadReplication">,
+  bucket: BucketInfo,
+  limitBytes: number,
+): Promise<string[]> {
+  const { name, settings } = bucket;
+  let files = 0;
+  let bytes = 0;
+  for await (const versions of allVersions(services.store, name, { skipsHashing: true })) {
+    for (const { object } of versions.filter((it) => it.kind === "object")) {
+      files++;
+      bytes += object.size;
+    }
+  }
+  const folder = findServedPath(services.store, name);
+  const lost = Math.ceil(files * (bytes - limitBytes * (1 - HEADROOM_SHARE)) / bytes);
+  const evicting = { ...settings, quota: JSON.stringify({ bytes: limitBytes, whenFull: "evict" }) };
+  const hasServerTargets = targetsOf(settings).some(({ serverTargetId }) => serverTargetId);
+  const replication = hasServerTargets ? await services.loadReplication?.() : undefined;
+  const left = (await replication?.serverTargets.list() ?? []).filter((server) =>
+    covers(server, bucket) && !covers(server, { ...bucket, settings: evicting })
+  );
+  return [
+    lost > 0
+      ? `About ${lost} of ${count(files, "file")} will be deleted now, because ${name} holds ` +
+        `${formatBytes(bytes)}, and its limit will be ${formatBytes(limitBytes)}.`
+      : `No file is deleted now, because ${name} is below the limit.`,
+    "Whenever the bucket is full, its least recently used files are permanently deleted.",
+    ...folder === undefined ? [] : [`That deletes the files in the folder ${folder}.`],
+    ...left.map(({ url }) => `The bucket will no longer be copied to ${url}.`),
+  ];
+}
+
+/** Returns the directory that the configuration serves as this bucket, if there is one. */
+export function findServedPath(store: ObjectStore, bucket: string): string | undefined {
+  return store instanceof Store ? store.index.tree?.findServedFolder(bucket)?.path : undefined;
+}

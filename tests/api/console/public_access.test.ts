@@ -1,0 +1,129 @@
+// Tags: soak
+
+/** Compares the report on public access with real requests, for generated settings. */
+
+import { assert, assertEquals } from "@std/assert";
+import { openTestServer } from "../../support/clients/s3_client.ts";
+import { firstSeeds, seedsToRun, USES_FIXED_SEEDS } from "../../support/random_work.ts";
+import { SeededRandom } from "../../support/seed.ts";
+
+const ARN = "arn:aws:s3:::site";
+const KEYS = ["top.txt", "a/one.txt", "a/b/two.txt", "c/three.txt"];
+const PATTERNS = ["*", "a/*", "a/b/*", "c/three.txt"];
+const REFERER = { referer: "https://page.example" };
+
+function generateStatement(random) {
+  const pick = (...items) => random.pick(items);
+  const Action = pick("s3:GetObject", "s3:PutObject", "s3:DeleteObject", "s3:ListBucket");
+  const isListing = Action === "s3:ListBucket";
+  const Condition = {
+    ...(isListing && pick({}, { StringLike: { "s3:prefix": pick("a/*", "a/b/*") } })),
+    ...pick(
+      ...[{}, {}, {}],
+      { StringEquals: { "aws:Referer": REFERER.referer } },
+      { StringEquals: { "aws:username": "ann" } },
+    ),
+  };
+  return {
+    Effect: pick("Allow", "Allow", "Deny"),
+    Principal: pick("*", "*", "*", { AWS: "arn:aws:iam:::user/ann" }),
+    Action,
+    Resource: isListing ? ARN : `${ARN}/${pick(...PATTERNS)}`,
+    ...(Object.keys(Condition).length > 0 && { Condition }),
+  };
+}
+
+/** Returns the narrowest grant that covers a key, as a reader of the report would. */
+function findGrant(grants, action, key) {
+  const covering = grants.filter((it) =>
+    it.action === action &&
+    (it.pattern.endsWith("*") ? key.startsWith(it.pattern.slice(0, -1)) : key === it.pattern)
+  );
+  return covering.findLast(({ source, outcome }) =>
+    source !== "objectAcl" || outcome !== "blocked"
+  ) ??
+    covering[0];
+}
+
+Deno.test("the report on public access agrees with anonymous requests", async () => {
+  const seen = new Set();
+  for (const seed of seedsToRun(firstSeeds(40))) {
+    const random = new SeededRandom(seed);
+    const server = await openTestServer();
+    const admin = server.as("admin");
+    const put = async (target, message) =>
+      assertEquals((await admin("PUT", `/site${target}`, message)).code, undefined);
+    const acl = (...names) => ({ headers: { "x-amz-acl": random.pick(["private", ...names]) } });
+    await put("", acl("private", "public-read", "public-read-write"));
+    const objectAcls = KEYS.map((_, at) => at < 2 ? acl("public-read") : acl());
+    const fill = (key) => put(`/${key}`, { body: "x", ...objectAcls[KEYS.indexOf(key)] });
+    for (const key of KEYS) await fill(key);
+    const Statement = Array.from(
+      { length: random.pick([0, 2, 4, 6]) },
+      () => generateStatement(random),
+    );
+    const policy = JSON.stringify({ Version: "2012-10-17", Statement });
+    const flags = ["IgnorePublicAcls", "RestrictPublicBuckets"]
+      .map((name) => `<${name}>${random.pick([true, false, false])}</${name}>`).join("");
+    const block = `<PublicAccessBlockConfiguration>${flags}</PublicAccessBlockConfiguration>`;
+    if (Statement.length > 0) await put("?policy", { body: policy });
+    await put("?publicAccessBlock", { body: block });
+    const prefix = random.pick(["", "", "a/"]);
+    const target = `/_zs3/public-access?bucket=site&objects=true&prefix=${
+      encodeURIComponent(prefix)
+    }`;
+    const { grants, isComplete } = JSON.parse((await admin("GET", target)).text);
+    assert(isComplete);
+
+    /** Returns how many of two clients succeed, of which one meets the condition on the referer. */
+    const countAllowed = async (action, key) => {
+      let allowed = 0;
+      for (const headers of [{}, REFERER]) {
+        const listing = `prefix=${encodeURIComponent(key)}`;
+        const method = { write: "PUT", delete: "DELETE" }[action] ?? "GET";
+        const paths = action === "list" ? [`?${listing}`, `?versions&${listing}`] : [`/${key}`];
+        const replies = await Promise.all(
+          paths.map((path) => server.as("anonymous")(method, `/site${path}`, { headers })),
+        );
+        if (replies.some(({ status }) => status < 300)) allowed++;
+        if (action === "write" || action === "delete") await reset(key, action === "delete");
+      }
+      return allowed;
+    };
+    // The administrator is subject to the generated denials too.
+    const reset = async (key, exists) => {
+      await admin("DELETE", "/site?policy");
+      await (exists ? fill(key) : admin("DELETE", `/site/${key}`));
+      if (Statement.length > 0) await put("?policy", { body: policy });
+    };
+    for (const key of KEYS.filter((it) => it.startsWith(prefix))) {
+      for (const action of ["read", "list", "delete", "write"]) {
+        const asked = action === "write" ? `${key}.new` : key;
+        const { outcome = "refused", source } = findGrant(grants, action, asked) ?? {};
+        const context = `ZS3_TEST_SEED=${seed}: ${action} ${asked} ${
+          JSON.stringify(grants)
+        } ${policy}`;
+        const allowed = await countAllowed(action, asked);
+        seen.add(outcome === "refused" ? outcome : `${outcome} ${source}`);
+        if (outcome !== "conditional") {
+          assertEquals(allowed, outcome === "allowed" ? 2 : 0, context);
+        } else assert(allowed < 2 || policy.includes("Referer"), context);
+        if (outcome !== "blocked") continue;
+        await admin("DELETE", "/site?publicAccessBlock");
+        assert(await countAllowed(action, asked) > 0 || policy.includes("Referer"), context);
+        await put("?publicAccessBlock", { body: block });
+      }
+    }
+  }
+  if (!USES_FIXED_SEEDS) return;
+  for (const source of ["policy", "bucketAcl", "objectAcl"]) {
+    assert(seen.has(`allowed ${source}`) && seen.has(`blocked ${source}`), source);
+  }
+  assert(seen.has("conditional policy"));
+});
+
+Deno.test("only a caller who may read the policy gets the report", async () => {
+  const server = await openTestServer();
+  await server.as("admin")("PUT", "/site");
+  assertEquals((await server.as("alice")("GET", "/_zs3/public-access?bucket=site")).status, 403);
+});
