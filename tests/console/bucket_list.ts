@@ -40,8 +40,7 @@ export async function listBuckets(): Promise<void> {
   await visit.open("#/objects/kept/");
   await visit.sees("folder/");
   await visit.page.evaluate(failRequests, [
-    "/site?acl",
-    "/site?policyStatus",
+    "/public-access?bucket=site",
     "/kept?versioning",
     "/kept?quota",
     "/_zs3/replication",

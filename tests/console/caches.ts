@@ -48,6 +48,7 @@ export async function manageCaches(t: Deno.TestContext): Promise<void> {
 
     await visit.press("Create cache");
     await visit.fill("Name", "builds");
+    await visit.fill("Size", "2G");
     await visit.press("Create");
     await visit.sees("already exists");
     await visit.press("Cancel");

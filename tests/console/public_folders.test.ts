@@ -1,36 +1,47 @@
-/** Tests which policies make the console warn that a destination may be public. */
+/** Tests which statements the console removes when a folder or a bucket becomes private. */
 
 import { assertEquals } from "@std/assert";
-import { mayBePublic } from "../../src/console/app/pages/settings/public_folders.ts";
+import { withPublicFolder, withPublicLevel } from "../../src/console/app/forms/public_folders.ts";
 
 const ARN = "arn:aws:s3:::photos";
-const GRANT = { Effect: "Allow", Principal: "*", Action: "s3:GetObject", Resource: `${ARN}/*` };
+const ANN = "arn:aws:iam:::user/ann";
+const grant = (Action, Resource, more = {}) => ({
+  Effect: "Allow",
+  Principal: { AWS: ["*"] },
+  Action,
+  Resource,
+  ...more,
+});
+const listing = (...prefixes) =>
+  grant("s3:ListBucket", [ARN], { Condition: { StringEquals: { "s3:prefix": prefixes } } });
+const policyOf = (...Statement) => JSON.stringify({ Version: "2012-10-17", Id: "x", Statement });
 
-const CASES = [
-  [{}, true],
-  [{ Condition: { Bool: { "aws:SecureTransport": "true" } } }, true],
-  [{ Principal: { AWS: ["*"] }, Action: ["s3:PutObject", "S3:GetO*"] }, true],
-  [{ Principal: undefined, NotPrincipal: { AWS: "arn:aws:iam:::user/ann" } }, true],
-  [{ Action: undefined, NotAction: "s3:PutObject" }, true],
-  [{ Resource: undefined, NotResource: `${ARN}/private/*` }, true],
-  [{ Resource: `${ARN}/*.jpg` }, true],
-  [{ Resource: `${ARN}/*/shared/?.jpg` }, true],
-  [{ Resource: `${ARN}/ann/shared/a.jpg` }, true],
-  [{ Resource: `${ARN}/\${s3:ExistingObjectTag/owner}/*` }, true],
-  [{ Resource: `${ARN}/*.png` }, false],
-  [{ Resource: `${ARN}/*/public/*` }, false],
-  [{ Resource: `${ARN}/bob/*` }, false],
-  [{ Resource: `${ARN}/ann/shared/a.jpg*.jpg` }, false],
-  [{ Resource: ARN }, false],
-  [{ Action: ["s3:List*", "s3:GetObjectTagging"] }, false],
-  [{ Principal: { AWS: "arn:aws:iam:::user/ann" } }, false],
-  [{ Effect: "Deny" }, false],
-];
+Deno.test("a private folder loses its listing, its uploads and its subfolders", () => {
+  const before = policyOf(
+    listing("trip", "trip/day/", "tripod/"),
+    grant("s3:GetObject", [`${ARN}/trip*`, `${ARN}/trip/day/*`, `${ARN}/tripod/*`]),
+    grant("s3:PutObject", `${ARN}/trip/*`, { Principal: { AWS: ["*", ANN] } }),
+  );
+  assertEquals(
+    withPublicFolder(before, "photos", "trip/", false),
+    policyOf(
+      listing("tripod/"),
+      grant("s3:GetObject", [`${ARN}/tripod/*`]),
+      grant("s3:PutObject", `${ARN}/trip/*`, { Principal: { AWS: [ANN] } }),
+    ),
+  );
+});
 
-Deno.test("a key may be public if an anonymous grant could cover it", () => {
-  for (const [change, expected] of CASES) {
-    const policy = JSON.stringify({ Statement: [{ ...GRANT, ...change }] });
-    assertEquals(mayBePublic(policy, "photos", ["ann/shared/a.jpg"]), expected, policy);
-  }
-  assertEquals(mayBePublic(undefined, "photos", ["a"]), false);
+Deno.test("a private bucket keeps its denials and its grants to users", () => {
+  const kept = [
+    grant("s3:DeleteObject", `${ARN}/*`, { Effect: "Deny" }),
+    grant("s3:*", `${ARN}/*`, { Condition: { StringEquals: { "aws:username": "ann" } } }),
+  ];
+  const before = policyOf(listing("trip/"), ...kept, grant("s3:GetObject", `${ARN}/trip/*`));
+  assertEquals(withPublicLevel(before, "photos", "private"), policyOf(...kept));
+});
+
+Deno.test("a private bucket's root loses every public statement", () => {
+  const before = policyOf(listing("trip/"), grant("s3:GetObject", `${ARN}/*`));
+  assertEquals(withPublicFolder(before, "photos", "", false), "");
 });

@@ -40,8 +40,7 @@ export async function changeSettings(t: Deno.TestContext): Promise<void> {
     await visit.press("Change Public access");
     await visit.choose("Who can read", "read");
     await visit.press("Save");
-    await visit.seesNo("This replaces");
-    await visit.page.waitForSelector(".badge");
+    await visit.sees("Anyone can read site/, because of the bucket policy.");
     assertEquals(await status(), 200);
     await visit.press("Change Public access");
     await visit.choose("Who can read", "private");
@@ -70,7 +69,7 @@ export async function changeSettings(t: Deno.TestContext): Promise<void> {
     const good = policyOf({ ...statement, Resource: `arn:aws:s3:::${Bucket}/*` });
     await visit.fill("Policy", good);
     await visit.press("Save");
-    await visit.sees("Custom policy");
+    await visit.sees("Anyone can read site/");
     const { Policy } = await client.send(new GetBucketPolicyCommand({ Bucket }));
     assertEquals(JSON.parse(Policy ?? ""), JSON.parse(good));
   });
@@ -83,7 +82,7 @@ export async function changeSettings(t: Deno.TestContext): Promise<void> {
     assertEquals(Status, "Enabled");
     await visit.press("Change Object lock");
     await visit.choose("New versions", "GOVERNANCE");
-    await visit.fill("Days", "2");
+    await visit.fill("Period", "2");
     await visit.press("Save");
     await visit.sees("2 days (governance)");
     const { ObjectLockConfiguration } = await client.send(
@@ -106,18 +105,20 @@ export async function changeSettings(t: Deno.TestContext): Promise<void> {
       ) => [Expiration?.Days ?? NoncurrentVersionExpiration?.NoncurrentDays, Filter?.Prefix ?? ""]);
     };
     await visit.press("Change Lifecycle");
+    await visit.press("Add a rule");
     await visit.fill("Key prefix", "logs/");
     await visit.press("Add rule");
-    await visit.press("Add this rule");
-    await visit.sees("Objects after 30 days in logs/");
+    await visit.press("Save this rule");
+    await visit.page.waitForSelector("dialog dialog", { hidden: true });
     await visit.press("Add a rule");
-    await visit.choose("Remove", "NoncurrentVersionExpiration");
-    await visit.fill("After days", "7");
+    await visit.page.waitForSelector("dialog dialog input:focus");
+    await visit.page.keyboard.press("Backspace"); // The suggested number of days is selected.
+    await visit.fill("Delete noncurrent versions after days", "7");
     await visit.press("Add rule");
-    await visit.press("Add this rule");
-    await visit.sees("Noncurrent versions after 7 days");
+    await visit.press("Save this rule");
+    await visit.page.waitForSelector("dialog dialog", { hidden: true });
     assertEquals(await rules(), [[30, "logs/"], [7, ""]]);
-    await visit.press("Remove: Objects after 30 days in logs/");
+    await visit.press("Remove: Objects after 30 days, in logs/");
     await visit.seesNo("Objects after 30 days");
     assertEquals(await rules(), [[7, ""]]);
     await visit.press("Close");
@@ -155,9 +156,10 @@ export async function changeSettings(t: Deno.TestContext): Promise<void> {
     const { ErrorDocument } = await client.send(new GetBucketWebsiteCommand({ Bucket }));
     assertEquals(ErrorDocument?.Key, "404.html");
     await visit.press("Change CORS");
-    await visit.fill("Allowed origin", "https://app.example.com");
+    await visit.press("Add a rule");
+    await visit.fill("Allowed origins", "https://app.example.com");
     await visit.press("Add rule");
-    await visit.sees("https://app.example.com: read");
+    await visit.sees("https://app.example.com: GET, HEAD");
     const { CORSRules } = await client.send(new GetBucketCorsCommand({ Bucket }));
     assertEquals(CORSRules?.[0]?.AllowedOrigins, ["https://app.example.com"]);
     await visit.press("Close");
@@ -165,10 +167,11 @@ export async function changeSettings(t: Deno.TestContext): Promise<void> {
 
   await step("a webhook notification rule can be added", async () => {
     await visit.press("Change Events");
+    await visit.press("Add a rule");
     await visit.fill("Webhook", "thumbs");
     await visit.fill("Key suffix", ".jpg");
     await visit.press("Add rule");
-    await visit.sees("thumbs is notified of new and changed objects (….jpg)");
+    await visit.sees("thumbs is notified of new and changed objects, for ….jpg");
     const { QueueConfigurations = [] } = await client.send(
       new GetBucketNotificationConfigurationCommand({ Bucket }),
     );

@@ -136,14 +136,17 @@ export async function testKeyboard(t: Deno.TestContext, visit: ConsoleVisit, cli
     await isOn("Settings");
     await visit.sees("No rules");
     await activate("ChangeLifecycle");
+    await activate("Add a rule");
+    await isOn("Delete objects after days");
     await activate("Add rule");
     await isOn("Cancel");
     await press("Escape");
-    await isOn("Add rule");
+    await isOn("Delete objects after days");
     await press("Enter");
     await isOn("Cancel");
     // The wait starts first, because a notice disappears after a few seconds.
-    await Promise.all([page.waitForSelector("dialog .notice"), activate("Add this rule")]);
+    await visit.sees("old enough");
+    await Promise.all([page.waitForSelector("dialog .notice"), activate("Save this rule")]);
     await page.waitForSelector("dialog .rules li");
     await page.waitForSelector("dialog dialog", { hidden: true });
     await press("Escape");
@@ -151,6 +154,7 @@ export async function testKeyboard(t: Deno.TestContext, visit: ConsoleVisit, cli
     // Without a field or a footer, the title has the focus, so that Space removes nothing.
     await press("Enter");
     await isOn("Lifecycle");
+    await visit.idle();
     await activate("Remove: Objects after 30 days");
     await visit.sees("No rules");
     await isOn("Lifecycle");

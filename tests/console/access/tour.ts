@@ -20,6 +20,7 @@ const SETTINGS = [
   "Encryption",
   "Website",
   "CORS",
+  "Block",
 ];
 
 /** Starts on the sign-in screen, and calls `inspect` with the name of each view once it is idle. */
@@ -95,8 +96,8 @@ export async function tourConsole(
 
   await screen(`settings/${Bucket}`, "Only pages on localhost");
   for (const name of SETTINGS) await dialog(`Change${name}`);
-  await dialog("ChangeLifecycle", "Add rule");
-  await dialog("ChangeEvents");
+  await dialog("ChangeLifecycle", "Add a rule");
+  await dialog("ChangeEvents", "Add a rule");
   await dialog("EditPolicy");
   await dialog("Delete");
 

@@ -43,12 +43,15 @@ export async function testAccess(files: FileVisit): Promise<void> {
     await Deno.utime(old, new Date("2020-01-01"), new Date("2020-01-01"));
     await files.read(Bucket, "old.txt");
     await visit.press("Change Lifecycle");
+    await visit.press("Add a rule");
     await visit.press("Add rule");
-    await visit.sees(`every object in the whole bucket ${Bucket}, 30 days after it was written`);
+    await visit.sees(`in the whole bucket ${Bucket}: Objects after 30 days`);
     await visit.sees("1 object (5 bytes) will be deleted");
     await page.keyboard.press("Enter");
-    await page.waitForSelector("button:focus::-p-text(Add rule)");
+    await page.waitForSelector("dialog dialog dialog", { hidden: true });
     await assertRejects(() => client.send(new GetBucketLifecycleConfigurationCommand({ Bucket })));
+    await page.keyboard.press("Escape");
+    await page.waitForSelector("dialog dialog", { hidden: true });
     await page.keyboard.press("Escape");
     await files.closed();
   });

@@ -7,7 +7,7 @@ import {
   PutBucketPolicyCommand,
 } from "@aws-sdk/client-s3";
 import { assertEquals } from "@std/assert";
-import { withPublicFolder } from "../../../src/console/app/pages/settings/public_folders.ts";
+import { withPublicFolder } from "../../../src/console/app/forms/public_folders.ts";
 import { type FileVisit, MARKUP } from "./file_visit.ts";
 
 const Bucket = "copies";
@@ -196,7 +196,7 @@ export async function testCopies(files: FileVisit): Promise<void> {
 
   await step("a rename asks about public names, and ends the access to the old one", async () => {
     await files.fill("shared", { "public/a": "a" });
-    const other = withPublicFolder(undefined, "shared", "public2/", true);
+    const other = withPublicFolder("", "shared", "public2/", true);
     const Policy = ["public/", "public/below/"]
       .reduce((policy, prefix) => withPublicFolder(policy, "shared", prefix, true), other);
     await client.send(new PutBucketPolicyCommand({ Bucket: "shared", Policy }));

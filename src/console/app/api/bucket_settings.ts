@@ -1,19 +1,18 @@
 /** Reads and writes bucket settings. S3 exposes each setting as a separate document. */
 
-import { client, pathOf } from "./client.ts";
+import { client, pathOf, type RequestHeaders } from "./client.ts";
 import { ServerError } from "./server_error.ts";
 import { textAt } from "./xml.ts";
 
 /** The name of a setting's subresource in the query string. */
 export type SettingName =
-  | "acl"
   | "cors"
   | "encryption"
   | "lifecycle"
   | "notification"
   | "object-lock"
   | "policy"
-  | "policyStatus"
+  | "publicAccessBlock"
   | "quota"
   | "replication"
   | "versioning"
@@ -27,9 +26,16 @@ const NOT_CONFIGURED = /^NoSuch(?!Bucket$).*|NotFoundError$/;
  * code "NotImplemented" if the server does not support the setting.
  */
 export async function readSetting(bucket: string, name: SettingName): Promise<string | undefined> {
+  return await (await findSetting(bucket, name))?.text();
+}
+
+/** Works like `readSetting`, but returns the whole response. */
+export async function findSetting(
+  bucket: string,
+  name: SettingName,
+): Promise<Response | undefined> {
   try {
-    const reply = await client.send({ path: pathOf(bucket), query: { [name]: "" } });
-    return await reply.text();
+    return await client.send({ path: pathOf(bucket), query: { [name]: "" } });
   } catch (error) {
     if (error instanceof ServerError && NOT_CONFIGURED.test(error.code)) return undefined;
     throw error;
@@ -41,23 +47,16 @@ export async function writeSetting(
   bucket: string,
   name: SettingName,
   document: string | undefined,
+  headers: RequestHeaders = {},
 ): Promise<void> {
   const method = document === undefined ? "DELETE" : "PUT";
-  await client.send({ method, path: pathOf(bucket), query: { [name]: "" }, body: document });
-}
-
-export interface QuotaSetting {
-  /** The limit, or 0 if there is none. */
-  readonly bytes: number;
-  readonly whenFull: string;
-  /** The expiry of unused objects as the server wrote it, or "" if there is none. */
-  readonly unusedSeconds: string;
-}
-
-export function quotaOf(document: string | undefined): QuotaSetting {
-  const bytes = Number(textAt(document, "StorageQuota"));
-  const whenFull = textAt(document, "WhenFull") || "refuse";
-  return { bytes, whenFull, unusedSeconds: textAt(document, "UnusedSeconds") };
+  await client.send({
+    method,
+    path: pathOf(bucket),
+    query: { [name]: "" },
+    headers,
+    body: document,
+  });
 }
 
 /** Returns "Enabled", "Suspended", or "" for a bucket that has never been versioned. */

@@ -67,8 +67,10 @@ export async function countObjects(bucket: string, signal?: AbortSignal): Promis
   return { objects: entries.length, bytes, isLowerBound: next !== undefined, ageSeconds: 0 };
 }
 
+/** Throws if the name is taken, which S3 otherwise reports as a success to the bucket's owner. */
 export async function createBucket(name: string, hasLock: boolean): Promise<void> {
-  const headers = hasLock ? { "x-amz-bucket-object-lock-enabled": "true" } : {};
+  const lock = hasLock && { "x-amz-bucket-object-lock-enabled": "true" };
+  const headers = { "x-zs3-must-be-new": "true", ...lock };
   await client.send({ method: "PUT", path: pathOf(name), headers });
 }
 

@@ -95,7 +95,7 @@ export class Client {
 
   /** Posts `fields` as JSON to an endpoint below `/_zs3/`. */
   command(name: string, fields?: object, options?: RequestOptions): Promise<Response> {
-    const headers = { "x-zs3-command": "1" };
+    const headers = { "x-zs3-command": "1", ...options?.headers };
     const body = JSON.stringify(fields) ?? "";
     return this.send({ ...options, method: "POST", path: `/_zs3/${name}`, headers, body });
   }

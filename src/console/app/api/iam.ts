@@ -9,6 +9,8 @@ import { childOf, textOf } from "./xml.ts";
 export interface Entity {
   readonly name: string;
   readonly created: Date;
+  /** Whether this is a group that `mc admin group disable` has turned off. */
+  readonly isDisabled: boolean;
 }
 
 export interface AccessKey {
@@ -23,10 +25,16 @@ export interface NewAccessKey {
   readonly secret: string;
 }
 
+/** The parameter with which the server reports disabled groups, and their members. */
+const ALL_GROUPS = { WithDisabled: "" };
+
 export async function listEntities(kind: "User" | "Group"): Promise<readonly Entity[]> {
-  return (await list(`List${kind}s`, `${kind}s`, {})).map((entity) => ({
+  return (await list(`List${kind}s`, `${kind}s`, kind === "Group" ? ALL_GROUPS : {})).map((
+    entity,
+  ) => ({
     name: textOf(entity, `${kind}Name`),
     created: new Date(textOf(entity, "CreateDate")),
+    isDisabled: textOf(entity, "IsDisabled") === "true",
   })).sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
 }
 
@@ -50,12 +58,12 @@ export async function deleteGroup(name: string): Promise<void> {
 }
 
 export async function listGroupsOf(user: string): Promise<readonly string[]> {
-  const groups = await list("ListGroupsForUser", "Groups", { UserName: user });
+  const groups = await list("ListGroupsForUser", "Groups", { UserName: user, ...ALL_GROUPS });
   return groups.map((group) => textOf(group, "GroupName"));
 }
 
 export async function listMembers(group: string): Promise<readonly string[]> {
-  const users = await list("GetGroup", "Users", { GroupName: group });
+  const users = await list("GetGroup", "Users", { GroupName: group, ...ALL_GROUPS });
   return users.map((user) => textOf(user, "UserName"));
 }
 

@@ -1,7 +1,7 @@
 /** Reads and updates the metadata, tags and versions of an object. */
 
 import { client, pathOf } from "./client.ts";
-import { decodeHeader, encodeHeader } from "./header_text.ts";
+import { decodeHeader } from "./header_text.ts";
 import { type VersionId, WITH_FILE_DATE } from "./objects.ts";
 import { hasCode } from "./server_error.ts";
 import { childOf, childrenOf, element, leaf, textOf } from "./xml.ts";
@@ -80,34 +80,6 @@ export async function readDetails(bucket: string, version: VersionId): Promise<O
     governedUntil: lockMode === "GOVERNANCE" ? new Date(retainedUntil ?? 0) : undefined,
     metadata: Object.fromEntries(metadata),
   };
-}
-
-/**
- * Replaces an object's content type and user-defined metadata by copying the object onto itself.
- * The other headers, the encryption and the ACL are preserved.
- */
-export async function writeMetadata(
-  bucket: string,
-  key: string,
-  { type, metadata }: Pick<ObjectDetails, "type" | "metadata">,
-): Promise<void> {
-  const named = Object.entries(metadata)
-    .map(([name, value]) => [METADATA + name, encodeHeader(value)]);
-  const path = pathOf(bucket, key);
-  const headers = await readHeaders(bucket, { key });
-  await client.read({
-    method: "PUT",
-    path,
-    headers: {
-      ...pickHeaders(headers, (name) => NOT_INHERITED.includes(name) || REPLACED.includes(name)),
-      "x-amz-copy-source": path,
-      "x-amz-copy-source-if-match": headers.get("etag") ?? "",
-      ...await grantHeaders(bucket, key),
-      "x-amz-metadata-directive": "REPLACE",
-      "content-type": type,
-      ...Object.fromEntries(named),
-    },
-  });
 }
 
 export function pickHeaders(

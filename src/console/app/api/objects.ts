@@ -60,6 +60,7 @@ export interface VersionId {
 }
 
 export interface Refusal {
+  readonly code: string;
   readonly key: string;
   /** The key and the reason, as they are shown to the user. */
   readonly message: string;
@@ -153,13 +154,13 @@ export async function* entryPages(options: ListOptions) {
 /** Deletes objects in batches. Returns those that the server refused. */
 export async function deleteObjects(
   bucket: string,
-  versions: readonly VersionId[],
+  versions: readonly (VersionId & { readonly ifMatch?: string })[],
   headers: RequestHeaders = {},
 ): Promise<readonly Refusal[]> {
   const refused: Refusal[] = [];
   for (let at = 0; at < versions.length; at += KEYS_PER_REQUEST) {
-    const objects = versions.slice(at, at + KEYS_PER_REQUEST).map(({ key, versionId }) =>
-      element("Object", leaf("Key", key), leaf("VersionId", versionId))
+    const objects = versions.slice(at, at + KEYS_PER_REQUEST).map(({ key, versionId, ifMatch }) =>
+      element("Object", leaf("Key", key), leaf("VersionId", versionId), leaf("ETag", ifMatch))
     );
     const root = await client.read({
       method: "POST",
@@ -170,7 +171,11 @@ export async function deleteObjects(
     });
     for (const error of childrenOf(root, "Error")) {
       const key = textOf(error, "Key");
-      refused.push({ key, message: `${key}: ${textOf(error, "Message")}` });
+      refused.push({
+        key,
+        code: textOf(error, "Code"),
+        message: `${key}: ${textOf(error, "Message")}`,
+      });
     }
   }
   return refused;

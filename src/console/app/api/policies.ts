@@ -1,5 +1,6 @@
 /** Manages IAM's managed and inline policies. */
 
+import type { Source } from "../parts/use_editor.ts";
 import { call, list, type Parameters } from "./iam_call.ts";
 import { hasCode } from "./server_error.ts";
 import { childOf, childrenOf, textOf } from "./xml.ts";
@@ -49,6 +50,21 @@ export async function createPolicy(
   await call("CreatePolicy", parameters);
 }
 
+export function managedPolicySource(arn: string): Source<string> {
+  return { id: arn, read: () => readPolicy(arn), write: (policy) => writePolicy(arn, policy) };
+}
+
+/** The document is "" if the holder has no inline policy with this name. */
+export function inlinePolicySource(holder: Holder, name: string): Source<string> {
+  return {
+    id: `${holder.kind}/${holder.name}/${name}`,
+    read: () =>
+      readInlinePolicy(holder, name)
+        .catch((error) => hasCode(error, "NoSuchEntity") ? "" : Promise.reject(error)),
+    write: (policy) => writeInlinePolicy(holder, name, policy || undefined),
+  };
+}
+
 /** Returns the document of the version that is in effect. */
 export async function readPolicy(arn: string): Promise<string> {
   const result = await call("GetPolicy", { PolicyArn: arn });
@@ -58,7 +74,7 @@ export async function readPolicy(arn: string): Promise<string> {
 }
 
 /** Puts a new version into effect. Deletes the oldest unused version if there is no room. */
-export async function writePolicy(arn: string, document: string): Promise<void> {
+async function writePolicy(arn: string, document: string): Promise<void> {
   const parameters = { PolicyArn: arn, PolicyDocument: document, SetAsDefault: "true" };
   try {
     await call("CreatePolicyVersion", parameters);
@@ -117,15 +133,21 @@ export async function setAttached(holder: Holder, arn: string, isAttached: boole
 
 export async function readInlinePolicies(holder: Holder): Promise<readonly InlinePolicy[]> {
   const names = await listInlineNames(holder);
-  return await Promise.all(names.map(async (name) => {
-    const parameters = { ...parametersOf(holder), PolicyName: name };
-    const result = await call(`Get${holder.kind}Policy`, parameters);
-    return { name, document: decodeURIComponent(textOf(result, "PolicyDocument")) };
-  }));
+  return await Promise.all(
+    names.map(async (name) => ({ name, document: await readInlinePolicy(holder, name) })),
+  );
+}
+
+async function readInlinePolicy(holder: Holder, name: string): Promise<string> {
+  const result = await call(`Get${holder.kind}Policy`, {
+    ...parametersOf(holder),
+    PolicyName: name,
+  });
+  return decodeURIComponent(textOf(result, "PolicyDocument"));
 }
 
 /** Writes an inline policy, or deletes it if `document` is undefined. */
-export async function writeInlinePolicy(
+async function writeInlinePolicy(
   holder: Holder,
   name: string,
   document: string | undefined,

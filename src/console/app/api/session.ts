@@ -38,12 +38,13 @@ export type Ending =
 /** Several consoles can share an origin under different paths. */
 const NAME = `zs3-session${SERVER.basePath}`;
 const ENDING = "zs3-ending";
+const DRAFT = "zs3-draft";
 
 /**
- * Whether `endSession` has started a reload. Later calls are ignored, so that they do not overwrite
- * the reason that the sign-in screen will show.
+ * The reason for which `endSession` has started a reload. Later calls are ignored, so that they do
+ * not overwrite the reason that the sign-in screen will show.
  */
-let isEnding = false;
+let ending: Ending["kind"] | undefined;
 
 export function findSession(): Session | undefined {
   const text = sessionStorage.getItem(NAME) ?? localStorage.getItem(NAME);
@@ -69,8 +70,11 @@ export function saveSession(session: Session): void {
  * Discards the credentials and reloads the page, so that no data of the session stays in memory.
  */
 export function endSession(session: Session, kind: Ending["kind"]): void {
-  if (isEnding) return;
-  isEnding = true;
+  if (ending !== undefined) return;
+  ending = kind;
+  for (const name of Object.keys(sessionStorage)) {
+    if (name.startsWith(DRAFT)) sessionStorage.removeItem(name);
+  }
   // Another tab may already have stored a newer session.
   for (const storage of [sessionStorage, localStorage]) {
     if (storage.getItem(NAME) === JSON.stringify(session)) storage.removeItem(NAME);
@@ -82,6 +86,22 @@ export function endSession(session: Session, kind: Ending["kind"]): void {
   // After an expiry, the user returns to the same screen.
   if (kind !== "expired") history.replaceState(null, "", `${SERVER.basePath}/`);
   location.reload();
+}
+
+/** Retains an editor's input in this tab, if the page is closing because the session has expired. */
+export function keepDraft(session: Session, id: string, draft: object): void {
+  if (ending === "expired") sessionStorage.setItem(draftNameOf(session, id), JSON.stringify(draft));
+}
+
+/** Returns the input that the same user had in an editor when the last session expired, once. */
+export function takeDraft<Draft>(session: Session, id: string): Draft | undefined {
+  const text = sessionStorage.getItem(draftNameOf(session, id));
+  sessionStorage.removeItem(draftNameOf(session, id));
+  return text === null ? undefined : JSON.parse(text);
+}
+
+function draftNameOf(session: Session, id: string): string {
+  return `${DRAFT} ${session.signOn?.user ?? keyOf(session)} ${id}`;
 }
 
 /** Returns the reason why the last session ended, once. */

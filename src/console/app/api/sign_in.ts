@@ -9,6 +9,8 @@ import { childOf, textOf } from "./xml.ts";
 export interface PasswordChange {
   /** The access key that has the password. */
   readonly accessKey: string;
+  /** Whether that access key is active. Setting a password does not activate it. */
+  readonly isActive: boolean;
   /** The user's other active access keys, which the change does not affect. */
   readonly otherKeys: readonly string[];
 }
@@ -86,7 +88,8 @@ function deviceNameOf(accessKeyId: string): string {
 function parseChange(result: Element): PasswordChange {
   const others = childOf(result, "OtherAccessKeys")?.children ?? [];
   const otherKeys = Array.from(others, ({ textContent }) => textContent ?? "");
-  return { accessKey: textOf(result, "AccessKeyId"), otherKeys };
+  const isActive = textOf(result, "Status") !== "Inactive";
+  return { accessKey: textOf(result, "AccessKeyId"), isActive, otherKeys };
 }
 
 function parseCredentials(credentials: Element | undefined): Session {

@@ -1,8 +1,9 @@
 /** The facts that the list of buckets shows about each: its access, versions, copies and quota. */
 
 import type { TargetReport } from "../../../copies/replication/sync/target_report.ts";
-import { quotaOf, readSetting, type SettingName } from "../api/bucket_settings.ts";
+import { readSetting, type SettingName } from "../api/bucket_settings.ts";
 import type { BucketTotal } from "../api/buckets.ts";
+import { isInForce, readPublicAccess } from "../api/in_force.ts";
 import { textAt } from "../api/xml.ts";
 import { formatBytes } from "../parts/format.ts";
 
@@ -17,14 +18,12 @@ export interface BucketFacts {
 export async function readFacts(bucket: string): Promise<BucketFacts> {
   const read = <Fact,>(name: SettingName, parse: (document: string | undefined) => Fact) =>
     readSetting(bucket, name).then(parse).catch(() => "unknown" as const);
-  const [byAcl, byPolicy, isVersioned, quotaBytes] = await Promise.all([
-    read("acl", (acl) => acl?.includes("/groups/global/AllUsers") === true),
-    read("policyStatus", (status) => textAt(status, "IsPublic") === "true"),
+  const [isPublic, isVersioned, quotaBytes] = await Promise.all([
+    readPublicAccess(bucket, "", false).then(({ grants }) => grants.some(isInForce))
+      .catch(() => "unknown" as const),
     read("versioning", (versioning) => textAt(versioning, "Status") === "Enabled"),
-    read("quota", (quota) => quotaOf(quota).bytes),
+    read("quota", (quota) => Number(textAt(quota, "StorageQuota"))),
   ]);
-  // Either document can make a bucket public, but only both show that it is private.
-  const isPublic = byAcl === true || byPolicy === true || byAcl || byPolicy;
   return { isPublic, isVersioned, quotaBytes };
 }
 

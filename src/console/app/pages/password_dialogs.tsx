@@ -32,8 +32,8 @@ export function ChangePasswordDialog(
       <UserName name={user} />
       {password.fields}
       <p class="hint">
-        Your other devices are signed out, your shared links stop working, and your S3 apps need the
-        new password.
+        Devices that signed in with the old password are signed out, your shared links stop working,
+        and your S3 apps need the new password. Your other access keys keep working.
       </p>
     </Dialog>
   );
@@ -44,8 +44,10 @@ export function SetPasswordDialog(
 ) {
   const password = useNewPassword();
   const submit = async () => {
-    const { accessKey, otherKeys } = await setPassword(user, password.require(user));
-    notify(`Set the password for the user name ${accessKey}`);
+    const { accessKey, isActive, otherKeys } = await setPassword(user, password.require(user));
+    const done = `Set the password for the user name ${accessKey}`;
+    if (isActive) notify(done);
+    else warn(`${done}, but that access key is inactive. Activate it to let the user sign in.`);
     warnOfKeys(otherKeys);
     onSet();
   };
@@ -53,7 +55,10 @@ export function SetPasswordDialog(
     <Dialog title={`Set the password of ${user}`} action="Set" onSubmit={submit}>
       {password.fields}
       <UserName name={user} />
-      <p class="hint">The user is signed out on all devices.</p>
+      <p class="hint">
+        Devices that signed in with the old password are signed out. Devices and apps that use
+        another access key of this user keep their access until you deactivate that key.
+      </p>
     </Dialog>
   );
 }
@@ -83,7 +88,10 @@ export function useNewPassword(label = "New password", advice = "") {
 
 function warnOfKeys(keys: readonly string[]): void {
   if (keys.length === 0) return;
-  warn(`These access keys remain: ${keys.join(", ")}. An administrator can delete unknown ones.`);
+  warn(
+    `These access keys remain: ${keys.join(", ")}. Whoever has one keeps access until an ` +
+      "administrator deactivates or deletes it.",
+  );
 }
 
 /** Tells a password manager whose password the form sets. */

@@ -20,3 +20,11 @@ export function Figure({ name, value, hint, children }: FigureProps) {
     </div>
   );
 }
+
+export function PairList({ pairs }: { readonly pairs: readonly (readonly [string, string])[] }) {
+  return (
+    <dl class="facts">
+      {pairs.map(([name, value]) => <Figure key={name} {...{ name, value }} />)}
+    </dl>
+  );
+}

@@ -7,7 +7,7 @@ import type { RequestHeaders } from "../api/client.ts";
 import { type ObjectDetails, readDetails } from "../api/object_details.ts";
 import { hasCode } from "../api/server_error.ts";
 import { Store } from "../parts/store.ts";
-import { readVersioning } from "../api/bucket_settings.ts";
+import { readConsequences } from "../api/in_force.ts";
 
 export type Resolution = "replace" | "skip" | "keepBoth";
 
@@ -23,7 +23,7 @@ export interface Conflict {
   readonly key: string;
   /** The existing object, or undefined if the user may not read it. */
   readonly existing: ObjectDetails | undefined;
-  /** Whether versioning is enabled, or undefined if the setting cannot be read. */
+  /** Whether versioning covers the key, or undefined if the setting cannot be read. */
   readonly isVersioned: boolean | undefined;
   readonly resolve: (resolution: Resolution) => void;
 }
@@ -90,7 +90,8 @@ export class Destination {
         if (hasCode(error, "404")) return true;
       }
       const isVersioned = batch.resolution === undefined
-        ? await readVersioning(this.bucket).then((status) => status === "Enabled", () => undefined)
+        ? await readConsequences({ action: "delete", bucket: this.bucket, keys: [key] })
+          .then(({ isVersioned }) => isVersioned, () => undefined)
         : undefined;
       resolution = batch.resolution ?? await ask({ batch, key, existing, isVersioned }, signal);
       // Replaces only the object that the user was asked about.

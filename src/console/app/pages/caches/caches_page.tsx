@@ -33,13 +33,12 @@ export function CachesPage() {
   return (
     <>
       <CacheReport
-        header={({ caches }, reload) => (
+        header={(_, reload) => (
           <>
             <h1>Caches</h1>
             <Button kind="main" icon="plus" onPress={() => setCreating(true)}>Create cache</Button>
             {isCreating && (
               <CreateCacheDialog
-                existing={caches.map(({ bucket }) => bucket)}
                 onClose={() => setCreating(false)}
                 onCreated={(cache) => {
                   setCreated(cache);
@@ -96,25 +95,27 @@ function CacheTable({ caches }: { readonly caches: readonly CacheStats[] }) {
 }
 
 interface CreateProps {
-  /** The names of the existing caches, whose limits the endpoint would change. */
-  readonly existing: readonly string[];
   readonly onCreated: (cache: CreatedCache) => void;
   readonly onClose: () => void;
 }
 
-function CreateCacheDialog({ existing, onCreated, onClose }: CreateProps) {
+function CreateCacheDialog({ onCreated, onClose }: CreateProps) {
   const [name, nameField] = useField();
   const [size, sizeField] = useField();
   const [unused, unusedField] = useField();
   const submit = async () => {
     const fault = findNameError(name);
     if (fault !== undefined) throw new Error(fault);
-    if (existing.includes(name)) throw new Error("A cache with this name already exists.");
     if (size.trim() === "") throw new Error("Enter a size, such as 50G.");
     const limits = { size: size.trim(), unused: unused.trim() || undefined };
     // Other machines cannot use a loopback address, so the server chooses one in that case.
     const { origin, hostname } = new URL(SERVER.url);
-    const fields = { name, ...limits, ...(!LOOPBACK.test(hostname) && { origin }) };
+    const fields = {
+      name,
+      mustBeNew: true,
+      ...limits,
+      ...(!LOOPBACK.test(hostname) && { origin }),
+    };
     onCreated(await (await client.command("caches/create", fields)).json());
   };
   return (

@@ -1,10 +1,11 @@
 /** The dialog for each action on a folder or on the selected entries. */
 
 import type { ComponentType } from "preact";
+import { lazy } from "../../parts/states.tsx";
 import { CopyDialog, RenameDialog } from "./copy_dialog.tsx";
 import { DeleteDialog } from "./delete_dialog.tsx";
 import { EraseDialog } from "./erase_dialog.tsx";
-import { NewFolderDialog, PublicDialog, SizeDialog } from "./folder_dialogs.tsx";
+import { NewFolderDialog, SizeDialog } from "./folder_dialogs.tsx";
 import { RecoverDialog, RestoreDialog } from "./history_dialogs.tsx";
 import type { SelectionDialogProps } from "./selection.ts";
 import { TimeDialog } from "./time_dialog.tsx";
@@ -16,7 +17,7 @@ export const DIALOGS = {
   erase: EraseDialog,
   move: (props) => <CopyDialog {...props} action="Move" />,
   newFolder: NewFolderDialog,
-  public: PublicDialog,
+  public: lazy(async () => (await import("./public_dialog.tsx")).PublicDialog),
   recover: RecoverDialog,
   rename: RenameDialog,
   restore: RestoreDialog,

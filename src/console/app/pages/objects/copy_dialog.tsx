@@ -8,7 +8,7 @@ import { notify, warn } from "../../parts/notices.tsx";
 import { useFolderPermissions } from "../../parts/permissions.ts";
 import { type Task, TaskDialog } from "../../parts/progress.tsx";
 import { useFolderPicker } from "../folder_picker.tsx";
-import { type CopyPlan, copySelection } from "./copy_selection.ts";
+import type { CopyPlan } from "./copy_selection.ts";
 import { findLeftBehind } from "./left_behind.ts";
 import type { Selection, SelectionDialogProps } from "./selection.ts";
 
@@ -84,6 +84,7 @@ function useCopy({ selection, onChange }: SelectionDialogProps) {
     // The listing is refreshed when the dialog closes, which is after the check below.
     let isChanged = false;
     try {
+      const { copySelection } = await import("./copy_selection.ts");
       const { written, skipped } = await copySelection(
         selection,
         plan,

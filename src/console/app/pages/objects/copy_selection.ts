@@ -1,6 +1,5 @@
 /** Copies or moves a selection. What the server cannot rename is copied and then deleted. */
 
-import { readSetting, writeSetting } from "../../api/bucket_settings.ts";
 import { pathOf, type RequestHeaders } from "../../api/client.ts";
 import {
   copyObject,
@@ -9,12 +8,15 @@ import {
   openSource,
   renameObject,
 } from "../../api/copy.ts";
+import { bucketPolicySource } from "../../api/documents.ts";
+import { isInForce, readPublicAccess } from "../../api/in_force.ts";
 import { listObjects } from "../../api/objects.ts";
 import { hasCode, messageOf } from "../../api/server_error.ts";
+import { listPublicFolders, withPublicFolder } from "../../forms/public_folders.ts";
 import { formatCount } from "../../parts/format.ts";
 import type { Task } from "../../parts/progress.tsx";
 import { type Batch, Destination } from "../../uploads/conflicts.ts";
-import { listPublicFolders, mayBePublic, withPublicFolder } from "../settings/public_folders.ts";
+import { pathOfGrant } from "../public_access.tsx";
 import { forEachObject, listSelection, type Selection } from "./selection.ts";
 
 export interface CopyPlan {
@@ -111,9 +113,10 @@ export async function copySelection(
 async function removePublicAccess(bucket: string, prefixes: readonly string[]): Promise<void> {
   if (prefixes.length === 0) return;
   // The policy is read again, because it may have changed during the move.
-  let policy = await readSetting(bucket, "policy");
+  const source = bucketPolicySource(bucket);
+  let policy = await source.read();
   for (const prefix of prefixes) policy = withPublicFolder(policy, bucket, prefix, false);
-  await writeSetting(bucket, "policy", policy);
+  await source.write(policy);
 }
 
 /** Copies or moves one object. Returns false if the user skips it. */
@@ -185,11 +188,10 @@ async function findPublicWarnings(
   targets: BucketKeys,
   vacated: readonly string[],
 ): Promise<readonly string[]> {
-  const [fromPolicy, toPolicy] = await Promise.all(
-    [sources.bucket, targets.bucket].map(findPolicy),
-  );
-  const from = listPublicPaths(fromPolicy, sources);
-  const to = listPublicPaths(toPolicy, targets);
+  const [{ folders: from }, { folders: to, mayBePublic }] = await Promise.all([
+    findPublicPaths(sources),
+    findPublicPaths(targets),
+  ]);
   const ended = vacated.map((prefix) => `${sources.bucket}/${prefix}`);
   const left = from.filter((path) => !to.includes(path) && !ended.includes(path));
   return [
@@ -199,7 +201,7 @@ async function findPublicWarnings(
     to.length > 0 &&
     `The destination is public: ${listNames(to)}. Anyone who knows an object's new URL will be ` +
       "able to read it.",
-    to.length === 0 && mayBePublic(toPolicy, targets.bucket, targets.keys) &&
+    to.length === 0 && mayBePublic &&
     `The destination may be public: the policy of ${targets.bucket} allows anonymous reads under ` +
       "a condition or for a pattern of names.",
     left.length > 0 &&
@@ -211,7 +213,7 @@ async function findPublicWarnings(
 /** Returns the prefixes of the public folders that are among the folders `keys` or below them. */
 async function findPublicWithin({ bucket, keys }: BucketKeys): Promise<string[]> {
   if (keys.length === 0) return [];
-  return listPublicFolders(await findPolicy(bucket), bucket)
+  return listPublicFolders(await bucketPolicySource(bucket).read().catch(ignoreUnavailable), bucket)
     .filter((prefix) => keys.some((key) => prefix.startsWith(key)));
 }
 
@@ -232,20 +234,25 @@ async function findMergeWarnings(
   ];
 }
 
-/** Returns the paths of the public folders that contain any of the keys. */
-function listPublicPaths(policy: string | undefined, { bucket, keys }: BucketKeys): string[] {
-  return listPublicFolders(policy, bucket)
-    .filter((prefix) => keys.some((key) => key.startsWith(prefix)))
-    .map((prefix) => `${bucket}/${prefix}`);
-}
-
-function findPolicy(bucket: string): Promise<string | undefined> {
-  return readSetting(bucket, "policy").catch(ignoreUnavailable);
+/** Returns the public folders that contain any of the keys, and whether another grant may. */
+async function findPublicPaths({ bucket, keys }: BucketKeys) {
+  const report = await readPublicAccess(bucket, "", false).catch(ignoreUnavailable);
+  const grants = (report?.grants ?? []).filter((it) => it.action === "read" && isInForce(it))
+    .map(({ pattern, outcome }) => {
+      const [start = ""] = pattern.split(/(?<!\$\{)[*?]|\$\{(?![*?$]\})/);
+      return {
+        start: pathOfGrant(bucket, start),
+        isFolder: outcome === "allowed" && pattern === `${start}*`,
+      };
+    })
+    .filter(({ start }) => keys.some((key) => `${bucket}/${key}`.startsWith(start)));
+  const folders = grants.filter(({ isFolder }) => isFolder).map(({ start }) => start);
+  return { folders, mayBePublic: grants.length > 0 };
 }
 
 /** Lets a copy proceed without a check that the user may not make, or that the server lacks. */
 function ignoreUnavailable(error: unknown): undefined {
-  if (!hasCode(error, "AccessDenied", "NotImplemented")) throw error;
+  if (!hasCode(error, "AccessDenied", "403", "NotImplemented")) throw error;
 }
 
 function listNames(names: readonly string[]): string {

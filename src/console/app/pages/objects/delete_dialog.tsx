@@ -1,7 +1,7 @@
 /** Deletes a selection after confirmation. */
 
-import { readVersioning } from "../../api/bucket_settings.ts";
 import { findPast } from "../../api/history.ts";
+import { readConsequences } from "../../api/in_force.ts";
 import { deleteFolders, deleteObjects, KEYS_PER_REQUEST, type Refusal } from "../../api/objects.ts";
 import { SERVER } from "../../api/server.ts";
 import { counted, formatCount, formatSeconds } from "../../parts/format.ts";
@@ -16,6 +16,8 @@ import { reportDeletion } from "./undo_deletion.ts";
 const UNCERTAIN = "Deleted files can be restored only with versioning, or from a copy.";
 /** A slow copy must not delay a deletion, which then has no Undo. */
 const REACH_MS_MAX = 5_000;
+/** For more entries, the server is asked about their folder, which keeps the request small. */
+const KEYS_ASKED_MAX = 50;
 const DAY_MS = 86_400_000;
 /** The period from which a copy counts as keeping its past forever. */
 const FOREVER_DAYS = 36_500;
@@ -51,12 +53,15 @@ async function deleteSelection(selection: Selection, { signal, report }: Task): 
   const refused: Refusal[] = [];
   const deleted = new Set<string>();
   let count = 0;
+  let gone = 0;
   let isComplete = false;
   try {
     for await (const page of keyPages(selection)) {
       signal.throwIfAborted();
-      const refusals = await deleteObjects(bucket, page.map((key) => ({ key })));
-      refused.push(...refusals);
+      // Without a condition, S3 reports the deletion of a missing object as a success.
+      const refusals = await deleteObjects(bucket, page.map((key) => ({ key, ifMatch: "*" })));
+      refused.push(...refusals.filter(({ code }) => code !== "NoSuchKey"));
+      gone += refusals.filter(({ code }) => code === "NoSuchKey").length;
       count += page.length - refusals.length;
       if (count <= SERVER.limits.consoleObjectsMax) page.forEach((key) => deleted.add(key));
       for (const { key } of refusals) deleted.delete(key);
@@ -71,9 +76,11 @@ async function deleteSelection(selection: Selection, { signal, report }: Task): 
         true,
       );
     }
-    const text = isComplete ? "Deleted" : `Deleted ${counted(count, "object")}`;
+    if (gone > 0) notify(`${counted(gone, "object")} had already been deleted or moved.`);
+    const isWhole = isComplete && gone === 0;
+    const text = isWhole ? "Deleted" : `Deleted ${counted(count, "object")}`;
     const keys = count > SERVER.limits.consoleObjectsMax ? [] : [...deleted];
-    if (isComplete || count > 0) await reportDeletion(text, { selection, keys, before });
+    if (isWhole || count > 0) await reportDeletion(text, { selection, keys, before });
   }
 }
 
@@ -91,13 +98,16 @@ async function* keyPages({ bucket, entries }: Selection): AsyncGenerator<readonl
 /** Says how long the selection stays restorable. */
 async function describeRecovery(selection: Selection): Promise<string> {
   const { bucket, path } = placeOf(selection);
-  const [{ keepMs = 0 }, versioning] = await Promise.all([
+  const { entries } = selection;
+  const keys = entries.length > KEYS_ASKED_MAX ? [path] : entries.map(({ key }) => key);
+  const [{ keepMs = 0 }, versions] = await Promise.all([
     findPast(bucket, path),
-    readVersioning(bucket).catch(() => undefined),
+    readConsequences({ action: "delete", bucket, keys }).catch(() => undefined),
   ]);
   const start = "With “Show deleted”, files can be restored";
   if (keepMs > 0) return `${start} ${describePeriod(keepMs)}, if they have reached a copy.`;
-  return versioning === "Enabled" ? `${start} until their versions expire.` : UNCERTAIN;
+  if (versions?.isVersioned) return `${start} until their versions expire.`;
+  return [...versions?.effects ?? [], UNCERTAIN].join(" ");
 }
 
 function describePeriod(ms: number): string {

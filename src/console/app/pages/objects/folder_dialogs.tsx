@@ -1,18 +1,12 @@
-/** The dialogs that create a folder, measure it, and make it public. */
+/** The dialogs that create a folder and measure it. */
 
-import { readSetting, writeSetting } from "../../api/bucket_settings.ts";
 import { createFolder, type Entry } from "../../api/objects.ts";
-import { SERVER } from "../../api/server.ts";
 import { Button } from "../../parts/button.tsx";
-import { CopyText } from "../../parts/copy_text.tsx";
 import { Dialog, useClose } from "../../parts/dialog.tsx";
 import { Field, useField } from "../../parts/field.tsx";
 import { counted, formatBytes } from "../../parts/format.ts";
-import { notify } from "../../parts/notices.tsx";
-import { encodePath, goTo } from "../../parts/route.ts";
-import { Fault, Loading } from "../../parts/states.tsx";
-import { useLoad } from "../../parts/use_load.ts";
-import { listPublicFolders, withPublicFolder } from "../settings/public_folders.ts";
+import { goTo } from "../../parts/route.ts";
+import { Fault } from "../../parts/states.tsx";
 import type { SelectionDialogProps } from "./selection.ts";
 import { useTotal } from "./use_total.ts";
 
@@ -48,48 +42,6 @@ export function SizeDialog({ selection }: SelectionDialogProps) {
       </p>
       <p class="hint">The total includes all subfolders, but only one version of each object.</p>
       <Fault error={error} />
-    </Dialog>
-  );
-}
-
-export function PublicDialog({ selection: { bucket, prefix } }: SelectionDialogProps) {
-  const readPolicy = () => readSetting(bucket, "policy");
-  const { value: folders, error } = useLoad(
-    async () => listPublicFolders(await readPolicy(), bucket),
-    [],
-  );
-  const parent = folders?.find((folder) => folder !== prefix && prefix.startsWith(folder));
-  const isPublic = folders?.includes(prefix) ?? false;
-  const submit = async () => {
-    // The policy is read again, because it may have changed while the dialog was open.
-    const policy = withPublicFolder(await readPolicy(), bucket, prefix, !isPublic);
-    await writeSetting(bucket, "policy", policy);
-    notify(isPublic ? "Public access removed" : "The folder is public");
-  };
-  const canChange = folders !== undefined && (isPublic || parent === undefined);
-  const url = `${SERVER.url}/${bucket}/${encodePath(prefix)}`;
-  return (
-    <Dialog
-      title="Public access"
-      {...canChange && { action: isPublic ? "Remove public access" : "Make public" }}
-      isDanger={!isPublic}
-      onSubmit={submit}
-    >
-      <p class="key">{bucket}/{prefix}</p>
-      {error !== undefined
-        ? <Fault error={error} />
-        : folders === undefined
-        ? <Loading />
-        : parent !== undefined
-        ? <p>This folder is public because {bucket}/{parent} is public.</p>
-        : (
-          <p>
-            Anyone who knows an object's URL {isPublic ? "can" : "will be able to"}{" "}
-            read the objects in this folder and its subfolders. This does not allow listing or
-            changing them.
-          </p>
-        )}
-      {isPublic && <CopyText label="Folder URL" text={url} />}
     </Dialog>
   );
 }

@@ -1,126 +1,62 @@
-/** The editors for an object's metadata and tags, which are both lists of names and values. */
+/** The sections for an object's metadata and tags, which are both lists of names and values. */
 
-import type { ObjectProps } from "./selection.ts";
 import { useState } from "preact/hooks";
-import { Dialog } from "../../parts/dialog.tsx";
-import {
-  type ObjectDetails,
-  type Pairs,
-  readTags,
-  writeMetadata,
-  writeTags,
-} from "../../api/object_details.ts";
+import { type ObjectDetails, type Pairs, readTags } from "../../api/object_details.ts";
+import { LinkButton } from "../../parts/button.tsx";
+import { PairList } from "../../parts/figure.tsx";
+import { lazy } from "../../parts/states.tsx";
 import { useLoad } from "../../parts/use_load.ts";
-import { Button, LinkButton } from "../../parts/button.tsx";
-import { Figure } from "../../parts/figure.tsx";
+import type { PairsDialogProps } from "./pairs_dialog.tsx";
+import type { ObjectProps } from "./selection.ts";
 
-export interface PairsProps {
-  /** The section heading, such as "Tags". */
-  readonly title: string;
+const PairsDialog = lazy(async () => (await import("./pairs_dialog.tsx")).PairsDialog);
+
+interface PairsProps extends Omit<PairsDialogProps, "onClose"> {
   readonly pairs: Pairs;
   /** The text to show when there are no pairs. */
-  readonly hint: string;
+  readonly hint?: string;
   readonly isEditable: boolean;
-  readonly onSave: (pairs: Pairs) => Promise<void>;
 }
 
-function PairsEditor({ title, pairs, hint, isEditable, onSave }: PairsProps) {
-  const [draft, setDraft] = useState<Pairs>();
-  const edit = () => setDraft(pairs.length === 0 ? [["", ""]] : pairs);
+function PairsSection({ pairs, hint, isEditable, ...dialog }: PairsProps) {
+  const [isOpen, setOpen] = useState(false);
+  const label = `Edit ${dialog.title.toLowerCase()}`;
   return (
     <section>
       <header class="section-head">
-        <h3>{title}</h3>
-        {isEditable && (
-          <LinkButton label={`Edit ${title.toLowerCase()}`} onPress={edit}>Edit</LinkButton>
-        )}
+        <h3>{dialog.title}</h3>
+        {isEditable && <LinkButton label={label} onPress={() => setOpen(true)}>Edit</LinkButton>}
       </header>
-      {pairs.length === 0 ? <p class="hint">{hint}</p> : (
-        <dl class="facts">
-          {pairs.map(([name, value]) => <Figure key={name} name={name} value={value} />)}
-        </dl>
-      )}
-      {draft && (
-        <Dialog
-          title={title}
-          action="Save"
-          onClose={() => setDraft(undefined)}
-          onSubmit={() => onSave(draft.filter(([name]) => name.trim() !== ""))}
-        >
-          <PairRows pairs={draft} onChange={setDraft} />
-        </Dialog>
-      )}
+      {pairs.length === 0 ? <p class="hint">{hint}</p> : <PairList pairs={pairs} />}
+      {isOpen && <PairsDialog {...dialog} onClose={() => setOpen(false)} />}
     </section>
   );
 }
 
-interface PairRowsProps {
-  readonly pairs: Pairs;
-  readonly onChange: (pairs: Pairs) => void;
-}
-
-function PairRows({ pairs, onChange }: PairRowsProps) {
-  const change = (at: number, next: Pairs[number]) => onChange(pairs.with(at, next));
-  const remove = (at: number) => onChange(pairs.toSpliced(at, 1));
-  return (
-    <div class="pairs">
-      {pairs.map(([name, value], at) => (
-        <div key={at}>
-          <input
-            aria-label={`Name ${at + 1}`}
-            placeholder="name"
-            value={name}
-            onInput={(event) => change(at, [event.currentTarget.value, value])}
-          />
-          <input
-            aria-label={`Value ${at + 1}`}
-            placeholder="value"
-            value={value}
-            onInput={(event) => change(at, [name, event.currentTarget.value])}
-          />
-          <Button icon="close" label={`Remove ${name || at + 1}`} onPress={() => remove(at)} />
-        </div>
-      ))}
-      <LinkButton onPress={() => onChange([...pairs, ["", ""]])}>Add another</LinkButton>
-    </div>
-  );
-}
-
-const TYPE = "content-type";
-
 export function MetadataEditor(props: ObjectProps & { readonly details: ObjectDetails }) {
   const { bucket, objectKey, may, details, onChange } = props;
   return (
-    <PairsEditor
+    <PairsSection
       title="Metadata"
-      pairs={[[TYPE, details.type], ...Object.entries(details.metadata)]}
-      hint=""
+      pairs={[["content-type", details.type], ...Object.entries(details.metadata)]}
       isEditable={may.write}
-      onSave={async (pairs) => {
-        const { [TYPE]: type = details.type, ...metadata } = Object.fromEntries(
-          pairs.map(([name, value]) => [name.trim().toLowerCase(), value]),
-        );
-        await writeMetadata(bucket, objectKey, { type, metadata });
-        onChange();
-      }}
+      {...{ bucket, objectKey }}
+      onSaved={onChange}
     />
   );
 }
 
 export function TagEditor({ bucket, objectKey, may, revision }: ObjectProps) {
-  const load = () => readTags(bucket, objectKey);
-  const { value: tags, reload } = useLoad(load, [objectKey], revision);
+  const { value: tags, reload } = useLoad(() => readTags(bucket, objectKey), [objectKey], revision);
   if (tags === undefined || (tags.length === 0 && !may.tag)) return null;
   return (
-    <PairsEditor
+    <PairsSection
       title="Tags"
       pairs={tags}
       isEditable={may.tag}
       hint="No tags. Lifecycle rules and policies can filter by tags."
-      onSave={async (pairs) => {
-        await writeTags(bucket, objectKey, pairs);
-        reload();
-      }}
+      {...{ bucket, objectKey }}
+      onSaved={reload}
     />
   );
 }

@@ -1,100 +1,116 @@
-/** The settings for a bucket's public access and its bucket policy. */
+/** The settings for a bucket's public access, its policy and its public access block. */
 
-import { Dialog } from "../../parts/dialog.tsx";
-import { Choice, Field, useField } from "../../parts/field.tsx";
-import { findPlaceholderFault, PLACEHOLDERS, requireCompleted } from "./placeholders.ts";
+import { bucketPolicySource } from "../../api/documents.ts";
+import { readPublicAccess } from "../../api/in_force.ts";
+import { BLOCK_FORM } from "../../forms/bucket_forms.ts";
+import { findPlaceholderFault, PLACEHOLDERS } from "../../forms/placeholders.ts";
+import { accessForm, formatPolicy, POLICY_FORM } from "../../forms/policy_forms.ts";
+import { textIn } from "../../forms/xml_tree.ts";
+import { describePolicy, EditorDialog } from "../../parts/editor_dialog.tsx";
+import { Choice, Field, Switch } from "../../parts/field.tsx";
+import { useEditor } from "../../parts/use_editor.ts";
+import { PublicAccess, warnIfPublic } from "../public_access.tsx";
 import { findPolicyFaults } from "./policy_faults.ts";
-import { listPublicFolders, publicReadStatement } from "./public_folders.ts";
-import type { EditorProps, SettingKind } from "./setting.tsx";
+import { type EditorProps, formSetting, type SettingKind } from "./setting.tsx";
 
-type Access = "private" | "read" | "list" | "policy";
-
-const TEXTS = {
-  private: "Private: credentials are required",
+const LEVELS = {
+  private: "Private: the policy grants nothing to the public",
   read: "Public: anyone with an object's URL",
   list: "Public: anyone can read and list objects",
-} as const;
+};
+
+const BLOCKS = Object.entries({
+  IgnorePublicAcls: "Ignore public ACLs",
+  RestrictPublicBuckets: "Ignore a public policy",
+  BlockPublicAcls: "Refuse new public ACLs",
+  BlockPublicPolicy: "Refuse a new public policy",
+});
 
 export const ACCESS: SettingKind = {
   title: "Public access",
-  hint: "Allows reading without credentials, for example for website images or downloads.",
-  describe(document, bucket) {
-    const access = accessOf(document, bucket);
-    if (access !== "policy") {
-      return access === "private" ? "Private" : <span class="badge">Public</span>;
-    }
-    const folders = listPublicFolders(document, bucket).filter((prefix) => prefix !== "");
-    return folders.length === 0 ? "Custom policy" : `Public folders: ${folders.join(", ")}`;
-  },
+  hint: "What clients can do without credentials, according to the policy, the ACLs and the block.",
+  load: async (bucket) => (
+    <PublicAccess bucket={bucket} report={await readPublicAccess(bucket, "", true)} />
+  ),
   Editor: AccessDialog,
 };
 
 export const POLICY: SettingKind = {
   title: "Policy",
   hint: "Controls access by user, prefix, IP address and more, in AWS's policy language.",
-  describe: (document) => document === undefined ? "None" : "Set",
+  load: async (bucket) => await bucketPolicySource(bucket).read() === "" ? "None" : "Set",
   action: "Edit",
   Editor: PolicyDialog,
 };
 
-function AccessDialog({ bucket, document, write }: EditorProps) {
-  const access = accessOf(document, bucket);
-  const [chosen, chosenField] = useField(access === "policy" ? "private" : access);
-  const policy = chosen === "private" ? undefined : publicPolicy(bucket, chosen === "list");
+export const BLOCK = formSetting({
+  name: "publicAccessBlock",
+  title: "Block",
+  hint: "The public access block overrides the policy and the ACLs.",
+  form: BLOCK_FORM,
+  describe: (root) =>
+    BLOCKS.filter(([name]) => textIn(root, name) === "true").map(([, text]) => text).join(". ") ||
+    "Off",
+  render: ({ values, change }) => ({
+    title: "Public access block",
+    children: BLOCKS.map(([name, label]) => (
+      <Switch
+        key={name}
+        label={label}
+        isOn={values[name] === "true"}
+        onChange={(isOn) => change({ [name]: String(isOn) })}
+      />
+    )),
+  }),
+});
+
+function AccessDialog({ bucket, onSaved }: EditorProps) {
+  const form = accessForm(bucket);
+  const editor = useEditor(bucketPolicySource(bucket), form);
+  const isCustom = form.read(editor.document ?? "")["level"] === "custom";
+  const report = async () => {
+    onSaved();
+    if (editor.values["level"] === "private") await warnIfPublic(bucket, "");
+  };
   return (
-    <Dialog title="Public access" action="Save" onSubmit={() => write(policy)}>
-      <Choice label="Who can read" {...chosenField} options={TEXTS} />
-      {access === "policy" && <p class="fault">This replaces the current bucket policy.</p>}
-    </Dialog>
+    <EditorDialog title="Public access" editor={editor} describe={describePolicy} onSaved={report}>
+      <Choice
+        label="Who can read"
+        {...editor.bind("level")}
+        options={isCustom ? { custom: "As the policy says now", ...LEVELS } : LEVELS}
+        hint="This replaces the policy's public statements, and keeps its other statements. ACLs are not changed."
+      />
+    </EditorDialog>
   );
 }
 
-function PolicyDialog({ bucket, document, write }: EditorProps) {
-  const [text, textField] = useField(document === undefined ? example(bucket) : pretty(document));
-  const faults = text.trim() === "" ? [] : findPolicyFaults(text, bucket);
-  const submit = () => write(text.trim() === "" ? undefined : requireCompleted(text));
+function PolicyDialog({ bucket, onSaved }: EditorProps) {
+  const suggest = (policy: string) => policy === "" ? { text: example(bucket) } : {};
+  const editor = useEditor(bucketPolicySource(bucket), POLICY_FORM, suggest);
+  const { text = "" } = editor.values;
   return (
-    <Dialog title={`Policy for ${bucket}`} action="Save" isWide onSubmit={submit}>
+    <EditorDialog
+      title={`Policy for ${bucket}`}
+      isWide
+      describe={describePolicy}
+      {...{ editor, onSaved }}
+    >
       <Field
         label="Policy"
-        {...textField}
+        {...editor.bind("text")}
         rows={18}
         hint={findPlaceholderFault(text) === undefined
           ? "Leave empty to delete the policy."
           : `This is a template. Write a user's name in place of ${PLACEHOLDERS.user}.`}
-        fault={faults.length === 0 ? undefined : faults.join("\n")}
+        fault={text.trim() && findPolicyFaults(text, bucket).join("\n") || undefined}
       />
-    </Dialog>
+    </EditorDialog>
   );
-}
-
-/**
- * Builds the same statements as `--buckets=name:public` and mc, so that each tool recognizes a
- * policy that another one wrote.
- */
-function publicPolicy(bucket: string, canList: boolean): string {
-  const read = publicReadStatement(bucket, "");
-  const Action = ["s3:GetBucketLocation", ...(canList ? ["s3:ListBucket"] : [])];
-  return JSON.stringify({
-    Version: "2012-10-17",
-    Statement: [{ ...read, Action, Resource: [`arn:aws:s3:::${bucket}`] }, read],
-  });
-}
-
-function accessOf(document: string | undefined, bucket: string): Access {
-  if (document === undefined) return "private";
-  const isSame = (policy: string) => pretty(policy) === pretty(document);
-  if (isSame(publicPolicy(bucket, true))) return "list";
-  return isSame(publicPolicy(bucket, false)) ? "read" : "policy";
-}
-
-function pretty(document: string): string {
-  return JSON.stringify(JSON.parse(document), null, 2);
 }
 
 /** Returns a starting template that lets one user read and write objects. */
 function example(bucket: string): string {
-  return pretty(JSON.stringify({
+  return formatPolicy(JSON.stringify({
     Version: "2012-10-17",
     Statement: [{
       Effect: "Allow",

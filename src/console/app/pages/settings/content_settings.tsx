@@ -1,117 +1,106 @@
 /** The settings for a bucket's quota, default encryption and website hosting. */
 
-import { quotaOf } from "../../api/bucket_settings.ts";
-import { element, leaf, textAt } from "../../api/xml.ts";
-import { Dialog } from "../../parts/dialog.tsx";
-import { Choice, Field, useField } from "../../parts/field.tsx";
-import { formatBytes } from "../../parts/format.ts";
-import type { EditorProps, SettingKind } from "./setting.tsx";
+import { ENCRYPTION_FORM, QUOTA_FORM, WEBSITE_FORM } from "../../forms/bucket_forms.ts";
+import { findAll, has, textIn, textsIn, type Tree } from "../../forms/xml_tree.ts";
+import { ConsequenceDialog } from "../../parts/consequence_dialog.tsx";
+import { Choice, Field } from "../../parts/field.tsx";
+import { counted, formatBytes } from "../../parts/format.ts";
+import { formSetting } from "./setting.tsx";
 
 const ALGORITHMS = {
   "": "Only on client request",
-  AES256: "All new objects, with the server's master key",
+  "AES256": "All new objects, with the server's master key",
+  "aws:kms": "All new objects, with a KMS key",
 };
 
-const WHEN_FULL = {
-  refuse: "Reject writes",
-  evict: "Evict the least recently used objects",
-};
-const GB = 1e9;
+const WHEN_FULL = { refuse: "Reject writes", evict: "Evict the least recently used objects" };
 
-export const QUOTA: SettingKind = {
+const bytesOf = (root: Tree): number => Number(textIn(root, "StorageQuota"));
+const evicts = (root: Tree): boolean => bytesOf(root) > 0 && textIn(root, "WhenFull") === "evict";
+
+export const QUOTA = formSetting({
+  name: "quota",
   title: "Size limit",
   hint: "The maximum size of the bucket, including noncurrent versions.",
-  describe(document) {
-    const { bytes, whenFull } = quotaOf(document);
-    return bytes === 0
+  form: QUOTA_FORM,
+  describe: (root) =>
+    bytesOf(root) === 0
       ? "Off"
-      : formatBytes(bytes) + (whenFull === "evict" ? ", with eviction" : "");
-  },
-  Editor: QuotaDialog,
-};
+      : formatBytes(bytesOf(root)) + (evicts(root) ? ", with eviction" : ""),
+  render: ({ document, bind }, bucket) => ({
+    children: (
+      <>
+        <Field label="GB" {...bind("gigabytes")} hint="Leave empty for no limit." />
+        <Choice label="When the bucket is full" {...bind("whenFull")} options={WHEN_FULL} />
+      </>
+    ),
+    ask: (edited, { onClose, onConfirm }) =>
+      evicts(edited) && document && (!evicts(document) || bytesOf(edited) < bytesOf(document)) && (
+        <ConsequenceDialog
+          title={`Evict files from ${bucket}?`}
+          action={evicts(document) ? "Lower the limit" : "Turn on eviction"}
+          planned={{ action: "evict", bucket, bytes: bytesOf(edited) }}
+          onClose={onClose}
+          onConfirm={({ approval }) => onConfirm(approval)}
+        />
+      ),
+  }),
+});
 
-function QuotaDialog({ document, write }: EditorProps) {
-  const before = quotaOf(document);
-  const [size, sizeField] = useField(before.bytes === 0 ? "" : String(before.bytes / GB));
-  const [whenFull, whenFullField] = useField(before.whenFull);
-  const submit = async () => {
-    const bytes = Math.round(Number(size) * GB);
-    if (!(bytes >= 0)) throw new Error("The size must be a number.");
-    const limit = leaf("StorageQuota", String(bytes));
-    const keepsExpiry = whenFull === "evict" && before.unusedSeconds !== "";
-    const expiry = keepsExpiry ? [leaf("UnusedSeconds", before.unusedSeconds)] : [];
-    await write(element("Quota", limit, leaf("WhenFull", whenFull), ...expiry));
-  };
-  return (
-    <Dialog title="Size limit" action="Save" onSubmit={submit}>
-      <Field label="GB" {...sizeField} hint="Leave empty for no limit." />
-      <Choice label="When the bucket is full" {...whenFullField} options={WHEN_FULL} />
-    </Dialog>
-  );
-}
-
-export const ENCRYPTION: SettingKind = {
+export const ENCRYPTION = formSetting({
+  name: "encryption",
   title: "Encryption",
   hint: "Objects are unreadable on the disk without the server's master key.",
-  describe: (document) =>
-    algorithmOf(document) ? `All new objects (${algorithmOf(document)})` : ALGORITHMS[""],
-  Editor: EncryptionDialog,
-};
+  form: ENCRYPTION_FORM,
+  describe(root) {
+    const { algorithm } = ENCRYPTION_FORM.read(root);
+    const key = textIn(root, "Rule/ApplyServerSideEncryptionByDefault/KMSMasterKeyID");
+    const blocks = textsIn(root, "Rule/BlockedEncryptionTypes/EncryptionType").includes("SSE-C");
+    return (algorithm ? `All new objects (${algorithm}${key && `, key ${key}`})` : ALGORITHMS[""]) +
+      (blocks ? ". SSE-C is blocked." : "");
+  },
+  render: ({ bind }) => ({
+    children: (
+      <Choice
+        label="Encrypt"
+        {...bind("algorithm")}
+        options={ALGORITHMS}
+        hint="Existing objects are not changed."
+      />
+    ),
+  }),
+});
 
-function EncryptionDialog({ document, write }: EditorProps) {
-  const [algorithm, algorithmField] = useField(algorithmOf(document) && "AES256");
-  const byDefault = element("ApplyServerSideEncryptionByDefault", leaf("SSEAlgorithm", algorithm));
-  const next = element("ServerSideEncryptionConfiguration", element("Rule", byDefault));
-  return (
-    <Dialog
-      title="Encryption"
-      action="Save"
-      onSubmit={() => write(algorithm === "" ? undefined : next)}
-    >
-      <Choice label="Encrypt" {...algorithmField} options={ALGORITHMS} />
-      <p class="hint">Existing objects are not changed.</p>
-    </Dialog>
-  );
-}
-
-function algorithmOf(document: string | undefined): string {
-  return textAt(document, "Rule", "ApplyServerSideEncryptionByDefault", "SSEAlgorithm");
-}
-
-export const WEBSITE: SettingKind = {
+export const WEBSITE = formSetting({
+  name: "website",
   title: "Website",
   hint: "Serves the bucket as a website. Requires public access and --website-domain.",
-  describe: (document) =>
-    document ? textAt(document, "IndexDocument", "Suffix") || "On, with custom rules" : "Off",
-  Editor: WebsiteDialog,
-};
-
-function WebsiteDialog({ document, write }: EditorProps) {
-  const oldIndex = textAt(document, "IndexDocument", "Suffix");
-  const [index, indexField] = useField(oldIndex || "index.html");
-  const [error, errorField] = useField(textAt(document, "ErrorDocument", "Key"));
-  const next = element(
-    "WebsiteConfiguration",
-    element("IndexDocument", leaf("Suffix", index)),
-    error === "" ? undefined : element("ErrorDocument", leaf("Key", error)),
-  );
-  return (
-    <Dialog
-      title="Website"
-      action="Save"
-      onSubmit={() => write(index === "" ? undefined : next)}
-    >
-      <Field
-        label="Index document"
-        {...indexField}
-        hint="Leave empty to disable website hosting."
-      />
-      <Field
-        label="Error document"
-        {...errorField}
-        placeholder="404.html"
-        hint="Served for errors, including missing pages."
-      />
-    </Dialog>
-  );
-}
+  form: WEBSITE_FORM,
+  describe(root) {
+    const { index, errorKey, host } = WEBSITE_FORM.read(root);
+    const rules = findAll(root, "RoutingRules/RoutingRule").length;
+    if (host) return `Redirects to ${host}`;
+    return [index, errorKey, rules > 0 && counted(rules, "routing rule")].filter(Boolean)
+      .join(", ") || "Off";
+  },
+  suggest: (root) => root.children.length === 0 ? { index: "index.html" } : {},
+  render: ({ document, bind }) => ({
+    children: document && has(document, "RedirectAllRequestsTo")
+      ? <Field label="Redirect to" {...bind("host")} hint="Leave empty to disable the website." />
+      : (
+        <>
+          <Field
+            label="Index document"
+            {...bind("index")}
+            hint="Leave empty to disable the website, which also removes its routing rules."
+          />
+          <Field
+            label="Error document"
+            {...bind("errorKey")}
+            placeholder="404.html"
+            hint="Served for errors, including missing pages."
+          />
+        </>
+      ),
+  }),
+});

@@ -1,53 +1,52 @@
 /** The editor for CORS rules, which determine the origins that may access a bucket. */
 
 import { SERVER } from "../../api/server.ts";
-import { useState } from "preact/hooks";
-import { childrenOf, element, leaf } from "../../api/xml.ts";
-import { Button } from "../../parts/button.tsx";
-import { Field, Switch, useField } from "../../parts/field.tsx";
-import type { RuleFormProps, RuleKind } from "./rule_setting.tsx";
+import { CORS_FORM, findOriginFault } from "../../forms/rule_forms.ts";
+import { node, splitList, textIn } from "../../forms/xml_tree.ts";
+import { Field } from "../../parts/field.tsx";
+import { describeWith, ruleSetting } from "./rule_setting.tsx";
 
-function CorsForm({ onAdd }: RuleFormProps) {
-  const [origin, originField] = useField();
-  const [canWrite, setWrite] = useState(false);
-  const methods = ["GET", "HEAD", ...(canWrite ? ["PUT", "POST", "DELETE"] : [])];
-  const rule = element(
-    "CORSRule",
-    ...methods.map((method) => leaf("AllowedMethod", method)),
-    leaf("AllowedOrigin", origin.trim()),
-    leaf("AllowedHeader", "*"),
-    leaf("ExposeHeader", "ETag"),
-  );
-  return (
-    <div class="rule-form">
-      <Field
-        label="Allowed origin"
-        {...originField}
-        placeholder="https://app.example.com"
-        hint="Do not include a path. One * wildcard is allowed."
-      />
-      <Switch label="Also allow uploads and deletions" isOn={canWrite} onChange={setWrite} />
-      <Button kind="main" isDisabled={origin.trim() === ""} onPress={() => onAdd(rule)}>
-        Add rule
-      </Button>
-    </div>
-  );
-}
+const DEFAULTS = { methods: "GET, HEAD", headers: "*", exposed: "ETag" };
 
-function describe(rule: Element): string {
-  const texts = (name: string) => childrenOf(rule, name).map(({ textContent }) => textContent);
-  const origins = texts("AllowedOrigin").map((origin) => origin === "*" ? "Any origin" : origin);
-  const canWrite = texts("AllowedMethod").some((method) => !/^(?:GET|HEAD)$/.test(method ?? ""));
-  return `${origins.join(", ")}: ${canWrite ? "read and write" : "read"}`;
-}
-
-export const CORS: RuleKind = {
+export const CORS = ruleSetting({
+  name: "cors",
   title: "CORS",
   hint: "The origins that may access this bucket from a browser.",
-  root: "CORSConfiguration",
   none: SERVER.usesDefaultKeys
     ? "Only pages on localhost, because the server has the default credentials"
     : "Any origin",
-  describe,
-  Form: CorsForm,
-};
+  form: CORS_FORM,
+  create: () => CORS_FORM.write(node("CORSRule"), DEFAULTS),
+  describe(rule) {
+    const { origins = "", methods, headers, exposed } = CORS_FORM.read(rule);
+    const seconds = textIn(rule, "MaxAgeSeconds");
+    return describeWith(
+      rule,
+      `${origins === "*" ? "Any origin" : origins}: ${methods}`,
+      headers && `with the headers ${headers}`,
+      exposed && `exposes ${exposed}`,
+      seconds && `cached for ${seconds} s`,
+      splitList(origins).some(findOriginFault) && "has an origin that no browser sends",
+    );
+  },
+  render: ({ values: { origins = "" }, bind }) => (
+    <>
+      <Field
+        label="Allowed origins"
+        {...bind("origins")}
+        placeholder="https://app.example.com"
+        hint="Separate them with commas. Each may have one * wildcard."
+        fault={splitList(origins).map(findOriginFault).find(Boolean)}
+      />
+      <Field
+        label="Allowed methods"
+        {...bind("methods")}
+        hint="Add PUT and POST for uploads, and DELETE for deletions."
+      />
+      <div class="field-pair">
+        <Field label="Allowed headers" {...bind("headers")} />
+        <Field label="Exposed headers" {...bind("exposed")} />
+      </div>
+    </>
+  ),
+});

@@ -1,172 +1,101 @@
 /** The editor for lifecycle rules, which delete objects after a number of days. */
 
-import { readVersioning } from "../../api/bucket_settings.ts";
-import type { Entry } from "../../api/objects.ts";
-import { childOf, element, leaf, textOf } from "../../api/xml.ts";
-import { Dialog, DialogButton } from "../../parts/dialog.tsx";
-import { Choice, Field, useField } from "../../parts/field.tsx";
-import { counted, formatBytes } from "../../parts/format.ts";
-import { useLoad } from "../../parts/use_load.ts";
-import { useTotal } from "../objects/use_total.ts";
-import type { RuleFormProps, RuleKind } from "./rule_setting.tsx";
+import { LIFECYCLE_FORM } from "../../forms/rule_forms.ts";
+import { findAll, formatTree, has, node, textIn, type Tree } from "../../forms/xml_tree.ts";
+import { ConsequenceDialog } from "../../parts/consequence_dialog.tsx";
+import { Choice, Field } from "../../parts/field.tsx";
+import { counted } from "../../parts/format.ts";
+import { describeWith, ruleSetting } from "./rule_setting.tsx";
 
-/** The lifecycle actions by XML element name. `days` names the child element with the day count. */
-const ACTIONS = {
-  Expiration: { days: "Days", text: "Objects" },
-  NoncurrentVersionExpiration: { days: "NoncurrentDays", text: "Noncurrent versions" },
-  AbortIncompleteMultipartUpload: { days: "DaysAfterInitiation", text: "Incomplete uploads" },
-} as const;
+const DAY_FIELDS = {
+  objectDays: "Delete objects after days",
+  versionDays: "Delete noncurrent versions after days",
+  uploadDays: "Abort incomplete uploads after days",
+};
 
-/** Adds MinIO's extension, which the form does not offer. */
-const DESCRIBED_ACTIONS = {
-  ...ACTIONS,
-  DelMarkerExpiration: { days: "Days", text: "Deleted objects with all versions" },
-} as const;
-
-/** The data that each lifecycle action deletes, and the event from which it counts the days. */
-const EFFECTS = {
-  Expiration: ["object", "it was written"],
-  NoncurrentVersionExpiration: ["noncurrent version", "it was replaced or deleted"],
-  AbortIncompleteMultipartUpload: ["incomplete upload", "it was started"],
-} as const;
-
-const DAY_MS = 86_400_000;
-
-type Action = keyof typeof ACTIONS;
-
-function LifecycleForm({ bucket, onAdd }: RuleFormProps) {
-  const [chosen, actionField] = useField("Expiration");
-  const action = chosen as Action;
-  const [days, daysField] = useField("30");
-  const [prefix, prefixField] = useField();
-  const isValid = /^[1-9]\d*$/.test(days);
-  const rule = element(
-    "Rule",
-    leaf("ID", crypto.getRandomValues(new Uint32Array(2)).join("-")),
-    element("Filter", leaf("Prefix", prefix)),
-    leaf("Status", "Enabled"),
-    element(action, leaf(ACTIONS[action].days, days)),
-  );
-  const options = Object.fromEntries(
-    Object.entries(ACTIONS).map(([name, { text }]) => [name, text]),
-  );
-  const confirmation = (
-    <LifecycleConfirmation
-      {...{ bucket, action, prefix }}
-      days={+days}
-      onConfirm={() => onAdd(rule)}
-    />
-  );
-  return (
-    <div class="rule-form">
-      <Choice label="Remove" {...actionField} options={options} />
-      <Field
-        label="After days"
-        type="number"
-        {...daysField}
-        fault={isValid ? undefined : "Enter a whole number of at least 1."}
-      />
+export const LIFECYCLE = ruleSetting({
+  name: "lifecycle",
+  title: "Lifecycle",
+  hint: "Deletes old objects automatically.",
+  none: "No rules",
+  form: LIFECYCLE_FORM,
+  create: () =>
+    node("Rule", [
+      node("ID", crypto.getRandomValues(new BigUint64Array(1)).join().padStart(20, "0")),
+      node("Filter", [node("Prefix", "")]),
+      node("Status", "Enabled"),
+      node("Expiration", [node("Days", "30")]),
+    ]),
+  describe,
+  render: ({ values, bind }) => (
+    <>
+      {Object.entries(DAY_FIELDS).map(([name, label]) => (
+        <Field
+          key={name}
+          label={label}
+          {...bind(name)}
+          placeholder="Never"
+          fault={/^(?:[1-9]\d*)?$/.test(values[name] ?? "")
+            ? undefined
+            : "Enter a whole number of at least 1."}
+        />
+      ))}
       <Field
         label="Key prefix"
-        {...prefixField}
+        {...bind("prefix")}
         placeholder="logs/"
         hint="Leave empty to apply the rule to the whole bucket."
       />
-      <DialogButton kind="main" isDisabled={!isValid} dialog={confirmation}>Add rule</DialogButton>
-    </div>
-  );
-}
-
-interface NewRule {
-  readonly bucket: string;
-  readonly action: Action;
-  readonly prefix: string;
-  readonly days: number;
-  readonly onConfirm: () => Promise<void>;
-}
-
-/** States what a new rule will delete, and asks for confirmation. */
-function LifecycleConfirmation(props: NewRule) {
-  const { bucket, action, prefix, days, onConfirm } = props;
-  const [noun, event] = EFFECTS[action];
-  return (
-    <Dialog
-      title={`Delete ${noun}s automatically?`}
-      action="Add this rule"
-      isDanger
-      onSubmit={onConfirm}
-    >
-      <p>
-        This rule deletes{" "}
-        <strong>
-          every {noun}{" "}
-          {prefix === "" ? `in the whole bucket ${bucket}` : `whose key starts with “${prefix}”`}
-        </strong>, {counted(days, "day")} after {event}. It also applies to existing {noun}s.
-      </p>
-      {action === "Expiration" ? <ExpiredObjects {...props} /> : <p>This cannot be undone.</p>}
-    </Dialog>
-  );
-}
-
-/** Counts the objects that are already old enough, and says whether they can be restored. */
-function ExpiredObjects({ bucket, prefix, days }: NewRule) {
-  const { value: versioning } = useLoad(() => readVersioning(bucket), []);
-  const oldest = new Date(Date.now() - days * DAY_MS);
-  const isOld = ({ modified }: Entry) => modified !== undefined && modified <= oldest;
-  const { count, bytes, error, isComplete, isCounting } = useTotal({ bucket, prefix }, isOld);
-  const total = `${counted(count, "object")} (${formatBytes(bytes)})`;
-  return (
-    <>
-      <p role="status" aria-busy={isCounting}>
-        {error !== undefined
-          ? "The existing objects could not be counted."
-          : !isComplete
-          ? `Counting the objects that are already that old: ${total} so far…`
-          : count === 0
-          ? "No object is that old yet."
-          : `${total} will be deleted within a day.`}
-      </p>
-      <p>
-        {versioning === "Enabled"
-          ? "Versioning keeps the deleted objects as noncurrent versions."
-          : "Without versioning, this cannot be undone."}
-      </p>
+      <Choice label="State" {...bind("status")} options={{ Enabled: "On", Disabled: "Off" }} />
     </>
-  );
-}
+  ),
+  ask(bucket, rule, { onClose, onConfirm }) {
+    // Transitions delete nothing.
+    const terms = rule.children.filter(({ name }) => !name.endsWith("Transition"));
+    const rules = formatTree(node("LifecycleConfiguration", [node("Rule", terms)]));
+    const { prefix, status } = LIFECYCLE_FORM.read(rule);
+    return status === "Enabled" && (
+      <ConsequenceDialog
+        title="Delete automatically?"
+        action="Save this rule"
+        planned={{ action: "expire", bucket, rules }}
+        onClose={onClose}
+        onConfirm={() => onConfirm()}
+      >
+        <p>
+          This rule deletes{!prefix && ` in the whole bucket ${bucket}`}:{" "}
+          <strong>{describe(rule)}</strong>.
+        </p>
+      </ConsequenceDialog>
+    );
+  },
+});
 
-/**
- * Describes a rule, for example "Objects after 30 days in logs/". Also handles rules that the form
- * cannot create.
- */
-function describe(rule: Element): string {
-  const filter = childOf(rule, "Filter");
-  const terms = childOf(filter, "And") ?? filter ?? rule;
-  const prefix = textOf(terms, "Prefix") || textOf(rule, "Prefix");
-  const isNarrow = Array.from(terms.children).some(({ localName }) =>
-    /^Tag$|^ObjectSize/.test(localName)
+/** Describes a rule, for example "Objects after 30 days, in logs/". */
+function describe(rule: Tree): string {
+  const after = (noun: string, path: string) =>
+    has(rule, path) && `${noun} after ${counted(Number(textIn(rule, path)), "day")}`;
+  const isSet = (path: string) => textIn(rule, `Expiration/${path}`) === "true";
+  const [terms = rule] = [...findAll(rule, "Filter/And"), ...findAll(rule, "Filter")];
+  const { prefix, status } = LIFECYCLE_FORM.read(rule);
+  const kept = textIn(rule, "NoncurrentVersionExpiration/NewerNoncurrentVersions");
+  const text = describeWith(
+    rule,
+    after(
+      `objects${isSet("ExpiredObjectAllVersions") ? " with all versions" : ""}`,
+      "Expiration/Days",
+    ),
+    has(rule, "Expiration/Date") && `objects from ${textIn(rule, "Expiration/Date").slice(0, 10)}`,
+    isSet("ExpiredObjectDeleteMarker") && "delete markers without versions",
+    after("noncurrent versions", "NoncurrentVersionExpiration/NoncurrentDays"),
+    kept && `only noncurrent versions beyond the newest ${kept}`,
+    after("incomplete uploads", "AbortIncompleteMultipartUpload/DaysAfterInitiation"),
+    after("deleted objects with all versions", "DelMarkerExpiration/Days"),
+    prefix && `in ${prefix}`,
+    ...findAll(terms, "Tag").map((it) => `tagged ${textIn(it, "Key")}=${textIn(it, "Value")}`),
+    ...findAll(terms, "ObjectSizeGreaterThan").map(({ text }) => `over ${text} bytes`),
+    ...findAll(terms, "ObjectSizeLessThan").map(({ text }) => `under ${text} bytes`),
+    status === "Disabled" && "turned off",
   );
-  const actions = Object.entries(DESCRIBED_ACTIONS).flatMap(([name, { days, text }]) => {
-    const action = childOf(rule, name);
-    if (action === undefined) return [];
-    const count = textOf(action, days);
-    const extent = textOf(action, "ExpiredObjectAllVersions") === "true"
-      ? " with all versions"
-      : "";
-    const when = count === "" ? "as configured" : `after ${count} days`;
-    return [`${text.toLowerCase()}${extent} ${when}`];
-  });
-  const where = `${prefix && ` in ${prefix}`}${isNarrow ? " (filtered)" : ""}`;
-  const text = `${actions.join(", ")}${where}`;
-  const isOff = textOf(rule, "Status") === "Disabled";
-  return `${text[0]?.toUpperCase() ?? ""}${text.slice(1)}${isOff ? " (off)" : ""}`;
+  return text.charAt(0).toUpperCase() + text.slice(1);
 }
-
-export const LIFECYCLE: RuleKind = {
-  title: "Lifecycle",
-  hint: "Deletes old objects automatically.",
-  root: "LifecycleConfiguration",
-  none: "No rules",
-  describe,
-  Form: LifecycleForm,
-};

@@ -2,7 +2,7 @@
 
 import { parse, type ParseError, printParseErrorCode } from "jsonc-parser";
 import { describeUnknownActions } from "../../../../api/access/actions/unknown_actions.ts";
-import type { Statement } from "./public_folders.ts";
+import type { Statement } from "../../forms/public_folders.ts";
 
 const KNOWN = [
   "Sid",

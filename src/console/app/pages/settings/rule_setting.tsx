@@ -1,76 +1,114 @@
-/**
- * A generic editor for settings that are lists of rules. A form adds new rules. Existing rules are
- * preserved unchanged, including those that other clients wrote.
- */
+/** The editor for settings that are lists of rules. It adds, edits or removes one rule at a time. */
 
-import type { ComponentType } from "preact";
+import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import { element, parseXml } from "../../api/xml.ts";
+import { settingSource, type XmlSetting } from "../../api/setting_source.ts";
+import { type Form, isSame } from "../../forms/form.ts";
+import { findRule, formForRule, idOf, withoutRule } from "../../forms/rule_forms.ts";
+import type { Tree } from "../../forms/xml_tree.ts";
 import { Button } from "../../parts/button.tsx";
-import { Dialog } from "../../parts/dialog.tsx";
+import { Dialog, DialogButton } from "../../parts/dialog.tsx";
+import { EditorDialog, type QuestionProps } from "../../parts/editor_dialog.tsx";
+import { Fault } from "../../parts/states.tsx";
+import { type Editor, useEditor } from "../../parts/use_editor.ts";
+import { useShown } from "../../parts/use_shown.ts";
 import type { EditorProps, SettingKind } from "./setting.tsx";
 
-export interface RuleFormProps {
-  readonly bucket: string;
-  /** Called with the XML of the new rule. */
-  readonly onAdd: (rule: string) => Promise<void>;
-}
-
-export interface RuleKind extends Pick<SettingKind, "title" | "hint"> {
-  /** The name of the XML document's root element. */
-  readonly root: string;
+interface RuleKind extends Pick<SettingKind, "title" | "hint"> {
+  readonly name: XmlSetting;
   /** The text to show when there are no rules. */
   readonly none: string;
-  /** Whether the setting cannot be deleted, so that an empty document is written instead. */
-  readonly keepsEmptyDocument?: boolean;
-  /** Returns a one-line description of a rule. */
-  readonly describe: (rule: Element) => string;
-  readonly Form: ComponentType<RuleFormProps>;
+  readonly form: Form<Tree>;
+  /** Returns the rule from which a new one starts. */
+  readonly create: () => Tree;
+  /** Returns a line that tells a rule from all others. */
+  readonly describe: (rule: Tree) => string;
+  readonly render: (editor: Editor<Tree>) => ComponentChildren;
+  /** Returns the dialog that asks about the consequences of a rule, if it has any. */
+  readonly ask?: (bucket: string, rule: Tree, props: QuestionProps) => ComponentChildren;
 }
+
+type RulesProps = EditorProps & { readonly kind: RuleKind };
 
 export function ruleSetting(kind: RuleKind): SettingKind {
   return {
     ...kind,
-    describe(document) {
-      const items = rulesOf(document).map(kind.describe).map((text) => <li key={text}>{text}</li>);
-      return items.length === 0 ? kind.none : <ul>{items}</ul>;
-    },
+    load: async (bucket) => describeAll(kind, await settingSource(bucket, kind.name).read()),
     Editor: (props) => <RulesDialog {...props} kind={kind} />,
   };
 }
 
-function RulesDialog({ kind, ...setting }: EditorProps & { readonly kind: RuleKind }) {
-  const rules = rulesOf(setting.document);
-  const [isAdding, setAdding] = useState(rules.length === 0);
-  const { title, root, keepsEmptyDocument, describe, Form } = kind;
-  const write = (texts: readonly string[]) =>
-    setting.write(texts.length === 0 && !keepsEmptyDocument ? undefined : element(root, ...texts));
-  const texts = rules.map((rule) => new XMLSerializer().serializeToString(rule));
-  const add = async (rule: string) => {
-    await write([...texts, rule]);
-    setAdding(false);
+function RulesDialog({ kind, bucket, onSaved }: RulesProps) {
+  const [source] = useState(() => settingSource(bucket, kind.name));
+  const { state: root, error, confirm, refresh } = useShown(source.read);
+  const props = { kind, bucket, onSaved: () => refresh().then(onSaved) };
+  const remove = async (rule: Tree) => {
+    await source.write(withoutRule(await confirm(), rule));
+    await props.onSaved();
   };
   return (
-    <Dialog title={title}>
-      <ul class="rules">
-        {rules.map((rule, at) => (
-          <li key={texts[at]}>
-            <span>{describe(rule)}</span>
-            <Button
-              icon="trash"
-              label={`Remove: ${describe(rule)}`}
-              onPress={() => write(texts.toSpliced(at, 1))}
-            />
+    <Dialog title={kind.title}>
+      <Fault error={error} />
+      <ul class="rules" aria-busy={root === undefined && error === undefined}>
+        {root?.children.map((rule, at) => (
+          <li key={at}>
+            <span>{kind.describe(rule)}</span>
+            <span class="buttons">
+              <DialogButton
+                icon="edit"
+                label={`Edit: ${kind.describe(rule)}`}
+                dialog={<RuleDialog {...props} opened={rule} />}
+              />
+              <Button
+                icon="trash"
+                label={`Remove: ${kind.describe(rule)}`}
+                onPress={() => remove(rule)}
+              />
+            </span>
           </li>
         ))}
       </ul>
-      {isAdding
-        ? <Form bucket={setting.bucket} onAdd={add} />
-        : <Button icon="plus" onPress={() => setAdding(true)}>Add a rule</Button>}
+      <DialogButton icon="plus" dialog={<RuleDialog {...props} />}>Add a rule</DialogButton>
     </Dialog>
   );
 }
 
-function rulesOf(document: string | undefined): readonly Element[] {
-  return document === undefined ? [] : Array.from(parseXml(document).children);
+function RuleDialog({ kind, bucket, opened, onSaved }: RulesProps & { readonly opened?: Tree }) {
+  const [rule] = useState(() => opened ?? kind.create());
+  const [source] = useState(() => settingSource(bucket, kind.name));
+  const id = `${source.id} ${opened === undefined ? "new" : kind.describe(rule)}`;
+  const editor = useEditor({ ...source, id }, formForRule(kind.form, rule));
+  const { document } = editor;
+  const at = document === undefined ? -1 : findRule(document, rule);
+  const ask = (root: Tree, props: QuestionProps) => {
+    const edited = root.children.at(at) ?? rule;
+    return !isSame(edited, document?.children[at]) && kind.ask?.(bucket, edited, props);
+  };
+  return (
+    <EditorDialog
+      title={`${kind.title}: ${at < 0 ? "new rule" : idOf(rule) || "rule"}`}
+      action={at < 0 ? "Add rule" : "Save"}
+      describe={(root) => describeAll(kind, root)}
+      {...{ editor, ask, onSaved }}
+    >
+      {opened && at < 0 && (
+        <p class="fault">This rule was changed or removed elsewhere, so it would be added again.</p>
+      )}
+      {kind.render(editor)}
+    </EditorDialog>
+  );
+}
+
+function describeAll({ describe, none }: RuleKind, { children: rules }: Tree): ComponentChildren {
+  const items = rules.map((rule, at) => <li key={at}>{describe(rule)}</li>);
+  return items.length === 0 ? none : <ul>{items}</ul>;
+}
+
+/** Joins the parts of a rule's description, and adds its ID unless that was generated. */
+export function describeWith(
+  rule: Tree,
+  ...parts: readonly (string | false | undefined)[]
+): string {
+  const id = idOf(rule).replace(/^[\da-f-]{12,}$/, "");
+  return parts.filter(Boolean).join(", ") + (id && ` (${id})`);
 }

@@ -1,66 +1,78 @@
 /** The rows of the settings screen, with a description, the current value and an edit button. */
 
 import type { ComponentChildren, ComponentType } from "preact";
-import { readSetting, type SettingName, writeSetting } from "../../api/bucket_settings.ts";
 import { hasCode, messageOf } from "../../api/server_error.ts";
+import { settingSource, type XmlSetting } from "../../api/setting_source.ts";
+import type { Form, Values } from "../../forms/form.ts";
+import type { Tree } from "../../forms/xml_tree.ts";
 import { DialogButton } from "../../parts/dialog.tsx";
-import { notify } from "../../parts/notices.tsx";
+import { EditorDialog, type EditorDialogProps } from "../../parts/editor_dialog.tsx";
+import { type Editor, useEditor } from "../../parts/use_editor.ts";
 import { useLoad } from "../../parts/use_load.ts";
 
 export interface EditorProps {
   readonly bucket: string;
-  /** The setting's document, or undefined if it is not configured. */
-  readonly document: string | undefined;
-  /** Saves the document, or deletes the setting if `document` is undefined. */
-  readonly write: (document: string | undefined) => Promise<void>;
+  readonly onSaved: () => void;
 }
 
 export interface SettingKind {
   readonly title: string;
   /** A short explanation of the setting's purpose. */
   readonly hint: string;
-  /** Summarizes the current value. */
-  readonly describe: (document: string | undefined, bucket: string) => ComponentChildren;
+  /** Reads the current value, and summarizes it. */
+  readonly load: (bucket: string) => Promise<ComponentChildren>;
   /** The button label. Defaults to "Change". */
   readonly action?: string;
   readonly Editor: ComponentType<EditorProps>;
 }
 
-interface SettingProps {
-  readonly bucket: string;
-  readonly name: SettingName;
-  /** The rows that show and edit this document. */
-  readonly kinds: readonly SettingKind[];
+/** A setting that is one XML document with one form. */
+interface FormSetting extends Pick<SettingKind, "title" | "hint"> {
+  readonly name: XmlSetting;
+  readonly form: Form<Tree>;
+  readonly describe: (root: Tree) => ComponentChildren;
+  /** Returns the input with which the dialog opens. */
+  readonly suggest?: (root: Tree) => Values;
+  /** Returns the dialog's fields as its children, and any properties that are not the default. */
+  readonly render: (editor: Editor<Tree>, bucket: string) => Partial<EditorDialogProps<Tree>>;
 }
 
-/** Renders a setting's rows, or nothing if the server does not support the setting. */
-export function Setting({ bucket, name, kinds }: SettingProps) {
-  const load = async () => ({ document: await readSetting(bucket, name) });
-  const { value, error, reload } = useLoad(load, [bucket, name]);
-  const write = async (document: string | undefined) => {
-    await writeSetting(bucket, name, document);
-    notify("Saved");
-    reload();
+export function formSetting(setting: FormSetting): SettingKind {
+  const { title, name, form, describe, suggest, render } = setting;
+  return {
+    ...setting,
+    load: (bucket) => settingSource(bucket, name).read().then(describe),
+    Editor({ bucket, onSaved }) {
+      const editor = useEditor(settingSource(bucket, name), form, suggest);
+      return <EditorDialog {...{ title, editor, describe, onSaved }} {...render(editor, bucket)} />;
+    },
   };
+}
+
+interface SettingProps extends EditorProps {
+  readonly kind: SettingKind;
+  /** A number that changes when any setting was saved, because one can affect another. */
+  readonly revision: number;
+}
+
+/** Renders a setting's row, or nothing if the server does not support the setting. */
+export function Setting({ bucket, kind, revision, onSaved }: SettingProps) {
+  const { title, hint, load, action = "Change", Editor } = kind;
+  const { value, error } = useLoad(() => load(bucket), [bucket], revision);
   if (hasCode(error, "NotImplemented")) return null;
-  return kinds.map(({ title, hint, describe, action = "Change", Editor }) => (
-    <section key={title} class="setting">
+  return (
+    <section class="setting">
       <div>
         <h2>{title}</h2>
         <p class="hint">{hint}</p>
       </div>
       <div class="state">
-        {error === undefined
-          ? value && describe(value.document, bucket)
-          : <span class="fault">{messageOf(error)}</span>}
+        {error === undefined ? value : <span class="fault">{messageOf(error)}</span>}
       </div>
-      <DialogButton
-        isDisabled={value === undefined}
-        dialog={<Editor {...{ bucket, write }} document={value?.document} />}
-      >
+      <DialogButton isDisabled={value === undefined} dialog={<Editor {...{ bucket, onSaved }} />}>
         {action}
         <span class="unseen">{title}</span>
       </DialogButton>
     </section>
-  ));
+  );
 }

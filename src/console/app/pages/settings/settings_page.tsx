@@ -1,41 +1,41 @@
 /** The settings screen of a bucket, with the most commonly used settings first. */
 
+import { useState } from "preact/hooks";
 import { deleteBucket } from "../../api/buckets.ts";
+import type { Consequences } from "../../api/in_force.ts";
 import { deleteAll, versionPages } from "../../api/objects.ts";
 import { Breadcrumbs } from "../../parts/breadcrumbs.tsx";
-import { Dialog, DialogButton } from "../../parts/dialog.tsx";
+import { ConsequenceDialog } from "../../parts/consequence_dialog.tsx";
+import { DialogButton } from "../../parts/dialog.tsx";
 import { Field, useField } from "../../parts/field.tsx";
 import { notify } from "../../parts/notices.tsx";
 import { goTo } from "../../parts/route.ts";
-import { ACCESS, POLICY } from "./access_settings.tsx";
+import { ACCESS, BLOCK, POLICY } from "./access_settings.tsx";
 import { ENCRYPTION, QUOTA, WEBSITE } from "./content_settings.tsx";
 import { CORS } from "./cors_rules.tsx";
-import { EVENT_RULES } from "./event_rules.tsx";
+import { EVENTS } from "./event_rules.tsx";
 import { LIFECYCLE } from "./lifecycle_rules.tsx";
-import { ruleSetting } from "./rule_setting.tsx";
 import { Setting } from "./setting.tsx";
 import { LOCK, VERSIONING } from "./version_settings.tsx";
 
-const SETTINGS = [
-  ["policy", ACCESS, POLICY],
-  ["versioning", VERSIONING],
-  ["object-lock", LOCK],
-  ["lifecycle", ruleSetting(LIFECYCLE)],
-  ["quota", QUOTA],
-  ["encryption", ENCRYPTION],
-  ["website", WEBSITE],
-  ["cors", ruleSetting(CORS)],
-  ["notification", ruleSetting(EVENT_RULES)],
-] as const;
+const SETTINGS = [ACCESS, POLICY, BLOCK, VERSIONING, LOCK, LIFECYCLE]
+  .concat(QUOTA, ENCRYPTION, WEBSITE, CORS, EVENTS);
 
 export function SettingsPage({ bucket }: { readonly bucket: string }) {
+  const [revision, setRevision] = useState(0);
+  const onSaved = () => {
+    notify("Saved");
+    setRevision((old) => old + 1);
+  };
   return (
     <>
       <header class="page-head">
         <Breadcrumbs bucket={bucket} prefix="" title="Settings" />
       </header>
       <div class="settings">
-        {SETTINGS.map(([name, ...kinds]) => <Setting key={name} {...{ bucket, name, kinds }} />)}
+        {SETTINGS.map((kind) => (
+          <Setting key={kind.title} {...{ bucket, kind, revision, onSaved }} />
+        ))}
         <section class="setting">
           <div>
             <h2>Delete the bucket</h2>
@@ -53,17 +53,24 @@ export function SettingsPage({ bucket }: { readonly bucket: string }) {
 
 function DeleteBucket({ bucket }: { readonly bucket: string }) {
   const [name, nameField] = useField();
-  const submit = async () => {
+  const remove = async ({ newestMs = 0 }: Consequences) => {
     if (name !== bucket) throw new Error(`Type ${bucket} to delete it.`);
-    for await (const { versions } of versionPages(bucket, "")) await deleteAll(bucket, versions);
+    for await (const { versions } of versionPages(bucket, "")) {
+      // A version that arrives during the deletion was not counted, so it stays, with the bucket.
+      await deleteAll(bucket, versions.filter(({ modified }) => Number(modified) <= newestMs));
+    }
     await deleteBucket(bucket);
     notify(`Deleted ${bucket}`);
     goTo({ page: "buckets" });
   };
   return (
-    <Dialog title={`Delete ${bucket}?`} action="Delete" isDanger onSubmit={submit}>
-      <p>All objects and versions will be permanently deleted.</p>
+    <ConsequenceDialog
+      title={`Delete ${bucket}?`}
+      action="Delete"
+      planned={{ action: "deleteBucket", bucket }}
+      onConfirm={remove}
+    >
       <Field label="Type the bucket name to confirm" {...nameField} />
-    </Dialog>
+    </ConsequenceDialog>
   );
 }

@@ -1,41 +1,10 @@
 /** The settings for versioning and Object Lock. */
 
-import { element, leaf, textAt } from "../../api/xml.ts";
-import { Dialog } from "../../parts/dialog.tsx";
-import { Choice, Field, useField } from "../../parts/field.tsx";
-import type { EditorProps, SettingKind } from "./setting.tsx";
-
-export const VERSIONING: SettingKind = {
-  title: "Versioning",
-  hint: "Keeps overwritten and deleted objects, so that they can be restored.",
-  describe: (document) => textAt(document, "Status") || "Off",
-  Editor: VersioningDialog,
-};
-
-export const LOCK: SettingKind = {
-  title: "Object lock",
-  hint: "Protects new versions from deletion for a retention period.",
-  describe: describeLock,
-  Editor: LockDialog,
-};
-
-function VersioningDialog({ document, write }: EditorProps) {
-  const isOn = textAt(document, "Status") === "Enabled";
-  const status = isOn ? "Suspended" : "Enabled";
-  return (
-    <Dialog
-      title={isOn ? "Suspend versioning?" : "Enable versioning?"}
-      action={isOn ? "Suspend" : "Enable versioning"}
-      onSubmit={() => write(element("VersioningConfiguration", leaf("Status", status)))}
-    >
-      <p>
-        {isOn
-          ? "Existing versions are kept, but new writes no longer create additional versions."
-          : "Noncurrent versions use disk space. A lifecycle rule can delete them automatically."}
-      </p>
-    </Dialog>
-  );
-}
+import { LOCK_FORM, VERSIONING_FORM } from "../../forms/bucket_forms.ts";
+import { has, textIn, textsIn, type Tree } from "../../forms/xml_tree.ts";
+import { Choice, Field } from "../../parts/field.tsx";
+import { counted } from "../../parts/format.ts";
+import { formSetting } from "./setting.tsx";
 
 const MODES = {
   "": "No default retention",
@@ -43,39 +12,72 @@ const MODES = {
   COMPLIANCE: "Compliance: no user can delete",
 };
 
-function LockDialog({ document, write }: EditorProps) {
-  const { mode: before, days: daysBefore } = defaultLock(document);
-  const [mode, modeField] = useField(before);
-  const [days, daysField] = useField(daysBefore || "30");
-  const retention = element("DefaultRetention", leaf("Mode", mode), leaf("Days", days));
-  const submit = () =>
-    write(element(
-      "ObjectLockConfiguration",
-      leaf("ObjectLockEnabled", "Enabled"),
-      mode === "" ? undefined : element("Rule", retention),
-    ));
-  return (
-    <Dialog title="Object lock" action="Save" onSubmit={submit}>
-      {document === undefined && (
-        <p class="fault">
-          Object lock cannot be turned off again. It requires versioning, so enable that first.
-        </p>
-      )}
-      <Choice label="New versions" {...modeField} options={MODES} />
-      {mode !== "" && <Field label="Days" type="number" {...daysField} />}
-    </Dialog>
-  );
+export const VERSIONING = formSetting({
+  name: "versioning",
+  title: "Versioning",
+  hint: "Keeps overwritten and deleted objects, so that they can be restored.",
+  form: VERSIONING_FORM,
+  describe: (root) =>
+    (textIn(root, "Status") || "Off") + (exclusionsOf(root) && `, except ${exclusionsOf(root)}`),
+  suggest: (root) => ({ status: textIn(root, "Status") === "Enabled" ? "Suspended" : "Enabled" }),
+  render: ({ values, document }) =>
+    values["status"] === "Enabled"
+      ? {
+        title: "Enable versioning?",
+        action: "Enable versioning",
+        children: <p>Noncurrent versions use disk space. A lifecycle rule can delete them.</p>,
+      }
+      : {
+        title: "Suspend versioning?",
+        action: "Suspend",
+        children: (
+          <p>
+            Existing versions are kept, but what is written from now on is lost when it is replaced
+            or deleted. {document && exclusionsOf(document) &&
+              `Suspending also removes the exclusion of ${exclusionsOf(document)}.`}
+          </p>
+        ),
+      },
+});
+
+function exclusionsOf(root: Tree): string {
+  const folders = has(root, "ExcludeFolders") ? ["folder markers"] : [];
+  return [...textsIn(root, "ExcludedPrefixes/Prefix"), ...folders].join(", ");
 }
 
-function defaultLock(document: string | undefined): { mode: string; days: string } {
-  const read = (name: string) => textAt(document, "Rule", "DefaultRetention", name);
-  const years = read("Years");
-  const days = years === "" ? read("Days") : String(365 * Number(years));
-  return { mode: read("Mode"), days };
-}
-
-function describeLock(document: string | undefined): string {
-  if (document === undefined) return "Off";
-  const { mode, days } = defaultLock(document);
-  return mode === "" ? "On, no default retention" : `${days} days (${mode.toLowerCase()})`;
-}
+export const LOCK = formSetting({
+  name: "object-lock",
+  title: "Object lock",
+  hint: "Protects new versions from deletion for a retention period.",
+  form: LOCK_FORM,
+  describe(root) {
+    const { enabled, mode, period, unit } = LOCK_FORM.read(root);
+    if (!enabled) return "Off";
+    if (!mode) return "On, no default retention";
+    return `${counted(Number(period), unit === "Days" ? "day" : "year")} (${mode.toLowerCase()})`;
+  },
+  suggest: () => ({ enabled: "Enabled" }),
+  render: ({ document, values, bind, change }) => ({
+    children: (
+      <>
+        {document?.children.length === 0 && (
+          <p class="fault">
+            Object lock cannot be turned off again. It requires versioning, so enable that first.
+          </p>
+        )}
+        <Choice
+          label="New versions"
+          {...bind("mode")}
+          onChange={(mode) => change({ mode, period: mode && (values["period"] || "30") })}
+          options={MODES}
+        />
+        {values["mode"] !== "" && (
+          <div class="field-pair">
+            <Field label="Period" type="number" {...bind("period")} />
+            <Choice label="Unit" {...bind("unit")} options={{ Days: "Days", Years: "Years" }} />
+          </div>
+        )}
+      </>
+    ),
+  }),
+});

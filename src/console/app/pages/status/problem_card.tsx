@@ -2,10 +2,12 @@
 
 import type { AcceptButton, Action, ProblemDetail, UndoButton } from "../../../../base/problem.ts";
 import { client } from "../../api/client.ts";
+import type { Consequences } from "../../api/in_force.ts";
 import { folderEntry } from "../../api/objects.ts";
 import { findCopies } from "../../api/restore.ts";
 import { Command } from "../../parts/command.tsx";
-import { ConfirmButton, DialogButton } from "../../parts/dialog.tsx";
+import { ConsequenceDialog } from "../../parts/consequence_dialog.tsx";
+import { DialogButton } from "../../parts/dialog.tsx";
 import { counted } from "../../parts/format.ts";
 import { useLoad } from "../../parts/use_load.ts";
 import { RestoreDialog } from "../objects/history_dialogs.tsx";
@@ -71,16 +73,21 @@ function ActionButton(
     );
   }
   if (button.kind !== "accept") return null;
-  const accept = () => client.command("replication/accept", undefined, { query: { bucket } });
-  return (
-    <ConfirmButton
-      text="Accept…"
-      question={`Accept ${bucket} as it is now?`}
-      onConfirm={() => accept().then(onChange)}
+  const accept = ({ approval }: Consequences) => {
+    const options = { query: { bucket }, headers: { "x-zs3-approval": approval } };
+    return client.command("replication/accept", undefined, options).then(onChange);
+  };
+  const dialog = (
+    <ConsequenceDialog
+      title={`Accept these changes in ${bucket}?`}
+      action="Accept"
+      planned={{ action: "accept", bucket }}
+      onConfirm={accept}
     >
-      Its replaced and deleted files will expire from the copies after the usual time.
-    </ConfirmButton>
+      <p>The replaced and deleted files will expire from the copies after the usual time.</p>
+    </ConsequenceDialog>
   );
+  return <DialogButton kind="danger" dialog={dialog}>Accept…</DialogButton>;
 }
 
 function sentence(text: string, end: string): string {

@@ -1,33 +1,31 @@
 /** The dialogs for one user and for one group. Each change takes effect immediately. */
 
 import { useState } from "preact/hooks";
-import {
-  findMemberFolders,
-  MEMBER_POLICY,
-  type MemberFolder,
-  memberPolicy,
-} from "../../../../api/access/member_users.ts";
+import { findMemberFolders, MEMBER_POLICY } from "../../../../api/access/member_users.ts";
 import * as iam from "../../api/iam.ts";
 import {
   type Holder,
+  inlinePolicySource,
   listAttached,
   listPolicies,
   readInlinePolicies,
   setAttached,
-  writeInlinePolicy,
 } from "../../api/policies.ts";
 import { messageOf } from "../../api/server_error.ts";
+import { FOLDERS_FORM } from "../../forms/policy_forms.ts";
 import { Button } from "../../parts/button.tsx";
-import { ConfirmButton } from "../../parts/dialog.tsx";
+import { useEditor } from "../../parts/use_editor.ts";
 import { useLoad } from "../../parts/use_load.ts";
 import { Checklist } from "./checklist.tsx";
 import { DeleteSection, DetailsDialog } from "./details_dialog.tsx";
 import { KeyList } from "./key_list.tsx";
 import { MemberFolders } from "./member_dialog.tsx";
-import { FOLDER_TEMPLATE, PolicyEditor } from "./policy_editor.tsx";
+import { PolicyEditor } from "./policy_editor.tsx";
 
 /** The name of the inline policy that the console creates. Other clients choose their own. */
 const INLINE_NAME = "console";
+
+const DISABLED = "This group is disabled, so its policies do not apply.";
 
 export function UserDialog({ name }: iam.Entity) {
   return (
@@ -36,7 +34,7 @@ export function UserDialog({ name }: iam.Entity) {
       <Folders holder={{ kind: "User", name }} />
       <Checklist
         title="Groups"
-        loadOptions={() => iam.listEntities("Group")}
+        loadOptions={listGroups}
         loadChecked={() => iam.listGroupsOf(name)}
         onChange={(group, isOn) => iam.setMember(group, name, isOn)}
       />
@@ -48,9 +46,19 @@ export function UserDialog({ name }: iam.Entity) {
   );
 }
 
-export function GroupDialog({ name }: iam.Entity) {
+async function listGroups() {
+  return (await iam.listEntities("Group"))
+    .map(({ name, isDisabled }) => ({ name, description: isDisabled ? DISABLED : "" }));
+}
+
+export function GroupDialog({ name, isDisabled }: iam.Entity) {
   return (
     <DetailsDialog name={name}>
+      {isDisabled && (
+        <p class="fault">
+          {DISABLED} Enable it with <code>mc admin group enable</code>.
+        </p>
+      )}
       <Checklist
         title="Members"
         loadOptions={() => iam.listEntities("User")}
@@ -67,16 +75,11 @@ export function GroupDialog({ name }: iam.Entity) {
 
 /** Shows the policy of a member as folders. `InlinePolicies` shows it instead if it was edited. */
 function Folders({ holder }: { readonly holder: Holder }) {
-  const [saved, setSaved] = useState<readonly MemberFolder[]>();
-  const { value: stored, error } = useLoad(() => readInlinePolicies(holder), []);
-  if (stored === undefined) return error === undefined ? <section aria-busy /> : null;
-  const policy = stored.find(({ name }) => name === MEMBER_POLICY);
-  const folders = saved ?? (policy === undefined ? [] : findMemberFolders(policy.document));
-  const save = async (next: readonly MemberFolder[]) => {
-    await writeInlinePolicy(holder, MEMBER_POLICY, next[0] && memberPolicy(next));
-    setSaved(next);
-  };
-  return folders === undefined ? null : <MemberFolders folders={folders} onChange={save} />;
+  const editor = useEditor(inlinePolicySource(holder, MEMBER_POLICY), FOLDERS_FORM);
+  const { document, error, values, save } = editor;
+  if (document === undefined) return error === undefined ? <section aria-busy /> : null;
+  const isEdited = document !== "" && findMemberFolders(document) === undefined;
+  return isEdited ? null : <MemberFolders values={values} onChange={save} />;
 }
 
 function Policies({ holder }: { readonly holder: Holder }) {
@@ -100,35 +103,24 @@ function InlinePolicies({ holder }: { readonly holder: Holder }) {
   const { value: stored, error, reload } = useLoad(() => readInlinePolicies(holder), []);
   if (error !== undefined) return <p class="fault">{messageOf(error)}</p>;
   if (stored === undefined) return <section aria-busy />;
-  const documents = stored.filter(({ name, document }) =>
+  const names = stored.filter(({ name, document }) =>
     holder.kind !== "User" || name !== MEMBER_POLICY || findMemberFolders(document) === undefined
-  );
-  const hasOwn = stored.some(({ name }) => name === INLINE_NAME);
-  const draft = isAdding && !hasOwn ? [{ name: INLINE_NAME, document: FOLDER_TEMPLATE }] : [];
-  const write = async (name: string, document: string | undefined) => {
-    await writeInlinePolicy(holder, name, document);
-    if (name === INLINE_NAME && document === undefined) setAdding(false);
+  ).map(({ name }) => name);
+  const hasOwn = names.includes(INLINE_NAME);
+  const forget = (name: string) => {
+    if (name === INLINE_NAME) setAdding(false);
     reload();
   };
   return (
     <>
-      {[...documents, ...draft].map(({ name, document }) => (
+      {[...names, ...isAdding && !hasOwn ? [INLINE_NAME] : []].map((name) => (
         <PolicyEditor
           key={name}
           label={name === INLINE_NAME ? "Inline policy" : `Inline policy ${name}`}
-          document={document}
-          onSave={(document) => write(name, document)}
-        >
-          {(name !== INLINE_NAME || hasOwn) && (
-            <ConfirmButton
-              text="Delete inline policy"
-              question="Delete the inline policy?"
-              onConfirm={() => write(name, undefined)}
-            >
-              It will no longer apply to {holder.name}. This cannot be undone.
-            </ConfirmButton>
-          )}
-        </PolicyEditor>
+          source={inlinePolicySource(holder, name)}
+          holder={holder.name}
+          onDeleted={() => forget(name)}
+        />
       ))}
       {!hasOwn && !isAdding && (
         <section>

@@ -48,6 +48,7 @@ const GROUPS: ListKind<Entity> = {
   icon: "users",
   purpose: "The policies of a group apply to all of its members.",
   load: () => listEntities("Group"),
+  columns: [["State", ({ isDisabled }) => isDisabled ? "Disabled" : "Enabled"], ...USERS.columns],
   Create: (props) => <CreateEntity kind="Group" {...props} />,
   Details: GroupDialog,
 };

@@ -5,12 +5,13 @@ import {
   addMember,
   findFoldersFault,
   type MemberFolder,
-  pathOfFolder,
 } from "../../../../api/access/member_users.ts";
 import { client, pathOf } from "../../api/client.ts";
 import { type NewAccessKey, parseNewKey } from "../../api/iam.ts";
 import { call } from "../../api/iam_call.ts";
 import { textOf } from "../../api/xml.ts";
+import { listPairs, type Values } from "../../forms/form.ts";
+import { foldersOfValues, valuesOfFolders } from "../../forms/policy_forms.ts";
 import { Button } from "../../parts/button.tsx";
 import { Dialog, DialogButton, useClose } from "../../parts/dialog.tsx";
 import { Choice, Field, useField } from "../../parts/field.tsx";
@@ -25,7 +26,8 @@ const ACCESS = { write: "Read and write", read: "Read only" };
 export function MemberDialog({ onCreated }: { readonly onCreated: () => void }) {
   const close = useClose();
   const [name, nameField] = useField();
-  const [folders, setFolders] = useState<readonly MemberFolder[]>([]);
+  const [values, setValues] = useState<Values>({});
+  const folders = foldersOfValues(values);
   const [newKey, setNewKey] = useState<NewAccessKey>();
   const password = useNewPassword("Password", "Leave it empty to get a generated secret key.");
   const submit = async () => {
@@ -46,7 +48,7 @@ export function MemberDialog({ onCreated }: { readonly onCreated: () => void }) 
       >
         <Field label="Name" name="username" autoComplete="off" {...nameField} />
         {password.fields}
-        <MemberFolders folders={folders} onChange={setFolders} />
+        <MemberFolders values={values} onChange={(it) => setValues({ ...values, ...it })} />
       </Dialog>
     )
     : (
@@ -68,24 +70,23 @@ export function MemberDialog({ onCreated }: { readonly onCreated: () => void }) 
 }
 
 interface MemberFoldersProps {
-  readonly folders: readonly MemberFolder[];
-  readonly onChange: (folders: readonly MemberFolder[]) => unknown;
+  /** The access to each folder, by its path. */
+  readonly values: Values;
+  readonly onChange: (changes: Values) => unknown;
 }
 
-export function MemberFolders({ folders, onChange }: MemberFoldersProps) {
+export function MemberFolders({ values, onChange }: MemberFoldersProps) {
   // A change that starts during another would be based on the old list, and undo that change.
   const [isSaving, setSaving] = useState(false);
-  const save = async (next: readonly MemberFolder[]) => {
+  const save = async (changes: Values) => {
     setSaving(true);
-    await Promise.resolve(onChange(next)).finally(() => setSaving(false));
+    await Promise.resolve(onChange(changes)).finally(() => setSaving(false));
   };
-  const without = (folder: MemberFolder) =>
-    folders.filter((other) => pathOfFolder(other) !== pathOfFolder(folder));
   const add = (folder: MemberFolder) => {
-    const next = [...without(folder), folder];
-    const fault = findFoldersFault(next);
+    const added = valuesOfFolders([folder]);
+    const fault = findFoldersFault(foldersOfValues({ ...values, ...added }));
     if (fault !== undefined) throw new Error(fault);
-    return save(next);
+    return save(added);
   };
   return (
     <section>
@@ -94,18 +95,18 @@ export function MemberFolders({ folders, onChange }: MemberFoldersProps) {
         <DialogButton icon="plus" dialog={<AddFolderDialog onAdd={add} />}>Add folder</DialogButton>
       </header>
       <ul class="rules member-folders">
-        {folders.map((folder) => (
-          <li key={pathOfFolder(folder)}>
+        {listPairs(values).map(([path, access]) => (
+          <li key={path}>
             <Icon name="folder" />
             <span>
-              {pathOfFolder(folder)}
-              <small class="hint">{ACCESS[folder.isWritable ? "write" : "read"]}</small>
+              {path}
+              <small class="hint">{access === "write" ? ACCESS.write : ACCESS.read}</small>
             </span>
             <Button
               icon="close"
-              label={`Remove ${pathOfFolder(folder)}`}
+              label={`Remove ${path}`}
               isDisabled={isSaving}
-              onPress={() => save(without(folder))}
+              onPress={() => save({ [path]: undefined })}
             />
           </li>
         ))}

@@ -3,20 +3,15 @@
 import { useState } from "preact/hooks";
 import { listEntities } from "../../api/iam.ts";
 import * as policies from "../../api/policies.ts";
+import { PLACEHOLDERS, requireCompleted } from "../../forms/placeholders.ts";
+import { formatPolicy } from "../../forms/policy_forms.ts";
 import { Dialog } from "../../parts/dialog.tsx";
 import { Choice, Field, useField } from "../../parts/field.tsx";
 import { Fault, Loading } from "../../parts/states.tsx";
 import { useLoad } from "../../parts/use_load.ts";
-import { PLACEHOLDERS, requireCompleted } from "../settings/placeholders.ts";
 import { Checklist } from "./checklist.tsx";
 import { DeleteSection, DetailsDialog } from "./details_dialog.tsx";
-import {
-  findActionFault,
-  FOLDER_TEMPLATE,
-  formatPolicy,
-  PolicyEditor,
-  TEMPLATES,
-} from "./policy_editor.tsx";
+import { findActionFault, FOLDER_TEMPLATE, PolicyEditor, TEMPLATES } from "./policy_editor.tsx";
 
 export interface CreateProps {
   readonly onCreated: (name: string) => void;
@@ -83,8 +78,7 @@ export function PolicyDialog({ name, arn, description, isBuiltIn }: policies.Pol
             : (
               <PolicyEditor
                 label="Document"
-                document={document}
-                onSave={(document) => policies.writePolicy(arn, document)}
+                source={policies.managedPolicySource(arn)}
               />
             )}
           {(["User", "Group"] as const).map((kind) => (

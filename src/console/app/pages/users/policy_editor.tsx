@@ -1,13 +1,17 @@
 /** The editor and the templates for the policies of users and groups. */
 
-import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { describeUnknownActions } from "../../../../api/access/actions/unknown_actions.ts";
 import { memberPolicy } from "../../../../api/access/member_users.ts";
 import { messageOf } from "../../api/server_error.ts";
+import { PLACEHOLDERS } from "../../forms/placeholders.ts";
+import { formatPolicy, POLICY_FORM } from "../../forms/policy_forms.ts";
 import { Button } from "../../parts/button.tsx";
+import { ConfirmButton } from "../../parts/dialog.tsx";
+import { Current, describePolicy } from "../../parts/editor_dialog.tsx";
 import { Field } from "../../parts/field.tsx";
-import { PLACEHOLDERS, requireCompleted } from "../settings/placeholders.ts";
+import { Fault } from "../../parts/states.tsx";
+import { type Source, useEditor } from "../../parts/use_editor.ts";
 
 const BUCKET_ARN = `arn:aws:s3:::${PLACEHOLDERS.bucket}`;
 
@@ -31,34 +35,45 @@ export const TEMPLATES: Readonly<Record<string, string>> = {
 
 export interface PolicyEditorProps {
   readonly label: string;
-  /** The initial document. */
-  readonly document: string;
-  readonly onSave: (document: string) => Promise<void>;
-  /** Further buttons, which follow the one that saves. */
-  readonly children?: ComponentChildren;
+  readonly source: Source<string>;
+  /** The name of the user or group, if the policy is an inline one, which can be deleted. */
+  readonly holder?: string;
+  readonly onDeleted?: () => void;
 }
 
-export function PolicyEditor({ label, document, onSave, children }: PolicyEditorProps) {
-  const [text, setText] = useState(() => formatPolicy(document));
+export function PolicyEditor({ label, source, holder, onDeleted }: PolicyEditorProps) {
+  const editor = useEditor(source, POLICY_FORM, (old) => old ? {} : { text: FOLDER_TEMPLATE });
+  const { document, error, hasChanged, values: { text = "" } } = editor;
   const [outcome, setOutcome] = useState<{ isSaved?: boolean; fault?: string }>({});
   const edit = (text: string) => {
-    setText(text);
+    editor.change({ text });
     setOutcome({});
   };
   const save = async () => {
     try {
-      await onSave(requireCompleted(text));
+      if (text.trim() === "") throw new Error("The policy is empty.");
+      await editor.save();
       setOutcome({ isSaved: true });
     } catch (error) {
       setOutcome({ fault: messageOf(error) });
     }
   };
+  if (document === undefined) return error ? <Fault error={error} /> : <section aria-busy />;
   return (
     <section>
       <Field label={label} value={text} onChange={edit} rows={12} fault={findActionFault(text)} />
+      {hasChanged && <Current>{describePolicy(document)}</Current>}
       <div class="buttons">
         <Button onPress={save}>Save policy</Button>
-        {children}
+        {holder !== undefined && document !== "" && (
+          <ConfirmButton
+            text="Delete inline policy"
+            question="Delete the inline policy?"
+            onConfirm={() => editor.save({ text: "" }).then(onDeleted)}
+          >
+            It will no longer apply to {holder}. This cannot be undone.
+          </ConfirmButton>
+        )}
         <span class={outcome.fault ? "fault" : "hint"} role="status">
           {outcome.isSaved ? "Saved" : outcome.fault}
         </span>
@@ -70,11 +85,6 @@ export function PolicyEditor({ label, document, onSave, children }: PolicyEditor
 /** Names the misspelled actions. They do not prevent saving, because the server accepts them. */
 export function findActionFault(document: string): string | undefined {
   return describeUnknownActions(document).join("\n") || undefined;
-}
-
-/** Indents a document that was stored on one line. Any other document keeps its layout. */
-export function formatPolicy(document: string): string {
-  return document.trim().includes("\n") ? document : JSON.stringify(JSON.parse(document), null, 2);
 }
 
 function templateOf(...statements: readonly object[]): string {

@@ -1,0 +1,67 @@
+/** The places where the server stores the documents that the console edits. */
+
+import { listPairs, type Values } from "../forms/form.ts";
+import type { Source } from "../parts/use_editor.ts";
+import { readSetting, writeSetting } from "./bucket_settings.ts";
+import { client, pathOf } from "./client.ts";
+import { decodeHeader, encodeHeader } from "./header_text.ts";
+import {
+  grantHeaders,
+  NOT_INHERITED,
+  readHeaders,
+  readTags,
+  REPLACED,
+  writeTags,
+} from "./object_details.ts";
+
+const RETAINED_UNTIL = "x-amz-object-lock-retain-until-date";
+const LEGAL_HOLD = "x-amz-object-lock-legal-hold";
+
+/** The document is "" if the bucket has no policy. */
+export function bucketPolicySource(bucket: string): Source<string> {
+  return {
+    id: `${bucket}?policy`,
+    read: async () => await readSetting(bucket, "policy") ?? "",
+    write: (policy) => writeSetting(bucket, "policy", policy || undefined),
+  };
+}
+
+export function tagsSource(bucket: string, key: string): Source<Values> {
+  return {
+    id: `${bucket}/${key}?tagging`,
+    read: async () => Object.fromEntries(await readTags(bucket, key)),
+    write: (tags) => writeTags(bucket, key, listPairs(tags)),
+  };
+}
+
+/**
+ * S3 changes metadata by copying an object onto itself, which drops every property that the request
+ * does not repeat. The document is therefore all the headers of that request.
+ */
+export function metadataSource(bucket: string, key: string): Source<Values> {
+  const path = pathOf(bucket, key);
+  return {
+    id: `${bucket}/${key}?metadata`,
+    async read() {
+      const headers = await readHeaders(bucket, { key });
+      // The server refuses a retention that has already ended.
+      const isRetained = Date.parse(headers.get(RETAINED_UNTIL) ?? "") > Date.now();
+      const repeated = [...headers].filter(([name, value]) =>
+        [...NOT_INHERITED, ...REPLACED, "content-type"].includes(name) ||
+        name.startsWith("x-amz-meta-") || (name === LEGAL_HOLD && value === "ON") ||
+        (isRetained && [RETAINED_UNTIL, "x-amz-object-lock-mode"].includes(name))
+      );
+      return {
+        ...Object.fromEntries(repeated.map(([name, value]) => [name, decodeHeader(value)])),
+        ...await grantHeaders(bucket, key),
+        "x-amz-copy-source": path,
+        "x-amz-copy-source-if-match": headers.get("etag") ?? "",
+        "x-amz-metadata-directive": "REPLACE",
+      };
+    },
+    async write(document) {
+      const pairs = listPairs(document).map(([name, value]) => [name, encodeHeader(value)]);
+      await client.read({ method: "PUT", path, headers: Object.fromEntries(pairs) });
+    },
+  };
+}

@@ -1,0 +1,87 @@
+/** The forms for the XML settings of a bucket. A root without children is an unset setting. */
+
+import { formOf } from "./form.ts";
+import { has, node, replace, textField, textIn, type Tree, withTexts } from "./xml_tree.ts";
+
+const GB = 1e9;
+const RETENTION = "Rule/DefaultRetention";
+const BY_DEFAULT = "Rule/ApplyServerSideEncryptionByDefault";
+
+export const VERSIONING_FORM = formOf<Tree>({
+  status: {
+    ...textField("Status"),
+    // The server accepts exclusions only while versioning is enabled.
+    set: (tree, status) =>
+      withTexts(
+        status === "Enabled" ? tree : withTexts(tree, "ExcludedPrefixes"),
+        "Status",
+        status,
+      ),
+  },
+});
+
+const unitOf = (tree: Tree): string => has(tree, `${RETENTION}/Years`) ? "Years" : "Days";
+const periodOf = (tree: Tree): string => textIn(tree, `${RETENTION}/${unitOf(tree)}`);
+
+export const LOCK_FORM = formOf<Tree>({
+  enabled: textField("ObjectLockEnabled"),
+  period: {
+    get: periodOf,
+    set: (tree, period) => withTexts(tree, `${RETENTION}/${unitOf(tree)}`, period),
+  },
+  unit: {
+    get: unitOf,
+    set: (tree, unit) =>
+      withTexts(
+        withTexts(tree, `${RETENTION}/${unitOf(tree)}`),
+        `${RETENTION}/${unit}`,
+        periodOf(tree),
+      ),
+  },
+  mode: textField(`${RETENTION}/Mode`, "Rule"),
+});
+
+export const QUOTA_FORM = formOf<Tree>({
+  gigabytes: {
+    get: (tree) => String(Number(textIn(tree, "StorageQuota")) / GB || ""),
+    set(tree, gigabytes) {
+      const bytes = Math.round(Number(gigabytes) * GB);
+      if (!(bytes >= 0)) throw new Error("The size must be a number.");
+      return withTexts(tree, "StorageQuota", String(bytes));
+    },
+  },
+  whenFull: {
+    get: (tree) => textIn(tree, "WhenFull") || "refuse",
+    // Only an evicting quota can expire unused objects.
+    set: (tree, mode) => withTexts(withTexts(tree, "UnusedSeconds"), "WhenFull", mode),
+  },
+});
+
+export const ENCRYPTION_FORM = formOf<Tree>({
+  algorithm: {
+    ...textField(`${BY_DEFAULT}/SSEAlgorithm`),
+    set(tree, algorithm) {
+      // A KMS key belongs to the algorithm that is being replaced.
+      const others = replace(tree, BY_DEFAULT, []);
+      if (algorithm !== "") return withTexts(others, `${BY_DEFAULT}/SSEAlgorithm`, algorithm);
+      return has(others, "Rule/BlockedEncryptionTypes") ? others : node(tree.name);
+    },
+  },
+});
+
+export const WEBSITE_FORM = formOf<Tree>({
+  errorKey: textField("ErrorDocument/Key"),
+  index: {
+    ...textField("IndexDocument/Suffix"),
+    set: (tree, index) =>
+      index === "" ? node(tree.name) : withTexts(tree, "IndexDocument/Suffix", index),
+  },
+  host: textField("RedirectAllRequestsTo/HostName", "RedirectAllRequestsTo"),
+});
+
+export const BLOCK_FORM = formOf<Tree>({
+  IgnorePublicAcls: textField("IgnorePublicAcls"),
+  RestrictPublicBuckets: textField("RestrictPublicBuckets"),
+  BlockPublicAcls: textField("BlockPublicAcls"),
+  BlockPublicPolicy: textField("BlockPublicPolicy"),
+});

@@ -1,0 +1,70 @@
+/** Presents the server's report on what anonymous clients can do. */
+
+import {
+  isInForce,
+  type PublicAccessReport,
+  type PublicGrant,
+  readPublicAccess,
+} from "../api/in_force.ts";
+import { warn } from "../parts/notices.tsx";
+
+const SOURCES = {
+  policy: "the bucket policy",
+  bucketAcl: "the bucket's ACL",
+  objectAcl: "the object's ACL",
+  server: "the server's configuration",
+};
+
+const VERBS = {
+  read: "read",
+  list: "list",
+  write: "upload to",
+  delete: "delete",
+  share: "change the ACL of",
+};
+
+interface ReportProps {
+  readonly bucket: string;
+  readonly report: PublicAccessReport;
+}
+
+export function PublicAccess({ bucket, report: { grants, isComplete } }: ReportProps) {
+  const isPublic = grants.some(isInForce);
+  return (
+    <div class="public-access">
+      {isPublic
+        ? <span class="badge">Public</span>
+        : <p>{isComplete ? "Private" : "No public access was found"}</p>}
+      <ul>{describeGrants(bucket, grants).map((text) => <li key={text}>{text}</li>)}</ul>
+      {!isComplete && <p class="hint">The ACLs of some objects were not checked.</p>}
+    </div>
+  );
+}
+
+export function describeGrants(bucket: string, grants: readonly PublicGrant[]): string[] {
+  return grants.map(({ action, pattern, outcome, source }) => {
+    const what = `${VERBS[action]} ${pathOfGrant(bucket, pattern)}`;
+    const by = SOURCES[source];
+    return {
+      allowed: `Anyone can ${what}, because of ${by}.`,
+      conditional: `Anyone who meets the policy's conditions can ${what}, because of ${by}.`,
+      blocked: `The public access block overrides ${by}, which would let anyone ${what}.`,
+      refused: `The bucket policy makes an exception: anonymous clients cannot ${what}.`,
+    }[outcome];
+  });
+}
+
+/** Shows the pattern of a folder as the folder's path. */
+export function pathOfGrant(bucket: string, pattern: string): string {
+  return `${bucket}/${pattern}`.replace(/\/\*$/, "/").replace(/\$\{([*?$])\}/g, "$1");
+}
+
+/** Warns of the public access that remains after a removal, and returns whether there may be any. */
+export async function warnIfPublic(bucket: string, prefix: string): Promise<boolean> {
+  const { grants, isComplete } = await readPublicAccess(bucket, prefix, true);
+  const remaining = describeGrants(bucket, grants.filter(isInForce));
+  const advice = "To end that, change Policy or Block in the bucket's settings.";
+  if (remaining.length > 0) warn(`This is still public. ${remaining.join(" ")} ${advice}`);
+  else if (!isComplete) warn(`Objects may still be public through their own ACLs. ${advice}`);
+  return remaining.length > 0 || !isComplete;
+}

@@ -1,0 +1,28 @@
+/** Shows what the server says that an action will do, and acts only while that is still true. */
+
+import { type Consequences, type PlannedAction, readConsequences } from "../api/in_force.ts";
+import { Dialog, type DialogProps } from "./dialog.tsx";
+import { Fault, Loading } from "./states.tsx";
+import { useShown } from "./use_shown.ts";
+
+interface ConsequenceProps extends Omit<DialogProps, "onSubmit"> {
+  readonly planned: PlannedAction;
+  readonly onConfirm: (shown: Consequences) => unknown;
+}
+
+export function ConsequenceDialog({ planned, onConfirm, children, ...dialog }: ConsequenceProps) {
+  const { state, error, confirm } = useShown(() => readConsequences(planned));
+  return (
+    <Dialog
+      {...dialog}
+      isDanger
+      isDisabled={state === undefined}
+      onSubmit={async () => onConfirm(await confirm())}
+    >
+      {state === undefined && error === undefined && <Loading />}
+      <Fault error={error} />
+      {state?.effects.map((effect) => <p key={effect} class="warning">{effect}</p>)}
+      {error === undefined && children}
+    </Dialog>
+  );
+}

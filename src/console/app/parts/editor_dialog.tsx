@@ -1,0 +1,62 @@
+/** The dialog around the fields of an editor. */
+
+import type { ComponentChildren } from "preact";
+import { useState } from "preact/hooks";
+import { formatPolicy } from "../forms/policy_forms.ts";
+import { Dialog, type DialogProps } from "./dialog.tsx";
+import { Fault } from "./states.tsx";
+import type { Editor } from "./use_editor.ts";
+
+export interface QuestionProps {
+  readonly onClose: () => void;
+  /** Saves the document, and closes both dialogs. */
+  readonly onConfirm: (approval?: string) => void;
+}
+
+export interface EditorDialogProps<Document> extends Omit<DialogProps, "onSubmit"> {
+  readonly editor: Editor<Document>;
+  /** Describes the server's document. It is shown if another client has changed the document. */
+  readonly describe: (document: Document) => ComponentChildren;
+  /** Returns the dialog that asks about the consequences of a change, if it has any. */
+  readonly ask?: (edited: Document, props: QuestionProps) => ComponentChildren;
+  readonly onSaved: () => unknown;
+}
+
+export function EditorDialog<Document>(props: EditorDialogProps<Document>) {
+  const { editor, describe, ask, onSaved, children, ...dialog } = props;
+  const { document, error } = editor;
+  const [question, setQuestion] = useState<ComponentChildren>();
+  const submit = async () => {
+    const approval = await new Promise<string | undefined>((onConfirm, reject) => {
+      const onClose = () => reject(new Error("Nothing was saved."));
+      const asked = ask?.(editor.preview(), { onConfirm, onClose });
+      if (asked) setQuestion(asked);
+      else onConfirm(undefined);
+    }).finally(() => setQuestion(undefined));
+    await editor.save({}, approval);
+    await onSaved();
+  };
+  // The dialog opens with its fields, so that the first one gets the focus.
+  if (document === undefined && error === undefined) return <span class="unseen" aria-busy />;
+  return (
+    <Dialog action="Save" {...dialog} {...error !== undefined && { action: "" }} onSubmit={submit}>
+      <Fault error={error} />
+      {document !== undefined && children}
+      {document !== undefined && editor.hasChanged && <Current>{describe(document)}</Current>}
+      {question}
+    </Dialog>
+  );
+}
+
+export function describePolicy(policy: string): ComponentChildren {
+  return policy === "" ? <p>There is no policy.</p> : <pre>{formatPolicy(policy)}</pre>;
+}
+
+export function Current({ children }: { readonly children: ComponentChildren }) {
+  return (
+    <section class="current">
+      <h3>Now on the server</h3>
+      {children}
+    </section>
+  );
+}

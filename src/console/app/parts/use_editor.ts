@@ -1,0 +1,86 @@
+/**
+ * The hook through which every editor changes a document. It reads the document when the editor
+ * opens, applies only what the user has changed, and writes nothing if the document has changed.
+ */
+
+import { useState } from "preact/hooks";
+import { keepDraft, takeDraft } from "../api/session.ts";
+import { client } from "../api/client.ts";
+import { applyInput, findChanges, type Form, isSame, type Values } from "../forms/form.ts";
+import { type Shown, useShown } from "./use_shown.ts";
+import { useWindowEvent } from "./use_window_event.ts";
+
+/** The place where the server stores a document. */
+export interface Source<Document> {
+  /** The name under which a draft outlasts the session. */
+  readonly id: string;
+  read(): Promise<Document>;
+  /** `approval` is the server's digest of the consequences that the user has accepted. */
+  write(document: Document, approval?: string): Promise<void>;
+}
+
+export interface Editor<Document> extends Pick<Shown<Document>, "error" | "hasChanged"> {
+  /** The server's document, or undefined until it has been loaded. */
+  readonly document: Document | undefined;
+  /** The document's values, with the user's input. */
+  readonly values: Values;
+  readonly change: (input: Values) => void;
+  /** Returns the properties that bind a `Field` or a `Choice` to a field of the form. */
+  readonly bind: (name: string) => { value: string; onChange: (value: string) => void };
+  /** Returns the document that `save` would write. Throws if the input is invalid. */
+  readonly preview: () => Document;
+  /** Saves the input, and further changes. Throws if the document has changed since it was read. */
+  readonly save: (changes?: Values, approval?: string) => Promise<void>;
+}
+
+interface Draft<Document> {
+  readonly input: Values;
+  readonly document: Document | undefined;
+}
+
+/** `suggest` returns the input with which the editor of a document starts, such as a template. */
+export function useEditor<Document>(
+  given: Source<Document>,
+  form: Form<Document>,
+  suggest: (document: Document) => Values = () => ({}),
+): Editor<Document> {
+  const [source] = useState(given);
+  const [draft] = useState(() => takeDraft<Draft<Document>>(client.session, source.id));
+  const [input, setInput] = useState(draft?.input ?? {});
+  // A draft continues from the document that it was based on, so that a change is noticed.
+  const [earlier] = useState(draft?.document === undefined ? [] : [draft.document]);
+  const shown = useShown(async () => earlier.pop() ?? await source.read());
+  const { state: document, error, hasChanged } = shown;
+  const stored = document === undefined ? {} : form.read(document);
+  const suggested = document === undefined ? {} : suggest(document);
+  const values = { ...stored, ...suggested, ...input };
+  // A value that the user has changed back is no input, and so cannot undo another client's change.
+  const change = (next: Values) =>
+    setInput((old) => {
+      const start = { ...stored, ...suggested };
+      return findChanges(start, { ...start, ...old, ...next });
+    });
+  const edit = (document: Document, changes?: Values) =>
+    applyInput(form, document, { ...suggested, ...input, ...changes });
+  useWindowEvent("pagehide", () => {
+    if (Object.keys(input).length > 0) keepDraft(client.session, source.id, { input, document });
+  });
+  return {
+    document,
+    error,
+    hasChanged,
+    values,
+    change,
+    bind: (name) => ({ value: values[name] ?? "", onChange: (value) => change({ [name]: value }) }),
+    preview: () => edit(document as Document),
+    async save(changes, approval) {
+      const current = await shown.confirm();
+      const edited = edit(current, changes);
+      if (isSame(edited, current)) return;
+      await source.write(edited, approval);
+      // The user may have given up the permission to read the document.
+      await shown.refresh().catch(() => {});
+      setInput({});
+    },
+  };
+}

@@ -1,0 +1,37 @@
+/** A hook for the state of the server that a dialog shows, and on which its action is based. */
+
+import { useState } from "preact/hooks";
+import { isSame } from "../forms/form.ts";
+import { useLoad } from "./use_load.ts";
+
+export interface Shown<State> {
+  /** The state, or undefined until it has been loaded. */
+  readonly state: State | undefined;
+  readonly error: unknown;
+  /** Whether the last `confirm` found a change. */
+  readonly hasChanged: boolean;
+  /** Reads the state again, and returns it. If it has changed, shows the new state and throws. */
+  readonly confirm: () => Promise<State>;
+  /** Reads the state again, after the dialog's own change. */
+  readonly refresh: () => Promise<void>;
+}
+
+const CHANGED = "This was changed elsewhere in the meantime, so nothing was done. " +
+  "Check the current state, and then try again.";
+
+/** Calls `read` on mount, and whenever `revision` changes. */
+export function useShown<State>(read: () => Promise<State>, revision = 0): Shown<State> {
+  const [{ state, hasChanged }, show] = useState<{ state?: State; hasChanged: boolean }>({
+    hasChanged: false,
+  });
+  const refresh = async () => show({ state: await read(), hasChanged: false });
+  const { error } = useLoad(refresh, [], revision);
+  const confirm = async () => {
+    const current = await read();
+    const hasChanged = !isSame(current, state);
+    show({ state: current, hasChanged });
+    if (hasChanged) throw new Error(CHANGED);
+    return current;
+  };
+  return { state, error, hasChanged, confirm, refresh };
+}

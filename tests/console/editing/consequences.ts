@@ -1,0 +1,130 @@
+/** Tests that an action states its consequences first, and then acts only on what it showed. */
+
+import { assert, assertEquals, assertMatch } from "@std/assert";
+import { readdirSync } from "node:fs";
+import { untilCopied } from "../../support/copies/until_copied.ts";
+import { until } from "../../support/until.ts";
+import { STALE } from "./administrator.ts";
+
+const EVICTING = "<Quota><StorageQuota>17000</StorageQuota><WhenFull>evict</WhenFull></Quota>";
+
+export async function testConsequences(step, user, { folder, mirror }): Promise<void> {
+  const { server, page, press, fill, sees, seesDialogs } = user;
+  const countFiles = () => readdirSync(folder).filter((name) => name.endsWith(".jpg")).length;
+  const isDisabled = () => page.$eval("dialog [type=submit]", ({ disabled }) => disabled);
+
+  await step("the bucket of a declared folder cannot be deleted, and keeps its files", async () => {
+    await user.open("settings/family", "Settings");
+    await press("Delete");
+    await sees("The bucket is a folder that the server's configuration names");
+    assertEquals([await isDisabled(), countFiles()], [true, 50]);
+  });
+
+  await step("a bucket with a locked version loses nothing", async () => {
+    await server.must("PUT", "/vault", "", { "x-amz-bucket-object-lock-enabled": "true" });
+    await server.must("PUT", "/vault/held", "a", { "x-amz-object-lock-legal-hold": "ON" });
+    await user.open("settings/vault", "Settings");
+    await press("Delete");
+    await sees("Object Lock protects 1 version in vault.");
+    assert(await isDisabled());
+  });
+
+  await step("a bucket is deleted only with the files that were counted", async () => {
+    await server.must("PUT", "/spare");
+    await server.must("PUT", "/spare/a", "a");
+    await user.open("settings/spare", "Settings");
+    await press("Delete");
+    await sees("1 file and 0 noncurrent versions");
+    await server.must("PUT", "/spare/b", "b");
+    await fill("Type the bucket name to confirm", "spare");
+    await press("Delete");
+    await sees(STALE);
+    await sees("2 files and");
+    await user.has("/spare", "<Key>a</Key>", "<Key>b</Key>");
+    await press("Delete");
+    await sees("Deleted spare");
+  });
+
+  await step("an existing bucket or folder does not become a cache", async () => {
+    await server.must("PUT", "/empty");
+    await user.open("caches", "Create cache");
+    await press("Create cache");
+    await fill("Size", "1G");
+    for (const name of ["empty", "inbox"]) {
+      await fill("Name", name);
+      await page.waitForSelector("dialog [role=alert]", { hidden: true });
+      await press("Create");
+      await sees("A bucket with this name already exists.");
+      await user.has(`/${name}?quota`, "<StorageQuota>0<");
+    }
+    const body = JSON.stringify({ name: "inbox", size: "1G" });
+    const reply = await server.send("POST", "/_zs3/caches/create", body, { "x-zs3-command": "1" });
+    assertMatch(reply.text, /is the folder .*--force/);
+  });
+
+  await step("Accept does not accept damage that it has not shown", async () => {
+    const keys = Array.from({ length: 220 }, (_, at) => `${at}.txt`);
+    const remove = (some) =>
+      server.must(
+        "POST",
+        "/papers?delete",
+        `<Delete>${some.map((key) => `<Object><Key>${key}</Key></Object>`).join("")}</Delete>`,
+      );
+    await server.must("PUT", "/papers");
+    await Promise.all(keys.map((key) => server.must("PUT", `/papers/${key}`, key)));
+    await untilCopied(server);
+    await remove(keys.slice(0, 110));
+    const isHeld = async () =>
+      (await server.status()).problemDetails.some(({ kind }) => kind === "mass-change");
+    await until(isHeld, "the report");
+    await user.open("status", "Accept…");
+    await press("Accept…");
+    await page.waitForSelector("dialog .warning");
+    const command = { "x-zs3-command": "1" };
+    const planned = JSON.stringify({ action: "accept", bucket: "papers" });
+    const { approval } = JSON.parse(
+      (await server.must("POST", "/_zs3/consequences", planned, command)).text,
+    );
+    await remove(keys.slice(110));
+    const headers = { ...command, "x-zs3-approval": approval };
+    const refusal = await server.send(
+      "POST",
+      "/_zs3/replication/accept?bucket=papers",
+      "",
+      headers,
+    );
+    assertEquals(refusal.status, 412);
+    await press("Accept");
+    await sees(STALE);
+    assert(await isHeld());
+    await user.look("accept");
+    await press("Accept");
+    await until(async () => !await isHeld(), "the answer");
+  });
+
+  await step("eviction in a served folder needs an answer", async () => {
+    assertMatch((await server.send("PUT", "/family?quota", EVICTING)).text, /was not changed/);
+    await user.open("settings/family", "Settings");
+    await press("ChangeSize limit");
+    await fill("GB", "0.000017");
+    await fill("When the bucket is full", "evict");
+    await press("Save");
+    await sees(`The bucket will no longer be copied to `);
+    assertMatch(
+      await user.text(),
+      new RegExp(`About 3\\d of 5\\d files will be deleted now[^]*${mirror}`),
+    );
+    await user.look("evict");
+    await press("Cancel");
+    await seesDialogs(1);
+    await user.has("/family?quota", "<StorageQuota>0<");
+    assertEquals(countFiles(), 50);
+    await press("Save", "Turn on eviction");
+    await sees("with eviction");
+    await press("ChangeSize limit");
+    await fill("GB", "0.000002");
+    await press("Save");
+    await sees("will be deleted now");
+    await user.has("/family?quota", "<StorageQuota>17000<");
+  });
+}

@@ -1,0 +1,177 @@
+/** Tests what the console says is in force against real requests. */
+
+import { assert, assertEquals, assertMatch, assertNotMatch } from "@std/assert";
+import { policy } from "../../support/clients/actions.ts";
+import { textOf } from "../../support/clients/s3_client.ts";
+import { untilCopied } from "../../support/copies/until_copied.ts";
+
+const grant = (Action, Resource, more = {}) => ({
+  Effect: "Allow",
+  Principal: { AWS: ["*"] },
+  Action,
+  Resource: `arn:aws:s3:::${Resource}`,
+  ...more,
+});
+
+/** Needs a server without a copy, whose past would make every deletion reversible. */
+export async function testExclusions(step, user): Promise<void> {
+  await step("a deletion that versioning excludes is not called reversible", async () => {
+    const { server, press, sees } = user;
+    await server.must("PUT", "/mixed");
+    const excluded = "<ExcludedPrefixes><Prefix>*/tmp/</Prefix></ExcludedPrefixes>";
+    const body =
+      `<VersioningConfiguration><Status>Enabled</Status>${excluded}</VersioningConfiguration>`;
+    await server.must("PUT", "/mixed?versioning", body);
+    for (const key of ["kept.txt", "work/tmp/lost.txt"]) {
+      await server.must("PUT", `/mixed/${key}`, "a");
+    }
+    const cases = [
+      ["", "kept.txt", "until their versions expire"],
+      ["", "work/", "Versioning excludes"],
+      ["work/tmp/", "lost.txt", "Versioning excludes"],
+    ];
+    for (const [folder, name, text] of cases) {
+      await user.open(`objects/mixed/${folder}`, name);
+      await user.select(name);
+      await press("Delete");
+      await sees(text);
+    }
+    await press("Delete");
+    await sees("Deleted");
+    assertNotMatch(await user.text(), /Undo/);
+    assertNotMatch(await user.read("/mixed?versions"), /lost/);
+  });
+}
+
+export async function testInForce(step, user): Promise<void> {
+  const { server, iam, page, press, fill, sees, seesDialogs, anonymous } = user;
+
+  await step("an ACL makes a bucket public, until a block overrides it", async () => {
+    await server.must("PUT", "/drop", "", { "x-amz-acl": "public-read-write" });
+    await user.open("settings/drop", "Anyone can upload to drop/, because of the bucket's ACL.");
+    assertEquals(await anonymous("PUT", "/drop/a"), 200);
+    await press("ChangePublic access", "Save");
+    await sees("This is still public.");
+    await user.look("public");
+    await press("ChangeBlock", "Ignore public ACLs", "Save");
+    await sees("The public access block overrides the bucket's ACL");
+    assertMatch(await page.$eval(".public-access", (it) => it.innerText), /^Private/);
+    assertEquals(await anonymous("PUT", "/drop/b"), 403);
+  });
+
+  await step(
+    "removing public access also ends listings and subfolders, and names an ACL",
+    async () => {
+      await server.must("PUT", "/site");
+      await server.must("PUT", "/site/pub/sub/a", "a");
+      await server.must("PUT", "/site/pub/open", "a", { "x-amz-acl": "public-read" });
+      // These are the statements that `mc anonymous set download` writes.
+      const Condition = { StringEquals: { "s3:prefix": ["pub", "pub/sub/"] } };
+      const document = policy(
+        grant("s3:ListBucket", "site", { Condition }),
+        grant("s3:GetObject", "site/pub*"),
+        grant("s3:GetObject", "site/pub/sub/*"),
+      );
+      await server.must("PUT", "/site?policy", JSON.stringify(document));
+      const statuses = () =>
+        Promise.all(
+          ["/pub/sub/a", "?prefix=pub", "?prefix=pub/sub/", "/pub/open"].map((it) =>
+            anonymous("GET", `/site${it}`)
+          ),
+        );
+      assertEquals(await statuses(), [200, 200, 200, 200]);
+      await user.open("objects/site/pub/", "sub/");
+      await press("More actions", "Public access");
+      await sees("Anyone can list site/pub/sub/");
+      await press("Remove public access");
+      await sees(
+        "This is still public. Anyone can read site/pub/open, because of the object's ACL.",
+      );
+      assertEquals(await statuses(), [403, 403, 403, 200]);
+    },
+  );
+
+  await step("a copy is proved only by a Verify that passes every bucket", async () => {
+    await untilCopied(server);
+    const provedAt = async () => (await server.status()).serverTargets[0].provedAt;
+    await user.open("replication", "Proved restorable");
+    // The request for the second bucket fails, as it does when the user cancels.
+    await page.evaluate(() => {
+      const send = fetch;
+      let first;
+      globalThis.fetch = (url, init) => {
+        const bucket = /\/verify\?.*bucket=(\w+)/.exec(url)?.[1];
+        first ??= bucket;
+        return bucket && bucket !== first ? Promise.reject(new TypeError()) : send(url, init);
+      };
+    });
+    await press("Verify…", "Verify");
+    await sees("Cannot connect");
+    assertEquals(await provedAt(), null);
+    await user.open("replication", "Proved restorable");
+    assertMatch(await user.text(), /Proved restorable\s+Not yet/);
+    await press("Verify…", "Verify");
+    await seesDialogs(0);
+    assert(await provedAt());
+  });
+
+  await step("a disabled group is shown as disabled, with its members", async () => {
+    await iam.do("CreateGroup", { GroupName: "staff" });
+    await iam.do("CreateUser", { UserName: "gil" });
+    await iam.do("AddUserToGroup", { GroupName: "staff", UserName: "gil" });
+    await server.must("PUT", "/minio/admin/v3/set-group-status?group=staff&status=disabled", "");
+    await user.open("groups", "Disabled");
+    await user.open("users", "gil");
+    await press("gil");
+    await sees("This group is disabled, so its policies do not apply.");
+    assertEquals(await page.$$eval("dialog :checked", (all) => all.length), 1);
+    assertNotMatch(await iam.do("ListGroupsForUser", { UserName: "gil" }), /staff/);
+  });
+
+  await step("a new password names the keys that go on, and an inactive key", async () => {
+    await iam.do("CreateAccessKey", { UserName: "gil", AccessKeyId: "gil" });
+    const other = textOf(await iam.do("CreateAccessKey", { UserName: "gil" }), "AccessKeyId");
+    await iam.do("UpdateAccessKey", { UserName: "gil", AccessKeyId: "gil", Status: "Inactive" });
+    await press("Set password");
+    await sees("another access key of this user keep their access");
+    for (const label of ["New password", "Repeat the password"]) {
+      await fill(label, "a new password");
+    }
+    await press("Set");
+    await sees("but that access key is inactive");
+    await sees(`These access keys remain: ${other}.`);
+  });
+
+  await step("a lifecycle rule in a served folder counts by the server's date", async () => {
+    await server.must("PUT", "/family/old.txt", "old", { "x-zs3-file-time": "1000000000" });
+    await user.open("settings/family", "No rules");
+    await press("ChangeLifecycle", "Add a rule");
+    await fill("Key prefix", "old");
+    await press("Add rule");
+    await sees("The first existing object expires on");
+    const [date] = /(?<=expires on )\S+/.exec(await user.text());
+    await press("Save this rule");
+    await seesDialogs(1);
+    const { headers } = await server.must("HEAD", "/family/old.txt");
+    const expiry = new Date(/"(.*?)"/.exec(headers.get("x-amz-expiration"))[1]);
+    assertEquals(expiry.toISOString().slice(0, 10), date);
+  });
+
+  await step("deleting a file that is already gone says so", async () => {
+    await server.must("PUT", "/site/gone.txt", "a");
+    await user.open("objects/site/", "gone.txt");
+    await user.select("gone.txt");
+    await server.must("DELETE", "/site/gone.txt");
+    await user.remove();
+    await sees("1 object had already been deleted or moved.");
+    assertNotMatch(await user.text(), /^Deleted/m);
+  });
+
+  await step("a bucket is not created under a name that is taken", async () => {
+    await user.open("", "family");
+    await press("Create bucket");
+    await fill("Name", "site");
+    await press("Create");
+    await sees("You already have a bucket with this name.");
+  });
+}

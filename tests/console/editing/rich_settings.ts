@@ -1,0 +1,102 @@
+/** Tests that an editor changes only what the user has changed. */
+
+import { assertEquals, assertMatch } from "@std/assert";
+
+const SETTINGS = {
+  encryption: `<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault>
+    <SSEAlgorithm>aws:kms</SSEAlgorithm><KMSMasterKeyID>my-key</KMSMasterKeyID>
+    </ApplyServerSideEncryptionByDefault><BlockedEncryptionTypes><EncryptionType>SSE-C</EncryptionType>
+    </BlockedEncryptionTypes></Rule></ServerSideEncryptionConfiguration>`,
+  website: `<WebsiteConfiguration><IndexDocument><Suffix>index.html</Suffix></IndexDocument>
+    <RoutingRules><RoutingRule><Redirect><HostName>new.example</HostName></Redirect></RoutingRule>
+    </RoutingRules></WebsiteConfiguration>`,
+  versioning: `<VersioningConfiguration><Status>Enabled</Status>
+    <ExcludedPrefixes><Prefix>tmp/</Prefix></ExcludedPrefixes></VersioningConfiguration>`,
+  lifecycle: `<LifecycleConfiguration><Rule><ID>logs</ID><Status>Enabled</Status>
+    <Filter><Tag><Key>kind</Key><Value>log</Value></Tag></Filter><Expiration><Days>9</Days></Expiration>
+    </Rule></LifecycleConfiguration>`,
+  cors: `<CORSConfiguration><CORSRule><AllowedMethod>GET</AllowedMethod>
+    <AllowedOrigin>https://a.example</AllowedOrigin><MaxAgeSeconds>60</MaxAgeSeconds></CORSRule>
+    </CORSConfiguration>`,
+  notification: `<NotificationConfiguration><QueueConfiguration><Id>thumbs</Id>
+    <Queue>arn:minio:sqs::hook:webhook</Queue><Event>s3:ObjectTagging:Put</Event>
+    </QueueConfiguration></NotificationConfiguration>`,
+};
+
+export async function testRichSettings(step, user): Promise<void> {
+  const { server, press, fill, sees, seesDialogs, has } = user;
+  await server.must("PUT", "/rich");
+  for (const [name, body] of Object.entries(SETTINGS)) {
+    await server.must("PUT", `/rich?${name}`, body);
+  }
+  const readAll = () => Promise.all(Object.keys(SETTINGS).map((it) => user.read(`/rich?${it}`)));
+
+  await step("saving without a change changes nothing", async () => {
+    const before = await readAll();
+    await user.open("settings/rich", "Enabled, except tmp/");
+    for (const title of ["Encryption", "Website", "Size limit", "Public access", "Block"]) {
+      await press(`Change${title}`);
+      await seesDialogs(1);
+      await press("Save");
+      await seesDialogs(0);
+    }
+    await press("ChangeVersioning");
+    await sees("Suspending also removes the exclusion of tmp/.");
+    await press("Cancel");
+    await user.look("rich-settings");
+    assertEquals(await readAll(), before);
+  });
+
+  await step("a change of one field keeps the others", async () => {
+    await press("ChangeWebsite");
+    await fill("Error document", "404.html");
+    await press("Save");
+    await sees("index.html, 404.html, 1 routing rule");
+    await press("ChangeEncryption");
+    await fill("Encrypt", "");
+    await press("Save");
+    await sees("Only on client request. SSE-C is blocked.");
+    await has("/rich?website", "new.example");
+    await has("/rich?encryption", "SSE-C");
+  });
+
+  await step("rules are described fully, and edited in place", async () => {
+    await press("ChangeLifecycle", "Edit: Objects after 9 days, tagged kind=log (logs)");
+    await fill("Key prefix", "old/");
+    await user.look("rule");
+    await press("Save", "Save this rule");
+    await sees("Objects after 9 days, in old/, tagged kind=log (logs)");
+    await seesDialogs(1);
+    await press("Close", "ChangeEvents", "Edit: hook is notified of s3:ObjectTagging:Put (thumbs)");
+    await fill("Key suffix", ".jpg");
+    await press("Save");
+    await seesDialogs(1);
+    await has("/rich?notification", "thumbs", "s3:ObjectTagging:Put", ".jpg");
+    await press("Close", "ChangeCORS", "Edit: https://a.example: GET, cached for 60 s");
+    await fill("Allowed origins", "https://b.example/app");
+    await sees("No browser sends the origin https://b.example/app.");
+    await fill("Allowed origins", "https://b.example");
+    await press("Save");
+    await sees("https://b.example: GET, cached for 60 s");
+    assertEquals((await user.read("/rich?cors")).match(/<CORSRule>/g).length, 1);
+  });
+
+  await step("a change of metadata keeps the retention and the legal hold", async () => {
+    await server.must("PUT", "/held", "", { "x-amz-bucket-object-lock-enabled": "true" });
+    const lock = {
+      "x-amz-object-lock-mode": "GOVERNANCE",
+      "x-amz-object-lock-retain-until-date": "2099-01-01T00:00:00.000Z",
+      "x-amz-object-lock-legal-hold": "ON",
+    };
+    await server.must("PUT", "/held/a.txt", "a", lock);
+    await user.open("objects/held/?key=a.txt", "legal hold");
+    await press("Edit metadata", "Add another");
+    await fill("Name 2", "Author");
+    await fill("Value 2", "Zoë");
+    await press("Save");
+    await seesDialogs(0);
+    const { headers } = await server.must("HEAD", "/held/a.txt");
+    assertEquals(Object.keys(lock).map((name) => headers.get(name)), Object.values(lock));
+    assertMatch(headers.get("x-amz-meta-author"), /Zo/);
+  });
+}

@@ -1,0 +1,169 @@
+/** Tests that an editor that was left open overwrites nothing, and keeps the user's input. */
+
+import { assertEquals, assertNotEquals, assertStringIncludes } from "@std/assert";
+import { memberPolicy } from "../../../src/api/access/member_users.ts";
+import { allow, policy } from "../../support/clients/actions.ts";
+import { ROOT } from "../../support/clients/console_browsers.ts";
+import { STALE } from "./administrator.ts";
+
+const denial = (folder) =>
+  JSON.stringify(policy({
+    Effect: "Deny",
+    Principal: "*",
+    Action: "s3:DeleteObject",
+    Resource: `arn:aws:s3:::stale/${folder}/*`,
+  }));
+
+/** The buttons that open an editor, the input, another client's document, and a part of it. */
+const SETTINGS = {
+  "policy": [["EditPolicy"], { Policy: denial("mine") }, denial("theirs"), "theirs"],
+  "website": [
+    ["ChangeWebsite"],
+    { "Error document": "mine.html" },
+    "<WebsiteConfiguration><IndexDocument><Suffix>theirs.html</Suffix></IndexDocument></WebsiteConfiguration>",
+    "theirs.html",
+  ],
+  "object-lock": [
+    ["ChangeObject lock"],
+    { "New versions": "GOVERNANCE", "Period": "3" },
+    `<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention>
+      <Mode>GOVERNANCE</Mode><Years>7</Years></DefaultRetention></Rule></ObjectLockConfiguration>`,
+    "7",
+  ],
+  "cors": [
+    ["ChangeCORS", "Add a rule"],
+    { "Allowed origins": "https://mine.example" },
+    `<CORSConfiguration><CORSRule><AllowedMethod>GET</AllowedMethod>
+      <AllowedOrigin>https://theirs.example</AllowedOrigin></CORSRule></CORSConfiguration>`,
+    "theirs.example",
+  ],
+  "lifecycle": [
+    ["ChangeLifecycle", "Add a rule"],
+    { "Key prefix": "mine/", "State": "Disabled" },
+    `<LifecycleConfiguration><Rule><Status>Enabled</Status><Prefix>theirs/</Prefix>
+      <Expiration><Days>9</Days></Expiration></Rule></LifecycleConfiguration>`,
+    "theirs/",
+  ],
+  "notification": [
+    ["ChangeEvents", "Add a rule"],
+    { "Key prefix": "mine/", "Webhook": "hook" },
+    `<NotificationConfiguration><QueueConfiguration><Id>theirs</Id><Event>s3:ObjectTagging:Put</Event>
+      <Queue>arn:minio:sqs::hook:webhook</Queue></QueueConfiguration></NotificationConfiguration>`,
+    "theirs",
+  ],
+};
+
+export async function testStalePages(step, user): Promise<void> {
+  const { server, iam, page, press, fill, sees, seesDialogs, has } = user;
+  await server.must("PUT", "/stale", "", { "x-amz-bucket-object-lock-enabled": "true" });
+  await server.must("PUT", "/stale/a.txt", "a");
+  const seesCurrent = async (text) => {
+    await sees(STALE);
+    assertStringIncludes(await page.$eval(".current", (it) => it.innerText), text);
+  };
+
+  for (const [name, [buttons, input, theirs, part]] of Object.entries(SETTINGS)) {
+    await step(`a stale editor does not overwrite ?${name}`, async () => {
+      const save = buttons.length > 1 ? "Add rule" : "Save";
+      await user.open("settings/stale", "Settings");
+      await press(...buttons);
+      for (const [label, value] of Object.entries(input)) await fill(label, value);
+      await server.must("PUT", `/stale?${name}`, theirs);
+      const stored = await user.read(`/stale?${name}`);
+      await press(save);
+      await seesCurrent(part);
+      await user.look(`stale-${name}`);
+      assertEquals(await user.read(`/stale?${name}`), stored);
+      for (const [label, value] of Object.entries(input)) {
+        assertEquals(await user.valueOf(label), value);
+      }
+      await press(save);
+      await seesDialogs(buttons.length - 1);
+      assertNotEquals(await user.read(`/stale?${name}`), stored);
+      // The other fields are separate, so both changes apply. A policy is one text.
+      if (!["policy", "object-lock"].includes(name)) await has(`/stale?${name}`, part, "mine");
+    });
+  }
+
+  await step("stale editors keep another client's tags and metadata", async () => {
+    const tags = "<Tagging><TagSet><Tag><Key>theirs</Key><Value>1</Value></Tag></TagSet></Tagging>";
+    const changes = {
+      tags: () => server.must("PUT", "/stale/a.txt?tagging", tags),
+      metadata: () => server.must("PUT", "/stale/a.txt", "a", { "x-amz-meta-theirs": "1" }),
+    };
+    for (const [name, change] of Object.entries(changes)) {
+      await user.open("objects/stale/?key=a.txt", "Tags");
+      await press(`Edit ${name}`, "Add another");
+      await fill("Name 2", "mine");
+      await fill("Value 2", "2");
+      await change();
+      await press("Save");
+      await seesCurrent("theirs");
+      await press("Save");
+      await seesDialogs(0);
+      if (name === "tags") await has("/stale/a.txt?tagging", "theirs", "mine");
+    }
+    const { headers } = await server.must("HEAD", "/stale/a.txt");
+    assertEquals([headers.get("x-amz-meta-theirs"), headers.get("x-amz-meta-mine")], ["1", "2"]);
+  });
+
+  await step(
+    "a stale dialog neither restores a member's folder nor replaces a policy",
+    async () => {
+      const put = (PolicyName, PolicyDocument) =>
+        iam.do("PutUserPolicy", { UserName: "mia", PolicyName, PolicyDocument });
+      const get = async (PolicyName) =>
+        decodeURIComponent(await iam.do("GetUserPolicy", { UserName: "mia", PolicyName }));
+      const foldersOf = (...names) =>
+        memberPolicy(names.map((it) => ({ bucket: "stale", prefix: `${it}/`, isWritable: true })));
+      await iam.do("CreateUser", { UserName: "mia" });
+      await put("member", foldersOf("one", "revoked"));
+      await put("console", policy(allow("s3:GetObject")));
+      await user.open("users", "mia");
+      await press("mia");
+      await sees("stale/revoked/");
+      await fill("Inline policy", JSON.stringify(policy(allow("s3:PutObject"))));
+      await put("member", foldersOf("one", "granted"));
+      await put("console", policy(allow("s3:ListBucket")));
+      await press("Save policy");
+      await seesCurrent("s3:ListBucket");
+      assertStringIncludes(await get("console"), "s3:ListBucket");
+      await press("Remove stale/one/");
+      await sees("stale/granted/");
+      assertStringIncludes(await get("member"), foldersOf("one", "granted"));
+      await press("Remove stale/one/");
+      await page.waitForSelector('[aria-label="Remove stale/one/"]', { hidden: true });
+      assertStringIncludes(await get("member"), foldersOf("granted"));
+    },
+  );
+
+  await step("an editor's input outlasts a session that expires", async () => {
+    const Password = "a password for mia";
+    await iam.do("SetPassword", { UserName: "mia", Password });
+    await iam.do("AttachUserPolicy", {
+      UserName: "mia",
+      PolicyArn: "arn:aws:iam::aws:policy/AmazonS3FullAccess",
+    });
+    const signIn = async () => {
+      await fill("User name or access key", "mia");
+      await fill("Password or secret key", Password);
+      await press("Sign in");
+      await press("ChangeWebsite");
+    };
+    await page.evaluate(() => sessionStorage.clear());
+    await user.open("settings/stale", "Sign in");
+    await signIn();
+    await fill("Error document", "draft.html");
+    const stored = await user.read("/stale?website");
+    await iam.do("SetPassword", { UserName: "mia", Password }); // This ends the session.
+    await press("Save");
+    await sees("Your session has expired.");
+    assertEquals(await user.read("/stale?website"), stored);
+    await signIn();
+    assertEquals(await user.valueOf("Error document"), "draft.html");
+    await press("Save");
+    await seesDialogs(0);
+    await has("/stale?website", "draft.html", "theirs.html");
+    await user.signIn(ROOT.accessKeyId, ROOT.secretAccessKey);
+  });
+}

@@ -1,0 +1,41 @@
+// Tags: soak
+
+/**
+ * Tests that the console changes only what the user changed, shows what is in force, and states
+ * consequences first. The soak tier adds Firefox.
+ */
+
+import { assertEquals } from "@std/assert";
+import puppeteer from "puppeteer-core";
+import { openAdministrator } from "../../console/editing/administrator.ts";
+import { testConsequences } from "../../console/editing/consequences.ts";
+import { testExclusions, testInForce } from "../../console/editing/in_force.ts";
+import { testRichSettings } from "../../console/editing/rich_settings.ts";
+import { testStalePages } from "../../console/editing/stale_pages.ts";
+import { BROWSERS, ENVIRONMENT } from "../../support/clients/console_browsers.ts";
+import { DESKTOP } from "../../support/clients/console_visit.ts";
+import { Program } from "../../support/programs/program.ts";
+import { TempDir } from "../../support/temp_dir.ts";
+
+for (const [name, options] of Object.entries(BROWSERS)) {
+  Deno.test(`console: editing in ${name}`, { ignore: !options }, async (t) => {
+    await using temp = await TempDir.make();
+    const [folder, inbox, mirror] = ["family", "inbox", "mirror"].map((it) => `${temp.path}/${it}`);
+    for (const path of [folder, inbox]) Deno.mkdirSync(path);
+    for (let at = 0; at < 50; at++) Deno.writeFileSync(`${folder}/${at}.jpg`, new Uint8Array(1000));
+    await using program = await Program.start({
+      flags: ["--console-port=0", "--durability=relaxed", "--webhooks=hook=http://127.0.0.1:9/"],
+      environment: { ...ENVIRONMENT, ZS3_BUCKETS: `family:dir=${folder},inbox:dir=${inbox}` },
+    });
+    await using browser = await puppeteer.launch({ ...options, defaultViewport: DESKTOP });
+    const user = await openAdministrator(browser, program, name);
+    const step = (title, run) => t.step(title, run);
+    await testExclusions(step, user);
+    await user.server.replication({}, "add", "--all", `--to=${mirror}`, "--keep=30d");
+    await testInForce(step, user);
+    await testConsequences(step, user, { folder, mirror });
+    await testRichSettings(step, user);
+    await testStalePages(step, user);
+    assertEquals(user.faults, []);
+  });
+}
