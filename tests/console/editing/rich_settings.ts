@@ -81,6 +81,17 @@ export async function testRichSettings(step, user): Promise<void> {
     assertEquals((await user.read("/rich?cors")).match(/<CORSRule>/g).length, 1);
   });
 
+  await step("a Deny with a misspelled action is not saved", async () => {
+    const Resource = "arn:aws:s3:::rich/*";
+    const Statement = { Effect: "Deny", Principal: "*", Action: "s3:DeleteObjects", Resource };
+    await user.open("settings/rich", "Settings");
+    await press("EditPolicy");
+    await fill("Policy", JSON.stringify({ Version: "2012-10-17", Statement }));
+    await press("Save");
+    await sees("The policy was not saved");
+    assertEquals((await server.send("GET", "/rich?policy")).status, 404);
+  });
+
   await step("a change of metadata keeps the retention and the legal hold", async () => {
     await server.must("PUT", "/held", "", { "x-amz-bucket-object-lock-enabled": "true" });
     const lock = {

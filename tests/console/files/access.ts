@@ -46,7 +46,7 @@ export async function testAccess(files: FileVisit): Promise<void> {
     await visit.press("Add a rule");
     await visit.press("Add rule");
     await visit.sees(`in the whole bucket ${Bucket}: Objects after 30 days`);
-    await visit.sees("1 object (5 bytes) will be deleted");
+    await visit.sees("Nothing is old enough yet."); // The file's age starts when it arrives.
     await page.keyboard.press("Enter");
     await page.waitForSelector("dialog dialog dialog", { hidden: true });
     await assertRejects(() => client.send(new GetBucketLifecycleConfigurationCommand({ Bucket })));

@@ -1,5 +1,7 @@
 /** The placeholders of the policy templates, which the user must replace before saving. */
 
+import { findMisspelledRestriction } from "../../../api/access/actions/unknown_actions.ts";
+
 export const PLACEHOLDERS = { user: "NAME", bucket: "BUCKET", folder: "FOLDER" } as const;
 
 /** Matches a placeholder only where a template puts it, so that real names can contain the word. */
@@ -15,9 +17,9 @@ export function findPlaceholderFault(text: string): string | undefined {
   return name && `Replace the placeholder ${name} with a real name.`;
 }
 
-/** Returns the document. Throws if it still contains a template's placeholder. */
+/** Returns the document. Throws for a template's placeholder, or a misspelled restriction. */
 export function requireCompleted(document: string): string {
-  const fault = findPlaceholderFault(document);
+  const fault = findPlaceholderFault(document) ?? findMisspelledRestriction(document);
   if (fault !== undefined) throw new Error(fault);
   return document;
 }

@@ -82,7 +82,7 @@ export function PolicyEditor({ label, source, holder, onDeleted }: PolicyEditorP
   );
 }
 
-/** Names the misspelled actions. They do not prevent saving, because the server accepts them. */
+/** Names the misspelled actions. They prevent saving only where they would restrict access. */
 export function findActionFault(document: string): string | undefined {
   return describeUnknownActions(document).join("\n") || undefined;
 }

@@ -1,0 +1,57 @@
+/** Compares the announced consequences of an action with what the server then does. */
+
+import { assertEquals, assertStringIncludes } from "@std/assert";
+import { openTestServer, texts } from "../../support/clients/s3_client.ts";
+import { runJob } from "../../support/stores/run_job.ts";
+
+const DAY_MS = 86_400_000;
+
+async function openBucket() {
+  const server = await openTestServer();
+  const send = server.as("admin");
+  await send("PUT", "/docs");
+  const ask = async (planned, who = "admin") => {
+    const body = JSON.stringify({ bucket: "docs", ...planned });
+    const message = { body, headers: { "x-zs3-command": "1" } };
+    const { status, text } = await server.as(who)("POST", "/_zs3/consequences", message);
+    return { status, ...JSON.parse(text) };
+  };
+  const put = (key) => send("PUT", `/docs/${key}`, { body: "12345" });
+  return { server, send, ask, put };
+}
+
+Deno.test("a lifecycle rule announces the objects that its first run deletes", async () => {
+  const { server, send, ask, put } = await openBucket();
+  for (const key of ["logs/a", "logs/b", "other"]) await put(key);
+  server.clock.nowMs += 40 * DAY_MS;
+  await put("logs/new");
+  const rules = "<LifecycleConfiguration><Rule><Status>Enabled</Status><Prefix>logs/</Prefix>" +
+    "<Expiration><Days>30</Days></Expiration></Rule></LifecycleConfiguration>";
+  const { effects } = await ask({ action: "expire", rules });
+  assertStringIncludes(effects[0], "2 objects (10 bytes) will be deleted");
+  await send("PUT", "/docs?lifecycle", { body: rules });
+  await runJob(server.lifecycle, server.store);
+  assertEquals(texts((await send("GET", "/docs")).text, "Key"), ["logs/new", "other"]);
+});
+
+Deno.test("an approval of eviction lapses when more files would be deleted", async () => {
+  const { send, ask, put } = await openBucket();
+  const evict = ({ approval }) =>
+    send("PUT", "/docs?quota", {
+      body: "<Quota><StorageQuota>8</StorageQuota><WhenFull>evict</WhenFull></Quota>",
+      headers: { "x-zs3-approval": approval },
+    });
+  await put("a");
+  const early = await ask({ action: "evict", bytes: 8 });
+  await put("b");
+  assertEquals((await evict(early)).status, 412);
+  assertStringIncludes((await send("GET", "/docs?quota")).text, "<StorageQuota>0<");
+  assertEquals((await evict(await ask({ action: "evict", bytes: 8 }))).status, 200);
+});
+
+Deno.test("a user learns nothing about a bucket that the user may not change", async () => {
+  const { ask } = await openBucket();
+  for (const action of ["deleteBucket", "accept", "evict", "expire", "delete"]) {
+    assertEquals((await ask({ action }, "alice")).status, 403, action);
+  }
+});
