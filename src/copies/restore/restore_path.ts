@@ -140,8 +140,7 @@ function withAliasDoubts({ request: { isDryRun, removes }, writer, findAlias }: 
       const place = await writer.inspect(wanted, task);
       const isWritten = wanted.kind === "object" && place.present === undefined;
       const alias = isWritten && !(isDryRun && removes) && await findAlias?.(task.key);
-      const doubt = `it is now a directory, so the file is named ${alias} on disk`;
-      return alias ? { ...place, doubt } : place;
+      return alias ? { ...place, doubt: explainAlias(alias) } : place;
     },
   };
 }
@@ -170,6 +169,10 @@ function finish(run: Run, isOneFile: boolean): RestoreReport {
     restore.account.add("failed", `${bucket}/${path}`, reason, true);
   }
   return restore.report(completeAsOf);
+}
+
+export function explainAlias(alias: string): string {
+  return `it is now a directory, so the file is named ${alias} on disk`;
 }
 
 export function explainRemoved(name: string): string {

@@ -10,7 +10,7 @@ import type { Policy } from "../../copies/restore/plan/plan_step.ts";
 import type { ObjectOffer, Offer, Task } from "../../copies/restore/plan/task.ts";
 import { listRemovedEntries } from "../../copies/restore/removed_folders.ts";
 import type { Restore } from "../../copies/restore/restore.ts";
-import type { PathRestore } from "../../copies/restore/restore_path.ts";
+import { explainAlias, type PathRestore } from "../../copies/restore/restore_path.ts";
 import type { Sources } from "../../copies/restore/sources/sources.ts";
 import type { LastRemovals, RemovedFile } from "../../standalone/objects/service_times.ts";
 import { storedBytesOf } from "../../store/etag_hash.ts";
@@ -84,7 +84,10 @@ async function returnFiles(job: Refilled, links: ReadonlyMap<string, Link>): Pro
       }
       if (!fits) return yield noRoom(`${bucket}/${key}`);
       if (names.length < LIMITS.unverifiedPrintedMax && !names.includes(key)) names.push(key);
-      yield isLastContent(offer, file) ? offer : { ...offer, doubt: PREVIOUS };
+      const alias = await job.findAlias?.(key);
+      const isOlder = !isLastContent(offer, file);
+      const doubts = [offer.doubt, isOlder && PREVIOUS, alias && explainAlias(alias)];
+      yield { ...offer, doubt: doubts.filter(Boolean).join("; ") || undefined };
     }
   }
   await restore.run(writer, plan(), (task) => [task]);

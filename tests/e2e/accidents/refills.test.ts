@@ -147,3 +147,11 @@ testHome("removed private files return private", "a served folder", async (home)
   await restore(home);
   assertModes();
 });
+
+testHome("a file whose name a folder has taken is reported", "a served folder", async (home) => {
+  await change(home, "echo file >notes");
+  await change(home, "rm notes; mkdir notes; echo 1 >notes/1");
+  await home.shell(REPLACE_FOLDER);
+  assertMatch(await restore(home), /photos\/notes: not verified: it is now a directory/);
+  assertEquals(await home.client.list("photos"), ["notes", "notes/1"]);
+});
