@@ -70,6 +70,7 @@ import { fileIntegrity } from "./maintenance/file_integrity.ts";
 import { hasLostTimes } from "./maintenance/lost_times.ts";
 import { LostVersions } from "./maintenance/lost_versions.ts";
 import { StoreCheck } from "./maintenance/store_check.ts";
+import type { SumsSweep } from "./maintenance/sums_sweep.ts";
 import { createStoreRepair } from "./maintenance/store_repair.ts";
 import { cachedSurvey, type Survey } from "./maintenance/store_survey.ts";
 import type { BucketPlaces } from "./files/bucket_places.ts";
@@ -142,12 +143,15 @@ export class FileIndex implements KeyIndex<FileBlob> {
     this.#context.watches[Symbol.dispose]();
     this.#reconciler[Symbol.dispose]();
     await this.#survey.idle();
+    await this.sums.bytesWithoutSums.idle();
+    await this.#context.learner[Symbol.asyncDispose]();
     try {
       this.#context.folders.service.saveAll();
       await this.#context.watches.times.close();
       await this.#context.journal.close();
     } finally {
       this.#context.md5Thread[Symbol.dispose]();
+      this.#context.sums[Symbol.dispose]();
       await this.#context.catalog.close();
       this.#lock?.[Symbol.dispose]();
     }
@@ -449,7 +453,14 @@ export class FileIndex implements KeyIndex<FileBlob> {
     limit: number,
   ): Promise<StoredPart<FileBlob>[]> {
     const rows = this.#context.catalog.read.uploads.listParts(uploadId, after, limit);
-    return rows.map((row) => ({ info: partInfo(row), blob: { kind: "part", row } }));
+    return rows.map((row) => {
+      const info = partInfo(row);
+      return { info, blob: { kind: "part", row, md5: (info.stored ?? info).etag } };
+    });
+  }
+
+  get sums(): SumsSweep {
+    return this.#hasher.sweep;
   }
 
   get places(): BucketPlaces {
@@ -515,10 +526,10 @@ export class FileIndex implements KeyIndex<FileBlob> {
     options: { readonly acceptsDamaged: boolean },
     from?: CheckPoint,
   ): Promise<CheckSummary> {
-    const { catalog, tree, files, journal } = this.#context;
+    const { catalog, tree, files, journal, sums } = this.#context;
     await journal.flush();
     const repair = createStoreRepair(this.#context, this.#reconciler, this, options);
-    const checked = { catalog, tree, files, repair, hasher: this.#hasher };
+    const checked = { catalog, tree, files, sums, repair, hasher: this.#hasher };
     return await new StoreCheck(checked, watch).run(from);
   }
 

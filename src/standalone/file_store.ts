@@ -55,8 +55,12 @@ export interface FileStoreOptions
   readonly folders?: ServedFolders | undefined;
   /** See `FolderWatches`. */
   readonly window?: DailyWindow | undefined;
-  /** See `FileStoreContext.verifiesReads`. */
+  /** See `FileStoreContext.verifiesReads`. The default is true. */
   readonly verifiesReads?: boolean;
+  /** See `FileStoreContext.unverifiedBuckets`. */
+  readonly unverifiedBuckets?: readonly string[];
+  /** Whether piece sums are kept in the data directory. The default is true. */
+  readonly savesSums?: boolean;
   /** Whether to use an `Md5Thread`, which is faster but needs memory. The default is true. */
   readonly usesMd5Thread?: boolean;
   /** Whether extra disks get workers, which bypass `files`. Otherwise they block this thread. */
@@ -181,7 +185,9 @@ async function openContext(
       journal,
       md5Thread: new Md5Thread(options.usesMd5Thread),
       damaged: new DamagedObjects(dataDir, { files }),
-      verifiesReads: options.verifiesReads ?? false,
+      verifiesReads: options.verifiesReads ?? true,
+      unverifiedBuckets: options.unverifiedBuckets,
+      savesSums: options.savesSums ?? true,
       clock,
       objectClock,
       random,

@@ -46,6 +46,9 @@ export async function openStoreSnapshot(
     await openFileStore({
       ...options,
       snapshot,
+      // The commands that read a snapshot compare the hashes themselves.
+      verifiesReads: false,
+      savesSums: false,
       durability: "relaxed",
       // The lock is held already.
       files: { ...readOnlyFiles(diskFiles), lock: () => new DisposableStack() },

@@ -22,9 +22,18 @@ export interface BlobTarget extends KeyAddress {
   readonly sizeHint?: number | undefined;
   /** The sizes of the parts, which make the digest a multipart ETag. See `Blobs.hashesParts`. */
   readonly partSizes?: readonly number[] | undefined;
+  /** Returns the hash of the stored bytes after the body has ended, if it is not their digest. */
+  readonly contentHash?: (() => string) | undefined;
   /** The upload and part number, if the blob is a part of a multipart upload. */
   readonly part?: Pick<UploadAddress, "uploadId"> & { readonly number: number };
 }
+
+/**
+ * The reason for a read. An engine may send the bytes of a "download" that it cannot check yet, and
+ * the operator can turn those checks off. A "partCopy" and a "verification" always wait for them.
+ * The stream of a "verification" is read within `retryOnBlobGone`, and may throw BlobGone.
+ */
+export type ReadPurpose = "download" | "partCopy" | "verification";
 
 export interface Blobs<Blob> {
   /**
@@ -39,7 +48,8 @@ export interface Blobs<Blob> {
   /** Returns whether `write` supports `BlobTarget.partSizes` for a body of this size. */
   hashesParts?(size: number): boolean;
   /**
-   * Copies a blob for another version, by hard link or in the kernel if possible. Throws BlobGone.
+   * Copies a blob for another version, by hard link or in the kernel if possible. Throws BlobGone
+   * or ObjectDamaged.
    */
   copy(source: Blob, to: KeyAddress): Promise<Blob>;
   /**
@@ -60,10 +70,10 @@ export interface Blobs<Blob> {
    */
   join(parts: readonly Blob[], to: UploadAddress): Promise<Blob>;
   /**
-   * Opens a blob for reading. Throws BlobGone or ObjectDamaged. With `mustVerify`, a stream of the
-   * whole blob fails before its last bytes if it is damaged.
+   * Opens a blob for reading. Throws BlobGone or ObjectDamaged. A stream of damaged bytes fails
+   * before its end.
    */
-  open(info: ObjectInfo, blob: Blob, mustVerify?: boolean): Promise<OpenObject>;
+  open(info: ObjectInfo, blob: Blob, purpose?: ReadPurpose): Promise<OpenObject>;
   /** Drops any cached bytes of the key, so that the next read comes from the disk. */
   evictCached?(address: KeyAddress): void;
   /** Throws ObjectDamaged if the version is known to be damaged. It does not read from the disk. */

@@ -77,7 +77,12 @@ async function copyHashed<Blob>(
 ): Promise<api.ObjectInfo> {
   const access = await core.blobs.findAccessOfCopy?.(source.blob, request.from, request.to);
   // The copy gets a new hash, which would hide any damage of the source.
-  using object = await core.encryptedBlobs.open(source.info, source.blob, request.sourceKey, true);
+  using object = await core.encryptedBlobs.open(
+    source.info,
+    source.blob,
+    request.sourceKey,
+    "verification",
+  );
   const computed = copyDigest(source.info, plan);
   const bytes = object.body();
   const sizeHint = source.info.size;

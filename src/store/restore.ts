@@ -145,11 +145,13 @@ export async function write<Blob>(
   // An engine that hashes the parts saves a second pass. The expected hash confirms the size.
   const isHashedByEngine = expectedHash !== undefined && core.blobs.hashesParts?.(sizeHint);
   const hash = sizes === undefined || isHashedByEngine ? undefined : new EtagHash(sizes);
+  let partsHash: string | undefined;
+  const contentHash = hash && (() => partsHash ??= hash.digest());
   const written = await core.blobs.write(
-    { bucket, key, sizeHint, partSizes: isHashedByEngine ? sizes : undefined },
+    { bucket, key, sizeHint, partSizes: isHashedByEngine ? sizes : undefined, contentHash },
     hash ? digested(body, hash) : body,
   );
-  const actualHash = hash?.digest() ?? written.digest.md5;
+  const actualHash = contentHash?.() ?? written.digest.md5;
   if (actualHash !== (expectedHash ?? actualHash)) {
     await core.blobs.discard(written.blob);
     throw new WrongHash();

@@ -117,7 +117,8 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
     const { blobs, encryptedBlobs, quotas } = this.#core;
     return this.#core.withObject(target, ({ info, blob }) => {
       if (!target.isBackground) quotas?.noteRead(info);
-      const open = () => encryptedBlobs.open(info, blob, customerKey);
+      const purpose = target.copiedTo ? "partCopy" : "download";
+      const open = () => encryptedBlobs.open(info, blob, customerKey, purpose);
       // The access is found first, because opening confirms that the file is still this version's.
       const finding = target.copiedTo && blobs.findAccessOfCopy?.(blob, target, target.copiedTo);
       return finding?.then(async (accessOfCopy) => Object.assign(await open(), { accessOfCopy })) ??
@@ -150,7 +151,7 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
     { info, blob }: StoredObject<Blob>,
     pace?: (bytes: number) => Promise<void>,
   ): Promise<void> {
-    using object = await this.#core.encryptedBlobs.openStored(info, blob, true);
+    using object = await this.#core.encryptedBlobs.openStored(info, blob, "verification");
     const body = object.body();
     await (body instanceof Uint8Array ? pace?.(body.length) : discardChunks(body, pace));
   }

@@ -45,6 +45,8 @@ export interface Status extends ProblemReport, Partial<Readonly<BucketTotal>> {
   readonly bucketDisks?: readonly BucketDisk[];
   /** Present while existing files are being indexed. The totals are too low until then. */
   readonly indexing?: { readonly filesAdded: number; readonly foldersLeft: number };
+  /** The size of the objects that have no piece sums yet. This is not a problem. */
+  readonly bytesWithoutSums?: number;
 
   // Clusters only.
   /** The id of the node that answers. */

@@ -117,6 +117,10 @@ function* usageLines(status: Partial<Status>): Generator<string> {
   if (olderVersions > 0) {
     yield `${count(olderVersions, "noncurrent version")} of ${formatBytes(olderBytes)}`;
   }
+  if (status.bytesWithoutSums) {
+    const size = formatBytes(status.bytesWithoutSums);
+    yield `${size} without piece sums, which downloads and the scrub will add`;
+  }
   if (status.dedupSavedBytes) {
     const time = status.dedupCounted === undefined ? "" : ` (counted at ${status.dedupCounted})`;
     yield `deduplication saves ${formatBytes(status.dedupSavedBytes)}${time}`;

@@ -143,7 +143,7 @@ function parseSettings(parsed: Arguments, settings: Settings, environment: Envir
     diskAlertPercent: settings.value("disk-alert"),
     alertUrl: settings.value("alert-url"),
     heartbeatUrl: settings.value("heartbeat-url"),
-    verifiesReads: settings.value("verify-reads") ?? false,
+    verifiesReads: settings.value("verify-reads") ?? true,
     isTesting: parseTesting(settings),
     encryptionKeys: settings.value("encryption-keys") ?? [],
     allowsKeysOverHttp: settings.value("customer-keys-over-http") ?? false,

@@ -36,6 +36,9 @@ export function directorySettings(
         durability: "strict",
         encryptionKeys,
         usesMd5Thread,
+        // The readers of a mirror compare the hashes themselves.
+        verifiesReads: false,
+        savesSums: false,
       }),
   };
 }

@@ -93,7 +93,7 @@ async function open(config: Config, log: Log, objectClock?: Clock): Promise<Depl
       diskNames: index.diskNames,
       separateBuckets: index.separateBuckets,
       isStrict: config.durability === "strict",
-      verifiesReads: config.verifiesReads,
+      ...readChecksOf(config),
       damaged: integrity.damaged.memory,
     });
   const resources = opened.move();
@@ -159,11 +159,13 @@ async function readStatus(
   ];
   const { progress: indexing } = index.indexer;
   const bucketDisks = toBucketDisks(mounts);
+  const withoutSums = isRoutine ? undefined : await index.sums.bytesWithoutSums.latest();
   return {
     ...describeTotals(survey && { ...survey, value: survey.value.buckets }),
     ...(space && { freeBytes: space.freeBytes, totalBytes: space.totalBytes }),
     ...(bucketDisks.length > 0 && { bucketDisks }),
     ...(indexing && { indexing }),
+    ...(withoutSums && { bytesWithoutSums: withoutSums.value }),
     problems: problems.filter((problem) => problem !== undefined),
   };
 }
@@ -210,7 +212,7 @@ async function openStore(
     // A command that runs without the server's configuration leaves the folders as they are.
     folders: config.command === "serve" || folders.size > 0 ? folders : undefined,
     durability: config.durability,
-    verifiesReads: config.verifiesReads,
+    ...readChecksOf(config),
     encryptionKeys: config.encryptionKeys,
     ...options,
     ...outageLog(log),
@@ -224,6 +226,13 @@ async function openStore(
     await store[Symbol.asyncDispose]();
     throw error;
   }
+}
+
+function readChecksOf(
+  { verifiesReads, buckets }: Config,
+): { verifiesReads: boolean; unverifiedBuckets: string[] } {
+  const unverifiedBuckets = buckets.flatMap(({ name, isUnverified }) => isUnverified ? name : []);
+  return { verifiesReads, unverifiedBuckets };
 }
 
 /** Recognizes a mirror's backup that no server has used, by a record that only mirrors receive. */

@@ -133,6 +133,7 @@ async function openStore(
     openPlace: (target) => channel.call("openPlace", target),
     makeRoom: (bucket, bytes) => channel.call("makeRoom", bucket, bytes),
     closePlace: (target, at) => channel.call("closePlace", target, at),
+    wantSums: (file) => channel.call("wantSums", file),
     put: (request) => channel.call("put", request),
     putPart: (request) => channel.call("putPart", request),
     delete: (...values) => channel.call("delete", ...values),

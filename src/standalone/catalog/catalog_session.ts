@@ -472,6 +472,18 @@ export class CatalogSession {
     }
   }
 
+  /** Yields the objects of more than `bytes`. Each step examines at most `batch` rows. */
+  *listLarger(bucket: string, bytes: number, batch: number): Generator<ObjectRow[]> {
+    const sql = `SELECT ${OBJECT_COLUMNS} FROM objects ` +
+      "WHERE bucket = ? AND key > ? AND key <= ? AND size > ?";
+    let after = "";
+    for (const { key: last } of this.sumObjects(bucket, batch)) {
+      if (last === null) return;
+      yield this.#rows.all(sql, bucket, after, last, bytes);
+      after = last;
+    }
+  }
+
   // Directories.
 
   /** Marks all of the bucket's directories as needing a scan. */

@@ -27,8 +27,6 @@ export interface HotObject {
   readAtBytes: number;
   /** Whether a read found different bytes in the file, which the reconciler must now examine. */
   isSuspect: boolean;
-  /** Whether a read found that the file does not have the CRC of the object's upload. */
-  hasOtherCrc: boolean;
   bytes: Uint8Array<ArrayBuffer> | undefined;
 }
 
@@ -59,7 +57,6 @@ export class HotObjects {
       path: undefined,
       readAtBytes: -Infinity,
       isSuspect: false,
-      hasOtherCrc: false,
       bytes: undefined,
     };
     this.#objects.set(hot.id, hot);

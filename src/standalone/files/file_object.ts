@@ -2,24 +2,30 @@
 
 import type { Disk } from "../../base/disk/disk.ts";
 import type { OpenFile } from "../../base/disk/files.ts";
-import { openChunkStream } from "../../base/http/chunk_stream.ts";
+import { type ChunkSource, openChunkStream } from "../../base/http/chunk_stream.ts";
 import { KiB } from "../../base/limits.ts";
 import type { ByteRange, ObjectInfo, OpenObject } from "../../store/object_store.ts";
 import { READ_WHOLE_BYTES_MAX } from "../../store/hashed_body.ts";
+import { FileReader } from "./file_reader.ts";
+import type { Span } from "./sums/piece_sums.ts";
 
-/** The duration of a read from which its file counts as cold, even on a disk that seemed fast. */
-const COLD_READ_MS = 30;
 /**
  * The largest body that is read in one piece. It fits an encrypted chunk with its nonce and tag.
  * Larger ones would cause full garbage collections, whereas the listener frees a stream's buffers.
  */
 const UNSTREAMED_BYTES_MAX = READ_WHOLE_BYTES_MAX + KiB;
 
-/** Inspects the chunks of a whole object before they are sent. An error fails the stream. */
-export type Verifier = (chunk: Uint8Array, isLast: boolean) => void | Promise<void>;
+/** Checks the bytes of a file before they are sent. */
+export interface RangeVerifier {
+  /** Returns whether the range needs a check. */
+  covers(range: Span): boolean;
+  /** Returns a short range, or undefined if its check has to wait. */
+  readSync(reader: FileReader, range: Span): Uint8Array<ArrayBuffer> | undefined;
+  open(reader: FileReader, range: Span): ChunkSource;
+}
 
 export interface FileReading {
-  readonly verify?: Verifier | undefined;
+  readonly verifier?: RangeVerifier | undefined;
   readonly disk: Disk;
 }
 
@@ -56,14 +62,19 @@ export class FileObject implements OpenObject {
 
   body(range?: ByteRange): ReadableStream<Uint8Array<ArrayBuffer>> | Uint8Array<ArrayBuffer> {
     const start = range?.start ?? 0;
-    const size = (range?.end ?? this.info.size - 1) - start + 1;
+    const end = (range?.end ?? this.info.size - 1) + 1;
+    const span = { start, end };
     const { disk } = this.#reading;
-    const verify = size === this.info.size ? this.#reading.verify : undefined;
-    if (size <= (verify ? READ_WHOLE_BYTES_MAX : UNSTREAMED_BYTES_MAX) && disk.isDirect) {
-      return disk.measure(size, () => readSlice(this.info, this.#file, start, size));
+    const verifier = this.#reading.verifier?.covers(span) ? this.#reading.verifier : undefined;
+    const reader = new FileReader(this.#file, disk, end);
+    if (end - start <= UNSTREAMED_BYTES_MAX && disk.isDirect) {
+      const bytes = verifier ? verifier.readSync(reader, span) : readUnchecked(reader, span);
+      if (bytes !== undefined) {
+        reader.close();
+        return bytes;
+      }
     }
-    if (start > 0) this.#file.seekSync(start);
-    const stream = readStream(this.#file, start, size, { verify, disk });
+    const stream = openChunkStream(verifier?.open(reader, span) ?? openUnchecked(reader, span));
     this.#isHandedOver = true;
     return stream;
   }
@@ -76,62 +87,40 @@ export class FileObject implements OpenObject {
 type ObjectSize = Pick<ObjectInfo, "bucket" | "key" | "size">;
 
 /**
- * Reads a range and closes the file. The read is synchronous, because an asynchronous one costs ten
+ * Reads a small file and closes it. The read is synchronous, because an asynchronous one costs ten
  * times as much for small bodies.
  */
-export function readSlice(
-  info: ObjectSize,
+export function readSmallFile(
+  { bucket, key, size }: ObjectSize,
   file: OpenFile,
-  start: number,
-  size: number,
 ): Uint8Array<ArrayBuffer> {
   using _closed = file;
   const bytes = new Uint8Array(size);
-  if (start > 0) file.seekSync(start);
   for (let at = 0; at < size;) {
     const count = file.readSync(bytes.subarray(at));
     if (count === 0) {
-      throw new Error(
-        `the file of ${info.bucket}/${info.key} was truncated while it was being read`,
-      );
+      throw new Error(`the file of ${bucket}/${key} was truncated while it was being read`);
     }
     at += count;
   }
   return bytes;
 }
 
-function readStream(
-  file: OpenFile,
-  start: number,
-  size: number,
-  { verify, disk }: FileReading,
-): ReadableStream<Uint8Array<ArrayBuffer>> {
-  let left = size;
-  let cachedEnd = 0;
-  let hasWaited = false;
-  const deviceReads = disk.countDeviceReads();
-  // Reading a cached file ahead would copy it twice.
-  const isCold = (): boolean =>
-    (hasWaited || disk.state === "slow") && disk.countDeviceReads() > deviceReads;
-  return openChunkStream({
-    size,
+function readUnchecked(reader: FileReader, { start, end }: Span): Uint8Array<ArrayBuffer> {
+  const bytes = new Uint8Array(end - start);
+  reader.fillSync(bytes, start);
+  return bytes;
+}
+
+function openUnchecked(reader: FileReader, { start, end }: Span): ChunkSource {
+  let offset = start;
+  return {
+    size: end - start,
     async read(buffer, isPaced) {
-      const offset = start + size - left;
-      const startMs = performance.now();
-      if (offset >= cachedEnd && left > buffer.length && isCold()) {
-        cachedEnd = offset + await disk.readAhead(file, left);
-        file.seekSync(offset);
-      }
-      // An asynchronous read switches threads twice, which takes a third of a download's CPU time.
-      const count = isPaced && disk.isDirect
-        ? disk.measure(buffer.length, () => file.readSync(buffer))
-        : await file.read(buffer);
-      if (count === 0) throw new Error("the file was truncated while it was being read");
-      hasWaited ||= performance.now() - startMs > COLD_READ_MS;
-      left -= count;
-      if (verify !== undefined) await verify(buffer.subarray(0, count), left === 0);
-      return count;
+      await reader.fill(buffer, offset, isPaced);
+      offset += buffer.length;
+      return buffer.length;
     },
-    close: () => file.close(),
-  });
+    close: () => reader.close(),
+  };
 }

@@ -13,7 +13,7 @@ import {
 } from "../../base/disk/files.ts";
 import { isWithin, parentOf, parentsOf } from "../../base/disk/paths.ts";
 import type { ObjectInfo } from "../../store/object_store.ts";
-import { readSlice } from "./file_object.ts";
+import { readSmallFile } from "./file_object.ts";
 import { cannotRename } from "../../store/rename.ts";
 import type { FileTree } from "./file_tree.ts";
 import { makeKeyFolder, removeUnused } from "./folder_access.ts";
@@ -27,7 +27,7 @@ export function readObject(
   object: Pick<ObjectInfo, "bucket" | "key" | "size">,
 ): Uint8Array<ArrayBuffer> | undefined {
   const file = files.open(path);
-  return file && readSlice(object, file, 0, object.size);
+  return file && readSmallFile(object, file);
 }
 
 /** Creates a hard link to a file that has the expected size. Returns whether it did. */

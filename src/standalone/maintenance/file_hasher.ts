@@ -2,7 +2,8 @@
  * Hashes in the background the files that were added by hand and got a placeholder ETag, because a
  * request could not wait for their hash. The ETag stays the same. The first hash proves nothing
  * about the bytes, but later damage is detected with it. The job also compares the files whose
- * times have changed with their recorded hashes, if no request has done so.
+ * times have changed with their recorded hashes, if no request has done so, and learns the sums of
+ * the files that are being served without any.
  */
 
 import { isUnreadable } from "../../base/disk/files.ts";
@@ -16,7 +17,10 @@ import { describesFile, objectInfo, updatedMeta } from "../../store/rows/object_
 import { ADOPTED_HASH_BYTES_MAX, type FileReconciler } from "../objects/file_reconciler.ts";
 import { hashFile } from "../files/file_hash.ts";
 import type { FileStoreContext } from "../objects/file_store_context.ts";
-import { noncurrentInfo } from "../objects/read_verifier.ts";
+import { findHashedFile, noncurrentInfo, type ObjectFile } from "../objects/object_file.ts";
+import type { WantedFile } from "../objects/sums_learner.ts";
+import { SumsSweep } from "./sums_sweep.ts";
+import { BlobGone } from "../../store/blobs.ts";
 import { RESCAN_BATCH } from "../catalog/catalog_session.ts";
 import { look } from "../../base/disk/lookups.ts";
 
@@ -26,9 +30,12 @@ type Pace = CheckWatch["pace"];
 const QUEUED_FILES_MAX = 10_000;
 
 export class FileHasher {
+  readonly sweep: SumsSweep;
   readonly #context: FileStoreContext;
   readonly #reconciler: FileReconciler;
   readonly #queue = new Map<string, KeyAddress>();
+  /** The files that clients are reading, which precede the queue. */
+  readonly #wanted = new Map<string, WantedFile>();
   /** Whether the catalog may have unhashed files that are not in the queue. */
   #mustSearch = true;
 
@@ -36,26 +43,32 @@ export class FileHasher {
     this.#context = context;
     this.#reconciler = reconciler;
     reconciler.onUnhashed = (target) => this.enqueue(target);
+    context.learner.onWanted = (file) => {
+      const id = `${file.id ?? ""} ${objectId(file.bucket, file.key)}`;
+      if (this.#wanted.size < QUEUED_FILES_MAX) this.#wanted.set(id, file);
+    };
+    this.sweep = new SumsSweep(context);
   }
 
   get backlog(): number {
-    return this.#queue.size;
+    return this.#queue.size + this.#wanted.size;
   }
 
   /** Hashes the waiting files. A file that cannot be read is left to the scrub. */
   async run(pace: Pace): Promise<void> {
+    await this.#learnWanted(pace);
     if (this.#mustSearch) await this.#search(pace);
     for (const [id, { bucket, key }] of this.#queue) {
       this.#queue.delete(id);
-      await this.hashCurrent(bucket, key, pace).catch((error) => {
-        if (!(error instanceof S3Error || isUnreadable(error))) throw error;
-      });
+      await this.hashCurrent(bucket, key, pace).catch(leaveToScrub);
+      await this.#learnWanted(pace);
     }
+    await this.sweep.runIfDue();
   }
 
   /** Records the key's file and its hash, unless the hash is known or the file changes. */
   async hashCurrent(bucket: string, key: string, pace: Pace): Promise<void> {
-    const { files } = this.#context;
+    const { files, sums } = this.#context;
     await this.#reconciler.compare(bucket, key, pace);
     const wasStale = (await look(() => this.#reconciler.locate(bucket, key))).kind === "stale";
     const located = await this.#reconciler.find(bucket, key);
@@ -63,7 +76,7 @@ export class FileHasher {
     const { path, hot: { row, info } } = located;
     // The reconciler has just read a small file.
     if (hashStateOf(info) !== NOT_HASHED) return await pace(wasStale ? row.size : 0);
-    const hash = await hashFile(files, path, row.size, { pace });
+    const hash = await hashFile(files, path, row.size, { pace, sums });
     if (hash === undefined) return;
     await this.#reconciler.transact(bucket, [key], (change) => {
       const now = this.#reconciler.locateIn(change, bucket, key);
@@ -81,7 +94,8 @@ export class FileHasher {
     path: string,
     pace: Pace,
   ): Promise<void> {
-    const hash = await hashFile(this.#context.files, path, size, { pace });
+    const { files, sums } = this.#context;
+    const hash = await hashFile(files, path, size, { pace, sums });
     if (hash === undefined) return;
     await this.#context.catalog.transact((change) => {
       const row = change.findVersionAt(bucket, key, id);
@@ -93,6 +107,35 @@ export class FileHasher {
   enqueue(target: KeyAddress): void {
     if (this.#queue.size >= QUEUED_FILES_MAX) this.#mustSearch = true;
     else this.#queue.set(objectId(target.bucket, target.key), target);
+  }
+
+  async #learnWanted(pace: Pace): Promise<void> {
+    for (const [id, wanted] of this.#wanted) {
+      await this.#learn(wanted, pace).catch(leaveToScrub).finally(() => this.#wanted.delete(id));
+    }
+  }
+
+  async #learn(wanted: WantedFile, pace: Pace): Promise<void> {
+    const { learner, sums } = this.#context;
+    const blob = await this.#findFile(wanted);
+    if (blob === undefined) return;
+    const file = findHashedFile(blob);
+    if (file !== undefined) {
+      if (sums.canLearn(file.content, wanted.offset)) await learner.learnAlone(file, { pace });
+    } else if (blob.noncurrent === undefined) {
+      await this.hashCurrent(wanted.bucket, wanted.key, pace);
+    } else await this.hashVersion(blob.noncurrent, blob.path, pace);
+  }
+
+  async #findFile({ bucket, key, id }: WantedFile): Promise<ObjectFile | undefined> {
+    if (id === undefined) {
+      const located = await this.#reconciler.find(bucket, key);
+      return located.kind === "file" ? located : undefined;
+    }
+    const { catalog: { read }, versions } = this.#context;
+    const noncurrent = read.findVersionAt(bucket, key, id);
+    const found = noncurrent && await look(() => versions.findExpected(read, noncurrent));
+    return noncurrent && found && { kind: "file", path: found.path, noncurrent };
   }
 
   async #search(pace: Pace): Promise<void> {
@@ -111,6 +154,10 @@ export class FileHasher {
       }
     }
   }
+}
+
+function leaveToScrub(error: unknown): void {
+  if (!(error instanceof S3Error || error instanceof BlobGone || isUnreadable(error))) throw error;
 }
 
 /** Returns the encoded metadata with the hash, or undefined if the object does not wait for one. */

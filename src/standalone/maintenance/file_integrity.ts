@@ -12,11 +12,11 @@ import { StoreCheck } from "./store_check.ts";
 import { findDisk } from "../../base/disk/disk.ts";
 
 export function fileIntegrity(
-  { catalog, tree, files, damaged }: FileStoreContext,
+  { catalog, tree, files, damaged, sums }: FileStoreContext,
   hasher: FileHasher,
   reconciler: FileReconciler,
 ): Integrity<FileBlob> {
-  const store = { catalog, tree, files, hasher, isScrub: true };
+  const store = { catalog, tree, files, sums, hasher, isScrub: true };
   return {
     damaged,
     hashing: hasher,

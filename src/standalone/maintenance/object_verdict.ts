@@ -10,8 +10,9 @@ import type { ObjectSnapshot } from "../catalog/object_snapshot.ts";
 import { hashFile } from "../files/file_hash.ts";
 import type { FileTree } from "../files/file_tree.ts";
 import { placeOfPart } from "../files/part_places.ts";
+import type { SumStore } from "../files/sums/sum_store.ts";
 import type { VersionFiles } from "../files/version_files.ts";
-import { noncurrentInfo } from "../objects/read_verifier.ts";
+import { noncurrentInfo } from "../objects/object_file.ts";
 import { look } from "../../base/disk/lookups.ts";
 
 export interface Verdict {
@@ -31,6 +32,8 @@ export interface VerdictContext {
   readonly tree: FileTree;
   readonly files: Files;
   readonly versions: VersionFiles;
+  /** Learns the sums of the files that are read. */
+  readonly sums?: SumStore | undefined;
   pace(bytes: number): Promise<void>;
 }
 
@@ -48,7 +51,7 @@ export function verifyCurrent(context: VerdictContext, snapshot: RowSnapshot): P
 }
 
 export function verifyVersion(context: VerdictContext, row: VersionRow): Promise<Verdict> {
-  const { read, versions, files, pace } = context;
+  const { read, versions, files, pace, sums } = context;
   const { bucket, key, id, size, meta } = row;
   const info = noncurrentInfo(row);
   const expected = info && findContentHash(info);
@@ -61,7 +64,7 @@ export function verifyVersion(context: VerdictContext, row: VersionRow): Promise
       return { kind: "damaged", what: `its file has ${stat.size} bytes instead of ${size}` };
     }
     if (expected === undefined) return { kind: "unhashed", what: "", path };
-    return compare(expected, await hashFile(files, path, size, { partSizes, pace }), "bytes");
+    return compare(expected, await hashFile(files, path, size, { partSizes, pace, sums }), "bytes");
   });
 }
 
@@ -88,7 +91,7 @@ function verifyJournalBody({ read }: VerdictContext, { row, entry, parts }: RowS
 }
 
 async function verifyFile(
-  { tree, files, pace }: VerdictContext,
+  { tree, files, pace, sums }: VerdictContext,
   { row, entry, parts }: RowSnapshot,
 ): Promise<Verdict> {
   const temp = typeof entry?.temp === "string" ? tree.temps.path(entry.temp) : undefined;
@@ -117,6 +120,7 @@ async function verifyFile(
   const hash = await hashFile(files, path, row.size, {
     partSizes: filePartSizes(parts, row.meta),
     pace,
+    sums,
   });
   if (isDescribed) return { ...compare(expected, hash, "bytes"), path };
   if (hash !== expected) return { ...CHANGED, hash };

@@ -9,7 +9,7 @@ import type { ObjectRow, VersionRow } from "../../store/rows/catalog_rows.ts";
 import { describesFile, objectInfo } from "../../store/rows/object_row.ts";
 import { walkBucket } from "../files/tree_walk.ts";
 import { VersionFiles } from "../files/version_files.ts";
-import { noncurrentInfo } from "../objects/read_verifier.ts";
+import { noncurrentInfo } from "../objects/object_file.ts";
 import type { BackupContext } from "./backup_context.ts";
 import { isAlike } from "./kept_folder.ts";
 

@@ -41,11 +41,11 @@ import {
   verifyPart,
   verifyVersion,
 } from "./object_verdict.ts";
-import { noncurrentInfo } from "../objects/read_verifier.ts";
+import { noncurrentInfo } from "../objects/object_file.ts";
 import { listUnrecordedVersions } from "./unrecorded_versions.ts";
 import { look } from "../../base/disk/lookups.ts";
 
-export interface CheckedStore extends Pick<VerdictContext, "tree" | "files"> {
+export interface CheckedStore extends Pick<VerdictContext, "tree" | "files" | "sums"> {
   readonly catalog: Pick<CatalogView, "read" | "inSnapshot">;
   readonly repair?: StoreRepair;
   /** Records the hashes that are missing. A check that only reads has none. */
@@ -304,14 +304,14 @@ export class StoreCheck {
   }
 
   #contextOf(subject: string): VerdictContext {
-    const { catalog: { read }, tree, files } = this.#store;
+    const { catalog: { read }, tree, files, sums } = this.#store;
     let done = this.#counts.bytes + this.#counts.unreadBytes;
     this.#watch.progress(done, this.#bytesTotal, subject);
     const pace = (bytes: number) => {
       this.#watch.progress(done += bytes, this.#bytesTotal, subject);
       return this.#watch.pace(bytes);
     };
-    return { read, tree, files, versions: this.#versions, pace };
+    return { read, tree, files, sums, versions: this.#versions, pace };
   }
 
   #count({ bucket, size }: Pick<ObjectRow, "bucket" | "size">, { hash }: Verdict): void {

@@ -6,17 +6,24 @@
 import type { DiskReserve } from "../../base/disk/disk_reserve.ts";
 import { accessDenied } from "../../base/errors.ts";
 import { openBodyMd5 } from "../../base/hashes/body_md5.ts";
-import { BlobGone, type Blobs, type BlobTarget } from "../../store/blobs.ts";
+import { BlobGone, type Blobs, type BlobTarget, type ReadPurpose } from "../../store/blobs.ts";
 import { ObjectDamaged } from "../../store/damaged_objects.ts";
-import { findVerifier, type ObjectFile, recordDamage, requireSameStart } from "./read_verifier.ts";
+import { findHashedFile, type ObjectFile, recordDamage } from "./object_file.ts";
+import { createWholeCheck, FileVerifier, requireSameStart } from "./read_verifier.ts";
+import type { WantedFile } from "./sums_learner.ts";
+import { allSettled } from "../../base/async/concurrency.ts";
+import { discardChunks, openChunkStream } from "../../base/http/chunk_stream.ts";
+import { hashStateOf, NOT_HASHED } from "../../store/etag_hash.ts";
+import { multipartEtag } from "../../store/rules/multipart.ts";
 import { ADOPTED_HASH_BYTES_MAX } from "./file_reconciler.ts";
 import type { PartRow } from "../../store/rows/catalog_rows.ts";
 import { isUnchangedOrGrown } from "../catalog/file_evidence.ts";
 import type { HotObject } from "../catalog/hot_objects.ts";
 import { FileBuckets } from "./file_buckets.ts";
 import { BytesObject, FileObject } from "../files/file_object.ts";
+import { FileReader } from "../files/file_reader.ts";
 import { isProtected } from "../files/protected_files.ts";
-import type { FileStoreContext } from "./file_store_context.ts";
+import { checksDownloads, type FileStoreContext } from "./file_store_context.ts";
 import {
   errorCodeOf,
   type FileAccess,
@@ -81,6 +88,8 @@ type StoredBlob = Exclude<FileBlob, { kind: "bytes" }>;
 export interface PartBlob {
   readonly kind: "part";
   readonly row: Pick<PartRow, "number" | "size" | "temp">;
+  /** The MD5 of the part's stored bytes, once the part is recorded. */
+  readonly md5?: string;
   /** The reserved range of the part file, which is held until the part is recorded. */
   readonly held?: { readonly name: PartName; readonly place: PartPlace };
 }
@@ -164,6 +173,11 @@ export class FileBlobs implements Blobs<FileBlob> {
     return this.#context.room.make(bucket, bytes);
   }
 
+  /** See `SumsLearner.onWanted`. */
+  wantSums(file: WantedFile): void {
+    this.#context.learner.onWanted(file);
+  }
+
   async copy(source: FileBlob, to: KeyAddress): Promise<FileBlob> {
     await this.#prepare(to);
     if (source.kind === "bytes") return source;
@@ -177,12 +191,21 @@ export class FileBlobs implements Blobs<FileBlob> {
       const { bucket, key } = row ?? to;
       return { kind: "bytes", bytes: await this.#readSmall({ bucket, key, size }, source) };
     }
-    using _readable = await this.#open(source, row);
+    const hashed = source.kind === "file" ? findHashedFile(source) : undefined;
+    using readable = await this.#open(source, row);
+    const verify = async (): Promise<void> => {
+      if (hashed === undefined) return;
+      const verifier = new FileVerifier(this.#context, hashed, "verification");
+      const disk = tree.disks.of(hashed.info.bucket);
+      const source = verifier.open(new FileReader(readable, disk, size), { start: 0, end: size });
+      await discardChunks(openChunkStream(source));
+    };
     await this.#requireRoom(to.bucket, size);
     return await this.#newFile(to, async (temp) => {
       const inherited = await tree.run(to.bucket, beginCopy, temp);
       try {
-        await files.copy(path, temp); // This also copies the mode.
+        // The kernel also copies the mode. The source is checked meanwhile.
+        await allSettled([files.copy(path, temp), verify()]);
       } catch (error) {
         // A write to a longer key moves the file, and puts a directory in its place.
         throw isMissing(error) ? new BlobGone() : error;
@@ -236,6 +259,10 @@ export class FileBlobs implements Blobs<FileBlob> {
     const rows = parts.flatMap((part) => part.kind === "part" ? part.row : []);
     const size = rows.reduce((sum, row) => sum + row.size, 0);
     const link = (temp: string) => this.#linkJoined(to, rows, size, temp);
+    const contents = parts.flatMap((part) =>
+      part.kind === "part" && part.md5 ? { hash: part.md5, size: part.row.size } : []
+    );
+    await this.#context.sums.join(multipartEtag(contents.map(({ hash }) => hash)), contents);
     return await this.#newFile(to, async (temp) => {
       await this.#requireRoom(to.bucket, size);
       using target = await this.#context.files.openWritable(temp);
@@ -243,27 +270,23 @@ export class FileBlobs implements Blobs<FileBlob> {
     }, { link });
   }
 
-  open(info: ObjectInfo, blob: FileBlob, mustVerify = false): Promise<OpenObject> {
+  open(info: ObjectInfo, blob: FileBlob, purpose: ReadPurpose = "download"): Promise<OpenObject> {
     return blob.kind === "bytes"
       ? Promise.resolve(new BytesObject(info, blob.bytes))
-      : this.#openFile(info, blob, mustVerify);
+      : this.#openFile(info, blob, purpose);
   }
 
-  async #openFile(info: ObjectInfo, blob: StoredBlob, mustVerify: boolean): Promise<OpenObject> {
+  async #openFile(info: ObjectInfo, blob: StoredBlob, purpose: ReadPurpose): Promise<OpenObject> {
     const { bucket, key, size } = info;
     this.#context.watches.noteOpen(bucket);
     if (size > READ_WHOLE_BYTES_MAX) {
       const disk = this.#context.tree.disks.of(bucket);
       const file = await this.#open(blob, info);
       try {
-        // Only the hash tells an append from a longer rewrite in place.
-        if (blob.kind === "file" && blob.hasGrown && size <= ADOPTED_HASH_BYTES_MAX) {
-          await requireSameStart(this.#context, blob);
-        }
-        const isVerified = blob.kind === "file" &&
-          (mustVerify || this.#context.verifiesReads || blob.hasGrown);
-        const verify = isVerified ? findVerifier(this.#context, blob) : undefined;
-        return new FileObject(info, file, { verify, disk });
+        const verifier = blob.kind === "file"
+          ? await this.#findVerifier(info, blob, purpose)
+          : undefined;
+        return new FileObject(info, file, { verifier, disk });
       } catch (error) {
         file.close();
         throw error;
@@ -274,6 +297,25 @@ export class FileBlobs implements Blobs<FileBlob> {
       this.#context.catalog.read.hot.cacheBytes(blob.hot, bytes);
     }
     return new BytesObject(info, bytes);
+  }
+
+  async #findVerifier(
+    { bucket, key, size }: ObjectInfo,
+    blob: ObjectFile,
+    purpose: ReadPurpose,
+  ): Promise<FileVerifier | undefined> {
+    const context = this.#context;
+    const isChecked = purpose !== "download" || checksDownloads(context, bucket);
+    if (!isChecked && !blob.hasGrown) return undefined;
+    const file = findHashedFile(blob);
+    if (file === undefined) {
+      const info = blob.hot?.info;
+      if (info && hashStateOf(info) === NOT_HASHED) this.wantSums({ bucket, key, offset: 0 });
+      return undefined;
+    }
+    // Only the hash tells an append from a longer rewrite in place.
+    if (blob.hasGrown && size <= ADOPTED_HASH_BYTES_MAX) await requireSameStart(context, file);
+    return new FileVerifier(context, file, purpose);
   }
 
   hashesParts(size: number): boolean {
@@ -375,8 +417,8 @@ export class FileBlobs implements Blobs<FileBlob> {
   }
 
   #receiveOptions(target: BlobTarget, reserve: DiskReserve): Omit<ReceiveOptions, "bytesMax"> {
-    const { bucket, sizeHint, partSizes } = target;
-    const { temps, files, md5Thread, isStrict, clock } = this.#context;
+    const { bucket, sizeHint, partSizes, contentHash } = target;
+    const { temps, files, md5Thread, isStrict, clock, sums, verifiesReads } = this.#context;
     const openMd5 = (size: number | undefined) => openBodyMd5(md5Thread.share(size), size);
     return {
       temps,
@@ -387,6 +429,8 @@ export class FileBlobs implements Blobs<FileBlob> {
       openMd5: () => partSizes ? openPartsMd5(partSizes, openMd5) : openMd5(sizeHint),
       mtime: backdatedMtime(clock),
       isSynced: isStrict,
+      sums: verifiesReads ? sums : undefined,
+      contentHash,
       prepare: (temp) => this.#prepareTemp(target, temp),
     };
   }
@@ -462,14 +506,15 @@ export class FileBlobs implements Blobs<FileBlob> {
     blob: StoredBlob,
   ): Promise<Uint8Array<ArrayBuffer>> {
     const { tree } = this.#context;
-    const verify = blob.kind === "file" ? findVerifier(this.#context, blob) : undefined;
+    const file = blob.kind === "file" ? findHashedFile(blob) : undefined;
+    const verify = file && createWholeCheck(this.#context, file);
     const read = (path: string) =>
       tree.disks.of(object.bucket).measure(
         object.size,
         () => tree.run(object.bucket, readObject, path, object),
       );
     const bytes = await this.#access(blob, read, object, { isHashCompared: verify !== undefined });
-    await verify?.(bytes, true);
+    await verify?.(bytes);
     return bytes;
   }
 

@@ -353,13 +353,13 @@ export class FileReconciler implements Disposable {
     { path }: FoundFile,
     pace?: HashOptions["pace"],
   ): Promise<boolean> {
-    const { catalog, files } = this.#context;
+    const { catalog, files, sums } = this.#context;
     const expected = findContentHash(objectInfo(row, null));
     if (expected === undefined) return false;
     const parts = catalog.read.findObjectParts(row.bucket, row.key);
     const partSizes = filePartSizes(parts, row.meta);
     const { signal } = this.#closing;
-    return await hashFile(files, path, row.size, { partSizes, pace, signal }) === expected;
+    return await hashFile(files, path, row.size, { partSizes, pace, signal, sums }) === expected;
   }
 
   /** Replaces the row with one for its edited file. Returns false if either changes meanwhile. */
@@ -508,7 +508,7 @@ export class FileReconciler implements Disposable {
     { path, stat }: FoundFile,
     mayRead: boolean,
   ): Promise<FileFacts | undefined> {
-    const { files, tree } = this.#context;
+    const { files, tree, sums } = this.#context;
     const isRead = mayRead && stat.size <= ADOPTED_HASH_BYTES_MAX;
     let mayHaveTrailer = true;
     const onEnd = (tail: Uint8Array): void => {
@@ -516,7 +516,7 @@ export class FileReconciler implements Disposable {
         ? stat.size >= TRAILER_BYTES
         : endsWithTrailer(tail);
     };
-    const md5 = isRead ? await hashFile(files, path, stat.size, { onEnd }) : undefined;
+    const md5 = isRead ? await hashFile(files, path, stat.size, { onEnd, sums }) : undefined;
     if (isRead && md5 === undefined) return undefined;
     return await tree.run(bucket, factsOfFile, { bucket, key }, path, stat, md5, mayHaveTrailer);
   }

@@ -5,7 +5,7 @@ import type { Md5Thread } from "../../base/hashes/md5_thread.ts";
 import type { DamagedObjects } from "../../store/damaged_objects.ts";
 import { BucketFolders } from "./bucket_folders.ts";
 import type { Catalog } from "../catalog/catalog.ts";
-import type { Files } from "../../base/disk/files.ts";
+import { type Files, unlessUnavailable } from "../../base/disk/files.ts";
 import type { FileTree } from "../files/file_tree.ts";
 import type { Journal } from "../journal/journal.ts";
 import type { DiskReserve } from "../../base/disk/disk_reserve.ts";
@@ -18,6 +18,9 @@ import { FolderWatches } from "./folder_watches.ts";
 import { CacheRoom } from "./cache_room.ts";
 import type { Outages } from "../../base/disk/outages.ts";
 import type { DailyWindow } from "../../jobs/daily_window.ts";
+import { SumStore } from "../files/sums/sum_store.ts";
+import { SumTable } from "../files/sums/sum_table.ts";
+import { SumsLearner } from "./sums_learner.ts";
 
 export interface FileStoreContext {
   readonly catalog: Catalog;
@@ -37,8 +40,12 @@ export interface FileStoreContext {
   readonly room: CacheRoom;
   readonly md5Thread: Md5Thread;
   readonly damaged: DamagedObjects;
-  /** Whether every read of a whole object is verified. Small objects always are. */
+  readonly sums: SumStore;
+  readonly learner: SumsLearner;
+  /** Whether downloads are checked. Small objects, copies and caches always are. */
   readonly verifiesReads: boolean;
+  /** The served folders that are exempt from `verifiesReads`. */
+  readonly unverifiedBuckets?: readonly string[] | undefined;
   /** The clock for file times, which must agree with the clock of the file system. */
   readonly clock: Clock;
   /** The clock for the times that S3 reports and for retention. `--testing` can advance it. */
@@ -49,11 +56,22 @@ export interface FileStoreContext {
   readonly onFault: (what: string, error: unknown) => void;
 }
 
-type Derived = "temps" | "watches" | "folders" | "room" | "partFiles" | "probe";
+type Derived =
+  | "temps"
+  | "watches"
+  | "folders"
+  | "room"
+  | "partFiles"
+  | "probe"
+  | "sums"
+  | "learner";
 
 /** Adds the components that the main thread and the workers build in the same way. */
 export function completeContext(
-  parts: Omit<FileStoreContext, Derived> & { readonly outages: Outages },
+  parts: Omit<FileStoreContext, Derived> & {
+    readonly outages: Outages;
+    readonly savesSums?: boolean;
+  },
   window?: DailyWindow,
 ): FileStoreContext {
   const { catalog, files, tree, tree: { temps } } = parts;
@@ -62,5 +80,17 @@ export function completeContext(
   const room = new CacheRoom({ ...parts, folders });
   const probe = new DirectoryProbe(files, tree.dataDir, ".tmp");
   const partFiles = new PartFiles(catalog, temps);
-  return { ...parts, temps, watches, folders, room, probe, partFiles };
+  const sums = new SumStore({
+    table: parts.savesSums === false ? undefined : new SumTable(tree.dataDir, files),
+    hasRoom: () => unlessUnavailable(() => parts.reserve.isShort) === false,
+  });
+  const learner = new SumsLearner({ ...parts, sums });
+  return { ...parts, temps, watches, folders, room, probe, partFiles, sums, learner };
+}
+
+export function checksDownloads(
+  { verifiesReads, unverifiedBuckets }: FileStoreContext,
+  bucket: string,
+): boolean {
+  return verifiesReads && !unverifiedBuckets?.includes(bucket);
 }

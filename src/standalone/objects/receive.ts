@@ -5,6 +5,7 @@
 
 import type { BodyMd5 } from "../../base/hashes/body_md5.ts";
 import type { Body, BodyDigest } from "../../store/object_store.ts";
+import type { SumRecorder, SumStore } from "../files/sums/sum_store.ts";
 import { Spool, type SpoolOptions } from "./spool.ts";
 import { forEachChunk, hashBytes, HashedBody, HashedChunks } from "../../store/hashed_body.ts";
 
@@ -19,6 +20,10 @@ export type Received =
 export interface ReceiveOptions extends SpoolOptions {
   /** The size of the largest body that stays in memory. */
   readonly bytesMax: number;
+  /** The store for the sums of a body that goes to a file. */
+  readonly sums?: SumStore | undefined;
+  /** See `BlobTarget.contentHash`. */
+  readonly contentHash?: (() => string) | undefined;
 }
 
 /**
@@ -34,22 +39,30 @@ export async function receiveBody(body: Body, options: ReceiveOptions): Promise<
   const held: Uint8Array[] = [];
   let size = 0;
   let spool: Spool | undefined;
+  let recorder: SumRecorder | undefined;
   const take = async (chunk: Uint8Array): Promise<void> => {
     size += chunk.length;
     held.push(chunk);
     if (size <= options.bytesMax) return;
     spool ??= new Spool(options);
-    for (const each of held.splice(0)) await spool.take(each);
+    recorder ??= options.sums?.record();
+    for (const each of held.splice(0)) {
+      recorder?.update(each);
+      await spool.take(each);
+    }
   };
   try {
     // The buffers of the chunks may be reused only after the spool has begun to copy them.
     await forEachChunk(body, take, () => spool !== undefined);
     if (size <= options.bytesMax) return { kind: "bytes", ...hashBytes(held) };
     const { md5, ...file } = await (spool ??= new Spool(options)).end();
+    await recorder?.save(options.contentHash?.() ?? md5);
     return { kind: "temp", ...file, digest: { md5, size } };
   } catch (error) {
     await spool?.discard();
     throw error;
+  } finally {
+    if (recorder !== undefined) await recorder[Symbol.asyncDispose]();
   }
 }
 

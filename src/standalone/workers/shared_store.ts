@@ -33,6 +33,8 @@ export interface SharedStore {
   readonly isStrict: boolean;
   /** See `FileStoreContext.verifiesReads`. */
   readonly verifiesReads: boolean;
+  /** See `FileStoreContext.unverifiedBuckets`. */
+  readonly unverifiedBuckets?: readonly string[];
   /** See `DamagedObjects.memory`. */
   readonly damaged: SharedArrayBuffer;
   readonly rows: SharedArrayBuffer;
@@ -91,6 +93,7 @@ export function openSharedContext(shared: SharedStore): FileStoreContext {
     md5Thread: new Md5Thread(),
     damaged: new DamagedObjects(dataDir, { memory: shared.damaged }),
     verifiesReads: shared.verifiesReads,
+    unverifiedBuckets: shared.unverifiedBuckets,
     isStrict,
     onFault: needMainThread,
   });

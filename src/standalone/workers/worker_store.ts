@@ -24,17 +24,19 @@ import { partTarget, type StoreWriter } from "./store_writer.ts";
 export function openWorkerStore(shared: SharedStore, writer: StoreWriter): WorkerStore {
   const context = openSharedContext(shared);
   const index = new FileIndex(context);
+  // If the message is lost, the next range sends it again.
+  context.learner.onWanted = (file) => void writer.wantSums(file).catch(() => {});
   const fileBlobs = new FileBlobs(context);
   const blobs = onlyListed<Blobs<FileBlob>>({
     requireSound(info) {
       if (context.damaged.hasUnsaved) needMainThread();
       fileBlobs.requireSound(info);
     },
-    open(info, blob) {
+    open(info, blob, purpose) {
       // Only the main thread has the master keys.
       const { encryption } = info.meta;
       if (encryption !== undefined && encryption.kind !== "customer") needMainThread();
-      return fileBlobs.open(info, blob);
+      return fileBlobs.open(info, blob, purpose);
     },
   });
   const store = new Store(index, blobs);
@@ -67,7 +69,7 @@ export function openWorkerStore(shared: SharedStore, writer: StoreWriter): Worke
 
 /** Returns a function that writes a body to a destination that the main thread assigns. */
 function createReceiver(
-  { tree, temps, files, folders, isStrict }: FileStoreContext,
+  { tree, temps, files, folders, isStrict, sums, verifiesReads }: FileStoreContext,
   writer: StoreWriter,
 ) {
   return async (target: BlobTarget, body: api.Body) => {
@@ -81,7 +83,12 @@ function createReceiver(
     const options = { temps, files, reserve, openMd5, bucket, isSynced: isStrict, bytesMax: -1 };
     const makeRoom = (bytes: number) => writer.makeRoom(bucket, bytes);
     try {
-      const received = await receiveBody(body, { ...options, ...at, makeRoom });
+      const received = await receiveBody(body, {
+        ...options,
+        ...at,
+        makeRoom,
+        sums: verifiesReads ? sums : undefined,
+      });
       const lastByte = received.kind === "temp" ? received.lastByte : undefined;
       return { body: { ...at, lastByte }, digest: received.digest };
     } catch (error) {

@@ -6,7 +6,7 @@
 import { createHash } from "node:crypto";
 import { invalidRequest } from "../../base/errors.ts";
 import { digested } from "../rules/copy_plan.ts";
-import type { Blobs, BlobTarget } from "../blobs.ts";
+import type { Blobs, BlobTarget, ReadPurpose } from "../blobs.ts";
 import { multipartEtag } from "../rules/multipart.ts";
 import type {
   Body,
@@ -157,8 +157,10 @@ export class EncryptedBlobs<Blob> {
       }
     }
     const sizeHint = pieces.reduce((sum, part) => sum + encryptedSize(part.size), 0);
-    const { blob, digest } = await this.#blobs.write({ bucket, key, sizeHint }, sealParts());
-    const stored = { size: digest.size, etag: parts ? multipartEtag(etags) : digest.md5 };
+    const contentHash = parts && (() => multipartEtag(etags));
+    const target = { bucket, key, sizeHint, contentHash };
+    const { blob, digest } = await this.#blobs.write(target, sealParts());
+    const stored = { size: digest.size, etag: contentHash?.() ?? digest.md5 };
     const bytes = { plain: { size, etag }, stored, ...(parts && { parts: joinedRuns(parts) }) };
     return { blob, encryption: { ...encryption, bytes } };
   }
@@ -170,20 +172,20 @@ export class EncryptedBlobs<Blob> {
     info: ObjectInfo,
     blob: Blob,
     customerKey: CustomerKey | undefined,
-    mustVerify = false,
+    purpose?: ReadPurpose,
   ): Promise<OpenObject> {
     const { encryption } = info.meta;
     requireCustomerKey(encryption, customerKey);
     return encryption === undefined
-      ? this.#blobs.open(info, blob, mustVerify)
+      ? this.#blobs.open(info, blob, purpose)
       : this.#openSealed(info, encryption, blob, customerKey);
   }
 
   /** Opens an object without decrypting it. */
-  async openStored(info: ObjectInfo, blob: Blob, mustVerify = false): Promise<OpenObject> {
+  async openStored(info: ObjectInfo, blob: Blob, purpose?: ReadPurpose): Promise<OpenObject> {
     const { meta } = info;
     const stored = { ...info, meta, ...meta.encryption?.bytes?.stored };
-    const opened = await this.#blobs.open(stored, blob, mustVerify);
+    const opened = await this.#blobs.open(stored, blob, purpose);
     return {
       info,
       body: (range) => opened.body(range),

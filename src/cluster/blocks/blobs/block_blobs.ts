@@ -6,7 +6,7 @@
 import { freeBytes } from "../../../base/bytes.ts";
 import { S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
-import type { Blobs, BlobTarget } from "../../../store/blobs.ts";
+import type { Blobs, BlobTarget, ReadPurpose } from "../../../store/blobs.ts";
 import { ObjectDamaged } from "../../../store/damaged_objects.ts";
 import { hashBytes } from "../../../store/hashed_body.ts";
 import { isInlineDamaged } from "./inline_hash.ts";
@@ -69,7 +69,8 @@ export class BlockBlobs implements Blobs<BlockBlob> {
     };
   }
 
-  async open(info: ObjectInfo, blob: BlockBlob, mustVerify = false): Promise<OpenObject> {
+  async open(info: ObjectInfo, blob: BlockBlob, purpose?: ReadPurpose): Promise<OpenObject> {
+    const mustVerify = purpose === "verification";
     const { exchange } = this.#options;
     const { blocks, inline } = blob;
     const openedMs = this.#options.intake.timers.elapsed();

@@ -21,9 +21,12 @@ export interface BucketSpec {
   readonly initialAccess?: AnonymousAccess | "none";
   /** The existing folder to serve. Its path is as the operator wrote it. */
   readonly folder?: ServedFolder;
+  /** Whether downloads from the folder are exempt from `--verify-reads`. */
+  readonly isUnverified?: boolean;
 }
 
-export const BUCKET_SYNTAX = "NAME[:public][:size=10G[:evict[:unused=14d]]][:dir=PATH[:readonly]]";
+export const BUCKET_SYNTAX =
+  "NAME[:public][:size=10G[:evict[:unused=14d]]][:dir=PATH[:readonly][:unverified]]";
 
 const SIZE_ERROR = "must have bucket sizes of at least 1M, such as size=64M or size=10G";
 const UNUSED_ERROR = "must have durations from 1s to 3650d, such as unused=14d";
@@ -46,7 +49,15 @@ function parseBucket(entry: string): BucketSpec {
   const size = words.find((word) => word.startsWith("size="));
   const dir = words.find((word) => /^dir=./.test(word));
   const unused = words.find((word) => words.includes("evict") && word.startsWith("unused="));
-  const known = ["public", size, size && "evict", unused, dir, dir && "readonly"];
+  const known = [
+    "public",
+    size,
+    size && "evict",
+    unused,
+    dir,
+    dir && "readonly",
+    dir && "unverified",
+  ];
   const isKnown = words.every((word, at) => known.includes(word) && words.indexOf(word) === at);
   if (!isOperatorBucketName(name) || !isKnown) {
     throw new ValueError(
@@ -71,6 +82,7 @@ function parseBucket(entry: string): BucketSpec {
     isPublic: words.includes("public"),
     ...(quota && { quota }),
     ...(path && { folder: { path, isReadOnly } }),
+    ...(words.includes("unverified") && { isUnverified: true }),
   };
 }
 

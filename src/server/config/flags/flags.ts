@@ -229,7 +229,7 @@ const STORAGE_FLAGS = {
   },
   "buckets": {
     help:
-      `Buckets to create at startup, as a list of ${BUCKET_SYNTAX}. Anonymous clients can read a public bucket, unless it has its own policy. Every start resets each bucket's ACL. A full bucket refuses writes, or with evict deletes its least recently used objects, and with unused also those that were not used for that long. With dir, a single server serves an existing folder, which it never changes with readonly.`,
+      `Buckets to create at startup, as a list of ${BUCKET_SYNTAX}. Anonymous clients can read a public bucket, unless it has its own policy. Every start resets each bucket's ACL. A full bucket refuses writes, or with evict deletes its least recently used objects, and with unused also those that were not used for that long. With dir, a single server serves an existing folder, which it never changes with readonly. With unverified, downloads from that folder are exempt from --verify-reads.`,
     placeholder: "LIST",
     parse: parseBuckets,
   },
@@ -355,7 +355,7 @@ const STORAGE_FLAGS = {
   },
   "verify-reads": {
     help:
-      "Verify every download of a whole object against its hash. Objects up to 64 KiB, and all objects in a cluster, are always verified.",
+      "Check the bytes of every download before they are sent. This is the default, and --verify-reads=false turns it off. Objects up to 64 KiB, copies, caches and clusters are always checked.",
   },
   "accept-incomplete-import": {
     help:

@@ -1,0 +1,165 @@
+/**
+ * Stores piece sums by the hash of their content. A copy, a rename, a noncurrent version and a
+ * repaired file therefore have the sums of their source, and an edited file has none.
+ */
+
+import { LRUCache } from "lru-cache";
+import { TimeSlice } from "../../../base/async/concurrency.ts";
+import { KiB } from "../../../base/limits.ts";
+import { type Run, RunBuilder } from "./piece_sums.ts";
+import type { SumTable } from "./sum_table.ts";
+
+/** The runs that are held in memory or changed at a time. They describe 1 GiB. */
+const BATCH_RUNS = 128;
+const CACHED_BYTES_MAX = 512 * KiB;
+/** The memory of a run apart from its sums. */
+const RUN_OVERHEAD_BYTES = 200;
+const DRAFT_IDS_PER_MS = 1000;
+
+/** The stored bytes of an object or a part. */
+export interface Content {
+  readonly hash: string;
+  readonly size: number;
+}
+
+/** Computes the sums of bytes whose hash is known only at their end. */
+export interface SumRecorder extends AsyncDisposable {
+  update(bytes: Uint8Array): void;
+  /** Stores the sums. `hash` must have been computed from the same bytes. Never rejects. */
+  save(hash: string): Promise<void>;
+}
+
+export interface SumStoreOptions {
+  /** The file of the sums. Without one, only the most recent sums are retained, in memory. */
+  readonly table?: SumTable | undefined;
+  /** Returns whether the disk has room, apart from the reserve that the catalog needs. */
+  readonly hasRoom?: () => boolean;
+}
+
+/** Returns the key of a content's runs. A collision only makes zs3 learn the sums again. */
+export function sumsIdOf(hash: string): number {
+  return parseInt(hash.slice(0, 13), 16) || 0;
+}
+
+/** Returns whether the id belongs to a recorder of this process, whose hash is not known yet. */
+export function isLiveDraft(id: number): boolean {
+  return -id >= Math.floor(performance.timeOrigin) * DRAFT_IDS_PER_MS;
+}
+
+export class SumStore implements Disposable {
+  readonly #table: SumTable | undefined;
+  readonly #hasRoom: () => boolean;
+  /** The run that was read last, or the runs that could not be saved, by id. */
+  readonly #cached = new LRUCache<number, { runs: readonly Run[]; isUnsaved: boolean }>({
+    maxSize: CACHED_BYTES_MAX,
+    sizeCalculation: ({ runs }) =>
+      runs.reduce((bytes, { sums }) => bytes + sums.length + RUN_OVERHEAD_BYTES, 1),
+  });
+
+  constructor({ table, hasRoom = () => true }: SumStoreOptions) {
+    this.#table = table;
+    this.#hasRoom = hasRoom;
+  }
+
+  /** Returns the run that contains the offset. It may be wrong, but lies within the content. */
+  find({ hash, size }: Content, offset: number): Run | undefined {
+    const id = sumsIdOf(hash);
+    const contains = ({ start, end }: Run) => start <= offset && offset < end && end <= size;
+    const cached = this.#cached.get(id);
+    const known = cached?.runs.find(contains);
+    if (known !== undefined || cached?.isUnsaved) return known;
+    const run = this.#table?.list(id, offset, 1).find(contains);
+    if (run !== undefined) this.#cached.set(id, { runs: [run], isUnsaved: false });
+    return run;
+  }
+
+  /** Returns whether reading the content could add a run at the offset. */
+  canLearn(content: Content, offset: number): boolean {
+    return !this.#cached.peek(sumsIdOf(content.hash))?.isUnsaved && !this.find(content, offset);
+  }
+
+  record(): SumRecorder {
+    let held: Run[] = [];
+    /** The id of the runs that did not fit into memory, and their end. */
+    let draft: { readonly id: number; size: number } | undefined;
+    const builder = new RunBuilder((run) => {
+      if (held.length === BATCH_RUNS) {
+        draft ??= { id: newDraftId(), size: 0 };
+        draft.size = run.start;
+        this.#write(draft.id, held);
+        held = [];
+      }
+      held.push(run);
+    });
+    return {
+      update: (bytes) => builder.update(bytes),
+      save: async (hash) => {
+        builder.end();
+        const id = sumsIdOf(hash);
+        const isBegun = draft === undefined || await this.#copy([draft], id);
+        if (isBegun && this.#write(id, held)) this.#cached.delete(id);
+        else this.#cached.set(id, { runs: held, isUnsaved: true });
+      },
+      [Symbol.asyncDispose]: async () => {
+        if (draft !== undefined) await this.remove(draft.id);
+      },
+    };
+  }
+
+  /** Derives the sums of a multipart object from those of its parts, if they all have sums. */
+  async join(hash: string, parts: readonly Content[]): Promise<void> {
+    const sources = parts.map(({ hash, size }) => ({ id: sumsIdOf(hash), size }));
+    await this.#copy(sources, sumsIdOf(hash));
+  }
+
+  /** Yields all saved ids in ascending order, each with the end of its last run. */
+  *listSaved(batch: number): Generator<readonly { id: number; end: number }[]> {
+    for (let after = -Number.MAX_SAFE_INTEGER;;) {
+      const page = this.#table?.listIds(after, batch) ?? [];
+      const last = page.at(-1);
+      if (last === undefined || !(last.id > after)) return;
+      yield page;
+      after = last.id;
+    }
+  }
+
+  async remove(id: number, turn = new TimeSlice()): Promise<void> {
+    this.#cached.delete(id);
+    do if (turn.isOver) await turn.rest(); while (this.#table?.remove(id, BATCH_RUNS));
+  }
+
+  [Symbol.dispose](): void {
+    this.#table?.[Symbol.dispose]();
+  }
+
+  /** Concatenates the runs of `sources` under another id. Returns false at the first gap. */
+  async #copy(sources: readonly { id: number; size: number }[], to: number): Promise<boolean> {
+    const turn = new TimeSlice();
+    let base = 0;
+    for (const { id, size } of sources) {
+      for (let offset = 0; offset < size;) {
+        const runs = this.#table?.list(id, offset, BATCH_RUNS).filter(({ end }) => end <= size);
+        const moved = runs?.map((run) => ({
+          ...run,
+          start: base + run.start,
+          end: base + run.end,
+        }));
+        if (runs?.[0]?.start !== offset || !this.#write(to, moved ?? [])) return false;
+        offset = runs.at(-1)?.end ?? size;
+        if (turn.isOver) await turn.rest();
+      }
+      base += size;
+    }
+    return true;
+  }
+
+  #write(id: number, runs: readonly Run[]): boolean {
+    return this.#table !== undefined && this.#hasRoom() && this.#table.replace(id, runs);
+  }
+}
+
+/** Returns a negative id that contains the time, so that the drafts of a dead process are known. */
+function newDraftId(): number {
+  const nowMs = Math.ceil(performance.timeOrigin + performance.now());
+  return -(nowMs * DRAFT_IDS_PER_MS + Math.floor(Math.random() * DRAFT_IDS_PER_MS));
+}

@@ -1,0 +1,136 @@
+/**
+ * Compares the saved sums with the catalog. It removes the sums whose content is gone, and counts
+ * the bytes that have none.
+ */
+
+import { forEachBatch, TimeSlice } from "../../base/async/concurrency.ts";
+import { StaleWhileRevalidate } from "../../base/async/stale_while_revalidate.ts";
+import { LIMITS } from "../../base/limits.ts";
+import { findContentHash } from "../../store/etag_hash.ts";
+import { READ_WHOLE_BYTES_MAX } from "../../store/hashed_body.ts";
+import type { ObjectInfo } from "../../store/object_store.ts";
+import { objectInfo, partInfo } from "../../store/rows/object_row.ts";
+import { RESCAN_BATCH } from "../catalog/catalog_session.ts";
+import { isLiveDraft, sumsIdOf } from "../files/sums/sum_store.ts";
+import { checksDownloads, type FileStoreContext } from "../objects/file_store_context.ts";
+import { noncurrentInfo } from "../objects/object_file.ts";
+
+const SWEEP_INTERVAL_MS_MIN = 30_000;
+/** The time between two sweeps of a large store, as a multiple of the time that one takes. */
+const SWEEP_SHARE = 200;
+
+/** Stored bytes that may have sums. */
+interface Item {
+  readonly hash: string | undefined;
+  readonly size: number;
+  /** Whether downloads depend on the sums. */
+  readonly needsSums: boolean;
+}
+
+interface Comparison {
+  readonly bytesWithoutSums: number;
+  readonly unusedIds: readonly number[];
+  readonly tookMs: number;
+}
+
+export class SumsSweep {
+  /** The bytes of the objects whose ranges cannot be checked yet. */
+  readonly bytesWithoutSums: StaleWhileRevalidate<number>;
+  readonly #context: FileStoreContext;
+  #unusedIds: ReadonlySet<number> = new Set();
+  #sweptGroup: number | undefined;
+  #dueMs = performance.now() + SWEEP_INTERVAL_MS_MIN;
+
+  constructor(context: FileStoreContext) {
+    this.#context = context;
+    this.bytesWithoutSums = new StaleWhileRevalidate(async () => {
+      const { bytesWithoutSums: value, tookMs } = await this.#compare();
+      return { value, tookMs };
+    }, (error) => context.onFault("counting the bytes without sums", error));
+  }
+
+  /** Sweeps if the catalog has changed, unless the last sweep was too recent. */
+  async runIfDue(): Promise<void> {
+    const isChanged = this.#sweptGroup !== this.#context.catalog.file.groupNumber;
+    if (performance.now() >= this.#dueMs && (isChanged || this.#unusedIds.size > 0)) {
+      await this.run();
+    }
+  }
+
+  /**
+   * Removes the sums that were unused in the previous sweep too. One sweep misses a body that has
+   * not been committed yet, and an object that is renamed while the catalog is read.
+   */
+  async run(): Promise<void> {
+    this.#sweptGroup = this.#context.catalog.file.groupNumber;
+    const { unusedIds, tookMs } = await this.#compare();
+    const turn = new TimeSlice();
+    const remaining = new Set<number>();
+    for (const id of unusedIds) {
+      if (this.#unusedIds.has(id)) await this.#context.sums.remove(id, turn);
+      else remaining.add(id);
+    }
+    this.#unusedIds = remaining;
+    this.#dueMs = performance.now() + Math.max(SWEEP_INTERVAL_MS_MIN, tookMs * SWEEP_SHARE);
+  }
+
+  async #compare(): Promise<Comparison> {
+    const turn = new TimeSlice();
+    // Sorted arrays need a fifth of the memory of a map.
+    const ids: number[] = [];
+    const ends: number[] = [];
+    let tookMs = await forEachBatch(this.#context.sums.listSaved(RESCAN_BATCH), (page) => {
+      ids.push(...page.map(({ id }) => id));
+      ends.push(...page.map(({ end }) => end));
+    }, turn);
+    const isUsed = new Uint8Array(ids.length);
+    let bytesWithoutSums = 0;
+    tookMs += await forEachBatch(this.#listItems(), (items) => {
+      for (const { hash, size, needsSums } of items) {
+        const at = hash === undefined ? -1 : indexOfSorted(ids, sumsIdOf(hash));
+        if (at >= 0) isUsed[at] = 1;
+        if (needsSums && (ends[at] ?? 0) < size) bytesWithoutSums += size;
+      }
+    }, turn);
+    const unusedIds = ids.filter((id, at) => !isUsed[at] && !isLiveDraft(id));
+    return { bytesWithoutSums, unusedIds, tookMs };
+  }
+
+  *#listItems(): Generator<Item[]> {
+    const { read } = this.#context.catalog;
+    for (const bucket of read.listBucketNames()) {
+      const isChecked = checksDownloads(this.#context, bucket);
+      const itemOf = (info: ObjectInfo, size: number): Item => ({
+        hash: findContentHash(info),
+        size,
+        needsSums: isChecked && info.meta.encryption === undefined,
+      });
+      for (const { id } of read.uploads.listOfBucket(bucket)) {
+        yield read.uploads.listParts(id, 0, LIMITS.partNumberMax).map((row) => {
+          const { etag: hash, size } = partInfo(row).stored ?? row;
+          return { hash, size, needsSums: false };
+        });
+      }
+      for (const rows of read.listLarger(bucket, READ_WHOLE_BYTES_MAX, RESCAN_BATCH)) {
+        yield rows.map((row) => itemOf(objectInfo(row, null), row.size));
+      }
+      for (const rows of read.allVersions(bucket, RESCAN_BATCH)) {
+        yield rows.flatMap((row) => {
+          const info = row.size > READ_WHOLE_BYTES_MAX ? noncurrentInfo(row) : undefined;
+          return info === undefined ? [] : itemOf(info, row.size);
+        });
+      }
+    }
+  }
+}
+
+/** Returns the index of a value in an ascending array, or -1. */
+function indexOfSorted(values: readonly number[], value: number): number {
+  let low = 0;
+  for (let high = values.length; low < high;) {
+    const middle = (low + high) >>> 1;
+    if ((values[middle] ?? Infinity) < value) low = middle + 1;
+    else high = middle;
+  }
+  return values[low] === value ? low : -1;
+}
