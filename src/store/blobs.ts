@@ -69,6 +69,8 @@ export interface Blobs<Blob> {
    * Concatenates the parts of an upload, without copying if they are contiguous. Throws BlobGone.
    */
   join(parts: readonly Blob[], to: UploadAddress): Promise<Blob>;
+  /** Throws InvalidPart unless a result of `join` still has the hashes of its parts. */
+  requireIntact?(blob: Blob): Promise<void>;
   /**
    * Opens a blob for reading. Throws BlobGone or ObjectDamaged. A stream of damaged bytes fails
    * before its end.

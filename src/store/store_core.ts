@@ -148,6 +148,8 @@ export class StoreCore<Blob> {
     parts: readonly SourcePart[] | undefined,
     request?: EncryptionRequest,
   ): Promise<T> {
+    // The ciphertext gets a new hash, which would hide a part that was damaged after its upload.
+    await this.blobs.requireIntact?.(draft.blob);
     const { blob, encryption } = await this.encryptedBlobs.encrypt(
       draft.info,
       draft.blob,

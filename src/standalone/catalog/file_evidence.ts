@@ -21,6 +21,7 @@ const PROVISIONAL_MS = 1;
 const SHIFT_MS_MAX = 24 * HOUR_MS;
 /** The resolutions of modification times on exFAT, on HFS+ and in tar, and on FAT. */
 const MTIME_STEPS_MS = [10, 1000, 2000];
+const COARSEST_STEP_MS = Math.max(...MTIME_STEPS_MS);
 
 /**
  * Returns the value of `ObjectRow.ctime` for a file whose reading began at `readMs`. Another change
@@ -43,6 +44,15 @@ export function hasNewCtime(
 /** Returns whether the file changed so recently that the watcher may not have reported it yet. */
 export function isJustChanged({ ctimeMs = 0 }: FileStat): boolean {
   return Math.abs(Date.now() - ctimeMs) < 2 * CTIME_STEP_MS;
+}
+
+/**
+ * Returns the time until a write is sure to change the file's mtime. It is positive only for a file
+ * that was just written on a file system with coarse times, such as FAT.
+ */
+export function msUntilNextMtime({ mtimeMs }: FileStat, nowMs: number): number {
+  const isCoarse = mtimeMs % 1000 === 0 && mtimeMs - nowMs <= COARSEST_STEP_MS;
+  return isCoarse ? mtimeMs + COARSEST_STEP_MS + CLOCK_TICK_MS - nowMs : -Infinity;
 }
 
 /** Returns whether a program has written to the file, so that different bytes are not decay. */

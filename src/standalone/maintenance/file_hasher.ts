@@ -6,6 +6,8 @@
  * the files that are being served without any.
  */
 
+import { sleep, systemTimers } from "../../base/async/timers.ts";
+import { msUntilNextMtime } from "../catalog/file_evidence.ts";
 import { isUnreadable } from "../../base/disk/files.ts";
 import { S3Error } from "../../base/errors.ts";
 import type { CheckWatch } from "../../jobs/maintenance/check.ts";
@@ -73,9 +75,12 @@ export class FileHasher {
     const wasStale = (await look(() => this.#reconciler.locate(bucket, key))).kind === "stale";
     const located = await this.#reconciler.find(bucket, key);
     if (located.kind !== "file") return;
-    const { path, hot: { row, info } } = located;
+    const { path, stat: seen, hot: { row, info } } = located;
     // The reconciler has just read a small file.
     if (hashStateOf(info) !== NOT_HASHED) return await pace(wasStale ? row.size : 0);
+    // A write within the same coarse mtime would later look like damage.
+    const waitMs = seen === undefined ? 0 : msUntilNextMtime(seen, Date.now());
+    if (waitMs > 0) await sleep(systemTimers, waitMs);
     const hash = await hashFile(files, path, row.size, { pace, sums });
     if (hash === undefined) return;
     await this.#reconciler.transact(bucket, [key], (change) => {

@@ -4,7 +4,7 @@
  */
 
 import type { DiskReserve } from "../../base/disk/disk_reserve.ts";
-import { accessDenied } from "../../base/errors.ts";
+import { accessDenied, S3Error } from "../../base/errors.ts";
 import { openBodyMd5 } from "../../base/hashes/body_md5.ts";
 import { BlobGone, type Blobs, type BlobTarget, type ReadPurpose } from "../../store/blobs.ts";
 import { ObjectDamaged } from "../../store/damaged_objects.ts";
@@ -21,6 +21,8 @@ import { isUnchangedOrGrown } from "../catalog/file_evidence.ts";
 import type { HotObject } from "../catalog/hot_objects.ts";
 import { FileBuckets } from "./file_buckets.ts";
 import { BytesObject, FileObject } from "../files/file_object.ts";
+import { hashFile } from "../files/file_hash.ts";
+import type { Content } from "../files/sums/sum_store.ts";
 import { FileReader } from "../files/file_reader.ts";
 import { isProtected } from "../files/protected_files.ts";
 import { checksDownloads, type FileStoreContext } from "./file_store_context.ts";
@@ -80,6 +82,8 @@ export type FileBlob =
     readonly mtime: number;
     /** The file's last byte, if it is known without a read. */
     readonly lastByte?: number | undefined;
+    /** The parts of which the file was joined. */
+    readonly parts?: readonly Content[] | undefined;
   }
   | PartBlob;
 
@@ -227,7 +231,7 @@ export class FileBlobs implements Blobs<FileBlob> {
     return findAccessOfCopy(this.#context.tree, from, isOwn ? source.path : undefined, to);
   }
 
-  restrict(blob: FileBlob, to: KeyAddress, access: FileAccess): Promise<FileBlob> {
+  async restrict(blob: FileBlob, to: KeyAddress, access: FileAccess): Promise<FileBlob> {
     const { files, tree } = this.#context;
     // The journal cannot record an access, so a small copy needs a temp file too.
     const fill = async (path: string): Promise<void> => {
@@ -238,7 +242,8 @@ export class FileBlobs implements Blobs<FileBlob> {
       }
       await tree.run(to.bucket, setAccess, path, access);
     };
-    return this.#newFile(to, fill, { suffix: RESTORED });
+    const restricted = await this.#newFile(to, fill, { suffix: RESTORED });
+    return blob.kind === "temp" ? { ...restricted, parts: blob.parts } : restricted;
   }
 
   async backdate(
@@ -263,11 +268,22 @@ export class FileBlobs implements Blobs<FileBlob> {
       part.kind === "part" && part.md5 ? { hash: part.md5, size: part.row.size } : []
     );
     await this.#context.sums.join(multipartEtag(contents.map(({ hash }) => hash)), contents);
-    return await this.#newFile(to, async (temp) => {
+    const joined = await this.#newFile(to, async (temp) => {
       await this.#requireRoom(to.bucket, size);
       using target = await this.#context.files.openWritable(temp);
       for (const row of rows) await this.#append(to, row, target);
     }, { link });
+    return { ...joined, parts: contents };
+  }
+
+  async requireIntact(blob: FileBlob): Promise<void> {
+    if (blob.kind !== "temp" || blob.parts === undefined) return;
+    const partSizes = blob.parts.map(({ size }) => size);
+    const size = partSizes.reduce((sum, size) => sum + size, 0);
+    const found = await hashFile(this.#context.files, this.#pathOf(blob), size, { partSizes });
+    if (found === multipartEtag(blob.parts.map(({ hash }) => hash))) return;
+    const message = "A part was damaged on the server's disk; upload the parts again.";
+    throw new S3Error("InvalidPart", { message });
   }
 
   open(info: ObjectInfo, blob: FileBlob, purpose: ReadPurpose = "download"): Promise<OpenObject> {
@@ -454,7 +470,7 @@ export class FileBlobs implements Blobs<FileBlob> {
     to: KeyAddress,
     fill: (path: string) => Promise<void>,
     { link, suffix = "" }: { link?: (path: string) => Promise<boolean>; suffix?: string } = {},
-  ): Promise<FileBlob> {
+  ): Promise<Extract<FileBlob, { kind: "temp" }>> {
     const { tree, temps, isStrict, clock } = this.#context;
     const temp = temps.newName(to.bucket) + suffix;
     const mtime = backdatedMtime(clock);

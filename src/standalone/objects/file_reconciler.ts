@@ -44,6 +44,7 @@ import {
   isEdited,
   isJustChanged,
   isUnchangedOrGrown,
+  msUntilNextMtime,
 } from "../catalog/file_evidence.ts";
 import {
   factsOfFile,
@@ -95,6 +96,8 @@ export class FileReconciler implements Disposable {
   readonly #context: FileStoreContext;
   /** The refreshes in flight, at most one per key. */
   readonly #refreshing = new Map<string, Promise<boolean>>();
+  /** The files that may have been written again after their hash, without getting a new mtime. */
+  readonly #racy = new Map<string, Pick<ObjectRow, "etag">>();
   readonly #closing = new AbortController();
 
   constructor(context: FileStoreContext) {
@@ -257,6 +260,7 @@ export class FileReconciler implements Disposable {
         if (isComparable(change.findObject(bucket, key), found.stat)) return false;
         const ctime = ctimeToRecord(found.stat, readMs);
         this.noteFound(change, bucket, key, found.stat, { ...facts, ctime });
+        change.onCommit(() => this.#recheckIfRacy(bucket, key, facts.etag, found.stat, readMs));
         return true;
       }
       return false;
@@ -274,6 +278,8 @@ export class FileReconciler implements Disposable {
     const comparable = await look(() => this.#findComparable(bucket, key));
     if (comparable === undefined) return false;
     const { row, found } = comparable;
+    const isWritten = isEdited(row, found.stat) ||
+      this.#racy.get(objectId(bucket, key))?.etag === row.etag;
     if (replacesLink(row, found)) {
       // Even equal bytes are a new object, so that the copies learn who may read them.
       await this.#recordEdit(row, false);
@@ -285,7 +291,7 @@ export class FileReconciler implements Disposable {
     // Known damage stays damage. Otherwise `touch` would send the damaged bytes to the replicas.
     // A read-only folder is exempt, because zs3 could never repair the file there.
     const isDamaged = damaged.has(info);
-    if (!isEqual && isEdited(row, found.stat) && (!isDamaged || tree.places.isReadOnly(bucket))) {
+    if (!isEqual && isWritten && (!isDamaged || tree.places.isReadOnly(bucket))) {
       if (await this.#recordEdit(row, expected === undefined) && isDamaged) damaged.remove(info);
       return true;
     }
@@ -327,6 +333,32 @@ export class FileReconciler implements Disposable {
     const row = this.#context.catalog.read.findObject(bucket, key);
     if (row === undefined || !this.#context.damaged.has(objectInfo(row, null))) return false;
     return await this.#recordEdit(row, true);
+  }
+
+  /** Hashes a file again once its coarse mtime has passed. Other bytes until then are an edit. */
+  #recheckIfRacy(
+    bucket: string,
+    key: string,
+    etag: string | null,
+    stat: FileStat,
+    readMs: number,
+  ): void {
+    if (msUntilNextMtime(stat, readMs) <= 0 || stat.size > ADOPTED_HASH_BYTES_MAX) return;
+    const { catalog: { read } } = this.#context;
+    const id = objectId(bucket, key);
+    const racy = { etag };
+    this.#racy.set(id, racy);
+    const recheck = async (): Promise<void> => {
+      const waitMs = Math.max(0, msUntilNextMtime(stat, Date.now()));
+      await sleep(systemTimers, waitMs, this.#closing.signal);
+      this.#closing.signal.throwIfAborted();
+      const hot = this.#racy.get(id) === racy ? read.findHotObject(bucket, key) : undefined;
+      if (hot?.row.etag !== racy.etag) return;
+      hot.isSuspect = true;
+      await this.find(bucket, key);
+    };
+    // The next request for the key meets and reports any error.
+    recheck().catch(() => {}).finally(() => this.#racy.get(id) === racy && this.#racy.delete(id));
   }
 
   #defer({ bucket, key }: KeyAddress): void {
@@ -382,6 +414,7 @@ export class FileReconciler implements Disposable {
       const meta = keepsMetadata ? inheritedMeta(current, facts.meta) : facts.meta;
       const ctime = ctimeToRecord(stat, readMs);
       this.noteFound(change, bucket, key, stat, { ...facts, meta, modified, ctime });
+      change.onCommit(() => this.#recheckIfRacy(bucket, key, facts.etag, stat, readMs));
       return true;
     }) ?? false;
   }

@@ -13,13 +13,16 @@ import {
   versionOf,
   wasWritten,
 } from "../../store/rows/object_row.ts";
-import { isJustChanged, isUnchangedOrGrown } from "../catalog/file_evidence.ts";
+import { isJustChanged, isUnchangedOrGrown, msUntilNextMtime } from "../catalog/file_evidence.ts";
 import type { HotObject } from "../catalog/hot_objects.ts";
 import type { Content } from "../files/sums/sum_store.ts";
 import type { FileTree } from "../files/file_tree.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import type { DamagedObjects } from "../../store/damaged_objects.ts";
 import type { Files } from "../../base/disk/files.ts";
+
+/** The time in which the reconciler repeats a hash that it took within a coarse mtime. */
+const RECHECK_MS = 5_000;
 
 /**
  * An object's file. With `hot` it is the current version, and is valid until the object changes.
@@ -102,7 +105,10 @@ export function recordDamage(context: DamageContext, blob: ObjectFile): boolean 
   if (hot !== undefined && !describesFile(hot.row, stat)) return false;
   // An edit with the same size and mtime may have been recorded during the read.
   if (!hasSameRow(context, blob)) return false;
-  const mayBeEdit = tree.places.folders.has(info.bucket) && isJustChanged(stat);
+  // Only the row of a file that another program wrote has a change time.
+  const isRacy = typeof hot?.row.ctime === "number" &&
+    msUntilNextMtime(stat, Date.now()) > -RECHECK_MS;
+  const mayBeEdit = isRacy || (tree.places.folders.has(info.bucket) && isJustChanged(stat));
   if (hot !== undefined && mayBeEdit && !damaged.has(info)) {
     hot.isSuspect = true;
     return false;

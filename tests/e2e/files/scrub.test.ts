@@ -113,9 +113,9 @@ Deno.test("reads verify small objects, and copies never give damaged bytes a new
   assertEquals((await server.send("GET", "/bkt/read")).bytes, SMALL);
 });
 
-Deno.test("--verify-reads cuts a damaged download short, and all threads then refuse it", async () => {
+Deno.test("a damaged download is cut short, and all threads then refuse it", async () => {
   await using dir = await TempDir.make();
-  await using server = await ScrubbedServer.start(dir.path, "--verify-reads", "--threads=2");
+  await using server = await ScrubbedServer.start(dir.path, "--threads=2");
   using stack = new DisposableStack();
   const clients = new Map<string, Deno.HttpClient>();
   const connectToEachThread = async () => {
@@ -136,7 +136,8 @@ Deno.test("--verify-reads cuts a damaged download short, and all threads then re
   const threads = await connectToEachThread();
   for (const [index, client] of threads.entries()) {
     assertEquals((await server.send("GET", "/bkt/parts", { client })).bytes, LARGE);
-    for (const key of [`small${index}`, index]) await server.flip(`bkt/${key}`);
+    await server.flip(`bkt/small${index}`);
+    await server.flip(`bkt/${index}`, LARGE.length - 1);
     assertEquals((await server.send("GET", `/bkt/small${index}`, { client })).status, 500);
     await assertRejects(() => server.send("GET", `/bkt/${index}`, { client }));
   }

@@ -1,0 +1,207 @@
+// Tags: soak
+
+/**
+ * Damages a random byte of an object that was written in each of the ways to write one, and reads
+ * it in each of the ways to read one. No wrong byte may arrive, and no copy may hide the damage.
+ */
+
+import { assert, assertEquals } from "@std/assert";
+import { AwsClient } from "aws4fetch";
+import { Buffer } from "node:buffer";
+import { existsSync } from "node:fs";
+import { removeDatabase } from "../../../src/base/disk/rebuildable_database.ts";
+import { sumsPath } from "../../../src/standalone/files/sums/sum_table.ts";
+import { md5, patternBytes } from "../../support/bytes.ts";
+import { flipByte } from "../../support/disks/flip_byte.ts";
+import { expectFaults } from "../../support/internal_errors.ts";
+import { ScrubbedServer } from "../../support/programs/scrubbed_server.ts";
+import { seedsToRun } from "../../support/random_work.ts";
+import { SeededRandom } from "../../support/seed.ts";
+import { TempDir } from "../../support/temp_dir.ts";
+import { until } from "../../support/until.ts";
+
+const MiB = 1024 * 1024;
+const SSE = { "x-amz-server-side-encryption": "AES256" };
+const signer = new AwsClient({
+  accessKeyId: "minioadmin",
+  secretAccessKey: "minioadmin",
+  service: "s3",
+  retries: 0,
+});
+
+/** Each writer stores `bytes` under `key`. It may return how the object differs from a plain one. */
+const WRITERS = {
+  async put({ server, key, bytes }) {
+    await server.put(`/bkt/${key}`, bytes);
+  },
+  async parts({ server, key, bytes, split }) {
+    await server.putInParts(`/bkt/${key}`, [bytes.slice(0, split), bytes.slice(split)]);
+    return { hasParts: true };
+  },
+  async copy({ server, key, bytes }) {
+    await server.put("/bkt/source", bytes);
+    await server.put(`/bkt/${key}`, "", { "x-amz-copy-source": "/bkt/source" });
+  },
+  async "part-copy"({ server, key, bytes }) {
+    await server.put("/bkt/source", bytes);
+    assert(await copyPart(server, "/bkt/source", key));
+  },
+  async rename({ server, key, bytes }) {
+    await server.put("/bkt/source", bytes);
+    await server.put(`/bkt/${key}?renameObject`, "", { "x-amz-rename-source": "bkt/source" });
+  },
+  async encrypted({ server, key, bytes }) {
+    await server.put(`/bkt/${key}`, bytes, SSE);
+    return { isEncrypted: true };
+  },
+  async "by-hand"({ server, key, bytes }) {
+    await Deno.writeFile(`${server.dataDir}/${key}`, bytes);
+    await Deno.utime(`${server.dataDir}/${key}`, 1e9, 1e9);
+    await Deno.rename(`${server.dataDir}/${key}`, `${server.dataDir}/bkt/${key}`);
+    assertEquals((await server.send("HEAD", `/bkt/${key}`)).status, 200);
+  },
+  async noncurrent({ server, key, bytes }) {
+    const id = await server.put(`/bkt/${key}`, bytes);
+    await server.put(`/bkt/${key}`, "newer");
+    return { query: `versionId=${id}`, file: `.versions/bkt/%~=${key}/${id}` };
+  },
+};
+
+/** Each reader asks for the damaged byte, and checks every byte that arrives. */
+const READERS = {
+  whole: (object) => download(object, object.url, 0, object.bytes.length),
+  range(object, random) {
+    const { start, end } = around(object, random);
+    return download(object, object.url, start, end, { range: `bytes=${start}-${end - 1}` });
+  },
+  part(object) {
+    const { bytes, split, hasParts, at, url } = object;
+    const isSecond = hasParts && at >= split;
+    const [start, end] = isSecond ? [split, bytes.length] : [0, hasParts ? split : bytes.length];
+    return download(object, `${url}&partNumber=${isSecond ? 2 : 1}`, start, end);
+  },
+  async zip({ server, key, query, bytes }) {
+    const link = await signer.sign(`${server.url}/bkt/${key}?${query}`, {
+      aws: { signQuery: true },
+    });
+    const objects = [[key, new URL(link.url).search.slice(1)]];
+    const manifest = { name: "a.zip", bucket: "bkt", prefix: "", query: "", objects };
+    const request = await signer.sign(`${server.url}/_zs3/zip`, {
+      method: "POST",
+      body: `manifest=${JSON.stringify(manifest)}\r\n`,
+    });
+    const { received, isComplete } = await receive(request);
+    if (isComplete) return assert(received.includes(`"${key}": InternalError`));
+    const content = received.subarray(30 + key.length); // This skips the entry's header.
+    assert(content.length < bytes.length && content.equals(bytes.subarray(0, content.length)));
+  },
+  copy: (object) => assertNoCopy(object, {}),
+  "copy-encrypted": (object) => assertNoCopy(object, SSE),
+  async "part-copy"(object, random) {
+    const { start, end } = around(object, random);
+    const range = { "x-amz-copy-source-range": `bytes=${start}-${end - 1}` };
+    assertEquals(await copyPart(object.server, object.source, "laundered", range), false);
+  },
+};
+
+function around({ at, bytes }, random) {
+  const reach = random.pick([1, 100, 70_000, 600_000]);
+  return {
+    start: Math.max(0, at - random.below(reach)),
+    end: Math.min(bytes.length, at + 1 + random.below(reach)),
+  };
+}
+
+async function receive(request: Request) {
+  const chunks = [];
+  const response = await fetch(request).catch(() => undefined);
+  let isComplete = response !== undefined;
+  try {
+    for await (const chunk of response?.body ?? []) chunks.push(chunk);
+  } catch {
+    isComplete = false;
+  }
+  return { status: response?.status, received: Buffer.concat(chunks), isComplete };
+}
+
+async function download({ bytes, lacksSums }, url, start, end, headers = {}) {
+  const { status, received, isComplete } = await receive(await signer.sign(url, { headers }));
+  if (isComplete) return assertEquals(status, 500);
+  assert(received.length < end - start);
+  // A whole file without sums is the exception: only its last piece waits for the hash.
+  if (lacksSums && end - start === bytes.length) return;
+  assert(received.equals(bytes.subarray(start, start + received.length)), "a wrong byte arrived");
+}
+
+async function assertNoCopy({ server, source }, headers) {
+  const { text } = await server.send("PUT", "/bkt/laundered", {
+    headers: { "x-amz-copy-source": source, ...headers },
+  });
+  assert(text.includes("<Code>InternalError"), text);
+  assertEquals((await server.send("HEAD", "/bkt/laundered")).status, 404);
+}
+
+/** Copies one part, and completes its upload. Returns false if the copy is refused. */
+async function copyPart(server, source, key, headers = {}) {
+  const created = await server.send("POST", `/bkt/${key}?uploads`);
+  const upload = `/bkt/${key}?uploadId=${/<UploadId>(.*)<\/UploadId>/.exec(created.text)[1]}`;
+  const { text } = await server.send("PUT", `${upload}&partNumber=1`, {
+    headers: { "x-amz-copy-source": source, ...headers },
+  });
+  if (text.includes("<Code>InternalError")) return false;
+  const part = `<Part><PartNumber>1</PartNumber>${/<ETag>.*<\/ETag>/.exec(text)[0]}</Part>`;
+  const body = `<CompleteMultipartUpload>${part}</CompleteMultipartUpload>`;
+  return (await server.send("POST", upload, { body })).status === 200;
+}
+
+async function writeObject(server, random, writer, reader) {
+  const key = `${writer}.${reader}`;
+  const split = 5 * MiB + random.below(100_000);
+  const size = (writer === "parts" ? split : 0) + 1 + random.below(random.pick([2e5, 1e6]));
+  const bytes = patternBytes(size, random.below(2 ** 30));
+  const usual = { server, key, bytes, split, reader, query: "", file: `bkt/${key}` };
+  const object = { ...usual, ...await WRITERS[writer](usual) };
+  const source = `/bkt/${key}${object.query && `?${object.query}`}`;
+  const at = random.pick([0, size - 1, random.below(size), random.below(size)]);
+  return { ...object, at, source, url: `${server.url}/bkt/${key}?${object.query}` };
+}
+
+for (const seed of seedsToRun([1, 2])) {
+  const lacksSums = seed % 2 === 0;
+  Deno.test(`no damaged byte leaves, ${lacksSums ? "without" : "with"} sums: seed ${seed}`, async () => {
+    const random = new SeededRandom(seed);
+    await using dir = await TempDir.make();
+    const mirror = `${dir.path}/mirror`;
+    await using server = await ScrubbedServer.start(`${dir.path}/data`, `--replicate=*=${mirror}`);
+    await server.enableVersioning();
+    const objects = [];
+    for (const writer of Object.keys(WRITERS)) {
+      for (const reader of Object.keys(READERS)) {
+        objects.push({ ...await writeObject(server, random, writer, reader), lacksSums });
+      }
+    }
+    await server.send("GET", "/bkt?list-type=2");
+    const current = objects.filter(({ query }) => query === "");
+    await until(() => current.every(({ file }) => existsSync(`${mirror}/${file}`)), "the mirror");
+    await until(
+      () => objects.every(({ file }) => existsSync(`${server.dataDir}/${file}`)),
+      "files",
+    );
+    // TODO wait
+    await server.restart(() => lacksSums && removeDatabase(sumsPath(server.dataDir)));
+    expectFaults(/is damaged|bytes of .* are damaged/);
+    for (const object of objects) {
+      const { at, file, isEncrypted, key, reader } = object;
+      // Each encrypted chunk of 64 KiB lies between a nonce of 12 bytes and a tag of 16.
+      await flipByte(`${server.dataDir}/${file}`, isEncrypted ? at + 12 + 28 * (at >> 16) : at);
+      await READERS[reader](object, random).catch((cause) => {
+        throw new Error(`${key} has ${object.bytes.length} bytes, damaged at ${at}`, { cause });
+      });
+    }
+    await server.untilDamaged(...objects.filter(({ query }) => query).map(({ key }) => key));
+    for (const { key, bytes } of current) {
+      assertEquals(md5((await server.send("GET", `/bkt/${key}`)).bytes), md5(bytes), key);
+    }
+    assertEquals((await server.status()).scrub.repairedCount, current.length);
+  });
+}

@@ -1,0 +1,371 @@
+/** Tests that piece sums are derived data, and that a file's owner gets no false alarm. */
+
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import { Buffer } from "node:buffer";
+import { openDatabase } from "../../src/base/disk/database.ts";
+import { diskFiles } from "../../src/base/disk/files.ts";
+import { removeDatabase } from "../../src/base/disk/rebuildable_database.ts";
+import { openFileStore } from "../../src/standalone/file_store.ts";
+import { PIECE_BYTES } from "../../src/standalone/files/sums/piece_sums.ts";
+import { SumStore } from "../../src/standalone/files/sums/sum_store.ts";
+import { sumsPath, SumTable } from "../../src/standalone/files/sums/sum_table.ts";
+import { ObjectDamaged } from "../../src/store/damaged_objects.ts";
+import { at, BUCKET, createBucket, put, readBytes } from "../contract/object_store/support.ts";
+import { md5, patternBytes } from "../support/bytes.ts";
+import { flipByte } from "../support/disks/flip_byte.ts";
+import { SeededRandom } from "../support/seed.ts";
+import { TempDir } from "../support/temp_dir.ts";
+import { until } from "../support/until.ts";
+
+const MiB = 1024 * 1024;
+const BODY = patternBytes(1_500_000);
+const LATE = { start: 1_000_000, end: 1_200_000 };
+const unpaced = () => Promise.resolve();
+
+/** Opens a store whose bucket is in the data directory, or with `folder` a served one. */
+async function openWorld({ folder, ...options } = {}) {
+  const temp = await TempDir.make();
+  const dataDir = `${temp.path}/data`;
+  const root = folder ? `${temp.path}/folder` : `${dataDir}/${BUCKET}`;
+  Deno.mkdirSync(dataDir);
+  if (folder) Deno.mkdirSync(root);
+  if (folder) Deno.writeTextFileSync(`${root}/other`, "other");
+  const folders = new Map(folder ? [[BUCKET, { path: root, ...folder }]] : []);
+  const open = () => openFileStore({ dataDir, durability: "relaxed", folders, ...options });
+  const world = {
+    dataDir,
+    path: `${root}/key`,
+    store: await open(),
+    async reopen(meanwhile) {
+      await world.store[Symbol.asyncDispose]();
+      await meanwhile?.();
+      world.store = await open();
+    },
+    forgetSums: () => world.reopen(() => removeDatabase(sumsPath(dataDir))),
+    /** Writes the file as its owner does, long before anything else happens to it. */
+    async add(bytes = BODY) {
+      Deno.writeFileSync(world.path, bytes);
+      Deno.utimeSync(world.path, 1e9, 1e9);
+      await world.store.head(at("key"));
+    },
+    edit(offset, bytes) {
+      using file = Deno.openSync(world.path, { write: true });
+      file.seekSync(offset, Deno.SeekMode.Start);
+      file.writeSync(bytes);
+    },
+    read: (range, key = "key") => readBytes(world.store, at(key), range),
+    /** Reads the first chunk, runs `meanwhile`, and returns what arrives and the error, if any. */
+    async download(meanwhile) {
+      using object = await world.store.open(at("key"));
+      const chunks = [];
+      try {
+        for await (const chunk of object.body()) if (chunks.push(chunk) === 1) await meanwhile();
+      } catch (error) {
+        return { bytes: Buffer.concat(chunks), error };
+      }
+      return { bytes: Buffer.concat(chunks) };
+    },
+    untilWithoutSums: (bytes) =>
+      until(
+        async () => (await world.store.index.sums.bytesWithoutSums.latest())?.value === bytes,
+        `${bytes} bytes without sums`,
+      ),
+    assertNoAlarm: () => assertEquals(world.store.index.integrity.damaged.size, 0),
+    async [Symbol.asyncDispose]() {
+      await world.store[Symbol.asyncDispose]();
+      await temp[Symbol.asyncDispose]();
+    },
+  };
+  if (!folder) await createBucket(world.store, BUCKET);
+  await world.store.index.tree.flush();
+  return world;
+}
+
+function querySums({ dataDir }, sql) {
+  const database = openDatabase(sumsPath(dataDir));
+  try {
+    return database.prepare(sql).all();
+  } finally {
+    database.close();
+  }
+}
+
+function assertRange(bytes, { start, end }, whole = BODY) {
+  assertEquals(md5(bytes), md5(whole.subarray(start, end + 1)), `bytes ${start}-${end}`);
+}
+
+async function putInParts(store, key, bodies, extras = []) {
+  const { uploadId } = await store.createUpload({ ...at(key), initiator: "a", meta: { user: {} } });
+  const parts = [];
+  for (const [index, bytes] of bodies.entries()) {
+    const body = ReadableStream.from([bytes]);
+    const part = { ...at(key), uploadId, number: index + 1, body, sizeHint: bytes.length };
+    parts.push(await store.putPart({ ...part, finalize: () => undefined, ...extras[index] }));
+  }
+  return () => store.completeUpload({ ...at(key), uploadId, parts });
+}
+
+const PLACES = {
+  "the data directory": {},
+  "a served folder": { folder: { isReadOnly: false } },
+  "a read-only folder": { folder: { isReadOnly: true } },
+};
+
+for (const [place, options] of Object.entries(PLACES)) {
+  Deno.test(`in ${place}, a log that grows during a download arrives`, async () => {
+    await using world = await openWorld(options);
+    await world.add();
+    const append = () => Deno.writeTextFile(world.path, "one more line\n", { append: true });
+    const { bytes, error } = await world.download(append);
+    assertEquals([md5(bytes), error], [md5(BODY), undefined]);
+    assertEquals((await world.read()).length, BODY.length + 14);
+    world.assertNoAlarm();
+  });
+
+  Deno.test(`in ${place}, an edit in place ends only the download that it would tear`, async () => {
+    await using world = await openWorld(options);
+    await world.add();
+    const { bytes, error } = await world.download(() => world.edit(MiB, new Uint8Array(4096)));
+    assertEquals([error?.code, bytes.equals(BODY.subarray(0, bytes.length))], ["SlowDown", true]);
+    assertEquals(md5(await world.read()), md5(Deno.readFileSync(world.path)));
+    world.assertNoAlarm();
+  });
+
+  Deno.test(`in ${place}, a file can be replaced or touched between and during reads`, async () => {
+    await using world = await openWorld(options);
+    await world.add();
+    assertRange(await world.read(LATE), LATE);
+    const replace = (bytes) => {
+      Deno.writeFileSync(`${world.path}.new`, bytes);
+      Deno.renameSync(`${world.path}.new`, world.path);
+    };
+    const other = patternBytes(BODY.length, 2);
+    replace(other);
+    assertRange(await world.read(LATE), LATE, other);
+    assertEquals(md5((await world.download(() => replace(BODY))).bytes), md5(other));
+    assertEquals(md5((await world.download(() => Deno.utime(world.path, 9, 9))).bytes), md5(BODY));
+    assertRange(await world.read(LATE), LATE);
+    world.assertNoAlarm();
+  });
+
+  Deno.test(`in ${place}, a second write within one coarse mtime is an edit`, async () => {
+    await using world = await openWorld(options);
+    const second = Math.ceil(Date.now() / 1000);
+    const write = (bytes) => {
+      Deno.writeFileSync(world.path, bytes);
+      Deno.utimeSync(world.path, second, second);
+    };
+    write(BODY);
+    assertRange(await world.read(LATE), LATE);
+    const other = patternBytes(BODY.length, 2);
+    write(other);
+    // The data directory has to notice the write without a read that finds a wrong sum.
+    if (options.folder) await world.read(LATE).catch(({ code }) => assertEquals(code, "SlowDown"));
+    await until(async () => (await world.store.head(at("key"))).etag === md5(other), "the edit");
+    assertRange(await world.read(LATE), LATE, other);
+    world.assertNoAlarm();
+  });
+}
+
+Deno.test("on a full disk, no sums are saved, and reads are still checked", async () => {
+  const space = (path) => ({ ...diskFiles.space(path), freeBytes: 0 });
+  const files = { ...diskFiles };
+  await using world = await openWorld({ files });
+  await world.add();
+  files.space = space;
+  await world.forgetSums();
+  assertRange(await world.read(LATE), LATE);
+  assertEquals(md5(await world.read()), md5(BODY));
+  world.assertNoAlarm();
+  await world.untilWithoutSums(BODY.length);
+  await flipByte(world.path, LATE.start);
+  await assertRejects(() => world.read(LATE), ObjectDamaged);
+});
+
+const FAULTS = {
+  missing: (world) => removeDatabase(sumsPath(world.dataDir)),
+  wrong: (world) => querySums(world, "UPDATE runs SET sums = randomblob(length(sums))"),
+  short: (world) => querySums(world, "UPDATE runs SET sums = substr(sums, 1, 41)"),
+  shifted: (world) => querySums(world, "UPDATE runs SET start = start + 7, stop = stop - 3"),
+  "too long": (world) => querySums(world, "UPDATE runs SET stop = stop + 99999"),
+  mistyped: (world) => querySums(world, "UPDATE runs SET start = 'a', sums = 5"),
+  "in a corrupt file": (world) => Deno.writeFileSync(sumsPath(world.dataDir), patternBytes(9000)),
+  "in a torn file": (world) => Deno.truncateSync(sumsPath(world.dataDir), 5000),
+};
+
+for (const [name, spoil] of Object.entries(FAULTS)) {
+  Deno.test(`sums that are ${name} never fail a sound file, and are learned again`, async () => {
+    await using world = await openWorld();
+    const checksum = { algorithm: "CRC32", value: "AAAAAA==", type: "FULL_OBJECT" };
+    await put(world.store, "key", BODY, { meta: { checksum } });
+    const plan = ({ meta }) => ({ meta, checksum: "keep" });
+    const tiny = { start: BODY.length - 9, end: BODY.length - 1 };
+    for (
+      const use of [
+        async () => assertEquals(md5(await world.read()), md5(BODY)),
+        async () => assertRange(await world.read(LATE), LATE),
+        async () => assertRange(await world.read(tiny), tiny),
+        () => world.store.copy({ from: at("key"), to: at("copy"), plan }),
+      ]
+    ) {
+      await world.reopen(() => spoil(world));
+      await use();
+      world.assertNoAlarm();
+      await world.untilWithoutSums(0);
+    }
+  });
+}
+
+Deno.test("wrong sums do not fail the download of a file that is replaced meanwhile", async () => {
+  await using world = await openWorld();
+  await put(world.store, "key", BODY);
+  await world.reopen(() => FAULTS.short(world));
+  const { bytes, error } = await world.download(async () => {
+    await put(world.store, "key", "newer");
+    await world.store.index.tree.flush();
+  });
+  assertEquals([md5(bytes), error], [md5(BODY), undefined]);
+});
+
+Deno.test("random ranges of an object with uneven parts are right, and read only their pieces", async () => {
+  let readBytes = 0;
+  const open = (path) => {
+    const file = diskFiles.open(path);
+    for (const name of file ? ["read", "readSync"] : []) {
+      const read = file[name].bind(file);
+      file[name] = (buffer) => (readBytes += buffer.length, read(buffer));
+    }
+    return file;
+  };
+  await using world = await openWorld({ files: { ...diskFiles, open } });
+  const whole = patternBytes(15 * MiB);
+  const edges = [0, 5 * MiB + 1, 14 * MiB + 777, whole.length];
+  const bodies = edges.slice(1).map((end, index) => whole.subarray(edges[index], end));
+  await (await putInParts(world.store, "key", bodies))();
+  await world.reopen();
+  const random = new SeededRandom(1);
+  for (let round = 0; round < 150; round++) {
+    const length = 1 + random.below(random.pick([9, PIECE_BYTES, 5 * PIECE_BYTES]));
+    const near = random.pick([...edges, 13 * MiB + 1, random.below(whole.length)]);
+    const start = Math.max(0, Math.min(near - random.below(length + 1), whole.length - length));
+    const range = { start, end: start + length - 1 };
+    readBytes = 0;
+    assertRange(await world.read(range), range, whole);
+    assert(readBytes <= length + 2 * PIECE_BYTES, `${readBytes} bytes were read for ${length}`);
+  }
+});
+
+Deno.test("a range does not wait for a slow file, whose sums the hashing job then learns", async () => {
+  const slow = Promise.withResolvers();
+  let opens = -Infinity;
+  // The first file that a request opens is its own, and the second one is for the hash.
+  const open = (path) => {
+    const file = diskFiles.open(path);
+    if (++opens !== 2) return file;
+    const read = file.read.bind(file);
+    return Object.assign(file, { read: (buffer) => slow.promise.then(() => read(buffer)) });
+  };
+  await using world = await openWorld({ files: { ...diskFiles, open } });
+  await put(world.store, "key", BODY);
+  await world.forgetSums();
+  await world.store.head(at("key"));
+  opens = 0;
+  assertRange(await world.read(LATE), LATE);
+  assertRange(await world.read(LATE), LATE);
+  assertEquals(opens, 3);
+  slow.resolve();
+  await world.untilWithoutSums(BODY.length);
+  await world.store.index.integrity.hashing.run(unpaced);
+  await world.untilWithoutSums(0);
+});
+
+Deno.test("the scrub learns the sums of current and noncurrent versions", async () => {
+  await using world = await openWorld();
+  await world.store.updateBucket(BUCKET, { versioning: "Enabled" });
+  await put(world.store, "key", BODY);
+  await put(world.store, "key", BODY.slice(1));
+  await put(world.store, "small", BODY.slice(0, PIECE_BYTES));
+  await world.untilWithoutSums(0);
+  await world.forgetSums();
+  await world.untilWithoutSums(2 * BODY.length - 1);
+  const ignore = () => {};
+  const watch = { pace: unpaced, progress: ignore, passed: ignore, verified: ignore };
+  await world.store.index.integrity.check(watch, undefined);
+  await world.untilWithoutSums(0);
+});
+
+Deno.test("sums are removed with the last object or part that has their content", async () => {
+  await using world = await openWorld();
+  const countAfterSweeps = async () => {
+    for (let sweep = 0; sweep < 2; sweep++) await world.store.index.sums.run();
+    return querySums(world, "SELECT DISTINCT id FROM runs").length;
+  };
+  for (const key of ["a", "b"]) await put(world.store, key, BODY);
+  const complete = await putInParts(world.store, "parts", [BODY.slice(1)]);
+  await world.store.delete(at("a"));
+  assertEquals(await countAfterSweeps(), 2);
+  await complete();
+  assertEquals(await countAfterSweeps(), 2);
+  await world.untilWithoutSums(0);
+  for (const key of ["b", "parts"]) await world.store.delete(at(key));
+  assertEquals(await countAfterSweeps(), 0);
+});
+
+Deno.test("the sums of a large file go to the disk as they are computed", async () => {
+  await using temp = await TempDir.make();
+  Deno.mkdirSync(`${temp.path}/.index`);
+  const world = { dataDir: temp.path };
+  const content = { hash: md5(BODY), size: 1040 * MiB };
+  {
+    using sums = new SumStore({ table: new SumTable(temp.path, diskFiles) });
+    await using recorder = sums.record();
+    for (let count = 0; count < 1040; count++) recorder.update(BODY.subarray(0, MiB));
+    assertEquals(querySums(world, "SELECT stop FROM runs").length, 128);
+    await recorder.save(content.hash);
+    for (const offset of [0, 1024 * MiB - 1, content.size - 1]) assert(sums.find(content, offset));
+  }
+  assertEquals(querySums(world, "SELECT stop FROM runs").length, 130);
+  assert(Deno.statSync(sumsPath(temp.path)).size < content.size / 5000);
+});
+
+Deno.test("the sums of the smallest files take under 0.1% of their space", async () => {
+  await using temp = await TempDir.make();
+  Deno.mkdirSync(`${temp.path}/.index`);
+  const count = 2000;
+  {
+    using sums = new SumStore({ table: new SumTable(temp.path, diskFiles) });
+    for (let index = 0; index < count; index++) {
+      const recorder = sums.record();
+      recorder.update(BODY.subarray(0, PIECE_BYTES + 1));
+      await recorder.save(md5(Buffer.from(`${index}`)));
+    }
+  }
+  assert(Deno.statSync(sumsPath(temp.path)).size < count * PIECE_BYTES / 1000);
+});
+
+Deno.test("a damaged part is not encrypted when its upload is completed", async () => {
+  await using world = await openWorld();
+  const bodies = [patternBytes(5 * MiB), BODY];
+  const complete = await putInParts(world.store, "key", bodies, [{}, { mustEncrypt: true }]);
+  const [{ name }] = Deno.readDirSync(`${world.dataDir}/.tmp`);
+  await flipByte(`${world.dataDir}/.tmp/${name}`, 10);
+  assertEquals((await assertRejects(complete)).code, "InvalidPart");
+});
+
+const OPT_OUTS = {
+  "--verify-reads=false": { verifiesReads: false },
+  "an unverified folder": { unverifiedBuckets: [BUCKET] },
+};
+
+for (const [name, options] of Object.entries(OPT_OUTS)) {
+  Deno.test(`with ${name}, a download is not checked, but a copied part is`, async () => {
+    await using world = await openWorld(options);
+    await world.add();
+    await flipByte(world.path, LATE.start); // This is what a write through mmap can look like.
+    assertEquals(md5(await world.read()), md5(Deno.readFileSync(world.path)));
+    world.assertNoAlarm();
+    await world.forgetSums();
+    using source = await world.store.open({ ...at("key"), copiedTo: at("copy") });
+    await assertRejects(() => new Response(source.body(LATE)).bytes(), ObjectDamaged);
+  });
+}
