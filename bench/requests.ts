@@ -1,6 +1,6 @@
-/** Measures the server's CPU time per request of 1 KiB, including the work that it defers. */
+/** Measures the server's CPU time per request, including the work that it defers. */
 
-import { KiB } from "../src/base/limits.ts";
+import { KiB, MiB } from "../src/base/limits.ts";
 import { createCache, tokenRequest } from "./build_cache/servers.ts";
 import { BASELINES, BUILD_FLAGS } from "./harness/builds.ts";
 import { addUser } from "./harness/client.ts";
@@ -20,17 +20,34 @@ interface Kind {
   readonly title: string;
   readonly method: "GET" | "PUT";
   readonly caller: "administrator" | "user" | "token";
+  /** The size of the objects. The default is 1 KiB. */
+  readonly sizeBytes?: number;
 }
 
 /** Returns one request for each key in a folder. */
 type Caller = (method: Kind["method"], folder: string) => Uint8Array[];
 
+const SIZES = [
+  ["64k", "64 KiB", 64 * KiB],
+  ["128k", "128 KiB", 128 * KiB],
+  ["1m", "1 MiB", MiB],
+  ["10m", "10 MiB", 10 * MiB],
+] as const;
 const KINDS: readonly Kind[] = [
   { name: "get", title: "GET", method: "GET", caller: "administrator" },
   { name: "get-user", title: "GET, IAM user", method: "GET", caller: "user" },
   { name: "hit", title: "Cache hit", method: "GET", caller: "token" },
   { name: "put", title: "PUT", method: "PUT", caller: "administrator" },
   { name: "put-user", title: "PUT, IAM user", method: "PUT", caller: "user" },
+  ...(["GET", "PUT"] as const).flatMap((method) =>
+    SIZES.map(([name, title, sizeBytes]): Kind => ({
+      name: `sized-${method.toLowerCase()}-${name}`,
+      title: `${method} ${title}`,
+      method,
+      caller: "administrator",
+      sizeBytes,
+    }))
+  ),
 ];
 const SERVER_TITLES: Readonly<Record<string, string>> = {
   bare: "Bare `Deno.serve`",
@@ -52,6 +69,10 @@ const READS_PER_KEY = 2;
 const WRITES_PER_KEY = 0.5;
 /** The bare server needs more requests, because CPU time is counted in steps of 10 ms. */
 const BARE_READS_PER_KEY = 10;
+/** The bytes that a turn with larger objects writes for each of `--keys`. */
+const SIZED_BYTES_PER_KEY = 40 * KiB;
+/** The reads of each larger object in a turn. */
+const SIZED_READS = 10;
 /** The share of `--keys` that a cluster stores, because writing them would take most of the run. */
 const CLUSTER_KEY_SHARE = 1 / 8;
 
@@ -116,6 +137,10 @@ async function prepare(
     name === "get" || SINGLE_ZS3.test(subject.name) ||
     (name === "get-user" && CLUSTER_ZS3.test(subject.name));
   for (const kind of kinds.filter(applies)) {
+    if (kind.sizeBytes !== undefined) {
+      turns.set(kind, await prepareSized(subject, kind, kind.sizeBytes, keys));
+      continue;
+    }
     let caller = administrator;
     if (kind.caller === "user") {
       caller = signedCaller(subject, await addUser(subject, kind.name, BUCKET), count);
@@ -135,13 +160,29 @@ async function prepare(
   return turns;
 }
 
+async function prepareSized(
+  subject: Subject,
+  { name, method }: Kind,
+  sizeBytes: number,
+  keys: number,
+): Promise<() => Uint8Array[]> {
+  const count = Math.ceil(keys * SIZED_BYTES_PER_KEY / sizeBytes);
+  const caller = signedCaller(subject, subject.credentials, count, sizeBytes);
+  await send(subject, caller("PUT", name));
+  if (method === "PUT") return () => caller("PUT", crypto.randomUUID());
+  const reads = (): Uint8Array[] => Array(SIZED_READS).fill(caller("GET", name)).flat();
+  await send(subject, reads());
+  return reads;
+}
+
 function signedCaller(
   { port }: Subject,
   credentials: Subject["credentials"],
   count: number,
+  sizeBytes = KiB,
 ): Caller {
   return (method, folder) =>
-    draftsOf(method, { folder, count, sizeBytes: KiB }).map((draft) =>
+    draftsOf(method, { folder, count, sizeBytes }).map((draft) =>
       signWhole(draft, { port, credentials })
     );
 }

@@ -102,7 +102,7 @@ export class Bench implements AsyncDisposable {
       return await startZs3(name, [...words, `--buckets=${BUCKET}:dir=${dir}/folder`], dir);
     }
     if (name === "tls") return await startTls(zs3, dir);
-    if (name === "verify") return await startZs3(name, [...zs3, "--verify-reads"], dir);
+    if (name === "unverified") return await startZs3(name, [...zs3, "--verify-reads=false"], dir);
     if (name === "ceiling") return await startZs3(name, CEILING, dir);
     if (name === "cluster") return await startCluster(zs3, dir);
     if (name === "scale") return await startScale(name, 1, zs3, dir);

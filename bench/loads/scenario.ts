@@ -8,7 +8,7 @@ export interface Scenario {
   readonly connections: number;
   readonly unit: Unit;
   /** The subject to which the targets apply. */
-  readonly judged: "zs3" | "tls" | "verify" | "cluster" | "scale" | "scale-2";
+  readonly judged: "zs3" | "tls" | "unverified" | "cluster" | "scale" | "scale-2";
   /** The baseline for the ratio, or undefined if only the absolute value matters. */
   readonly basis: Basis | undefined;
   /** Whether other S3 servers are also measured. */

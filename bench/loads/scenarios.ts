@@ -29,7 +29,7 @@ const EMPTY_PROGRAM: Gauge = { name: "deno eval", measure: emptyProgram };
  */
 const VARIANTS = {
   tls: { title: "over TLS", targets: [] },
-  verify: { title: "--verify-reads", targets: [] },
+  unverified: { title: "--verify-reads=false", targets: [] },
   cluster: { title: "cluster of 3", targets: [ratio(0.7)] },
 } as const;
 
@@ -98,8 +98,8 @@ export const SCENARIOS: readonly Scenario[] = [
     variant(judged, "put-1m", "PUT 1 MiB", "PUT", NEW_MIDDLE_OBJECTS, 8),
     variant(judged, "get-1m", "GET 1 MiB", "GET", MIDDLE_OBJECTS, 16),
   ]),
-  variant("verify", "get-1m", "GET 1 MiB", "GET", MIDDLE_OBJECTS, 16),
-  variant("verify", "get-100m", "GET 100 MiB", "GET", LARGE_OBJECTS, 4),
+  variant("unverified", "get-1m", "GET 1 MiB", "GET", MIDDLE_OBJECTS, 16),
+  variant("unverified", "get-100m", "GET 100 MiB", "GET", LARGE_OBJECTS, 4),
   ...[1, 16].map((connections) => served(small("PUT", connections, []))),
   ...[1, 16].map((connections) => served(list("list-10k", "LIST 1000 of 10k", SMALL, connections))),
   scrubbed("get-1k", "GET 1 KiB", SMALL_OBJECTS),

@@ -10,6 +10,7 @@ import { GUARDS } from "./guards.ts";
 import { ORDERS } from "./orders.ts";
 import { RECOVERY } from "./recovery.ts";
 import { RULES } from "./rules.ts";
+import { SUMS } from "./sums.ts";
 import { VERDICTS } from "./verdicts.ts";
 
 export interface Break {
@@ -33,4 +34,5 @@ export const BREAKS: readonly Break[] = [
   ...GUARDS,
   ...ACCIDENTS,
   ...RECOVERY,
+  ...SUMS,
 ];

@@ -182,6 +182,30 @@ Deno.test("on a full disk, no sums are saved, and reads are still checked", asyn
   await assertRejects(() => world.read(LATE), ObjectDamaged);
 });
 
+Deno.test("no read or copy passes a damaged piece, with or without sums", async () => {
+  await using world = await openWorld();
+  const checksum = { algorithm: "CRC32", value: "AAAAAA==", type: "FULL_OBJECT" };
+  const plan = ({ meta }) => ({ meta, checksum: "keep" });
+  const uses = [
+    (key) => world.read(undefined, key),
+    (key) => world.read(LATE, key),
+    (key) => world.read({ start: LATE.start, end: LATE.start }, key),
+    (key) => world.store.copy({ from: at(key), to: at("copy"), plan }),
+  ];
+  for (const hasSums of [true, false]) {
+    for (const index of uses.keys()) {
+      await put(world.store, `${hasSums}${index}`, BODY, { meta: { checksum } });
+    }
+    await (hasSums ? world.reopen() : world.forgetSums());
+    for (const [index, use] of uses.entries()) {
+      const key = `${hasSums}${index}`;
+      await flipByte(`${world.dataDir}/${BUCKET}/${key}`, LATE.start);
+      await assertRejects(() => use(key), ObjectDamaged);
+      assert(await world.store.isDamaged(at(key)));
+    }
+  }
+});
+
 const FAULTS = {
   missing: (world) => removeDatabase(sumsPath(world.dataDir)),
   wrong: (world) => querySums(world, "UPDATE runs SET sums = randomblob(length(sums))"),

@@ -8,17 +8,16 @@
 import { assert, assertEquals } from "@std/assert";
 import { AwsClient } from "aws4fetch";
 import { Buffer } from "node:buffer";
-import { existsSync } from "node:fs";
 import { removeDatabase } from "../../../src/base/disk/rebuildable_database.ts";
 import { sumsPath } from "../../../src/standalone/files/sums/sum_table.ts";
 import { md5, patternBytes } from "../../support/bytes.ts";
+import { untilCopied } from "../../support/copies/until_copied.ts";
 import { flipByte } from "../../support/disks/flip_byte.ts";
 import { expectFaults } from "../../support/internal_errors.ts";
 import { ScrubbedServer } from "../../support/programs/scrubbed_server.ts";
 import { seedsToRun } from "../../support/random_work.ts";
 import { SeededRandom } from "../../support/seed.ts";
 import { TempDir } from "../../support/temp_dir.ts";
-import { until } from "../../support/until.ts";
 
 const MiB = 1024 * 1024;
 const SSE = { "x-amz-server-side-encryption": "AES256" };
@@ -180,14 +179,8 @@ for (const seed of seedsToRun([1, 2])) {
         objects.push({ ...await writeObject(server, random, writer, reader), lacksSums });
       }
     }
-    await server.send("GET", "/bkt?list-type=2");
+    await untilCopied(server.url);
     const current = objects.filter(({ query }) => query === "");
-    await until(() => current.every(({ file }) => existsSync(`${mirror}/${file}`)), "the mirror");
-    await until(
-      () => objects.every(({ file }) => existsSync(`${server.dataDir}/${file}`)),
-      "files",
-    );
-    // TODO wait
     await server.restart(() => lacksSums && removeDatabase(sumsPath(server.dataDir)));
     expectFaults(/is damaged|bytes of .* are damaged/);
     for (const object of objects) {

@@ -37,8 +37,8 @@ import { refuseArchived } from "../emulator/archives.ts";
 export async function getObject(call: ReadCall): Promise<Reply> {
   const wanted = await prepareRead(call);
   const findStart = (info: ObjectInfo): number => planRead(call, info, wanted).range?.start ?? 0;
-  // This calls `Store.open`, which verifies small files and all blocks. A build cache also verifies
-  // large files, and reports damage as a miss.
+  // This calls `Store.open`, whose bodies check the bytes that they yield. A build cache verifies
+  // the whole entry first, and reports damage as a miss.
   using object = await openVerified(call, findStart);
   if (object.info.meta.linkTarget !== undefined) await authorizeLink(call, object.info);
   refuseArchived(object.info.meta, call.services);
