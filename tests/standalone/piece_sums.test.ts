@@ -10,7 +10,7 @@ import { PIECE_BYTES } from "../../src/standalone/files/sums/piece_sums.ts";
 import { SumStore } from "../../src/standalone/files/sums/sum_store.ts";
 import { sumsPath, SumTable } from "../../src/standalone/files/sums/sum_table.ts";
 import { ObjectDamaged } from "../../src/store/damaged_objects.ts";
-import { at, BUCKET, createBucket, put, readBytes } from "../contract/object_store/support.ts";
+import { at, BUCKET, createBucket, META, put, readBytes } from "../contract/object_store/support.ts";
 import { md5, patternBytes } from "../support/bytes.ts";
 import { flipByte } from "../support/disks/flip_byte.ts";
 import { SeededRandom } from "../support/seed.ts";
@@ -95,7 +95,7 @@ function assertRange(bytes, { start, end }, whole = BODY) {
 }
 
 async function putInParts(store, key, bodies, extras = []) {
-  const { uploadId } = await store.createUpload({ ...at(key), initiator: "a", meta: { user: {} } });
+  const { uploadId } = await store.createUpload({ ...at(key), initiator: "a", meta: META });
   const parts = [];
   for (const [index, bytes] of bodies.entries()) {
     const body = ReadableStream.from([bytes]);
@@ -211,7 +211,7 @@ const FAULTS = {
   wrong: (world) => querySums(world, "UPDATE runs SET sums = randomblob(length(sums))"),
   short: (world) => querySums(world, "UPDATE runs SET sums = substr(sums, 1, 41)"),
   shifted: (world) => querySums(world, "UPDATE runs SET start = start + 7, stop = stop - 3"),
-  "too long": (world) => querySums(world, "UPDATE runs SET stop = stop + 99999"),
+  "too long": (world) => querySums(world, "UPDATE OR REPLACE runs SET stop = stop + 99999"),
   mistyped: (world) => querySums(world, "UPDATE runs SET start = 'a', sums = 5"),
   "in a corrupt file": (world) => Deno.writeFileSync(sumsPath(world.dataDir), patternBytes(9000)),
   "in a torn file": (world) => Deno.truncateSync(sumsPath(world.dataDir), 5000),

@@ -79,7 +79,15 @@ const READERS = {
     const [start, end] = isSecond ? [split, bytes.length] : [0, hasParts ? split : bytes.length];
     return download(object, `${url}&partNumber=${isSecond ? 2 : 1}`, start, end);
   },
-  async zip({ server, key, query, bytes }) {
+  async website(object) {
+    const { server, key, query, bytes } = object;
+    if (query !== "") return await READERS.whole(object); // A website has no versions.
+    // As its own proxy, the server receives a host name that needs no DNS.
+    using client = Deno.createHttpClient({ proxy: { url: server.url } });
+    const reply = await receive(new Request(`http://bkt.site.localhost/${key}`), { client });
+    assertNoWrongByte(object, reply, 0, bytes.length);
+  },
+  async zip({ server, key, query, bytes, lacksSums }) {
     const link = await signer.sign(`${server.url}/bkt/${key}?${query}`, {
       aws: { signQuery: true },
     });
@@ -92,7 +100,8 @@ const READERS = {
     const { received, isComplete } = await receive(request);
     if (isComplete) return assert(received.includes(`"${key}": InternalError`));
     const content = received.subarray(30 + key.length); // This skips the entry's header.
-    assert(content.length < bytes.length && content.equals(bytes.subarray(0, content.length)));
+    assert(content.length < bytes.length);
+    assert(lacksSums || content.equals(bytes.subarray(0, content.length)));
   },
   copy: (object) => assertNoCopy(object, {}),
   "copy-encrypted": (object) => assertNoCopy(object, SSE),
@@ -111,9 +120,9 @@ function around({ at, bytes }, random) {
   };
 }
 
-async function receive(request: Request) {
+async function receive(request: Request, init = {}) {
   const chunks = [];
-  const response = await fetch(request).catch(() => undefined);
+  const response = await fetch(request, init).catch(() => undefined);
   let isComplete = response !== undefined;
   try {
     for await (const chunk of response?.body ?? []) chunks.push(chunk);
@@ -123,8 +132,11 @@ async function receive(request: Request) {
   return { status: response?.status, received: Buffer.concat(chunks), isComplete };
 }
 
-async function download({ bytes, lacksSums }, url, start, end, headers = {}) {
-  const { status, received, isComplete } = await receive(await signer.sign(url, { headers }));
+async function download(object, url, start, end, headers = {}) {
+  assertNoWrongByte(object, await receive(await signer.sign(url, { headers })), start, end);
+}
+
+function assertNoWrongByte({ bytes, lacksSums }, { status, received, isComplete }, start, end) {
   if (isComplete) return assertEquals(status, 500);
   assert(received.length < end - start);
   // A whole file without sums is the exception: only its last piece waits for the hash.
@@ -171,7 +183,10 @@ for (const seed of seedsToRun([1, 2])) {
     const random = new SeededRandom(seed);
     await using dir = await TempDir.make();
     const mirror = `${dir.path}/mirror`;
-    await using server = await ScrubbedServer.start(`${dir.path}/data`, `--replicate=*=${mirror}`);
+    const flags = [`--replicate=*=${mirror}`, "--buckets=bkt:public", "--website-domain=site.localhost"];
+    await using server = await ScrubbedServer.start(`${dir.path}/data`, ...flags);
+    const index = "<IndexDocument><Suffix>index.html</Suffix></IndexDocument>";
+    await server.put("/bkt?website", `<WebsiteConfiguration>${index}</WebsiteConfiguration>`);
     await server.enableVersioning();
     const objects = [];
     for (const writer of Object.keys(WRITERS)) {
