@@ -10,7 +10,14 @@ import { PIECE_BYTES } from "../../src/standalone/files/sums/piece_sums.ts";
 import { SumStore } from "../../src/standalone/files/sums/sum_store.ts";
 import { sumsPath, SumTable } from "../../src/standalone/files/sums/sum_table.ts";
 import { ObjectDamaged } from "../../src/store/damaged_objects.ts";
-import { at, BUCKET, createBucket, META, put, readBytes } from "../contract/object_store/support.ts";
+import {
+  at,
+  BUCKET,
+  createBucket,
+  PLAIN_META,
+  put,
+  readBytes,
+} from "../contract/object_store/support.ts";
 import { md5, patternBytes } from "../support/bytes.ts";
 import { flipByte } from "../support/disks/flip_byte.ts";
 import { SeededRandom } from "../support/seed.ts";
@@ -95,7 +102,7 @@ function assertRange(bytes, { start, end }, whole = BODY) {
 }
 
 async function putInParts(store, key, bodies, extras = []) {
-  const { uploadId } = await store.createUpload({ ...at(key), initiator: "a", meta: META });
+  const { uploadId } = await store.createUpload({ ...at(key), initiator: "a", meta: PLAIN_META });
   const parts = [];
   for (const [index, bytes] of bodies.entries()) {
     const body = ReadableStream.from([bytes]);

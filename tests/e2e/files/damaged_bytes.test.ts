@@ -183,7 +183,11 @@ for (const seed of seedsToRun([1, 2])) {
     const random = new SeededRandom(seed);
     await using dir = await TempDir.make();
     const mirror = `${dir.path}/mirror`;
-    const flags = [`--replicate=*=${mirror}`, "--buckets=bkt:public", "--website-domain=site.localhost"];
+    const flags = [
+      `--replicate=*=${mirror}`,
+      "--buckets=bkt:public",
+      "--website-domain=site.localhost",
+    ];
     await using server = await ScrubbedServer.start(`${dir.path}/data`, ...flags);
     const index = "<IndexDocument><Suffix>index.html</Suffix></IndexDocument>";
     await server.put("/bkt?website", `<WebsiteConfiguration>${index}</WebsiteConfiguration>`);
