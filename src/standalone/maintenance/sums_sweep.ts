@@ -53,6 +53,7 @@ export class SumsSweep {
   async runIfDue(): Promise<void> {
     const isChanged = this.#sweptGroup !== this.#context.catalog.file.groupNumber;
     if (performance.now() >= this.#dueMs && (isChanged || this.#unusedIds.size > 0)) {
+      this.#dueMs = performance.now() + SWEEP_INTERVAL_MS_MIN;
       await this.run();
     }
   }
@@ -63,6 +64,7 @@ export class SumsSweep {
    */
   async run(): Promise<void> {
     this.#sweptGroup = this.#context.catalog.file.groupNumber;
+    if (this.#context.sums.listSaved(1).next().done) return;
     const { unusedIds, tookMs } = await this.#compare();
     const turn = new TimeSlice();
     const remaining = new Set<number>();

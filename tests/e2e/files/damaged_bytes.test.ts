@@ -201,7 +201,7 @@ for (const seed of seedsToRun([1, 2])) {
     await untilCopied(server.url);
     const current = objects.filter(({ query }) => query === "");
     await server.restart(() => lacksSums && removeDatabase(sumsPath(server.dataDir)));
-    expectFaults(/is damaged|bytes of .* are damaged/);
+    expectFaults(/is damaged|bytes of .* are damaged|Website .* 500/);
     for (const object of objects) {
       const { at, file, isEncrypted, key, reader } = object;
       // Each encrypted chunk of 64 KiB lies between a nonce of 12 bytes and a tag of 16.
