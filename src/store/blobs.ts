@@ -29,11 +29,15 @@ export interface BlobTarget extends KeyAddress {
 }
 
 /**
- * The reason for a read. An engine may send the bytes of a "download" that it cannot check yet, and
- * the operator can turn those checks off. A "partCopy" and a "verification" always wait for them.
- * The stream of a "verification" is read within `retryOnBlobGone`, and may throw BlobGone.
+ * The reason for a read, which decides how an engine with files checks it.
+ *
+ * - "download": The bytes are checked, unless the operator has turned that off, or the check of a
+ *   range would take too long.
+ * - "partCopy": The bytes are always checked.
+ * - "verification": The bytes are always checked, and the stream is read within `retryOnBlobGone`.
+ * - "comparison": The caller compares the hash itself, as replication and restores do.
  */
-export type ReadPurpose = "download" | "partCopy" | "verification";
+export type ReadPurpose = "download" | "partCopy" | "verification" | "comparison";
 
 export interface Blobs<Blob> {
   /**

@@ -111,13 +111,15 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
 
   /**
    * Opens the bytes of a version. A single server reads the journal's pending entry, or else the
-   * file, after comparing its size and modification time with the catalog.
+   * file, after comparing its size and modification time with the catalog. A caller that sets
+   * `isBackground` must compare the hash itself.
    */
   open(target: api.OpenTarget, customerKey?: CustomerKey): Promise<api.OpenObject> {
     const { blobs, encryptedBlobs, quotas } = this.#core;
     return this.#core.withObject(target, ({ info, blob }) => {
       if (!target.isBackground) quotas?.noteRead(info);
-      const purpose = target.copiedTo ? "partCopy" : "download";
+      const usual = target.isBackground ? "comparison" : "download";
+      const purpose = target.copiedTo ? "partCopy" : usual;
       const open = () => encryptedBlobs.open(info, blob, customerKey, purpose);
       // The access is found first, because opening confirms that the file is still this version's.
       const finding = target.copiedTo && blobs.findAccessOfCopy?.(blob, target, target.copiedTo);
@@ -128,12 +130,12 @@ export class Store<Blob, Index extends KeyIndex<Blob> = KeyIndex<Blob>> implemen
 
   /**
    * Opens an object without decrypting it, so that it can be copied verbatim. Its metadata states
-   * what is known about its hash, for `restore`.
+   * what is known about its hash, which the caller must compare, as `restore` does.
    */
   async openStored(target: api.VersionAddress): Promise<api.OpenObject> {
     return await this.#core.withObject(target, ({ info, blob }) => {
       const meta = withHashState(info, hashStateOf(info));
-      return this.#core.encryptedBlobs.openStored(rules.withMeta(info, meta), blob);
+      return this.#core.encryptedBlobs.openStored(rules.withMeta(info, meta), blob, "comparison");
     });
   }
 

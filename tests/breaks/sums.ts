@@ -32,7 +32,7 @@ export const SUMS: readonly Break[] = [
   {
     name: "a copied part counts as a download",
     file: "store/store.ts",
-    change: ['target.copiedTo ? "partCopy" : "download"', '"download"'],
+    change: ['target.copiedTo ? "partCopy" : usual', "usual"],
     caughtBy: [TESTS, "a download is not checked, but a copied part is"],
   },
   {

@@ -321,7 +321,9 @@ export class FileBlobs implements Blobs<FileBlob> {
     purpose: ReadPurpose,
   ): Promise<FileVerifier | undefined> {
     const context = this.#context;
-    const isChecked = purpose !== "download" || checksDownloads(context, bucket);
+    const isChecked = purpose === "download"
+      ? checksDownloads(context, bucket)
+      : purpose !== "comparison";
     if (!isChecked && !blob.hasGrown) return undefined;
     const file = findHashedFile(blob);
     if (file === undefined) {

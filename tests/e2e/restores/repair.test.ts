@@ -1,6 +1,6 @@
 /** Repairs of damaged objects from peers and from replication targets, on all three deployments. */
 
-import { assertArrayIncludes, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { assertArrayIncludes, assertEquals, assertMatch } from "@std/assert";
 import { existsSync } from "node:fs";
 import { LocalPostgres } from "../../../scripts/local_postgres.ts";
 import { openDatabase } from "../../../src/base/disk/database.ts";
@@ -139,7 +139,8 @@ Deno.test("with PostgreSQL, the scrub repairs blocks from another node and names
 
 /** Starts a target, and returns it with the flag that replicates `bkt` to it. */
 async function startTarget(dir: TempDir): Promise<[ScrubbedServer, string]> {
-  const target = await ScrubbedServer.start(`${dir.path}/target`);
+  // Like many other servers, the target returns damaged bytes.
+  const target = await ScrubbedServer.start(`${dir.path}/target`, "--verify-reads=false");
   const url = target.url.replace("//", "//minioadmin:minioadmin@");
   return [target, `--replicate=bkt=${url}/bkt`];
 }
@@ -267,7 +268,7 @@ Deno.test("a large file that was added by hand is hashed, verified and repaired"
   await using dir = await TempDir.make();
   const [started, flag] = await startTarget(dir);
   await using target = started;
-  const flags = [flag, "--verify-reads", "--scrub-rate=1000"];
+  const flags = [flag, "--scrub-rate=1000"];
   await using server = await ScrubbedServer.start(`${dir.path}/source`, ...flags);
   const video = new Uint8Array(ADOPTED_HASH_BYTES_MAX + 1).fill(7);
   await server.put("/bkt/small", SMALL);
@@ -294,7 +295,7 @@ Deno.test("a large file that was added by hand is hashed, verified and repaired"
   assertEquals(await describe(server, "video"), before);
 
   await server.flip("bkt/video");
-  await assertRejects(() => server.send("GET", "/bkt/video"));
+  assertEquals((await server.send("GET", "/bkt/video")).status, 500);
   await untilRepaired(server, 1);
   await server.flip("bkt/video");
   assertEquals((await server.scrub())?.account?.failed, 1);
