@@ -13,13 +13,15 @@ import type { ObjectInfo } from "./object_store.ts";
 
 export const DAMAGED_OBJECTS_NAMED_MAX = 10; // entries among the problems that `zs3 status` prints
 
+/** The message of a refused read. The S3 client of other zs3 servers recognizes it. */
+export const DAMAGED_MESSAGE =
+  "The stored data of the object is damaged. `zs3 status` shows the details.";
+
 /** The stored bytes of an object do not have the recorded hash. */
 export class ObjectDamaged extends S3Error {
   /** `mayBeEdit` is set in a served folder, where the difference may be the work of its owner. */
   constructor(readonly mayBeEdit = false) {
-    super("InternalError", {
-      message: "The stored data of the object is damaged. `zs3 status` shows the details.",
-    });
+    super("InternalError", { message: DAMAGED_MESSAGE });
   }
 }
 

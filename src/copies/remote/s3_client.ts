@@ -13,6 +13,7 @@ import { checkPublicServer, listPublicRoots } from "../../base/http/certificate_
 import { loadHttp, loadHttps } from "../../base/http/node_network.ts";
 import { openRequest } from "../../base/http/open_request.ts";
 import { hostOf } from "../../base/http/this_machine.ts";
+import { DAMAGED_MESSAGE } from "../../store/damaged_objects.ts";
 import { MiB } from "../../base/limits.ts";
 import { systemReason } from "../../base/start_error.ts";
 import type { Body } from "../../store/object_store.ts";
@@ -442,7 +443,9 @@ export class S3Client implements Disposable {
     const detail = [code + (hint && ` (${hint})`), textOf(error, "Message")]
       .filter((part) => part).join(": ")
       .replace(/\p{Cc}+/gu, " ").slice(0, REMOTE_MESSAGE_CHARS_MAX);
-    const isRetryable = isRetryableResponse(status, code);
+    // Another zs3 refuses a damaged object with status 500, although the server itself works.
+    const isRetryable = isRetryableResponse(status, code) &&
+      textOf(error, "Message") !== DAMAGED_MESSAGE;
     return new RemoteError(code, `${this.origin} responded with ${detail}`, {
       isRetryable,
       status,
