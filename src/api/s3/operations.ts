@@ -48,6 +48,7 @@ import type {
   Operation,
   ServiceOperation,
 } from "../protocol/operation.ts";
+import { withPlainSseS3 } from "./minio_go.ts";
 import { postObject } from "./forms/post_object.ts";
 import type { Reply } from "../protocol/reply.ts";
 import { putObject } from "./objects/put_object.ts";
@@ -215,7 +216,7 @@ export const BUCKET_OPERATIONS: readonly Entry<BucketOperation>[] = [
 
 export const OBJECT_OPERATIONS: readonly Entry<ObjectOperation>[] = [
   row("GET", "", "GetObject", "read", getObject, ONE_OBJECT),
-  row("HEAD", "", "HeadObject", "read", headObject, ONE_OBJECT),
+  row("HEAD", "", "HeadObject", "read", withPlainSseS3(headObject), ONE_OBJECT),
   row("PUT", "", "PutObject", "write", putObject),
   row("DELETE", "", "DeleteObject", "write", deleteObject, ["versionId"]),
   row("OPTIONS", "", "PreflightObject", "open", preflight),

@@ -45,12 +45,25 @@ export function encryptionOfNew(
     throw accessDenied("This bucket blocks encryption with customer-provided keys (SSE-C).");
   }
   if (request?.kind === "aws:kms" && request.isServerDefault) {
-    return bucket?.standard ?? { kind: "aws:kms" };
+    return findDefault(bucket) ?? { kind: "aws:kms" };
   }
   // As in LocalStack, a request that names no key gets the label of the bucket's default.
   const keyLabel = bucket?.standard?.kind === "aws:kms" ? bucket.standard.keyLabel : undefined;
   if (request?.kind === "aws:kms" && keyLabel !== undefined && request.keyName === undefined) {
     return { keyLabel, ...request };
   }
-  return request ?? bucket?.standard;
+  return request ?? findDefault(bucket);
+}
+
+/** Returns whether a key's id is an ARN that a response header can hold. */
+export function isKeyArn(id: string): boolean {
+  return /^arn:[ -~]{1,2044}$/.test(id);
+}
+
+/** Returns the default encryption, with the key's ARN if the bucket's configuration has one. */
+function findDefault(bucket: BucketEncryption | undefined): BucketEncryption["standard"] {
+  const standard = bucket?.standard;
+  const keyArn = bucket?.sent?.keyId ?? "";
+  const namesMasterKey = standard?.kind === "aws:kms" && standard.keyName !== undefined;
+  return namesMasterKey && isKeyArn(keyArn) ? { ...standard, keyArn } : standard;
 }

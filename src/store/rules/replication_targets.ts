@@ -69,7 +69,7 @@ export interface ReplicationRule {
 export interface SentRule {
   /** The rule's index in the document. */
   readonly position: number;
-  /** Whether the rule has S3's first format, without a filter, a priority or deletions. */
+  /** Whether the rule has S3's first format, without a filter, a priority or switches. */
   readonly isLegacy: boolean;
   readonly storageClass: string | undefined;
   /** The `Status` of ExistingObjectReplication, and of each of the SourceSelectionCriteria. */

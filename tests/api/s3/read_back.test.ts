@@ -3,6 +3,7 @@
 import { assertEquals } from "@std/assert";
 import { encryptionHeaders } from "../../../src/api/protocol/headers/encryption_headers.ts";
 import {
+  keepStoredDeletions,
   parseReplicationXml,
   replicationDocument,
 } from "../../../src/api/s3/replication/replication_document.ts";
@@ -68,7 +69,7 @@ Deno.test("AWS's own key for S3 is the server's default key", async () => {
   const { must, readBack, keyName } = await open();
   for (const id of ["alias/aws/s3", `${ARN}alias/aws/s3`]) {
     await must("PUT", "/plain?encryption", { body: encryptionXml(byDefault("aws:kms", id)) });
-    assertEquals(await readBack("plain", {}, KEY_ID), [keyName]);
+    assertEquals(await readBack("plain", {}, KEY_ID), [id.startsWith(ARN) ? id : keyName]);
     assertEquals((await must("GET", "/plain/put")).text, "x");
   }
   const headers = { [SSE]: "aws:kms", [KEY_ID]: "alias/aws/s3" };
@@ -115,17 +116,56 @@ Deno.test("an object's key ARN and bucket key read back as sent", async () => {
   assertEquals(encryptionHeaders({ kind: "aws:kms", keyId: "new", keyArn })[KEY_ID], "new");
 });
 
+Deno.test("an object under a default key that was given as an ARN reports that ARN", async () => {
+  const { must, readBack, keyName } = await open();
+  const keyArn = `${ARN}key/${keyName}`;
+  for (const [id, reported] of [[keyArn, keyArn], [`alias/${keyName}`, keyName]]) {
+    await must("PUT", "/plain?encryption", { body: encryptionXml(byDefault("aws:kms", id)) });
+    assertEquals(await readBack("plain", {}, KEY_ID), [reported]);
+    assertEquals((await must("GET", "/plain/parts")).text, "x");
+  }
+});
+
+Deno.test("mc gets no bucket key for an SSE-S3 object, which it would call SSE-KMS", async () => {
+  const { must } = await open();
+  const mc = { "user-agent": "MinIO (linux; amd64) minio-go/v7.0.90 mc/RELEASE.2025-08-13" };
+  for (const [kind, shown] of [["AES256", null], ["aws:kms", "true"]]) {
+    await must("PUT", "/plain/key", { body: "x", headers: { [SSE]: kind, [BUCKET_KEY]: "true" } });
+    const { headers } = await must("HEAD", "/plain/key", { headers: mc });
+    assertEquals([headers.get(SSE), headers.get(BUCKET_KEY)], [kind, shown]);
+  }
+});
+
+Deno.test("a blank origin reads back as sent, and allows no page", async () => {
+  const { server, send, must } = await open();
+  const body = (origins) =>
+    `<CORSConfiguration><CORSRule><AllowedMethod>GET</AllowedMethod>${origins}</CORSRule>` +
+    "</CORSConfiguration>";
+  await must("PUT", "/plain?cors", { body: body("<AllowedOrigin></AllowedOrigin>") });
+  const { text } = await must("GET", "/plain?cors");
+  assertEquals(text.match(/<AllowedOrigin(?:\/>|><\/AllowedOrigin>)/g)?.length, 1, text);
+  for (const origin of ["https://app.example", "null", ""]) {
+    const { headers } = await must("GET", "/plain/first", { headers: { origin } });
+    assertEquals(headers.get("access-control-allow-origin"), null);
+  }
+  const headers = { origin: "https://app.example", "access-control-request-method": "GET" };
+  assertEquals((await server.as("anonymous")("OPTIONS", "/plain/first", { headers })).status, 403);
+  assertEquals((await send("PUT", "/plain?cors", { body: body("") })).code, "MalformedXML");
+});
+
 Deno.test("MfaDelete reads back as sent, and is never enabled", async () => {
   const { send, must } = await open();
   const body = (mfa) =>
     `<VersioningConfiguration><Status>Enabled</Status>${mfa}</VersioningConfiguration>`;
   const read = async () => texts((await must("GET", "/plain?versioning")).text, "MfaDelete");
+  await must("PUT", "/plain?versioning", { body: body("") });
+  assertEquals(await read(), []);
   await must("PUT", "/plain?versioning", { body: body("<MfaDelete>Disabled</MfaDelete>") });
   const enabling = { body: body("<MfaDelete>Enabled</MfaDelete>") };
   assertEquals((await send("PUT", "/plain?versioning", enabling)).code, "NotImplemented");
   assertEquals(await read(), ["Disabled"]);
   await must("PUT", "/plain?versioning", { body: body("") });
-  assertEquals(await read(), []);
+  assertEquals(await read(), ["Disabled"]);
 });
 
 Deno.test("a legal hold of OFF reads back where the bucket has Object Lock", async () => {
@@ -186,6 +226,20 @@ Deno.test("replication rules read back in their order and form, except for mc", 
     "<Prefix>b/</Prefix>",
     "<Prefix>a/</Prefix>",
   ]);
+});
+
+Deno.test("a replication rule without a Filter copies deletions, unless it is stored without", () => {
+  const parse = (members) =>
+    parseReplicationXml(new TextEncoder().encode(
+      `<ReplicationConfiguration><Rule><Status>Enabled</Status>${members}<Destination>` +
+        "<Bucket>arn:aws:s3:::copy</Bucket></Destination></Rule></ReplicationConfiguration>",
+    ))[0];
+  const off = "<DeleteMarkerReplication><Status>Disabled</Status></DeleteMarkerReplication>";
+  const forms = ["", "<Prefix>a/</Prefix>", "<Filter/>", off];
+  assertEquals(forms.map((it) => parse(it).copiesDeletions), [true, true, false, false]);
+  const target = { rules: [{ ...parse("<Prefix>a/</Prefix>"), copiesDeletions: false }] };
+  const sent = ["<Prefix>a/</Prefix>", "<Prefix>b/</Prefix>"].map(parse);
+  assertEquals(sent.map((it) => keepStoredDeletions(it, target).copiesDeletions), [false, true]);
 });
 
 Deno.test("a role's description and session duration change as Terraform changes them", async () => {

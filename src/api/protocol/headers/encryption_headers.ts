@@ -7,6 +7,7 @@ import { hash } from "node:crypto";
 import { invalidArgument, invalidRequest, S3Error, unlessThrown } from "../../../base/errors.ts";
 import type { HeaderMap, IncomingRequest } from "../../../base/http/incoming_request.ts";
 import { isJsonObject } from "../../../base/json.ts";
+import { isKeyArn } from "../../../store/encryption/bucket_encryption.ts";
 import {
   type CustomerKey,
   DEFAULT_KEY_NAME,
@@ -22,9 +23,7 @@ import { type EmulatorContext, isEmulator } from "../emulator.ts";
 export const ENCRYPTION_HEADER = "x-amz-server-side-encryption";
 export const KMS_KEY = `${ENCRYPTION_HEADER}-aws-kms-key-id`;
 const KMS_CONTEXT = `${ENCRYPTION_HEADER}-context`;
-const BUCKET_KEY = `${ENCRYPTION_HEADER}-bucket-key-enabled`;
-/** Matches a key's ARN that a response header can hold. */
-const KEY_ARN = /^arn:[ -~]{1,2044}$/;
+export const BUCKET_KEY = `${ENCRYPTION_HEADER}-bucket-key-enabled`;
 
 interface KeyHeaders {
   readonly algorithm: string;
@@ -93,7 +92,7 @@ function readKms(headers: HeaderMap, services: EmulatorContext): EncryptionReque
   return {
     kind: "aws:kms",
     ...(keyName && parseKmsKey(keyName, isLabel)),
-    ...(keyName && !isLabel && KEY_ARN.test(keyName) && { keyArn: keyName }),
+    ...(keyName && !isLabel && isKeyArn(keyName) && { keyArn: keyName }),
     ...(context !== undefined && { context }),
     ...readBucketKey(headers),
   };

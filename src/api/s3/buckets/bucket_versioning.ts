@@ -39,8 +39,10 @@ export const VERSIONING: Setting = {
   }),
   PutBucketVersioning: putWith((body, { services }) => {
     const parsed = parseVersioningXml(body, isTolerant(services));
-    const { versioning, exclusions = null, mfaDelete = null } = parsed;
-    return { versioning, settings: { versioningExclusions: exclusions, mfaDelete } };
+    const { versioning, exclusions = null, mfaDelete } = parsed;
+    // As in S3, a document without MfaDelete leaves that setting unchanged.
+    const settings = { versioningExclusions: exclusions, ...(mfaDelete && { mfaDelete }) };
+    return { versioning, settings };
   }),
 };
 

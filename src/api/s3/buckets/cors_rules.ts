@@ -11,7 +11,10 @@ import type { Setting } from "../call.ts";
 export interface CorsRule {
   readonly id?: string;
   readonly methods: readonly string[];
-  /** Origin patterns. Each may contain one `*`, which matches any sequence of characters. */
+  /**
+   * Origin patterns. Each may contain one `*`, which matches any sequence of characters. A blank
+   * pattern, as from an unset Terraform variable, matches nothing.
+   */
   readonly origins: readonly string[];
   /** Header name patterns, with the same syntax as `origins` but case-insensitive. */
   readonly headers: readonly string[];
@@ -90,7 +93,7 @@ export function findRule(rules: readonly CorsRule[], question: CorsRequest): Cor
 
 function matches(pattern: string, text: string): boolean {
   const star = pattern.indexOf("*");
-  if (star === -1) return pattern === text;
+  if (star === -1) return pattern !== "" && pattern === text;
   const after = pattern.slice(star + 1);
   return text.length >= pattern.length - 1 && text.startsWith(pattern.slice(0, star)) &&
     text.endsWith(after);
@@ -106,7 +109,7 @@ function parseRule(element: XmlElement): CorsRule {
     element.all(name).map(({ text }) => text.trim()).filter((text) => text !== "");
   const rule = {
     methods: texts("AllowedMethod"),
-    origins: texts("AllowedOrigin"),
+    origins: element.all("AllowedOrigin").map(({ text }) => text.trim()),
     headers: texts("AllowedHeader"),
     exposed: texts("ExposeHeader"),
     ...(id !== undefined && { id }),

@@ -14,11 +14,13 @@ import { requireReplication } from "./add_target.ts";
 import {
   arnOf,
   type DocumentRule,
+  keepStoredDeletions,
   parseReplicationXml,
   replicationDocument,
   resolveDestination,
 } from "./replication_document.ts";
 import type { BucketCall, BucketHandler, Setting } from "../call.ts";
+import { isMinioGo } from "../minio_go.ts";
 import { getWith, notConfigured } from "../buckets/bucket.ts";
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketReplication.html */
@@ -43,10 +45,6 @@ export const REPLICATION: Setting = {
   },
 };
 
-function isMinioGo({ request }: BucketCall): boolean {
-  return request.headers.get("user-agent")?.includes("minio-go") === true;
-}
-
 /**
  * Requires an administrator. Otherwise a bucket's owner could end its off-site copy, or make its
  * deletions reach that copy.
@@ -58,10 +56,11 @@ async function setRules(
   if (caller.kind === "anonymous") throw new S3Error("AccessDenied");
   await requireAction({ request, caller, services }, "SetBucketTarget");
   const replication = await requireReplication(services);
-  await replication.targets.setRules(
-    operation.bucket,
-    (targets) => Map.groupBy(rules, (rule) => resolveDestination(targets, rule.destination).id),
-  );
+  await replication.targets.setRules(operation.bucket, (targets) => {
+    const targetOf = (rule: DocumentRule) => resolveDestination(targets, rule.destination);
+    const kept = rules.map((rule) => keepStoredDeletions(rule, targetOf(rule)));
+    return Map.groupBy(kept, (rule) => targetOf(rule).id);
+  });
   await replication.refresh();
 }
 

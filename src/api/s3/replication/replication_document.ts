@@ -72,6 +72,15 @@ export function parseReplicationXml(bytes: Uint8Array): DocumentRule[] {
   return rules;
 }
 
+/**
+ * Returns the rule with the deletions of the stored rule that it repeats in S3's first format. That
+ * format cannot show that a stored rule copies none, so sending it back must not turn them on.
+ */
+export function keepStoredDeletions(rule: DocumentRule, target: ReplicationTarget): DocumentRule {
+  const old = target.rules.find(({ prefix, sent }) => sent?.isLegacy && prefix === rule.prefix);
+  return rule.sent?.isLegacy && old ? { ...rule, copiesDeletions: old.copiesDeletions } : rule;
+}
+
 function ruleMembers(rule: DocumentRule): Members {
   const { id: ID, prefix: Prefix, sent } = rule;
   const Status = rule.isEnabled ? "Enabled" : "Disabled";
@@ -109,14 +118,16 @@ function parseRule(rule: XmlElement, index: number): DocumentRule {
     throw notImplemented("zs3 always copies existing objects. Enable ExistingObjectReplication.");
   }
   requireAllSources(rule.find("SourceSelectionCriteria"));
+  const sent = readSent(rule, index);
   return {
     id,
     priority: Number(priority),
     prefix: requirePrefix(parsePrefix(rule)),
-    copiesDeletions: parseDeletions(rule),
+    // S3's first format has no switch, and always copies the delete markers of users.
+    copiesDeletions: sent.isLegacy || parseDeletions(rule),
     isEnabled,
     destination: parseDestination(rule.find("Destination")),
-    sent: readSent(rule, index),
+    sent,
   };
 }
 
