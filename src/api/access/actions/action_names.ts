@@ -35,13 +35,16 @@ export const OPERATION_ACTIONS: Readonly<Record<string, string>> = {
   DeleteBucketOwnershipControls: "PutBucketOwnershipControls",
   GetBucketAccelerateConfiguration: "GetAccelerateConfiguration",
   PutBucketAccelerateConfiguration: "PutAccelerateConfiguration",
-  GetBucketAnalyticsConfiguration: "GetAnalyticsConfiguration",
   GetBucketEncryption: "GetEncryptionConfiguration",
   PutBucketEncryption: "PutEncryptionConfiguration",
   DeleteBucketEncryption: "PutEncryptionConfiguration",
-  GetBucketIntelligentTieringConfiguration: "GetIntelligentTieringConfiguration",
-  GetBucketInventoryConfiguration: "GetInventoryConfiguration",
-  GetBucketMetricsConfiguration: "GetMetricsConfiguration",
+  ...Object.fromEntries(
+    ["Analytics", "IntelligentTiering", "Inventory", "Metrics"].flatMap((noun) => [
+      [`GetBucket${noun}Configuration`, `Get${noun}Configuration`],
+      [`PutBucket${noun}Configuration`, `Put${noun}Configuration`],
+      [`DeleteBucket${noun}Configuration`, `Put${noun}Configuration`],
+    ]),
+  ),
   GetBucketNotificationConfiguration: "GetBucketNotification",
   PutBucketNotificationConfiguration: "PutBucketNotification",
   GetBucketReplication: "GetReplicationConfiguration",
@@ -97,11 +100,56 @@ const BUCKET_ACTIONS = new Set([
   ...["CreateSession", "ListenBucketNotification"], // The latter is a MinIO extension.
 ]);
 
-/** MinIO's own actions. zs3 lacks their operations, or does not ask a bucket policy about them. */
+/**
+ * MinIO's own actions. zs3 lacks their operations, or does not ask a bucket policy about them.
+ * MinIO's DeleteBucketCors is left out on purpose: zs3 has that operation and requires
+ * PutBucketCORS for it, so a Deny of MinIO's name would deny nothing.
+ */
 export const MINIO_ACTIONS = [
   ...["ForceDeleteBucket", "HeadBucket", "ListAllMyBuckets", "ListenNotification"],
-  ...["PutObjectFanOut", "ResetBucketReplicationState"],
+  ...["PutObjectFanOut", "ResetBucketReplicationState", "GetBucketQOS", "PutBucketQOS"],
 ];
+
+/** The actions of AWS for features that zs3 lacks. They are valid, and never apply here. */
+const OTHER_AWS_ACTIONS = `
+  AllowVendedLogDeliveryForResource AssociateAccessGrantsIdentityCenter CreateAccessGrant
+  CreateAccessGrantsInstance CreateAccessGrantsLocation CreateAccessPoint
+  CreateAccessPointForObjectLambda CreateBucketMetadataTableConfiguration CreateJob
+  CreateMultiRegionAccessPoint CreateStorageLensGroup DeleteAccessGrant DeleteAccessGrantsInstance
+  DeleteAccessGrantsInstanceResourcePolicy DeleteAccessGrantsLocation DeleteAccessPoint
+  DeleteAccessPointForObjectLambda DeleteAccessPointPolicy DeleteAccessPointPolicyForObjectLambda
+  DeleteBucketMetadataTableConfiguration DeleteJobTagging DeleteMultiRegionAccessPoint
+  DeleteObjectAnnotation DeleteObjectVersionAnnotation DeleteStorageLensConfiguration
+  DeleteStorageLensConfigurationTagging DeleteStorageLensGroup DescribeJob
+  DescribeMultiRegionAccessPointOperation DissociateAccessGrantsIdentityCenter GetAccessGrant
+  GetAccessGrantsInstance GetAccessGrantsInstanceForPrefix GetAccessGrantsInstanceResourcePolicy
+  GetAccessGrantsLocation GetAccessPoint GetAccessPointConfigurationForObjectLambda
+  GetAccessPointForObjectLambda GetAccessPointPolicy GetAccessPointPolicyForObjectLambda
+  GetAccessPointPolicyStatus GetAccessPointPolicyStatusForObjectLambda GetAccountPublicAccessBlock
+  GetDataAccess GetJobTagging GetMultiRegionAccessPoint GetMultiRegionAccessPointPolicy
+  GetMultiRegionAccessPointPolicyStatus GetMultiRegionAccessPointRoutes GetObjectAnnotation
+  GetObjectVersionAnnotation GetObjectVersionAnnotationForReplication GetStorageLensConfiguration
+  GetStorageLensConfigurationTagging GetStorageLensDashboard GetStorageLensGroup ListAccessGrants
+  ListAccessGrantsInstances ListAccessGrantsLocations ListAccessPoints
+  ListAccessPointsForObjectLambda ListCallerAccessGrants ListJobs ListMultiRegionAccessPoints
+  ListObjectAnnotations ListObjectVersionAnnotations ListStorageLensConfigurations
+  ListStorageLensGroups PauseReplication PutAccessGrantsInstanceResourcePolicy
+  PutAccessPointConfigurationForObjectLambda PutAccessPointPolicy
+  PutAccessPointPolicyForObjectLambda PutAccessPointPublicAccessBlock PutAccountPublicAccessBlock
+  PutJobTagging PutMultiRegionAccessPointPolicy PutObjectAnnotation PutObjectVersionAnnotation
+  PutStorageLensConfiguration PutStorageLensConfigurationTagging ReplicateObjectAnnotation
+  SubmitMultiRegionAccessPointRoutes UpdateAccessGrantsLocation
+  UpdateBucketMetadataAnnotationTableConfiguration UpdateBucketMetadataInventoryTableConfiguration
+  UpdateBucketMetadataJournalTableConfiguration UpdateJobPriority UpdateJobStatus
+  UpdateStorageLensGroup
+`.trim().split(/\s+/);
+
+/** Every valid action, in lowercase. Each check of a policy's actions uses this list. */
+export const KNOWN_ACTIONS: readonly string[] = [
+  ...allActions(),
+  ...MINIO_ACTIONS,
+  ...OTHER_AWS_ACTIONS,
+].map((name) => name.toLowerCase());
 
 export type ActionKind = "object" | "bucket";
 

@@ -4,48 +4,11 @@
  */
 
 import { closestString } from "@std/text";
-import { allActions, MINIO_ACTIONS, OPERATION_ACTIONS } from "./action_names.ts";
-
-/** The actions of AWS for features that zs3 lacks. They are valid, and never apply here. */
-const OTHER_AWS_ACTIONS = `
-  AllowVendedLogDeliveryForResource AssociateAccessGrantsIdentityCenter CreateAccessGrant
-  CreateAccessGrantsInstance CreateAccessGrantsLocation CreateAccessPoint
-  CreateAccessPointForObjectLambda CreateBucketMetadataTableConfiguration CreateJob
-  CreateMultiRegionAccessPoint CreateStorageLensGroup DeleteAccessGrant DeleteAccessGrantsInstance
-  DeleteAccessGrantsInstanceResourcePolicy DeleteAccessGrantsLocation DeleteAccessPoint
-  DeleteAccessPointForObjectLambda DeleteAccessPointPolicy DeleteAccessPointPolicyForObjectLambda
-  DeleteBucketMetadataTableConfiguration DeleteJobTagging DeleteMultiRegionAccessPoint
-  DeleteObjectAnnotation DeleteObjectVersionAnnotation DeleteStorageLensConfiguration
-  DeleteStorageLensConfigurationTagging DeleteStorageLensGroup DescribeJob
-  DescribeMultiRegionAccessPointOperation DissociateAccessGrantsIdentityCenter GetAccessGrant
-  GetAccessGrantsInstance GetAccessGrantsInstanceForPrefix GetAccessGrantsInstanceResourcePolicy
-  GetAccessGrantsLocation GetAccessPoint GetAccessPointConfigurationForObjectLambda
-  GetAccessPointForObjectLambda GetAccessPointPolicy GetAccessPointPolicyForObjectLambda
-  GetAccessPointPolicyStatus GetAccessPointPolicyStatusForObjectLambda GetAccountPublicAccessBlock
-  GetDataAccess GetJobTagging GetMultiRegionAccessPoint GetMultiRegionAccessPointPolicy
-  GetMultiRegionAccessPointPolicyStatus GetMultiRegionAccessPointRoutes GetObjectAnnotation
-  GetObjectVersionAnnotation GetObjectVersionAnnotationForReplication GetStorageLensConfiguration
-  GetStorageLensConfigurationTagging GetStorageLensDashboard GetStorageLensGroup ListAccessGrants
-  ListAccessGrantsInstances ListAccessGrantsLocations ListAccessPoints
-  ListAccessPointsForObjectLambda ListCallerAccessGrants ListJobs ListMultiRegionAccessPoints
-  ListObjectAnnotations ListObjectVersionAnnotations ListStorageLensConfigurations
-  ListStorageLensGroups PauseReplication PutAccessGrantsInstanceResourcePolicy
-  PutAccessPointConfigurationForObjectLambda PutAccessPointPolicy
-  PutAccessPointPolicyForObjectLambda PutAccessPointPublicAccessBlock PutAccountPublicAccessBlock
-  PutJobTagging PutMultiRegionAccessPointPolicy PutObjectAnnotation PutObjectVersionAnnotation
-  PutStorageLensConfiguration PutStorageLensConfigurationTagging ReplicateObjectAnnotation
-  SubmitMultiRegionAccessPointRoutes UpdateAccessGrantsLocation
-  UpdateBucketMetadataAnnotationTableConfiguration UpdateBucketMetadataInventoryTableConfiguration
-  UpdateBucketMetadataJournalTableConfiguration UpdateJobPriority UpdateJobStatus
-  UpdateStorageLensGroup
-`.trim().split(/\s+/);
-
-const KNOWN = [...allActions(), ...MINIO_ACTIONS, ...OTHER_AWS_ACTIONS]
-  .map((name) => name.toLowerCase());
+import { allActions, KNOWN_ACTIONS, MINIO_ACTIONS, OPERATION_ACTIONS } from "./action_names.ts";
 
 /** The action to suggest for each spelling. An operation's name is often mistaken for an action. */
 const SUGGESTIONS = new Map<string, string>([
-  ...[...allActions(), "ListAllMyBuckets"].map((name) => [name, name] as const),
+  ...[...allActions(), ...MINIO_ACTIONS].map((name) => [name, name] as const),
   ...Object.entries(OPERATION_ACTIONS),
   ["ListBuckets", "ListAllMyBuckets"],
 ]);
@@ -82,7 +45,10 @@ export function findMisspelledRestriction(document: string): string | undefined 
 function describeUnknown(actions: readonly unknown[]): string[] {
   const unknown = new Set(actions.filter((it) => typeof it === "string")).values().filter((
     action,
-  ) => /^s3:/i.test(action) && !KNOWN.some((name) => matches(action.slice(3).toLowerCase(), name)));
+  ) =>
+    /^s3:/i.test(action) &&
+    !KNOWN_ACTIONS.some((name) => matches(action.slice(3).toLowerCase(), name))
+  );
   return unknown.take(REPORTED_MAX).map((action) => {
     const shown = action.slice(0, NAME_CHARS_MAX);
     const suggestions = action.includes("*") ? suggestPatterns() : SUGGESTIONS;

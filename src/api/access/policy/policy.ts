@@ -7,12 +7,7 @@ import { S3Error } from "../../../base/errors.ts";
 import { isJsonObject } from "../../../base/json.ts";
 import { LIMITS } from "../../../base/limits.ts";
 import { escapeUserName } from "../identities/names.ts";
-import {
-  type ActionKind,
-  allActions,
-  kindOfAction,
-  MINIO_ACTIONS,
-} from "../actions/action_names.ts";
+import { type ActionKind, kindOfAction, KNOWN_ACTIONS } from "../actions/action_names.ts";
 import { type Condition, isOperator, isValueOf } from "./conditions.ts";
 import { isClaimName, isFactName, normalised } from "./facts.ts";
 import { matchesText, variablesOf } from "./wildcards.ts";
@@ -259,8 +254,7 @@ function checkActions(
 
 function isS3Action(name: string): boolean {
   const effort = { left: LIMITS.policyStepsMax };
-  return [...allActions(), ...MINIO_ACTIONS]
-    .some((known) => matchesText(name.toLowerCase(), known.toLowerCase(), effort));
+  return KNOWN_ACTIONS.some((known) => matchesText(name.toLowerCase(), known, effort));
 }
 
 function parsePrincipals(given: unknown, scope: PolicyScope, isGranted: boolean): Principal[] {
