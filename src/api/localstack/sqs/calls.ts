@@ -6,7 +6,7 @@
 import { S3Error } from "../../../base/errors.ts";
 import type { IncomingRequest } from "../../../base/http/incoming_request.ts";
 import { findJsonObject } from "../../../base/json.ts";
-import { ACCOUNT } from "../../auth/keyring.ts";
+import { findUrlRegion, isQueuePath, moveQueueUrl, toClientUrl } from "./queue_urls.ts";
 
 /** A call in the JSON protocol or the query protocol, as it is sent to the service. */
 export interface SqsCall {
@@ -29,18 +29,17 @@ const SIGNATURE_PARAMETER = /^(?:X-Amz-.*|AWSAccessKeyId|Signature\w*|SecurityTo
 /** Matches the names of SQS's actions, none of which IAM or STS has. */
 const SQS_ACTION = /^(?:[A-Za-z]*(?:Queue|Message)[A-Za-z]*|(?:Add|Remove)Permission)$/;
 const RETURNS_URLS = /^(?:CreateQueue|GetQueueUrl|ListQueues|ListDeadLetterSourceQueues)$/;
-/** Matches the end of a queue's URL or a bare name, and captures the account and the name. */
-const QUEUE = /(?:^|\/)(?:(\d{12})\/)?([\w-]{1,80}(?:\.fifo)?)\/?$/;
 const SIGNED_REGION = /\/\d{8}\/([a-z0-9-]{1,64})\/sqs\/aws4_request/;
-/** Matches the region in a host name such as `sqs.REGION.NAME`, or in `/queue/REGION/…`. */
-const URL_REGION = /(?:^sqs\.|\/queue\/)([a-z]{2}(?:-[a-z]+)+-\d)[./]/;
 
 /** Returns whether the query or the form of an unsigned request names an action of SQS. */
 export function namesSqsAction({ rawQuery }: Received, body: string): boolean {
   return SQS_ACTION.test(parseParameters(rawQuery, body).get("Action") ?? "");
 }
 
-/** Returns the call for the service at `endpoint`. Throws InvalidAction or InvalidRequest. */
+/**
+ * Returns the call for the service at `endpoint`. As in LocalStack, a region in the queue's URL
+ * takes precedence over that of the signature. Throws InvalidAction or InvalidRequest.
+ */
 export function parseSqsCall(
   request: Received,
   body: string,
@@ -49,19 +48,21 @@ export function parseSqsCall(
   const { headers, rawPath, rawQuery } = request;
   const credential = headers.get("authorization") ??
     new URLSearchParams(rawQuery).get("X-Amz-Credential") ?? "";
-  const region = SIGNED_REGION.exec(credential)?.[1] ??
-    URL_REGION.exec(`${headers.get("host")}${rawPath}`)?.[1] ?? defaultRegion;
+  const ownUrl = `http://${headers.get("host")}${rawPath}`;
+  // Older SDKs send a call to the queue's URL, instead of naming the queue in a parameter.
+  const addressed = isQueuePath(rawPath) ? ownUrl : undefined;
+  const callerRegion = SIGNED_REGION.exec(credential)?.[1] ?? findUrlRegion(ownUrl) ??
+    defaultRegion;
   const passed = Object.fromEntries([...headers].filter(([name]) => PASSED_HEADERS.includes(name)));
   const target = headers.get("x-amz-target");
   if (target === undefined) {
     const parameters = parseParameters(rawQuery, body);
     const action = requireAction(parameters.get("Action") ?? "");
-    // Older SDKs send a call to the queue's URL, instead of naming the queue in a parameter.
-    const queue = parameters.get("QueueUrl") ?? (rawPath === "/" ? undefined : rawPath);
+    const queue = parameters.get("QueueUrl") || (rawPath === "/" ? undefined : ownUrl);
     if (queue !== undefined) parameters.set("QueueUrl", moveQueueUrl(queue, endpoint));
     return {
       action,
-      region,
+      region: findUrlRegion(queue) ?? findUrlRegion(addressed) ?? callerRegion,
       headers: { ...passed, "content-type": FORM_TYPE },
       body: `${parameters}`,
     };
@@ -71,9 +72,10 @@ export function parseSqsCall(
   if (fields === undefined) {
     throw new S3Error("InvalidRequest", { message: "The body must be a JSON object." });
   }
-  if (typeof fields["QueueUrl"] === "string") {
-    fields["QueueUrl"] = moveQueueUrl(fields["QueueUrl"], endpoint);
-  }
+  const named = fields["QueueUrl"] || addressed;
+  const queue = typeof named === "string" ? named : undefined;
+  if (queue !== undefined) fields["QueueUrl"] = moveQueueUrl(queue, endpoint);
+  const region = findUrlRegion(queue) ?? callerRegion;
   const own = { "content-type": JSON_TYPE, "x-amz-target": `AmazonSQS.${action}` };
   return { action, region, headers: { ...passed, ...own }, body: JSON.stringify(fields) };
 }
@@ -89,7 +91,7 @@ export function translateResponse(
     return body.replaceAll("arn:aws:sqs:elasticmq:", `arn:aws:sqs:${region}:`);
   }
   if (!RETURNS_URLS.test(action)) return body;
-  const move = (url: unknown): string => moveQueueUrl(String(url), origin);
+  const move = (url: unknown): string => toClientUrl(String(url), origin, region);
   const fields = findJsonObject(body);
   if (fields === undefined) return body.replace(/(?<=<QueueUrl>)[^<]+/g, move);
   for (const [name, value] of Object.entries(fields)) {
@@ -97,12 +99,6 @@ export function translateResponse(
     fields[name] = Array.isArray(value) ? value.map(move) : move(value);
   }
   return JSON.stringify(fields);
-}
-
-/** Returns the queue's URL below `base`. A malformed URL is left for the service to reject. */
-function moveQueueUrl(url: string, base: string): string {
-  const [, account = ACCOUNT, name] = QUEUE.exec(url) ?? [];
-  return name === undefined ? url : `${base}/${account}/${name}`;
 }
 
 function parseParameters(rawQuery: string, body: string): URLSearchParams {

@@ -2,9 +2,7 @@
 
 import { splitUrl } from "../../../base/http/incoming_request.ts";
 import { findService } from "../other_services.ts";
-
-/** Matches `/ACCOUNT/NAME`, and LocalStack's `/queue/NAME` and `/queue/REGION/ACCOUNT/NAME`. */
-const QUEUE_PATH = /^\/(?:\d{12}|queue|queue\/[a-z0-9-]+\/\d{12})\/[\w-]+(?:\.fifo)?\/?$/;
+import { isQueuePath } from "./queue_urls.ts";
 
 /**
  * Returns whether the headers name SQS, or the request has the form of an unsigned call in the
@@ -15,7 +13,7 @@ export function mayBeSqsCall(request: Request): boolean {
   const service = findService(request);
   if (service !== undefined || headers.has("authorization")) return service === "sqs";
   const { rawPath, rawQuery } = splitUrl(url);
-  if (rawPath !== "/" && !QUEUE_PATH.test(rawPath)) return false;
+  if (rawPath !== "/" && !isQueuePath(rawPath)) return false;
   if (/(?:^|&)Action=/.test(rawQuery)) return method === "GET" || method === "POST";
   return method === "POST" && isForm(headers);
 }
