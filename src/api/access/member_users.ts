@@ -114,11 +114,8 @@ export function findMemberFolders(document: string): readonly MemberFolder[] | u
   try {
     const policy = JSON.parse(document);
     const [reading, writing] = policy.Statement;
-    const folders = (reading.Resource as string[]).map((arn) => {
-      const [bucket = "", ...names] = arn.slice(ARN.length, -1).split("/");
-      const prefix = names.join("/").replace(/\$\{([*?$])\}/g, "$1");
-      return { bucket, prefix, isWritable: writing.Resource.includes(arn) };
-    });
+    const folders = (reading.Resource as string[])
+      .map((arn) => ({ ...folderOfArn(arn), isWritable: writing.Resource.includes(arn) }));
     const current = JSON.parse(memberPolicy(folders));
     const earlier = JSON.stringify(
       current,
@@ -163,6 +160,12 @@ export function findPasswordFault(password: string, name: string): string | unde
 
 export function pathOfFolder({ bucket, prefix }: Omit<MemberFolder, "isWritable">): string {
   return `${bucket}/${prefix}`;
+}
+
+/** Returns the folder whose objects a resource of the policy names. */
+export function folderOfArn(arn: string): Omit<MemberFolder, "isWritable"> {
+  const [bucket = "", ...names] = arn.slice(ARN.length, -1).split("/");
+  return { bucket, prefix: names.join("/").replace(/\$\{([*?$])\}/g, "$1") };
 }
 
 /** Escapes the wildcards and variables in a folder's name, which would match other folders. */

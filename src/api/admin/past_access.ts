@@ -5,7 +5,9 @@ import { ignoreCodes, S3Error } from "../../base/errors.ts";
 import { openIncomingRequest, type QueryParameter } from "../../base/http/incoming_request.ts";
 import { LIMITS } from "../../base/limits.ts";
 import type { PastAccess } from "../../copies/restore/past_access.ts";
+import { findGrantedMs } from "../access/member_grants.ts";
 import type { Authentication } from "../auth/authenticate.ts";
+import type { Caller } from "../auth/keyring.ts";
 import {
   type Access,
   type AuthorizationContext,
@@ -55,8 +57,34 @@ export function authorizeRestore(
  * without versions usually denies only the current one.
  */
 export async function authorizePast(
-  { raw, requestId, progress, services }: AdminRequest,
+  request: AdminRequest,
   { caller }: Authentication,
+  place: Place,
+): Promise<PastAccess> {
+  const access = await decideAccess(request, caller, place);
+  if (caller.kind !== "signed" || caller.identity === undefined) return access;
+  const { identity } = caller;
+  const policies = await identity.findPolicies();
+  const { document, grantedMs } = policies.member ?? {};
+  if (grantedMs === undefined) return access;
+  // The times limit only what the member's policy adds to the caller's other permissions.
+  const own = policies.own.filter((it) => it !== document);
+  const findPolicies = () => Promise.resolve({ ...policies, own });
+  const { name, path, tags } = identity;
+  const other = { ...caller, identity: { ...identity, name, path, tags, findPolicies } };
+  const otherAccess = await decideAccess(request, other, place).catch(ignoreCodes("AccessDenied"));
+  return {
+    ...access,
+    findGrantedMs: async (key) =>
+      await otherAccess?.mayRead(key)
+        ? undefined
+        : findGrantedMs(grantedMs, `${place.bucket}/${key}`),
+  };
+}
+
+async function decideAccess(
+  { raw, requestId, progress, services }: AdminRequest,
+  caller: Caller,
   { bucket, path }: Place,
 ): Promise<PastAccess> {
   const isFullAdmin = isAdmin(caller) && !hasPolicies(caller);

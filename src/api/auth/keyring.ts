@@ -99,7 +99,12 @@ export interface IdentityPolicies {
   readonly boundary: readonly string[] | undefined;
   /** Names the stored policy that has one of these documents, as in "the policy readonly". */
   readonly findTitle?: (document: string) => string | undefined;
+  /** The document in `own` that makes the user a member, if the times of its grants are known. */
+  readonly member?: { readonly document: string; readonly grantedMs?: FolderGrants } | undefined;
 }
+
+/** The times at which a member got each folder, by `BUCKET/PREFIX`. */
+export type FolderGrants = Readonly<Record<string, number>>;
 
 /** The sender of a request that is signed with a password. */
 export interface PasswordClient {

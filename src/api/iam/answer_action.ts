@@ -34,7 +34,7 @@ export interface ActionRequest extends Pick<ServiceCall, "request"> {
 }
 
 export async function answerAction(
-  parts: Pick<ServiceCall, "store" | "configured" | "openId" | "findDocuments">,
+  parts: Pick<ServiceCall, "store" | "configured" | "openId" | "findDocuments" | "dateGrants">,
   { request, payload, services: { keyring, clock, random, region, log }, admit }: ActionRequest,
 ): Promise<Reply> {
   const body = await readSmallBody(payload, LIMITS.actionBytesMax);

@@ -91,6 +91,7 @@ export class IdentityKeyring implements Keyring {
         session: now.account?.policy && [now.account.policy.document],
         boundary: now.user && boundaryOf(identities, now.user),
         findTitle: (document) => findPolicyTitle(identities, now.user, document),
+        member: now.user?.inline.find(({ grantedMs }) => grantedMs),
       };
     });
     const role = user === undefined ? this.#configured.find(parent.id)?.role : undefined;
@@ -224,6 +225,7 @@ export class IdentityKeyring implements Keyring {
           session: session.policies,
           boundary: holder && boundaryOf(identities, holder),
           findTitle: (document) => findPolicyTitle(identities, holder, document),
+          member: holder?.inline.find(({ grantedMs }) => grantedMs),
         };
       },
     );

@@ -51,6 +51,12 @@ export function openIdentityServices(options: IdentityOptions): IdentityServices
   const findDocuments = () =>
     documents ??= import("./provider_documents.ts")
       .then(({ ProviderDocuments }) => new ProviderDocuments(log));
+  const dateGrants = async (document: string): Promise<number> => {
+    const { scanGranted } = await import("./scan_granted.ts");
+    // No other program changes the objects of a cluster.
+    if (clusterSecret === undefined) await scanGranted(store, document);
+    return clock.now();
+  };
   return {
     findDocuments,
     keyring: new IdentityKeyring(configured, identities, clock, openId, options.isWorker),
@@ -58,7 +64,7 @@ export function openIdentityServices(options: IdentityOptions): IdentityServices
     // The handler is imported on first use, because most servers have no users.
     answerAction: async (call) => {
       const { answerAction } = await import("./answer_action.ts");
-      return await answerAction({ ...parts, openId, findDocuments }, call);
+      return await answerAction({ ...parts, openId, findDocuments, dateGrants }, call);
     },
   };
 }

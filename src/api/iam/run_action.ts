@@ -14,6 +14,7 @@ import { STUB_ACTIONS, USER_ACTIONS } from "./actions/users.ts";
 import { authorizeAction } from "./authorize_action.ts";
 import type { Identities } from "../access/identities/identities.ts";
 import { seal } from "../access/identities/secret_box.ts";
+import { MEMBER_POLICY } from "../access/member_users.ts";
 import { findSignIn } from "./session_token.ts";
 
 export const IAM_ACTIONS: Actions = {
@@ -42,7 +43,7 @@ export async function runAction(
   if (action === undefined) {
     throw new S3Error("InvalidAction", { message: `Could not find operation ${name}` });
   }
-  const { input, nowMs, random, store, configured } = call;
+  const { input, random, store, configured } = call;
   const { identities } = await store.current();
   // A session of the console has all permissions of its user, as on AWS.
   if (action.isChange && findSignIn(caller) === undefined) refuseSession(caller);
@@ -57,6 +58,7 @@ export async function runAction(
     }
   };
   await authorize(identities, caller);
+  const nowMs = await findTimeMs(name, call);
   const isConfigured = (id: string) => configured.find(id) !== undefined;
   const run = (identities: Identities, sealSecret: ActionCall["sealSecret"]) => {
     // A parameter that only the authorization has read must not count as handled.
@@ -72,6 +74,15 @@ export async function runAction(
     // Authorize again, because an earlier change in the queue may have revoked the permission.
     (identities) => authorize(identities, identify()),
   );
+}
+
+/** Returns the time of an operation. A member's grants follow all that has happened to the files. */
+async function findTimeMs(name: string, call: ServiceCall): Promise<number> {
+  const { nowMs, dateGrants } = call;
+  if (name !== "PutUserPolicy" || dateGrants === undefined) return nowMs;
+  const input = call.input.copy();
+  if (input.get("PolicyName") !== MEMBER_POLICY) return nowMs;
+  return await dateGrants(input.requireDocument("PolicyDocument", "identity"));
 }
 
 /**

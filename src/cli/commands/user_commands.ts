@@ -136,7 +136,7 @@ async function createMember(ask: Ask, user: string, config: Config, print: Print
   for (const line of alignColumns([["access key", key], ["secret key", secret], ...rows])) {
     print(line);
   }
-  for (const line of await listMemberCaveats(config, Deno.stdout.isTerminal())) print(line);
+  for (const line of await listMemberCaveats(config)) print(line);
   print(shell`to choose a password instead, run \`zs3 user password ${user}\``);
 }
 

@@ -16,22 +16,31 @@ import {
   type VersionMove,
 } from "../replication/format/moved_versions.ts";
 import type { PastAccess } from "./past_access.ts";
+import type { UnsentChanges } from "./sources/unsent_changes.ts";
 
 export interface Viewer {
   readonly store: Store<unknown>;
   readonly bucket: string;
   readonly access: PastAccess;
-  /** The moves that are still queued for the copy, by their old keys and oldest first. */
-  readonly unsentMoves?: ReadonlyMap<string, readonly VersionMove[]> | undefined;
+  /** The changes that are still queued for the copy. */
+  readonly unsent?: UnsentChanges | undefined;
 }
 
 /** Returns a reader for which the withheld states have never existed. */
 export function withoutMoved<Reader extends CopyReader>(reader: Reader, viewer: Viewer): Reader {
+  return mapKeys(reader, (found) => limitKey(found, reader, viewer));
+}
+
+/** Returns a reader that passes each key's reader through `limit`. */
+export function mapKeys<Reader extends CopyReader>(
+  reader: Reader,
+  limit: (found: KeyReader) => KeyReader,
+): Reader {
   return {
     ...reader,
-    openKey: async (key) => limitKey(await reader.openKey(key), reader, viewer),
+    openKey: async (key) => limit(await reader.openKey(key)),
     async *listKeys(...query) {
-      for await (const found of reader.listKeys(...query)) yield limitKey(found, reader, viewer);
+      for await (const found of reader.listKeys(...query)) yield limit(found);
     },
   };
 }
@@ -100,7 +109,12 @@ async function mayFollow(move: FileMove, viewer: Viewer, reader?: CopyReader): P
   }
   const listStates = async (key: string) =>
     reader ? listWithMoves(await reader.openKey(key), reader, viewer) : [];
-  const copy = { ...viewer, listStates, catalog: store.index.moves };
+  const copy = {
+    bucket,
+    listStates,
+    unsentMoves: viewer.unsent?.moves,
+    catalog: store.index.moves,
+  };
   const { last } = await followMoves(reader ? { store, copy } : { store }, first);
   return last === undefined ? access.isAdmin : await access.mayFollow(last.key, last.bucket);
 }
@@ -109,10 +123,10 @@ async function mayFollow(move: FileMove, viewer: Viewer, reader?: CopyReader): P
 async function listWithMoves(
   { key, listStates }: KeyReader,
   { record }: CopyReader,
-  { store: { index }, bucket, unsentMoves }: Viewer,
+  { store: { index }, bucket, unsent }: Viewer,
 ): Promise<readonly ListedState[]> {
   let states: readonly ListedState[] = (await listStates()).map((it) => {
-    const move = it.move ?? unsentMoves?.get(key)?.find(({ atMs }) => atMs >= it.fromMs);
+    const move = it.move ?? unsent?.moves.get(key)?.find(({ atMs }) => atMs >= it.fromMs);
     return { ...it, move };
   });
   const [last] = states;

@@ -23,6 +23,11 @@ export interface PastAccess {
   ): Promise<boolean>;
   /** Returns whether a restore may remove the key. It implies `mayRead`. */
   mayRemove(key: string): Promise<boolean>;
+  /**
+   * Returns the time at which a member got the key's folder. The states that had ended by then are
+   * withheld. The method is absent for other callers.
+   */
+  readonly findGrantedMs?: (key: string) => Promise<number | undefined>;
 }
 
 /** Refuses users the copy of a deleted bucket with the same name, which had other policies. */

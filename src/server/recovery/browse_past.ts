@@ -20,7 +20,7 @@ import { KeyScope } from "../../copies/replication/past/key_scope.ts";
 import { listDeletedEntries } from "../../copies/replication/targets/deleted_entries.ts";
 import { targetIdOf } from "../../copies/replication/targets/server_target.ts";
 import { mergeStates } from "../../copies/restore/key_timeline.ts";
-import { withoutMoved, withoutMovedVersions } from "../../copies/restore/moved_states.ts";
+import { withoutMovedVersions } from "../../copies/restore/moved_states.ts";
 import { mayUseCopy, type PastAccess } from "../../copies/restore/past_access.ts";
 import type {
   Emit,
@@ -38,6 +38,7 @@ import { isDirectory } from "../../store/rules/replication_targets.ts";
 import type { Store } from "../../store/store.ts";
 import type { RunningServer } from "./destination.ts";
 import { listCopies } from "./restore_online.ts";
+import { limitReader } from "./user_limits.ts";
 import { requireBucket } from "../../store/find_object.ts";
 
 /** The time after which a listing continues without a copy that does not answer. */
@@ -93,13 +94,17 @@ async function emitHistories(
     return emit({ kind: "remark", message: access.isAdmin ? detailed : UNREADABLE });
   };
   // This listing comes first, because it queues the changes by hand that no search has found yet.
-  if (depth === "file") addChanged(path);
-  else if (info) { for await (const key of scanStore(store, bucket, scope)) keys.add(key); }
+  if (depth === "file") {
+    addChanged(path);
+    if (access.findGrantedMs) await store.index.find({ bucket, key: path });
+  } else if (info) {
+    for await (const key of scanStore(store, bucket, scope)) keys.add(key);
+  }
   const copies: Browsing["copies"][number][] = [];
   for (const copy of info ? await listBrowsed(server, info, request, access) : deleted) {
     try {
-      const viewer = { store, bucket, access, unsentMoves: copy.unsent?.moves };
-      const reader = withoutMoved(await openCopy(copy, cleanup), viewer);
+      const viewer = { store, bucket, access, unsent: copy.unsent };
+      const reader = limitReader(await openCopy(copy, cleanup), viewer);
       if (info && !mayUseCopy(access, info, reader)) throw new Error("it is not of this bucket");
       copies.push({ ...copy, reader });
       if (depth === "file") continue;
@@ -214,8 +219,11 @@ async function hadFile(
   const reaching = browsing.copies
     .findIndex(({ reader }) => (reader.reachMs ?? Infinity) <= (atMs ?? 0));
   const copies = browsing.copies.slice(0, reaching + 1 || undefined);
+  // A member must not learn the name of a folder whose files are all withheld.
+  let mayName = browsing.access.findGrantedMs === undefined;
   const existed = async (key: string): Promise<boolean> => {
     const states = await readHistory(browsing, key, copies);
+    mayName ||= states.length > 0;
     if (atMs === undefined) return states.length > 0;
     return states.find(({ fromMs }) => fromMs <= atMs)?.size !== undefined;
   };
@@ -225,7 +233,7 @@ async function hadFile(
     for await (const key of candidates) {
       if (await existed(key)) return true;
       for await (const keys of inBatches(candidates, CANDIDATE_CONCURRENCY)) {
-        if ((readCount += keys.length) > CANDIDATES_MAX) {
+        if ((readCount += keys.length) > CANDIDATES_MAX && mayName) {
           const message = `${folder} may have been empty at that time: open it to find out`;
           await emit({ kind: "remark", message });
           return true;
@@ -282,8 +290,8 @@ export async function readPast(
   for (const copy of await listBrowsed(server, info, { bucket, path: key }, access)) {
     await using cleanup = new AsyncDisposableStack();
     try {
-      const viewer = { store: server.store, bucket, access, unsentMoves: copy.unsent?.moves };
-      const reader = withoutMoved(await openCopy(copy, cleanup), viewer);
+      const viewer = { store: server.store, bucket, access, unsent: copy.unsent };
+      const reader = limitReader(await openCopy(copy, cleanup), viewer);
       if (!mayUseCopy(access, info, reader)) continue;
       const found = await reader.openKey(key);
       const listed = (await found.listStates()).find(({ id }) => id === stateId);

@@ -39,7 +39,7 @@ import { StoreWriter, type StoreWriterOptions } from "../../copies/restore/write
 import { isWithheldVersion } from "../../copies/restore/moved_states.ts";
 import type { PastAccess } from "../../copies/restore/past_access.ts";
 import { requireBucket } from "../../store/find_object.ts";
-import { limitCopy, limitDownload, limitWriter } from "./user_limits.ts";
+import { isEarlierFolder, limitCopy, limitDownload, limitWriter } from "./user_limits.ts";
 import { formatBytes } from "../../base/quantities.ts";
 import { queryStat } from "../../base/disk/disk_queries.ts";
 import { OutageRetries } from "../../copies/remote/outage_retries.ts";
@@ -80,7 +80,10 @@ export async function restoreOnline(
   const { emit, outageRetries } = reportWaits(send);
   let copies = await listCopies(server, bucket, request, outageRetries);
   const isWatched = copies[0]?.unsent?.isWatched;
-  if (recovery !== undefined && !bucket.isMissing && request.atMs !== undefined && !isWatched) {
+  // A member gets a removed file only if the queue or a copy has the time of its removal.
+  const needsTimes = options.access.findGrantedMs !== undefined ||
+    (request.atMs !== undefined && !isWatched);
+  if (recovery !== undefined && !bucket.isMissing && needsTimes) {
     // A listing queues the changes by hand that no search has found yet, which the copies lack.
     for await (const _ of allVersions(store, name, { prefix: request.path, skipsHashing: true }));
     copies = await listCopies(server, bucket, request, outageRetries);
@@ -211,7 +214,8 @@ async function restoreInPlace(
     preserve: async (...change) => savedPath = await preserve?.(...change) ?? savedPath,
   };
   const folder = recovery && (recovery.findServed(name)?.path ?? `${dataDir}/${name}`);
-  const writer = limitWriter(new StoreWriter(options), access, folder);
+  const isHidden = (prefix: string) => isEarlierFolder(restore.sources, access, prefix);
+  const writer = limitWriter(new StoreWriter(options), access, folder, isHidden);
   const run = (job: PathRestore): Promise<RestoreReport> => {
     if (recovery === undefined) return restorePath(job);
     if (bucket.isMissing) return refill(recovery, job);

@@ -9,6 +9,8 @@ import { isPublic, markPublic } from "../../base/public_reasons.ts";
 import { StartError } from "../../base/start_error.ts";
 import type { AccountItem } from "../../jobs/account.ts";
 import { ObjectProblem } from "../../copies/import/source_content.ts";
+import type { CopyReader } from "../../copies/replication/past/copy_reader.ts";
+import { EARLIER_FILES, withoutEarlier } from "../../copies/restore/earlier_states.ts";
 import { type Viewer, withoutMoved } from "../../copies/restore/moved_states.ts";
 import { mayUseCopy, type PastAccess } from "../../copies/restore/past_access.ts";
 import { planStep } from "../../copies/restore/plan/plan_step.ts";
@@ -19,6 +21,7 @@ import type {
 } from "../../copies/restore/plan/restore_contract.ts";
 import type { Writer } from "../../copies/restore/plan/task.ts";
 import type { Copy } from "../../copies/restore/sources/source.ts";
+import type { Sources } from "../../copies/restore/sources/sources.ts";
 import { keyToPath } from "../../standalone/files/key_path.ts";
 import type { FolderEntry, Omission } from "../../store/folder_tree.ts";
 import type { BucketInfo } from "../../store/object_store.ts";
@@ -35,7 +38,25 @@ const OUTCOMES: Readonly<Record<AccountItem["outcome"], string>> = {
   notVerified: `it is not verified: ${ASK}`,
 };
 
-/** Treats a copy that the user may not read as unavailable, and withholds the files that moved. */
+/** Withholds the states of moved files, and those from before a member's time. */
+export function limitReader<Reader extends CopyReader>(reader: Reader, viewer: Viewer): Reader {
+  return withoutEarlier(withoutMoved(reader, viewer), viewer);
+}
+
+/** Returns whether a copy has recorded the folder's removal before a member's time. */
+export async function isEarlierFolder(
+  sources: Sources,
+  access: PastAccess,
+  prefix: string,
+): Promise<boolean> {
+  const grantedMs = await access.findGrantedMs?.(prefix) ?? 0;
+  return sources.all.some(({ reader }) => {
+    const [last] = reader?.record?.folders?.[prefix] ?? [];
+    return last?.content === "gone" && last.fromMs <= grantedMs;
+  });
+}
+
+/** Treats a copy that the user may not read as unavailable, and limits the others. */
 export function limitCopy(copy: Copy, bucket: BucketInfo, viewer: Viewer): Copy {
   const { access } = viewer;
   return {
@@ -43,7 +64,7 @@ export function limitCopy(copy: Copy, bucket: BucketInfo, viewer: Viewer): Copy 
     async open(cleanup) {
       const reader = await copy.open(cleanup);
       if (mayUseCopy(access, bucket, reader)) {
-        return withoutMoved(reader, { ...viewer, unsentMoves: copy.unsent?.moves });
+        return limitReader(reader, { ...viewer, unsent: copy.unsent });
       }
       throw new Error("it holds an earlier bucket of this name");
     },
@@ -65,8 +86,14 @@ export function limitDownload(writer: Writer, access: PastAccess): Writer {
 
 /**
  * Refuses each step that the user may not take. `root` is the bucket's directory, if it has one.
+ * `isHidden` selects the folders that return only together with a file.
  */
-export function limitWriter(writer: Writer, access: PastAccess, root: string | undefined): Writer {
+export function limitWriter(
+  writer: Writer,
+  access: PastAccess,
+  root: string | undefined,
+  isHidden?: (prefix: string) => Promise<boolean>,
+): Writer {
   if (access.isAdmin) return writer;
   const { makeEntries } = writer;
   /** The folders that are created only to protect a permitted file with their recorded mode. */
@@ -109,7 +136,8 @@ export function limitWriter(writer: Writer, access: PastAccess, root: string | u
         refused.push(markPublic<Omission>({ key, outcome: "leftOut", reason }));
       for (const entry of entries) {
         if ("prefix" in entry) {
-          const isPermitted = entry.prefix === "" || await access.mayWrite(entry.prefix);
+          const isPermitted = entry.prefix === "" ||
+            (await access.mayWrite(entry.prefix) && !await isHidden?.(entry.prefix));
           (isPermitted ? permitted : withheld).set(entry.prefix, entry);
         } else if ("isUnwanted" in entry) {
           if (await access.mayRemove(entry.key)) permitted.set(entry.key, entry);
@@ -157,6 +185,10 @@ export async function concealFrom(
     const key = subject.startsWith(`${bucket}/`) ? subject.slice(bucket.length + 1) : "";
     if (key !== "" && key !== path && !await access.mayRead(key)) {
       counts[outcome]--;
+    } else if (reason === EARLIER_FILES) {
+      // One item without a name stands for all those files.
+      if (items.some((it) => it.reason === reason)) continue;
+      items.push({ outcome, subject: `${bucket}/${path}`, reason });
     } else if (isPublic(item)) {
       items.push(item);
     } else {

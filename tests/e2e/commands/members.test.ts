@@ -28,7 +28,7 @@ Deno.test("one command creates a member", async (t) => {
       "--can-read=photos/Rome, 2020,music",
     );
     assertMatch(stdout, /^can write +photos\/ann\/ \(empty.*\ncan read +photos\/Rome, 2020\/\n/m);
-    assertMatch(stdout, /deleted .* moved away by hand\n.*`zs3 replication erase/);
+    assertMatch(stdout, /can also read the noncurrent versions/);
     const [, secretKey] = /^access key +ann\nsecret key +(\S+)$/m.exec(stdout);
     const ann = new TestUser(server, { accessKeyId: "ann", secretKey });
     assertEquals((await ann.s3("PUT", "/photos/ann/a", "first")).status, 200);

@@ -5,7 +5,12 @@
  */
 
 import { S3Error } from "../../../base/errors.ts";
-import { ACCOUNT, type PrincipalIds, type SignedCaller } from "../../auth/keyring.ts";
+import {
+  ACCOUNT,
+  type FolderGrants,
+  type PrincipalIds,
+  type SignedCaller,
+} from "../../auth/keyring.ts";
 import type { WrappedKey } from "./secret_box.ts";
 import { escapeUserName } from "./names.ts";
 
@@ -49,6 +54,8 @@ export interface Holder extends Entity {
 export interface InlinePolicy {
   readonly name: string;
   document: string;
+  /** The times of the folders in a member's policy. Releases up to 1.0.0-rc.3 record none. */
+  grantedMs?: FolderGrants;
 }
 
 export interface User extends Holder {

@@ -126,7 +126,8 @@ function haveCommonPast(...stores: Pick<Draft, "identities" | "dataKey">[]): boo
 /** Ignores what differs when two nodes apply the same declaration. */
 function isSame(one: object, other: object | undefined): boolean {
   const isIncidental = (name: string, value: unknown) =>
-    name === "createdMs" || (name === "id" && String(value).startsWith("ANPA"));
+    name === "createdMs" || name === "grantedMs" ||
+    (name === "id" && String(value).startsWith("ANPA"));
   const essence = (item: object): unknown =>
     JSON.parse(
       JSON.stringify(item, (name, value) => isIncidental(name, value) ? undefined : value),

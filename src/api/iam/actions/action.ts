@@ -29,6 +29,8 @@ export interface ServiceCall extends Pick<ActionCall, "input" | "nowMs" | "rando
   readonly openId: OpenIdConfig | undefined;
   /** Returns this server's cache of the documents of identity providers. */
   readonly findDocuments: () => Promise<ProviderDocuments>;
+  /** Looks for changes by hand in the folders of a member's policy, and returns the time after. */
+  readonly dateGrants?: ((document: string) => Promise<number>) | undefined;
 }
 
 export interface ActionCall {

@@ -9,6 +9,8 @@ import {
   type ManagedPolicy,
   policyArn,
 } from "../../access/identities/identities.ts";
+import { nextGrants } from "../../access/member_grants.ts";
+import { MEMBER_POLICY } from "../../access/member_users.ts";
 import { type Actions, actionsOn, type Result } from "./action.ts";
 import { absent, page, requireNamed, underPath } from "./results.ts";
 import { named, type Noun } from "./entities.ts";
@@ -22,12 +24,14 @@ export const ENTITY_POLICY_ACTIONS: Actions = {
 
 function actionsFor(noun: Noun): Actions {
   return actionsOn<Holder>(named(noun), {
-    [`Put${noun}Policy`]({ inline }, { input }) {
+    [`Put${noun}Policy`]({ inline }, { input, nowMs }) {
       const name = input.requireName("PolicyName");
       const document = input.requireDocument("PolicyDocument", "identity");
       const existing = inline.find((policy) => policy.name === name);
-      if (existing === undefined) inline.push({ name, document });
-      else existing.document = document;
+      const isMember = noun === "User" && name === MEMBER_POLICY;
+      const grants = isMember && { grantedMs: nextGrants(existing, document, nowMs) };
+      if (existing === undefined) inline.push({ name, document, ...grants });
+      else Object.assign(existing, { document, ...grants });
     },
     [`Get${noun}Policy`](holder, { input }) {
       const { name, document } = requireNamed(holder.inline, input, "PolicyName");

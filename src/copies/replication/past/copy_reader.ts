@@ -80,7 +80,8 @@ export interface ListedVersions extends KeyVersions, Pick<KeyState, "isUnexplain
 }
 
 export interface ListedState
-  extends Pick<KeyState, "id" | "fromMs" | "untilMs" | "move" | "isMoved" | "isLost"> {
+  extends
+    Pick<KeyState, "id" | "fromMs" | "untilMs" | "uncertainMs" | "move" | "isMoved" | "isLost"> {
   /** A time of the state, which is within the copy's reach if possible. */
   readonly atMs: number;
   /** Undefined if the key was absent. */
@@ -244,6 +245,7 @@ function readKey(
           atMs: isTooEarly ? uncertainMs - 1 : fromMs,
           describe,
           untilMs: state.untilMs,
+          uncertainMs: state.uncertainMs,
           move: state.move,
           isMoved: state.isMoved,
           isLost: state.isLost,

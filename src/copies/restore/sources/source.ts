@@ -2,6 +2,7 @@
 
 import type { FolderTree } from "../../../store/folder_tree.ts";
 import { LIMITS } from "../../../base/limits.ts";
+import { isPublic, markPublic } from "../../../base/public_reasons.ts";
 import { count, formatDuration } from "../../../base/quantities.ts";
 import { shell } from "../../../base/shell.ts";
 import { systemReason } from "../../../base/start_error.ts";
@@ -135,7 +136,7 @@ export class Source implements AsyncDisposable {
     return await this.#unlessDown(async () => {
       await (this.#searching ??= this.#findLostRecords());
       if (!this.knowsAllKeys || this.gaps.size > 0) return false;
-      unsent.pending.forEach((key) => add(key));
+      unsent.pending.keys().forEach((key) => add(key));
       for await (const key of reader.listChanged(path, atMs, unsent.isListed)) add(key);
       return true;
     });
@@ -234,7 +235,8 @@ export class Source implements AsyncDisposable {
     const outcome = error instanceof Unsupported ? "leftOut" : "failed";
     const reason = systemReason(error);
     if (key && outcome === "failed" && this.outage === undefined) this.#noteLoss(key, reason);
-    return { kind: "missing", outcome, reason };
+    const offer = { kind: "missing", outcome, reason } as const;
+    return isPublic(error) ? markPublic(offer) : offer;
   }
 
   /** Returns the losses of records that concern this time, or the reason why there may be some. */

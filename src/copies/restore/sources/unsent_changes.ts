@@ -19,8 +19,8 @@ export interface UnsentChanges {
   readonly hasOthers: boolean;
   /** Whether the target's rules exclude some of the selected keys. */
   readonly isPartial: boolean;
-  /** The keys with any unsent change, also after the selected time. */
-  readonly pending: ReadonlySet<string>;
+  /** The earliest possible time of each key's unsent changes, also after the selected time. */
+  readonly pending: ReadonlyMap<string, number>;
   /** The unsent moves of each key in the bucket that deletions have completed, oldest first. */
   readonly moves: ReadonlyMap<string, readonly VersionMove[]>;
   /** Whether each key that only the copy has is known to have a record. */
@@ -49,7 +49,9 @@ export async function findUnsentChanges(
 ): Promise<UnsentChanges> {
   const covers = (key: string): boolean => isSelected(path, key);
   const keys = new Map<string, UnsentKey>();
-  const pending = new Set<string>();
+  const pending = new Map<string, number>();
+  const addPending = (key: string, timeMs: number): void =>
+    void pending.set(key, Math.min(timeMs, pending.get(key) ?? timeMs));
   const add = (key: string, kind: ChangeKind, timeMs: number): void => {
     if (kind === "update" || timeMs > atMs || !covers(key)) return;
     const old = keys.get(key);
@@ -71,7 +73,7 @@ export async function findUnsentChanges(
     for (const event of events) {
       const { kind, timeMs, unseenMs, movedTo } = parseEntry(event);
       addMove(event.key, movedTo, timeMs);
-      pending.add(event.key);
+      addPending(event.key, unseenMs ?? timeMs);
       if (unseenMs !== undefined) add(event.key, "write", unseenMs);
       add(event.key, kind, timeMs);
     }
@@ -81,7 +83,7 @@ export async function findUnsentChanges(
   const failures = report?.failedObjects === 0 ? [] : progress.failures;
   for (const { key, kind, changesMs = [], unseenMs, movedTo } of failures) {
     addMove(key, movedTo, changesMs.at(-1) ?? Date.now());
-    pending.add(key);
+    addPending(key, unseenMs ?? changesMs[0] ?? 0);
     if (unseenMs !== undefined) add(key, "write", unseenMs);
     // A failure records only the kind of its last change.
     for (const ms of changesMs) add(key, ms === changesMs.at(-1) ? kind : "write", ms);

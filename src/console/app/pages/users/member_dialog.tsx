@@ -112,9 +112,8 @@ export function MemberFolders({ values, onChange }: MemberFoldersProps) {
         ))}
       </ul>
       <p class="hint">
-        Access to a folder includes its subfolders and its deleted files, also those that another
-        program has moved to a different bucket. To remove those from the copies, use Erase the
-        past, or <code>zs3 replication erase</code>.
+        Access to a folder includes its subfolders, the versions of its files, and the files that
+        are deleted after you add the folder.
       </p>
     </section>
   );
