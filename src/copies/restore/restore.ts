@@ -199,6 +199,7 @@ export class Restore {
     const doubts = [step.doubt];
     if (step.action === "keep") this.totals.newer++;
     else doubts.push(wanted.doubt, place.doubt, unset || undefined, check?.doubt);
+    if (wanted.kind === "object" && place.present === undefined) doubts.push(wanted.staleness);
     if (step.action === "unchanged" || step.action === "update") doubts.push(place.unproved);
     // A link that its folder's record names is made by `makeEntries`, and does not get here.
     const isFlattened = wanted.kind === "object" && wanted.file !== undefined &&

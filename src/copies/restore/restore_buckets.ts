@@ -18,7 +18,6 @@ import {
   extrasAt,
   type Folders,
   foldersAt,
-  isInGap,
   LATEST_MS,
   predatesLinks,
 } from "../replication/past/bucket_past.ts";
@@ -28,7 +27,7 @@ import { EMPTY_DESTINATION, type Writer } from "./plan/task.ts";
 import { withRemovedFolders } from "./removed_folders.ts";
 import { Restore } from "./restore.ts";
 import { claimFolder } from "./served_folders.ts";
-import { type Copy, UNCERTAIN } from "./sources/source.ts";
+import { type Copy, explainGap, Source } from "./sources/source.ts";
 import { Sources } from "./sources/sources.ts";
 import { VersionTasks, type VersionTasksOptions } from "./version_tasks.ts";
 import { type MakeBucket, mergeBucket, openBucket } from "./writers/open_bucket.ts";
@@ -65,8 +64,7 @@ interface BucketJob extends OpenedBucket {
 
 const UNRECORDED = "the copy keeps no past, so it also returns the files that were deleted or " +
   "renamed by hand, except in folders that have survived";
-const LATER = "it became a bucket after that time, so each file has its state of that time if " +
-  "the copy knows one, and otherwise its latest state";
+const LATER = "it became a bucket after that time, so the copy cannot show which files it had then";
 const OTHER_ACCESS = "this server has a bucket with that name and other access rules, so it was " +
   "not restored: restore into a new data directory";
 
@@ -76,18 +74,20 @@ export async function restoreBuckets(
 ): Promise<ImportTotals> {
   const totals: ImportTotals = { ...NO_TOTALS, ...(!request.destination && { isDryRun: true }) };
   const times: (string | undefined)[] = [];
+  const isCopyReached = await reachesBack(request);
   const sizes = run.view && request.destination
     ? await Array.fromAsync(request.buckets, estimateBucket)
     : [];
   for (const [index, bucket] of request.buckets.entries()) {
     const { name } = bucket.info;
     if (name === SYSTEM_BUCKET) {
-      const latest = { ...request, atMs: undefined, beforeMs: undefined };
+      const latest = { ...request, atMs: undefined, beforeMs: undefined, isCopyReached };
       await restoreOne({ ...latest, omitsRemoved: false }, bucket, run, { ...totals });
       continue;
     }
     const leftBytes = sizes.slice(index).reduce((sum, size) => sum + size, 0);
-    const time = await restoreOne(request, bucket, run, totals, leftBytes).catch(stopAtOutage);
+    const time = await restoreOne({ ...request, isCopyReached }, bucket, run, totals, leftBytes)
+      .catch(stopAtOutage);
     if (bucket.copy !== undefined) times.push(time);
   }
   run.bar.erase();
@@ -119,6 +119,17 @@ export function withLaterBuckets<Bucket extends Pick<CopiedBucket, "info">>(
   return [...buckets.values()];
 }
 
+/** Returns whether an earlier bucket's past reaches the selected time, if there is a later one. */
+async function reachesBack({ buckets, atMs = Infinity }: BucketsRestore): Promise<boolean> {
+  if (buckets.every(({ info }) => info.createdMs <= atMs)) return true;
+  for (const { info: { name, createdMs }, copy } of buckets) {
+    if (copy === undefined || name === SYSTEM_BUCKET || createdMs > atMs) continue;
+    await using source = new Source(copy, { bucket: name, path: "", atMs });
+    if (await source.open() && source.isReached) return true;
+  }
+  return false;
+}
+
 async function estimateBucket({ info: { name }, copy }: CopiedBucket): Promise<number> {
   if (copy === undefined || name === SYSTEM_BUCKET) return 0;
   await using sources = new Sources([copy], { bucket: name, path: "" });
@@ -130,7 +141,7 @@ async function estimateBucket({ info: { name }, copy }: CopiedBucket): Promise<n
  * covers this bucket and the later ones.
  */
 async function restoreOne(
-  request: BucketsRestore,
+  request: BucketsRestore & Pick<VersionTasksOptions, "isCopyReached">,
   bucket: CopiedBucket,
   run: ImportRun,
   totals: ImportTotals,
@@ -153,6 +164,12 @@ async function restoreOne(
   await destination?.files?.closeFolders(name);
   restore.addTo(totals);
   for (const line of planner.removed.describe(name)) print(line);
+  if (planner.unreached > 0) {
+    print(
+      `${name}: to add the latest content of the ${count(planner.unreached, "file")} that the ` +
+        "copy has only from a later time, repeat the restore without --at",
+    );
+  }
   if (name !== SYSTEM_BUCKET && (isDryRun || beforeMs < Infinity)) {
     print(`${name}: ${describeWork(restore, planner, run.style)}`);
   }
@@ -227,7 +244,8 @@ function printRemarks(job: BucketJob, { record, isComplete }: CopyReader): void 
 async function checkRecords(job: BucketJob, { record }: CopyReader): Promise<void> {
   const { name, request: { atMs, beforeMs = Infinity }, run: { account }, sources } = job;
   if (atMs !== undefined || beforeMs === Infinity) return;
-  if (record && isInGap(record, beforeMs)) account.add("notVerified", name, UNCERTAIN);
+  const gap = explainGap(record, beforeMs);
+  if (gap !== undefined) account.add("notVerified", name, gap);
   for (const { outcome, subject, reason } of await sources.all[0]?.checkRecords(beforeMs) ?? []) {
     account.add(outcome, subject, reason);
   }

@@ -25,6 +25,8 @@ export interface VersionTasksOptions extends ServerSelection {
   readonly wasRebuilt: boolean;
   /** Whether the bucket was created after the selected time. */
   readonly isLater: boolean;
+  /** Whether the past of any earlier bucket in the copy reaches back to the selected time. */
+  readonly isCopyReached: boolean;
 }
 
 const REMOVED: Offer = {
@@ -38,6 +40,8 @@ const HIDDEN = "it was deleted or renamed, so its versions are restored under a 
 export class VersionTasks {
   /** The number of keys that did not exist at the selected time, and get their latest state. */
   later = 0;
+  /** The number of keys that stay out, because their past begins after the selected time. */
+  unreached = 0;
   readonly removed = new RemovedFiles();
   readonly #options: VersionTasksOptions;
   readonly #policy: Policy;
@@ -78,6 +82,10 @@ export class VersionTasks {
       return source.offerObject(version, isLater ? Infinity : beforeMs);
     });
     if (this.#hasFiles) await this.#adopt(offers);
+    if (then?.kind === "missing" && then.outcome === "leftOut" && this.#beginsLater(source)) {
+      if (offers[0]?.kind === "object" && !isRemoved) this.unreached++;
+      return this.#toTasks(key, [then]);
+    }
     const last: Task[] = [];
     if (then === undefined && beforeMs < Infinity && bucket.versioning === undefined) {
       offers = await undoOverwrite(source, found, beforeMs, offers);
@@ -102,11 +110,33 @@ export class VersionTasks {
     return [...this.#toTasks(key, offers.reverse()), ...last];
   }
 
-  /** In a later bucket, a key without a state of that time is new, and nothing of it was lost. */
+  /** Returns whether the bucket, or the copy's past of it, began after the selected time. */
+  #beginsLater({ reader }: Source): boolean {
+    const { isLater, atMs = Infinity } = this.#options;
+    const { keepMs, sinceMs = 0 } = reader?.record ?? {};
+    return isLater || (Boolean(keepMs) && atMs < sinceMs);
+  }
+
   async #offerState(source: Source, found: KeyReader): Promise<Offer> {
     const offer = await source.offerState(found);
-    const isNew = this.#options.isLater && offer.kind === "missing" && offer.outcome === "leftOut";
-    return isNew ? { kind: "absent" } : offer;
+    const isUnknown = offer.kind === "missing" && offer.outcome === "leftOut";
+    return isUnknown && await this.#isNew(found) ? { kind: "absent" } : offer;
+  }
+
+  /**
+   * Returns whether a later bucket's key counts as a new file, which gets its latest state. A file
+   * that is older than its bucket may have had other content at the selected time, and one that has
+   * been overwritten may hold the very damage that the restore is meant to undo.
+   */
+  async #isNew(found: KeyReader): Promise<boolean> {
+    const { isLater, isCopyReached, bucket: { createdMs } } = this.#options;
+    if (!isLater || !isCopyReached) return false;
+    const states = await found.listStates();
+    const contents = states.filter(({ id }) => id !== undefined);
+    if (contents.some(({ fromMs }) => fromMs < createdMs)) return false;
+    const { versions } = await found.listVersions(Infinity);
+    const objects = versions.filter(({ kind }) => kind === "object");
+    return states[0]?.id === undefined || Math.max(contents.length, objects.length) <= 1;
   }
 
   #toTasks(key: string, oldestFirst: readonly Offer[]): Task[] {

@@ -178,8 +178,11 @@ export async function findState(
   for (const generation of all.filter(({ savedMs }) => savedMs < beforeMs).reverse()) {
     try {
       const state = await readState(root, generation, secrets);
-      const what = `${count(state.buckets.length, "bucket")}, the settings and the users`;
-      print(`restoring ${what} as of ${timeOf(generation.savedMs)}`);
+      const files = beforeMs === Infinity ? "the latest files of " : "";
+      print(
+        `restoring ${files}${count(state.buckets.length, "bucket")}, with the settings and the ` +
+          `users that were saved at ${timeOf(generation.savedMs)}`,
+      );
       return { ...state, savedMs: generation.savedMs };
     } catch (error) {
       if (!(error instanceof RemoteError) || error.isRetryable) throw error;

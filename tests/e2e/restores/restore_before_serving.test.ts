@@ -51,12 +51,13 @@ Deno.test("a restore to the time before a folder was first served", async (t) =>
       ["off-site copy", remote, new Date(beforeMs).toISOString()],
     ]
   ) {
-    await t.step(`--all from the ${name} gives the old files, and the new ones`, async () => {
+    await t.step(`--all from the ${name} gives the old files, and those known as new`, async () => {
       const dataDir = `${root}/all from the ${name}`;
       const words = ["--all", "--detached", "--yes", `--data-dir=${dataDir}`];
-      await restore(0, ...words, `--from=${from}`, `--at=${at}`);
-      const read = (key: string) => Deno.readTextFileSync(`${dataDir}/photos/${key}`);
-      assertEquals([read("old"), read("new")], ["good", "new"]);
+      const isReached = from === remote;
+      await restore(isReached ? 0 : 1, ...words, `--from=${from}`, `--at=${at}`);
+      assertEquals(Deno.readTextFileSync(`${dataDir}/photos/old`), "good");
+      assertEquals(existsSync(`${dataDir}/photos/new`), isReached);
     });
 
     await t.step(`--to from the ${name} does not call a new file expired`, async () => {

@@ -42,6 +42,8 @@ export interface ObjectOffer extends CopiedObject, Pick<Wanted, "knownMs"> {
   readonly file?: PastAttributes | undefined;
   /** The reason why this may not be the selected state. */
   readonly doubt?: string | undefined;
+  /** The reason why this is not the last content of a file that the destination lacks. */
+  readonly staleness?: string | undefined;
   /** The time by which the state precedes the selected one. */
   readonly olderMs?: number | undefined;
   /** Receives the errors of reading, which may show that the whole source is down. */

@@ -9,7 +9,12 @@ import { systemReason } from "../../../base/start_error.ts";
 import { Account, type AccountItem } from "../../../jobs/account.ts";
 import { Unsupported } from "../../../jobs/import_contract.ts";
 import { RemoteError } from "../../remote/remote_error.ts";
-import { attributesAt, type Folders, isInGap } from "../../replication/past/bucket_past.ts";
+import {
+  attributesAt,
+  type BucketPast,
+  type Folders,
+  isInGap,
+} from "../../replication/past/bucket_past.ts";
 import type {
   CopyReader,
   KeptObject,
@@ -47,7 +52,7 @@ export interface CheckedReader extends CopyReader {
   enterOmissions?(account: Account): void;
 }
 
-export const UNCERTAIN = "the copy was not notified of every change at that time, or the " +
+const UNCERTAIN = "the copy was not notified of every change at that time, or the " +
   "server's clock was uncertain, so files may be missing, extra or from another time";
 
 export class Source implements AsyncDisposable {
@@ -173,6 +178,12 @@ export class Source implements AsyncDisposable {
       const isSent = unsent === undefined || state.info.modifiedMs >= unsent.lastMs;
       const knownMs = state.knownMs ?? (isSent ? undefined : unsent.firstMs - 1);
       const offer = this.offerObject({ ...state, knownMs }, atMs);
+      const missedMs = atMs === Infinity ? await this.#findMissedMs(found, state) : undefined;
+      if (missedMs !== undefined) {
+        const staleness = `${this.url} has not received its change of ${timeOf(missedMs)}, so ` +
+          "this is its earlier content";
+        return { ...offer, staleness };
+      }
       const hasLosses = this.#mayLackRecords ||
         this.gaps.get(bucket)?.some(({ outcome }) => outcome === "failed");
       const isUnproved = hasOthers || hasLosses || !this.isReached ||
@@ -265,6 +276,17 @@ export class Source implements AsyncDisposable {
     return [...items, { outcome: "notVerified", subject: bucket, reason }];
   }
 
+  /** Returns the time of a write that followed the copy's latest content, if one is known. */
+  async #findMissedMs(found: KeyReader, latest: KeptObject): Promise<number | undefined> {
+    const writtenMs = this.#copy.unsent?.keys.get(found.key)?.writtenMs ?? 0;
+    if (writtenMs > latest.info.modifiedMs) return writtenMs;
+    if (!latest.isLost) return undefined;
+    // The record leaves the time uncovered in which the file had content that was never copied.
+    const [removal, ...earlier] = await found.listStates();
+    const { untilMs = Infinity } = earlier.find(({ id }) => id === latest.stateId) ?? {};
+    return untilMs < (removal?.fromMs ?? 0) ? untilMs : undefined;
+  }
+
   #unlessDown(ask: () => Promise<boolean>): Promise<boolean> {
     return ask().catch((error) => {
       this.outage = error;
@@ -310,8 +332,17 @@ export class Source implements AsyncDisposable {
     if (!isComplete) return "its first copy had not finished, so files may be missing";
     if (unsent?.hasOthers) return `${url} is behind, so files may be missing or outdated`;
     if (unsent?.isPartial) return `${url} has only some prefixes, so files may be missing`;
-    return record && isInGap(record, this.#selection.atMs ?? Infinity) ? UNCERTAIN : undefined;
+    return explainGap(record, this.#selection.atMs ?? Infinity);
   }
+}
+
+/** Returns the reason why the copy may have missed changes at that time, if there is one. */
+export function explainGap(record: BucketPast | undefined, atMs: number): string | undefined {
+  if (record === undefined || !isInGap(record, atMs)) return undefined;
+  const { completeMs = 0 } = record.coverage ?? {};
+  if (atMs >= completeMs) return UNCERTAIN;
+  return `its first copy was still running at that time, and finished at ${timeOf(completeMs)}, ` +
+    "so files that were changed before then may be missing or from another time";
 }
 
 function explainDisputed({ fromMs, clockMs = fromMs }: KeyState): string {

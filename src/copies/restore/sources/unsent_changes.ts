@@ -35,6 +35,8 @@ export interface UnsentKey {
   readonly firstMs: number;
   readonly lastMs: number;
   readonly isDeleted: boolean;
+  /** The time of the latest object that the changes have written, or 0. */
+  readonly writtenMs: number;
 }
 
 /** A selection of up to this size is compared file by file, which also finds unreported changes. */
@@ -52,12 +54,13 @@ export async function findUnsentChanges(
   const pending = new Map<string, number>();
   const addPending = (key: string, timeMs: number): void =>
     void pending.set(key, Math.min(timeMs, pending.get(key) ?? timeMs));
-  const add = (key: string, kind: ChangeKind, timeMs: number): void => {
+  const add = (key: string, kind: ChangeKind, timeMs: number, objectMs = timeMs): void => {
     if (kind === "update" || timeMs > atMs || !covers(key)) return;
     const old = keys.get(key);
     const change = { lastMs: timeMs, isDeleted: kind === "delete" || kind === "missing" };
     const firstMs = Math.min(timeMs, old?.firstMs ?? Infinity);
-    keys.set(key, { ...(old && old.lastMs > timeMs ? old : change), firstMs });
+    const writtenMs = Math.max(old?.writtenMs ?? 0, change.isDeleted ? 0 : objectMs);
+    keys.set(key, { ...(old && old.lastMs > timeMs ? old : change), firstMs, writtenMs });
   };
   const moves = new Map<string, VersionMove[]>();
   const addMove = (key: string, movedTo: string | undefined, atMs: number): void => {
@@ -71,11 +74,11 @@ export async function findUnsentChanges(
   do {
     events = await store.index.listEvents(queue, REPLICATION_BATCH_MAX, events.at(-1));
     for (const event of events) {
-      const { kind, timeMs, unseenMs, movedTo } = parseEntry(event);
+      const { kind, timeMs, unseenMs, writtenMs, movedTo } = parseEntry(event);
       addMove(event.key, movedTo, timeMs);
       addPending(event.key, unseenMs ?? timeMs);
-      if (unseenMs !== undefined) add(event.key, "write", unseenMs);
-      add(event.key, kind, timeMs);
+      if (unseenMs !== undefined) add(event.key, "write", unseenMs, 0);
+      add(event.key, kind, timeMs, writtenMs);
     }
   } while (events.length === REPLICATION_BATCH_MAX);
   // The stored progress has the details, but the report knows sooner that a gap has been closed.
@@ -84,7 +87,7 @@ export async function findUnsentChanges(
   for (const { key, kind, changesMs = [], unseenMs, movedTo } of failures) {
     addMove(key, movedTo, changesMs.at(-1) ?? Date.now());
     addPending(key, unseenMs ?? changesMs[0] ?? 0);
-    if (unseenMs !== undefined) add(key, "write", unseenMs);
+    if (unseenMs !== undefined) add(key, "write", unseenMs, 0);
     // A failure records only the kind of its last change.
     for (const ms of changesMs) add(key, ms === changesMs.at(-1) ? kind : "write", ms);
   }
