@@ -25,7 +25,6 @@ import {
 import { destinationOf, findRecovery, type OwnCopy, type RunningServer } from "./destination.ts";
 import { suggestOtherCopy } from "./suggest_other_copy.ts";
 import { refill, restoreWithVersions } from "./refill.ts";
-import { findUndoneBursts } from "./undone_bursts.ts";
 import { kindOf } from "./restore.ts";
 import { Restore } from "../../copies/restore/restore.ts";
 import { type PathRestore, restorePath } from "../../copies/restore/restore_path.ts";
@@ -126,61 +125,7 @@ export async function restoreOnline(
     const writer = plainWriter(sendFiles(request, emit), masterKeys);
     return await restorePath({ ...restore, writer: limitDownload(writer, options.access) });
   }
-  const startedMs = Date.now();
-  let hasReplaced = false;
-  const watch: Emit = (event) => {
-    hasReplaced ||= !request.isDryRun && event.kind === "change" && event.action !== "added";
-    return emit(event);
-  };
-  let report: RestoreReport;
-  try {
-    report = await restoreInPlace(server, bucket, { ...restore, emit: watch }, options);
-  } finally {
-    // Even an unfinished restore can bring the damage back, and no restore counts as a change.
-    if (hasReplaced) await noteReplacement(server, name, startedMs).catch(() => {});
-  }
-  // The restore has succeeded even if the status cannot say so.
-  await recordUndo(server, request, report, startedMs, emit, options.access).catch(() => {});
-  return report;
-}
-
-/** Withdraws the status's claim that an earlier restore has undone a mass change. */
-async function noteReplacement(
-  { replication: { holds } }: RunningServer,
-  bucket: string,
-  timeMs: number,
-): Promise<void> {
-  await holds.read();
-  await holds.noteReplacement(bucket, timeMs);
-}
-
-/** Lets the status say which bursts of a mass change this restore has undone. */
-async function recordUndo(
-  server: RunningServer,
-  request: FolderRequest,
-  report: RestoreReport,
-  startedMs: number,
-  emit: Emit,
-  access: PastAccess,
-): Promise<void> {
-  const { bucket, path, atMs, isDryRun } = request;
-  const isWholeBucket = path === "" && request.undeletes === undefined;
-  if (isDryRun || !isWholeBucket || atMs === undefined || !access.isAdmin) return;
-  const { holds } = server.replication;
-  await holds.read();
-  // Only an event notices a cancellation.
-  const poll: Emit = ({ kind }) =>
-    kind === "progress"
-      ? emit({ kind, bytes: report.bytes, totalBytes: report.bytes })
-      : Promise.resolve();
-  const options = { access, onPlan: undefined, trustsRecords: true };
-  const undone = await findUndoneBursts(
-    holds.listBursts(bucket),
-    atMs,
-    report,
-    (atMs) => restoreOnline(server, { bucket, path, atMs, isDryRun: true }, poll, options),
-  );
-  if (undone.length > 0) await holds.recordUndone(bucket, undone, startedMs);
+  return await restoreInPlace(server, bucket, restore, options);
 }
 
 /** Repeats the last progress during each wait, because only an event notices a cancellation. */

@@ -9,6 +9,7 @@ import type { RestoreClient, RestoreOrder } from "../../copies/restore_job.ts";
 import type { RunningServer } from "./destination.ts";
 import type { RestoreJobs, RestoreWork } from "../../copies/restore_jobs.ts";
 import { restoreOnline } from "./restore_online.ts";
+import { withUndoVerdict } from "./undo_verdict.ts";
 import { concealFrom } from "./user_limits.ts";
 
 export async function restoreOrder(
@@ -22,7 +23,7 @@ export async function restoreOrder(
   if (await server.store.findBucket(bucket) === undefined) {
     throw new StartError(`there is no bucket ${bucket}: for a deleted one, use --from with --to`);
   }
-  const work: RestoreWork = async (send, onPlan) => {
+  const restoreEntries: RestoreWork = async (send, onPlan) => {
     const options = { access, trustsVersions, onPlan: entries ? undefined : onPlan };
     let total: RestoreReport | undefined;
     for (const entry of entries ?? [order]) {
@@ -37,6 +38,8 @@ export async function restoreOrder(
     if (total === undefined) throw new StartError("the list of entries is empty");
     return total;
   };
+  const work: RestoreWork = (send, onPlan) =>
+    withUndoVerdict(server, order, access, send, (emit) => restoreEntries(emit, onPlan));
   if (isDryRun || isDownload) return await work(client.emit, () => {});
   return await server.restores.run(order, client, work);
 }

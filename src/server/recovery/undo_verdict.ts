@@ -1,0 +1,97 @@
+/** Updates what the status says about a bucket's mass changes after a restore. */
+
+import { FULL_ACCESS, type PastAccess } from "../../copies/restore/past_access.ts";
+import type { Emit, RestoreReport } from "../../copies/restore/plan/restore_contract.ts";
+import type { RestoreOrder } from "../../copies/restore_job.ts";
+import type { RunningServer } from "./destination.ts";
+import { restoreOnline } from "./restore_online.ts";
+import { type Compare, COMPARED_KEYS_MAX, findUndoneBursts } from "./undone_bursts.ts";
+
+/** The longest delay of a restore of some files, after which the status stays as it is. */
+const PARTIAL_MS_MAX = 10_000;
+
+/** Runs the restore. It has succeeded even if the status cannot say so. */
+export async function withUndoVerdict(
+  server: RunningServer,
+  order: RestoreOrder,
+  access: PastAccess,
+  send: Emit,
+  restore: (emit: Emit) => Promise<RestoreReport>,
+): Promise<RestoreReport> {
+  if (order.isDownload) return await restore(send);
+  const { holds } = server.replication;
+  const startedMs = Date.now();
+  let hasReplaced = false;
+  let report: RestoreReport;
+  try {
+    report = await restore((event) => {
+      hasReplaced ||= !order.isDryRun && event.kind === "change" && event.action !== "added";
+      return send(event);
+    });
+  } finally {
+    // Even an unfinished restore can bring the damage back, and no restore counts as a change.
+    if (hasReplaced) {
+      await holds.read().then(() => holds.noteReplacement(order.bucket, startedMs)).catch(() => {});
+    }
+  }
+  // A user's report covers only the files that the user may read.
+  const isWhole = access.isAdmin && isWholeBucket(order);
+  await judge(server, { ...order, isWhole }, report, startedMs, send).catch(() => {});
+  return report;
+}
+
+async function judge(
+  server: RunningServer,
+  order: RestoreOrder & { readonly isWhole: boolean },
+  report: RestoreReport,
+  startedMs: number,
+  send: Emit,
+): Promise<void> {
+  const { bucket, isWhole } = order;
+  const { added, replaced, removed, unchanged, bytes } = report;
+  const hasChanges = added + replaced + removed > 0;
+  // A preview that finds nothing to undo counts too, because the operator would not confirm it.
+  if (order.isDryRun ? hasChanges || !isWhole : !hasChanges && !isWhole) return;
+  const { holds } = server.replication;
+  await holds.read();
+  const endMs = performance.now() + (isWhole ? Infinity : PARTIAL_MS_MAX);
+  let interruption: unknown;
+  const compare: Compare = async (selection, replacedMax) => {
+    if (isWhole && selection.path === "" && selection.atMs === order.atMs) {
+      const restored = {
+        ...report,
+        added: 0,
+        replaced: 0,
+        unchanged: added + replaced + unchanged,
+      };
+      return { report: restored, replacedKeys: [] };
+    }
+    const replacedKeys: string[] = [];
+    let replacedCount = 0;
+    let differs = false;
+    // A rejection ends the preview. Only an event notices a cancellation.
+    const emit: Emit = async (event) => {
+      if (event.kind === "change") {
+        differs ||= event.action === "added" || ++replacedCount > replacedMax;
+        if (replacedKeys.length < COMPARED_KEYS_MAX) replacedKeys.push(event.key);
+      } else if (event.kind === "progress") {
+        await send({ kind: "progress", bytes, totalBytes: bytes }).catch((it) => interruption = it);
+      }
+      if (performance.now() > endMs) interruption ??= new Error("the comparison takes too long");
+      if (differs || interruption) throw new Error("the comparison has ended");
+    };
+    const options = { access: FULL_ACCESS, onPlan: undefined, trustsRecords: true };
+    const request = { bucket, ...selection, isDryRun: true };
+    const previewed = await restoreOnline(server, request, emit, options).catch((error) => {
+      if (!differs) throw error;
+    });
+    if (interruption) throw interruption;
+    return previewed && !differs ? { report: previewed, replacedKeys } : undefined;
+  };
+  const undone = await findUndoneBursts(holds.listBursts(bucket).flat(), compare);
+  if (undone.length > 0) await holds.recordUndone(bucket, undone, startedMs);
+}
+
+function isWholeBucket({ path, atMs, entries, undeletes }: RestoreOrder): boolean {
+  return path === "" && atMs !== undefined && entries === undefined && undeletes === undefined;
+}
