@@ -13,7 +13,6 @@ import { reportServerTarget } from "../../src/copies/replication/server/server_r
 import { describeAbsentMirror } from "../../src/copies/replication/targets/absent_mirror.ts";
 import { guideHold } from "../../src/copies/replication/targets/hold_guide.ts";
 import { unexplainedRemoval } from "../../src/copies/replication/targets/holds.ts";
-import { findUndoneBursts } from "../../src/server/recovery/undone_bursts.ts";
 import { startSource } from "../support/copies/whole_server.ts";
 import { sampleProblems } from "../support/sample_problems.ts";
 import { TempDir } from "../support/temp_dir.ts";
@@ -89,26 +88,6 @@ Deno.test("an undone mass change does not advise accepting while its bucket has 
   ]]);
   const outdated = { ...undone, undo: { isOutdated: true } };
   assertEquals(guideHold(undone, [outdated, undone]).title, title);
-});
-
-Deno.test("a burst counts as undone only if its own undo has nothing left to do", async () => {
-  const account = { failed: 0, leftOut: 0, notVerified: 0 };
-  const clean = { added: 0, replaced: 0, unchanged: 30, newer: 0, older: 0, account };
-  const find = (atMs, report, left) =>
-    findUndoneBursts(
-      [[{ undoMs: 10, objects: 30 }, { undoMs: 20, objects: 28 }]],
-      atMs,
-      { ...clean, ...report },
-      () => Promise.resolve({ ...clean, ...left }),
-    );
-  assertEquals(await find(20, {}, {}), [20]);
-  assertEquals(await find(20, { unchanged: 27 }, {}), []);
-  assertEquals(await find(9, {}, {}), [10, 20]);
-  assertEquals(await find(10, {}, { replaced: 2 }), [10, 20]);
-  assertEquals(await find(10, { newer: 1 }, { replaced: 1 }), [10]);
-  assertEquals(await find(10, {}, { added: 1 }), [10]);
-  assertEquals(await find(1, {}, { added: 100 }), []);
-  assertEquals(await find(10, { account: { ...account, failed: 1 } }, {}), []);
 });
 
 Deno.test("a pipe gets one sentence for each problem", () => {

@@ -58,6 +58,7 @@ import { withReplication } from "./restore_server.ts";
 import { isRebuilt } from "../../store/rules/rebuilt_buckets.ts";
 import { type ServerSetup, SETUP_KEY } from "../../copies/replication/format/server_setup.ts";
 import {
+  changesAt,
   MASS_CHANGES_KEY,
   readMirroredChanges,
   resumeChanges,
@@ -113,7 +114,7 @@ export async function restoreMirror(
   await requireServerSpace(config, request);
   const onUnreadable = (reason: string): void => run.account.add("notVerified", from, reason);
   const saved = bucket === undefined ? await readMirroredChanges(mirror.store, onUnreadable) : [];
-  const changes = saved.filter(({ sinceMs }) => sinceMs <= (atMs ?? Infinity));
+  const changes = changesAt(saved, atMs);
   if (isDryRun) {
     await resumeChanges(changes, undefined, run.print);
     return await restoreBuckets({ ...request, destination: undefined }, run);

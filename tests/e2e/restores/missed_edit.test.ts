@@ -1,29 +1,13 @@
 /** Tests that a restore says when a lost file had later content than its copy has. */
 
 import { assertEquals, assertMatch, assertNotMatch } from "@std/assert";
-import { KeyCopier } from "../../../src/copies/replication/sync/key_copier.ts";
+import { holdCopies } from "../../support/copies/hold_copies.ts";
 import { untilCopied } from "../../support/copies/until_copied.ts";
 import { ADMIN, startSource } from "../../support/copies/whole_server.ts";
 import { runInProcess } from "../../support/programs/run_in_process.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 
 const MISSED = /: not verified: \S+ has not received its change of \S+, so this is its earlier/;
-
-/** Makes the copies wait, until the result is disposed of. */
-function holdCopies() {
-  const { sync } = KeyCopier.prototype;
-  const released = Promise.withResolvers();
-  KeyCopier.prototype.sync = async function (...args) {
-    await released.promise;
-    return await sync.apply(this, args);
-  };
-  return {
-    [Symbol.dispose]() {
-      KeyCopier.prototype.sync = sync;
-      released.resolve();
-    },
-  };
-}
 
 Deno.test("a file is edited, and removed before its copy has the edit", async (t) => {
   await using temp = await TempDir.make();

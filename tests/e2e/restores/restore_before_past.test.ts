@@ -6,18 +6,12 @@ import { remoteCredentials, startZs3 } from "../../support/copies/remote_targets
 import { untilCopied } from "../../support/copies/until_copied.ts";
 import { ADMIN, startSource } from "../../support/copies/whole_server.ts";
 import { runInProcess } from "../../support/programs/run_in_process.ts";
+import { takeAtFlag } from "../../support/take_time.ts";
 import { TempDir } from "../../support/temp_dir.ts";
-import { until } from "../../support/until.ts";
 
 const VERSIONING = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
 const EDITED = ["young/edited", "versioned/edited"];
 const FILES = ["old/edited", "young/new", "versioned/new", ...EDITED];
-
-async function takeTime(): Promise<string> {
-  const nowMs = Date.now() + 1;
-  await until(() => Date.now() > nowMs);
-  return `--at=${new Date(nowMs).toISOString()}`;
-}
 
 Deno.test("a restore of the server to a time before a bucket's past", async (t) => {
   await using temp = await TempDir.make();
@@ -35,16 +29,16 @@ Deno.test("a restore of the server to a time before a bucket's past", async (t) 
     return { code, output, files: FILES.map((it) => read(`${dataDir}/${it}`)).join(" ") };
   };
 
-  const beforeServer = await takeTime();
+  const beforeServer = await takeAtFlag();
   await using server = await startSource({ dataDir: `${temp.path}/data`, buckets: ["old"] });
   await server.must("PUT", "/old?versioning", VERSIONING);
   await server.must("PUT", "/old/edited", "good");
-  const beforeCopies = await takeTime();
+  const beforeCopies = await takeAtFlag();
   for (const to of Object.values(copies)) {
     await server.replication(target, "add", "--all", `--to=${to}`);
   }
   await untilCopied(server);
-  const beforeBuckets = await takeTime();
+  const beforeBuckets = await takeAtFlag();
   for (const path of ["/young", "/versioned"]) await server.must("PUT", path);
   await server.must("PUT", "/versioned?versioning", VERSIONING);
   for (const path of FILES.slice(1)) await server.must("PUT", `/${path}`, "good");

@@ -63,6 +63,15 @@ export interface SavedChange {
   readonly bucket: string;
   /** The start of the mass change. */
   readonly sinceMs: number;
+  /** The verdict that the change is undone, once this copy has received the restored files. */
+  readonly undone?: {
+    /** The time to which the files have returned. */
+    readonly undoMs: number;
+    /** The time at which they were found to be back. */
+    readonly endedMs: number;
+    /** Whether objects were overwritten or deleted since. */
+    readonly isOutdated: boolean;
+  } | undefined;
 }
 
 export interface SavedIdentities {

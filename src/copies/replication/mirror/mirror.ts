@@ -58,7 +58,7 @@ export class Mirror {
     this.path = options.path;
     this.disk = new MirrorStore(options);
     this.#masterKey = masterKeyFile(options.dataDir);
-    this.#records = systemFiles(options.store, options.dataDir);
+    this.#records = systemFiles(options.store, options.dataDir, options.path);
   }
 
   /**

@@ -73,7 +73,7 @@ function usersFile(source: Store<unknown>): ServerFile {
  * Describes the files of the system bucket. A server on the mirror gets only the `--all` targets on
  * S3 servers. The mirrors are stored apart, so that a restored server continues with their options.
  */
-export function systemFiles(source: Store<unknown>, dataDir: string): ServerFile[] {
+export function systemFiles(source: Store<unknown>, dataDir: string, path: string): ServerFile[] {
   const listTargets = async (areMirrors: boolean) =>
     (await listServerTargets(source)).filter((server) => isDirectory(server) === areMirrors);
   return [
@@ -81,7 +81,7 @@ export function systemFiles(source: Store<unknown>, dataDir: string): ServerFile
     recordFile(SERVER_TARGETS_KEY, () => listTargets(false)),
     recordFile(MIRROR_TARGETS_KEY, () => listTargets(true)),
     recordFile(SETUP_KEY, () => Promise.resolve(describeSetup(dataDir))),
-    recordFile(MASS_CHANGES_KEY, () => listSavedChanges(source)),
+    recordFile(MASS_CHANGES_KEY, () => listSavedChanges(source, ({ url }) => url === path)),
   ];
 }
 

@@ -3,7 +3,11 @@
 import { hash } from "node:crypto";
 import { IDENTITIES_KEY, SYSTEM_BUCKET } from "../../../store/names.ts";
 import type { BucketInfo } from "../../../store/object_store.ts";
-import { ownTargets, targetsOf } from "../../../store/rules/replication_targets.ts";
+import {
+  ownTargets,
+  type ReplicationTarget,
+  targetsOf,
+} from "../../../store/rules/replication_targets.ts";
 import { findObject } from "../../../store/find_object.ts";
 import { mirrorPathsOf } from "../mirror/server_files.ts";
 import type { SiteContext } from "../targets/site.ts";
@@ -51,7 +55,8 @@ export async function captureState(
   }
   const masterKeys = server.isEncrypted ? store.masterKeys.all : undefined;
   const keyIds = masterKeys?.map((key) => [key.name, fingerprintOf(key)]);
-  const changes = hasRecords ? await listSavedChanges(store) : [];
+  const isOwn = ({ serverTargetId }: ReplicationTarget): boolean => serverTargetId === server.id;
+  const changes = hasRecords ? await listSavedChanges(store, isOwn) : [];
   const massChanges = changes.length > 0 ? changes : undefined;
   // Absent values are left out, so that the nodes of a cluster with a plain copy and no unanswered
   // mass change agree on the hash during a rolling upgrade.

@@ -112,7 +112,7 @@ export function guideHold(
   };
 }
 
-function isUndone({ bursts }: GuidedHold): boolean {
+export function isUndone({ bursts }: GuidedHold): boolean {
   return bursts?.every(({ isEarlier, isUndone }) => isEarlier || isUndone) === true;
 }
 

@@ -40,7 +40,12 @@ export interface Hold {
   /** The bursts of a mass change, oldest first, for the status alone. Since 1.0.0-rc.3. */
   readonly bursts?: readonly Burst[];
   /** The start of the restore that undid some bursts, and whether objects were replaced since. */
-  readonly undo?: { readonly startedMs: number; readonly isOutdated: boolean };
+  readonly undo?: {
+    readonly startedMs: number;
+    /** The time at which the files were found to be back. Release 1.0.0-rc.3 stored none. */
+    readonly endedMs?: number;
+    readonly isOutdated: boolean;
+  };
   /** The copy that an answer is limited to, if the problem does not concern all of them. */
   readonly scope?: string;
   /** The end of a mass change. A node of release 0.9.0 needs it as the time of the answer. */
@@ -187,7 +192,8 @@ export class Holds {
       const bursts = hold.bursts?.map((it) => ({ ...it, isUndone: timesMs.includes(it.undoMs) }));
       const isUndone = hold.problem.subject === bucket && bursts?.some((it) => it.isUndone);
       const isOutdated = (this.#replacedMs.get(bucket) ?? -Infinity) > startedMs;
-      return bursts && isUndone ? { ...hold, bursts, undo: { startedMs, isOutdated } } : hold;
+      const undo = { startedMs, endedMs: this.#options.timers.now(), isOutdated };
+      return bursts && isUndone ? { ...hold, bursts, undo } : hold;
     };
     await this.#change(({ held }) => ({ held: held.map(mark) }));
   }

@@ -5,22 +5,48 @@
 
 import { systemTimers } from "../../../base/async/timers.ts";
 import type { Log } from "../../../base/log.ts";
+import { shell } from "../../../base/shell.ts";
 import { systemReason } from "../../../base/start_error.ts";
 import type { ObjectStore } from "../../../store/object_store.ts";
+import { parseEntry, queueOf } from "../../../store/rules/replication_queue.ts";
+import { type ReplicationTarget, targetsOf } from "../../../store/rules/replication_targets.ts";
+import type { Store } from "../../../store/store.ts";
 import type { SavedChange } from "../format/server_state.ts";
-import { chooseTimeAction, storedProblem } from "./hold_guide.ts";
+import type { BucketTarget } from "./destination.ts";
+import { countFailures, loadProgress } from "./progress.ts";
+import { chooseTimeAction, isUndone, storedProblem } from "./hold_guide.ts";
 import { findHolds, type Hold, Holds } from "./holds.ts";
 import { deleteSystemRecord, findSystemRecord } from "../../../jobs/system_record.ts";
 
 /** The key of the list in a mirror's system bucket. */
 export const MASS_CHANGES_KEY = "mass_changes.json";
 
-/** Omits the counts, so that a copy is not written again while a mass change goes on. */
-export async function listSavedChanges(store: ObjectStore): Promise<SavedChange[]> {
-  return (await findHolds(store))
-    .filter(({ problem, reportedMs }) => problem.kind === "mass-change" && !reportedMs)
-    .map(({ problem, sinceMs }) => ({ bucket: problem.subject, sinceMs }))
-    .sort((a, b) => a.sinceMs - b.sinceMs);
+/**
+ * Omits the counts, so that a copy is not written again while a mass change goes on. `isOfCopy`
+ * selects each bucket's target for the copy that stores the list.
+ */
+export async function listSavedChanges(
+  store: Store<unknown>,
+  isOfCopy: (target: ReplicationTarget) => boolean,
+): Promise<SavedChange[]> {
+  const changes: SavedChange[] = [];
+  for (const hold of await findHolds(store)) {
+    const { problem: { kind, subject: bucket }, sinceMs, reportedMs } = hold;
+    if (kind !== "mass-change" || reportedMs) continue;
+    const undone = findVerdict(hold);
+    const target = undone && targetsOf((await store.findBucket(bucket))?.settings).find(isOfCopy);
+    const isCopied = target && await hasReceived(store, { bucket, target }, undone.endedMs);
+    changes.push({ bucket, sinceMs, ...(isCopied && { undone }) });
+  }
+  return changes.sort((a, b) => a.sinceMs - b.sinceMs);
+}
+
+/** Returns the mass changes as they were at that time. */
+export function changesAt(changes: readonly SavedChange[], atMs = Infinity): SavedChange[] {
+  return changes.filter(({ sinceMs }) => sinceMs <= atMs)
+    .map(({ undone, ...change }) =>
+      undone && undone.endedMs <= atMs ? { ...change, undone } : change
+    );
 }
 
 /** Reads a mirror's list. An unreadable one is reported and skipped, so that recovery continues. */
@@ -46,7 +72,11 @@ export async function resumeChanges(
   print: (line: string) => void,
 ): Promise<void> {
   for (const change of changes) {
-    print(`warning: ${describe(change)}. To undo it, restore with an --at before it began`);
+    print(
+      change.undone
+        ? describeUndone(change.bucket, change.undone)
+        : `warning: ${describe(change)}. To undo it, restore with an --at before it began`,
+    );
   }
   if (store === undefined) return;
   await holdAll(new Holds({ store, timers: systemTimers, isOwn: () => true }), changes);
@@ -67,15 +97,50 @@ async function holdAll(holds: Holds, changes: readonly SavedChange[]): Promise<v
   }
 }
 
+function findVerdict(hold: Hold): SavedChange["undone"] {
+  const { endedMs, isOutdated = false } = hold.undo ?? {};
+  const { undoMs } = hold.bursts?.find((it) => it.isUndone) ?? {};
+  if (!isUndone(hold) || undoMs === undefined || endedMs === undefined) return undefined;
+  return { undoMs, endedMs, isOutdated };
+}
+
+/** Returns whether the copy has all changes up to that time. */
+async function hasReceived(
+  store: Store<unknown>,
+  { bucket, target }: BucketTarget,
+  timeMs: number,
+): Promise<boolean> {
+  // A failure is stored before its entry leaves the queue, so the queue is read first.
+  const [oldest] = await store.index.listEvents(queueOf(bucket, target.id), 1);
+  if (target.isOverflowed || (oldest && parseEntry(oldest).timeMs <= timeMs)) return false;
+  const progress = await loadProgress(store, bucket, target);
+  const later = progress.failures.filter(({ changesMs }) => (changesMs?.[0] ?? 0) > timeMs);
+  return !progress.isBehind && countFailures(progress) === later.length;
+}
+
 function holdOf(change: SavedChange): Hold {
-  const { bucket, sinceMs } = change;
+  const { bucket, sinceMs, undone } = change;
   const problem = {
     kind: "mass-change",
     subject: bucket,
     message: describe(change),
     actions: [chooseTimeAction(bucket)],
   } as const;
-  return { sinceMs, problem: storedProblem(problem) };
+  const hold = { sinceMs, problem: storedProblem(problem) };
+  if (undone === undefined) return hold;
+  const { undoMs, endedMs, isOutdated } = undone;
+  // The copy has no counts, and the status shows none for a burst that is undone.
+  const bursts = [{ undoMs, objects: 0, isUndone: true }];
+  return { ...hold, bursts, undo: { startedMs: endedMs, endedMs, isOutdated } };
+}
+
+function describeUndone(
+  bucket: string,
+  { endedMs, isOutdated }: NonNullable<SavedChange["undone"]>,
+): string {
+  const later = isOutdated ? ", and the changes since then are restored too" : "";
+  return `${bucket}: a mass change was undone at ${new Date(endedMs).toISOString()}${later}. ` +
+    shell`To let its past expire again, start the server and run: zs3 replication accept ${bucket}`;
 }
 
 /** Subtracts a millisecond, so that `--at` with the printed time precedes a change through S3. */

@@ -340,7 +340,7 @@ export class Source implements AsyncDisposable {
 export function explainGap(record: BucketPast | undefined, atMs: number): string | undefined {
   if (record === undefined || !isInGap(record, atMs)) return undefined;
   const { completeMs = 0 } = record.coverage ?? {};
-  if (atMs >= completeMs) return UNCERTAIN;
+  if (atMs < record.sinceMs || atMs >= completeMs) return UNCERTAIN;
   return `its first copy was still running at that time, and finished at ${timeOf(completeMs)}, ` +
     "so files that were changed before then may be missing or from another time";
 }
