@@ -5,7 +5,7 @@
 
 import { systemTimers, waitAtMost } from "../../base/async/timers.ts";
 import { allVersions } from "../../store/all_versions.ts";
-import { parseObjectPath } from "../../store/names.ts";
+import { isOperatorBucketName, parseObjectPath } from "../../store/names.ts";
 import type { ObjectStore } from "../../store/object_store.ts";
 import { listGrantedPaths } from "../access/member_grants.ts";
 
@@ -16,7 +16,8 @@ export async function scanGranted(store: ObjectStore, document: string): Promise
   let isOver = false;
   const scan = async (path: string): Promise<void> => {
     const { bucket, key: prefix } = parseObjectPath(path);
-    if ((await store.findBucket(bucket))?.settings?.replication === undefined) return;
+    const info = isOperatorBucketName(bucket) ? await store.findBucket(bucket) : undefined;
+    if (info?.settings?.replication === undefined) return;
     for await (const _ of allVersions(store, bucket, { prefix, skipsHashing: true })) {
       if (isOver) return;
     }
