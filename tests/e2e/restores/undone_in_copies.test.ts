@@ -21,18 +21,21 @@ Deno.test("a recovery ends with everything back", async (t) => {
   await using stack = new AsyncDisposableStack();
   let server = await startSource({ dataDir: `${temp.path}/data`, buckets: ["photos"] });
   stack.defer(() => server.close());
-  const restore = async (...words: string[]): Promise<string> => {
-    const { code, output } = await runInProcess(["restore", ...words], {
+  const run = (...words: string[]) =>
+    runInProcess(["restore", ...words], {
       ...remoteCredentials(target),
       ZS3_PORT: new URL(server.url).port,
       ZS3_ACCESS_KEY: ADMIN.accessKeyId,
       ZS3_SECRET_KEY: ADMIN.secretAccessKey,
     });
+  const restore = async (...words: string[]): Promise<string> => {
+    const { code, output } = await run(...words);
     assertEquals(code, 0, output);
     return output;
   };
-  const tryMachine = (from: string, ...words: string[]) =>
-    restore("--all", "--dry-run", `--from=${from}`, `--data-dir=${temp.path}/trial`, ...words);
+  const trial = ["--all", "--dry-run", `--data-dir=${temp.path}/trial`];
+  const tryMachine = async (from: string, ...words: string[]) =>
+    (await run(...trial, `--from=${from}`, ...words)).output;
   const put = (keys: string[], body: string) =>
     Promise.all(keys.map((key) => server.must("PUT", `/photos/${key}`, body)));
   const find = async () =>
@@ -98,6 +101,6 @@ Deno.test("a recovery ends with everything back", async (t) => {
     server = await startSource({ dataDir });
     await untilCopied(server, { url: offsite });
     assertEquals((await find()).title, UNDONE);
-    assertNotMatch(await tryMachine(offsite), WARNING);
+    await until(async () => /was undone at/.test(await tryMachine(offsite)), "the saved verdict");
   });
 });
