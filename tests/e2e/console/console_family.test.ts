@@ -54,7 +54,7 @@ Deno.test("console: a family's folder", { ignore: !chromium || !mcTool }, async 
     await files.open("users", "Users");
     await visit.press("anna");
     await visit.sees("stray");
-    await visit.sees("zs3 replication erase");
+    await visit.sees("are deleted after you add the folder");
     await visit.idle();
     await visit.press("Set password");
     for (const label of ["New password", "Repeat the password"]) await visit.fill(label, PASSWORD);

@@ -38,7 +38,7 @@ Deno.test("each burst of a mass change has its undo", { ignore: !chromium }, asy
   const buckets = ["photos", "papers"];
   for (const bucket of buckets) await files.fill(bucket, ORIGINALS);
 
-  await step("a server without copies does not advise erasing from them", async () => {
+  await step("a bucket without versions needs no note on deleted files", async () => {
     const output = await onTerminal("zs3 user add ann --can-read=photos");
     assertMatch(output, /created user ann/);
     assertNotMatch(output, /erase|deleted/);
@@ -50,7 +50,6 @@ Deno.test("each burst of a mass change has its undo", { ignore: !chromium }, asy
     const output = await onTerminal("zs3 status");
     assertMatch(output, /the copy of the server in \S+: current[^]*nothing needs attention/);
     assertNotMatch(output, /replication|earlier object/);
-    assertMatch(await onTerminal("zs3 user add bob --can-read=photos"), /replication erase/);
   });
 
   const keys = Object.keys(ORIGINALS);
