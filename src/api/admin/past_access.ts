@@ -5,7 +5,7 @@ import { ignoreCodes, S3Error } from "../../base/errors.ts";
 import { openIncomingRequest, type QueryParameter } from "../../base/http/incoming_request.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { FULL_ACCESS, type PastAccess } from "../../copies/restore/past_access.ts";
-import { findGrantedMs } from "../access/member_grants.ts";
+import { findGrantedMs } from "../iam/member_grants.ts";
 import type { Authentication } from "../auth/authenticate.ts";
 import type { Caller } from "../auth/keyring.ts";
 import {

@@ -7,7 +7,7 @@ import { systemTimers, waitAtMost } from "../../base/async/timers.ts";
 import { allVersions } from "../../store/all_versions.ts";
 import { isOperatorBucketName, parseObjectPath } from "../../store/names.ts";
 import type { ObjectStore } from "../../store/object_store.ts";
-import { listGrantedPaths } from "../access/member_grants.ts";
+import { listGrantedPaths } from "./member_grants.ts";
 
 /** The wait for a large folder or a slow disk. It also covers the delay of the folder's watcher. */
 const SCAN_MS_MAX = 5_000;

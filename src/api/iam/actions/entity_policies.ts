@@ -9,7 +9,7 @@ import {
   type ManagedPolicy,
   policyArn,
 } from "../../access/identities/identities.ts";
-import { nextGrants } from "../../access/member_grants.ts";
+import { nextGrants } from "../member_grants.ts";
 import { MEMBER_POLICY } from "../../access/member_users.ts";
 import { type Actions, actionsOn, type Result } from "./action.ts";
 import { absent, page, requireNamed, underPath } from "./results.ts";

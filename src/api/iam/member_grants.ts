@@ -1,8 +1,8 @@
 /** Records when each folder of a member was granted, because its visible past begins then. */
 
 import type { FolderGrants } from "../auth/keyring.ts";
-import type { InlinePolicy } from "./identities/identities.ts";
-import { folderOfArn, pathOfFolder } from "./member_users.ts";
+import type { InlinePolicy } from "../access/identities/identities.ts";
+import { folderOfArn, pathOfFolder } from "../access/member_users.ts";
 
 /** Matches the resource of a whole folder, whose name has no wildcard or variable. */
 const FOLDER_ARN = /^arn:aws:s3:::[^/*?$]+\/(?:(?:[^*?$]|\$\{[*?$]\})*\/)?\*$/;

@@ -1,7 +1,7 @@
 /** Tests the times of a member's folders through a series of edits. */
 
 import { assertEquals } from "@std/assert";
-import { findGrantedMs, nextGrants } from "../../../src/api/access/member_grants.ts";
+import { findGrantedMs, nextGrants } from "../../../src/api/iam/member_grants.ts";
 import { memberPolicy } from "../../../src/api/access/member_users.ts";
 
 const policyOf = (...prefixes: string[]) =>
