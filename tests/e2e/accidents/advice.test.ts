@@ -23,12 +23,14 @@ testHome("a full data disk is not blamed on a folder's disk", "a served folder",
   expectFaults(/No space left|disk is full|StorageFull/);
   await change(home, "echo 1 >1");
   await home.restart();
-  await home.shell(`cat /dev/zero >${home.dataDir}/../filler || true; rm -r "$PHOTOS"/%~tmp`);
+  // ext4 refuses a large write while it still has room for small files.
+  await home.shell(`cd ${home.dataDir}/..; mkdir filler; cat /dev/zero >filler/0 || sync -f .
+    n=0; while echo >filler/$((++n)); do sync -f .; done; rm -r "$PHOTOS"/%~tmp`);
   assertEquals(await home.client.put("photos", "2", "2"), "StorageFull");
   const { text } = await home.command("status");
   assertMatch(text, /^! the disk is full/m);
   assertNotMatch(text, /the disk of (the|a) bucket.* is full/);
   assertEquals([...Deno.readDirSync(home.folder)].filter(({ name }) => /try/.test(name)), []);
-  await home.shell(`rm ${home.dataDir}/../filler`);
+  await home.shell(`rm -r ${home.dataDir}/../filler`);
   assertEquals(await home.client.put("photos", "2", "2"), "ok");
 });
