@@ -3,7 +3,7 @@
 import type { FileAccess } from "../base/disk/files.ts";
 import { type Blobs, retryOnBlobGone } from "./blobs.ts";
 import { EncryptedBlobs, type SourcePart, type Written } from "./encryption/encrypted_blobs.ts";
-import { EncryptionRequired, findBucketEncryption } from "./encryption/bucket_encryption.ts";
+import { encryptionOfNew, EncryptionRequired } from "./encryption/bucket_encryption.ts";
 import type { BytesInfo, EncryptionRequest } from "./encryption/encryption.ts";
 import type { MasterKeys } from "./encryption/master_keys.ts";
 import { UNPROVEN } from "./etag_hash.ts";
@@ -112,7 +112,7 @@ export class StoreCore<Blob> {
       const put = rules.putObject(await this.backdate(final, cause), condition);
       const rule: typeof put = (state, stamp) => {
         const required = final.info.meta.encryption === undefined &&
-          findBucketEncryption(state.bucket.settings)?.standard;
+          encryptionOfNew(state.bucket.settings, undefined);
         if (required) throw new EncryptionRequired(required);
         return put(state, stamp);
       };
