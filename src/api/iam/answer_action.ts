@@ -21,6 +21,7 @@ import type { Reply } from "../protocol/reply.ts";
 import { xmlReply } from "../protocol/xml.ts";
 import type { Result, ServiceCall } from "./actions/action.ts";
 import { Input, invalid } from "./actions/input.ts";
+import { findEmulatedAction } from "./emulated_sts.ts";
 import { resultXml } from "./result_xml.ts";
 import { IAM_ACTIONS, runAction } from "./run_action.ts";
 import { SIGN_IN_ACTIONS } from "./sign_in_actions.ts";
@@ -41,11 +42,17 @@ export async function answerAction(
   const input = parseInput(request.rawQuery, body);
   const name = input.requireString("Action");
   const call: ServiceCall = { ...parts, input, request, nowMs: clock.now(), random, region, log };
+  const emulated = keyring.forAllRequests && findEmulatedAction(name, call);
   const reply = (service: "iam" | "sts", result: Result | void) => {
     // STS stores nothing, so its credentials can still be withheld here.
-    if (service === "sts") input.requireAllRead(name);
+    if (service === "sts" && emulated === undefined) input.requireAllRead(name);
     return xmlReply(resultXml(service, name, result, request.id), { "cache-control": "no-store" });
   };
+  if (emulated !== undefined && keyring.forAllRequests !== undefined) {
+    const caller = callerOf(keyring.forAllRequests);
+    using _memory = await admit(caller, name);
+    return reply("sts", await emulated(call, caller));
+  }
   const tokenAction = TOKEN_ACTIONS.get(name);
   if (tokenAction !== undefined) {
     using _memory = await admit({ kind: "anonymous" }, name);
