@@ -52,6 +52,7 @@ const USER_LIMITS: Readonly<Record<string, readonly (readonly [string, string])[
     ["Keys per list page", count(LIMITS.listKeysMax)],
     ["Keys per DeleteObjects request", count(LIMITS.deleteKeysMax)],
     ["Clock skew", `${LIMITS.clockSkewMsMax / 60_000} minutes`],
+    ["Lifetime of a link from `zs3 share`", `${LIMITS.sharedLinkSecondsMax / 86_400} days`],
     ["Lifetime of a presigned URL", `${LIMITS.presignedExpiresSecondsMax / 86_400} days`],
     ["Concurrent event streams (`mc watch`)", count(LIMITS.listenersMax)],
   ],

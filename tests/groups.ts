@@ -55,7 +55,7 @@ export const GROUPS: Readonly<Record<string, readonly string[]>> = {
 
 /** The path prefixes of the sources that each group tests. The first match decides. */
 export const SOURCES: Readonly<Record<string, readonly string[]>> = {
-  browsers: inFolder("src", "console/", "api/console/"),
+  browsers: inFolder("src", "console/", "api/console/", "api/share/"),
   "build-tools": inFolder("src", "api/cache/", "jobs/quotas/"),
   packaging: [
     ...inFolder("scripts", "appliance/", "build/", "helm/", "npm/", "python/", "release/"),

@@ -31,7 +31,7 @@ const OPERATIONS = [...ACCESS, "api/s3", "api/iam"];
 const ADMIN = [...OPERATIONS, "api/admin"];
 const PARTS = [...ADMIN, "api/admission", "api/localstack", "api/testing"];
 const STATE = [...PARTS, "api/server_state.ts"];
-/** The part of `api` that other layers may import. Only the dispatcher imports its three leaves. */
+/** The part of `api` that other layers may import. Only the dispatcher imports its four leaves. */
 const API = [...STATE, "api"];
 
 /** The layers that each layer may import, in addition to itself. */
@@ -54,7 +54,7 @@ const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   "cluster/blocks/node": BLOCK_PARTS,
   "cluster/peers": BLOCKS,
   "cluster/postgres": BLOCKS,
-  "api": [...STATE, "api/cache", "api/console", "api/minio"], // The dispatcher.
+  "api": [...STATE, "api/cache", "api/console", "api/minio", "api/share"], // The dispatcher.
   "api/protocol": JOBS,
   "api/auth": [...JOBS, "api/protocol"],
   "api/admission": AUTH,
@@ -70,6 +70,7 @@ const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   "api/cache": STATE,
   "api/console": STATE,
   "api/minio": STATE,
+  "api/share": STATE,
   "console": ["base", ...API.filter((layer) => !COPIES.includes(layer))],
   "console/app": [MEMBER_USERS, ACTION_NAMES],
   "manual": [],

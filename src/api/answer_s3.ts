@@ -19,7 +19,7 @@ import { authorize } from "./s3/authorize.ts";
 import { findTagsRequest } from "./s3/buckets/bucket_tagging.ts";
 import { applyHoistedHeaders } from "./s3/hoisted_headers.ts";
 import { startPrefetch } from "./s3/prefetch.ts";
-import type { Address, Operation } from "./protocol/operation.ts";
+import type { Address } from "./protocol/operation.ts";
 import {
   findHostBucket,
   parseAddress,
@@ -32,6 +32,7 @@ import {
   identifyPage,
   isForAsset,
   isFromBrowser,
+  isSandboxed,
   readsPublicObject,
   refuseForeignPage,
   refuseServiceWorker,
@@ -128,7 +129,7 @@ export async function answerS3(
   // 6. Run the handler.
   const call = { request, caller, payload, services, admit };
   const reply = await (state.testing?.handle({ exchange, recognized, call }) ?? handle(call));
-  if (needsSandbox(state, operation)) sandboxObject(reply.headers);
+  if (operation.name === "GetObject" && isSandboxed(services)) sandboxObject(reply.headers);
   const { heldBytes } = reply;
   if (heldBytes === undefined) return reply;
   // A large response stays in memory until it is sent. It takes over the body's reservation if
@@ -275,10 +276,4 @@ function createAdmit(
     await intake.admit(sender, Math.min(payload.length ?? Infinity, bytes));
     return undefined;
   };
-}
-
-/** Returns whether the response may be an uploaded page whose origin has access to credentials. */
-function needsSandbox({ services }: ServerState, { name }: Operation): boolean {
-  return name === "GetObject" &&
-    (services.usesDefaultKeys || services.sharesConsoleOrigin === true);
 }

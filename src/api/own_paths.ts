@@ -101,6 +101,7 @@ export const ENDPOINTS: readonly Endpoint[] = [
   row("GET", "public-access", SIGNED, publicAccess, { ...RESTORE, name: "PublicAccess" }),
   row("POST", "consequences", USER_COMMAND, consequences, { ...RESTORE, name: "Consequences" }),
   row("POST", "zip", SIGNED, answerZip, { name: "DownloadZip", needsStore: true }),
+  row("POST", "share", USER_COMMAND, createLink, { ...RESTORE, name: "Share" }),
   row("GET", "restore/reach", SIGNED, past.reach, RESTORE),
   row("POST", "restore/list", USER_COMMAND, ofServer(past.list), RESTORE),
   row("POST", "restore/moments", USER_COMMAND, ofServer(past.listMoments), RESTORE),
@@ -216,6 +217,10 @@ async function publicAccess(request: OwnRequest, signer: Authentication): Promis
 
 async function consequences(request: OwnRequest, signer: Authentication): Promise<object> {
   return await (await import("./console/consequences.ts")).answerConsequences(request, signer);
+}
+
+async function createLink(request: OwnRequest, signer: Authentication): Promise<object> {
+  return await (await import("./share/create_link.ts")).createLink(request, signer);
 }
 
 function changeCache(action: "create" | "clear" | "remove" | "createArtifacts") {

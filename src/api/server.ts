@@ -47,6 +47,7 @@ import { isObjectRequest, isProbe } from "./shared_paths.ts";
 import type { ServerOptions, ServerState } from "./server_state.ts";
 import { answerOwnPath, OWN_PREFIX, yieldsToBucket, ZIP_PATH } from "./answer_own_path.ts";
 import { withAddressingHint } from "./addressing_hint.ts";
+import { SHARE_PREFIX } from "./auth/shared_link.ts";
 import { answerS3 } from "./answer_s3.ts";
 
 /** Matches the URLs of zs3's own endpoints, MinIO's health and admin APIs, and S3 Control. */
@@ -160,6 +161,10 @@ async function answerOtherApi(state: ServerState, exchange: Exchange): Promise<R
     ? hostBucket !== undefined && yieldsToBucket(state, url.rawPath)
     : admin?.cluster?.isReady() !== false && await isObjectRequest(raw, hostBucket, services.store);
   if (isObject) return await answerS3(state, exchange, false);
+  if (url.rawPath.startsWith(SHARE_PREFIX)) {
+    // The token takes the place of the next check, which would refuse a shared page's stylesheet.
+    return await (await import("./share/answer_link.ts")).answerLink(state, exchange);
+  }
 
   // A bucket's CORS rules do not apply here, so one check covers all routes. The console's form for
   // a ZIP file hides its origin. That form only starts a download, and each object is checked.

@@ -72,6 +72,7 @@ export const LIMITS = {
   // Signatures.
   clockSkewMsMax: 15 * 60_000,
   presignedExpiresSecondsMax: 604_800,
+  sharedLinkSecondsMax: 365 * 86_400, // a link that the server signs cannot be revoked on its own
   signedChunkBytesMin: 8 * KiB, // applies to every chunk except the last
   chunkHeaderBytesMax: 1 * KiB,
   trailerBytesMax: 16 * KiB,

@@ -18,6 +18,7 @@ export type EndpointName =
   | "Restore"
   | "Address"
   | "DownloadZip"
+  | "Share"
   | "Ping"
   | "Peers"
   | "Providers"

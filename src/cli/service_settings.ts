@@ -80,6 +80,8 @@ function findAwsAccount(config: Config, environment: Environment): Config | unde
     serverUrl: config.serverUrl ?? url.origin,
     region: config.region ?? (environment["AWS_REGION"] || undefined),
     keyPairs: [{ accessKeyId, secretKey, role: "admin" }],
+    // A job may have a token of AWS left over, so it counts only with a temporary access key.
+    sessionToken: accessKeyId.startsWith("ASIA") && environment["AWS_SESSION_TOKEN"] || undefined,
   };
 }
 

@@ -6,36 +6,18 @@ import { AwsClient } from "aws4fetch";
 import { DEFAULT_KEYS } from "../support/clients/aws_client.ts";
 import { findFreePorts } from "../support/programs/free_ports.ts";
 import { Program } from "../support/programs/program.ts";
-import { TempDir } from "../support/temp_dir.ts";
-import { findTool } from "../support/clients/tools.ts";
-import { until } from "../support/until.ts";
-
-const nginx = findTool("nginx", ["-v"]);
-const MANUAL = Deno.readTextFileSync(new URL("../../src/manual/configuration.md", import.meta.url));
-const [, SETTINGS] = /For\snginx[^:]*:\n\n((?: {4}.*\n)+)/.exec(MANUAL);
+import { nginx, nginxSettings, startNginx } from "../support/services/nginx.ts";
 
 Deno.test("zs3 behind nginx", { ignore: !nginx }, async (t) => {
   const keys = ["--access-key=minioadmin", "--secret-key=minioadmin"];
   await using program = await Program.start({ flags: ["--buckets=photos", ...keys] });
-  await using temp = await TempDir.make();
   const port = findFreePorts(2);
   const [url, strictUrl] = [port, port + 1].map((port) => `http://127.0.0.1:${port}`);
-  const settings = SETTINGS.replace("http://127.0.0.1:9000", program.url);
-  const folders = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];
-  await Deno.writeTextFile(
-    `${temp.path}/nginx.conf`,
-    `daemon off; master_process off; pid nginx.pid; events {}
-    http {
-      access_log off; ${folders.map((name) => `${name}_temp_path ${name};`).join(" ")}
-      server { listen 127.0.0.1:${port}; ${settings} }
-      server { listen 127.0.0.1:${port + 1}; ${settings.replace(/ignore_invalid.*/, "")} }
-    }`,
-  );
-  const args = ["-p", temp.path, "-c", "nginx.conf", "-e", "stderr"];
-  await using _proxy = new Deno.Command(nginx.path, { args }).spawn();
-  const isUp = () =>
-    fetch(`${url}/_zs3/health`, { method: "HEAD" }).then(({ ok }) => ok, () => false);
-  await until(isUp, "nginx to start");
+  const settings = nginxSettings(program.url);
+  await using _proxy = await startNginx({
+    [port]: settings,
+    [port + 1]: settings.replace(/ignore_invalid.*/, ""),
+  });
   const signer = new AwsClient({ ...DEFAULT_KEYS, service: "s3", retries: 0 });
   const body = "x".repeat(3_000_000);
   const metadata = { "x-amz-meta-user_id": "7", "x-amz-meta-app.version": "2" };

@@ -69,6 +69,21 @@ export async function useObjects(t: Deno.TestContext): Promise<void> {
     assertEquals(await keys(), ["hello.txt", "holiday/greece/a b+c&ü.txt", "holiday/plan.md"]);
   });
 
+  await step("a folder can be shared", async () => {
+    await visit.follow("holiday/");
+    // The list of uploads has the same names, but not as links.
+    await page.waitForSelector('::-p-aria([name="plan.md"][role="link"])');
+    await visit.press("More actions");
+    await visit.press("Share");
+    await visit.sees(`can read everything in ${Bucket}/holiday/`);
+    const link = await visit.valueOf("Link");
+    assertMatch(await (await fetch(link)).text(), /href="\.\/plan\.md"/);
+    assertEquals(await (await fetch(`${link}greece/a%20b+c&ü.txt`)).text(), "x");
+    await page.keyboard.press("Escape");
+    await page.goBack();
+    await page.waitForSelector('::-p-aria([name="hello.txt"][role="link"])');
+  });
+
   await step("a large upload can be paused and resumed", async () => {
     const network = await page.createCDPSession();
     const speed = (bytesPerSecond: number) =>
@@ -105,6 +120,9 @@ export async function useObjects(t: Deno.TestContext): Promise<void> {
     await visit.press("Share");
     const shared = await fetch(await visit.valueOf("Link"));
     assertEquals([shared.status, await shared.text()], [200, "hello, world"]);
+    await visit.choose("Expires after", "31536000");
+    await until(async () => (await visit.valueOf("Link")).includes("/_zs3/share/"), "a long link");
+    assertEquals(await (await fetch(await visit.valueOf("Link"))).text(), "hello, world");
     await page.keyboard.press("Escape");
   });
 

@@ -6,6 +6,7 @@ import { splitUrl } from "../../base/http/incoming_request.ts";
 import { LIMITS } from "../../base/limits.ts";
 import { systemTimers, type Timers } from "../../base/async/timers.ts";
 import { ARRIVED } from "./shared_load.ts";
+import { SHARE_PREFIX } from "../auth/shared_link.ts";
 import { errorReply } from "../protocol/error_reply.ts";
 
 /** Rejects requests when too many are in flight, and all new requests during shutdown. */
@@ -75,6 +76,7 @@ const REASONS = {
 /** Returns true for health checks, metrics and peer requests, which bypass the request limit. */
 function isExemptFromLimit(request: Request): boolean {
   const { rawPath } = splitUrl(request.url);
+  if (rawPath.startsWith(SHARE_PREFIX)) return false;
   return rawPath.startsWith("/_zs3/") || rawPath.startsWith("/minio/health/");
 }
 

@@ -16,6 +16,7 @@ import { mayFollowMove } from "./authorize_moved.ts";
 import { explainRefusal } from "./explain_refusal.ts";
 import { TimeSlice } from "../../base/async/concurrency.ts";
 import { ACCOUNT } from "../auth/keyring.ts";
+import { findLink, isShared } from "../auth/shared_link.ts";
 import { accessDenied, invalidRequest, S3Error } from "../../base/errors.ts";
 import type { QueryParameter } from "../../base/http/incoming_request.ts";
 import { followsMinio } from "../../store/minio_origin.ts";
@@ -208,9 +209,13 @@ export async function authorizeLink(
   { bucket, meta: { linkTarget: key } }: ObjectInfo,
 ): Promise<void> {
   if (key === undefined) return;
+  const { caller, services: { store } } = asking;
+  const shared = findLink(caller);
+  if (shared !== undefined && (key === "" || !isShared(shared, key))) {
+    throw accessDenied("This is a symbolic link to a file that is not shared.");
+  }
   if (key !== "") return await authorizeRead(asking, { bucket, key });
   // No policy can name a file without a key, such as a noncurrent version or a snapshot.
-  const { caller, services: { store } } = asking;
   const readsAll = grantsByRole(caller, "read") && !hasPolicies(caller) &&
     store.knownPolicy(bucket) === undefined;
   if (readsAll) return;

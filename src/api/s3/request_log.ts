@@ -32,7 +32,7 @@ export interface Progress {
   copySource?: string | undefined;
   /** Whether the request is for MinIO's admin API, whose errors are JSON. */
   isMinioAdmin?: boolean;
-  /** Builds an error's reply in a build tool's protocol. Set only for a request with a token. */
+  /** Builds an error's reply in another format than S3's, such as a build tool's. */
   replyToError?: (error: S3Error) => Reply;
   error?: S3Error;
   isCacheRefusal?: boolean;

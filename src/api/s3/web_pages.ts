@@ -154,6 +154,11 @@ export function refuseServiceWorker({ headers }: IncomingRequest): void {
   );
 }
 
+/** Returns whether an uploaded page would have an origin with access to credentials. */
+export function isSandboxed({ usesDefaultKeys, sharesConsoleOrigin }: Services): boolean {
+  return usesDefaultKeys || sharesConsoleOrigin === true;
+}
+
 /** Content types that cannot run scripts. Browsers do not display some of them in a sandbox. */
 const INERT_TYPE =
   /^(?:application\/pdf|(?:application|binary)\/octet-stream|(?:audio|video)\/[\w.-]+|image\/(?:png|jpeg|gif|webp|avif))$/;

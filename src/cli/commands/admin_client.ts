@@ -106,7 +106,7 @@ async function ask(
   const response = await sendToServer(config, path, async (url) => {
     const headers = {
       [COMMAND_HEADER]: "1",
-      ...(administrator && await signHeaders(administrator, config.region, method, url, body)),
+      ...(administrator && await signHeaders(administrator, config, method, url, body)),
     };
     return { ...request, url, headers };
   });
@@ -114,7 +114,8 @@ async function ask(
   const { status, text } = response;
   if (status === 200) return response;
   const message = oneLine(readErrorMessage(text) || `status ${status}`);
-  const advice = status === 403 && config.endpoint === undefined
+  // Any credentials may share, and a link must not get more permissions than it needs.
+  const advice = status === 403 && config.endpoint === undefined && config.command !== "share"
     ? " Set the administrator's credentials in ZS3_ACCESS_KEY and ZS3_SECRET_KEY"
     : "";
   const rejection = `the server at ${base} rejected the request: ${message}${advice}`;
@@ -177,7 +178,7 @@ export async function sendToServer(
 /** Signs an IAM action, which is sent to the root path, or an admin request. */
 async function signHeaders(
   { accessKeyId, secretKey }: KeyPair,
-  region: string | undefined,
+  { region, sessionToken }: Config,
   method: string,
   url: URL,
   body = "",
@@ -186,6 +187,7 @@ async function signHeaders(
   const { headers } = await new AwsV4Signer({
     accessKeyId: toHeaderText(accessKeyId),
     secretAccessKey: secretKey,
+    ...(sessionToken !== undefined && { sessionToken }),
     region: region ?? DEFAULT_REGION,
     service: url.pathname === "/" ? "iam" : "s3",
     method,

@@ -306,10 +306,11 @@ export const COMMAND_TABLE = {
   },
   share: {
     group: "Access",
-    summary: "Print a link with which anyone can download an object for a limited time.",
-    example: "zs3 share artifacts/app.zip --expires=7d",
-    flags: ["expires", "server-url", ...CLIENT, "json"],
-    actions: [{ usage: "BUCKET/KEY" }],
+    summary: "Print a link with which anyone can read an object or a folder for a limited time.",
+    example: "zs3 share artifacts/101/report/ --expires=14d",
+    flags: ["expires", "force", "server-url", ...CLIENT, "json"],
+    flagHelp: { force: "Share a whole bucket, written as BUCKET/." },
+    actions: [{ usage: "BUCKET/KEY" }, { usage: "BUCKET/FOLDER/" }],
   },
   help: {
     group: "Other",

@@ -49,6 +49,8 @@ export interface Config extends Readonly<ReturnType<typeof parseSettings>> {
   readonly help: HelpRequest | undefined;
   /** The origin from AWS_ENDPOINT_URL, which a command uses instead of the host and port. */
   readonly endpoint?: string;
+  /** The token from AWS_SESSION_TOKEN, which accompanies the credentials for `endpoint`. */
+  readonly sessionToken?: string | undefined;
   /** Whether `BUCKET.localhost` also addresses a bucket. Only the library sets this. */
   readonly hasLocalHosts?: boolean;
 }

@@ -70,7 +70,9 @@ export async function tourConsole(
   await screen(`objects/${Bucket}/docs/`, "2 entries");
   await click("More actions");
   await look("menu");
-  for (const name of ["Total size", "Public access", "View at an earlier time", "New folder"]) {
+  for (
+    const name of ["Total size", "Share", "Public access", "View at an earlier time", "New folder"]
+  ) {
     await dialog(name);
   }
   await click("Show as a grid");

@@ -85,6 +85,10 @@ async function useCache(client: Client, other: Client): Promise<void> {
     "the hits",
   );
   assertMatch(await other.run("cache stats absent"), /^error/);
+  // Every node accepts a link that another one has signed.
+  const link = (await client.run("share ci/ --force")).replace(client.url, other.url);
+  assertMatch(await (await fetch(link)).text(), /href="\.\/entry"/);
+  assertEquals(await (await fetch(`${link}entry`)).text(), "built");
 
   const resized = await other.json("cache create ci --size=60M");
   assertEquals(
@@ -267,9 +271,11 @@ Deno.test("a cache on a single server", async (t) => {
     assertMatch(await client.run("share links/absent"), /^error: there is no object links\/absent/);
     assertMatch(await client.run("share photos/beach.jpg", reader), /^error.*may not read/);
     assertMatch(await client.run("share links"), /^error.*BUCKET\/KEY/);
-    for (const time of ["8d", "0", "7"]) {
-      assertMatch(await client.run(`share links/a --expires=${time}`), /^error.*from 1s to 7d,/);
+    for (const time of ["366d", "0", "7"]) {
+      assertMatch(await client.run(`share links/a --expires=${time}`), /^error.*from 1s to 365d,/);
     }
+    const folder = await client.run(["share", "links/a b/", "--expires=14d"], reader);
+    assertEquals(await (await fetch(folder + path.slice("a%20b/".length))).text(), "zip");
   });
 
   await t.step("shares no link that a policy would refuse", async () => {

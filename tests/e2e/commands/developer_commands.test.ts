@@ -26,6 +26,9 @@ Deno.test("a developer's commands", async (t) => {
     const link = await runProgram(["share", "builds/a"], shell);
     assertMatch(link.stdout, /Credential=artifacts-builds-write/, link.stderr);
     assertEquals(await (await fetch(link.stdout)).text(), "zip");
+    const leftOver = { ...shell, AWS_SESSION_TOKEN: "a token of AWS" };
+    const long = await runProgram(["share", "builds/a", "--expires=8d"], leftOver);
+    assertEquals(await (await fetch(long.stdout)).text(), "zip");
     const own = await runProgram(["share", "builds/a"], { ...shell, ...ADMIN, ZS3_PORT: port });
     assertMatch(own.stdout, /Credential=admin/);
   });

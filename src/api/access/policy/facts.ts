@@ -8,6 +8,7 @@ import type { Clock } from "../../../base/async/clock.ts";
 import { DAY_MS } from "../../../base/quantities.ts";
 import { ACCOUNT, type Caller, type Claims, type Identity } from "../../auth/keyring.ts";
 import { signatureOfQuery } from "../../auth/presigned_query.ts";
+import { findLink } from "../../auth/shared_link.ts";
 import { findTimestampMs } from "../../auth/request_time.ts";
 import { plainAddress } from "../../../base/http/client_address.ts";
 import {
@@ -372,6 +373,8 @@ function signatureOf({ request: { headers, query }, caller }: FactSources): Sign
     authType,
     version: isV4 ? "AWS4-HMAC-SHA256" : "AWS",
   });
+  // A policy that restricts presigned URLs must also restrict the links that the server signs.
+  if (findLink(caller) !== undefined) return signature("REST-QUERY-STRING", true);
   const authorization = headers.get("authorization");
   if (authorization !== undefined) {
     return signature("REST-HEADER", authorization.startsWith("AWS4-"));
@@ -386,7 +389,9 @@ function signatureOf({ request: { headers, query }, caller }: FactSources): Sign
  * UNKNOWN, because its creation time is not signed.
  */
 function signatureAge(sources: FactSources): Fact {
-  const { request, clock } = sources;
+  const { request, clock, caller } = sources;
+  const link = findLink(caller);
+  if (link !== undefined) return [String(Math.max(0, sources.nowMs - link.issuedMs))];
   const { authType, version } = signatureOf(sources) ?? {};
   if (authType === undefined) return undefined;
   if (version === "AWS" && authType !== "REST-HEADER") return UNKNOWN;

@@ -6,6 +6,7 @@
 
 import { splitUrl } from "../../../base/http/incoming_request.ts";
 import type { RequestRecord } from "../../../base/log.ts";
+import { withoutLinkToken } from "../../auth/shared_link.ts";
 import { encodePath } from "../buckets/location.ts";
 import type { ReplyHeaders } from "../../protocol/reply.ts";
 
@@ -120,7 +121,8 @@ function signatureOf(authorization: string, query: string): readonly string[] {
  */
 const SECRET_PARAMETER = /signature|token|customer-key/i;
 
-function withoutSecrets(url: string): string {
+function withoutSecrets(sent: string): string {
+  const url = withoutLinkToken(sent);
   const mark = url.indexOf("?");
   if (mark === -1) return url;
   const parameters = url.slice(mark + 1).split("&").map((parameter) => {

@@ -202,7 +202,7 @@ export const COMMAND_FLAGS = {
     parse: parseDurationMs,
   },
   "expires": {
-    help: "Time for which the link is valid, up to 7d. The default is 1d.",
+    help: "Time for which the link is valid, up to 365d. The default is 1d.",
     placeholder: "DURATION",
     parse: parseLinkDurationMs,
   },

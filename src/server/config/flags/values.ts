@@ -358,7 +358,7 @@ export function parseDurationMs(text: string): number {
 
 /** Parses the lifetime of a presigned URL, which Signature Version 4 limits to seven days. */
 export function parseLinkDurationMs(text: string): number {
-  return parseDurationUpTo(text, 7 * DAY_MS);
+  return parseDurationUpTo(text, LIMITS.sharedLinkSecondsMax * SECOND_MS);
 }
 
 export function parseDurationUpTo(text: string, msMax: number): number {

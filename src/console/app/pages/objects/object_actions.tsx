@@ -32,6 +32,7 @@ export function FolderActions(props: FolderActionsProps) {
         items={[
           ["Download as ZIP", "download", () => onAction("zip")],
           ["Total size", "status", () => onAction("size")],
+          at === undefined && ["Share", "link", () => onAction("share")],
           mayPublish && ["Public access", "link", () => onAction("public")],
           may.write && may.history && ["Restore…", "history", () => onAction("recover")],
           isAdmin && prefix !== "" && ["Erase the past…", "trash", () => onAction("erase")],

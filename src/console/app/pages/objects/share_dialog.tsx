@@ -1,37 +1,56 @@
-/** A dialog that creates a time-limited presigned URL for an object. */
+/** A dialog that creates a time-limited link to an object or a folder. */
 
 import { client } from "../../api/client.ts";
-import { shareObject } from "../../api/sign_in.ts";
+import { share } from "../../api/share.ts";
 import { CopyText } from "../../parts/copy_text.tsx";
 import { Dialog } from "../../parts/dialog.tsx";
 import { Choice, useField } from "../../parts/field.tsx";
 import { formatDateTime } from "../../parts/format.ts";
 import { Fault } from "../../parts/states.tsx";
 import { useLoad } from "../../parts/use_load.ts";
-import type { ObjectProps } from "./selection.ts";
+import type { ObjectProps, SelectionDialogProps } from "./selection.ts";
 
-const TIMES = { 3600: "1 hour", 86400: "1 day", 259200: "3 days", 604800: "7 days" };
+const TIMES = {
+  3600: "1 hour",
+  86400: "1 day",
+  259200: "3 days",
+  604800: "7 days",
+  2592000: "30 days",
+  31536000: "1 year",
+};
+
+interface LinkDialogProps {
+  readonly bucket: string;
+  readonly path: string;
+  /** The phrase that names what the link gives. */
+  readonly subject: string;
+}
 
 export function ShareDialog({ bucket, objectKey }: ObjectProps) {
+  return <LinkDialog bucket={bucket} path={objectKey} subject="this object" />;
+}
+
+export function ShareFolderDialog({ selection: { bucket, prefix } }: SelectionDialogProps) {
+  const subject = `everything in ${bucket}/${prefix}, including files that are added later,`;
+  return <LinkDialog bucket={bucket} path={prefix} subject={subject} />;
+}
+
+function LinkDialog({ bucket, path, subject }: LinkDialogProps) {
   const [seconds, secondsField] = useField("86400");
-  const { value: link = "", error } = useLoad(
-    () => shareObject(bucket, objectKey, Number(seconds)),
-    [seconds],
-  );
-  const { signOn } = client.session;
-  const end = new Date(
-    Math.min(Date.now() + 1000 * Number(seconds), signOn?.expiresMs ?? Infinity),
-  );
+  const { value: link, error } = useLoad(() => share(bucket, path, Number(seconds)), [seconds]);
+  const limit = client.session.signOn
+    ? "A link cannot outlast your session."
+    : "The link expires early if your password changes or your access key is deleted.";
   return (
     <Dialog title="Share a link">
       <Choice label="Expires after" {...secondsField} options={TIMES} />
       <Fault error={error} />
-      <CopyText label="Link" text={link} />
-      <p class="hint">
-        Anyone with the link can read this object until {formatDateTime(end)}. {signOn
-          ? "A link cannot outlast your session."
-          : "The link expires early if your password changes or your access key is deleted."}
-      </p>
+      <CopyText label="Link" text={link?.url ?? ""} />
+      {link && (
+        <p class="hint">
+          Anyone with the link can read {subject} until {formatDateTime(link.end)}. {limit}
+        </p>
+      )}
     </Dialog>
   );
 }

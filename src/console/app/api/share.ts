@@ -1,0 +1,26 @@
+/** Creates the links that the user gives to other people. */
+
+import type { CreatedLink } from "../../../api/auth/shared_link.ts";
+import { client } from "./client.ts";
+import { SERVER } from "./server.ts";
+import { shareObject } from "./sign_in.ts";
+
+export interface Link {
+  readonly url: string;
+  readonly end: Date;
+}
+
+/** The longest lifetime of a presigned URL. */
+const PRESIGNED_SECONDS_MAX = 604_800;
+
+/** Returns a link to an object, or to a folder if `path` is "" or ends in a slash. */
+export async function share(bucket: string, path: string, seconds: number): Promise<Link> {
+  const isFolder = path === "" || path.endsWith("/");
+  if (isFolder || seconds > PRESIGNED_SECONDS_MAX) {
+    const response = await client.command("share", { bucket, path, seconds });
+    const created: CreatedLink = await response.json();
+    return { url: SERVER.url + created.path, end: new Date(created.expires) };
+  }
+  const endMs = Math.min(Date.now() + 1000 * seconds, client.session.signOn?.expiresMs ?? Infinity);
+  return { url: await shareObject(bucket, path, seconds), end: new Date(endMs) };
+}
