@@ -62,12 +62,15 @@ export async function restoreOnline(
   const { bucket: name, targetId, isDownload } = request;
   // The buckets of a server that was just restored get their targets only from this step.
   await server.replication.refresh();
-  const bucket = await requireBucket(store, name);
+  const recovery = findRecovery(store);
+  const found = await requireBucket(store, name);
+  // `findBucket` does not wait for a busy disk, and then reports its bucket as present.
+  const isMissing = found.isMissing || (!isDownload && await recovery?.isMissing(name));
+  const bucket: BucketInfo = isMissing ? { ...found, isMissing } : found;
   const { isAdmin, mayRead } = options.access;
   if (bucket.isMissing && !isAdmin) {
     throw refusal(`the disk of ${name} is missing: only the administrator can refill it`);
   }
-  const recovery = findRecovery(store);
   const served = recovery?.findServed(name);
   if (!isDownload && served?.isReadOnly) {
     const remedy = bucket.isMissing

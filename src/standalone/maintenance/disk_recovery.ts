@@ -68,6 +68,11 @@ export class DiskRecovery implements BucketFiles<FileBlob> {
     return this.#context.tree.places.folders.get(bucket);
   }
 
+  /** Waits for the bucket's disk. Throws DiskStalled if it hangs. */
+  async isMissing(bucket: string): Promise<boolean> {
+    return !await look(() => this.#context.folders.exists(bucket));
+  }
+
   /** Returns the directory in a served folder that keeps the server from writing the key. */
   async findUnwritable({ bucket, key }: KeyAddress): Promise<string | undefined> {
     const { tree } = this.#context;
