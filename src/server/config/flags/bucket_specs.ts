@@ -25,7 +25,7 @@ export interface BucketSpec {
   readonly isUnverified?: boolean;
 }
 
-export const BUCKET_SYNTAX =
+const BUCKET_SYNTAX =
   "NAME[:public][:size=10G[:evict[:unused=14d]]][:dir=PATH[:readonly][:unverified]]";
 
 const SIZE_ERROR = "must have bucket sizes of at least 1M, such as size=64M or size=10G";
