@@ -174,7 +174,8 @@ export async function testKeyboard(t: Deno.TestContext, visit: ConsoleVisit, cli
     await visit.open("#/objects/endless/");
     await visit.sees(keyAt(0));
     await tabTo(keyAt(0));
-    for (let count = KEYS_PER_PAGE; count <= 3 * KEYS_PER_PAGE; count += KEYS_PER_PAGE) {
+    // The console loads ten pages at once, so that it can sort their names.
+    for (let count = 10 * KEYS_PER_PAGE; count <= 12 * KEYS_PER_PAGE; count += KEYS_PER_PAGE) {
       await visit.sees(`The first ${count.toLocaleString("en")} entries`);
       await press("End");
       await isOn(keyAt(count - 1));
