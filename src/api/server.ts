@@ -5,13 +5,8 @@
 
 import { accepts } from "@std/http/negotiation";
 import { STATUS_CODE } from "@std/http/status";
-import {
-  describeRequest,
-  type Exchange,
-  findClaimedKey,
-  findLength,
-  type Progress,
-} from "./s3/request_log.ts";
+import { describeRequest, type Exchange, findLength, type Progress } from "./s3/request_log.ts";
+import { findClaimedKey } from "./s3/claimed_key.ts";
 import { systemClock } from "../base/async/clock.ts";
 import { senderOf } from "../base/http/client_address.ts";
 import { BodyMemory } from "./admission/body_memory.ts";
@@ -264,7 +259,7 @@ function answerError(
   progress.error = error;
   progress.isCacheRefusal = isCacheRefusal(state, progress, error);
   if (progress.caller?.kind !== "signed") {
-    progress.claimedKey = findClaimedKey(raw, state.services.keyring);
+    progress.claimedKey = findClaimedKey(raw, state.services.keyring, error.code);
   }
   progress.cors ??= findConsoleDecision(raw, state.services.console);
   if (progress.replyToError !== undefined) return progress.replyToError(error);

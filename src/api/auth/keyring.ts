@@ -144,6 +144,11 @@ export interface Keyring {
   readonly turnOf?: string;
   /** Loads credentials created on other nodes. The method is absent if there can be none. */
   refresh?(): Promise<void>;
+  /**
+   * Tells the log why an access key that the server knows cannot be used. Returns undefined for an
+   * unknown or usable one. Clients must not get the reason, because they have proved nothing.
+   */
+  explainRefusal?(accessKeyId: string): string | undefined;
   /** Explains why stored credentials cannot be used, and what the operator should do. */
   findProblem?(): string | undefined;
   /**

@@ -34,6 +34,12 @@ export function authenticateToken(authorization: string, keyring: Keyring): Auth
   return { caller, signing: undefined, contentSha256: undefined };
 }
 
+/** Returns the access key in a Basic or Bearer token, without verifying it. */
+export function findTokenKey(authorization: string): string | undefined {
+  if (!/^(?:basic|bearer) /i.test(authorization)) return undefined;
+  return unlessThrown(S3Error, () => parseToken(authorization))?.accessKeyId;
+}
+
 /** Splits the token at its first colon, as RFC 7617 does. */
 function parseToken(authorization: string): { accessKeyId: string; secretKey: string } {
   const sent = authorization.slice(authorization.indexOf(" ") + 1).trimStart();

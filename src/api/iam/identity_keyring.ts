@@ -18,6 +18,7 @@ import { S3Error } from "../../base/errors.ts";
 import { mergeTags } from "./actions/input.ts";
 import {
   type AccessKey,
+  allKeys,
   boundaryOf,
   documentsOf,
   findPolicyTitle,
@@ -135,6 +136,23 @@ export class IdentityKeyring implements Keyring {
 
   async refresh(): Promise<void> {
     await this.#identities.refresh();
+  }
+
+  explainRefusal(accessKeyId: string): string | undefined {
+    if (this.find(accessKeyId) !== undefined) return undefined;
+    const { identities } = this.#identities.known;
+    const key = allKeys(identities).find(({ id }) => id === accessKeyId);
+    if (key === undefined) {
+      const isUser = identities.users.some(({ name }) => name === accessKeyId);
+      return isUser ? "the user of this name has no such access key" : undefined;
+    }
+    if (key.isSuspended) return "the access key's user is disabled";
+    if (!key.isActive) return "the access key is disabled";
+    const account = identities.serviceAccounts?.find((account) => account === key);
+    if (this.#clock.now() >= (account?.expiresMs ?? Infinity)) return "the access key has expired";
+    return account === undefined || this.findProblem() !== undefined
+      ? "the secret key cannot be decrypted"
+      : "the access key's user is disabled or was removed";
   }
 
   findProblem(): string | undefined {

@@ -1,11 +1,12 @@
 /** Builds a request's log record: its operation, its caller and the reason for any rejection. */
 
 import { ObjectDamaged } from "../../store/damaged_objects.ts";
-import type { Caller, Keyring, SignedCaller } from "../auth/keyring.ts";
+import type { Caller, SignedCaller } from "../auth/keyring.ts";
 import { messageOf, type S3Error } from "../../base/errors.ts";
 import type { RequestInfo } from "../../base/http/http_port.ts";
 import type { IncomingRequest, Sender } from "../../base/http/incoming_request.ts";
 import type { RequestRecord } from "../../base/log.ts";
+import type { ClaimedKey } from "./claimed_key.ts";
 import type { CorsDecision } from "./cors.ts";
 import { errorMessage } from "../protocol/error_reply.ts";
 import type { Address } from "../protocol/operation.ts";
@@ -22,7 +23,7 @@ export interface Progress {
   address?: Address;
   operation?: string | undefined;
   caller?: Caller;
-  claimedKey?: string | undefined;
+  claimedKey?: ClaimedKey | undefined;
   cors?: CorsDecision | undefined;
   /** Whether the page that sent the request may use the response, although it sent no Origin. */
   mayEmbed?: boolean;
@@ -69,11 +70,13 @@ export function describeRequest(
     accessKeyId: signer?.accessKeyId,
     userName: signer?.identity && (signer.role === "admin" ? ADMINISTRATOR : signer.identity.name),
     keyGroup: signer && findKeyGroup(signer),
-    ...(claimedKey !== undefined && { claimedKeyId: claimedKey }),
+    ...(claimedKey !== undefined && { claimedKeyId: claimedKey.id }),
     ...(error && { ...(isCacheRefusal && { isCacheRefusal }), ...(address && findFailure(error)) }),
     status: reply.status,
     errorCode: error?.code,
-    reason: error ? findReason(error, caller, headers) : describeRefusedKeys(reply.deleted),
+    reason: error
+      ? claimedKey?.refusal ?? findReason(error, caller, headers)
+      : describeRefusedKeys(reply.deleted),
     deletedKeys: reply.deleted?.flatMap(({ key, error }) => error === undefined ? key : []),
     sentBytes: reply.size,
     isLaterRange: reply.status === 206 && !reply.headers["content-range"]?.startsWith("bytes 0-"),
@@ -177,24 +180,4 @@ function describeSigned({ details }: S3Error, headers: Progress["headers"]): str
 function findMissing({ details }: S3Error): string | undefined {
   const name = details["Header"] ?? details["ArgumentName"] ?? details["ResourceType"];
   return name !== undefined && FEATURE_NAME.test(name) ? name : undefined;
-}
-
-const IN_HEADER = /(?:\bCredential=|^AWS )([^/:,\s]+)[/:]/;
-const IN_QUERY = /[?&](?:X-Amz-Credential|AWSAccessKeyId)=([^&/%]+)/;
-/** The syntax of a plausible access key. */
-const KEY_ID = /^[\w.+=@-]{1,128}$/;
-const SHOWN_CHARS = 4;
-
-/**
- * Returns the access key that the request names. An unknown one is truncated, because users
- * sometimes configure their secret key as the access key by mistake.
- */
-export function findClaimedKey(
-  { headers, url }: Pick<Request, "headers" | "url">,
-  keyring: Keyring,
-): string | undefined {
-  const found = IN_HEADER.exec(headers.get("authorization") ?? "") ?? IN_QUERY.exec(url);
-  const id = found?.[1] ?? "";
-  if (!KEY_ID.test(id)) return undefined;
-  return keyring.find(id) === undefined ? `${id.slice(0, SHOWN_CHARS)}…` : id;
 }
