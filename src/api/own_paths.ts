@@ -111,6 +111,7 @@ export const ENDPOINTS: readonly Endpoint[] = [
   row("POST", "caches/clear", COMMAND, changeCache("clear"), CACHE),
   row("POST", "caches/remove", COMMAND, changeCache("remove"), CACHE),
   row("POST", "artifacts/create", COMMAND, changeCache("createArtifacts"), CACHE),
+  row("POST", "artifacts/list", COMMAND, changeCache("listArtifacts"), CACHE),
 
   // The server's status contains the same reports, so the same permission grants them.
   row("GET", "replication", SERVER_INFO, ofReplication("report"), REPLICATION),
@@ -223,7 +224,7 @@ async function createLink(request: OwnRequest, signer: Authentication): Promise<
   return await (await import("./share/create_link.ts")).createLink(request, signer);
 }
 
-function changeCache(action: "create" | "clear" | "remove" | "createArtifacts") {
+function changeCache(action: "create" | "clear" | "remove" | "createArtifacts" | "listArtifacts") {
   return ofServer(async (view, request) =>
     (await import("./admin/caches/cache_endpoints.ts"))[action](view, request)
   );

@@ -63,7 +63,7 @@ async function dispatch(command: ClientCommand, loaded: Loaded): Promise<number 
     case "cache":
       return (await import("./commands/cache_command.ts")).runCacheCommand(config, print, warn);
     case "artifacts":
-      return (await import("./commands/cache_command.ts")).createArtifacts(config, print, warn);
+      return (await import("./commands/artifacts_command.ts")).runArtifacts(config, print, warn);
     case "share":
       return (await import("./commands/share_command.ts")).share(config, print, warn);
     case "user":

@@ -1,7 +1,7 @@
 /** Runs the AWS CLI with the settings that `zs3 artifacts create` prints. */
 
 import { assertEquals } from "@std/assert";
-import { createArtifacts } from "../../src/cli/commands/cache_command.ts";
+import { runArtifacts } from "../../src/cli/commands/artifacts_command.ts";
 import { startServer } from "../../src/mod.ts";
 import { parseConfig } from "../../src/server/config/config.ts";
 import { TempDir } from "../support/temp_dir.ts";
@@ -15,7 +15,7 @@ Deno.test("the AWS CLI uses an artifact bucket", { ignore: !aws }, async (t) => 
   await using temp = await TempDir.make();
   const words = ["artifacts", "create", "builds", "--days=1", `--port=${new URL(server.url).port}`];
   let settings = "";
-  await createArtifacts(parseConfig(words, {}), (text) => settings += text, () => {});
+  await runArtifacts(parseConfig(words, {}), (text) => settings += text, () => {});
   // Releases before 2.13 ignore both variables, so the flag applies their order of precedence.
   const command = '"$0" --endpoint-url "${AWS_ENDPOINT_URL_S3:-${AWS_ENDPOINT_URL:?}}" s3 cp';
   const copy = (paths: string, variables = {}) =>

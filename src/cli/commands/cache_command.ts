@@ -1,16 +1,13 @@
-/** `zs3 cache` and `zs3 artifacts`: manage the caches and artifact buckets of a running server. */
+/** `zs3 cache`: manages the caches of a running server. */
 
 import { CACHE_STATS_PATH, type CacheStatsReport } from "../../api/admin/cache_stats.ts";
 import type {
-  ArtifactBucket,
-  BucketCredentials,
   ClearedBatch,
   CreatedCache,
   RemovedBatch,
 } from "../../api/admin/caches/cache_types.ts";
-import { toolNameOf, UNSET_ACCOUNT } from "../../api/admin/caches/tool_settings.ts";
+import { toolNameOf } from "../../api/admin/caches/tool_settings.ts";
 import { count, formatBytes } from "../../base/quantities.ts";
-import { shell } from "../../base/shell.ts";
 import type { Config } from "../../server/config/config.ts";
 import type { Print } from "../print.ts";
 import { callAdminEndpoint, postCommand } from "./admin_client.ts";
@@ -68,14 +65,6 @@ export async function runCacheCommand(config: Config, print: Print, warn: Print)
   return 0;
 }
 
-/** Creates a bucket whose objects expire, and prints its credentials. Throws StartError. */
-export async function createArtifacts(config: Config, print: Print, warn: Print): Promise<void> {
-  const request = { ...config.cacheRequest, origin: config.serverUrl };
-  const bucket = await postCommand<ArtifactBucket>(config, "artifacts/create", request);
-  print(config.check.isJson ? JSON.stringify(bucket) : artifactLines(bucket).join("\n"));
-  bucket.warnings.forEach(warn);
-}
-
 async function postBatches<Batch extends ClearedBatch>(
   config: Config,
   action: "clear" | "remove",
@@ -97,24 +86,4 @@ function sum(batches: readonly ClearedBatch[]): ClearedBatch {
 
 function describeEntries(objects: number, bytes: number): string {
   return `${count(objects, "entry", "entries")} (${formatBytes(bytes)})`;
-}
-
-/** Returns lines that a shell can evaluate. */
-function artifactLines(
-  { name, days, outcome, endpoint, region, write, read }: ArtifactBucket,
-): string[] {
-  const change = outcome === "unchanged" ? "exists" : `was ${outcome}`;
-  return [
-    `# The bucket ${name} ${change}. Its objects expire after ${count(days, "day")}.`,
-    UNSET_ACCOUNT,
-    shell`export AWS_ENDPOINT_URL=${endpoint} AWS_REGION=${region}`,
-    exportLine(write),
-    '# An AWS CLI older than 2.13 (or 1.29) also needs: --endpoint-url "$AWS_ENDPOINT_URL"',
-    "# These credentials can only read:",
-    `# ${exportLine(read)}`,
-  ];
-}
-
-function exportLine({ accessKey, secretKey }: BucketCredentials): string {
-  return shell`export AWS_ACCESS_KEY_ID=${accessKey} AWS_SECRET_ACCESS_KEY=${secretKey}`;
 }

@@ -40,19 +40,26 @@ export function parseCacheRequest(
   settings: Settings,
 ): CacheRequest | ArtifactsRequest | undefined {
   const common = { name, rotates: settings.value("rotate"), converts: settings.value("force") };
+  if (action !== "create") return undefined;
+  const size = settings.value("size");
   if (command === "artifacts") {
     const days = settings.value("days");
     if (days === undefined) throw new UsageError("artifacts create needs --days=DAYS");
-    return { ...common, days };
+    if (size !== "off") checkLimitFlags({ size });
+    return { ...common, days, size, prefix: settings.value("prefix") };
   }
-  if (command !== "cache" || action !== "create") return undefined;
-  const limits = { size: settings.value("size"), unused: settings.value("unused") };
+  if (command !== "cache") return undefined;
+  const limits = { size, unused: settings.value("unused") };
+  checkLimitFlags(limits);
+  return { ...common, ...limits };
+}
+
+function checkLimitFlags(limits: Pick<CacheRequest, "size" | "unused">): void {
   try {
     parseCacheLimits(limits, "--");
   } catch (error) {
     throw error instanceof ValueError ? new UsageError(error.message) : error;
   }
-  return { ...common, ...limits };
 }
 
 /** Reads the secret keys, and throws UsageError. */

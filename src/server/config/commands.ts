@@ -93,14 +93,21 @@ export const COMMAND_TABLE = {
   },
   artifacts: {
     group: "Server",
-    summary: "Create a bucket whose objects expire, with credentials for it alone.",
+    summary: "Create a bucket whose objects expire, with credentials for it alone, or list them.",
     example: "zs3 artifacts create builds --days=30",
-    flags: ["days", "server-url", ...CLIENT, "json"],
+    flags: ["server-url", ...CLIENT, "json"],
     flagHelp: {
-      force: "Use a bucket even if it has objects, which will then expire.",
+      prefix:
+        "Expire only this folder, such as builds/, and keep the rest. With /, everything expires.",
+      size: "Size at which the bucket refuses uploads, such as 50G, or off.",
+      force:
+        "Expire objects that the bucket has kept until now. Without it, the command counts them and refuses.",
       rotate: "Replace both secret keys. The old ones stop working immediately.",
     },
-    actions: [{ usage: "create NAME --days=DAYS", flags: ["rotate", "force"] }],
+    actions: [
+      { usage: "create NAME --days=DAYS", flags: ["days", "prefix", "size", "rotate", "force"] },
+      { usage: "list" },
+    ],
   },
   status: {
     group: "Monitoring",

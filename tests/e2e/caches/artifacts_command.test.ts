@@ -1,16 +1,17 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { AwsClient } from "aws4fetch";
-import { createArtifacts } from "../../../src/cli/commands/cache_command.ts";
+import { runArtifacts } from "../../../src/cli/commands/artifacts_command.ts";
 import { startServer } from "../../../src/mod.ts";
 import { parseConfig } from "../../../src/server/config/config.ts";
 
 Deno.test("zs3 artifacts create", async (t) => {
   await using server = await startServer({ buckets: ["photos", "cache:size=1M:evict"] });
-  const create = async (line) => {
-    const words = `artifacts create ${line} --port=${new URL(server.url).port}`.split(" ");
+  const create = (line) => run(`create ${line}`);
+  const run = async (line) => {
+    const words = `artifacts ${line} --port=${new URL(server.url).port}`.split(" ");
     let output = "";
     try {
-      await createArtifacts(parseConfig(words, {}), (text) => output += text, () => {});
+      await runArtifacts(parseConfig(words, {}), (text) => output += text, () => {});
       return output;
     } catch (error) {
       return `error: ${error.message}`;
@@ -55,6 +56,66 @@ Deno.test("zs3 artifacts create", async (t) => {
     assertEquals(await read("GET", "builds/a"), 200);
     await server.advanceClock("3d");
     assertEquals([await read("GET", "builds/a"), await admin("GET", "photos/a")], [404, 200]);
+  });
+
+  await t.step(
+    "--prefix keeps releases, also when the command is repeated without it",
+    async () => {
+      const [pipeline] = clientsOf(await create("web --days=14 --prefix=builds/"));
+      for (const key of ["builds/1", "releases/1.0"]) await pipeline("PUT", `web/${key}`, "a");
+      assertMatch(await create("web --days=14"), /web exists.* in builds\/ .* the others stay/);
+      assertMatch(await create("web --days=7 --force"), /was updated.* in builds\/ .* 7 days/);
+      const refusal = /^error.* 1 object version, such as "releases\/1.0".*--prefix.* are deleted/;
+      assertMatch(await create("web --days=7 --prefix=/"), refusal);
+      assertMatch(await create("web --days=7 --prefix=releases/"), refusal);
+      for (const prefix of ["builds", "/builds/", "builds/*/"]) {
+        assertMatch(await create(`web --days=7 --prefix=${prefix}`), /^error.*final slash/);
+      }
+      await server.advanceClock("400d");
+      assertEquals(await pipeline("GET", "web/builds/1"), 404);
+      assertEquals(await pipeline("GET", "web/releases/1.0"), 200);
+    },
+  );
+
+  await t.step("an expiry that was narrowed by hand stays narrow", async () => {
+    const narrow = (id, status = "Enabled") =>
+      admin(
+        "PUT",
+        "app?lifecycle",
+        `<LifecycleConfiguration><Rule><ID>${id}</ID><Status>${status}</Status><Filter><Prefix>builds/` +
+          "</Prefix></Filter><Expiration><Days>14</Days></Expiration></Rule></LifecycleConfiguration>",
+      );
+    await create("app --days=14");
+    for (const key of ["builds/1", "releases/1.0"]) await admin("PUT", `app/${key}`, "a");
+    assertEquals(await narrow("zs3-artifacts"), 200);
+    assertMatch(await create("app --days=14"), / in builds\/ .*AWS_SECRET_ACCESS_KEY/s);
+    await narrow("zs3-artifacts", "Disabled");
+    assertMatch(await create("app --days=14"), /^error.* such as "builds\/1"\./);
+    await narrow("own");
+    assertMatch(await run("list"), /^app .*changed by hand$/m);
+    assertMatch(await create("app --days=14"), /^error.* such as "releases\/1.0"\./);
+    assertMatch(await create("app --days=14 --prefix=builds/"), /the others stay/);
+    await server.advanceClock("16d");
+    assertEquals(await admin("GET", "app/releases/1.0"), 200);
+  });
+
+  await t.step("--size refuses uploads and evicts nothing, and list shows it", async () => {
+    const put = (key) => admin("PUT", `web/${key}`, new Uint8Array(600_000));
+    assertMatch(await create("web --days=7 --size=lots"), /^error.*--size/);
+    await create("web --days=7 --size=1M");
+    assertMatch(await create("web --days=7"), /exists.*refuses uploads/s);
+    assertEquals([await put("releases/2.0"), await put("builds/2")], [200, 400]);
+    const listed = JSON.parse(await run("list --json"));
+    assertEquals(
+      listed.map(({ name, days, prefix, sizeBytes }) => [name, days, prefix, sizeBytes]),
+      [
+        ["app", 14, "builds/", null],
+        ["builds", 30, "", null],
+        ["web", 7, "builds/", 1024 ** 2],
+      ],
+    );
+    await create("web --days=7 --size=off");
+    assertEquals([await put("builds/2"), await admin("GET", "web/releases/2.0")], [200, 200]);
   });
 
   await t.step("--rotate revokes the credentials, and --force converts a bucket", async () => {

@@ -1,4 +1,4 @@
-/** The endpoints that create, clear and remove caches, and create artifact buckets. */
+/** The endpoints that create, clear and remove caches, and manage artifact buckets. */
 
 import { invalidArgument } from "../../../base/errors.ts";
 import { shell } from "../../../base/shell.ts";
@@ -13,12 +13,14 @@ import { findPublicAddress, type PublicAddress } from "../public_address.ts";
 import {
   ARTIFACT_DAYS_MAX,
   type ArtifactBucket,
+  type ArtifactTerms,
   type ClearedBatch,
   type CreatedCache,
   type RemovedBatch,
 } from "./cache_types.ts";
+import { listArtifactBuckets, putArtifactBucket } from "./artifact_bucket.ts";
 import { type BatchRequest, clearCache, removeCache } from "./clear_cache.ts";
-import { putArtifactBucket, putCache, putWithUsers, requireEmptyForCache } from "./provision.ts";
+import { putCache, putWithUsers, requireEmptyForCache } from "./provision.ts";
 import { listToolSettings, splitToken } from "./tool_settings.ts";
 
 export async function create(view: OperatorView, request: AdminRequest): Promise<CreatedCache> {
@@ -72,25 +74,41 @@ export async function createArtifacts(
   const name = parseName(fields, "an artifact bucket");
   const days = fields.integer("days", 1, ARTIFACT_DAYS_MAX);
   if (days === undefined) throw invalidArgument("days is required.");
+  const size = fields.string("size");
   const spec = {
     name,
     days,
+    prefix: parseFolder(fields),
+    bytes: size === "off" ? 0 : view.caches.parseLimits({ size }).bytes,
     rotates: fields.boolean("rotates"),
     converts: fields.boolean("converts"),
   };
   const address = checkTarget(view, request, fields, name, "an artifact bucket");
   const putBucket = () => putArtifactBucket(services.store, spec, caller && accessKeyIdOf(caller));
-  const result = await putWithUsers(services, "artifacts", spec, putBucket);
+  const { writeToken, readToken, warnings, ...terms } = await putWithUsers(
+    services,
+    "artifacts",
+    spec,
+    putBucket,
+  );
+  const others = terms.prefix === "" || terms.keepsOthers
+    ? []
+    : [`another lifecycle rule of ${name} expires objects outside ${terms.prefix}`];
   return {
-    name,
-    days,
-    outcome: result.outcome,
+    ...terms,
     endpoint: address.url,
     region: services.region,
-    write: splitToken(result.writeToken),
-    read: splitToken(result.readToken),
-    warnings: [...result.warnings, ...address.warnings],
+    write: splitToken(writeToken),
+    read: splitToken(readToken),
+    warnings: [...warnings, ...others, ...address.warnings],
   };
+}
+
+export function listArtifacts(
+  _view: OperatorView,
+  request: AdminRequest,
+): Promise<ArtifactTerms[]> {
+  return listArtifactBuckets(request.services);
 }
 
 export async function clear(_view: OperatorView, request: AdminRequest): Promise<ClearedBatch> {
@@ -140,6 +158,15 @@ function parseName(fields: Fields, noun = "a cache"): string {
   if (isOperatorBucketName(name)) return name;
   throw invalidArgument(
     `The name of ${noun} must be a bucket name: up to 63 lowercase letters, digits, dots and hyphens.`,
+  );
+}
+
+/** Requires the final slash, because the prefix `build` would also expire `build-tools/`. */
+function parseFolder(fields: Fields): string | undefined {
+  const prefix = fields.string("prefix");
+  if (prefix === undefined || /^(?:[^/*\p{Cc}][^*\p{Cc}]{0,254})?\/$/u.test(prefix)) return prefix;
+  throw invalidArgument(
+    "The prefix must be a folder with a final slash, such as builds/, or / for the whole bucket.",
   );
 }
 

@@ -90,11 +90,28 @@ export const ARTIFACT_DAYS_MAX = 36_500;
 export interface ArtifactsRequest extends Omit<CacheRequest, "size" | "unused"> {
   /** The number of days after its upload at which an object expires. */
   readonly days: number;
+  /** The folder that expires, such as "builds/", or "/" for the whole bucket. */
+  readonly prefix?: string | undefined;
+  /** The size at which the bucket refuses uploads, such as "50G", or "off". */
+  readonly size?: string | undefined;
+}
+
+/** An element of the response of `POST /_zs3/artifacts/list`. */
+export interface ArtifactTerms {
+  readonly name: string;
+  /** The days until expiry, or null if the bucket's rule was disabled or replaced by hand. */
+  readonly days: number | null;
+  /** The prefix of the keys that expire, which is empty for the whole bucket. */
+  readonly prefix: string;
+  /** Whether conditions on tags or sizes were added to the rule by hand. */
+  readonly hasConditions: boolean;
+  /** Whether there is a prefix, and no rule expires any key outside it. */
+  readonly keepsOthers: boolean;
+  readonly sizeBytes: number | null;
 }
 
 /** The response of `POST /_zs3/artifacts/create`. */
-export interface ArtifactBucket extends Pick<Cache, "name" | "outcome" | "warnings"> {
-  readonly days: number;
+export interface ArtifactBucket extends ArtifactTerms, Pick<Cache, "outcome" | "warnings"> {
   readonly endpoint: string;
   readonly region: string;
   readonly write: BucketCredentials;

@@ -103,8 +103,12 @@ export function putCacheUsers(
 }
 
 /** Returns whether any user of the cache exists, which can outlive its bucket. */
-export function hasCacheUsers(identities: Identities, cache: string): boolean {
-  return CACHE_ACCESSES.some((access) => findUser(identities, cacheUserName(cache, access)));
+export function hasCacheUsers(
+  identities: Identities,
+  cache: string,
+  kind: BucketKind = "cache",
+): boolean {
+  return CACHE_ACCESSES.some((access) => findUser(identities, cacheUserName(cache, access, kind)));
 }
 
 /**

@@ -1,4 +1,4 @@
-/** Creates or updates caches and artifact buckets, together with their users. */
+/** Creates or updates caches, and the users of caches and artifact buckets. */
 
 import { invalidArgument, S3Error } from "../../../base/errors.ts";
 import { LIMITS } from "../../../base/limits.ts";
@@ -15,23 +15,13 @@ import {
 import { findServedPath } from "../../s3/buckets/eviction_effects.ts";
 import { createOrFind } from "../../s3/buckets/create_bucket.ts";
 import { findQuota, isCache, type Quota } from "../../../store/quota.ts";
-import type {
-  ArtifactBucket,
-  ArtifactsRequest,
-  Cache,
-  CacheLimits,
-  CacheRequest,
-} from "./cache_types.ts";
-import { type LifecycleRule, parseStoredLifecycle } from "../../../store/rules/lifecycle.ts";
-import { formatLifecycle } from "../../s3/buckets/lifecycle_rules.ts";
+import type { Cache, CacheLimits, CacheRequest } from "./cache_types.ts";
 
 export type CacheServices = Pick<Services, "store" | "identities" | "clock" | "random">;
 export type CacheSpec =
   & Pick<CacheRequest, "name" | "converts" | "mustBeNew">
   & CacheLimits
   & UserChanges;
-
-const RULE_ID = "zs3-artifacts";
 
 /** Serves the admin endpoint and the `caches` setting. `owner` is the owner of a new bucket. */
 export async function putCache(
@@ -89,44 +79,6 @@ function quotaOf(spec: CacheSpec, old: Quota | undefined): Quota {
   throw invalidArgument(`There is no cache ${name} yet, so it needs a size, such as --size=50G.`);
 }
 
-/** Sets the lifecycle rule that makes a bucket an artifact bucket, and preserves other rules. */
-export async function putArtifactBucket(
-  store: ObjectStore,
-  { name, days, converts }: ArtifactsRequest,
-  owner: string | undefined,
-): Promise<Pick<ArtifactBucket, "outcome">> {
-  const rule: LifecycleRule = {
-    id: RULE_ID,
-    isEnabled: true,
-    filter: {},
-    expiration: { kind: "days", days },
-    noncurrent: { days },
-    uploadDays: days,
-  };
-  const initial = () => ({ lifecycle: formatLifecycle([rule]) });
-  const bucket = await createUnlessExists(store, name, owner, initial);
-  if (bucket === undefined) return { outcome: "created" };
-  if (isCache(bucket.settings)) {
-    throw invalidArgument(`The bucket ${name} is a cache, which evicts. Choose another name.`);
-  }
-  const rules = parseStoredLifecycle(bucket.settings?.lifecycle ?? "[]");
-  // A rule that was disabled or narrowed by hand no longer shows that all objects may expire.
-  const isOwn = rules.some(({ id, isEnabled, filter }) =>
-    id === RULE_ID && isEnabled && !Object.values(filter).some(Boolean)
-  );
-  if (!isOwn && !converts) {
-    await requireEmpty(store, name, (content) =>
-      `The bucket ${name} would expire ${content}. ` +
-      "Choose another name, or accept their loss with --force.");
-  }
-  const lifecycle = formatLifecycle([...rules.filter(({ id }) => id !== RULE_ID), rule]);
-  if (lifecycle === bucket.settings?.lifecycle) return { outcome: "unchanged" };
-  await store.updateBucket(name, {
-    settings: { lifecycle, lifecycleDocument: null, lifecycleUpdated: null },
-  });
-  return { outcome: isOwn ? "updated" : "converted" };
-}
-
 /**
  * Runs `putBucket`, and then creates the bucket's users. Everything that can be refused is checked
  * before the first change. The call is idempotent, so repeating it completes an interrupted one.
@@ -150,7 +102,7 @@ export async function putWithUsers<Result>(
 }
 
 /** Returns the existing bucket, or creates a private one and returns undefined. */
-async function createUnlessExists(
+export async function createUnlessExists(
   store: ObjectStore,
   name: string,
   owner: string | undefined,
