@@ -4,7 +4,7 @@ import { TimeSlice } from "../../base/async/concurrency.ts";
 import { ignoreCodes, S3Error } from "../../base/errors.ts";
 import { openIncomingRequest, type QueryParameter } from "../../base/http/incoming_request.ts";
 import { LIMITS } from "../../base/limits.ts";
-import { FULL_ACCESS, type PastAccess } from "../../copies/restore/past_access.ts";
+import type { PastAccess } from "../../copies/restore/past_access.ts";
 import { findGrantedMs } from "../iam/member_grants.ts";
 import type { Authentication } from "../auth/authenticate.ts";
 import type { Caller } from "../auth/keyring.ts";
@@ -22,6 +22,16 @@ import { folderPrefixOf } from "../../base/disk/paths.ts";
 /** Matches the headers that could satisfy a condition on a write, although they have no effect. */
 const INEFFECTIVE_HEADER = /^(?:if-|x-amz-(?!date$|content-sha256$))/;
 const SIGNATURE_PARAMETER = /^(?:X-Amz-.*|AWSAccessKeyId|Signature|Expires)$/;
+
+const always = (): Promise<boolean> => Promise.resolve(true);
+export const FULL_ACCESS: PastAccess = {
+  isAdmin: true,
+  mayList: always,
+  mayRead: always,
+  mayFollow: always,
+  mayWrite: always,
+  mayRemove: always,
+};
 
 type Place = { readonly bucket: string; readonly path: string };
 

@@ -30,16 +30,6 @@ export interface PastAccess {
   readonly findGrantedMs?: (key: string) => Promise<number | undefined>;
 }
 
-const always = (): Promise<boolean> => Promise.resolve(true);
-export const FULL_ACCESS: PastAccess = {
-  isAdmin: true,
-  mayList: always,
-  mayRead: always,
-  mayFollow: always,
-  mayWrite: always,
-  mayRemove: always,
-};
-
 /** Refuses users the copy of a deleted bucket with the same name, which had other policies. */
 export function mayUseCopy(access: PastAccess, bucket: BucketInfo, reader: CopyReader): boolean {
   const { name, createdMs } = bucket;

@@ -317,7 +317,7 @@ export const COMMAND_TABLE = {
     example: "zs3 share artifacts/101/report/ --expires=14d",
     flags: ["expires", "force", "server-url", ...CLIENT, "json"],
     flagHelp: { force: "Share a whole bucket, written as BUCKET/." },
-    actions: [{ usage: "BUCKET/KEY" }, { usage: "BUCKET/FOLDER/" }],
+    actions: [{ usage: "BUCKET/KEY|BUCKET/FOLDER/" }],
   },
   help: {
     group: "Other",

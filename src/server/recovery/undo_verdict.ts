@@ -1,6 +1,7 @@
 /** Updates what the status says about a bucket's mass changes after a restore. */
 
-import { FULL_ACCESS, type PastAccess } from "../../copies/restore/past_access.ts";
+import { FULL_ACCESS } from "../../api/admin/past_access.ts";
+import type { PastAccess } from "../../copies/restore/past_access.ts";
 import type { Emit, RestoreReport } from "../../copies/restore/plan/restore_contract.ts";
 import type { RestoreOrder } from "../../copies/restore_job.ts";
 import type { RunningServer } from "./destination.ts";
