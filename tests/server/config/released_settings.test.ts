@@ -234,7 +234,9 @@ for (const [release, { spellings, defaults, commands }] of RELEASES) {
       assertEquals(expected.withoutEffect, [], name);
       // The context alone is invalid where the setting is a required part of it.
       const without = await loadConfig(split(SAMPLES[name][1] ?? ""), {}).catch(() => undefined);
-      assertNotEquals(expected, without?.config, name);
+      // This switch asks for what has become the default.
+      if (name === "verify-reads") assertEquals(expected.verifiesReads, true);
+      else assertNotEquals(expected, without?.config, name);
       for (const spelling of split(all).filter((each) => !WITHDRAWN.includes(each))) {
         assertEquals(await configWith(temp.path, name, spelling), expected, spelling);
       }
