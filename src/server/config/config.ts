@@ -104,7 +104,10 @@ function parseSettings(parsed: Arguments, settings: Settings, environment: Envir
     port: settings.value("port"),
     tls: parseTls(settings),
     http: parseHttp(settings, minio !== undefined),
-    serverUrl: settings.value("server-url"),
+    // Only these commands and the console fail for an invalid URL. See `serverUrlWarning`.
+    serverUrl: ["cache", "artifacts", "share"].includes(command)
+      ? settings.value("server-url")
+      : settings.valueIfValid("server-url"),
     console: parseConsole(settings, environment),
     /** The data directory as given. A relative path starts at the working directory. */
     dataDir: parseDataDir(settings),

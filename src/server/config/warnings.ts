@@ -27,6 +27,7 @@ export function findWarnings(settings: Settings, environment: Environment): read
     ...mirrorWarnings(settings),
     ...credentialsWarning(settings, environment),
     ...providerWarning(settings),
+    ...serverUrlWarning(settings),
   ];
 }
 
@@ -115,6 +116,15 @@ function providerWarning(settings: Settings): readonly string[] {
   return [
     `${settings.findOrigin("openid-url")} uses plain HTTP, so anyone who can alter the traffic ` +
     "to the provider can sign in as any user. Use HTTPS unless that network is private",
+  ];
+}
+
+/** A server without a console needs the URL only for links, so an invalid one does not stop it. */
+function serverUrlWarning(settings: Settings): readonly string[] {
+  const origin = settings.findOrigin("server-url");
+  if (origin === undefined || settings.valueIfValid("server-url") !== undefined) return [];
+  return [
+    `${origin} is ignored, because it is not a URL such as https://s3.example.com, without a path`,
   ];
 }
 

@@ -232,9 +232,12 @@ Deno.test("a certificate from LoadCredential causes a warning", () => {
   assertEquals(warnings("/etc/zs3"), []);
 });
 
-Deno.test("an invalid server URL is refused, also if the console is off", () => {
+Deno.test("an invalid server URL is ignored with a warning if the console is off", () => {
   const environment = { MINIO_SERVER_URL: "https://example.com/s3" };
-  for (const words of [[], ["--console-port=off"], ["share", "photos/a", "--port=0"]]) {
+  const { serverUrl, warnings } = parseConfig(["--console-port=off"], environment);
+  assertEquals(serverUrl, undefined);
+  assertStringIncludes(warnings.join(), "MINIO_SERVER_URL is ignored");
+  for (const words of [[], ["share", "photos/a", "--port=0"]]) {
     assertThrows(() => parseConfig(words, environment), UsageError, "MINIO_SERVER_URL must be");
   }
 });
