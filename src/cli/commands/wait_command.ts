@@ -13,16 +13,17 @@ import { uncopiedLines } from "./replication_lines.ts";
 /** The time for which `wait` tolerates errors by default. It includes a retry of failed objects. */
 const FAILING_MS_MAX = 1_200_000;
 
-/** Returns 1 if a copy still lacks anything at the timeout. */
+/** Returns 1 if a copy still lacks anything at the timeout, or cannot get some files. */
 export async function runWaitCommand(config: Config, print: Print): Promise<number> {
-  const { shortfalls, bucketsWithoutTarget } = await awaitShortfalls(config);
+  const { bucketsWithoutTarget, ...report } = await awaitShortfalls(config);
+  const shortfalls = [...report.shortfalls, ...report.omissions];
   const isComplete = shortfalls.length === 0;
   const scope = config.operands[1] ?? "the server";
   if (config.check.isJson) print(JSON.stringify({ isComplete, shortfalls, bucketsWithoutTarget }));
   else {
     for (const line of uncopiedLines(bucketsWithoutTarget)) print(line);
     print(isComplete ? `every copy of ${scope} is up to date` : "these copies are not up to date:");
-    for (const shortfall of shortfalls) print(`  ${describeShortfall(shortfall)}`);
+    for (const shortfall of shortfalls) print(`  ${oneLine(describeShortfall(shortfall))}`);
   }
   return isComplete ? 0 : 1;
 }

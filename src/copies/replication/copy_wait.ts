@@ -15,6 +15,7 @@ import {
   type ReportSources,
 } from "./reports.ts";
 import type { ServerTargetReport } from "./server/server_report.ts";
+import type { LeftOut } from "./sync/file_scan.ts";
 import { reasonOf } from "./sync/key_copier.ts";
 import { hasNewRecord } from "./sync/past_upkeep.ts";
 import type { TargetReport } from "./sync/target_report.ts";
@@ -38,6 +39,8 @@ export interface WaitReport extends Pick<ReplicationOverview, "bucketsWithoutTar
   /** The start of the wait, which each further request repeats. */
   readonly sinceMs: number;
   readonly shortfalls: readonly Shortfall[];
+  /** The copies that lack files which zs3 cannot serve. Waiting does not change that. */
+  readonly omissions: readonly Shortfall[];
 }
 
 type Cause = Pick<Shortfall, "reason" | "isFailing">;
@@ -50,6 +53,7 @@ interface Work {
   readonly queue?: "earlier" | "later" | undefined;
   readonly hasNewRecord?: boolean;
   readonly error?: string | undefined;
+  readonly leftOut?: LeftOut | undefined;
 }
 
 /** The number of failed objects that a reason names. */
@@ -87,9 +91,15 @@ export async function reportWait(
     const message = `${bucket ?? "The server"} has no copy. See zs3 replication add.`;
     throw new S3Error("InvalidRequest", { message });
   }
+  const workOf = (report: TargetReport): Work | undefined =>
+    works.get(nameOf({ ...report, target: report }));
+  const omissions = targets.flatMap((report) => {
+    const { leftOut } = workOf(report) ?? {};
+    return leftOut ? { bucket: report.bucket, url: report.url, ...explainLeftOut(leftOut) } : [];
+  });
   const shortfalls = [
     ...targets.flatMap((report) => {
-      const cause = findCause(report, works.get(nameOf({ ...report, target: report })));
+      const cause = findCause(report, workOf(report));
       return cause ? { bucket: report.bucket, url: report.url, ...cause } : [];
     }),
     ...servers.flatMap((server) => findUnsavedSettings(server) ?? []),
@@ -100,7 +110,7 @@ export async function reportWait(
     })),
   ];
   const bucketsWithoutTarget = bucket === undefined ? overview.bucketsWithoutTarget : [];
-  return { sinceMs, shortfalls, bucketsWithoutTarget };
+  return { sinceMs, shortfalls, omissions, bucketsWithoutTarget };
 }
 
 async function readWork(
@@ -129,6 +139,7 @@ async function readWork(
     queue: oldest && (isEarlier ? "earlier" : "later"),
     hasNewRecord: [past, replica?.progress?.past].some((it) => it && hasNewRecord(it)),
     error: comparison?.error ?? past?.error,
+    leftOut: replica?.scan.leftOut,
   };
 }
 
@@ -148,6 +159,11 @@ function findCause(report: TargetReport, work: Work | undefined): Cause | undefi
   }
   if (state === "current" || (work.queue === "later" && !work.hasNewRecord)) return undefined;
   return working(reason ?? "the last changes are being recorded");
+}
+
+function explainLeftOut({ total, first: { key, reason } }: LeftOut): Cause {
+  const others = total > 1 ? `; the copy lacks ${count(total - 1, "more such item")}` : "";
+  return failing(`${key}: ${reason}${others}`);
 }
 
 function findUnsavedSettings({ url, isSaved, state }: ServerTargetReport): Shortfall | undefined {

@@ -66,6 +66,19 @@ Deno.test("wait returns when every copy has the files, also those changed by han
       assertEquals(Deno.readFileSync(`${mirror}/photos/large`).at(-1), fill);
     }
   });
+  await t.step("a file that cannot be served is named, after the others are copied", async () => {
+    if (Deno.build.os !== "linux") return; // Other systems refuse such a name.
+    const invalid = `"$(printf 'latin1-\\344')"`;
+    const sh = (script) => new Deno.Command("sh", { args: ["-c", script], cwd: folder }).output();
+    await sh(`echo content > ${invalid}`);
+    Deno.writeTextFileSync(`${folder}/beside`, "copied");
+    const { code, output } = await world.run("wait");
+    assertEquals([code, Deno.readTextFileSync(`${mirror}/photos/beside`)], [1, "copied"], output);
+    assertMatch(output, /^ {2}photos at .*: latin1-.*: no copy holds it, because .* UTF-8/m);
+    await sh(`mv ${invalid} renamed`);
+    await must("wait");
+    assertEquals(Deno.readTextFileSync(`${mirror}/photos/renamed`), "content\n");
+  });
   await t.step("a server that never stops receiving writes", async () => {
     await server.must("PUT", "/notes/first", "before the wait");
     let isBusy = true;

@@ -7,13 +7,14 @@
 import { eachLimited, yieldToEventLoop } from "../../../base/async/concurrency.ts";
 import { sleep } from "../../../base/async/timers.ts";
 import { count } from "../../../base/quantities.ts";
+import type { Omission } from "../../../store/folder_tree.ts";
 import type { QueuedEvent } from "../../../store/model.ts";
 import type { ListPosition } from "../../../store/object_store.ts";
 import { commonPrefix, findRule, holdsVersions } from "../../../store/rules/replication_targets.ts";
 import type { TargetContext } from "./key_copier.ts";
 import type { FileChanges, SearchCursor, SearchScope, WatchGap } from "../../../store/key_index.ts";
 import type { BucketTarget } from "../targets/destination.ts";
-import { FolderHashes } from "./folder_hashes.ts";
+import { FolderHashes, listCovered } from "./folder_hashes.ts";
 import { folderPrefixOf } from "../../../base/disk/paths.ts";
 
 const SCAN_BATCH = 1000;
@@ -36,6 +37,12 @@ const UNWATCHED: SearchCursor = {
   searchAll: (search) => search(),
   searchReported: () => Promise.resolve(),
 };
+
+/** The files and folders that a search cannot turn into objects, so that no copy gets them. */
+export interface LeftOut {
+  readonly total: number;
+  readonly first: Omission;
+}
 
 type ScanContext = Omit<TargetContext, "destination" | "log">;
 
@@ -69,6 +76,8 @@ export class FileScan {
   #urgentSequence = 0;
   /** The error of the last search for a wait, if that failed. */
   error: unknown;
+  /** The entries that the last search for a wait had to skip, if there were any. */
+  leftOut: LeftOut | undefined;
 
   /** Whether a search has completed, and so found the files that changed before the start. */
   get hasScanned(): boolean {
@@ -170,6 +179,7 @@ export class FileScan {
     try {
       await index.expireScans?.(bucket);
       await this.#searchAll(context, cursor);
+      this.leftOut = await findLeftOut(context);
     } catch (error) {
       this.error = error;
       throw error;
@@ -254,6 +264,20 @@ export class FileScan {
     const restMs = REST_MS_PER_KEY * this.#keyCount;
     return isKnown ? restMs / 10 : Math.max(REST_MS_MIN, restMs);
   }
+}
+
+/** Walks the folders, because a listing silently skips an unreadable folder or an invalid name. */
+async function findLeftOut(context: ScanContext): Promise<LeftOut | undefined> {
+  const { tree } = context.store.index;
+  if (tree === undefined) return undefined;
+  let leftOut: LeftOut | undefined;
+  for await (const { extras = [] } of listCovered(tree, context, false)) {
+    for (const extra of extras) {
+      if ("target" in extra || extra.outcome !== "leftOut") continue;
+      leftOut = { total: (leftOut?.total ?? 0) + 1, first: leftOut?.first ?? extra };
+    }
+  }
+  return leftOut;
 }
 
 /** Returns the number of keys. */
