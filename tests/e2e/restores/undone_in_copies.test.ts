@@ -1,6 +1,7 @@
 /** Tests that the files decide whether a mass change is undone, and that the copies keep that. */
 
 import { assertEquals, assertMatch, assertNotMatch } from "@std/assert";
+import { resumeChanges } from "../../../src/copies/replication/targets/saved_changes.ts";
 import { holdCopies } from "../../support/copies/hold_copies.ts";
 import { remoteCredentials, startZs3 } from "../../support/copies/remote_targets.ts";
 import { untilCopied } from "../../support/copies/until_copied.ts";
@@ -103,5 +104,18 @@ Deno.test("a recovery ends with everything back", async (t) => {
     await untilCopied(server, { url: offsite });
     assertEquals((await find()).title, UNDONE);
     await until(async () => /was undone at/.test(await tryMachine(offsite)), "the saved verdict");
+  });
+
+  await t.step("no restore advises accepting while another change is not undone", async () => {
+    const undone = { undoMs: 1, endedMs: 3, isOutdated: true };
+    const changes = [
+      { bucket: "photos", sinceMs: 2, undone },
+      { bucket: "music", sinceMs: 2, undone },
+      { bucket: "photos", sinceMs: 4 },
+    ];
+    const lines: string[] = [];
+    await resumeChanges(changes, undefined, (line) => lines.push(line));
+    assertMatch(lines.join("\n"), /accept music\nwarning: .* of photos/);
+    assertNotMatch(lines.join("\n"), /accept photos/);
   });
 });

@@ -71,12 +71,15 @@ export async function resumeChanges(
   store: ObjectStore | undefined,
   print: (line: string) => void,
 ): Promise<void> {
+  const damaged = new Set(changes.filter(({ undone }) => !undone).map(({ bucket }) => bucket));
   for (const change of changes) {
-    print(
-      change.undone
-        ? describeUndone(change.bucket, change.undone)
-        : `warning: ${describe(change)}. To undo it, restore with an --at before it began`,
-    );
+    const { bucket, undone } = change;
+    if (undone === undefined) {
+      print(`warning: ${describe(change)}. To undo it, restore with an --at before it began`);
+    } else if (!damaged.has(bucket)) {
+      // This line advises accepting, which ends all mass changes of the bucket.
+      print(describeUndone(bucket, undone));
+    }
   }
   if (store === undefined) return;
   await holdAll(new Holds({ store, timers: systemTimers, isOwn: () => true }), changes);
