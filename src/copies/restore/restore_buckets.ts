@@ -34,7 +34,7 @@ import { type MakeBucket, mergeBucket, openBucket } from "./writers/open_bucket.
 import { isRebuilt } from "../../store/rules/rebuilt_buckets.ts";
 import { estimateBytes } from "./sources/estimate_bytes.ts";
 
-export interface CopiedBucket {
+export interface CopiedBucket extends Pick<VersionTasksOptions, "wasServed"> {
   readonly info: BucketInfo;
   /** The objects' copy. A bucket that was excluded has only its settings. */
   readonly copy: Copy | undefined;
@@ -149,7 +149,7 @@ async function restoreOne(
 ): Promise<string | undefined> {
   const { destination, atMs, beforeMs = Infinity } = request;
   const { account, print } = run;
-  const { info, info: { name }, copy } = bucket;
+  const { info, info: { name }, copy, wasServed } = bucket;
   const opened = await openDestination(request, bucket, run, totals);
   if (opened === undefined) return undefined;
   totals.buckets++;
@@ -159,7 +159,7 @@ async function restoreOne(
   const options = { bucket: name, account, emit, isDryRun, selectedBytes, stopsOnError: true };
   const restore = new Restore(options);
   await using sources = new Sources([copy], { bucket: name, path: "", atMs });
-  const planner = new VersionTasks({ ...request, ...opened, sources, bucket: info });
+  const planner = new VersionTasks({ ...request, ...opened, sources, bucket: info, wasServed });
   await writeContent({ ...opened, name, request, run, sources, restore, planner });
   await destination?.files?.closeFolders(name);
   restore.addTo(totals);

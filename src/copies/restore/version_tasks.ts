@@ -25,6 +25,8 @@ export interface VersionTasksOptions extends ServerSelection {
   readonly wasRebuilt: boolean;
   /** Whether the bucket was created after the selected time. */
   readonly isLater: boolean;
+  /** Whether the bucket was a served folder, whose files may be older than the bucket. */
+  readonly wasServed?: boolean | undefined;
   /** Whether the past of any earlier bucket in the copy reaches back to the selected time. */
   readonly isCopyReached: boolean;
 }
@@ -120,7 +122,7 @@ export class VersionTasks {
   async #offerState(source: Source, found: KeyReader): Promise<Offer> {
     const offer = await source.offerState(found);
     const isUnknown = offer.kind === "missing" && offer.outcome === "leftOut";
-    return isUnknown && await this.#isNew(found) ? { kind: "absent" } : offer;
+    return isUnknown && await this.#isNew(source, found) ? { kind: "absent" } : offer;
   }
 
   /**
@@ -128,12 +130,14 @@ export class VersionTasks {
    * that is older than its bucket may have had other content at the selected time, and one that has
    * been overwritten may hold the very damage that the restore is meant to undo.
    */
-  async #isNew(found: KeyReader): Promise<boolean> {
-    const { isLater, isCopyReached, bucket: { createdMs } } = this.#options;
+  async #isNew({ reader }: Source, found: KeyReader): Promise<boolean> {
+    const { isLater, isCopyReached, wasServed, bucket: { createdMs } } = this.#options;
     if (!isLater || !isCopyReached) return false;
     const states = await found.listStates();
     const contents = states.filter(({ id }) => id !== undefined);
-    if (contents.some(({ fromMs }) => fromMs < createdMs)) return false;
+    // An old file of a served folder looks like a new one if it changed before its first copy.
+    const newSinceMs = wasServed ? reader?.record?.coverage?.completeMs ?? Infinity : createdMs;
+    if (contents.some(({ fromMs }) => fromMs < newSinceMs)) return false;
     const { versions } = await found.listVersions(Infinity);
     const objects = versions.filter(({ kind }) => kind === "object");
     return states[0]?.id === undefined || Math.max(contents.length, objects.length) <= 1;

@@ -105,7 +105,11 @@ export async function restoreMirror(
         : await withFolders(reader, path, info.name, "", recipient);
     const folder = reader.record?.servedFolder;
     if (folder !== undefined) folders.set(info.name, folder);
-    buckets.push({ info: isDetached ? withReplication(info) : info, copy: { url: from, open } });
+    buckets.push({
+      info: isDetached ? withReplication(info) : info,
+      copy: { url: from, open },
+      wasServed: folder !== undefined,
+    });
   }
   if (bucket === undefined) config = adoptSetup?.({ ...setup?.value, folders }) ?? config;
   // This names the entries of the directory that are not objects.

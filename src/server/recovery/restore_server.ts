@@ -107,6 +107,7 @@ export async function restoreServer(
     return {
       info: withReplication(bucket.info),
       copy: bucket.hasObjects ? { url, open } : undefined,
+      wasServed: bucket.folder !== undefined,
     };
   };
   const plan = { ...request, buckets: state.buckets.map(withCopy), destination: undefined };

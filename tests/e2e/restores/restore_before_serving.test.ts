@@ -2,9 +2,11 @@
 
 import { assertEquals, assertMatch, assertNotMatch } from "@std/assert";
 import { existsSync } from "node:fs";
+import { holdCopies } from "../../support/copies/hold_copies.ts";
 import { remoteCredentials, startZs3 } from "../../support/copies/remote_targets.ts";
 import { ADMIN, startSource } from "../../support/copies/whole_server.ts";
 import { runInProcess } from "../../support/programs/run_in_process.ts";
+import { takeAtFlag } from "../../support/take_time.ts";
 import { TempDir } from "../../support/temp_dir.ts";
 import { until } from "../../support/until.ts";
 import { untilCopied } from "../../support/copies/until_copied.ts";
@@ -68,5 +70,41 @@ Deno.test("a restore to the time before a folder was first served", async (t) =>
       assertMatch(output, /photos\/new: .*the copy began after that time/);
       assertNotMatch(output, /no longer kept/);
     });
+  }
+});
+
+Deno.test("an old file that changes before its folder's first copy is not taken for new", async () => {
+  await using temp = await TempDir.make();
+  await using target = await startZs3({ buckets: ["copy"] });
+  const folder = `${temp.path}/folder`;
+  const copies = { mirror: `${temp.path}/mirror`, offsite: `${target.url}/copy` };
+  const dataDir = `${temp.path}/data`;
+  Deno.mkdirSync(folder);
+  Deno.writeTextFileSync(`${folder}/old`, "good");
+  {
+    await using server = await startSource({ dataDir, buckets: ["other"] });
+    for (const to of Object.values(copies)) {
+      await server.replication(target, "add", "--all", `--to=${to}`);
+    }
+    await untilCopied(server);
+  }
+  const at = await takeAtFlag();
+  {
+    using hold = holdCopies();
+    await using server = await startSource({ dataDir, buckets: [`photos:dir=${folder}`] });
+    Deno.writeTextFileSync(`${folder}/old`, "garbage");
+    hold[Symbol.dispose]();
+    await untilCopied(server);
+  }
+  for (const [name, from] of Object.entries(copies)) {
+    const to = `${temp.path}/from ${name}`;
+    const words = ["--all", "--detached", "--yes", `--data-dir=${to}`, `--from=${from}`, at];
+    const { code, output } = await runInProcess(["restore", ...words], {
+      ...remoteCredentials(target),
+      ZS3_ACCESS_KEY: ADMIN.accessKeyId,
+      ZS3_SECRET_KEY: ADMIN.secretAccessKey,
+    });
+    assertEquals([code, existsSync(`${to}/photos/old`)], [1, false], output);
+    assertMatch(output, /^photos: .* 1 file .* repeat the restore without --at$/m);
   }
 });
