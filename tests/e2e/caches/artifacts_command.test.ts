@@ -99,6 +99,31 @@ Deno.test("zs3 artifacts create", async (t) => {
     assertEquals(await admin("GET", "app/releases/1.0"), 200);
   });
 
+  await t.step("printing the credentials again never widens an expiry", async () => {
+    const rule = (id, prefix, action) =>
+      `<Rule><ID>${id}</ID><Status>Enabled</Status><Filter><Prefix>${prefix}</Prefix></Filter>` +
+      `${action}</Rule>`;
+    const setRules = async (...rules) => {
+      const body = `<LifecycleConfiguration>${rules.join("")}</LifecycleConfiguration>`;
+      assertEquals(await admin("PUT", "tool?lifecycle", body), 200);
+    };
+    const expiry = "<Expiration><Days>14</Days></Expiration>";
+    const abort = "<AbortIncompleteMultipartUpload><DaysAfterInitiation>14</DaysAfterInitiation>" +
+      "</AbortIncompleteMultipartUpload>";
+    await admin("PUT", "tool");
+    await admin("PUT", "tool/builds/1", "a");
+    // The expiry is narrowed before the first release.
+    await setRules(rule("own", "builds/", expiry));
+    assertMatch(await create("tool --days=14"), /^error.* only some keys.*"builds\/".*--prefix/);
+    await admin("PUT", "tool/releases/1.0", "a");
+    // The command's own rule remains, but no longer expires objects.
+    await setRules(rule("own", "builds/", expiry), rule("zs3-artifacts", "", abort));
+    assertMatch(await create("tool --days=14"), /^error.* such as "releases\/1.0"\./);
+    await server.advanceClock("16d");
+    assertEquals(await admin("GET", "tool/releases/1.0"), 200);
+    assertEquals(await admin("DELETE", "tool?lifecycle"), 204);
+  });
+
   await t.step("--size refuses uploads and evicts nothing, and list shows it", async () => {
     const put = (key) => admin("PUT", `web/${key}`, new Uint8Array(600_000));
     assertMatch(await create("web --days=7 --size=lots"), /^error.*--size/);

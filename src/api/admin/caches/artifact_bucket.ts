@@ -42,7 +42,10 @@ export async function putArtifactBucket(
   }
   const settings = settingsOf(spec, old);
   const terms = termsOf(name, settings);
-  if (!spec.converts) await refuseWiderExpiry(store, spec, terms.prefix, rulesOf(old));
+  if (!spec.converts) {
+    await refuseWiderExpiry(store, spec, terms.prefix, rulesOf(old));
+    if (spec.prefix === undefined) await requireExplicitPrefix(store, terms, rulesOf(old));
+  }
   const { lifecycle = null, quota = null } = settings;
   const changes = {
     ...(lifecycle !== old?.lifecycle &&
@@ -108,10 +111,11 @@ async function refuseWiderExpiry(
   const isCovered = (key: string, daysOf: (rule: LifecycleRule) => number | undefined) =>
     old.some((rule) =>
       rule.isEnabled && key.startsWith(rule.filter.prefix ?? "") &&
+      daysOf(rule) !== undefined &&
       // The operator may change the days of the bucket's own rule, which keeps its conditions.
       (rule.id === RULE_ID || (!hasConditions(rule) && (daysOf(rule) ?? Infinity) <= days))
     );
-  if (isCovered(prefix, () => undefined)) return;
+  if ([currentDays, noncurrentDays, uploadDays].every((of) => isCovered(prefix, of))) return;
   const versions: string[] = [];
   for await (const all of allVersions(store, name, { prefix, skipsHashing: true })) {
     for (const version of all) {
@@ -122,7 +126,7 @@ async function refuseWiderExpiry(
   }
   const uploads: string[] = [];
   for await (const { key } of allUploads(store, name)) {
-    if (key.startsWith(prefix) && !isCovered(key, (rule) => rule.uploadDays)) uploads.push(key);
+    if (key.startsWith(prefix) && !isCovered(key, uploadDays)) uploads.push(key);
     if (uploads.length >= LIMITS.listKeysMax) break;
   }
   if (versions.length + uploads.length === 0) return;
@@ -132,6 +136,26 @@ async function refuseWiderExpiry(
     message: `The bucket ${name} would expire ${describeLoss(versions, uploads)}${files}. ` +
       "Nothing was changed. To expire only one folder and keep the rest, use --prefix=FOLDER/. " +
       `With --force, all of these are deleted once they are ${count(days, "day")} old.`,
+  });
+}
+
+/**
+ * Throws BucketNotEmpty if a bucket in use would go from expiring some folders to expiring
+ * everything. That deletes nothing today, but would delete the first release that is uploaded.
+ */
+async function requireExplicitPrefix(
+  store: ObjectStore,
+  { name, prefix }: ArtifactTerms,
+  old: readonly LifecycleRule[],
+): Promise<void> {
+  const [folder = ""] = listRulePrefixes(old.filter((rule) => currentDays(rule) !== undefined));
+  if (prefix !== "" || folder === "") return;
+  const query = { prefix: "", delimiter: "", after: undefined, limit: 1, skipsHashing: true };
+  if ((await store.listVersions(name, query)).entries.length === 0) return;
+  throw new S3Error("BucketNotEmpty", {
+    message: `The bucket ${name} expires only some keys, such as those in ` +
+      `${JSON.stringify(folder)}. Nothing was changed. To keep the others, name the folder that ` +
+      "expires with --prefix=FOLDER/. With --prefix=/, every later upload expires, including releases.",
   });
 }
 
@@ -154,6 +178,10 @@ function currentDays({ expiration }: LifecycleRule): number | undefined {
 
 function noncurrentDays({ noncurrent }: LifecycleRule): number | undefined {
   return noncurrent?.keep ? undefined : noncurrent?.days;
+}
+
+function uploadDays(rule: LifecycleRule): number | undefined {
+  return rule.uploadDays;
 }
 
 function hasConditions({ filter: { tags, sizeOver, sizeUnder } }: LifecycleRule): boolean {
