@@ -29,7 +29,8 @@ export interface CreatedLink {
 /** The start of a link's path. The token follows, and then a path within the folder. */
 export const SHARE_PREFIX = "/_zs3/share/";
 
-const TOKENS = new RegExp(`${SHARE_PREFIX}[^/?]+`, "g");
+/** Matches a token and the path before it. In an object key, that path has no leading slash. */
+const TOKENS = new RegExp(`(${SHARE_PREFIX.slice(1)})[^/?]+`, "g");
 
 export function findLink(caller: Caller | LinkCaller): SharedLink | undefined {
   return "link" in caller ? caller.link : undefined;
@@ -44,7 +45,10 @@ export function isShared({ path }: SharedLink, key: string): boolean {
   return isFolderPath(path) ? key.startsWith(path) : key === path;
 }
 
-/** Redacts the token in a link's URL. */
+/**
+ * Redacts the token in a link's URL, or in the object key that the URL becomes under a bucket's
+ * host name or behind a proxy that adds a path.
+ */
 export function withoutLinkToken(url: string): string {
-  return url.replace(TOKENS, `${SHARE_PREFIX}-`);
+  return url.replace(TOKENS, "$1-");
 }

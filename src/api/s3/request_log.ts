@@ -2,6 +2,7 @@
 
 import { ObjectDamaged } from "../../store/damaged_objects.ts";
 import type { Caller, SignedCaller } from "../auth/keyring.ts";
+import { withoutLinkToken } from "../auth/shared_link.ts";
 import { messageOf, type S3Error } from "../../base/errors.ts";
 import type { RequestInfo } from "../../base/http/http_port.ts";
 import type { IncomingRequest, Sender } from "../../base/http/incoming_request.ts";
@@ -66,7 +67,7 @@ export function describeRequest(
     clientAddress: sender.address,
     operation: operation ?? error?.details["Operation"],
     bucket: address === undefined || address.kind === "service" ? undefined : address.bucket,
-    key: address?.kind === "object" ? address.key : undefined,
+    key: address?.kind === "object" ? withoutLinkToken(address.key) : undefined,
     accessKeyId: signer?.accessKeyId,
     userName: signer?.identity && (signer.role === "admin" ? ADMINISTRATOR : signer.identity.name),
     keyGroup: signer && findKeyGroup(signer),

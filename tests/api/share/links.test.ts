@@ -303,6 +303,8 @@ Deno.test("the token is in no log record and no access log", async () => {
   for (const rest of ["a.css", "sub/", "absent", "%2F"]) await get(base + rest, { referer });
   await get(base.slice(0, -1));
   await get("/web/secret", { referer });
+  // A proxy that adds a path, or a bucket's host name, turns the link into an object key.
+  for (const path of ["/web", "/web/s3"]) await get(`${path}${base}a.css`);
   await server.accessLogs.deliver();
   const key = textOf((await admin.s3("GET", "/logs")).text, "Key");
   const { text } = await admin.s3("GET", `/logs/${key}`);
