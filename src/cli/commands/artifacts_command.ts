@@ -48,7 +48,7 @@ function createdLines(bucket: ArtifactBucket): string[] {
   const change = outcome === "unchanged" ? "exists" : `was ${outcome}`;
   return [
     `# The bucket ${name} ${change}. Its ${describeExpiry(bucket)}.`,
-    ...(sizeBytes === null ? [] : [`# It refuses uploads beyond ${formatBytes(sizeBytes)}.`]),
+    ...(sizeBytes ? [`# It refuses uploads beyond ${formatBytes(sizeBytes)}.`] : []),
     UNSET_ACCOUNT,
     shell`export AWS_ENDPOINT_URL=${endpoint} AWS_REGION=${region}`,
     exportLine(write),
@@ -61,7 +61,7 @@ function createdLines(bucket: ArtifactBucket): string[] {
 function describeExpiry({ days, prefix, hasConditions, keepsOthers }: ArtifactTerms): string {
   if (days === null) return "its lifecycle rule was changed by hand";
   // A prefix that was set by hand could end the shell's comment with a line break.
-  const place = prefix === "" ? "" : ` in ${oneLine(prefix)}`;
+  const place = prefix ? ` in ${oneLine(prefix)}` : "";
   const conditions = hasConditions ? " that match the lifecycle rule" : "";
   const others = keepsOthers ? ", and the others stay" : "";
   return `objects${place}${conditions} expire after ${count(days, "day")}${others}`;

@@ -149,3 +149,15 @@ Deno.test("zs3 artifacts create", async (t) => {
     assertEquals(JSON.parse(await create("photos --days=1 --force --json")).outcome, "converted");
   });
 });
+
+Deno.test("zs3 artifacts create describes a bucket of a node that runs 1.0.0-rc.3", async () => {
+  const keys = { accessKey: "a", secretKey: "b" };
+  const bucket = { name: "web", days: 3, outcome: "created", write: keys, read: keys };
+  const answer = { ...bucket, endpoint: "http://s3", region: "us-east-1", warnings: [] };
+  const options = { hostname: "127.0.0.1", port: 0, onListen() {} };
+  await using node = Deno.serve(options, () => Response.json(answer));
+  const words = ["artifacts", "create", "web", "--days=3", `--port=${node.addr.port}`];
+  let output = "";
+  await runArtifacts(parseConfig(words, {}), (text) => output += text, () => {});
+  assertMatch(output, /^# The bucket web was created. Its objects expire after 3 days.\nunset /);
+});
