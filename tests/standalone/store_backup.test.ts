@@ -83,7 +83,7 @@ async function backUp(
       watch: {
         progress: () => {},
         problem: (subject) => problems.push(subject),
-        deleted: (subject) => problems.push(subject),
+        deleted: (subject) => problems.push(`${subject} (deleted)`),
         accessDiffers: (subject, difference) => problems.push(`${subject}: ${difference}`),
         pace: () => Promise.resolve(),
       },
@@ -178,6 +178,24 @@ test("a concurrently deleted object is either absent or complete", async ({ stor
   await backUp(dataDir, to, { meddle: async () => void await store.delete(at("k")) });
   await using copy = await open(to);
   assertEquals(await listNames(copy), []);
+});
+
+test("a file that is removed or edited just after its upload is taken as it is", async ({ store, dataDir, to }) => {
+  for (const key of ["edited", "removed"]) await put(store, key, pattern(LARGE));
+  await settled(dataDir);
+  // A busy or killed server leaves such entries behind after it has moved their files into place.
+  const database = openDatabase(`${dataDir}/.index/catalog.db`);
+  database.exec(
+    "INSERT INTO journal (bucket, key, action, temp, mtime) " +
+      `SELECT bucket, key, 'move', 'moved', mtime FROM objects WHERE bucket = '${BUCKET}'`,
+  );
+  database.close();
+  await Deno.writeTextFile(`${dataDir}/${BUCKET}/edited`, "by hand");
+  await Deno.remove(`${dataDir}/${BUCKET}/removed`);
+  const { problems } = await backUp(dataDir, to);
+  assertEquals(problems, [`${BUCKET}/removed (deleted)`]);
+  await using copy = await open(to);
+  assertEquals([await listNames(copy), await readText(copy, "edited")], [["edited"], "by hand"]);
 });
 
 test("unusual names, metadata, manually added files and buckets are all copied", async ({ store, dataDir, to }) => {

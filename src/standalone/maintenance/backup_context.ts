@@ -1,10 +1,12 @@
 /** The state that the parts of a standalone backup share. See store_backup.ts. */
 
 import type { Database } from "../../base/disk/database.ts";
+import { unlessUnreadable } from "../../base/disk/files.ts";
 import type { BackupJob } from "../../jobs/maintenance/backup.ts";
 import type { DamagedObjects } from "../../store/damaged_objects.ts";
 import type { CatalogSession } from "../catalog/catalog_session.ts";
 import type { CatalogView } from "../catalog/catalog_view.ts";
+import type { ObjectSnapshot } from "../catalog/object_snapshot.ts";
 import type { FileTree } from "../files/file_tree.ts";
 
 /** The number of attempts to copy something that keeps changing. */
@@ -33,4 +35,17 @@ export interface BackupContext extends StoreBackupOptions {
   readonly damaged: DamagedObjects;
   /** The target's directories that must be synced. */
   readonly folders: Set<string>;
+}
+
+/**
+ * Returns whether the source has yet to apply a journal entry, as far as its files show. An entry
+ * outlasts the move of its temp file, for as long as the server is busy or stopped.
+ */
+export function isPending(
+  { source, files }: BackupContext,
+  entry: ObjectSnapshot["entry"],
+): boolean {
+  if (typeof entry?.temp !== "string") return entry !== undefined;
+  const path = source.tree.temps.path(entry.temp);
+  return unlessUnreadable(() => files.stat(path) === undefined) !== true;
 }

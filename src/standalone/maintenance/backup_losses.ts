@@ -19,7 +19,7 @@ import { crossesMounts } from "../files/bucket_disks.ts";
 import { hashFile } from "../files/file_hash.ts";
 import type { FileTree } from "../files/file_tree.ts";
 import { walkBucket } from "../files/tree_walk.ts";
-import type { BackupContext } from "./backup_context.ts";
+import { type BackupContext, isPending } from "./backup_context.ts";
 import { isAlike, listStamps } from "./kept_folder.ts";
 
 type Previous = NonNullable<BackupContext["previous"]>;
@@ -160,7 +160,7 @@ export class BackupLosses {
     const { tree, view } = this.#context.source;
     const isAbsent = unlessUnreadable(() => !tree.findRecorded(bucket, key, undefined)) === true;
     return isAbsent && view.inSnapshot(() => {
-      if (view.read.findJournal(bucket, key) !== undefined) return false;
+      if (isPending(this.#context, view.read.findJournal(bucket, key))) return false;
       if (view.read.findObject(bucket, key) !== undefined) return true;
       const removal = view.read.removals.find(bucket, key);
       const isNew = removal?.sinceMs !== previous.view.read.removals.find(bucket, key)?.sinceMs;

@@ -19,7 +19,7 @@ import { hashFile } from "../files/file_hash.ts";
 import type { FoundFile } from "../files/file_tree.ts";
 import { VersionFiles } from "../files/version_files.ts";
 import { findBackedUpTarget } from "../objects/file_facts.ts";
-import type { BackupContext } from "./backup_context.ts";
+import { type BackupContext, isPending } from "./backup_context.ts";
 import { haveEqualBytes } from "./equal_bytes.ts";
 import { makeParents } from "./kept_files.ts";
 import type { PreviousBackup } from "./previous_backup.ts";
@@ -85,8 +85,10 @@ export class ObjectBackup {
     const snapshot = this.takeSnapshot(bucket, key);
     const temp = temps.newName();
     const isCatalogUnchanged = () => isSameSnapshot(snapshot, this.takeSnapshot(bucket, key));
-    const attempt = { ...snapshot, bucket, key, temp, to: temps.path(temp), isCatalogUnchanged };
-    const { row, parts, entry, to } = attempt;
+    const entry = isPending(this.#context, snapshot.entry) ? snapshot.entry : undefined;
+    const to = temps.path(temp);
+    const attempt = { ...snapshot, entry, bucket, key, temp, to, isCatalogUnchanged };
+    const { row, parts } = attempt;
     if (row && await this.#copyFromJournal(attempt, row)) {
       return { row, parts, temp, size: row.size };
     }
