@@ -297,6 +297,13 @@ export const DELETIONS: readonly Break[] = [
     caughtBy: ["faults/durability/backup.test.ts", "a single server's backup is durable"],
   },
   {
+    row: "A backup's copy of a served file",
+    name: "a link to a damaged file replaces its intact copy",
+    file: "standalone/maintenance/served_files.ts",
+    change: ["!isEqual || ", ""],
+    caughtBy: ["e2e/restores/same_disk_backup.test.ts", "the only intact copy"],
+  },
+  {
     row: "A database's write-ahead log",
     name: "the log of a killed server is deleted",
     file: "base/disk/data_dir.ts",

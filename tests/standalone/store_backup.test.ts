@@ -79,7 +79,13 @@ async function backUp(
       previous: earlier && { view: earlier, tree: treeOf(previous ?? "") },
       files,
       placing: new Meddling(files, meddle),
-      keeping: { keepMs: 0, evicted: [], makeRoom: () => Promise.resolve(), claimRoom: () => true },
+      keeping: {
+        keepMs: 0,
+        evicted: [],
+        makeRoom: () => Promise.resolve(),
+        claimRoom: () => true,
+        needsRoomOf: () => false,
+      },
       watch: {
         progress: () => {},
         problem: (subject) => problems.push(subject),
@@ -255,7 +261,11 @@ test("files behind a directory that became a symlink are omitted", async ({ stor
   await settled(dataDir);
   await Deno.rename(`${dataDir}/${BUCKET}/moved`, `${dataDir}/Outside`);
   await Deno.symlink(`${dataDir}/Outside`, `${dataDir}/${BUCKET}/moved`);
-  assertEquals((await backUp(dataDir, to)).problems, ["Outside", "bucket/moved/a", "bucket/moved"]);
+  assertEquals((await backUp(dataDir, to)).problems, [
+    "Outside",
+    "bucket/moved/a (deleted)",
+    "bucket/moved",
+  ]);
   await using copy = await open(to);
   assertEquals(await listNames(copy), ["stays"]);
 });

@@ -40,8 +40,13 @@ export interface Keeping {
   readonly evicted: readonly string[];
   /** Deletes kept files of the previous backup if the new one needs their space. */
   makeRoom(): Promise<unknown>;
-  /** Returns whether the disk can spare these bytes for copies in place of hard links. */
-  claimRoom(bytes: number): boolean;
+  /**
+   * Returns whether the disk can spare `bytes` for further copies in place of hard links, when such
+   * copies already take `heldBytes`.
+   */
+  claimRoom(bytes: number, heldBytes: number): boolean;
+  /** Returns whether uploads need the space that such copies already take. */
+  needsRoomOf(heldBytes: number): boolean;
   /** Whether `keepMs` is 0 only because the disk has filled up. */
   readonly isOutOfRoom?: boolean;
 }

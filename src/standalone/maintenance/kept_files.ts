@@ -48,6 +48,8 @@ export interface KeptFilesOptions extends Pick<BackupJob, "files" | "keeping" | 
   readonly previous: Side;
   /** Whether the source's catalog has recorded every change since the previous backup. */
   readonly isContinued: boolean;
+  /** The size of the previous backup's copies that the new one has replaced with hard links. */
+  readonly releasedBytes: number;
   /** Receives the directories to sync. */
   readonly folders: Set<string>;
 }
@@ -88,11 +90,11 @@ export class KeptFiles {
   }
 
   #measureDisk(found: readonly KeptTime[]): Omit<BackupDisk, "backupBytes"> {
-    const { source: { tree }, target: { tree: { dataDir } } } = this.#options;
+    const { source: { tree }, target: { tree: { dataDir } }, releasedBytes } = this.#options;
     const used = [tree.dataDir, ...tree.places.list().map((name) => `${tree.bucketPath(name)}/.`)];
     const heldBytes = sumBytes(found.flatMap((time) => time.files));
     return {
-      freeBytes: (findSpace(dataDir)?.freeBytes ?? Infinity) + heldBytes,
+      freeBytes: (findSpace(dataDir)?.freeBytes ?? Infinity) + heldBytes + releasedBytes,
       isServerDisk: used.map(findDevice).includes(findDevice(dataDir)),
     };
   }

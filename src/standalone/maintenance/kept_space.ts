@@ -43,15 +43,15 @@ export class KeptSpace implements Keeping {
     return this.isOutOfRoom ? 0 : this.#options.keepMs;
   }
 
-  /** Spares `SPARED_SHARE` of the disk, or half of the free space if that is less. */
-  claimRoom(bytes: number): boolean {
+  claimRoom(bytes: number, heldBytes: number): boolean {
     if (this.#copies === "abandoned") return false;
-    const { freeBytes = Infinity, totalBytes = 0 } = findSpace(parentOf(this.#options.backup)) ??
-      {};
-    const room = freeBytes - Math.min(totalBytes * SPARED_SHARE, freeBytes / 2);
-    if (bytes * NEED_MARGIN > room) return false;
+    if (bytes * NEED_MARGIN > this.#measureRoom(heldBytes)) return false;
     this.#copies = "claimed";
     return true;
+  }
+
+  needsRoomOf(heldBytes: number): boolean {
+    return this.#measureRoom(heldBytes) < 0;
   }
 
   /** Makes the next attempt use hard links. Returns false if the failed one did so already. */
@@ -89,6 +89,17 @@ export class KeptSpace implements Keeping {
       this.#freedBytes += stat.size;
     }
     return old.length + excess.length > 0;
+  }
+
+  /**
+   * Returns the room for further copies, which is negative if the present ones take too much. They
+   * spare `SPARED_SHARE` of the disk, or half of what would be free without them if that is less.
+   */
+  #measureRoom(heldBytes: number): number {
+    const space = findSpace(parentOf(this.#options.backup));
+    if (space === undefined) return Infinity;
+    const { freeBytes, totalBytes } = space;
+    return freeBytes - Math.min(totalBytes * SPARED_SHARE, (freeBytes + heldBytes) / 2);
   }
 
   get #root(): string {

@@ -150,12 +150,11 @@ export class ObjectBackup {
   ): Promise<boolean> {
     const { placing, watch } = this.#context;
     const served = this.#served;
-    const live = served.has(bucket) ? this.#sourceVersions.find(bucket, key, id)?.stat : undefined;
-    if (!await placing.place(from, to, mtime, () => true, served.mayLink(bucket, from, live))) {
-      return false;
-    }
-    if (served.isShared(bucket, to, live)) watch.shared?.(`${bucket}/${key} (version ${id})`);
-    return true;
+    const live = served.has(bucket) ? this.#sourceVersions.find(bucket, key, id) : undefined;
+    const isPlaced = await served.replaceCopy(bucket, from, live?.path, to) ||
+      await placing.place(from, to, mtime, () => true, served.mayLink(bucket, from, live?.stat));
+    if (served.isShared(bucket, to, live?.stat)) watch.shared?.(`${bucket}/${key} (version ${id})`);
+    return isPlaced;
   }
 
   takeSnapshot(bucket: string, key: string): Snapshot {
@@ -205,8 +204,8 @@ export class ObjectBackup {
     if (match === "doubtful" && !attempt.isCatalogUnchanged()) return "retry";
     const isUnproved = match === "same" && outdated !== undefined &&
       findContentHash(objectInfo(outdated, null)) === undefined;
-    const isLinked = !isUnproved && this.#mayReuse(attempt, found) &&
-      await this.#previous.linkCurrent(row, to);
+    const isLinked = (match === "same" && isSettled && await this.#replaceCopy(attempt, found)) ||
+      (!isUnproved && this.#mayReuse(attempt, found) && await this.#previous.linkCurrent(row, to));
     if (isLinked && match === "doubtful") await this.#takeDoubtful(bucket, key, found);
     if (!isLinked && !await this.#place(attempt, found)) return "retry";
     // The backup's row records the change time at which its copy was equal to the file.
@@ -224,12 +223,26 @@ export class ObjectBackup {
     );
   }
 
+  /** See `ServedFiles.replaceCopy`. Returns false too if the file or its key has changed. */
+  async #replaceCopy(attempt: Attempt, found: FoundFile): Promise<boolean> {
+    const { bucket, key, to } = attempt;
+    const { previous, files } = this.#context;
+    if (!this.#served.isCrowded) return false;
+    const copy = unlessUnreadable(() => previous?.tree.findFile(bucket, key));
+    if (!await this.#served.replaceCopy(bucket, copy?.path, found.path, to)) return false;
+    if (this.#isSourceUnchanged(attempt, found)) return true;
+    files.remove(to);
+    return false;
+  }
+
   /** Copies a file that another program has added or modified, as it is. */
   async #copyEdited(attempt: Attempt, found: FoundFile): Promise<Outcome> {
     const { bucket, key, row, parts, temp, to } = attempt;
     const { stat, linkTarget } = found;
     this.#noteEdit(bucket, key, row, stat);
-    if (!await this.#place(attempt, found)) return "retry";
+    if (!await this.#replaceCopy(attempt, found) && !await this.#place(attempt, found)) {
+      return "retry";
+    }
     // A new modification time must not give damaged or unproven bytes a new hash.
     if (row?.size === stat.size && this.#isDoubtful(row)) {
       return outcomeOf(attempt, found, { ...row, mtime: stat.mtimeMs }, parts);

@@ -1,22 +1,32 @@
 /**
  * Keeps a backup independent of the served folders on its own file system. Other programs edit
  * their files in place, which would change a hard link too, so the backup copies them. If the disk
- * has no room for that, the backup still links them, and reports each link.
+ * has no room for that, the backup still links them, and reports each link. Once uploads need the
+ * space of the earlier copies, links replace those too.
  */
 
 import { findDevice } from "../../base/disk/disk_usage.ts";
-import { type FileStat, unlessUnreadable } from "../../base/disk/files.ts";
+import { type FileStat, ignoreUnreadable, unlessUnreadable } from "../../base/disk/files.ts";
 import { RESCAN_BATCH } from "../catalog/catalog_session.ts";
 import { walkBucket } from "../files/tree_walk.ts";
 import { VersionFiles } from "../files/version_files.ts";
 import type { BackupContext } from "./backup_context.ts";
+import { haveEqualBytes } from "./equal_bytes.ts";
 import { isAlike } from "./kept_folder.ts";
 import type { PreviousBackup } from "./previous_backup.ts";
 
 export class ServedFiles {
+  /** The size of the copies that links have replaced. It is free once the previous backup is gone. */
+  releasedBytes = 0;
+  /** Whether uploads need the space of the earlier copies. */
+  isCrowded = false;
   readonly #context: BackupContext;
   readonly #previous: PreviousBackup;
   #hasRoom = true;
+  /** The size of the files of which the previous backup has no separate copy. */
+  #neededBytes = 0;
+  /** The size of the previous backup's separate copies of the other files. */
+  #heldBytes = 0;
 
   constructor(context: BackupContext, previous: PreviousBackup) {
     this.#context = context;
@@ -27,12 +37,42 @@ export class ServedFiles {
   async decide(buckets: readonly string[]): Promise<void> {
     const { source, target, keeping } = this.#context;
     const device = findDevice(target.tree.dataDir);
-    let bytes = 0;
     for (const bucket of buckets) {
       if (!this.has(bucket) || findDevice(source.tree.bucketPath(bucket)) !== device) continue;
-      bytes += await this.#measureFiles(bucket) + await this.#measureVersions(bucket);
+      await this.#measureFiles(bucket);
+      await this.#measureVersions(bucket);
     }
-    this.#hasRoom = bytes === 0 || keeping.claimRoom(bytes);
+    this.isCrowded = keeping.needsRoomOf(this.#heldBytes);
+    this.#hasRoom = !this.isCrowded &&
+      (this.#neededBytes === 0 || keeping.claimRoom(this.#neededBytes, this.#heldBytes));
+  }
+
+  /**
+   * Links the served file `live` to `to` in place of the previous backup's `copy`, if uploads need
+   * the space. Returns whether it did. A copy with other bytes may be the only intact one.
+   */
+  async replaceCopy(
+    bucket: string,
+    copy: string | undefined,
+    live: string | undefined,
+    to: string,
+  ): Promise<boolean> {
+    if (!this.isCrowded || !this.has(bucket) || !copy || !live) return false;
+    const { files, placing, watch } = this.#context;
+    const stat = this.#find(live);
+    if (!stat || !isAlike(this.#find(copy), stat) || this.isShared(bucket, copy, stat)) {
+      return false;
+    }
+    if (!files.link(live, to)) return false;
+    const isEqual = await haveEqualBytes(files, to, copy, stat.size, (n) => watch.pace(n))
+      .catch(ignoreUnreadable);
+    if (!isEqual || !this.isShared(bucket, to, stat) || !isAlike(this.#find(to), stat)) {
+      files.remove(to);
+      return false;
+    }
+    placing.linked++;
+    this.releasedBytes += stat.size;
+    return true;
   }
 
   /** Returns whether the bucket is a served folder. */
@@ -52,36 +92,42 @@ export class ServedFiles {
     return found?.dev === live.dev && found.ino === live.ino;
   }
 
-  /** Returns the size of the files of which the previous backup has no separate copy. */
-  async #measureFiles(bucket: string): Promise<number> {
+  async #measureFiles(bucket: string): Promise<void> {
     const { source, previous, watch } = this.#context;
     const root = source.tree.places.rootOf(bucket);
-    let bytes = 0;
     for await (const entry of walkBucket(root)) {
       await watch.pace(0);
       if (entry.kind !== "file") continue;
       const live = this.#find(`${root.path}/${entry.path}`);
       if (live === undefined) continue;
       const copy = unlessUnreadable(() => previous?.tree.findFile(bucket, entry.key));
-      if (!isAlike(copy?.stat, live) || this.isShared(bucket, copy?.path, live)) bytes += live.size;
+      const hasCopy = isAlike(copy?.stat, live) && !this.isShared(bucket, copy?.path, live);
+      this.#count(bucket, live.size, hasCopy);
     }
-    return bytes;
   }
 
   /** A noncurrent version counts too, because its file returns to the folder as a hard link. */
-  async #measureVersions(bucket: string): Promise<number> {
+  async #measureVersions(bucket: string): Promise<void> {
     const { source, watch } = this.#context;
     const versions = new VersionFiles(source.tree);
-    let bytes = 0;
     for (const rows of source.view.read.allVersions(bucket, RESCAN_BATCH, "")) {
       await watch.pace(0);
       for (const row of rows) {
         const copy = unlessUnreadable(() => this.#previous.findVersion(row));
         const live = copy && versions.find(bucket, row.key, row.id)?.stat;
-        if (copy === undefined || this.isShared(bucket, copy.path, live)) bytes += row.size;
+        this.#count(
+          bucket,
+          row.size,
+          copy !== undefined && !this.isShared(bucket, copy.path, live),
+        );
       }
     }
-    return bytes;
+  }
+
+  /** The copies of a read-only folder cannot give way, because its files are never linked. */
+  #count(bucket: string, bytes: number, hasCopy: boolean): void {
+    if (!hasCopy) this.#neededBytes += bytes;
+    else if (!this.#context.source.tree.places.isReadOnly(bucket)) this.#heldBytes += bytes;
   }
 
   #find(path: string): FileStat | undefined {

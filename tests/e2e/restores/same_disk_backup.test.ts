@@ -10,6 +10,7 @@ import { isMountable, SmallDisk } from "../../support/disks/small_disk.ts";
 import { runInProcess } from "../../support/programs/run_in_process.ts";
 
 const DISK_MIB = 64;
+const VERSIONING = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
 const options = { ignore: !await isMountable("tmpfs") };
 
 async function open(kind: "a served folder" | "an ordinary bucket") {
@@ -68,8 +69,7 @@ Deno.test("an edit in a served folder does not change its backup", options, asyn
 
 Deno.test("an edit of a version that has returned does not change a backup", options, async () => {
   await using it = await open("a served folder");
-  const versioning = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
-  await it.must("PUT", "/photos?versioning", versioning);
+  await it.must("PUT", "/photos?versioning", VERSIONING);
   await it.must("PUT", "/photos/a", "first");
   const { headers } = await it.must("PUT", "/photos/a", "second");
   await it.backUp();
@@ -110,6 +110,38 @@ Deno.test("a new file that does not fit leaves the earlier copies alone", option
   assertEquals(linked.map(({ subject }) => subject), ["photos/video"]);
   editInPlace(`${it.folder}/letter`);
   assertEquals(Deno.statSync(`${it.to}/photos/letter`).size, MiB);
+});
+
+Deno.test("a growing folder gets the space of its copies", options, async () => {
+  await using it = await open("a served folder");
+  const keys = keysOf(14);
+  it.add(keys.slice(0, 1), 4);
+  for (const night of [keys.slice(1, 6), keys.slice(6, 9)]) {
+    await it.upload(night, 4);
+    await it.backUp();
+  }
+  await it.upload(keys.slice(9), 4);
+  const { account } = await it.backUp();
+  const linked = account.items.filter(({ reason }) => /hard link/.test(reason));
+  assertEquals([linked.length, it.saved()], [keys.length, keys]);
+});
+
+Deno.test("the only intact copy does not give way to uploads", options, async () => {
+  await using it = await open("a served folder");
+  await it.must("PUT", "/photos?versioning", VERSIONING);
+  await it.upload(["a", "a", "a"], 6);
+  await it.backUp();
+  const [damaged] = globSync(`${it.folder}/%~versions/**/*`).filter((path) =>
+    Deno.statSync(path).isFile
+  );
+  const { mtime, size } = Deno.statSync(damaged);
+  Deno.writeFileSync(damaged, new Uint8Array(size));
+  Deno.utimeSync(damaged, mtime, mtime);
+  Deno.writeFileSync(`${it.disk}/other`, new Uint8Array(22 * MiB));
+  const { account } = await it.backUp();
+  const versions = globSync(`${it.to}/.versions/photos/*/*`);
+  assertEquals(versions.map((path) => Deno.readFileSync(path)[0]).sort(), [1, 2]);
+  assertEquals(account.notVerified, 2, "the intact files have kept their copies");
 });
 
 Deno.test("a backup keeps an emptied bucket that .missing cannot hold", options, async () => {
