@@ -9,6 +9,7 @@ import { catalogPath } from "../../base/disk/data_dir.ts";
 import { findSpace } from "../../base/disk/disk_usage.ts";
 import { ignoreUnreadable, unlessUnreadable } from "../../base/disk/files.ts";
 import { replaceFile } from "../../base/disk/small_files.ts";
+import { unlessThrown } from "../../base/errors.ts";
 import { shell } from "../../base/shell.ts";
 import { StartError } from "../../base/start_error.ts";
 import { KEPT_FOLDER } from "../../jobs/maintenance/backup.ts";
@@ -72,7 +73,7 @@ export class BackupLosses {
    * good. `isDropped` receives the absolute path of a file in the previous backup.
    */
   async requireKept(isDropped: (path: string) => boolean): Promise<void> {
-    const { previous, target } = this.#context;
+    const { files, previous, target } = this.#context;
     if (previous === undefined) return;
     for (const bucket of this.#replacements.keys()) {
       if (!this.#isGuarded(previous, bucket)) continue;
@@ -81,8 +82,13 @@ export class BackupLosses {
       // A job that replaces its output under new names, such as a nightly dump, empties nothing.
       const shrinkage = await this.#measure(this.#walk(previous.tree, bucket)) -
         await this.#measure(this.#walk(target.tree, bucket));
-      if (2 * shrinkage <= await this.#measure(absent)) continue;
-      await this.#requireMoved(previous, bucket, { absent, total }, NO_ROOM);
+      // Files that arrive after a refusal do not answer it. The record goes with that backup.
+      const refusal = `${previous.tree.dataDir}/.index/refused-${bucket}`;
+      if (2 * shrinkage <= await this.#measure(absent) && !files.stat(refusal)) continue;
+      await this.#requireMoved(previous, bucket, { absent, total }, NO_ROOM).catch((error) => {
+        if (error instanceof StartError) unlessThrown(Error, () => files.create(refusal).close());
+        throw error;
+      });
     }
   }
 

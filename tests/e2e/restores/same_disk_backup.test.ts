@@ -156,6 +156,10 @@ Deno.test("a backup keeps an emptied bucket that .missing cannot hold", options,
   await it.must("GET", "/photos?list-type=2");
   const { message } = await assertRejects(it.backUp, StartError);
   assertMatch(message, /^no bucket was saved: photos has lost 19 of the 19 files.* has no room/);
+  const later = keys.slice(0, 10).map((key) => `later${key}`);
+  it.add(later, 2);
+  await assertRejects(it.backUp, StartError, "has no room");
+  for (const key of later) Deno.removeSync(`${it.folder}/${key}`);
   assertEquals(it.saved(), keys);
 
   execFileSync("sh", ["-c", /`(cp .*)`/.exec(message)[1]]);
