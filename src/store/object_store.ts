@@ -273,7 +273,10 @@ export interface KeyAddress {
 export interface VersionAddress extends KeyAddress {
   /** The version, which defaults to the current one. */
   readonly versionId?: string | undefined;
-  /** Whether a background job reads the object. An evicting quota does not count that as a use. */
+  /**
+   * Whether a background job reads the object. An evicting quota does not count that as a use. The
+   * job must compare the hash itself, because a single server does not check the bytes for it.
+   */
   readonly isBackground?: boolean;
 }
 

@@ -62,11 +62,13 @@ async function openWorld({ folder, ...options } = {}) {
     },
     read: (range, key = "key") => readBytes(world.store, at(key), range),
     /** Reads the first chunk, runs `meanwhile`, and returns what arrives and the error, if any. */
-    async download(meanwhile) {
+    async download(meanwhile, range) {
       using object = await world.store.open(at("key"));
       const chunks = [];
       try {
-        for await (const chunk of object.body()) if (chunks.push(chunk) === 1) await meanwhile();
+        for await (const chunk of object.body(range)) {
+          if (chunks.push(chunk) === 1) await meanwhile();
+        }
       } catch (error) {
         return { bytes: Buffer.concat(chunks), error };
       }
@@ -110,6 +112,24 @@ async function putInParts(store, key, bodies, extras = []) {
     parts.push(await store.putPart({ ...part, finalize: () => undefined, ...extras[index] }));
   }
   return () => store.completeUpload({ ...at(key), uploadId, parts });
+}
+
+/** After `slowDown`, the hash of the next request waits until the returned function is called. */
+function slowFiles() {
+  const slow = Promise.withResolvers();
+  let opens = -Infinity;
+  // The first file that a request opens is its own, and the second one is for the hash.
+  const open = (path) => {
+    const file = diskFiles.open(path);
+    if (++opens !== 2) return file;
+    const read = file.read.bind(file);
+    return Object.assign(file, { read: (buffer) => slow.promise.then(() => read(buffer)) });
+  };
+  const slowDown = () => {
+    opens = 0;
+    return slow.resolve;
+  };
+  return { files: { ...diskFiles, open }, slowDown, countOpens: () => opens };
 }
 
 const PLACES = {
@@ -287,26 +307,75 @@ Deno.test("random ranges of an object with uneven parts are right, and read only
 });
 
 Deno.test("a range does not wait for a slow file, whose sums the hashing job then learns", async () => {
-  const slow = Promise.withResolvers();
-  let opens = -Infinity;
-  // The first file that a request opens is its own, and the second one is for the hash.
-  const open = (path) => {
-    const file = diskFiles.open(path);
-    if (++opens !== 2) return file;
-    const read = file.read.bind(file);
-    return Object.assign(file, { read: (buffer) => slow.promise.then(() => read(buffer)) });
-  };
-  await using world = await openWorld({ files: { ...diskFiles, open } });
+  const { files, slowDown, countOpens } = slowFiles();
+  await using world = await openWorld({ files });
   await put(world.store, "key", BODY);
   await world.forgetSums();
   await world.store.head(at("key"));
-  opens = 0;
+  const resume = slowDown();
   assertRange(await world.read(LATE), LATE);
   assertRange(await world.read(LATE), LATE);
-  assertEquals(opens, 3);
-  slow.resolve();
+  assertEquals(countOpens(), 3);
+  resume();
   await world.untilWithoutSums(BODY.length);
   await world.store.index.integrity.hashing.run(unpaced);
+  await world.untilWithoutSums(0);
+});
+
+for (const [place, stop] of [["middle", 10 * MiB], ["end", 10 * MiB + BODY.length]]) {
+  Deno.test(`a whole download is checked if the sums of its ${place} are missing`, async () => {
+    const { files, slowDown } = slowFiles();
+    await using world = await openWorld({ files });
+    const bodies = [patternBytes(5 * MiB), patternBytes(5 * MiB, 2), BODY];
+    await (await putInParts(world.store, "key", bodies))();
+    await world.reopen(() => querySums(world, `DELETE FROM runs WHERE stop = ${stop}`));
+    await flipByte(world.path, stop - 1);
+    const resume = slowDown();
+    // After this range has waited in vain, no other range waits for the hash.
+    await world.read({ start: stop - 9, end: stop - 5 });
+    resume();
+    await assertRejects(() => world.read(), ObjectDamaged);
+  });
+}
+
+Deno.test("a range without sums ends when the hashing job finds the damage", async () => {
+  const { files, slowDown } = slowFiles();
+  await using world = await openWorld({ files });
+  await put(world.store, "key", BODY);
+  await world.forgetSums();
+  await flipByte(world.path, LATE.start);
+  const resume = slowDown();
+  const { bytes, error } = await world.download(() => {
+    resume();
+    return world.store.index.integrity.hashing.run(unpaced);
+  }, { start: 1, end: BODY.length - 1 });
+  assert(error instanceof ObjectDamaged);
+  assert(bytes.length < LATE.start);
+});
+
+Deno.test("the hashing job learns the sums of a file whose download was abandoned", async () => {
+  await using world = await openWorld();
+  await put(world.store, "key", BODY);
+  await world.forgetSums();
+  await world.download(() => Promise.reject(new Error("the player has read enough")));
+  assertEquals(world.store.index.integrity.hashing.backlog, 1);
+  await world.store.index.integrity.hashing.run(unpaced);
+  await world.untilWithoutSums(0);
+});
+
+Deno.test("an upload keeps its sums if sweeps run while its parts are joined", async () => {
+  const files = { ...diskFiles };
+  await using world = await openWorld({ files });
+  // Uneven parts are copied, which takes minutes for a large object.
+  const bodies = [patternBytes(5 * MiB), patternBytes(6 * MiB), BODY];
+  const complete = await putInParts(world.store, "key", bodies);
+  let sweeps = 0;
+  files.openWritable = async (...values) => {
+    for (; sweeps < 2; sweeps++) await world.store.index.sums.run();
+    return await diskFiles.openWritable(...values);
+  };
+  await complete();
+  assertEquals(sweeps, 2);
   await world.untilWithoutSums(0);
 });
 

@@ -7,8 +7,7 @@ import type { DiskReserve } from "../../base/disk/disk_reserve.ts";
 import { accessDenied, S3Error } from "../../base/errors.ts";
 import { openBodyMd5 } from "../../base/hashes/body_md5.ts";
 import { BlobGone, type Blobs, type BlobTarget, type ReadPurpose } from "../../store/blobs.ts";
-import { ObjectDamaged } from "../../store/damaged_objects.ts";
-import { findHashedFile, type ObjectFile, recordDamage } from "./object_file.ts";
+import { findHashedFile, type ObjectFile, recordDamage, requireSound } from "./object_file.ts";
 import { createWholeCheck, FileVerifier, requireSameStart } from "./read_verifier.ts";
 import type { WantedFile } from "./sums_learner.ts";
 import { allSettled } from "../../base/async/concurrency.ts";
@@ -267,12 +266,13 @@ export class FileBlobs implements Blobs<FileBlob> {
     const contents = parts.flatMap((part) =>
       part.kind === "part" && part.md5 ? { hash: part.md5, size: part.row.size } : []
     );
-    await this.#context.sums.join(multipartEtag(contents.map(({ hash }) => hash)), contents);
     const joined = await this.#newFile(to, async (temp) => {
       await this.#requireRoom(to.bucket, size);
       using target = await this.#context.files.openWritable(temp);
       for (const row of rows) await this.#append(to, row, target);
     }, { link });
+    // This comes last, because the sweep would remove the sums during a long copy of the parts.
+    await this.#context.sums.join(multipartEtag(contents.map(({ hash }) => hash)), contents);
     return { ...joined, parts: contents };
   }
 
@@ -346,8 +346,7 @@ export class FileBlobs implements Blobs<FileBlob> {
   }
 
   requireSound(info: ObjectInfo): void {
-    const { damaged, tree } = this.#context;
-    if (damaged.has(info)) throw new ObjectDamaged(tree.places.folders.has(info.bucket));
+    requireSound(this.#context, info);
   }
 
   noteDamage(blob: FileBlob): void {

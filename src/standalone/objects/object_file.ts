@@ -84,6 +84,11 @@ export function findPartSizes(
   return filePartSizes(parts, row.meta ?? "");
 }
 
+/** Throws ObjectDamaged if the version is known to be damaged. */
+export function requireSound({ damaged, tree }: DamageContext, info: ObjectInfo): void {
+  if (damaged.has(info)) throw new ObjectDamaged(tree.places.folders.has(info.bucket));
+}
+
 /** Records a wrong hash and throws ObjectDamaged, unless the file may have been edited instead. */
 export function throwIfDamaged(context: DamageContext, blob: ObjectFile): void | Promise<void> {
   return look(() => {

@@ -13,7 +13,7 @@ import type { FileReader } from "../files/file_reader.ts";
 import { CheckedRange, type PieceCheck, readCheckedSync } from "../files/sums/checked_range.ts";
 import type { Run, Span } from "../files/sums/piece_sums.ts";
 import type { FileStoreContext } from "./file_store_context.ts";
-import { findPartSizes, type HashedFile, throwIfDamaged } from "./object_file.ts";
+import { findPartSizes, type HashedFile, requireSound, throwIfDamaged } from "./object_file.ts";
 
 type Context = Pick<
   FileStoreContext,
@@ -63,34 +63,37 @@ export class FileVerifier implements RangeVerifier {
   }
 
   /** A range of an encrypted file is read for its decryption, which authenticates every chunk. */
-  covers({ start, end }: Span): boolean {
-    const { info, content } = this.#file;
-    return end - start === content.size || info.meta.encryption === undefined;
+  covers(range: Span): boolean {
+    return this.#isWhole(range) || this.#file.info.meta.encryption === undefined;
   }
 
   readSync(reader: FileReader, range: Span): Uint8Array<ArrayBuffer> | undefined {
-    return readCheckedSync(reader, range, this.#pieceCheck(reader));
+    return readCheckedSync(reader, range, this.#pieceCheck(reader, range));
   }
 
   open(reader: FileReader, range: Span): ChunkSource {
-    const { content } = this.#file;
-    const isLearning = range.end - range.start === content.size && this.#find(0) === undefined;
-    return isLearning
+    return this.#isWhole(range) && this.#find(0) === undefined
       ? this.#openLearning(reader)
-      : new CheckedRange(reader, range, this.#pieceCheck(reader));
+      : new CheckedRange(reader, range, this.#pieceCheck(reader, range));
+  }
+
+  #isWhole({ start, end }: Span): boolean {
+    return end - start === this.#file.content.size;
   }
 
   #find(offset: number): Run | undefined {
     return this.#context.sums.find(this.#file.content, offset);
   }
 
-  #pieceCheck(reader: FileReader): PieceCheck {
+  #pieceCheck(reader: FileReader, range: Span): PieceCheck {
     let hasWaited = false;
     return {
       find: (offset) => this.#find(offset),
       mayGoUnchecked: async (offset) => {
+        if (this.#purpose !== "download" || this.#isWhole(range)) return false;
+        // The hashing job may have found damage since the read began.
+        requireSound(this.#context, this.#file.info);
         if (hasWaited) return true;
-        if (this.#purpose !== "download") return false;
         hasWaited = true;
         return await unlessGone(this.#context.learner.learnBriefly(this.#file, offset));
       },
@@ -120,8 +123,10 @@ export class FileVerifier implements RangeVerifier {
         await recorder.save(expected);
         return buffer.length;
       },
-      close() {
+      close: () => {
         reader.close();
+        // A player asks for the range `0-`, and closes the connection when it has enough.
+        if (offset < size) this.#context.learner.want(this.#file, 0);
         void recorder[Symbol.asyncDispose]();
       },
     };

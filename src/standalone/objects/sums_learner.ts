@@ -88,9 +88,13 @@ export class SumsLearner implements AsyncDisposable {
       const isSound = await (pass.briefWait ??= this.#waitBriefly(id, pass));
       if (isSound !== undefined) return isSound;
     }
-    const { blob: { noncurrent }, info: { bucket, key } } = file;
-    this.onWanted({ bucket, key, id: noncurrent?.id, offset });
+    this.want(file, offset);
     return true;
+  }
+
+  /** Puts the file at the front of the hashing job's queue. */
+  want({ blob: { noncurrent }, info: { bucket, key } }: HashedFile, offset: number): void {
+    this.onWanted({ bucket, key, id: noncurrent?.id, offset });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
