@@ -27,7 +27,7 @@ Deno.test(
     await site.configure(old);
     for (const key of ["kept", "lost"]) await insist(old, "PUT", key, bodyOf(key));
     await until(async () => (await site.listCopied()).length === 2, "the copies");
-    await clientOf(old.url).settle();
+    await clientOf(old.url).settleReleased();
     await old.stop();
     const before = new Date().toISOString();
     {

@@ -9,7 +9,7 @@ import { deleteBytes } from "../../src/copies/replication/format/reserved_object
 import { FolderWatches } from "../../src/standalone/objects/folder_watches.ts";
 import { DAY, HOUR, openAgingCopies } from "../support/copies/aging_copies.ts";
 import { mayMount, Mount } from "../support/disks/mount.ts";
-import { settleCopies } from "../support/copies/past_copies.ts";
+import { settleReleasedCopies } from "../support/copies/past_copies.ts";
 import { Program } from "../support/programs/program.ts";
 import { errorReply } from "../support/copies/provider_quirks.ts";
 import { findRelease } from "../support/releases/releases.ts";
@@ -75,11 +75,11 @@ Deno.test(
       await server.must("PUT", "/project");
       await put(world, "/project/plan");
       await world.add();
-      await settleCopies(server);
+      await settleReleasedCopies(server);
       for (const path of ["/photos/deleted", "/project/plan"]) await server.must("DELETE", path);
       await Deno.remove(`${folder}/removed`);
       await world.notice("removed");
-      await settleCopies(server);
+      await settleReleasedCopies(server);
       await server.must("DELETE", "/project");
       await old.stop();
     }

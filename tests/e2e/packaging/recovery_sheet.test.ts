@@ -164,7 +164,7 @@ async function runFirstServer(world: World): Promise<string> {
   const sheet = await run(
     `${zs3} replication add --all --to=${from} ${hasSheet ? "--encrypt" : ""}`,
   );
-  await admin.settle();
+  await admin.settleReleased();
   await world.stop();
 
   await start(`photos:dir=${PHOTOS},letters,music:dir=${MUSIC}:readonly`, "b");
@@ -174,7 +174,7 @@ async function runFirstServer(world: World): Promise<string> {
     ${zs3} user add bob --can-write=photos,letters --can-read=music
     echo ${PASSWORD} | ${zs3} user password bob
   `);
-  await admin.settle();
+  await admin.settleReleased();
   await world.stop();
   if (copy === undefined) return sheet;
   if (hasSheet) return `${remote}mkdir -p "${PHOTOS}" && chown alice "${PHOTOS}"\n${sheet}`;

@@ -337,7 +337,7 @@ Deno.test("the command in the alert undoes a mass change that was made by hand",
   await untilCopied(source);
   const { problems } = await source.status();
   assertEquals(problems.length, 1);
-  const words = problems[0].split("run: zs3 ")[1].split(" ");
+  const words = /`zs3 (restore [^`]*)`/.exec(problems[0])[1].split(" ");
   const { code, output } = await world.run(...words, "--yes", `--port=${new URL(source.url).port}`);
   assertEquals(code, 0, output);
   await source.close();

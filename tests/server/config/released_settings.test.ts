@@ -145,6 +145,7 @@ const SAMPLES: Record<string, readonly [value: string | number | true, context?:
   "rotate": [true, "cache create builds"],
   "expires": ["7d", "share photos/a"],
   "keep": ["7d", ADD_ALL],
+  "accept-removals": ["dist", "backup --to=backup"],
   "at": ["2026-05-01T12:00Z", "restore photos"],
   "dry-run": [true, "restore photos"],
   "yes": [true, "restore photos"],

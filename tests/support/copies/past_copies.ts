@@ -21,6 +21,15 @@ export function bothCopies(target: OtherServer, mirror: string, options = ""): s
 /** Waits until both copies have everything, and returns a time that precedes any later change. */
 export async function settleCopies(client, isWanted = (_report) => true): Promise<number> {
   await untilCopied(client);
+  return await untilBothCopies(client, isWanted);
+}
+
+/** Works like `settleCopies` for a release that has no `zs3 replication wait`. */
+export function settleReleasedCopies(client): Promise<number> {
+  return untilBothCopies(client, ({ state }) => state === "current");
+}
+
+async function untilBothCopies(client, isWanted): Promise<number> {
   let reports;
   await until(async () => {
     ({ serverTargets: reports = [] } = await client.status());

@@ -56,6 +56,14 @@ export function clientOf(url: string, { accessKeyId, secretAccessKey } = ADMIN) 
     return reply;
   };
   const status = async () => JSON.parse((await must("GET", "/_zs3/status")).text);
+  async function untilState(state: string) {
+    let last;
+    await until(
+      async () => (last = (await status()).serverTargets?.[0])?.state === state,
+      () => `a target that is ${state}: ${JSON.stringify(last)}`,
+    );
+    return last;
+  }
   return {
     send,
     must,
@@ -73,12 +81,10 @@ export function clientOf(url: string, { accessKeyId, secretAccessKey } = ADMIN) 
       assertEquals((await status()).serverTargets[0].problems, []);
     },
     /** Waits until the first server-wide target is down. */
-    async untilDown(): Promise<void> {
-      let last;
-      await until(
-        async () => (last = (await status()).serverTargets?.[0])?.state === "down",
-        () => `a target that is down: ${JSON.stringify(last)}`,
-      );
+    untilDown: () => untilState("down"),
+    /** Works like `settle`, also for a release that has no `zs3 replication wait`. */
+    async settleReleased(): Promise<void> {
+      assertEquals((await untilState("current")).problems, []);
     },
   };
 }
