@@ -57,7 +57,7 @@ interface Asker {
 }
 
 /** The actions behind the console's settings screen, except those that clients need to work. */
-const SETTINGS = [
+export const SETTINGS = [
   ...["BucketPolicy", "BucketAcl", "BucketCORS", "BucketNotification", "BucketQuota"],
   ...["BucketWebsite", "BucketObjectLockConfiguration", "EncryptionConfiguration"],
   "LifecycleConfiguration",

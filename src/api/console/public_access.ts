@@ -19,6 +19,7 @@ import type { Authentication } from "../auth/authenticate.ts";
 import { grantsOf, isPublicGrant } from "../protocol/headers/grants.ts";
 import { type AuthorizationContext, isAllowed } from "../s3/access.ts";
 import { requireAvailableBucket } from "../s3/buckets/bucket.ts";
+import { SETTINGS } from "./permissions.ts";
 
 export type PublicAction = keyof typeof ACTIONS;
 
@@ -48,6 +49,9 @@ const ACTIONS = {
   write: ["PutObject"],
   delete: ["DeleteObject", "DeleteObjectVersion"],
   share: ["PutBucketAcl"],
+  configure: SETTINGS.filter((it) => !it.startsWith("Get") && it !== "PutBucketAcl").concat(
+    "DeleteBucketPolicy",
+  ),
 } as const;
 
 /** Stands for any name, in place of a wildcard. */
@@ -97,7 +101,11 @@ async function listGrants(
   prefix: string,
 ): Promise<PublicGrant[]> {
   const grants: PublicGrant[] = [];
-  for (const pattern of action === "share" ? ["*"] : listPatterns(bucket, action, prefix)) {
+  for (
+    const pattern of action === "share" || action === "configure"
+      ? ["*"]
+      : listPatterns(bucket, action, prefix)
+  ) {
     const key = pattern.replace(
       /\$\{([*?$])\}|\$\{[^}]*\}|[*?]/g,
       (sign, escaped) => escaped ?? (sign === "?" ? "z" : ANY_NAME),
@@ -193,7 +201,7 @@ async function allowsAnonymous(
     caller: { kind: "anonymous" },
     request: { ...request, query, effort, headers: new Map() },
   };
-  const target = action === "list" || action === "share" ? {} : { key, versionId };
+  const target = ["list", "share", "configure"].includes(action) ? {} : { key, versionId };
   for (const name of ACTIONS[action]) {
     // With the need "read", the sample would be refused merely because it does not exist.
     const access = { need: "write", actions: [name], bucket: foundBucket.name, ...target } as const;

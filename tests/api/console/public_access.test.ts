@@ -122,6 +122,25 @@ Deno.test("the report on public access agrees with anonymous requests", async ()
   assert(seen.has("conditional policy"));
 });
 
+Deno.test("a bucket whose settings anyone can change is not reported as private", async () => {
+  const server = await openTestServer();
+  const admin = server.as("admin");
+  const listActions = async () =>
+    JSON.parse((await admin("GET", "/_zs3/public-access?bucket=site")).text).grants
+      .map(({ action }) => action);
+  const removeRules = async () =>
+    (await server.as("anonymous")("DELETE", "/site?lifecycle")).status;
+  await admin("PUT", "/site", { headers: { "x-amz-acl": "public-read-write" } });
+  assertEquals([await removeRules(), (await listActions()).includes("configure")], [403, false]);
+  await admin("PUT", "/site?acl", { headers: { "x-amz-acl": "private" } });
+  const Action = "s3:PutLifecycleConfiguration";
+  const Statement = { Effect: "Allow", Principal: "*", Action, Resource: ARN };
+  await admin("PUT", "/site?policy", {
+    body: JSON.stringify({ Version: "2012-10-17", Statement }),
+  });
+  assertEquals([await removeRules(), await listActions()], [204, ["configure"]]);
+});
+
 Deno.test("only a caller who may read the policy gets the report", async () => {
   const server = await openTestServer();
   await server.as("admin")("PUT", "/site");

@@ -21,6 +21,7 @@ const VERBS = {
   write: "upload to",
   delete: "delete",
   share: "change the ACL of",
+  configure: "change the settings of",
 };
 
 interface ReportProps {
