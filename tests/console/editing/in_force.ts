@@ -91,6 +91,20 @@ export async function testInForce(step, user): Promise<void> {
     },
   );
 
+  await step("a policy with a conditional public statement is not called private", async () => {
+    const Condition = { NotIpAddress: { "aws:SourceIp": "192.0.2.0/24" } };
+    const document = policy(grant("s3:GetObject", "site/*", { Condition }));
+    await server.must("PUT", "/site?policy", JSON.stringify(document));
+    assertEquals(await anonymous("GET", "/site/pub/sub/a"), 200);
+    await user.open("settings/site", "Anyone who meets the policy's conditions");
+    await press("ChangePublic access");
+    const report = await page.waitForSelector("dialog .public-access");
+    assertMatch(await report.evaluate((it) => it.textContent), /^Public/);
+    assertNotMatch(await user.text(), /grants nothing/);
+    await press("Save");
+    await sees("This is still public.");
+  });
+
   await step("a copy is proved only by a Verify that passes every bucket", async () => {
     await untilCopied(server);
     const provedAt = async () => (await server.status()).serverTargets[0].provedAt;

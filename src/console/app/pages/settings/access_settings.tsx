@@ -9,12 +9,13 @@ import { textIn } from "../../forms/xml_tree.ts";
 import { describePolicy, EditorDialog } from "../../parts/editor_dialog.tsx";
 import { Choice, Field, Switch } from "../../parts/field.tsx";
 import { useEditor } from "../../parts/use_editor.ts";
+import { useLoad } from "../../parts/use_load.ts";
 import { PublicAccess, warnIfPublic } from "../public_access.tsx";
 import { findPolicyFaults } from "./policy_faults.ts";
 import { type EditorProps, formSetting, type SettingKind } from "./setting.tsx";
 
 const LEVELS = {
-  private: "Private: the policy grants nothing to the public",
+  private: "Private: remove the public statements",
   read: "Public: anyone with an object's URL",
   list: "Public: anyone can read and list objects",
 };
@@ -68,17 +69,19 @@ function AccessDialog({ bucket, onSaved }: EditorProps) {
   const form = accessForm(bucket);
   const editor = useEditor(bucketPolicySource(bucket), form);
   const isCustom = form.read(editor.document ?? "")["level"] === "custom";
-  const report = async () => {
+  const { value: report } = useLoad(() => readPublicAccess(bucket, "", true), [editor.document]);
+  const finish = async () => {
     onSaved();
     if (editor.values["level"] === "private") await warnIfPublic(bucket, "");
   };
   return (
-    <EditorDialog title="Public access" editor={editor} describe={describePolicy} onSaved={report}>
+    <EditorDialog title="Public access" editor={editor} describe={describePolicy} onSaved={finish}>
+      {report && <PublicAccess {...{ bucket, report }} />}
       <Choice
         label="Who can read"
         {...editor.bind("level")}
         options={isCustom ? { custom: "As the policy says now", ...LEVELS } : LEVELS}
-        hint="This replaces the policy's public statements, and keeps its other statements. ACLs are not changed."
+        hint="This replaces the policy's public statements, but keeps those with conditions such as an IP address. ACLs are not changed."
       />
     </EditorDialog>
   );
