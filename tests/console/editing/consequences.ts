@@ -62,6 +62,13 @@ export async function testConsequences(step, user, { folder, mirror }): Promise<
     assertMatch(reply.text, /is the folder .*--force/);
   });
 
+  await step("the command for a new cache's tokens names the server's port", async () => {
+    await fill("Name", "builds");
+    await press("Create");
+    await sees("The cache builds is ready");
+    assertMatch(await user.text(), /zs3 cache create builds --port=\d+ prints them again/);
+  });
+
   await step("Accept does not accept damage that it has not shown", async () => {
     const keys = Array.from({ length: 220 }, (_, at) => `${at}.txt`);
     const remove = (some) =>

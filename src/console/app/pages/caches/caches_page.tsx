@@ -14,6 +14,7 @@ import { formatBytes, formatCount } from "../../parts/format.ts";
 import { linkTo } from "../../parts/route.ts";
 import { Empty } from "../../parts/states.tsx";
 import { Table } from "../../parts/table.tsx";
+import { withPort } from "../../parts/with_port.ts";
 import { AccessKeys, CacheReport, formatShare } from "./cache_report.tsx";
 
 const COLUMNS = {
@@ -160,7 +161,7 @@ function CreatedDialog({ cache, onClose }: { cache: CreatedCache; onClose: () =>
     >
       <p>
         Copy the tokens now, because the console shows them only once. The command{" "}
-        <code>zs3 cache create {name}</code> prints them again.
+        <code>{withPort(`zs3 cache create ${name}`, SERVER.port)}</code> prints them again.
       </p>
       {warnings.map((warning) => <p key={warning} class="warning">{warning}</p>)}
       {Object.entries(values).map(([label, text]) => (
