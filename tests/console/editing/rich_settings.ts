@@ -92,6 +92,20 @@ export async function testRichSettings(step, user): Promise<void> {
     assertEquals((await server.send("GET", "/rich?policy")).status, 404);
   });
 
+  await step("a change of metadata keeps the date of a file that it encrypts", async () => {
+    await server.must("PUT", "/inbox/old.jpg", "a", { "x-zs3-file-time": "1420070400" });
+    const encryption = SETTINGS.encryption.replace(/aws:kms.*/, "AES256</SSEAlgorithm>");
+    await server.must("PUT", "/inbox?encryption", encryption);
+    await user.open("objects/inbox/?key=old.jpg", "Metadata");
+    await press("Edit metadata");
+    await fill("Value 1", "image/jpeg");
+    await press("Save");
+    await seesDialogs(0);
+    const { headers } = await server.must("HEAD", "/inbox/old.jpg?x-zs3-file-time=true");
+    assertEquals(headers.get("x-amz-server-side-encryption"), "AES256");
+    assertEquals(headers.get("x-zs3-file-time"), "1420070400");
+  });
+
   await step("a change of metadata keeps the retention and the legal hold", async () => {
     await server.must("PUT", "/held", "", { "x-amz-bucket-object-lock-enabled": "true" });
     const lock = {

@@ -54,6 +54,8 @@ export function metadataSource(bucket: string, key: string): Source<Values> {
       return {
         ...Object.fromEntries(repeated.map(([name, value]) => [name, decodeHeader(value)])),
         ...await grantHeaders(bucket, key),
+        // The bucket's default may encrypt a plain file, which would otherwise get a new date.
+        ...(!headers.has("x-amz-server-side-encryption") && { "x-zs3-file-time": "source" }),
         "x-amz-copy-source": path,
         "x-amz-copy-source-if-match": headers.get("etag") ?? "",
         "x-amz-metadata-directive": "REPLACE",
