@@ -85,6 +85,39 @@ export async function testStalePages(step, user): Promise<void> {
     });
   }
 
+  await step(
+    "a toggle keeps its direction after another client has made the same change",
+    async () => {
+      const submit = () => user.click("dialog [type=submit]");
+      const submitTwice = async () => {
+        await submit();
+        await sees(STALE);
+        await submit();
+        await seesDialogs(0);
+      };
+      await server.must("PUT", "/toggled");
+      await server.must("PUT", "/toggled/pub/a", "a");
+      await user.open("settings/toggled", "Settings");
+      await press("ChangeVersioning");
+      await sees("Enable versioning?");
+      const enabled = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
+      await server.must("PUT", "/toggled?versioning", enabled);
+      await submitTwice();
+      await has("/toggled?versioning", "Enabled");
+
+      const Resource = "arn:aws:s3:::toggled/pub/*";
+      const grant = { Effect: "Allow", Principal: "*", Action: "s3:GetObject", Resource };
+      await server.must("PUT", "/toggled?policy", JSON.stringify(policy(grant)));
+      await user.open("objects/toggled/pub/", "Show deleted");
+      await press("More actions", "Public access");
+      await sees("Anyone can read toggled/pub/");
+      await sees("Remove public access");
+      await server.must("DELETE", "/toggled?policy");
+      await submitTwice();
+      assertEquals(await user.anonymous("GET", "/toggled/pub/a"), 403);
+    },
+  );
+
   await step("stale editors keep another client's tags and metadata", async () => {
     const tags = "<Tagging><TagSet><Tag><Key>theirs</Key><Value>1</Value></Tag></TagSet></Tagging>";
     const changes = {
@@ -134,6 +167,10 @@ export async function testStalePages(step, user): Promise<void> {
       await press("Remove stale/one/");
       await page.waitForSelector('[aria-label="Remove stale/one/"]', { hidden: true });
       assertStringIncludes(await get("member"), foldersOf("granted"));
+      await page.focus("dialog textarea");
+      await user.holding("Control", () => page.keyboard.press("Enter"));
+      await sees("Saved");
+      assertStringIncludes(await get("console"), "s3:PutObject");
     },
   );
 

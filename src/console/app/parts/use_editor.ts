@@ -3,7 +3,7 @@
  * opens, applies only what the user has changed, and writes nothing if the document has changed.
  */
 
-import { useState } from "preact/hooks";
+import { useRef, useState } from "preact/hooks";
 import { keepDraft, takeDraft } from "../api/session.ts";
 import { client } from "../api/client.ts";
 import { applyInput, findChanges, type Form, isSame, type Values } from "../forms/form.ts";
@@ -38,11 +38,17 @@ interface Draft<Document> {
   readonly document: Document | undefined;
 }
 
-/** `suggest` returns the input with which the editor of a document starts, such as a template. */
+/**
+ * Returns the input with which an editor starts, such as a template. `opened` is the document that
+ * the editor read first. A toggle must depend on it, so that another client's change cannot reverse
+ * the action of the button that the user is about to press again.
+ */
+export type Suggest<Document> = (document: Document, opened: Document) => Values;
+
 export function useEditor<Document>(
   given: Source<Document>,
   form: Form<Document>,
-  suggest: (document: Document) => Values = () => ({}),
+  suggest: Suggest<Document> = () => ({}),
 ): Editor<Document> {
   const [source] = useState(given);
   const [draft] = useState(() => takeDraft<Draft<Document>>(client.session, source.id));
@@ -52,7 +58,8 @@ export function useEditor<Document>(
   const shown = useShown(async () => earlier.pop() ?? await source.read());
   const { state: document, error, hasChanged } = shown;
   const stored = document === undefined ? {} : form.read(document);
-  const suggested = document === undefined ? {} : suggest(document);
+  const opened = useRef<Document | undefined>(undefined);
+  const suggested = document === undefined ? {} : suggest(document, opened.current ??= document);
   const values = { ...stored, ...suggested, ...input };
   // A value that the user has changed back is no input, and so cannot undo another client's change.
   const change = (next: Values) =>

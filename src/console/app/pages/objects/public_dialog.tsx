@@ -16,8 +16,8 @@ import type { SelectionDialogProps } from "./selection.ts";
 
 export function PublicDialog({ selection: { bucket, prefix } }: SelectionDialogProps) {
   const form = folderAccessForm(bucket, prefix);
-  const toggle = (policy: string) => ({
-    level: form.read(policy)["level"] === "public" ? "private" : "public",
+  const toggle = (_: string, opened: string) => ({
+    level: form.read(opened)["level"] === "public" ? "private" : "public",
   });
   const editor = useEditor(bucketPolicySource(bucket), form, toggle);
   const readReport = () => readPublicAccess(bucket, prefix, true);

@@ -3,11 +3,11 @@
 import type { ComponentChildren, ComponentType } from "preact";
 import { hasCode, messageOf } from "../../api/server_error.ts";
 import { settingSource, type XmlSetting } from "../../api/setting_source.ts";
-import type { Form, Values } from "../../forms/form.ts";
+import type { Form } from "../../forms/form.ts";
 import type { Tree } from "../../forms/xml_tree.ts";
 import { DialogButton } from "../../parts/dialog.tsx";
 import { EditorDialog, type EditorDialogProps } from "../../parts/editor_dialog.tsx";
-import { type Editor, useEditor } from "../../parts/use_editor.ts";
+import { type Editor, type Suggest, useEditor } from "../../parts/use_editor.ts";
 import { useLoad } from "../../parts/use_load.ts";
 
 export interface EditorProps {
@@ -31,8 +31,7 @@ interface FormSetting extends Pick<SettingKind, "title" | "hint"> {
   readonly name: XmlSetting;
   readonly form: Form<Tree>;
   readonly describe: (root: Tree) => ComponentChildren;
-  /** Returns the input with which the dialog opens. */
-  readonly suggest?: (root: Tree) => Values;
+  readonly suggest?: Suggest<Tree>;
   /** Returns the dialog's fields as its children, and any properties that are not the default. */
   readonly render: (editor: Editor<Tree>, bucket: string) => Partial<EditorDialogProps<Tree>>;
 }

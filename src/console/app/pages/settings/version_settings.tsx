@@ -19,7 +19,9 @@ export const VERSIONING = formSetting({
   form: VERSIONING_FORM,
   describe: (root) =>
     (textIn(root, "Status") || "Off") + (exclusionsOf(root) && `, except ${exclusionsOf(root)}`),
-  suggest: (root) => ({ status: textIn(root, "Status") === "Enabled" ? "Suspended" : "Enabled" }),
+  suggest: (_, opened) => ({
+    status: textIn(opened, "Status") === "Enabled" ? "Suspended" : "Enabled",
+  }),
   render: ({ values, document }) =>
     values["status"] === "Enabled"
       ? {

@@ -3,13 +3,12 @@
 import { useState } from "preact/hooks";
 import { describeUnknownActions } from "../../../../api/access/actions/unknown_actions.ts";
 import { memberPolicy } from "../../../../api/access/member_users.ts";
-import { messageOf } from "../../api/server_error.ts";
 import { PLACEHOLDERS } from "../../forms/placeholders.ts";
 import { formatPolicy, POLICY_FORM } from "../../forms/policy_forms.ts";
-import { Button } from "../../parts/button.tsx";
 import { ConfirmButton } from "../../parts/dialog.tsx";
 import { Current, describePolicy } from "../../parts/editor_dialog.tsx";
 import { Field } from "../../parts/field.tsx";
+import { Form, useSubmission } from "../../parts/form.tsx";
 import { Fault } from "../../parts/states.tsx";
 import { type Source, useEditor } from "../../parts/use_editor.ts";
 
@@ -44,27 +43,27 @@ export interface PolicyEditorProps {
 export function PolicyEditor({ label, source, holder, onDeleted }: PolicyEditorProps) {
   const editor = useEditor(source, POLICY_FORM, (old) => old ? {} : { text: FOLDER_TEMPLATE });
   const { document, error, hasChanged, values: { text = "" } } = editor;
-  const [outcome, setOutcome] = useState<{ isSaved?: boolean; fault?: string }>({});
+  const [isSaved, setSaved] = useState(false);
   const edit = (text: string) => {
     editor.change({ text });
-    setOutcome({});
+    setSaved(false);
   };
-  const save = async () => {
-    try {
-      if (text.trim() === "") throw new Error("The policy is empty.");
-      await editor.save();
-      setOutcome({ isSaved: true });
-    } catch (error) {
-      setOutcome({ fault: messageOf(error) });
-    }
-  };
+  const submission = useSubmission(async () => {
+    setSaved(false);
+    if (text.trim() === "") throw new Error("The policy is empty.");
+    await editor.save();
+    setSaved(true);
+  });
+  const { isBusy, fault } = submission;
   if (document === undefined) return error ? <Fault error={error} /> : <section aria-busy />;
   return (
-    <section>
+    <Form submission={submission}>
       <Field label={label} value={text} onChange={edit} rows={12} fault={findActionFault(text)} />
       {hasChanged && <Current>{describePolicy(document)}</Current>}
       <div class="buttons">
-        <Button onPress={save}>Save policy</Button>
+        <button type="submit" class="button plain" aria-busy={isBusy} disabled={isBusy}>
+          Save policy
+        </button>
         {holder !== undefined && document !== "" && (
           <ConfirmButton
             text="Delete inline policy"
@@ -74,11 +73,11 @@ export function PolicyEditor({ label, source, holder, onDeleted }: PolicyEditorP
             It will no longer apply to {holder}. This cannot be undone.
           </ConfirmButton>
         )}
-        <span class={outcome.fault ? "fault" : "hint"} role="status">
-          {outcome.isSaved ? "Saved" : outcome.fault}
+        <span class={fault ? "fault" : "hint"} role="status">
+          {isSaved ? "Saved" : fault}
         </span>
       </div>
-    </section>
+    </Form>
   );
 }
 
