@@ -1,12 +1,14 @@
 /** Tests the search for misspelled actions in a policy. */
 
 import { assertEquals } from "@std/assert";
+import { IAM_ACTION_NAMES } from "../../../src/api/access/actions/intended_action.ts";
 import {
   describeUnknownActions,
   findMisspelledRestriction,
 } from "../../../src/api/access/actions/unknown_actions.ts";
 import { memberPolicy } from "../../../src/api/access/member_users.ts";
 import { CANNED_POLICIES } from "../../../src/api/access/named_policies.ts";
+import { IAM_ACTIONS } from "../../../src/api/iam/run_action.ts";
 
 const suggest = (Statement) =>
   describeUnknownActions(JSON.stringify({ Statement })).map((it) => /mean "(.*)"/.exec(it)[1]);
@@ -40,6 +42,27 @@ Deno.test("actions of AWS and MinIO, matching wildcards and other services are n
   assertEquals(suggest([{ Action }]), []);
   const member = memberPolicy([{ bucket: "bkt", prefix: "", isWritable: true }]);
   assertEquals([member, ...CANNED_POLICIES.values()].flatMap(describeUnknownActions), []);
+});
+
+Deno.test("a clear misspelling of an IAM action or of a service is found, and nothing else", () => {
+  const meant = {
+    "iam:CreateUsr": "iam:CreateUser",
+    "IAM:deleteusers": "iam:DeleteUser",
+    "ima:CraeteUser": "iam:CreateUser",
+    "ss3:DeleteObject": "s3:DeleteObject",
+    "3s:*": "s3:*",
+    " s3:GetObject": "s3:GetObject",
+  };
+  const Statement = { Effect: "Deny", Action: Object.keys(meant) };
+  assertEquals(suggest(Statement), Object.values(meant));
+  assertEquals(typeof findMisspelledRestriction(JSON.stringify({ Statement })), "string");
+  const Action = [
+    ...Object.keys(IAM_ACTIONS).map((name) => `iam:${name.toLowerCase()}`),
+    ...["iam:PassRole", "iam:CreateLoginProfile", "iam:GetMFADevice", "iam:*", "iam:Get?ser"],
+    ...["ram:*", "oam:*", "sqs:*", "sts:*", "ec2:*", "kms:*", "admin:*", "s3tables:*", "s?:*"],
+  ];
+  assertEquals(suggest({ Action }), []);
+  assertEquals(Object.keys(IAM_ACTIONS).filter((name) => !IAM_ACTION_NAMES.includes(name)), []);
 });
 
 Deno.test("a typo is refused only where it would allow more than was meant", () => {

@@ -1,10 +1,11 @@
 /**
- * Finds misspelled S3 actions in a policy. IAM accepts them, as AWS does, so a Deny with a typo
+ * Finds misspelled actions in a policy. IAM accepts them, as AWS does, so a Deny with a typo
  * denies nothing. `zs3 policy put`, `zs3 doctor` and the console's browser code share this check.
  */
 
 import { closestString } from "@std/text";
 import { allActions, KNOWN_ACTIONS, MINIO_ACTIONS, OPERATION_ACTIONS } from "./action_names.ts";
+import { findIntendedAction } from "./intended_action.ts";
 
 /** The action to suggest for each spelling. An operation's name is often mistaken for an action. */
 const SUGGESTIONS = new Map<string, string>([
@@ -19,7 +20,8 @@ const NAME_CHARS_MAX = 80;
 
 /**
  * Returns a sentence for each `s3:` action or pattern that matches no action, with the nearest one
- * that does. A document that is not valid JSON is not examined.
+ * that does, and for each clear misspelling of another action or of a service. A document that is
+ * not valid JSON is not examined.
  */
 export function describeUnknownActions(document: string): string[] {
   const statements = listStatements(document);
@@ -43,20 +45,25 @@ export function findMisspelledRestriction(document: string): string | undefined 
 }
 
 function describeUnknown(actions: readonly unknown[]): string[] {
-  const unknown = new Set(actions.filter((it) => typeof it === "string")).values().filter((
-    action,
-  ) =>
-    /^s3:/i.test(action) &&
-    !KNOWN_ACTIONS.some((name) => matches(action.slice(3).toLowerCase(), name))
-  );
-  return unknown.take(REPORTED_MAX).map((action) => {
-    const shown = action.slice(0, NAME_CHARS_MAX);
-    const suggestions = action.includes("*") ? suggestPatterns() : SUGGESTIONS;
-    const nearest = suggestions.get(closestString(shown.slice(3), [...suggestions.keys()]));
-    const fault = /[*?]/.test(action) ? "matches no S3 action" : "is not an S3 action";
-    return `${JSON.stringify(shown)} ${fault}, so it matches no request. ` +
-      `Did you mean "s3:${nearest}"?`;
-  }).toArray();
+  return new Set(actions.filter((it) => typeof it === "string")).values()
+    .map((action) => /^s3:/i.test(action) ? findS3Fault(action) : findOtherFault(action))
+    .filter((fault) => fault !== undefined).take(REPORTED_MAX).toArray();
+}
+
+function findS3Fault(action: string): string | undefined {
+  if (KNOWN_ACTIONS.some((name) => matches(action.slice(3).toLowerCase(), name))) return undefined;
+  const shown = action.slice(0, NAME_CHARS_MAX);
+  const suggestions = action.includes("*") ? suggestPatterns() : SUGGESTIONS;
+  const nearest = suggestions.get(closestString(shown.slice(3), [...suggestions.keys()]));
+  const fault = /[*?]/.test(action) ? "matches no S3 action" : "is not an S3 action";
+  return `${JSON.stringify(shown)} ${fault}, so it matches no request. ` +
+    `Did you mean "s3:${nearest}"?`;
+}
+
+function findOtherFault(action: string): string | undefined {
+  const intended = action.length <= NAME_CHARS_MAX ? findIntendedAction(action) : undefined;
+  return intended && `${JSON.stringify(action)} is misspelled, so it matches no request. ` +
+      `Did you mean ${JSON.stringify(intended)}?`;
 }
 
 /** Matches `*` and `?` without backtracking. The browser cannot import the server's matcher. */
