@@ -3,7 +3,6 @@
 import { assertEquals } from "@std/assert";
 import { encryptionHeaders } from "../../../src/api/protocol/headers/encryption_headers.ts";
 import {
-  keepStoredDeletions,
   parseReplicationXml,
   replicationDocument,
 } from "../../../src/api/s3/replication/replication_document.ts";
@@ -228,18 +227,15 @@ Deno.test("replication rules read back in their order and form, except for mc", 
   ]);
 });
 
-Deno.test("a replication rule without a Filter copies deletions, unless it is stored without", () => {
+Deno.test("a replication rule copies deletions only if it asks for them, also without a Filter", () => {
   const parse = (members) =>
     parseReplicationXml(new TextEncoder().encode(
       `<ReplicationConfiguration><Rule><Status>Enabled</Status>${members}<Destination>` +
         "<Bucket>arn:aws:s3:::copy</Bucket></Destination></Rule></ReplicationConfiguration>",
     ))[0];
-  const off = "<DeleteMarkerReplication><Status>Disabled</Status></DeleteMarkerReplication>";
-  const forms = ["", "<Prefix>a/</Prefix>", "<Filter/>", off];
-  assertEquals(forms.map((it) => parse(it).copiesDeletions), [true, true, false, false]);
-  const target = { rules: [{ ...parse("<Prefix>a/</Prefix>"), copiesDeletions: false }] };
-  const sent = ["<Prefix>a/</Prefix>", "<Prefix>b/</Prefix>"].map(parse);
-  assertEquals(sent.map((it) => keepStoredDeletions(it, target).copiesDeletions), [false, true]);
+  const on = "<DeleteMarkerReplication><Status>Enabled</Status></DeleteMarkerReplication>";
+  const forms = ["", "<Prefix>a/</Prefix>", "<Filter/>", on];
+  assertEquals(forms.map((it) => parse(it).copiesDeletions), [false, false, false, true]);
 });
 
 Deno.test("a role's description and session duration change as Terraform changes them", async () => {

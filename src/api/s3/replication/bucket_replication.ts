@@ -14,7 +14,6 @@ import { requireReplication } from "./add_target.ts";
 import {
   arnOf,
   type DocumentRule,
-  keepStoredDeletions,
   parseReplicationXml,
   replicationDocument,
   resolveDestination,
@@ -56,11 +55,10 @@ async function setRules(
   if (caller.kind === "anonymous") throw new S3Error("AccessDenied");
   await requireAction({ request, caller, services }, "SetBucketTarget");
   const replication = await requireReplication(services);
-  await replication.targets.setRules(operation.bucket, (targets) => {
-    const targetOf = (rule: DocumentRule) => resolveDestination(targets, rule.destination);
-    const kept = rules.map((rule) => keepStoredDeletions(rule, targetOf(rule)));
-    return Map.groupBy(kept, (rule) => targetOf(rule).id);
-  });
+  await replication.targets.setRules(
+    operation.bucket,
+    (targets) => Map.groupBy(rules, (rule) => resolveDestination(targets, rule.destination).id),
+  );
   await replication.refresh();
 }
 

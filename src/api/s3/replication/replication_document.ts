@@ -72,15 +72,6 @@ export function parseReplicationXml(bytes: Uint8Array): DocumentRule[] {
   return rules;
 }
 
-/**
- * Returns the rule with the deletions of the stored rule that it repeats in S3's first format. That
- * format cannot show that a stored rule copies none, so sending it back must not turn them on.
- */
-export function keepStoredDeletions(rule: DocumentRule, target: ReplicationTarget): DocumentRule {
-  const old = target.rules.find(({ prefix, sent }) => sent?.isLegacy && prefix === rule.prefix);
-  return rule.sent?.isLegacy && old ? { ...rule, copiesDeletions: old.copiesDeletions } : rule;
-}
-
 function ruleMembers(rule: DocumentRule): Members {
   const { id: ID, prefix: Prefix, sent } = rule;
   const Status = rule.isEnabled ? "Enabled" : "Disabled";
@@ -123,8 +114,9 @@ function parseRule(rule: XmlElement, index: number): DocumentRule {
     id,
     priority: Number(priority),
     prefix: requirePrefix(parsePrefix(rule)),
-    // S3's first format has no switch, and always copies the delete markers of users.
-    copiesDeletions: sent.isLegacy || parseDeletions(rule),
+    // S3's first format has no switch, and S3 copies the delete markers of users for it. zs3 copies
+    // none, because its deletions also follow expiries and reach targets without versioning.
+    copiesDeletions: parseDeletions(rule),
     isEnabled,
     destination: parseDestination(rule.find("Destination")),
     sent,
