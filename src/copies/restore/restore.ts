@@ -71,7 +71,7 @@ export class Restore {
   /** Whether a source has offered any object or link. */
   isFound = false;
   hasWriteFailed = false;
-  /** Whether the folder had files that were never objects, such as those with unusable names. */
+  /** Whether the copy lacks a file's last change, or files that were never objects. */
   lacksContent = false;
   readonly #options: RestoreOptions;
   #transferredBytes = 0;
@@ -199,7 +199,10 @@ export class Restore {
     const doubts = [step.doubt];
     if (step.action === "keep") this.totals.newer++;
     else doubts.push(wanted.doubt, place.doubt, unset || undefined, check?.doubt);
-    if (wanted.kind === "object" && place.present === undefined) doubts.push(wanted.staleness);
+    if (wanted.kind === "object" && place.present === undefined && wanted.staleness) {
+      doubts.push(wanted.staleness);
+      this.lacksContent = true;
+    }
     if (step.action === "unchanged" || step.action === "update") doubts.push(place.unproved);
     // A link that its folder's record names is made by `makeEntries`, and does not get here.
     const isFlattened = wanted.kind === "object" && wanted.file !== undefined &&

@@ -41,13 +41,15 @@ Deno.test("a file is edited, and removed before its copy has the edit", async (t
     await server.must("PUT", "/docs/rewritten", "draft");
     const output = await restore("queued");
     assertMatch(output, MISSED);
-    assertNotMatch(output, /no problems/);
+    assertNotMatch(output, /complete as of|no problems/);
     for (const key of keys.slice(3)) assertMatch(await restore(key), /no problems/);
   });
 
   await t.step("after the copy has recorded the removal", async () => {
     await untilCopied(server);
-    assertMatch(await restore("recorded"), MISSED);
+    const output = await restore("recorded");
+    assertMatch(output, MISSED);
+    assertNotMatch(output, /complete as of/);
     assertMatch(await restore("unedited"), /no problems/);
   });
 });
