@@ -54,8 +54,8 @@ export function openIdentityServices(options: IdentityOptions): IdentityServices
   const dateGrants = async (document: string): Promise<number> => {
     const { scanGranted } = await import("./scan_granted.ts");
     // No other program changes the objects of a cluster.
-    if (clusterSecret === undefined) await scanGranted(store, document);
-    return clock.now();
+    const marginMs = clusterSecret === undefined ? await scanGranted(store, document) : 0;
+    return clock.now() + marginMs;
   };
   return {
     findDocuments,

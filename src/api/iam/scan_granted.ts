@@ -7,23 +7,30 @@ import { systemTimers, waitAtMost } from "../../base/async/timers.ts";
 import { allVersions } from "../../store/all_versions.ts";
 import { isOperatorBucketName, parseObjectPath } from "../../store/names.ts";
 import type { ObjectStore } from "../../store/object_store.ts";
+import { DATING_ERROR_MS_MAX } from "../../store/rules/replication_queue.ts";
 import { listGrantedPaths } from "./member_grants.ts";
 
 /** The wait for a large folder or a slow disk. It also covers the delay of the folder's watcher. */
 const SCAN_MS_MAX = 5_000;
 
-export async function scanGranted(store: ObjectStore, document: string): Promise<void> {
+/**
+ * Returns the time to add to the grant. It is 0 if the scan has seen every folder. Otherwise, the
+ * member's past begins only when no earlier change can still be dated by its discovery.
+ */
+export async function scanGranted(store: ObjectStore, document: string): Promise<number> {
   let isOver = false;
-  const scan = async (path: string): Promise<void> => {
+  const scan = async (path: string): Promise<boolean> => {
     const { bucket, key: prefix } = parseObjectPath(path);
     const info = isOperatorBucketName(bucket) ? await store.findBucket(bucket) : undefined;
-    if (info?.settings?.replication === undefined) return;
+    if (info?.settings?.replication === undefined) return true;
     for await (const _ of allVersions(store, bucket, { prefix, skipsHashing: true })) {
-      if (isOver) return;
+      if (isOver) return false;
     }
+    return !info.isMissing;
   };
   // A missing disk must not prevent a change of permissions.
-  const scans = Promise.allSettled(listGrantedPaths(document).map(scan));
-  await waitAtMost(systemTimers, SCAN_MS_MAX, scans);
+  const scans = listGrantedPaths(document).map((path) => scan(path).catch(() => false));
+  const results = await waitAtMost(systemTimers, SCAN_MS_MAX, Promise.all(scans));
   isOver = true;
+  return results?.every(Boolean) ? 0 : DATING_ERROR_MS_MAX;
 }

@@ -44,7 +44,11 @@ function limitKey(found: KeyReader, { record }: CopyReader, viewer: Viewer): Key
       if (it.id !== undefined && Math.max(it.fromMs, endOf(it)) > grantedMs) ids.add(it.id);
     }
     const shown = all.filter(({ id }) => id === undefined || ids.has(id));
-    return { grantedMs, ids, shown, isHidden: ids.size === 0 && shown.length < all.length };
+    const isHidden = ids.size === 0 && shown.length < all.length;
+    const [latest] = all;
+    const wasRemoved = isHidden && latest !== undefined && latest.id === undefined &&
+      latest.fromMs <= grantedMs;
+    return { grantedMs, ids, shown, isHidden, wasRemoved };
   };
   let deciding: ReturnType<typeof decide> | undefined;
   return {
@@ -54,6 +58,8 @@ function limitKey(found: KeyReader, { record }: CopyReader, viewer: Viewer): Key
       const state = await found.at(atMs);
       const limit = state.kind === "absent" ? undefined : await (deciding ??= decide());
       if (limit === undefined) return state;
+      // The latest state would return a lost file, but this one was gone before the grant.
+      if (atMs === Infinity && limit.wasRemoved) return { kind: "absent" };
       // A copy also holds versions that its record does not list.
       const isShown = state.kind === "object"
         ? limit.ids.has(state.stateId ?? stateIdOf(state.info)) ||

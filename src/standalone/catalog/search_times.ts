@@ -3,10 +3,9 @@
  * can be much later if the server was stopped, or if the watcher did not report it.
  */
 
+import { DATING_ERROR_MS_MAX } from "../../store/rules/replication_queue.ts";
 import type { Catalog } from "./catalog.ts";
 
-/** The error in the time of a change that the manual allows. */
-const TOLERANCE_MS = 60_000;
 /** The interval for storing a search. It bounds the additional uncertainty after a crash. */
 const STORE_INTERVAL_MS = 12 * 3_600_000;
 
@@ -57,7 +56,7 @@ export class SearchTimes {
     // A file keeps its change time when its folder is moved.
     const evidenceMs = Math.min(quietUntilMs, ctimeMs > startedMs ? ctimeMs : Infinity);
     const unseenMs = evidenceMs === Infinity ? wholeMs : evidenceMs;
-    return Date.now() - unseenMs > TOLERANCE_MS ? unseenMs : undefined;
+    return Date.now() - unseenMs > DATING_ERROR_MS_MAX ? unseenMs : undefined;
   }
 
   /** Stores the times from which the next process must assume that files have changed. */
@@ -65,7 +64,7 @@ export class SearchTimes {
     const nowMs = Date.now();
     await Promise.all(
       this.#searches.entries().map(([bucket, { quietUntilMs = nowMs }]) =>
-        this.#store(bucket, nowMs - quietUntilMs > TOLERANCE_MS ? quietUntilMs : nowMs)
+        this.#store(bucket, nowMs - quietUntilMs > DATING_ERROR_MS_MAX ? quietUntilMs : nowMs)
       ),
     );
   }

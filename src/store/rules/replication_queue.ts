@@ -52,6 +52,9 @@ export type VersionRemoval =
 /** Above this size, a new file waits for a search of any length, which may show it to be moved. */
 export const REUSED_BYTES_MIN = 64 * KiB;
 
+/** The error in the time of a change that the manual allows. A later discovery has `unseenMs`. */
+export const DATING_ERROR_MS_MAX = 60_000;
+
 const QUEUE_PREFIX = "replication:";
 /** The stand-in for a target that names a bucket's queue for the detection of mass changes. */
 export const COUNTED_QUEUE = { id: "counted-changes" } as const;

@@ -3,6 +3,7 @@
 import { assertEquals, assertMatch, assertNotMatch } from "@std/assert";
 import { existsSync } from "node:fs";
 import { addMember, memberPolicy } from "../../../src/api/access/member_users.ts";
+import { FileIndex } from "../../../src/standalone/file_index.ts";
 import { administrator, endpointOf } from "../../support/clients/actions.ts";
 import { textOf } from "../../support/clients/s3_client.ts";
 import { bothCopies, settleCopies } from "../../support/copies/past_copies.ts";
@@ -87,6 +88,36 @@ Deno.test("a member's past begins when the folder is granted", async (t) => {
       assertEquals((await clientOf(server.url, carol).send("GET", url)).status, 404);
     },
   );
+
+  await t.step("an earlier removal by hand does not fail her restore of the folder", async () => {
+    const { code, output } = await restore("family");
+    assertEquals([code, await read("family/by-hand.txt")], [0, 404], output);
+    assertNotMatch(output, /by-hand|administrator/);
+  });
+
+  await t.step("a removal that the scan before a grant has missed is withheld too", async () => {
+    await server.must("PUT", "/work/unscanned.txt", "first");
+    await settleCopies(server);
+    const { listVersions } = FileIndex.prototype;
+    FileIndex.prototype.listVersions = () => Promise.reject(new Error("the disk is failing"));
+    const asDave = (action: string, fields: object) => iam(action, { ...fields, UserName: "dave" });
+    const added = await addMember(asDave, "dave", foldersOf("work"))
+      .finally(() => FileIndex.prototype.listVersions = listVersions);
+    // The server cannot distinguish this from an earlier removal that it discovers only now.
+    Deno.removeSync(`${temp.path}/data/work/unscanned.txt`);
+    assertEquals(await read("work/unscanned.txt"), 404);
+    await settleCopies(server);
+    const dave = { accessKeyId: "dave", secretAccessKey: textOf(added, "SecretAccessKey") };
+    const { code, output } = await zs3(
+      dave,
+      runInProcess,
+      "restore",
+      "work/unscanned.txt",
+      "--yes",
+    );
+    assertEquals([code, await read("work/unscanned.txt")], [1, 404], output);
+    assertNotMatch(await list(dave, { bucket: "work" }), /unscanned/);
+  });
 
   await t.step("she gets what ended later, and the versions that S3 shows her", async () => {
     await server.must("PUT", "/family/recipe.txt", "second");
