@@ -428,6 +428,24 @@ Deno.test("the sums of a large file go to the disk as they are computed", async 
   assert(Deno.statSync(sumsPath(temp.path)).size < content.size / 5000);
 });
 
+Deno.test("a large file keeps its saved sums if saving them again fails", async () => {
+  await using temp = await TempDir.make();
+  Deno.mkdirSync(`${temp.path}/.index`);
+  const content = { hash: md5(BODY), size: 1040 * MiB };
+  let hasRoom = true;
+  using sums = new SumStore({ table: new SumTable(temp.path, diskFiles), hasRoom: () => hasRoom });
+  for (hasRoom of [true, false]) {
+    await using recorder = sums.record();
+    for (let count = 0; count < 1040; count++) recorder.update(BODY.subarray(0, MiB));
+    await recorder.save(content.hash);
+  }
+  const listFound = () => [0, content.size - 1].map((offset) => !!sums.find(content, offset));
+  assertEquals(listFound(), [true, true]);
+  // Wrong sums that cannot be replaced must not fail a sound file.
+  sums.distrustSaved(content);
+  assertEquals(listFound(), [false, true]);
+});
+
 Deno.test("the sums of the smallest files take under 0.1% of their space", async () => {
   await using temp = await TempDir.make();
   Deno.mkdirSync(`${temp.path}/.index`);

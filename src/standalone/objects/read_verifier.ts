@@ -98,6 +98,7 @@ export class FileVerifier implements RangeVerifier {
         return await unlessGone(this.#context.learner.learnBriefly(this.#file, offset));
       },
       prove: () => this.#prove(reader),
+      noteWrongSum: () => this.#context.sums.distrustSaved(this.#file.content),
     };
   }
 

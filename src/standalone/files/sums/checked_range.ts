@@ -11,6 +11,8 @@ export interface PieceCheck {
   mayGoUnchecked(offset: number): Promise<boolean>;
   /** Compares the whole file with its hash, and replaces its sums. Throws unless it is sound. */
   prove(): Promise<void>;
+  /** Reports that a sum has differed, although `prove` has found the file sound. */
+  noteWrongSum(): void;
 }
 
 /** Returns a short range without waiting, or undefined unless one run confirms it. */
@@ -91,6 +93,7 @@ export class CheckedRange implements ChunkSource {
     await this.#file.fill(pieces, start, isPaced);
     if (!matchesRun(run, start, pieces)) {
       await this.#prove();
+      this.#check.noteWrongSum();
       return 0;
     }
     if (!isEdge) return whole;

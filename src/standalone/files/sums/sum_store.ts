@@ -46,11 +46,19 @@ export function isLiveDraft(id: number): boolean {
   return -id >= Math.floor(performance.timeOrigin) * DRAFT_IDS_PER_MS;
 }
 
+interface Cached {
+  readonly runs: readonly Run[];
+  /** Whether the runs could not be saved. They cover only the end of a file above 1 GiB. */
+  readonly isUnsaved: boolean;
+  /** Whether the saved runs are wrong, and could not be replaced. */
+  isSavedWrong?: boolean;
+}
+
 export class SumStore implements Disposable {
   readonly #table: SumTable | undefined;
   readonly #hasRoom: () => boolean;
   /** The run that was read last, or the runs that could not be saved, by id. */
-  readonly #cached = new LRUCache<number, { runs: readonly Run[]; isUnsaved: boolean }>({
+  readonly #cached = new LRUCache<number, Cached>({
     maxSize: CACHED_BYTES_MAX,
     sizeCalculation: ({ runs }) =>
       runs.reduce((bytes, { sums }) => bytes + sums.length + RUN_OVERHEAD_BYTES, 1),
@@ -67,10 +75,16 @@ export class SumStore implements Disposable {
     const contains = ({ start, end }: Run) => start <= offset && offset < end && end <= size;
     const cached = this.#cached.get(id);
     const known = cached?.runs.find(contains);
-    if (known !== undefined || cached?.isUnsaved) return known;
+    if (known !== undefined || cached?.isSavedWrong) return known;
     const run = this.#table?.list(id, offset, 1).find(contains);
-    if (run !== undefined) this.#cached.set(id, { runs: [run], isUnsaved: false });
+    if (run && !cached?.isUnsaved) this.#cached.set(id, { runs: [run], isUnsaved: false });
     return run;
+  }
+
+  /** Ignores the saved runs, which a sound file has contradicted, unless they have been replaced. */
+  distrustSaved({ hash }: Content): void {
+    const cached = this.#cached.peek(sumsIdOf(hash));
+    if (cached?.isUnsaved) cached.isSavedWrong = true;
   }
 
   /** Returns whether reading the content could add a run at the offset. */
@@ -98,7 +112,7 @@ export class SumStore implements Disposable {
         const id = sumsIdOf(hash);
         const isBegun = draft === undefined || await this.#copy([draft], id);
         if (isBegun && this.#write(id, held)) this.#cached.delete(id);
-        else this.#cached.set(id, { runs: held, isUnsaved: true });
+        else this.#cached.set(id, { ...this.#cached.peek(id), runs: held, isUnsaved: true });
       },
       [Symbol.asyncDispose]: async () => {
         if (draft !== undefined) await this.remove(draft.id);
