@@ -10,6 +10,7 @@ import { findSpace } from "../../base/disk/disk_usage.ts";
 import { ignoreUnreadable, unlessUnreadable } from "../../base/disk/files.ts";
 import { replaceFile } from "../../base/disk/small_files.ts";
 import { unlessThrown } from "../../base/errors.ts";
+import { DAY_MS } from "../../base/quantities.ts";
 import { shell } from "../../base/shell.ts";
 import { StartError } from "../../base/start_error.ts";
 import { KEPT_FOLDER } from "../../jobs/maintenance/backup.ts";
@@ -38,6 +39,8 @@ interface Loss {
 }
 
 const NO_ROOM = `, and ${KEPT_FOLDER} has no room for the missing files`;
+/** The greatest age of a regular job's output at its last backup. It allows for a monthly job. */
+const OUTPUT_AGE_MS_MAX = 40 * DAY_MS;
 
 export class BackupLosses {
   readonly #context: BackupContext;
@@ -73,23 +76,23 @@ export class BackupLosses {
    * good. `isDropped` receives the absolute path of a file in the previous backup.
    */
   async requireKept(isDropped: (path: string) => boolean): Promise<void> {
-    const { files, previous, target } = this.#context;
+    const { files, previous } = this.#context;
     if (previous === undefined) return;
+    const refusals: StartError[] = [];
     for (const bucket of this.#replacements.keys()) {
       if (!this.#isGuarded(previous, bucket)) continue;
       const { absent, total } = await this.#findAbsent(previous, bucket);
       if (2 * absent.length <= total || !absent.some(({ path }) => isDropped(path))) continue;
-      // A job that replaces its output under new names, such as a nightly dump, empties nothing.
-      const shrinkage = await this.#measure(this.#walk(previous.tree, bucket)) -
-        await this.#measure(this.#walk(target.tree, bucket));
       // Files that arrive after a refusal do not answer it. The record goes with that backup.
       const refusal = `${previous.tree.dataDir}/.index/refused-${bucket}`;
-      if (2 * shrinkage <= await this.#measure(absent) && !files.stat(refusal)) continue;
+      if (!files.stat(refusal) && await this.#isReplacedOutput(previous, bucket, absent)) continue;
       await this.#requireMoved(previous, bucket, { absent, total }, NO_ROOM).catch((error) => {
-        if (error instanceof StartError) unlessThrown(Error, () => files.create(refusal).close());
-        throw error;
+        if (!(error instanceof StartError)) throw error;
+        unlessThrown(Error, () => files.create(refusal).close());
+        refusals.push(error);
       });
     }
+    if (refusals[0] !== undefined) throw refusals[0];
   }
 
   /**
@@ -106,6 +109,28 @@ export class BackupLosses {
       const path = target.tree.records.replacementPath(bucket);
       await replaceFile(files, path, isFinal ? id : provisional);
     }
+  }
+
+  /**
+   * Returns whether a job seems to have replaced its output under new names, as a nightly dump
+   * does: most absent files were recent, and new files have at least half their size.
+   */
+  async #isReplacedOutput(
+    previous: Previous,
+    bucket: string,
+    absent: readonly FoundFile[],
+  ): Promise<boolean> {
+    const { files, target } = this.#context;
+    const recentMs = this.#findBackupMs(previous) - OUTPUT_AGE_MS_MAX;
+    const old = absent.filter(({ path }) => (files.stat(path)?.mtimeMs ?? 0) < recentMs);
+    if (2 * old.length >= absent.length) return false;
+    const shrinkage = await this.#measure(this.#walk(previous.tree, bucket)) -
+      await this.#measure(this.#walk(target.tree, bucket));
+    return 2 * shrinkage <= await this.#measure(absent);
+  }
+
+  #findBackupMs({ tree }: Previous): number {
+    return this.#context.files.statExpected(catalogPath(tree.dataDir))?.mtimeMs ?? 0;
   }
 
   #isSuspect(previous: Previous, bucket: string): boolean {
@@ -141,8 +166,7 @@ export class BackupLosses {
   }
 
   async #findAbsent(previous: Previous, bucket: string): Promise<Loss> {
-    const { files } = this.#context;
-    const backedUpMs = files.statExpected(catalogPath(previous.tree.dataDir))?.mtimeMs ?? 0;
+    const backedUpMs = this.#findBackupMs(previous);
     const isRemembered = this.#isContinued && Date.now() - backedUpMs < MISSING_MS_MAX;
     const absent: FoundFile[] = [];
     let total = 0;

@@ -170,6 +170,18 @@ Deno.test("a backup keeps an emptied bucket that .missing cannot hold", options,
   assertEquals(it.saved(), []);
 });
 
+Deno.test("new files do not hide that a bucket has lost its old files", options, async () => {
+  await using it = await open("an ordinary bucket");
+  const keys = keysOf(19);
+  it.add(keys, 2);
+  for (const key of keys) Deno.utimeSync(`${it.folder}/${key}`, 1e9, 1e9);
+  await it.backUp();
+  for (const key of keys) Deno.removeSync(`${it.folder}/${key}`);
+  it.add(keys.slice(0, 10).map((key) => `later${key}`), 2);
+  await assertRejects(it.backUp, StartError, "has no room");
+  assertEquals(it.saved(), keys);
+});
+
 type World = Awaited<ReturnType<typeof open>>;
 
 /** Each change follows a backup of the files `keys`, and may return the flags for the next one. */
