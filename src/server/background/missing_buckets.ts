@@ -15,7 +15,8 @@ export function withCopies(
     const reports = all.filter(({ bucket }) => bucket === problem.subject);
     if (reports.length === 0) return problem;
     const sorted = reports.toSorted((a, b) => Number(!!findGap(a)) - Number(!!findGap(b)));
-    return { ...problem, safety: sorted.map(describeCopy).join(". ") };
+    // The one-line form for pipes and logs has only the message and the actions.
+    return { ...problem, message: [problem.message, ...sorted.map(describeCopy)].join(". ") };
   });
 }
 

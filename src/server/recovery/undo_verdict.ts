@@ -22,6 +22,8 @@ export async function withUndoVerdict(
   if (order.isDownload) return await restore(send);
   const { holds } = server.replication;
   const startedMs = Date.now();
+  const isRefill = access.isAdmin && !order.isDryRun &&
+    (await server.store.findBucket(order.bucket))?.isMissing === true;
   let hasReplaced = false;
   let report: RestoreReport;
   try {
@@ -37,25 +39,25 @@ export async function withUndoVerdict(
   }
   // A user's report covers only the files that the user may read.
   const isWhole = access.isAdmin && isWholeBucket(order);
-  await judge(server, { ...order, isWhole }, report, startedMs, send).catch(() => {});
+  await judge(server, { ...order, isWhole, isRefill }, report, startedMs, send).catch(() => {});
   return report;
 }
 
 async function judge(
   server: RunningServer,
-  order: RestoreOrder & { readonly isWhole: boolean },
+  order: RestoreOrder & { readonly isWhole: boolean; readonly isRefill: boolean },
   report: RestoreReport,
   startedMs: number,
   send: Emit,
 ): Promise<void> {
-  const { bucket, isWhole } = order;
+  const { bucket, isWhole, isRefill } = order;
   const { added, replaced, removed, unchanged, bytes } = report;
   const hasChanges = added + replaced + removed > 0;
   // A preview that finds nothing to undo counts too, because the operator would not confirm it.
   if (order.isDryRun ? hasChanges || !isWhole : !hasChanges && !isWhole) return;
   const { holds } = server.replication;
   await holds.read();
-  const endMs = performance.now() + (isWhole ? Infinity : PARTIAL_MS_MAX);
+  const endMs = performance.now() + (isWhole || isRefill ? Infinity : PARTIAL_MS_MAX);
   let interruption: unknown;
   const compare: Compare = async (selection, replacedMax) => {
     if (isWhole && selection.path === "" && selection.atMs === order.atMs) {
@@ -90,7 +92,14 @@ async function judge(
     return previewed && !differs ? { report: previewed, replacedKeys } : undefined;
   };
   const undone = await findUndoneBursts(holds.listBursts(bucket).flat(), compare);
-  if (undone.length > 0) await holds.recordUndone(bucket, undone, startedMs);
+  if (undone.length === 0) return;
+  await holds.recordUndone(bucket, undone, startedMs);
+  // A refill replaces nothing, so the operator has no choice of a time to confirm.
+  const { failed, leftOut, notVerified } = report.account;
+  if (isRefill && failed + leftOut + notVerified === 0 && await holds.endUndone(bucket)) {
+    const message = `${bucket}: everything is back, so its mass change needs no answer`;
+    await send({ kind: "remark", message });
+  }
 }
 
 function isWholeBucket({ path, atMs, entries, undeletes }: RestoreOrder): boolean {

@@ -11,8 +11,9 @@ for (const place of ["a served disk", "a bucket's disk"]) {
     await home.unplug();
     for (const isRestarted of [false, true]) {
       if (isRestarted) await home.restart();
-      const { safety, actions } = await findOutage(home);
-      assertEquals(safety, `The copy in ${home.root}/mirror has all the files that zs3 has seen`);
+      const { actions } = await findOutage(home);
+      const { text } = await home.command("status");
+      assertMatch(text, /^! .* The copy in \S+\/mirror has all the files .*`zs3 restore photos/m);
       const commands = actions.flatMap(({ command }) => command ?? []);
       assertMatch(commands.join("\n"), /^zs3 restore photos\nmkdir /);
     }

@@ -75,6 +75,25 @@ testHome(
   },
 );
 
+for (const isComplete of [true, false]) {
+  const name = isComplete
+    ? "a refill that brings every file back leaves no problem"
+    : "a refill does not answer the overwriting of many files";
+  testHome(name, "a served folder", async (home) => {
+    const isHeld = async () => /unusually large share/.test((await home.command("status")).text);
+    await change(home, "for n in {1..40}; do echo $n >$n; done");
+    await change(home, isComplete ? "rm {6..40}" : "for n in {6..40}; do echo garbage >$n; done");
+    await until(isHeld, "the report of the mass change");
+    await home.shell(REPLACE_FOLDER);
+    const text = await restore(home);
+    assertMatch(text, /restored 40 files/);
+    await home.untilCopied();
+    assertEquals(/everything is back/.test(text), isComplete);
+    assertEquals(await isHeld(), !isComplete);
+    assertEquals((await home.command("status")).code, isComplete ? 0 : 1);
+  });
+}
+
 testHome("replaced dumps that do not fit keep no bucket down", "a served folder", async (home) => {
   for (let n = 1; n <= 6; n++) {
     await change(home, `rm -f dump*; head -c 7M /dev/urandom >dump${n}`);
@@ -121,7 +140,7 @@ testHome(
     await home.stop();
     await home.shell(`${REPLACE_FOLDER}; chmod u+w ${home.root}/mirror/photos/album`);
     await home.start();
-    assertMatch((await findOutage(home)).safety, /may lack files, because it has not received 1 /);
+    assertMatch((await findOutage(home)).message, /may lack files, because it has not received 1 /);
     await restore(home);
     assertEquals(await home.client.get("photos", "album/again"), "again\n");
   },

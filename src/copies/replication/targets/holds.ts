@@ -198,6 +198,20 @@ export class Holds {
     await this.#change(({ held }) => ({ held: held.map(mark) }));
   }
 
+  /** Ends the bucket's mass changes whose bursts are all undone. Returns whether no hold is left. */
+  async endUndone(bucket: string): Promise<boolean> {
+    const isOwn = ({ problem }: Hold): boolean => problem.subject === bucket;
+    const isOver = (hold: Hold): boolean =>
+      isOwn(hold) && hold.undo?.isOutdated === false &&
+      hold.bursts?.every(({ isUndone }) => isUndone) === true;
+    await this.#change(({ answers }) => ({
+      answers: answers + 1,
+      held: this.#list(LAPSE_MS).filter((hold) => !isOver(hold)),
+    }));
+    await this.read();
+    return !this.#list(LAPSE_MS).some(isOwn);
+  }
+
   /** Notes that an object was overwritten or deleted, so that no earlier undo vouches for it. */
   async noteReplacement(bucket: string, timeMs: number): Promise<void> {
     if (this.listBursts(bucket).length === 0) {
