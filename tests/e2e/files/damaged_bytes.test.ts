@@ -8,6 +8,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { AwsClient } from "aws4fetch";
 import { Buffer } from "node:buffer";
+import { hash } from "node:crypto";
 import { removeDatabase } from "../../../src/base/disk/rebuildable_database.ts";
 import { sumsPath } from "../../../src/standalone/files/sums/sum_table.ts";
 import { md5, patternBytes } from "../../support/bytes.ts";
@@ -21,6 +22,12 @@ import { TempDir } from "../../support/temp_dir.ts";
 
 const MiB = 1024 * 1024;
 const SSE = { "x-amz-server-side-encryption": "AES256" };
+const CUSTOMER_KEY = Buffer.alloc(32, 7);
+const SSE_C = {
+  "x-amz-server-side-encryption-customer-algorithm": "AES256",
+  "x-amz-server-side-encryption-customer-key": CUSTOMER_KEY.toString("base64"),
+  "x-amz-server-side-encryption-customer-key-md5": hash("md5", CUSTOMER_KEY, "base64"),
+};
 const signer = new AwsClient({
   accessKeyId: "minioadmin",
   secretAccessKey: "minioadmin",
@@ -53,6 +60,19 @@ const WRITERS = {
     await server.put(`/bkt/${key}`, bytes, SSE);
     return { isEncrypted: true };
   },
+  async "customer-key"({ server, key, bytes }) {
+    await server.put(`/bkt/${key}`, bytes, SSE_C);
+    return { isEncrypted: true, keyHeaders: SSE_C };
+  },
+  async form({ server, key, bytes }) {
+    const body = new FormData();
+    body.set("key", key);
+    body.set("file", new Blob([bytes]), key);
+    const { status, received } = await receive(
+      new Request(`${server.url}/bkt`, { method: "POST", body }),
+    );
+    assertEquals(status, 204, received.toString());
+  },
   async "by-hand"({ server, key, bytes }) {
     await Deno.writeFile(`${server.dataDir}/${key}`, bytes);
     await Deno.utime(`${server.dataDir}/${key}`, 1e9, 1e9);
@@ -81,13 +101,16 @@ const READERS = {
   },
   async website(object) {
     const { server, key, query, bytes } = object;
-    if (query !== "") return await READERS.whole(object); // A website has no versions.
+    // A website has no versions, and accepts no customer's key.
+    if (query !== "" || object.keyHeaders) return await READERS.whole(object);
     // As its own proxy, the server receives a host name that needs no DNS.
     using client = Deno.createHttpClient({ proxy: { url: server.url } });
     const reply = await receive(new Request(`http://bkt.site.localhost/${key}`), { client });
     assertNoWrongByte(object, reply, 0, bytes.length);
   },
-  async zip({ server, key, query, bytes, lacksSums }) {
+  async zip(object) {
+    const { server, key, query, bytes, lacksSums, keyHeaders } = object;
+    if (keyHeaders) return await READERS.whole(object); // A link cannot carry a customer's key.
     const link = await signer.sign(`${server.url}/bkt/${key}?${query}`, {
       aws: { signQuery: true },
     });
@@ -108,9 +131,16 @@ const READERS = {
   async "part-copy"(object, random) {
     const { start, end } = around(object, random);
     const range = { "x-amz-copy-source-range": `bytes=${start}-${end - 1}` };
-    assertEquals(await copyPart(object.server, object.source, "laundered", range), false);
+    const headers = { ...range, ...sourceKeyHeaders(object) };
+    assertEquals(await copyPart(object.server, object.source, "laundered", headers), false);
   },
 };
+
+function sourceKeyHeaders({ keyHeaders = {} }) {
+  return Object.fromEntries(
+    Object.entries(keyHeaders).map(([name, it]) => [name.replace("amz", "amz-copy-source"), it]),
+  );
+}
 
 function around({ at, bytes }, random) {
   const reach = random.pick([1, 100, 70_000, 600_000]);
@@ -133,7 +163,8 @@ async function receive(request: Request, init = {}) {
 }
 
 async function download(object, url, start, end, headers = {}) {
-  assertNoWrongByte(object, await receive(await signer.sign(url, { headers })), start, end);
+  const request = await signer.sign(url, { headers: { ...headers, ...object.keyHeaders } });
+  assertNoWrongByte(object, await receive(request), start, end);
 }
 
 function assertNoWrongByte({ bytes, lacksSums }, { status, received, isComplete }, start, end) {
@@ -144,9 +175,10 @@ function assertNoWrongByte({ bytes, lacksSums }, { status, received, isComplete 
   assert(received.equals(bytes.subarray(start, start + received.length)), "a wrong byte arrived");
 }
 
-async function assertNoCopy({ server, source }, headers) {
+async function assertNoCopy(object, headers) {
+  const { server, source } = object;
   const { text } = await server.send("PUT", "/bkt/laundered", {
-    headers: { "x-amz-copy-source": source, ...headers },
+    headers: { "x-amz-copy-source": source, ...sourceKeyHeaders(object), ...headers },
   });
   assert(text.includes("<Code>InternalError"), text);
   assertEquals((await server.send("HEAD", "/bkt/laundered")).status, 404);
@@ -192,6 +224,11 @@ for (const seed of seedsToRun([1, 2])) {
     const index = "<IndexDocument><Suffix>index.html</Suffix></IndexDocument>";
     await server.put("/bkt?website", `<WebsiteConfiguration>${index}</WebsiteConfiguration>`);
     await server.enableVersioning();
+    const Action = ["s3:GetObject", "s3:PutObject"];
+    const Statement = [{ Effect: "Allow", Principal: "*", Action, Resource: "arn:aws:s3:::bkt/*" }];
+    await server.send("PUT", "/bkt?policy", {
+      body: JSON.stringify({ Version: "2012-10-17", Statement }),
+    });
     const objects = [];
     for (const writer of Object.keys(WRITERS)) {
       for (const reader of Object.keys(READERS)) {
@@ -211,8 +248,9 @@ for (const seed of seedsToRun([1, 2])) {
       });
     }
     await server.untilDamaged(...objects.filter(({ query }) => query).map(({ key }) => key));
-    for (const { key, bytes } of current) {
-      assertEquals(md5((await server.send("GET", `/bkt/${key}`)).bytes), md5(bytes), key);
+    for (const { key, bytes, keyHeaders: headers } of current) {
+      const reply = await server.send("GET", `/bkt/${key}`, { headers });
+      assertEquals(md5(reply.bytes), md5(bytes), key);
     }
     assertEquals((await server.status()).scrub.repairedCount, current.length);
   });
