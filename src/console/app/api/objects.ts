@@ -120,6 +120,11 @@ export function folderEntry(key: string): Entry {
   return { key, isFolder: true, sizeBytes: 0, modified: undefined };
 }
 
+/** Returns a key up to its last slash, or "" if it has none. A folder's key is returned whole. */
+export function folderOf(key: string): string {
+  return key.slice(0, key.lastIndexOf("/") + 1);
+}
+
 /** Returns the date by which an entry is shown and sorted. */
 export function dateOf<Modified>(
   { fileDate, modified }: Pick<Entry, "fileDate"> & { readonly modified: Modified },

@@ -1,6 +1,7 @@
 /** The dialogs that rename, move and copy objects and folders. */
 
 import { useState } from "preact/hooks";
+import { folderOf } from "../../api/objects.ts";
 import { Dialog } from "../../parts/dialog.tsx";
 import { Field, useField } from "../../parts/field.tsx";
 import { counted, formatCount } from "../../parts/format.ts";
@@ -123,7 +124,6 @@ function leavesFolder(
 ): boolean {
   if (plan.verb === "copied") return false;
   // A search result can be in a subfolder of `from`.
-  const folderOf = (key: string): string => key.slice(0, key.lastIndexOf("/") + 1);
   return plan.bucket !== bucket ||
     entries.some(({ key }) => !(plan.to + key.slice(plan.from.length)).startsWith(folderOf(key)));
 }

@@ -4,6 +4,7 @@
  */
 
 import { type History, historyPages, type HistoryQuery } from "../../api/history.ts";
+import { folderOf } from "../../api/objects.ts";
 import { messageOf } from "../../api/server_error.ts";
 import { counted } from "../../parts/format.ts";
 import type { Selection } from "./selection.ts";
@@ -16,7 +17,7 @@ export async function findLeftBehind(
   const files = new Set(entries.flatMap(({ key, isFolder }) => isFolder ? [] : key));
   const queries: Pick<HistoryQuery, "path" | "depth">[] = [
     ...entries.flatMap(({ key, isFolder }) => isFolder ? { path: key, depth: "all" as const } : []),
-    ...Map.groupBy(files, (key) => key.slice(0, key.lastIndexOf("/") + 1)).entries()
+    ...Map.groupBy(files, folderOf).entries()
       .map(([folder, [key = "", other]]) =>
         other ? { path: folder, depth: "level" as const } : { path: key, depth: "file" as const }
       ),
