@@ -48,9 +48,19 @@ const ACTIONS = {
   list: ["ListBucket", "ListBucketVersions"],
   write: ["PutObject"],
   delete: ["DeleteObject", "DeleteObjectVersion"],
+  inspect: ["GetObjectTagging", "GetObjectVersionTagging", "GetObjectAcl", "GetObjectVersionAcl"],
+  tag: [
+    "PutObjectTagging",
+    "PutObjectVersionTagging",
+    "DeleteObjectTagging",
+    "DeleteObjectVersionTagging",
+  ],
+  lock: ["PutObjectRetention", "PutObjectLegalHold"],
+  shareObjects: ["PutObjectAcl", "PutObjectVersionAcl"],
   share: ["PutBucketAcl"],
   configure: SETTINGS.filter((it) => !it.startsWith("Get") && it !== "PutBucketAcl").concat(
-    "DeleteBucketPolicy",
+    ["DeleteBucketPolicy", "DeleteBucketWebsite", "PutBucketTagging"],
+    ["PutBucketPublicAccessBlock", "PutBucketOwnershipControls", "PutReplicationConfiguration"],
   ),
 } as const;
 
@@ -80,7 +90,7 @@ export async function answerPublicAccess(
   }
   const bucket = await requireAvailableBucket(services.store, name);
   const actions = (Object.keys(ACTIONS) as PublicAction[])
-    .filter((action) => !isReadOnly(name) || (action !== "write" && action !== "delete"));
+    .filter((action) => !isReadOnly(name) || !["write", "delete", "tag"].includes(action));
   const grants: PublicGrant[] = [];
   for (const action of actions) grants.push(...await listGrants(asking, bucket, action, prefix));
   const checksObjects = findQuery(request, "objects") === "true" &&

@@ -141,6 +141,37 @@ Deno.test("a bucket whose settings anyone can change is not reported as private"
   assertEquals([await removeRules(), await listActions()], [204, ["configure"]]);
 });
 
+Deno.test("a public grant of only tags or object ACLs is reported", async () => {
+  const server = await openTestServer();
+  const admin = server.as("admin");
+  await admin("PUT", "/site");
+  await admin("PUT", "/site/a/one.txt", { body: "1" });
+  const tags = {
+    body: "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>",
+  };
+  const cases = [
+    ["PutObjectAcl", "shareObjects", "PUT", "acl", { headers: { "x-amz-acl": "private" } }],
+    ["PutObjectTagging", "tag", "PUT", "tagging", tags],
+    ["DeleteObjectTagging", "tag", "DELETE", "tagging", {}],
+    ["GetObjectTagging", "inspect", "GET", "tagging", {}],
+  ] as const;
+  for (const [name, action, method, query, message] of cases) {
+    const Statement = {
+      Effect: "Allow",
+      Principal: "*",
+      Action: `s3:${name}`,
+      Resource: `${ARN}/a/*`,
+    };
+    await admin("PUT", "/site?policy", {
+      body: JSON.stringify({ Version: "2012-10-17", Statement }),
+    });
+    const { status } = await server.as("anonymous")(method, `/site/a/one.txt?${query}`, message);
+    assert(status < 300, `${name}: ${status}`);
+    const { grants } = JSON.parse((await admin("GET", "/_zs3/public-access?bucket=site")).text);
+    assertEquals(grants, [{ action, pattern: "a/*", outcome: "allowed", source: "policy" }]);
+  }
+});
+
 Deno.test("only a caller who may read the policy gets the report", async () => {
   const server = await openTestServer();
   await server.as("admin")("PUT", "/site");

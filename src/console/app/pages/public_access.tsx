@@ -20,6 +20,10 @@ const VERBS = {
   list: "list",
   write: "upload to",
   delete: "delete",
+  inspect: "read the tags or ACLs of",
+  tag: "change the tags of",
+  lock: "change the retention or legal hold of",
+  shareObjects: "change the ACLs of the objects in",
   share: "change the ACL of",
   configure: "change the settings of",
 };
