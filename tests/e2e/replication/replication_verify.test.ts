@@ -6,6 +6,7 @@ import { copyObject } from "../../../src/copies/remote/copy_object.ts";
 import { originalOf, originOf } from "../../../src/copies/remote/marker.ts";
 import { readSource, REMOTE_PART_BYTES } from "../../../src/copies/remote/source_bytes.ts";
 import { uploadObject } from "../../../src/copies/remote/upload_object.ts";
+import { loadProof, proofNameOf } from "../../../src/copies/replication/targets/proof.ts";
 import { verifyBatch } from "../../../src/copies/replication/verify/verify_batch.ts";
 import { ADOPTED_HASH_BYTES_MAX } from "../../../src/standalone/objects/file_reconciler.ts";
 import { md5, patternBytes } from "../../support/bytes.ts";
@@ -152,4 +153,29 @@ Deno.test("the response of release 0.3.0 to verify is not a success", async () =
   assertEquals(code, 1);
   assertMatch(output, /upgrade it .*\ncompared .* 3 keys .*: 1 problem \(0 verified, /);
   assertEquals(JSON.parse((await run("--json")).output).account.leftOut, 1);
+});
+
+Deno.test("a run that leaves an object unverified does not prove the copy", async () => {
+  await using server = await startZs3({ buckets: ["copy"] });
+  await using local = await openLocalBucket();
+  using remote = openRemote(server, "copy");
+  const { store, bucket } = local;
+  for (const key of ["a", "b"]) {
+    await local.put(key, key);
+    await copyObject(store, { bucket, key }, remote);
+  }
+  const open = openTarget(store, bucket, remote, "");
+  const target = { ...open.target, id: "1" };
+  await store.updateBucket(bucket, { settings: { replication: JSON.stringify([target]) } });
+  const inspect = open.destination.inspect.bind(open.destination);
+  const isProvedWithout = async (skipped) => {
+    open.destination.inspect = (it, ...rest) =>
+      it.key === skipped ? { kind: "unverified", reason: "it has no hash" } : inspect(it, ...rest);
+    let after;
+    do after = (await verifyBatch({ ...open, target }, { depth: "bytes", after })).next; while (
+      after !== undefined
+    );
+    return (await loadProof(store, proofNameOf(bucket, target))).provedMs !== undefined;
+  };
+  assertEquals([await isProvedWithout("b"), await isProvedWithout(undefined)], [false, true]);
 });

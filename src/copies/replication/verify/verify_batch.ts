@@ -101,10 +101,14 @@ interface Step {
 const TARGET_POSITION = "../";
 /** Precedes the name of a record of the past in a position. */
 const PAST_POSITION = "../../";
-/** The state of `verify --read`, which only increases. It is the first character of a position. */
+/**
+ * The state of `verify --read`, which is the first character of a position. FAILED is final, and
+ * any other state only increases.
+ */
 const NOTHING_READ = 0;
 const PASSING = 1;
 const FAILED = 2;
+const INCOMPLETE = 3; // nothing has failed, but some content could not be verified
 const EMPTY_BUCKET = { reason: "the bucket is empty on this server", isDoubt: true } as const;
 const FOREIGN = { reason: "another server or an earlier bucket copied it", isDoubt: true } as const;
 const REPAIRED = ". It was sent again, and is now intact";
@@ -411,15 +415,15 @@ async function recordProof(
   { findings, next }: Step,
   earlier: number,
 ): Promise<number> {
-  const { differences, verified } = tally(
+  const { differences, unverified, verified } = tally(
     findings.map((it) => it.isRepaired ? { key: it.key, kind: "verified" } : it),
   );
   // A key that waits for its first copy prevents a proof, but is no fault of the copy.
   const lacking = differences.filter(preventsRestore);
   const failures = lacking.filter(({ isPending }) => !isPending)
     .map(({ key, reason }) => ({ bucket, key, reason }));
-  const found = lacking.length > 0 ? FAILED : verified > 0 ? PASSING : NOTHING_READ;
-  const state = Math.max(earlier, found);
+  const found = unverified.length > 0 ? INCOMPLETE : verified > 0 ? PASSING : NOTHING_READ;
+  const state = lacking.length > 0 || earlier === FAILED ? FAILED : Math.max(earlier, found);
   if (failures.length > 0 || (next === undefined && state !== FAILED)) {
     const name = proofNameOf(bucket, target);
     const buckets = (await store.listBuckets()).filter((it) =>
@@ -430,7 +434,7 @@ async function recordProof(
     await changeProof(store, name, (proof) => {
       const others = (proof.failures ?? []).filter((failure) => failure.bucket !== bucket);
       const failed = { failures: [...others, ...failures.slice(0, DRILL_OBJECTS_MAX)] };
-      if (state === FAILED) {
+      if (state === FAILED || state === INCOMPLETE) {
         return { ...failed, passed: (proof.passed ?? []).filter((it) => it.bucket !== bucket) };
       }
       const passed = { bucket, timeMs: Date.now(), hasObjects: state === PASSING };

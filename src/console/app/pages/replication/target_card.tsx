@@ -166,7 +166,9 @@ function factsOf(target: CardProps["target"], buckets: CardProps["buckets"]) {
   const copied = sum((it) => it.copiedObjects);
   const done = sum((it) => it.firstCopy?.bytes);
   const total = sum((it) => it.firstCopy?.totalBytes);
-  const proved = provedAt ? formatDateTime(new Date(provedAt)) : "Not yet";
+  const proved = provedAt
+    ? `${formatDateTime(new Date(provedAt))}, at least for a sample`
+    : "Not yet";
   return {
     State: state === "current" && failed > 0 ? "Incomplete" : STATES[state],
     ...(total > 0 && { "First copy": `${formatBytes(done)} of ${formatBytes(total)}` }),
