@@ -1,6 +1,7 @@
 /** Tests that an editor changes only what the user has changed. */
 
 import { assertEquals, assertMatch } from "@std/assert";
+import { ROOT } from "../../support/clients/console_browsers.ts";
 
 const SETTINGS = {
   encryption: `<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault>
@@ -123,5 +124,36 @@ export async function testRichSettings(step, user): Promise<void> {
     const { headers } = await server.must("HEAD", "/held/a.txt");
     assertEquals(Object.keys(lock).map((name) => headers.get(name)), Object.values(lock));
     assertMatch(headers.get("x-amz-meta-author"), /Zo/);
+  });
+
+  await step("a user who may not read a lock or an ACL ends neither unknowingly", async () => {
+    const Action = ["s3:ListBucket", "s3:GetObject", "s3:PutObject", "s3:*ObjectTagging"];
+    const Statement = { Effect: "Allow", Action, Resource: "*" };
+    const PolicyDocument = JSON.stringify({ Version: "2012-10-17", Statement });
+    await user.iam.do("CreateUser", { UserName: "eve" });
+    await user.iam.do("PutUserPolicy", { UserName: "eve", PolicyName: "edit", PolicyDocument });
+    const key = await user.iam.do("CreateAccessKey", { UserName: "eve", AccessKeyId: "eve-key" });
+    await server.must("PUT", "/held/free.txt", "a");
+    const edit = async (name) => {
+      await user.open(`objects/held/?key=${name}`, "Metadata");
+      await press("Edit metadata");
+      await sees("saving resets it to private");
+      await fill("Value 1", "text/x-edited");
+      await press("Save");
+    };
+    await user.signIn("eve", /<SecretAccessKey>(.*?)</.exec(key)[1]);
+    try {
+      await edit("a.txt");
+      await user.page.waitForSelector("dialog [role=alert]");
+      const { headers } = await server.must("HEAD", "/held/a.txt");
+      assertEquals(headers.get("x-amz-object-lock-legal-hold"), "ON");
+      assertEquals(headers.get("x-amz-object-lock-mode"), "GOVERNANCE");
+      await edit("free.txt");
+      await seesDialogs(0);
+      const edited = await server.must("HEAD", "/held/free.txt");
+      assertEquals(edited.headers.get("content-type"), "text/x-edited");
+    } finally {
+      await user.signIn(ROOT.accessKeyId, ROOT.secretAccessKey);
+    }
   });
 }

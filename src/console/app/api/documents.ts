@@ -17,6 +17,9 @@ import {
 const RETAINED_UNTIL = "x-amz-object-lock-retain-until-date";
 const LEGAL_HOLD = "x-amz-object-lock-legal-hold";
 
+/** The field of a metadata document whose ACL the user may not read. It is not sent as a header. */
+export const UNREADABLE_ACL = "unreadable ACL";
+
 /** The document is "" if the bucket has no policy. */
 export function bucketPolicySource(bucket: string): Source<string> {
   return {
@@ -53,7 +56,7 @@ export function metadataSource(bucket: string, key: string): Source<Values> {
       );
       return {
         ...Object.fromEntries(repeated.map(([name, value]) => [name, decodeHeader(value)])),
-        ...await grantHeaders(bucket, key),
+        ...await grantHeaders(bucket, key) ?? { [UNREADABLE_ACL]: "true" },
         // The bucket's default may encrypt a plain file, which would otherwise get a new date.
         ...(!headers.has("x-amz-server-side-encryption") && { "x-zs3-file-time": "source" }),
         "x-amz-copy-source": path,
@@ -61,7 +64,7 @@ export function metadataSource(bucket: string, key: string): Source<Values> {
         "x-amz-metadata-directive": "REPLACE",
       };
     },
-    async write(document) {
+    async write({ [UNREADABLE_ACL]: _, ...document }) {
       const pairs = listPairs(document).map(([name, value]) => [name, encodeHeader(value)]);
       await client.read({ method: "PUT", path, headers: Object.fromEntries(pairs) });
     },

@@ -90,12 +90,16 @@ export function pickHeaders(
 }
 
 /**
- * Returns the request headers that reproduce an object's ACL. Returns none if the ACL is private or
- * the user may not read it, and the copy is then private.
+ * Returns the request headers that reproduce an object's ACL. Returns none if the ACL is private,
+ * and undefined if the user may not read it. In both cases the copy is private.
  */
-export async function grantHeaders(bucket: string, key: string): Promise<Record<string, string>> {
+export async function grantHeaders(
+  bucket: string,
+  key: string,
+): Promise<Record<string, string> | undefined> {
   const root = await client.read({ path: pathOf(bucket, key), query: { acl: "" } })
     .catch((error) => hasCode(error, "AccessDenied") ? undefined : Promise.reject(error));
+  if (root === undefined) return undefined;
   const grants = childrenOf(childOf(root, "AccessControlList"), "Grant").map((grant) => ({
     header: `x-amz-grant-${textOf(grant, "Permission").toLowerCase().replace("_", "-")}`,
     grantee: granteeOf(childOf(grant, "Grantee")),

@@ -1,7 +1,7 @@
 /** The dialog that edits an object's metadata or its tags, as a list of names and values. */
 
 import { useState } from "preact/hooks";
-import { metadataSource, tagsSource } from "../../api/documents.ts";
+import { metadataSource, tagsSource, UNREADABLE_ACL } from "../../api/documents.ts";
 import type { Pairs } from "../../api/object_details.ts";
 import { findChanges, listPairs, type Values } from "../../forms/form.ts";
 import { METADATA_FORM, TAGS_FORM } from "../../forms/object_forms.ts";
@@ -45,6 +45,12 @@ export function PairsDialog({ title, bucket, objectKey, onSaved, onClose }: Pair
   return (
     <EditorDialog {...{ title, editor, describe, onSaved, onClose }}>
       <PairRows pairs={rows} onChange={change} />
+      {title === "Metadata" && editor.document?.[UNREADABLE_ACL] && (
+        <p class="warning">
+          You may not read this object's ACL, so saving resets it to private. Anyone who has access
+          only through that ACL will lose it.
+        </p>
+      )}
     </EditorDialog>
   );
 }
