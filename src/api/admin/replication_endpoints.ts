@@ -101,7 +101,7 @@ export async function accept(request: AdminRequest): Promise<unknown> {
   if (approval !== null && bucket === undefined) {
     throw invalidArgument("An approval needs a bucket.");
   }
-  const check = (messages: string[]) => approval === null || requireApproved(approval, messages);
+  const check = (effects: string[]) => approval === null || requireApproved(approval, { effects });
   return { accepted: await replication.accept(bucket, check) };
 }
 

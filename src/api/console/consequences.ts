@@ -20,9 +20,9 @@ import { type AdminRequest, readCommandBody, requireAdmin } from "../admin/admin
 import type { Authentication } from "../auth/authenticate.ts";
 import type { Fields } from "../protocol/json_fields.ts";
 import { type Access, type AuthorizationContext, isAllowed } from "../s3/access.ts";
-import { approvalOf } from "../s3/approval.ts";
+import { type Announcement, approvalOf } from "../s3/approval.ts";
 import { requireAvailableBucket } from "../s3/buckets/bucket.ts";
-import { findServedPath, listEvictionEffects } from "../s3/buckets/eviction_effects.ts";
+import { announceEviction, findServedPath } from "../s3/buckets/eviction_effects.ts";
 import { parseLifecycleXml } from "../s3/buckets/lifecycle_rules.ts";
 import type { Services } from "../s3/call.ts";
 import { requireReplication } from "../s3/replication/add_target.ts";
@@ -58,7 +58,7 @@ type Preview = (
   asking: Asking,
   bucket: BucketInfo,
   fields: Fields,
-) => Promise<Omit<Consequences, "approval">>;
+) => Promise<Announcement & Omit<Consequences, "approval">>;
 
 const LATEST_DATE_MS = Date.parse("9999-12-31");
 
@@ -86,8 +86,9 @@ export async function answerConsequences(
   const asking = { caller: authentication.caller, request, services, admin, turn: new TimeSlice() };
   const bucket = await services.store.findBucket(name);
   if (bucket === undefined) throw new S3Error("NoSuchBucket");
-  const found = await preview(asking, bucket, fields);
-  return { ...found, approval: approvalOf(found.effects) };
+  const announced = await preview(asking, bucket, fields);
+  const { terms: _, ...shown } = announced;
+  return { ...shown, approval: approvalOf(announced) };
 }
 
 async function previewBucketDeletion(asking: Asking, bucket: BucketInfo) {
@@ -131,7 +132,7 @@ async function previewAcceptance({ admin, services }: Asking, { name }: BucketIn
 async function previewEviction(asking: Asking, bucket: BucketInfo, fields: Fields) {
   await requireAccess(asking, { need: "own", actions: ["PutBucketQuota"], bucket: bucket.name });
   const bytes = fields.integer("bytes", 1, Number.MAX_SAFE_INTEGER) ?? 0;
-  return { effects: await listEvictionEffects(asking.services, bucket, bytes) };
+  return await announceEviction(asking.services, bucket, bytes);
 }
 
 /** Applies the rules with the code of the lifecycle job, at the time of its next daily run. */

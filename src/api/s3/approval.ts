@@ -8,13 +8,21 @@ import { S3Error } from "../../base/errors.ts";
 
 export const APPROVAL_HEADER = "x-zs3-approval";
 
-export function approvalOf(effects: readonly string[]): string {
-  return hash("sha256", JSON.stringify(effects)).slice(0, 32);
+export interface Announcement {
+  /** The sentences for the user. */
+  readonly effects: readonly string[];
+  /** The facts that an approval covers, if it does not cover the exact sentences. */
+  readonly terms?: readonly (string | number)[];
 }
 
-/** Throws PreconditionFailed unless `approval` was given for exactly these effects. */
-export function requireApproved(approval: string, effects: readonly string[]): void {
-  if (approval === approvalOf(effects)) return;
+export function approvalOf({ effects, terms = effects }: Announcement): string {
+  return hash("sha256", JSON.stringify(terms)).slice(0, 32);
+}
+
+/** Throws PreconditionFailed unless `approval` was given for this announcement. */
+export function requireApproved(approval: string, announcement: Announcement): void {
+  if (approval === approvalOf(announcement)) return;
+  const { effects } = announcement;
   const message = `Nothing was done, because the consequences have changed. ${effects.join(" ")}`;
   throw new S3Error("PreconditionFailed", { message: message.trim() });
 }

@@ -55,3 +55,21 @@ Deno.test("a user learns nothing about a bucket that the user may not change", a
     assertEquals((await ask({ action }, "alice")).status, 403, action);
   }
 });
+
+Deno.test("writes to a busy bucket do not prevent eviction or a lower limit", async () => {
+  const { send, ask, put } = await openBucket();
+  const evictAfter = async (bytes, keys) => {
+    const { approval } = await ask({ action: "evict", bytes });
+    for (const key of keys) assertEquals((await put(key)).status, 200);
+    const body = `<Quota><StorageQuota>${bytes}</StorageQuota><WhenFull>evict</WhenFull></Quota>`;
+    return (await send("PUT", "/docs?quota", { body, headers: { "x-zs3-approval": approval } }))
+      .status;
+  };
+  for (const key of "abcde") await put(key);
+  assertEquals(await evictAfter(6, "fghijk"), 412);
+  assertEquals(await evictAfter(6, "l"), 200);
+  const roomy = "<Quota><StorageQuota>9000</StorageQuota><WhenFull>evict</WhenFull></Quota>";
+  await send("PUT", "/docs?quota", { body: roomy });
+  assertEquals(await evictAfter(70, "mnopqrstuvwxyz"), 200);
+  assertStringIncludes((await send("GET", "/docs?quota")).text, "<StorageQuota>70<");
+});

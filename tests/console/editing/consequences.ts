@@ -110,7 +110,10 @@ export async function testConsequences(step, user, { folder, mirror }): Promise<
   });
 
   await step("eviction in a served folder needs an answer", async () => {
-    assertMatch((await server.send("PUT", "/family?quota", EVICTING)).text, /was not changed/);
+    assertMatch(
+      (await server.send("PUT", "/family?quota", EVICTING)).text,
+      /was not changed.* --size=1M --force/,
+    );
     await user.open("settings/family", "Settings");
     await press("ChangeSize limit");
     await fill("GB", "0.000017");
@@ -133,5 +136,9 @@ export async function testConsequences(step, user, { folder, mirror }): Promise<
     await press("Save");
     await sees("will be deleted now");
     await user.has("/family?quota", "<StorageQuota>17000<");
+    await server.must("PUT", "/family/late.txt", "x".repeat(1500));
+    await press("Lower the limit");
+    await seesDialogs(0);
+    await user.has("/family?quota", "<StorageQuota>2000<");
   });
 }

@@ -5,6 +5,7 @@
  */
 
 import { invalidRequest } from "../../../base/errors.ts";
+import { MiB } from "../../../base/limits.ts";
 import { shell } from "../../../base/shell.ts";
 import { findQuota, isCache, type Quota } from "../../../store/quota.ts";
 import { xmlDocument } from "../../protocol/xml.ts";
@@ -12,7 +13,7 @@ import { malformed, oneOf, parseXml } from "../../protocol/xml_reader.ts";
 import { APPROVAL_HEADER, requireApproved } from "../approval.ts";
 import { getWith, putWith, requireAvailableBucket } from "./bucket.ts";
 import type { BucketCall, Setting } from "../call.ts";
-import { findServedPath, listEvictionEffects } from "./eviction_effects.ts";
+import { announceEviction, findServedPath } from "./eviction_effects.ts";
 
 export const QUOTA: Setting = {
   GetBucketQuota: getWith(({ settings }) => {
@@ -37,11 +38,15 @@ async function checkEviction(
   if (approval === undefined && findServedPath(services.store, bucket) === undefined) return;
   const info = await requireAvailableBucket(services.store, bucket);
   if (approval === undefined && isCache(info.settings)) return;
-  const effects = await listEvictionEffects(services, info, bytes);
-  if (approval !== undefined) return requireApproved(approval, effects);
+  const announcement = await announceEviction(services, info, bytes);
+  if (approval !== undefined) return requireApproved(approval, announcement);
+  const advice = bytes < MiB
+    ? "confirm it in the console, or run this command, whose smallest size is 1M"
+    : "run";
+  const size = bytes < MiB ? "1M" : String(bytes);
   throw invalidRequest(
-    `The quota was not changed. ${effects.join(" ")} To accept that, run: ` +
-      shell`zs3 cache create ${bucket} --size=${String(bytes)} --force`,
+    `The quota was not changed. ${announcement.effects.join(" ")} To accept that, ${advice}: ` +
+      shell`zs3 cache create ${bucket} --size=${size} --force`,
   );
 }
 

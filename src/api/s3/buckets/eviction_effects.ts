@@ -5,15 +5,17 @@ import { covers } from "../../../copies/replication/targets/server_target.ts";
 import { HEADROOM_SHARE } from "../../../jobs/quotas/cache.ts";
 import { allVersions } from "../../../store/all_versions.ts";
 import type { BucketInfo, ObjectStore } from "../../../store/object_store.ts";
+import { isCache } from "../../../store/quota.ts";
 import { targetsOf } from "../../../store/rules/replication_targets.ts";
 import { Store } from "../../../store/store.ts";
+import type { Announcement } from "../approval.ts";
 import type { Services } from "../call.ts";
 
-export async function listEvictionEffects(
+export async function announceEviction(
   services: Pick<Services, "store" | "loadReplication">,
   bucket: BucketInfo,
   limitBytes: number,
-): Promise<string[]> {
+): Promise<Announcement> {
   const { name, settings } = bucket;
   let files = 0;
   let bytes = 0;
@@ -31,15 +33,19 @@ export async function listEvictionEffects(
   const left = (await replication?.serverTargets.list() ?? []).filter((server) =>
     covers(server, bucket) && !covers(server, { ...bucket, settings: evicting })
   );
-  return [
-    lost > 0
-      ? `About ${lost} of ${count(files, "file")} will be deleted now, because ${name} holds ` +
-        `${formatBytes(bytes)}, and its limit will be ${formatBytes(limitBytes)}.`
-      : `No file is deleted now, because ${name} is below the limit.`,
+  const immediate = lost > 0
+    ? `About ${lost} of ${count(files, "file")} will be deleted now, because ${name} holds ` +
+      `${formatBytes(bytes)}, and its limit will be ${formatBytes(limitBytes)}.`
+    : `No file is deleted now, because ${name} is below the limit.`;
+  const lasting = [
     "Whenever the bucket is full, its least recently used files are permanently deleted.",
     ...folder === undefined ? [] : [`That deletes the files in the folder ${folder}.`],
     ...left.map(({ url }) => `The bucket will no longer be copied to ${url}.`),
   ];
+  // The counts of a busy bucket change with every write, so an approval covers only the power of
+  // two of the loss. The entries of a cache are expendable already, and do not count at all.
+  const scale = lost > 0 && !isCache(settings) ? Math.floor(Math.log2(lost)) + 1 : 0;
+  return { effects: [immediate, ...lasting], terms: [limitBytes, scale, ...lasting] };
 }
 
 /** Returns the directory that the configuration serves as this bucket, if there is one. */

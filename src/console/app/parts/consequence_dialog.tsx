@@ -11,7 +11,7 @@ interface ConsequenceProps extends Omit<DialogProps, "onSubmit"> {
 }
 
 export function ConsequenceDialog({ planned, onConfirm, children, ...dialog }: ConsequenceProps) {
-  const { state, error, confirm } = useShown(() => readConsequences(planned));
+  const { state, error, confirm } = useShown(() => readConsequences(planned), 0, withoutEffects);
   return (
     <Dialog
       {...dialog}
@@ -25,4 +25,9 @@ export function ConsequenceDialog({ planned, onConfirm, children, ...dialog }: C
       {error === undefined && children}
     </Dialog>
   );
+}
+
+/** Omits the sentences, because the approval already covers the parts that must not change. */
+function withoutEffects({ effects: _, ...rest }: Consequences): unknown {
+  return rest;
 }

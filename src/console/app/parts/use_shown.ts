@@ -19,8 +19,15 @@ export interface Shown<State> {
 const CHANGED = "This was changed elsewhere in the meantime, so nothing was done. " +
   "Check the current state, and then try again.";
 
-/** Calls `read` on mount, and whenever `revision` changes. */
-export function useShown<State>(read: () => Promise<State>, revision = 0): Shown<State> {
+/**
+ * Calls `read` on mount, and whenever `revision` changes. `essenceOf` returns the part of the state
+ * that must not change before the action.
+ */
+export function useShown<State>(
+  read: () => Promise<State>,
+  revision = 0,
+  essenceOf: (state: State) => unknown = (state) => state,
+): Shown<State> {
   const [{ state, hasChanged }, show] = useState<{ state?: State; hasChanged: boolean }>({
     hasChanged: false,
   });
@@ -28,7 +35,7 @@ export function useShown<State>(read: () => Promise<State>, revision = 0): Shown
   const { error } = useLoad(refresh, [], revision);
   const confirm = async () => {
     const current = await read();
-    const hasChanged = !isSame(current, state);
+    const hasChanged = state === undefined || !isSame(essenceOf(current), essenceOf(state));
     show({ state: current, hasChanged });
     if (hasChanged) throw new Error(CHANGED);
     return current;
