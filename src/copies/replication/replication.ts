@@ -347,10 +347,13 @@ export class Replication implements AsyncDisposable {
   }
 
   /** Runs one step of `zs3 replication wait`. The first step has no `sinceMs`. */
-  reportWait(bucket?: string, sinceMs?: number): Promise<WaitReport> {
+  async reportWait(bucket?: string, sinceMs?: number): Promise<WaitReport> {
     sinceMs ??= Math.max(this.#options.timers.now(), this.#waitMs + 1);
     this.#waitMs = Math.max(this.#waitMs, sinceMs);
-    return reportWait(this.#reportSources, bucket, sinceMs);
+    const report = await reportWait(this.#reportSources, bucket, sinceMs);
+    // A restore or a restart that follows the wait reads the stored progress.
+    if (report.shortfalls.length === 0) await this.#replicators.saveProgress();
+    return report;
   }
 
   /** Returns the past that removed targets have left at a URL, for one bucket or for all. */
