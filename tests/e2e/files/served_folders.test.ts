@@ -267,7 +267,7 @@ Deno.test("unplugged and swapped disks are outages, also at a start", { ignore }
   assertEquals(await client.put("one", "new", "text"), "ServiceUnavailable");
   const { code, stdout } = await status(program);
   assertEquals([code, stdout.match(/until its disk is back at/g)?.length], [1, 3]);
-  assertEquals(stdout.match(/zs3 restore \w+ --to=\S+/g), [
+  assertEquals(stdout.match(/zs3 restore \w+ --to=[^\s`]+/g), [
     `zs3 restore music --to=${at("m3/Music")}`,
   ]);
   assertEquals([...Deno.readDirSync(at("m1"))], []);
