@@ -303,9 +303,10 @@ export class Catalog {
 
   /** Opens the catalog read-only for a worker. Any attempt to write throws MainThreadNeeded. */
   static openForWorker(path: string, changedKeys: ChangedKeys): Catalog {
+    // A watch that began after the file's removal would take its absence for the usual state.
+    const isInPlace = watchFile(diskFiles, path);
     const database = openDatabaseToRead(path, CATALOG_MIGRATIONS.length, "the catalog");
     const findRevision: FindRevision = (id) => changedKeys.revisionOf(id);
-    const isInPlace = watchFile(diskFiles, path);
     const writer = readOnlyWriter(new Statements(database), isInPlace);
     return new Catalog(writer, database, path, findRevision);
   }
