@@ -135,6 +135,9 @@ async function expectService(world: World): Promise<void> {
   }
 }
 
+/** Matches the nodes that report a wait. Any member may be the one that tried the repair. */
+const WAITING_NODES = /n\d+:9000 (?:is|and \d+ other nodes? are)(?= waiting)/;
+
 async function expectRecovery(world: World, msMax: number): Promise<void> {
   const { loop } = world.cluster;
   for (const endMs = loop.nowMs + msMax;; await loop.sleep(5_000)) {
@@ -175,7 +178,7 @@ async function findRepairFlaw(world: World, name: string): Promise<string | unde
     diskAlertPercent: 90,
   };
   const problems = findProblems(members, terms).map(({ kind, subject, message }) =>
-    kind === "copies-missing" ? message : `${kind} ${subject}`.trim()
+    kind === "copies-missing" ? message.replace(WAITING_NODES, "are") : `${kind} ${subject}`.trim()
   );
   if (keepsAll(truth)) {
     const lost = cluster.names.filter((one) => !truth.connected.includes(one)).map(addressOf);
