@@ -204,6 +204,7 @@ async function testCaches(zs3: Shell, { url }: Program): Promise<void> {
   await zs3.run("cache remove builds");
   assertEquals((await send("HEAD", "/builds")).status, 404);
   assertMatch(await zs3.run("artifacts create builds --days=30"), /=artifacts-builds-write /);
+  assertMatch(await zs3.run("artifacts list"), /^builds .* expire after 30 days/m);
   await zs3.run("user add app --can-write=builds");
   assertMatch(await zs3.run("user renew app"), /^renewed the policy of app for builds/);
   await zs3.run("user remove app");
