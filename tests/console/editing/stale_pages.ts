@@ -193,7 +193,8 @@ export async function testStalePages(step, user): Promise<void> {
     await fill("Error document", "draft.html");
     const stored = await user.read("/stale?website");
     await iam.do("SetPassword", { UserName: "mia", Password }); // This ends the session.
-    await press("Save");
+    // The page's own polling can notice the end first, and then there is no button to press.
+    await press("Save").catch((error) => assertStringIncludes(error.message, "has expired"));
     await sees("Your session has expired.");
     assertEquals(await user.read("/stale?website"), stored);
     await signIn();

@@ -115,8 +115,8 @@ testHome("a restored file returns after its next removal", "a served folder", as
   await change(home, "rm again deleted");
   await restore(home);
   assertEquals(await home.client.delete("photos", "deleted"), "ok");
-  await home.untilCopied();
   for (const isCopied of [true, false]) {
+    await home.untilCopied(); // The next test removes a file whose restore is not copied yet.
     await home.shell('rm "$PHOTOS"/again');
     await (isCopied ? home.untilCopied() : home.list());
     await home.shell(REPLACE_FOLDER);
