@@ -7,6 +7,7 @@ export const BENCHMARKS: Readonly<Record<string, () => Promise<{ benchmark: Benc
   "slow-jobs": () => import("./slow_jobs.ts"),
   configurations: () => import("./configurations.ts"),
   requests: () => import("./requests.ts"),
+  features: () => import("./features.ts"),
   sdk: () => import("./sdk.ts"),
   waits: () => import("./waits.ts"),
   restore: () => import("./restore.ts"),

@@ -1,7 +1,9 @@
 /** Describes how to find, start and install the other S3 servers that zs3 is compared with. */
 
+import { randomBytes } from "node:crypto";
 import { UsageError } from "../../src/server/config/usage_error.ts";
 import { findFreePorts } from "../../tests/support/programs/free_ports.ts";
+import { makeCertificate } from "../../tests/support/services/certificate.ts";
 import { configureGarage, initializeGarage } from "../../tests/support/services/other_servers.ts";
 import { CREDENTIALS } from "../../tests/support/clients/raw_request.ts";
 import type { Tool } from "../../tests/support/clients/tools.ts";
@@ -13,6 +15,13 @@ export interface Peer {
   readonly name: string;
   /** Starts the server with its default settings, and its data in `dir`. */
   start(dir: string): Promise<Subject>;
+}
+
+export interface MinioOptions {
+  /** Whether MinIO gets a master key, without which it refuses SSE-S3. */
+  readonly hasMasterKey?: boolean;
+  /** Whether MinIO serves HTTPS, without which it refuses SSE-C. */
+  readonly isTls?: boolean;
 }
 
 interface PeerKind {
@@ -56,8 +65,18 @@ export async function findPeers(wanted: "auto" | readonly string[]): Promise<Pee
   return peers;
 }
 
-async function startMinio(program: string, dir: string): Promise<Subject> {
+export async function startMinio(
+  program: string,
+  dir: string,
+  { hasMasterKey = false, isTls = false }: MinioOptions = {},
+): Promise<Subject> {
   const port = findFreePorts(1);
+  const certificate = isTls ? makeCertificate() : undefined;
+  if (certificate !== undefined) {
+    await Deno.mkdir(`${dir}/.minio/certs`, { recursive: true });
+    await Deno.writeTextFile(`${dir}/.minio/certs/public.crt`, certificate.certificate);
+    await Deno.writeTextFile(`${dir}/.minio/certs/private.key`, certificate.privateKey);
+  }
   const words = [program, "server", `${dir}/data`, `--address=127.0.0.1:${port}`];
   const environment = {
     HOME: dir,
@@ -65,8 +84,12 @@ async function startMinio(program: string, dir: string): Promise<Subject> {
     MINIO_ROOT_PASSWORD: CREDENTIALS.secretKey,
     MINIO_UPDATE: "off",
     MINIO_BROWSER: "off",
+    ...hasMasterKey && { MINIO_KMS_SECRET_KEY: `bench:${randomBytes(32).toString("base64")}` },
   };
-  return new Subject("minio", port, CREDENTIALS, [await listen(port, { words, environment, dir })]);
+  const child = await listen(port, { words, environment, dir });
+  const subject = new Subject("minio", port, CREDENTIALS, [child]);
+  subject.caCertificate = certificate?.authority;
+  return subject;
 }
 
 async function startVersitygw(program: string, dir: string): Promise<Subject> {

@@ -45,12 +45,18 @@ export function signWhole(draft: Draft, addressee: Endpoint): Uint8Array<ArrayBu
 }
 
 /** Returns the request head with all headers signed. The caller sends the payload after it. */
-export function signHead(
+export function signHead(draft: Draft, addressee: Endpoint): Uint8Array<ArrayBuffer> {
+  const headers = Object.entries(signHeaders(draft, addressee));
+  return serializeHead(`${draft.method} ${targetOf(draft)} HTTP/1.1`, headers);
+}
+
+/** Returns all headers of a request, including its signature. */
+export function signHeaders(
   draft: Draft,
   { port, credentials }: Endpoint,
-): Uint8Array<ArrayBuffer> {
+  now: Date = new Date(),
+): Record<string, string> {
   const { method, path, query = [], payload = NO_PAYLOAD } = draft;
-  const now = new Date();
   const hasBody = payload.bytes.length > 0 || method === "PUT" || method === "POST";
   const headers = {
     host: `127.0.0.1:${port}`,
@@ -60,9 +66,10 @@ export function signHead(
     ...Object.fromEntries(draft.headers ?? []),
   };
   const signable = { method, rawPath: path, query, headers, payloadHash: payload.sha256 };
-  const target = query.length === 0 ? path : `${path}?${queryString(query)}`;
-  return serializeHead(`${method} ${target} HTTP/1.1`, [
-    ...Object.entries(headers),
-    ["authorization", authorization(signable, credentials, now)],
-  ]);
+  return { ...headers, authorization: authorization(signable, credentials, now) };
+}
+
+/** Returns the path and the query as they appear in the request line. */
+export function targetOf({ path, query = [] }: Draft): string {
+  return query.length === 0 ? path : `${path}?${queryString(query)}`;
 }

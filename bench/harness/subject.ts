@@ -46,7 +46,7 @@ export class Subject implements Endpoint, AsyncDisposable {
   }
 
   get url(): string {
-    return `http://127.0.0.1:${this.port}`;
+    return `${this.caCertificate === undefined ? "http" : "https"}://127.0.0.1:${this.port}`;
   }
 
   /** The id of the first process. */
@@ -130,10 +130,14 @@ export async function startZs3(
   return await ready(name, zs3Child(words, dir, []));
 }
 
-export async function startTls(words: readonly string[], dir: string): Promise<Subject> {
+export async function startTls(
+  words: readonly string[],
+  dir: string,
+  name = "tls",
+): Promise<Subject> {
   const certificate = makeCertificate();
   const subject = await ready(
-    "tls",
+    name,
     zs3Child(words, dir, await writeCertificate(dir, certificate)),
   );
   subject.caCertificate = certificate.authority;

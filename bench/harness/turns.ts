@@ -1,7 +1,7 @@
 /** Measures the same work on several running servers, one after another. */
 
 import type { Subject } from "./subject.ts";
-import { mainThreadSeconds, memoryMb, resetPeakMemory } from "./usage.ts";
+import { mainThreadSeconds, memoryMb, resetPeakMemory, startCpuClock } from "./usage.ts";
 
 export interface Turn<S, R> {
   /** Whether the servers may defer a part of the work. */
@@ -67,12 +67,12 @@ export async function takeTurns<S extends Subject, R>(
 
 /** Lets the server run for the duration of `work`. */
 async function addUsage<R>(subject: Subject, usage: Usage, work: () => Promise<R>): Promise<R> {
-  const cpuBeforeMs = subject.cpuMs();
+  const clocks = subject.pids.map(startCpuClock);
   const mainBefore = mainThreadSeconds(subject.pid);
   subject.resume();
   const result = await work();
   subject.pause();
-  usage.cpuSeconds += (subject.cpuMs() - cpuBeforeMs) / 1000;
+  usage.cpuSeconds += clocks.reduce((sum, readMs) => sum + readMs(), 0) / 1000;
   usage.mainSeconds += mainThreadSeconds(subject.pid) - mainBefore;
   usage.peakMb = Math.max(...subject.pids.map((pid) => memoryMb(pid, "VmHWM")));
   return result;

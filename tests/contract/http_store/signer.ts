@@ -26,8 +26,7 @@ export interface Signable {
 /** Returns the Authorization header. The headers must include an `x-amz-date` that equals `now`. */
 export function authorization(request: Signable, credentials: Credentials, now: Date): string {
   const time = amzDate(now);
-  const scopes = [time.slice(0, 8), credentials.region, "s3", "aws4_request"];
-  const scope = scopes.join("/");
+  const scope = scopeOf(credentials, now);
   const names = Object.keys(request.headers).sort();
   const canonical = [
     request.method,
@@ -40,10 +39,20 @@ export function authorization(request: Signable, credentials: Credentials, now: 
   ].join("\n");
   const hash = createHash("sha256").update(canonical, "latin1").digest("hex");
   const toSign = ["AWS4-HMAC-SHA256", time, scope, hash].join("\n");
-  const secret: Uint8Array = new TextEncoder().encode(`AWS4${credentials.secretKey}`);
-  const signature = hmac(scopes.reduce(hmac, secret), toSign).toHex();
+  const signature = signerOf(credentials, now)(toSign);
   return `AWS4-HMAC-SHA256 Credential=${credentials.accessKey}/${scope}, ` +
     `SignedHeaders=${names.join(";")}, Signature=${signature}`;
+}
+
+export function scopeOf({ region }: Credentials, now: Date): string {
+  return `${amzDate(now).slice(0, 8)}/${region}/s3/aws4_request`;
+}
+
+/** Returns a function that signs a string with the signing key of that day. */
+export function signerOf(credentials: Credentials, now: Date): (toSign: string) => string {
+  const secret: Uint8Array = new TextEncoder().encode(`AWS4${credentials.secretKey}`);
+  const key = scopeOf(credentials, now).split("/").reduce(hmac, secret);
+  return (toSign) => hmac(key, toSign).toHex();
 }
 
 /** Formats a time like `20130524T000000Z`. */

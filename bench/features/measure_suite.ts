@@ -1,0 +1,60 @@
+/** Starts the servers of a suite, and measures its operations in interleaved rounds. */
+
+import { randomFor } from "../../tests/sim/sim_random.ts";
+import type { Run } from "../harness/run.ts";
+import { startAll } from "../harness/servers.ts";
+import type { Subject } from "../harness/subject.ts";
+import { SHARED_REST_MS_MAX, takeTurns } from "../harness/turns.ts";
+import type { Operation, Suite, Task } from "./operation.ts";
+import { runTasks, Session } from "./session.ts";
+
+/** The share of the tasks that runs before the measurement, so that V8 has compiled their code. */
+const WARM_UP_SHARE = 1 / 5;
+/** The length of a rest. It exceeds the idle second after which zs3 syncs its new files. */
+const REST_MS = 1200;
+
+export async function measureSuite(run: Run, { deployment, operations }: Suite): Promise<void> {
+  await using stack = new AsyncDisposableStack();
+  const subjects = [...(await startAll(run, await deployment(run), stack)).keys()];
+  let round = 0;
+  await run.rounds(subjects, async (ordered) => {
+    round++;
+    for (const operation of operations) {
+      const able = ordered.filter(({ name }) => name !== "minio" || !operation.reference);
+      await measureOperation(run, operation, able, `${operation.name}-${round}`);
+    }
+  });
+}
+
+async function measureOperation(
+  run: Run,
+  { name, count: nominal, connections, isRead, restMs = REST_MS, prepare }: Operation,
+  subjects: readonly Subject[],
+  bucket: string,
+): Promise<void> {
+  using sessions = new DisposableStack();
+  const count = Math.ceil(nominal * run.flags.positive("scale"));
+  const measured = new Map<Subject, Task[]>();
+  await Promise.all(subjects.map(async (subject) => {
+    const random = randomFor(run.flags.nonNegative("seed"), bucket);
+    const session = sessions.use(new Session(run, subject, bucket, count, random));
+    subject.resume();
+    await session.send("PUT", "");
+    const tasks = await prepare(session);
+    await runTasks(tasks.splice(0, Math.floor(count * WARM_UP_SHARE)), connections);
+    await subject.rest(restMs, SHARED_REST_MS_MAX);
+    measured.set(subject, tasks);
+  }));
+  const turns = await takeTurns(subjects, {
+    isWrite: !isRead,
+    restMs,
+    async work(subject): Promise<number> {
+      const tasks = measured.get(subject) ?? [];
+      await runTasks(tasks, connections);
+      return tasks.length;
+    },
+  });
+  for (const { subject, result: taskCount, usage } of turns) {
+    run.report(subject.name, name, { cpuMs: 1000 * usage.cpuSeconds / taskCount });
+  }
+}

@@ -1,0 +1,33 @@
+/** Defines a row of the table of features, and a suite of rows. */
+
+import type { Peer } from "../harness/peers.ts";
+import type { Run } from "../harness/run.ts";
+import type { Session } from "./session.ts";
+
+/** One repetition of an operation. It throws if the server's answer is wrong. */
+export type Task = () => Promise<unknown>;
+
+export interface Operation {
+  /** The name for `--only` and the results file. Related rows share a prefix. */
+  readonly name: string;
+  readonly title: string;
+  /** The number of tasks in a round. They should take a server about a second. */
+  readonly count: number;
+  /** The number of tasks that run concurrently. The default is four. */
+  readonly connections?: number;
+  /** Whether the server defers no work, so that the measurement need not wait for any. */
+  readonly isRead?: boolean;
+  /** The idle time after which deferred work has finished, if it is longer than for a write. */
+  readonly restMs?: number;
+  /** The row of the same suite with which zs3 is compared, because MinIO lacks the feature. */
+  readonly reference?: string;
+  /** Stores what the tasks need, which is not measured, and returns `session.count` tasks. */
+  prepare(session: Session): Task[] | Promise<Task[]>;
+}
+
+/** Operations that share their servers, whose data is removed after the last of them. */
+export interface Suite {
+  /** Returns the servers, whose names are `zs3`, `before` and `minio`. */
+  readonly deployment: (run: Run) => Promise<Peer[]>;
+  readonly operations: readonly Operation[];
+}

@@ -1,0 +1,36 @@
+/** Keys in many folders. */
+
+import { KiB } from "../../../src/base/limits.ts";
+import { singleServers } from "../deployments.ts";
+import type { Suite } from "../operation.ts";
+import { requireElements } from "../session.ts";
+import { puts } from "./transfers.ts";
+
+const PAGE_FOLDERS = 1000;
+
+export const FOLDERS: Suite = {
+  deployment: singleServers(),
+  operations: [{ name: "put-small", title: "PUT of 1 KiB", count: 1000, prepare: puts(KiB) }, {
+    name: "folders-put",
+    title: "PUT of 1 KiB into five new folders",
+    count: 400,
+    prepare(session) {
+      const payload = session.payload(KiB);
+      return session.names().map((name) => [...session.names(5), name].join("/"))
+        .map((key) => () => session.send("PUT", key, { payload }));
+    },
+  }, {
+    name: "folders-page",
+    title: "A page of 1,000 folders",
+    count: 40,
+    isRead: true,
+    async prepare(session) {
+      const keys = session.names(PAGE_FOLDERS).map((folder) => `${folder}/${session.name()}`);
+      await session.putAll(keys, { payload: session.payload(KiB) });
+      const query = [["list-type", "2"], ["delimiter", "/"]] as const;
+      return Array(session.count).fill(async () =>
+        requireElements(await session.ask("GET", "", { query }), "CommonPrefixes", PAGE_FOLDERS)
+      );
+    },
+  }],
+};
