@@ -119,7 +119,7 @@ export class Cache implements Evictable, Disposable {
 
   findOldestMs(): number {
     const [oldest] = this.table.oldest(this.#eviction.skipped?.last);
-    return oldest?.usedMs ?? Number.MAX_SAFE_INTEGER;
+    return oldest?.position ?? Number.MAX_SAFE_INTEGER;
   }
 
   /** Records the bucket's quota. Evictions in progress follow it, and end unless it evicts. */

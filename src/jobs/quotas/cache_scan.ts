@@ -9,7 +9,7 @@ import { allVersions, infoOf } from "../../store/all_versions.ts";
 import type { ObjectStore } from "../../store/object_store.ts";
 import { sizeOf } from "./bucket_size.ts";
 import type { ReadTimes } from "./read_times.ts";
-import type { Use } from "./use_file.ts";
+import type { DatedUse, Use } from "./use_file.ts";
 import type { UseTable } from "./use_table.ts";
 
 /** The keys per batch. It is at least a list page, which `#changed` relies on. */
@@ -28,9 +28,11 @@ export class CacheScan {
   readonly #options: CacheScanOptions;
   /** The keys that changed during this batch and the one before. Their listing may be stale. */
   #changed: readonly [Set<string>, Set<string>] = [new Set(), new Set()];
+  readonly #positionMin: number;
 
   constructor(options: CacheScanOptions) {
     this.#options = options;
+    this.#positionMin = options.table.startListing();
   }
 
   noteChange(key: string): void {
@@ -40,7 +42,7 @@ export class CacheScan {
   /** Lists the whole bucket. Writes nothing if the table is correct. */
   async run(): Promise<void> {
     const { store, bucket, table, savedReads } = this.#options;
-    const listed = new Map<string, Use>();
+    const listed = new Map<string, DatedUse>();
     let after = "";
     for await (const versions of allVersions(store, bucket, { skipsHashing: true })) {
       if (versions[0] === undefined) continue;
@@ -59,7 +61,11 @@ export class CacheScan {
   }
 
   /** Makes the entries in a range of keys agree with `listed`, and retains later times of use. */
-  async #merge(listed: Map<string, Use>, after: string, last: string | undefined): Promise<void> {
+  async #merge(
+    listed: Map<string, DatedUse>,
+    after: string,
+    last: string | undefined,
+  ): Promise<void> {
     const { table, signal } = this.#options;
     await table.flush();
     for (let from: string | undefined = after; from !== undefined;) {
@@ -76,7 +82,8 @@ export class CacheScan {
     for (const [key, found] of listed) this.#correct(key, found);
   }
 
-  #correct(key: string, found: Use | undefined): void {
-    if (!this.#changed.some((keys) => keys.has(key))) this.#options.table.set(key, found);
+  #correct(key: string, found: DatedUse | undefined): void {
+    if (this.#changed.some((keys) => keys.has(key))) return;
+    this.#options.table.set(key, found, this.#positionMin);
   }
 }

@@ -12,7 +12,7 @@ export interface Evictable {
   /** The bytes that were written and deleted through any node since this server started. */
   readonly writtenBytes: number;
   readonly freedBytes: number;
-  /** Returns the last use of the least recently used object. */
+  /** Returns the position of the least recently used object, which is normally its last use. */
   findOldestMs(): number;
   /** Evicts objects that take about `bytes` on the disk. Returns the space that they took. */
   giveWay(bytes: number): Promise<number>;

@@ -128,7 +128,10 @@ export class Eviction {
     let spare = this.skipped?.keys ?? 0;
     const limit = Math.min(EVICTION_BATCH + spare, COPY_CHECK_BATCH);
     const selected: Use[] = [];
-    for (const use of this.#options.table.oldest(this.skipped?.last).take(limit)) {
+    // An entry that is dated in the future must not hold up the expiry of those behind it.
+    const datedMsMax = expiresBeforeMs === Infinity ? Infinity : this.#options.clock.now();
+    const oldest = this.#options.table.oldest(this.skipped?.last);
+    for (const use of oldest.filter(({ usedMs }) => usedMs <= datedMsMax).take(limit)) {
       if (use.usedMs >= expiresBeforeMs || (bytes <= 0 && spare-- <= 0)) break;
       selected.push(use);
       bytes -= use.bytes;
@@ -240,7 +243,7 @@ export class Eviction {
   async #remove({ use, versions }: Candidate, goal: Goal): Promise<void> {
     const { store, bucket, table, clock } = this.#options;
     const ifCurrent = infoOf(versions[0]);
-    const isUsed = () => (table.find(use.key)?.usedMs ?? use.usedMs) > use.usedMs;
+    const isUsed = () => (table.find(use.key)?.position ?? use.position) > use.position;
     for (const version of versions.toReversed()) {
       if (isUsed()) return;
       const { key, versionId } = infoOf(version);
@@ -276,9 +279,9 @@ export class Eviction {
     }
   }
 
-  #isUnchanged({ key, bytes, usedMs }: Use): boolean {
+  #isUnchanged({ key, bytes, position, usedMs }: Use): boolean {
     const current = this.#options.table.find(key);
-    return current?.usedMs === usedMs && current.bytes === bytes;
+    return current?.position === position && current.usedMs === usedMs && current.bytes === bytes;
   }
 }
 

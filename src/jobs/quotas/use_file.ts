@@ -13,12 +13,17 @@ import { diskFiles } from "../../base/disk/files.ts";
 import { openRebuildable, removeDatabase } from "../../base/disk/rebuildable_database.ts";
 import { Statements } from "../../base/disk/statements.ts";
 
-export interface Use {
+export interface DatedUse {
   readonly key: string;
   /** The size of all versions of the key. */
   readonly bytes: number;
-  /** The time of the last read or write. */
+  /** The latest reading of the clock at a read or write. */
   readonly usedMs: number;
+}
+
+export interface Use extends DatedUse {
+  /** The place of the last use in the sequence of uses. It follows the clock, but only forward. */
+  readonly position: number;
 }
 
 export interface UseTotals {
@@ -34,6 +39,8 @@ export interface UseFileOptions {
   /** Called after a corrupt file was replaced. */
   readonly onReplaced: () => void;
 }
+
+type Columns = [bytes: number, position: number, usedMs: number];
 
 // Keys are blobs, because node:sqlite ends a string at a NUL. They sort as in a listing.
 const MIGRATIONS: readonly string[] = [
@@ -53,10 +60,17 @@ const MIGRATIONS: readonly string[] = [
     UPDATE totals SET bytes = bytes - old.bytes, entries = entries - 1;
   END;
   `,
+  // The times of existing entries serve as their positions, so no row is rewritten.
+  `
+  ALTER TABLE uses RENAME COLUMN usedMs TO position;
+  ALTER TABLE uses ADD COLUMN usedMs INTEGER;
+  `,
 ];
 
-const UPSERT = "INSERT INTO uses VALUES(?, ?, ?) " +
-  "ON CONFLICT DO UPDATE SET bytes = excluded.bytes, usedMs = excluded.usedMs";
+const COLUMNS = "bytes, position, coalesce(usedMs, position)";
+
+const UPSERT = "INSERT INTO uses VALUES(?, ?, ?, ?) ON CONFLICT DO UPDATE SET " +
+  "bytes = excluded.bytes, position = excluded.position, usedMs = excluded.usedMs";
 
 export class UseFile implements Disposable {
   readonly #options: UseFileOptions;
@@ -76,16 +90,22 @@ export class UseFile implements Disposable {
   }
 
   find(key: string): Use | undefined {
-    const query = "SELECT bytes, usedMs FROM uses WHERE key = ?";
-    const row = this.#try((sql) => sql.tuples<[number, number]>(query, Buffer.from(key))[0]);
-    return row && { key, bytes: row[0], usedMs: row[1] };
+    const query = `SELECT ${COLUMNS} FROM uses WHERE key = ?`;
+    const row = this.#try((sql) => sql.tuples<Columns>(query, Buffer.from(key))[0]);
+    return row && toUse(key, row);
+  }
+
+  /** Returns the position of the latest use, or 0 if there is none. */
+  findLastPosition(): number {
+    const query = "SELECT max(position) FROM uses";
+    return this.#try((sql) => sql.tuples<[number | null]>(query)[0]?.[0]) ?? 0;
   }
 
   /** Lists the entries that follow `after` in the order of their last use. */
   listOldest(after: Use | undefined, limit: number): Use[] {
-    const { usedMs = Number.MIN_SAFE_INTEGER, key = "" } = after ?? {};
-    const clause = "WHERE (usedMs, key) > (?, ?) ORDER BY usedMs, key LIMIT ?";
-    return this.#list(clause, usedMs, keyBound(key), limit);
+    const { position = Number.MIN_SAFE_INTEGER, key = "" } = after ?? {};
+    const clause = "WHERE (position, key) > (?, ?) ORDER BY position, key LIMIT ?";
+    return this.#list(clause, position, keyBound(key), limit);
   }
 
   /** Lists the entries whose keys follow `after`, up to and including `last` if it is given. */
@@ -102,7 +122,7 @@ export class UseFile implements Disposable {
       try {
         for (const [key, use] of changes) {
           if (use === undefined) sql.run("DELETE FROM uses WHERE key = ?", Buffer.from(key));
-          else sql.run(UPSERT, Buffer.from(key), use.bytes, use.usedMs);
+          else sql.run(UPSERT, Buffer.from(key), use.bytes, use.position, use.usedMs);
         }
         sql.run("COMMIT");
       } catch (error) {
@@ -128,9 +148,9 @@ export class UseFile implements Disposable {
   }
 
   #list(clause: string, ...values: (number | string | Uint8Array)[]): Use[] {
-    const query = `SELECT key, bytes, usedMs FROM uses ${clause}`;
-    const rows = this.#try((sql) => sql.tuples<[Uint8Array, number, number]>(query, ...values));
-    return (rows ?? []).map(([key, bytes, usedMs]) => ({ key: KEYS.decode(key), bytes, usedMs }));
+    const query = `SELECT key, ${COLUMNS} FROM uses ${clause}`;
+    const rows = this.#try((sql) => sql.tuples<[Uint8Array, ...Columns]>(query, ...values));
+    return (rows ?? []).map(([key, ...columns]) => toUse(KEYS.decode(key), columns));
   }
 
   #try<T>(work: (statements: Statements) => T): T | undefined {
@@ -167,6 +187,10 @@ export class UseFile implements Disposable {
 }
 
 const KEYS = new TextDecoder("utf-8", { ignoreBOM: true });
+
+function toUse(key: string, [bytes, position, usedMs]: Columns): Use {
+  return { key, bytes, position, usedMs };
+}
 
 /** Returns a lower bound for keys. An empty blob would be bound as NULL, and text sorts first. */
 function keyBound(key: string): Uint8Array | string {

@@ -1,17 +1,26 @@
 /**
  * The size and the last use of every key in a cache. Changes are buffered in memory, and written
- * in small batches. A crash loses the reads since the last `flush`.
+ * in small batches. A crash loses the reads since the last `flush`. Each use is placed after all
+ * earlier ones, whatever the clock says.
  */
 
 import { nextTurn } from "../../base/async/concurrency.ts";
 import type { KeyChange } from "../../store/quota.ts";
-import { type Use, UseFile, type UseFileOptions, type UseTotals } from "./use_file.ts";
+import {
+  type DatedUse,
+  type Use,
+  UseFile,
+  type UseFileOptions,
+  type UseTotals,
+} from "./use_file.ts";
 
 /** The entries per transaction, which blocks the event loop for about a millisecond. */
 const FLUSH_BATCH = 32;
 /** The size of the buffer at which a change is followed by a write. */
 const BUFFERED_MAX = 20_000;
 const PAGE_ENTRIES = 64;
+/** The distance between positions while the clock does not lead. It is exact until the year 2248. */
+const POSITION_STEP = 2 ** -10;
 
 export class UseTable implements Disposable {
   /** The stored entries. Call `flush` before a listing. */
@@ -19,11 +28,15 @@ export class UseTable implements Disposable {
   /** The entries that differ from the file. A removed entry is undefined. */
   readonly #buffer = new Map<string, Use | undefined>();
   #totals: UseTotals;
+  #lastPosition: number;
+  /** The last position at the start of the previous listing, or when the file was opened. */
+  #listedPosition: number;
   #isClosed = false;
 
   constructor(options: Omit<UseFileOptions, "onReplaced">) {
     this.file = new UseFile({ ...options, onReplaced: () => this.#discardBuffer() });
     this.#totals = this.file.readTotals();
+    this.#lastPosition = this.#listedPosition = this.file.findLastPosition();
   }
 
   get totals(): Readonly<UseTotals> {
@@ -46,8 +59,7 @@ export class UseTable implements Disposable {
   /** Records a use. `bytes` is the size of the key if it has no entry yet. */
   touch(key: string, bytes: number, usedMs: number): void {
     const old = this.find(key);
-    if (old !== undefined && old.usedMs >= usedMs) return;
-    this.#replace(key, old, { key, bytes: old?.bytes ?? bytes, usedMs });
+    this.#append(old, { key, bytes: old?.bytes ?? bytes, usedMs });
   }
 
   apply({ key, addedBytes, freedBytes, isVersioned, timeMs }: KeyChange): void {
@@ -55,17 +67,31 @@ export class UseTable implements Disposable {
     const keptBytes = isVersioned ? Math.max(0, (old?.bytes ?? 0) - freedBytes) : 0;
     if (addedBytes === undefined) {
       this.#replace(key, old, old && keptBytes > 0 ? { ...old, bytes: keptBytes } : undefined);
-    } else {
-      const usedMs = Math.max(timeMs, old?.usedMs ?? timeMs);
-      this.#replace(key, old, { key, bytes: keptBytes + addedBytes, usedMs });
+    } else this.#append(old, { key, bytes: keptBytes + addedBytes, usedMs: timeMs });
+  }
+
+  /**
+   * Replaces the key's entry, or removes it. A later use is retained. A use that the table has
+   * missed is placed by its time, but not before `positionMin`.
+   */
+  set(key: string, use: DatedUse | undefined, positionMin = -Infinity): void {
+    const old = this.find(key);
+    if (use === undefined) this.#replace(key, old, undefined);
+    else if (old && old.usedMs >= use.usedMs) this.#replace(key, old, { ...old, bytes: use.bytes });
+    else {
+      const position = Math.max(use.usedMs, old?.position ?? -Infinity, positionMin);
+      this.#replace(key, old, { ...use, position });
     }
   }
 
-  /** Replaces the key's entry, or removes it. A later time of use is retained. */
-  set(key: string, use: Use | undefined): void {
-    const old = this.find(key);
-    const isOlder = use && old && old.usedMs > use.usedMs;
-    this.#replace(key, old, isOlder ? { ...old, bytes: use.bytes } : use);
+  /**
+   * Returns the earliest position of the writes that a listing discovers. They have happened since
+   * the previous listing, whatever their dates are. The first listing has only the dates.
+   */
+  startListing(): number {
+    const position = this.#listedPosition + POSITION_STEP;
+    this.#listedPosition = this.#lastPosition;
+    return this.#totals.isCounted ? position : -Infinity;
   }
 
   markCounted(): void {
@@ -88,8 +114,14 @@ export class UseTable implements Disposable {
     this.file[Symbol.dispose]();
   }
 
+  #append(old: Use | undefined, { key, bytes, usedMs }: DatedUse): void {
+    const position = Math.max(usedMs, this.#lastPosition + POSITION_STEP);
+    this.#replace(key, old, { key, bytes, position, usedMs: Math.max(usedMs, old?.usedMs ?? 0) });
+  }
+
   #replace(key: string, old: Use | undefined, use: Use | undefined): void {
     if (this.#isClosed || (old === undefined && use === undefined)) return;
+    this.#lastPosition = Math.max(this.#lastPosition, use?.position ?? 0);
     this.#totals.bytes += (use?.bytes ?? 0) - (old?.bytes ?? 0);
     this.#totals.entries += Number(use !== undefined) - Number(old !== undefined);
     this.#buffer.set(key, use);
