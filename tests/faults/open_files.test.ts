@@ -17,7 +17,7 @@ const prlimit = findTool("prlimit");
 const CLIENTS = 600;
 const CREDENTIALS = { accessKeyId: "minioadmin", secretAccessKey: "minioadmin" };
 /** The results that make a client retry. The status 0 stands for a closed connection. */
-const RETRYABLE = [0, 500, 503];
+const RETRYABLE = [0, 503];
 
 /** Returns a body that is too large to wait in memory for its end. */
 const bodyOf = (key: string) => new TextEncoder().encode(key.padEnd(10).repeat(30_000));
@@ -27,7 +27,7 @@ for (const kind of IS_EXHAUSTIVE ? ["server", "node"] : ["server"]) {
     `a ${kind} that runs out of descriptors loses nothing`,
     { ignore: !prlimit },
     async () => {
-      expectFaults(NO_DESCRIPTORS, / 500 InternalError/);
+      expectFaults(NO_DESCRIPTORS);
       await using temp = await TempDir.make();
       const flags = ["--buckets=files", "--log-level=error", "--max-body-memory=1G"];
       if (kind === "node") flags.push("--distributed", "--discovery=off", "--replicas=1");
@@ -36,11 +36,14 @@ for (const kind of IS_EXHAUSTIVE ? ["server", "node"] : ["server"]) {
       await runTool(prlimit, [`--pid=${program.pid}`, "--nofile=1024:1024"]);
       const signer = new AwsClient({ ...CREDENTIALS, service: "s3", region: "us-east-1" });
       using client = Deno.createHttpClient({});
+      const codes = new Set();
       const send = async (method: string, key: string, body?) => {
         const { url, headers } = await signer.sign(`${program.url}/files/${key}`, { method });
         try {
           const response = await fetch(url, { method, headers, body, client });
-          return { status: response.status, bytes: await response.bytes() };
+          const bytes = await response.bytes();
+          if (response.status >= 500) codes.add(/<Code>(\w+)/.exec(Buffer.from(bytes))?.[1]);
+          return { status: response.status, bytes };
         } catch {
           return { status: 0 };
         }
@@ -81,6 +84,7 @@ for (const kind of IS_EXHAUSTIVE ? ["server", "node"] : ["server"]) {
       await shortage;
       const statuses = new Set(writes.flatMap(({ status, readStatus }) => [status, readStatus]));
       assertEquals(statuses.difference(new Set([200, ...RETRYABLE])), new Set());
+      assertEquals(codes.difference(new Set(["SlowDown"])), new Set());
 
       await until(async () => (await send("PUT", "new", bodyOf("new"))).status === 200, "a write");
       for (const { key, status } of [...writes, { key: "old", status: 200 }]) {

@@ -6,6 +6,7 @@
 import { STATUS_CODE } from "@std/http/status";
 import { ERRORS } from "../../base/error_codes.ts";
 import { S3Error, type S3ErrorCode } from "../../base/errors.ts";
+import { isDuringShortage, isShortage } from "../../base/http/descriptor_shortage.ts";
 import type { Log } from "../../base/log.ts";
 import { publicVersionId } from "../../store/version_id.ts";
 import { formatHttpDate } from "./http_date.ts";
@@ -25,13 +26,19 @@ export interface FailedRequest {
   readonly isJson?: boolean;
 }
 
+/** The message of the SlowDown that any request gets if it fails for lack of file descriptors. */
+export const NO_DESCRIPTORS =
+  "The server has too many open files. Please reduce your request rate.";
+
 /**
- * Returns an S3Error unchanged. Any other error is logged as a fault and replaced by an
- * InternalError that reveals no details to the client.
+ * Returns an S3Error unchanged, unless file descriptors have run out. Any other error is logged as
+ * a fault and replaced by one that reveals no details to the client.
  */
 export function toS3Error(error: unknown, requestId: string, log: Log): S3Error {
-  if (error instanceof S3Error) return error;
+  if (error instanceof S3Error && !isShortage(error)) return error;
+  const isOverloaded = isDuringShortage(error);
   log.fault(requestId, error);
+  if (isOverloaded) return new S3Error("SlowDown", { message: NO_DESCRIPTORS, cause: error });
   return new S3Error("InternalError", { cause: error });
 }
 

@@ -9,7 +9,7 @@ import type { IncomingRequest, Sender } from "../../base/http/incoming_request.t
 import type { RequestRecord } from "../../base/log.ts";
 import type { ClaimedKey } from "./claimed_key.ts";
 import type { CorsDecision } from "./cors.ts";
-import { errorMessage } from "../protocol/error_reply.ts";
+import { errorMessage, NO_DESCRIPTORS } from "../protocol/error_reply.ts";
 import type { Address } from "../protocol/operation.ts";
 import type { DeletedKey, Reply } from "../protocol/reply.ts";
 
@@ -89,13 +89,14 @@ const OWN_ERRORS = ["InternalError", "ServiceFailure", "ServiceUnavailable", "St
 /** Omits an injected error, and a damaged object, which the status reports by its name. */
 function findFailure(error: S3Error): Pick<RequestRecord, "failure"> | undefined {
   const isInjected = error.status !== undefined;
-  if (!OWN_ERRORS.includes(error.code) || isInjected || error instanceof ObjectDamaged) return;
+  const isOwn = OWN_ERRORS.includes(error.code) || error.message === NO_DESCRIPTORS;
+  if (!isOwn || isInjected || error instanceof ObjectDamaged) return;
   const message = error.message || messageOf(error.cause ?? errorMessage(error));
   return { failure: message.slice(0, QUOTED_CHARS_MAX) };
 }
 
 /** Replaces an administrator's access key in the statistics, which other users may read. */
-const ADMINISTRATOR = "(administrator)";
+export const ADMINISTRATOR = "(administrator)";
 
 function findKeyGroup({ identity, role }: SignedCaller): RequestRecord["keyGroup"] {
   // Each session has a new access key, so sessions would soon fill any table of access keys.

@@ -56,8 +56,10 @@ export function isDuringShortage(error: unknown): boolean {
   }
 }
 
-/** Returns whether the error or one of its causes is EMFILE. */
+/** Returns whether the error or one of its causes is EMFILE, or the system-wide ENFILE. */
 export function isShortage(cause: unknown): boolean {
   if (!(cause instanceof Error)) return false;
-  return ("code" in cause && cause.code === "EMFILE") || isShortage(cause.cause);
+  if ("code" in cause && (cause.code === "EMFILE" || cause.code === "ENFILE")) return true;
+  const causes = cause instanceof SuppressedError ? [cause.error, cause.suppressed] : [cause.cause];
+  return causes.some(isShortage);
 }
